@@ -2,6 +2,7 @@
 
 use super::{OperatorErrorKind, OperatorService, Reply, Request, failure, run};
 use actors::node::commands::{Health, Status, describe, is_regional};
+use actors::node::results::SearchNodes;
 use actors_admin::audit::console::{ConsoleAccess, Link};
 use actors_admin::audit::policy::Recording;
 use actors_admin::audit::workspace::{self, WorkspaceEntry};
@@ -165,10 +166,10 @@ impl Dispatcher {
 }
 
 fn outcome(reply: &Reply) -> Outcome {
-    let nodes = reply.result.as_ref().and_then(|result| result["nodes"].as_array());
+    let has_failures = reply.result.as_ref().is_some_and(|result| !SearchNodes::failures(result).is_empty());
     match reply.kind {
         // A command for all nodes may have taken effect in part.
-        _ if nodes.into_iter().flatten().any(|node| node["state"] == "failed") => Outcome::Unknown,
+        _ if has_failures => Outcome::Unknown,
         _ if reply.ok => Outcome::Done,
         Some(OperatorErrorKind::Unknown) => Outcome::Unknown,
         _ => Outcome::Refused(reply.error.clone().unwrap_or_default()),

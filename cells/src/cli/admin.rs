@@ -14,6 +14,7 @@ mod store;
 mod store_copy;
 
 use super::remote::NodeOptions;
+use super::request::parse;
 use super::table;
 use archive::{Export, Import};
 use clap::{Args, Subcommand};
@@ -128,7 +129,8 @@ fn format_result(result: &Value, json: bool) -> String {
         return table;
     }
     if let Some(rows) = as_list(result).filter(|_| !json) {
-        return if result["settings"].is_array() { table::settings(rows) } else { table::listing(rows) };
+        let settings = parse::<Vec<_>>(&result["settings"]);
+        return settings.map_or_else(|_| table::listing(rows), |settings| table::settings(&settings));
     }
     let word = ["url", "token", "id"].iter().find_map(|name| result[name].as_str());
     match word {

@@ -10,12 +10,19 @@ mod top;
 mod trace;
 
 use super::exit;
-use super::request::request_or_exit_code;
-use super::table::{cell, table, uptime};
+use super::request::{parse, request_or_exit_code};
+use super::table::{cell, row, span, table};
 use actors::node::commands;
+use actors::node::results::{
+    Envelope, Members, NodeStatus, Nodes, OverrideList, Placed, Shares, Statistics, Traced, Troubles,
+};
 use cell_tables::node_table;
 use cells_operator::Request;
 use clap::{Args, Subcommand};
+use cluster::charm::moves::SlotMove;
+use cluster::overview::cells::InCell;
+use cluster::overview::{NodeState, RingShare, SlotSummary};
+use serde::Serialize;
 use serde_json::Value;
 use std::{path::PathBuf, process::ExitCode};
 
@@ -66,13 +73,13 @@ impl Cluster {
             ClusterCommand::Top(top) => top.run(node, json),
             ClusterCommand::Move(command) => command.run(node, json),
             ClusterCommand::Plan(plan) => plan.run(json),
-            ClusterCommand::Ask(question) => Ok(question.run(node, json)),
+            ClusterCommand::Ask(question) => question.run(node, json),
         }
     }
 }
 
 impl ClusterQuery {
-    fn run(self, node: Option<PathBuf>, is_json: bool) -> ExitCode {
+    fn run(self, node: Option<PathBuf>, is_json: bool) -> anyhow::Result<ExitCode> {
         let request = match &self {
             Self::Status(command) => Request::of(command),
             Self::Ring(command) => Request::of(command),
@@ -85,95 +92,92 @@ impl ClusterQuery {
         };
         let result = match request_or_exit_code(node, &request, exit::UNKNOWN) {
             Ok(result) => result,
-            Err(code) => return code,
+            Err(code) => return Ok(code),
         };
-        let issues = list(&result["troubles"]);
-        let text = match &self {
-            _ if is_json => result.to_string(),
-            Self::Status(_) => {
-                let nodes = list(&result["nodes"]);
-                status(&nodes) + &cell_tables::summary(&result) + &jobs::summary(&nodes)
-            }
-            Self::Ring(_) => ring(&list(&result["nodes"])) + &cell_tables::summary(&result),
-            Self::Placement(_) => placement(&result),
-            Self::Why(_) => why(&result["placement"]),
-            Self::Trace(_) => trace::text(&result["trace"]),
-            Self::Forget(_) => lines(&list(&result["members"])),
-            Self::Health(_) if issues.is_empty() => "the cluster is healthy".to_owned(),
-            Self::Health(_) => lines(&issues),
-            Self::Overrides(_) | Self::AutoMove(_) => overrides(&result),
-        };
-        let text = if is_json { text } else { text + &hot_spots::warnings(&result["hot_spots"]) };
+        let issues = parse::<Troubles>(&result)?.troubles;
+        let text = if is_json { result.to_string() } else { self.text(&result, &issues)? };
         println!("{}", super::terminal::escape_lines(&text));
-        if issues.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+        Ok(if issues.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    }
+
+    fn text(&self, result: &Value, issues: &[String]) -> anyhow::Result<String> {
+        let envelope: Envelope = parse(result)?;
+        let text = match self {
+            Self::Status(_) => {
+                let nodes = parse::<Nodes>(result)?.nodes;
+                status(&nodes) + &cell_tables::summary(&envelope) + &jobs::summary(&nodes)
+            }
+            Self::Ring(_) => ring(&parse::<Shares>(result)?.nodes) + &cell_tables::summary(&envelope),
+            Self::Placement(_) => placement(&parse(result)?, envelope.cells.len() > 1),
+            Self::Why(_) => why(&parse::<Placed>(result)?.placement.slot),
+            Self::Trace(_) => trace::text(&parse::<Traced>(result)?.trace),
+            Self::Forget(_) => lines(&parse::<Members>(result)?.members),
+            Self::Health(_) if issues.is_empty() => "the cluster is healthy".to_owned(),
+            Self::Health(_) => lines(issues),
+            Self::Overrides(_) | Self::AutoMove(_) => overrides(&parse(result)?),
+        };
+        Ok(text + &hot_spots::warnings(&envelope.hot_spots.unwrap_or_default()))
     }
 }
 
-fn list(value: &Value) -> Vec<Value> {
-    value.as_array().cloned().unwrap_or_default()
-}
-
-fn lines(sentences: &[Value]) -> String {
+fn lines(sentences: &[impl Serialize]) -> String {
     sentences.iter().map(cell).collect::<Vec<_>>().join("\n")
 }
 
 /// Formats the reasons for a slot's current placement, followed by its past moves.
-fn why(placement: &Value) -> String {
-    let moved = |past: &Value| {
-        let at = trace::clock(past["at_us"].as_i64().unwrap_or_default());
-        let [from, to, epoch, because] = ["from", "to", "epoch", "because"].map(|key| cell(&past[key]));
-        format!("{at} UTC: from {from} to {to}, epoch {epoch}: {because}").into()
+fn why(slot: &SlotSummary) -> String {
+    let moved = |SlotMove { at_us, from, to, epoch, because }: &SlotMove| {
+        format!("{} UTC: from {from} to {to}, epoch {epoch}: {because}", trace::clock(at_us.cast_signed()))
     };
-    lines(
-        &list(&placement["why"])
-            .into_iter()
-            .chain(list(&placement["moves"]).iter().map(moved))
-            .collect::<Vec<_>>(),
-    )
+    lines(&slot.why.iter().cloned().chain(slot.moves.iter().map(moved)).collect::<Vec<_>>())
 }
 
-fn status(nodes: &[Value]) -> String {
-    let row = |node: &Value| {
-        let owns = if node["is_member"] == true { "yes" } else { "no" };
-        let fields = ["node", "slots", "sessions", "version", "address"].map(|key| cell(&node[key]));
-        let [name, slots, sessions, version, address] = fields;
-        vec![name, state(node), owns.to_owned(), slots, sessions, uptime(node), version, address]
-    };
-    let head = ["NODE", "STATE", "MEMBER", "SLOTS", "SESSIONS", "UP", "VERSION", "ADDRESS"];
-    node_table(&head, nodes, row)
+fn status(nodes: &[NodeStatus]) -> String {
+    let rows = nodes.iter().map(|status| {
+        let (node, stats) = (&status.summary.row, status.stats.as_ref());
+        let (sessions, version) = stats.map(|stats| (stats.sessions, &stats.version)).unzip();
+        let (owns, up) = (if node.is_member { "yes" } else { "no" }, stats.map(uptime));
+        let row = row![node.node, state(node.state), owns, node.slots, sessions, up, version, node.address];
+        (&status.summary, row)
+    });
+    node_table(&["NODE", "STATE", "MEMBER", "SLOTS", "SESSIONS", "UP", "VERSION", "ADDRESS"], rows)
+}
+
+fn uptime(stats: &Statistics) -> String {
+    span(stats.uptime_ms / 1000)
 }
 
 /// Returns the word for a node's state.
-fn state(node: &Value) -> String {
-    match cell(&node["state"]).as_str() {
-        "gone" => "dead".to_owned(),
-        "gray" => "degraded".to_owned(),
-        other => other.replace('_', " "),
+fn state(state: NodeState) -> String {
+    match state {
+        NodeState::Gone => "dead".to_owned(),
+        NodeState::Gray => "degraded".to_owned(),
+        other => cell(&other).replace('_', " "),
     }
 }
 
-fn ring(nodes: &[Value]) -> String {
-    let row = |node: &Value| ["node", "owns", "ring", "astray"].map(|key| cell(&node[key])).to_vec();
-    node_table(&["NODE", "OWNS", "RING", "MISPLACED"], nodes, row)
+fn ring(nodes: &[InCell<RingShare>]) -> String {
+    let row = |share: &RingShare| row![share.node, share.owns, share.ring, share.astray];
+    node_table(&["NODE", "OWNS", "RING", "MISPLACED"], nodes.iter().map(|node| (node, row(&node.row))))
 }
 
-fn overrides(result: &Value) -> String {
-    let row = |row: &Value| ["slot", "node", "origin", "state", "owner"].map(|key| cell(&row[key])).to_vec();
-    let rows: Vec<_> = list(&result["overrides"]).iter().map(row).collect();
-    let listed = match rows.is_empty() {
+fn overrides(result: &OverrideList) -> String {
+    let rows = result.overrides.iter().map(|one| row![one.slot, one.node, one.origin, one.state, one.owner]);
+    let listed = match result.overrides.is_empty() {
         true => "there are no overrides".to_owned(),
-        false => table(&["SLOT", "NODE", "ORIGIN", "STATE", "OWNER"], rows),
+        false => table(&["SLOT", "NODE", "ORIGIN", "STATE", "OWNER"], rows.collect()),
     };
-    format!("{listed}\nautomatic moves are {}", if result["auto_move"] == true { "on" } else { "off" })
+    format!("{listed}\nautomatic moves are {}", if result.auto_move { "on" } else { "off" })
 }
 
-fn placement(result: &Value) -> String {
-    let placement = &result["placement"];
-    let channel = ["workspace", "channel"].map(|key| cell(&result[key]));
-    let rest = ["slot", "block", "owner", "epoch", "ring", "cell", "home"].map(|key| cell(&placement[key]));
+fn placement(Placed { workspace, channel, placement, .. }: &Placed, has_cells: bool) -> String {
+    let SlotSummary { slot, block, owner, epoch, ring, .. } = &placement.slot;
+    let mut row = row![workspace, channel, slot, block, owner, epoch, ring];
+    if has_cells {
+        row.extend(row![placement.cell, placement.home]);
+    }
     let head = ["WORKSPACE", "CHANNEL", "SLOT", "BLOCK", "OWNER", "EPOCH", "RING", "CELL", "HOME"];
-    let columns = if cell_tables::has_several(result) { head.len() } else { head.len() - 2 };
-    table(&head[..columns], vec![channel.into_iter().chain(rest).take(columns).collect()])
+    table(&head[..row.len()], vec![row])
 }
 
 #[cfg(test)]
@@ -181,17 +185,28 @@ mod tests {
     use super::*;
     use serde_json::json;
 
+    /// Returns a node as the first release reports it, with these fields changed or added.
+    pub(super) fn node(changes: Value) -> NodeStatus {
+        let mut row = json!({
+            "node": "a", "state": "up", "is_member": true, "address": null, "slots": 0, "clock_ahead_us": 0,
+            "version": "0.1.0", "uptime_ms": 0, "sessions": 0, "slowness": 0, "ordered": 0, "handed": 0,
+        });
+        row.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
+        parse(&row).unwrap()
+    }
+
     #[test]
     fn states_and_columns_have_standard_names() {
-        let states = ["gone", "gray", "up"].map(|value| state(&json!({ "state": value })));
+        let states = ["gone", "gray", "up"].map(|value| state(parse(&json!(value)).unwrap()));
         assert_eq!(states, ["dead", "degraded", "up"]);
-        let nodes = [json!({ "node": "a", "owns": 9, "ring": 7, "astray": 2 })];
+        let nodes = [parse(&json!({ "node": "a", "owns": 9, "ring": 7, "astray": 2 })).unwrap()];
         assert_eq!(ring(&nodes), "NODE  OWNS  RING  MISPLACED\na     9     7     2");
     }
 
     #[test]
     fn missing_fields_are_shown_as_dashes() {
-        let nodes = [json!({ "node": "b", "state": "no_link", "is_member": false, "slots": 0 })];
+        let nodes =
+            [parse(&json!({ "node": "b", "state": "no_link", "is_member": false, "slots": 0 })).unwrap()];
         let text = status(&nodes);
         assert_eq!(
             text.lines().nth(1).unwrap().split_whitespace().collect::<Vec<_>>().join(" "),

@@ -5,6 +5,7 @@ use super::terminal::escape_lines;
 use cells_config::{DATA_VARIABLE, spelling};
 use cells_operator::client::{OperatorClientError, send_request};
 use cells_operator::{OperatorErrorKind, Request};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::{path::PathBuf, process::ExitCode};
 
@@ -35,6 +36,14 @@ pub(super) fn request_or_exit_code(
         Some(OperatorErrorKind::Usage) => ExitCode::from(exit::USAGE),
         Some(OperatorErrorKind::Unknown) => ExitCode::from(unknown),
         _ => ExitCode::FAILURE,
+    })
+}
+
+/// Reads a node's result as a type.
+pub(super) fn parse<T: DeserializeOwned>(result: &Value) -> anyhow::Result<T> {
+    T::deserialize(result).map_err(|error| {
+        let why = escape_lines(&error.to_string());
+        anyhow::anyhow!("the node has run the request, but its result cannot be read: {why}")
     })
 }
 

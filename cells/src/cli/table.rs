@@ -1,24 +1,26 @@
 //! Formats responses as tables. A missing value is shown as a dash.
 
 use super::terminal::escape;
-use serde_json::Value;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 /// The width at which the choices of a setting wrap.
 const TERMINAL_COLUMNS: usize = 80;
 
-/// Formats a JSON value for a table cell.
-pub(super) fn cell(value: &Value) -> String {
-    match value {
+/// Formats a value for a table cell, as it appears in JSON.
+pub(super) fn cell(value: &impl Serialize) -> String {
+    match json!(value) {
         Value::Null => "-".to_owned(),
-        Value::String(text) => escape(text),
+        Value::String(text) => escape(&text),
         other => escape(&other.to_string()),
     }
 }
 
-/// Formats a node's uptime, or a dash if it reported none.
-pub(super) fn uptime(node: &Value) -> String {
-    node["uptime_ms"].as_u64().map_or_else(|| "-".into(), |ms| span(ms / 1000))
+/// Formats values of any types as the cells of a row.
+macro_rules! row {
+    ($($value:expr),+ $(,)?) => { vec![$($crate::cli::table::cell(&$value)),+] };
 }
+pub(super) use row;
 
 /// Formats a duration in its two largest units.
 pub(super) fn span(seconds: u64) -> String {
@@ -54,13 +56,22 @@ pub(super) fn listing(rows: &[Value]) -> String {
     table(&head, rows.iter().map(|row| names.iter().map(|name| cell(&row[name])).collect()).collect())
 }
 
+/// A row of `settings show`.
+#[derive(Deserialize)]
+pub(super) struct Setting {
+    setting: String,
+    value: String,
+    default: String,
+    choices: Vec<String>,
+}
+
 /// Formats a workspace's settings. A long value, such as a URL, widens only its own line.
-pub(super) fn settings(rows: &[Value]) -> String {
+pub(super) fn settings(rows: &[Setting]) -> String {
     let start = |[setting, value, default]: [String; 3]| format!("{setting:<16}  {value:<10}  {default:<8} ");
     let mut lines = vec![start(["SETTING", "VALUE", "DEFAULT"].map(String::from)) + " CHOICES"];
     for row in rows {
-        let mut line = start(["setting", "value", "default"].map(|name| cell(&row[name])));
-        for choice in row["choices"].as_array().into_iter().flatten().map(cell) {
+        let mut line = start([&row.setting, &row.value, &row.default].map(cell));
+        for choice in row.choices.iter().map(cell) {
             if line.len() + choice.len() >= TERMINAL_COLUMNS {
                 lines.push(std::mem::replace(&mut line, start(Default::default())));
             }
@@ -83,7 +94,7 @@ mod tests {
 
     #[test]
     fn a_listing_has_a_column_for_each_field() {
-        let row = serde_json::json!({ "domain": "acme", "id": "T1", "name": "Acme Inc", "users": 7 });
+        let row = json!({ "domain": "acme", "id": "T1", "name": "Acme Inc", "users": 7 });
         assert_eq!(listing(&[row]), "NAME      ID  DOMAIN  USERS\nAcme Inc  T1  acme    7");
         assert_eq!(listing(&[]), "none");
     }

@@ -1,14 +1,13 @@
 //! `waggle cluster drain`, `move` and the other commands that store an order, then wait until the work has moved.
 
-use super::list;
 use super::progress::{Outcome, Wait};
-use crate::cli::request::request_or_exit_code;
-use crate::cli::table::{cell, table};
+use crate::cli::request::{parse, request_or_exit_code};
+use crate::cli::table::{cell, row, table};
 use crate::cli::{exit, output};
 use actors::node::commands::{Drain, Move, Rebalance, Release, Spread, Undrain};
+use actors::node::results::{GatewaysLeft, OrderPlan, Ordered};
 use cells_operator::Request;
 use clap::{Args, Subcommand, value_parser};
-use serde_json::Value;
 use std::{path::PathBuf, process::ExitCode, time::Duration};
 
 /// A subcommand that moves work between nodes.
@@ -50,20 +49,20 @@ impl MoveCommand {
             Err(code) if code == ExitCode::from(exit::USAGE) => return Ok(ExitCode::FAILURE),
             Err(code) => return Ok(code),
         };
-        let order = answer["order"].clone();
-        if !is_json && order["slots"] != 0 {
+        let order = parse::<Ordered>(&answer)?.order;
+        if !is_json && order.slots != 0 {
             output::print(format!("{}\n", moves(&order)).as_bytes())?;
         }
         let mut summary =
             format!("dry run: {} would move{}; nothing was changed", work(&order), destination(&order));
-        if order["dry_run"] != true {
+        if !order.dry_run {
             let wait = Wait { node, drained, order: &order, timeout: Duration::from_secs(timeout) };
             match wait.run() {
-                Outcome::Moved { took, left } => {
-                    summary = self.summary(&order, took, &left["left"]);
+                Outcome::Moved { took, left, last } => {
+                    summary = self.summary(&order, took, &left.gateways.unwrap_or_default());
                     answer["took_ms"] = u64::try_from(took.as_millis()).unwrap_or(u64::MAX).into();
-                    answer["cells"] = left["cells"].clone();
-                    answer["left"] = left["left"].clone();
+                    answer["cells"] = last["cells"].clone();
+                    answer["left"] = last["left"].clone();
                 }
                 Outcome::Cancelled => {
                     eprintln!("waggle: the drain was ended by `undrain` before all work had moved");
@@ -79,8 +78,8 @@ impl MoveCommand {
         Ok(ExitCode::SUCCESS)
     }
 
-    fn summary(&self, order: &Value, took: Duration, left: &Value) -> String {
-        let target = cell(&order["target"]);
+    fn summary(&self, order: &OrderPlan, took: Duration, left: &GatewaysLeft) -> String {
+        let target = cell(&order.drain.as_ref().map(|drain| &drain.target));
         let state = match self {
             Self::Drain(Awaited { command: Drain { percent: Some(percent @ ..100), .. }, .. }) => {
                 format!("{target} is {percent} % drained")
@@ -92,7 +91,7 @@ impl MoveCommand {
             Self::Spread(Awaited { command, .. }) => format!("{} is spread", command.workspace),
             Self::Release(_) => "the overrides are released".to_owned(),
         };
-        let mut text = match (self, order["is_region"] == true) {
+        let mut text = match (self, order.is_region) {
             (Self::Undrain(_), true) => {
                 format!("{state}: clients return when they reconnect at its address")
             }
@@ -100,40 +99,34 @@ impl MoveCommand {
                 format!("{state}: {} moved{} in {:.1} s", work(order), destination(order), took.as_secs_f64())
             }
         };
-        let silent: Vec<String> = ["unreachable", "behind"]
-            .iter()
-            .flat_map(|key| list(&left[key]))
-            .map(|node| cell(&node))
-            .collect();
+        let silent: Vec<String> = left.unreachable.iter().chain(&left.behind).map(cell).collect();
         if !silent.is_empty() {
             text += &format!(
                 "\nno confirmation from {}: clients there move when they reconnect",
                 silent.join(", ")
             );
         }
-        if left["connections"].as_u64().is_some_and(|count| count > 0) {
-            text +=
-                &format!("\n{} connections were asked to leave and are still closing", left["connections"]);
+        if left.connections > 0 {
+            text += &format!("\n{} connections were asked to leave and are still closing", left.connections);
         }
         text
     }
 }
 
 /// Names what an order moves: a region's connections, or slots.
-fn work(order: &Value) -> String {
-    match order["connections"].as_u64() {
+fn work(order: &OrderPlan) -> String {
+    match order.connections {
         Some(connections) => format!("{connections} connections"),
-        None => format!("{} slots", order["slots"]),
+        None => format!("{} slots", order.slots),
     }
 }
 
-fn destination(order: &Value) -> String {
-    order["next"].as_str().map(|region| format!(" to {region}")).unwrap_or_default()
+fn destination(order: &OrderPlan) -> String {
+    order.next.clone().flatten().map(|region| format!(" to {region}")).unwrap_or_default()
 }
 
 /// Formats the planned moves, one row per pair of nodes.
-fn moves(order: &Value) -> String {
-    let row =
-        |row: &Value| ["from", "from_cell", "to", "to_cell", "slots"].map(|key| cell(&row[key])).to_vec();
-    table(&["FROM", "CELL", "TO", "CELL", "SLOTS"], list(&order["moves"]).iter().map(row).collect())
+fn moves(order: &OrderPlan) -> String {
+    let rows = order.moves.iter().map(|one| row![one.from, one.from_cell, one.to, one.to_cell, one.slots]);
+    table(&["FROM", "CELL", "TO", "CELL", "SLOTS"], rows.collect())
 }

@@ -1,49 +1,45 @@
 //! Adds the background jobs to `waggle cluster status`: one line for each job, whichever nodes run it.
 
-use super::list;
-use crate::cli::table::{cell, span, table};
-use serde_json::Value;
+use crate::cli::table::{row, span, table};
+use actors::node::results::{JobRow, NodeStatus};
 use std::collections::BTreeMap;
 
 /// Formats the jobs of these nodes, to follow their table. Nodes of an earlier release report none.
-pub(super) fn summary(nodes: &[Value]) -> String {
-    let mut by_name = BTreeMap::<String, Vec<(String, Value)>>::new();
+pub(super) fn summary(nodes: &[NodeStatus]) -> String {
+    let mut by_name = BTreeMap::<&str, Vec<(&str, &JobRow)>>::new();
     for node in nodes {
-        for job in list(&node["jobs"]) {
-            by_name.entry(cell(&job["name"])).or_default().push((cell(&node["node"]), job));
+        for job in node.stats.iter().flat_map(|stats| &stats.jobs) {
+            by_name.entry(&job.name).or_default().push((node.summary.row.node.as_str(), job));
         }
     }
     if by_name.is_empty() {
         return String::new();
     }
     let head = ["JOB", "EVERY", "NODES", "RUNS", "FAILURES", "LAST RUN", "STATE"];
-    format!("\n\n{}", table(&head, by_name.into_iter().map(|(name, jobs)| row(name, &jobs)).collect()))
+    format!("\n\n{}", table(&head, by_name.into_iter().map(|(name, jobs)| job_row(name, &jobs)).collect()))
 }
 
-fn row(name: String, jobs: &[(String, Value)]) -> Vec<String> {
-    let numbers = |key: &'static str| jobs.iter().filter_map(move |(_, job)| job[key].as_u64());
-    let every =
-        numbers("interval_ms").min().map_or_else(|| "on demand".to_owned(), |ms| span(ms.div_ceil(1000)));
-    let last = numbers("finished_ms_ago")
-        .min()
-        .map_or_else(|| "-".to_owned(), |ms| format!("{} ago", span(ms / 1000)));
-    let failing: Vec<_> = jobs.iter().filter(|(_, job)| !job["error"].is_null()).collect();
-    let state = match failing.first() {
-        Some((_, job)) => {
-            let nodes: Vec<&str> = failing.iter().map(|(node, _)| node.as_str()).collect();
-            format!("failing on {}: {}", nodes.join(", "), cell(&job["error"]))
-        }
-        None if jobs.iter().any(|(_, job)| job["is_running"] == true) => "running".to_owned(),
+fn job_row(name: &str, jobs: &[(&str, &JobRow)]) -> Vec<String> {
+    let all = || jobs.iter().map(|(_, job)| job);
+    let interval_ms = all().filter_map(|job| job.interval_ms).min();
+    let every = interval_ms.map_or_else(|| "on demand".to_owned(), |ms| span(ms.div_ceil(1000)));
+    let last = all().filter_map(|job| job.finished_ms_ago).min().map(|ms| format!("{} ago", span(ms / 1000)));
+    let (failing, errors): (Vec<_>, Vec<_>) =
+        jobs.iter().filter_map(|(node, job)| Some((*node, job.error.as_ref()?))).unzip();
+    let state = match errors.first() {
+        Some(error) => format!("failing on {}: {error}", failing.join(", ")),
+        None if all().any(|job| job.is_running) => "running".to_owned(),
         None => "waiting".to_owned(),
     };
-    let [runs, failures] = ["runs", "failures"].map(|key| numbers(key).sum::<u64>().to_string());
-    vec![name, every, jobs.len().to_string(), runs, failures, last, state]
+    let (runs, failures): (u64, u64) = (all().map(|job| job.runs).sum(), all().map(|job| job.failures).sum());
+    row![name, every, jobs.len(), runs, failures, last, state]
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::tests::node;
     use super::*;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     #[test]
     fn a_job_has_one_line_that_names_the_nodes_on_which_it_fails() {
@@ -54,9 +50,9 @@ mod tests {
             })
         };
         let nodes = [
-            json!({ "node": "a", "jobs": [job(Value::Null)] }),
-            json!({ "node": "b", "jobs": [job("disk\u{1b} full".into())] }),
-            json!({ "node": "old" }),
+            node(json!({ "node": "a", "jobs": [job(Value::Null)] })),
+            node(json!({ "node": "b", "jobs": [job("disk\u{1b} full".into())] })),
+            node(json!({ "node": "old" })),
         ];
         let text = summary(&nodes);
         let line = text.lines().last().unwrap().split_whitespace().collect::<Vec<_>>().join(" ");

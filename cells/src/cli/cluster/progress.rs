@@ -1,9 +1,9 @@
 //! Waits until the work that an order moves has arrived, and shows the progress on stderr.
 
-use super::list;
 use crate::cli::exit;
-use crate::cli::request::request_or_exit_code;
+use crate::cli::request::{parse, request_or_exit_code};
 use actors::node::commands::Moves;
+use actors::node::results::{GatewaysLeft, OrderPlan, Progress, WorkLeft};
 use cells_operator::Request;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::Value;
@@ -31,14 +31,14 @@ pub(super) struct Wait<'a> {
     /// The drained cell or node. Without one, the wait ends when every slot is in its place on the ring.
     pub(super) drained: Option<&'a str>,
     /// The response to the order.
-    pub(super) order: &'a Value,
+    pub(super) order: &'a OrderPlan,
     pub(super) timeout: Duration,
 }
 
 /// How a wait ended.
 pub(super) enum Outcome {
-    /// The slots have moved. `left` is the last response about the progress.
-    Moved { took: Duration, left: Value },
+    /// The slots have moved. `last` is the last response about the progress, which has `left`.
+    Moved { took: Duration, left: WorkLeft, last: Value },
     /// Another operator ended the drain.
     Cancelled,
     /// The wait was given up for this reason.
@@ -59,13 +59,13 @@ enum Stage {
 }
 
 impl Stage {
-    fn of(order: &Value, left: &Value) -> Self {
-        let [slots, connections] = ["slots", "connections"].map(|key| left[key].as_u64().unwrap_or_default());
-        match slots {
-            _ if left["version"].as_u64() < order["version"].as_u64() => Self::Stale,
-            _ if left["percent"] == 0 => Self::Cancelled,
-            1.. => Self::Slots(slots),
-            0 if connections > 0 || !list(&left["behind"]).is_empty() => Self::Gateways(connections),
+    fn of(order: &OrderPlan, left: &WorkLeft) -> Self {
+        let GatewaysLeft { connections, behind, .. } = left.gateways.clone().unwrap_or_default();
+        match left.slots {
+            _ if Some(left.version) < order.version.flatten() => Self::Stale,
+            _ if left.percent == Some(0) => Self::Cancelled,
+            1.. => Self::Slots(left.slots),
+            0 if connections > 0 || !behind.is_empty() => Self::Gateways(connections),
             0 => Self::Done,
         }
     }
@@ -77,11 +77,12 @@ impl Wait<'_> {
         let mut moves = Moves::default();
         moves.target = self.drained.map(str::to_owned);
         let request = Request::of(&moves);
-        let total = self.order["slots"].as_u64().unwrap_or_default();
+        let total = self.order.slots;
         let (begun, mut display) = (Instant::now(), Display::new(total));
         let (mut failures, mut slots_left, mut slots_moved_at) = (0, total, None);
         loop {
-            let Ok(left) = request_or_exit_code(self.node.clone(), &request, exit::UNKNOWN) else {
+            let response = request_or_exit_code(self.node.clone(), &request, exit::UNKNOWN).ok();
+            let Some((Ok(Progress { left, .. }), last)) = response.map(|last| (parse(&last), last)) else {
                 failures += 1;
                 if failures == FAILURES_MAX {
                     return Outcome::Unfinished("cannot read the progress of the moves".to_owned());
@@ -91,10 +92,10 @@ impl Wait<'_> {
             };
             failures = 0;
             let took = begun.elapsed();
-            match Stage::of(self.order, &left["left"]) {
+            match Stage::of(self.order, &left) {
                 Stage::Stale => {}
                 Stage::Cancelled => return Outcome::Cancelled,
-                Stage::Done => return Outcome::Moved { took, left },
+                Stage::Done => return Outcome::Moved { took, left, last },
                 Stage::Slots(slots) => {
                     slots_left = slots;
                     display.show(took, slots, String::new());
@@ -102,7 +103,7 @@ impl Wait<'_> {
                 Stage::Gateways(connections) => {
                     if took - *slots_moved_at.get_or_insert(took) >= GATEWAY_WAIT_MAX || took >= self.timeout
                     {
-                        return Outcome::Moved { took, left };
+                        return Outcome::Moved { took, left, last };
                     }
                     display.show(took, 0, format!(", {connections} connections to go"));
                 }
@@ -157,7 +158,8 @@ mod tests {
 
     #[test]
     fn only_a_current_report_without_work_left_ends_the_wait() {
-        let stage = |left: Value| Stage::of(&json!({ "version": 7 }), &left);
+        let order = parse(&json!({ "version": 7 })).unwrap();
+        let stage = |left: Value| Stage::of(&order, &parse(&left).unwrap());
         assert_eq!(stage(json!({ "version": 6, "percent": 0, "slots": 0 })), Stage::Stale);
         assert_eq!(stage(json!({ "version": 8, "percent": 0, "slots": 0 })), Stage::Cancelled);
         assert_eq!(stage(json!({ "version": 7, "percent": 100, "slots": 3 })), Stage::Slots(3));

@@ -1,11 +1,12 @@
 //! `waggle cluster top`: repeatedly shows each node's activity per second.
 
 use super::cell_tables::node_table;
-use super::{hot_spots, list, state};
-use crate::cli::request::request_or_exit_code;
-use crate::cli::table::{cell, uptime};
+use super::{hot_spots, state, uptime};
+use crate::cli::request::{parse, request_or_exit_code};
+use crate::cli::table::row;
 use crate::cli::{exit, output};
 use actors::node::commands::Status;
+use actors::node::results::{Answer, NodeStatus, Nodes, Statistics};
 use cells_operator::Request;
 use clap::Args;
 use serde_json::{Value, json};
@@ -39,22 +40,21 @@ impl Top {
         let request = Request::of(&status);
         let poll = || request_or_exit_code(node.clone(), &request, exit::UNKNOWN);
         let mut before = match poll() {
-            Ok(answer) => list(&answer["nodes"]),
+            Ok(answer) => parse::<Nodes>(&answer)?.nodes,
             Err(code) => return Ok(code),
         };
         for number in 1.. {
             wait(Duration::from_secs(self.every));
-            let (nodes, hot) = match poll() {
-                Ok(answer) => (list(&answer["nodes"]), answer["hot_spots"].clone()),
+            let answer = match poll() {
+                Ok(answer) => answer,
                 Err(code) => return Ok(code),
             };
-            let lines = rates(&before, &nodes);
+            let Answer { envelope, body: Nodes { nodes, .. }, .. } = parse(&answer)?;
+            let (rates, hot) = (rates(&before, &nodes), envelope.hot_spots.unwrap_or_default());
+            let clear = if stdout().is_terminal() { CLEAR } else { "" };
             let screen = match is_json {
-                true => format!("{}\n", json!({ "v": 1, "nodes": lines, "hot_spots": hot })),
-                false if stdout().is_terminal() => {
-                    format!("{CLEAR}{}{}\n", text(&lines), hot_spots::tables(&hot))
-                }
-                false => format!("{}{}\n", text(&lines), hot_spots::tables(&hot)),
+                true => format!("{}\n", with_rates(answer, &rates)),
+                false => format!("{clear}{}{}\n", text(&nodes, &rates), hot_spots::tables(&hot)),
             };
             let has_reader = output::print(screen.as_bytes())?;
             before = nodes;
@@ -71,64 +71,65 @@ fn wait(span: Duration) {
     thread::sleep(span);
 }
 
-/// Adds each node's per-second rates since the previous poll. A rate is null if the node did not report in either poll,
-/// or has restarted in between.
-fn rates(before: &[Value], now: &[Value]) -> Vec<Value> {
-    let before: BTreeMap<&str, &Value> =
-        before.iter().filter_map(|node| Some((node["node"].as_str()?, node))).collect();
-    let with = |node: &Value| {
-        let mut line = node.clone();
-        let earlier = before.get(node["node"].as_str().unwrap_or_default());
-        for (count, rate) in [("ordered", "ordered_per_s"), ("handed", "handed_per_s")] {
-            line[rate] = earlier.and_then(|earlier| per_second(earlier, node, count)).into();
-        }
-        line
+/// The events per second that a node has sequenced, and that it has enqueued.
+type Rates = [Option<u64>; 2];
+
+/// Returns each node's rates since the previous poll. A node has none if it did not report in either poll, or has
+/// restarted in between.
+fn rates(before: &[NodeStatus], now: &[NodeStatus]) -> Vec<Rates> {
+    let before: BTreeMap<_, _> = before.iter().map(|node| (&node.summary.row.node, &node.stats)).collect();
+    let per_second = |node: &NodeStatus, count: fn(&Statistics) -> u64| {
+        let (earlier, now) = (before.get(&node.summary.row.node)?.as_ref()?, node.stats.as_ref()?);
+        let elapsed_ms = now.uptime_ms.checked_sub(earlier.uptime_ms)?;
+        (count(now).checked_sub(count(earlier))? * 1000).checked_div(elapsed_ms)
     };
-    now.iter().map(with).collect()
+    now.iter().map(|node| [per_second(node, |of| of.ordered), per_second(node, |of| of.handed)]).collect()
 }
 
-fn per_second(earlier: &Value, now: &Value, count: &str) -> Option<u64> {
-    let since = |key: &str| now[key].as_u64()?.checked_sub(earlier[key].as_u64()?);
-    (since(count)? * 1000).checked_div(since("uptime_ms")?)
+/// Adds the rates to the nodes, which otherwise stay as they were sent.
+fn with_rates(mut answer: Value, rates: &[Rates]) -> Value {
+    for (node, &[ordered, handed]) in answer["nodes"].as_array_mut().into_iter().flatten().zip(rates) {
+        (node["ordered_per_s"], node["handed_per_s"]) = (ordered.into(), handed.into());
+    }
+    json!({ "v": 1, "nodes": answer["nodes"], "hot_spots": answer["hot_spots"] })
 }
 
-fn text(nodes: &[Value]) -> String {
-    let row = |node: &Value| {
-        let keys = ["slots", "sessions", "ordered_per_s", "handed_per_s", "slowness"];
-        let numbers = keys.map(|key| cell(&node[key]));
-        [cell(&node["node"]), state(node)].into_iter().chain(numbers).chain([uptime(node)]).collect()
-    };
+fn text(nodes: &[NodeStatus], rates: &[Rates]) -> String {
+    let rows = nodes.iter().zip(rates).map(|(NodeStatus { summary, stats, .. }, [ordered, handed])| {
+        let (sessions, slowness) = stats.as_ref().map(|stats| (stats.sessions, stats.slowness)).unzip();
+        let (node, up) = (&summary.row, stats.as_ref().map(uptime));
+        (summary, row![node.node, state(node.state), node.slots, sessions, ordered, handed, slowness, up])
+    });
     let head = ["NODE", "STATE", "SLOTS", "SESSIONS", "SEQUENCED/S", "ENQUEUED/S", "HEALTH SCORE", "UP"];
-    node_table(&head, nodes, row)
+    node_table(&head, rows)
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::tests::node;
     use super::*;
 
     #[test]
     fn columns_and_states_have_standard_names() {
-        let node =
-            json!({ "node": "n_1", "state": "gray", "ordered_per_s": 3, "handed_per_s": 9, "slowness": 2 });
+        let gray = node(json!({ "node": "n_1", "state": "gray", "slowness": 2 }));
+        let mut silent = node(json!({ "node": "n_2" }));
+        silent.stats = None;
         let expected = [
             "NODE  STATE     SLOTS  SESSIONS  SEQUENCED/S  ENQUEUED/S  HEALTH SCORE  UP",
-            "n_1   degraded  -      -         3            9           2             -",
+            "n_1   degraded  0      0         3            9           2             0s",
+            "n_2   up        0      -         -            -           -             -",
         ];
-        assert_eq!(text(&[node]), expected.join("\n"));
+        assert_eq!(text(&[gray, silent], &[[Some(3), Some(9)], [None; 2]]), expected.join("\n"));
     }
 
     #[test]
     fn computes_rates_between_polls_except_for_restarted_nodes() {
         let node = |name: &str, uptime_ms: u64, ordered: u64| {
             let handed = 10 * ordered;
-            json!({ "node": name, "uptime_ms": uptime_ms, "ordered": ordered, "handed": handed })
+            node(json!({ "node": name, "uptime_ms": uptime_ms, "ordered": ordered, "handed": handed }))
         };
         let before = [node("a", 1_000, 100), node("b", 90_000, 500)];
         let now = [node("a", 3_000, 700), node("b", 1_000, 3), node("c", 1_000, 9)];
-        let rates = rates(&before, &now);
-        let shown: Vec<_> =
-            rates.iter().map(|node| (&node["ordered_per_s"], &node["handed_per_s"])).collect();
-        assert_eq!(shown[0], (&json!(300), &json!(3_000)));
-        assert_eq!((shown[1].0, shown[2].0), (&Value::Null, &Value::Null));
+        assert_eq!(rates(&before, &now), [[Some(300), Some(3_000)], [None; 2], [None; 2]]);
     }
 }

@@ -1,25 +1,19 @@
 //! `waggle cluster trace`: lists a message's trace spans, with notes on clock accuracy.
 
-use super::list;
-use crate::cli::table::{cell, table};
+use crate::cli::table::{cell, row, table};
+use actors::node::results::{ClockRow, HopRow, MessageTrace};
 use jiff::{SignedDuration, civil::Time};
-use serde_json::Value;
 
 /// Formats a trace as a table followed by notes.
-pub(super) fn text(trace: &Value) -> String {
-    let hops = list(&trace["hops"]);
-    let first = hops.first().and_then(|hop| hop["at_us"].as_i64()).unwrap_or_default();
-    let row = |hop: &Value| {
-        let at_us = hop["at_us"].as_i64().unwrap_or_default();
+pub(super) fn text(trace: &MessageTrace) -> String {
+    let first = trace.hops.first().map_or(0, |hop| hop.at_us);
+    let rows = trace.hops.iter().map(|hop| {
         let (name, detail) = describe_span(hop);
-        vec![name, cell(&hop["node"]), clock(at_us), after(at_us - first), detail]
-    };
-    let mut lines =
-        vec![table(&["SPAN", "NODE", "AT (UTC)", "AFTER", "DETAIL"], hops.iter().map(row).collect())];
-    lines.extend(list(&trace["clocks"]).iter().map(describe_clock_offset));
-    lines.extend(
-        list(&trace["silent"]).iter().map(|node| format!("{} did not return its trace data", cell(node))),
-    );
+        row![name, hop.node, clock(hop.at_us), after(hop.at_us - first), detail]
+    });
+    let mut lines = vec![table(&["SPAN", "NODE", "AT (UTC)", "AFTER", "DETAIL"], rows.collect())];
+    lines.extend(trace.clocks.iter().map(describe_clock_offset));
+    lines.extend(trace.silent.iter().map(|node| format!("{} did not return its trace data", cell(node))));
     lines.join("\n")
 }
 
@@ -33,29 +27,27 @@ fn after(us: i64) -> String {
 }
 
 /// Returns a span's name and its details.
-fn describe_span(hop: &Value) -> (String, String) {
-    let count = hop["count"].as_u64().unwrap_or_default();
+fn describe_span(hop: &HopRow) -> (&str, String) {
+    let count = hop.count;
     let many = |what: &str| if count == 1 { format!("1 {what}") } else { format!("{count} {what}s") };
-    let kind = cell(&hop["hop"]);
-    let (name, detail) = match kind.as_str() {
+    match hop.hop.as_str() {
         "asked" => ("received", "from a client of this node".to_owned()),
-        "ordered" => ("sequenced", format!("as seq {}", cell(&hop["seq"]))),
+        "ordered" => ("sequenced", format!("as seq {}", hop.seq)),
         "durable" => ("durable", format!("stored; sent to {}", many("gateway"))),
         "arrived" => ("relayed", "to this gateway".to_owned()),
         "handed" => ("enqueued", format!("for {}", many("session"))),
         "pushed" => ("written", "to the socket of the last session to receive it".to_owned()),
         "answered" => ("acknowledged", "to the sender".to_owned()),
         other => (other, String::new()),
-    };
-    (name.to_owned(), detail)
+    }
 }
 
 /// Describes a node's clock offset and its uncertainty.
-fn describe_clock_offset(clock: &Value) -> String {
-    let ahead = clock["ahead_us"].as_i64().unwrap_or_default();
+fn describe_clock_offset(clock: &ClockRow) -> String {
+    let ahead = clock.ahead_us;
     let direction = if ahead < 0 { "behind" } else { "ahead" };
     let ms = |us: u64| format!("{}.{:03} ms", us / 1000, us % 1000);
-    let (node, unsure_us) = (cell(&clock["node"]), clock["unsure_us"].as_u64().unwrap_or_default());
+    let (node, unsure_us) = (cell(&clock.node), clock.unsure_us);
     let unsure = ms(unsure_us);
     if ahead.unsigned_abs() <= unsure_us {
         return format!("the clock of {node} is in sync to within {unsure}");
@@ -86,7 +78,7 @@ mod tests {
             ],
             "silent": ["c"],
         });
-        let output = text(&trace);
+        let output = text(&serde_json::from_value(trace).unwrap());
         let lines: Vec<&str> = output.lines().collect();
         assert_eq!(lines[1], "received  a     00:00:00.000100  +0.000 ms   from a client of this node");
         assert_eq!(lines[2], "durable   b     00:00:00.001602  +1.502 ms   stored; sent to 2 gateways");
