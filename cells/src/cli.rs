@@ -57,7 +57,7 @@ impl Cli {
         match self.command {
             Command::Serve(serve) => serve.run(),
             Command::Up(up) => up.run(),
-            Command::Admin(admin) => Ok(admin.run()),
+            Command::Admin(admin) => Ok(admin.run().unwrap_or_else(|code| code)),
             Command::Cluster(cluster) => cluster.run(),
             Command::Config(config) => config.run(),
             Command::Completions(completions) => completions.run(),

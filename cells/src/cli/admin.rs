@@ -68,36 +68,28 @@ impl SpecialCommand {
 }
 
 impl Admin {
-    pub(super) fn run(self) -> ExitCode {
-        let (node, json) = match self.options.node() {
-            Ok(node) => (node, self.options.json),
-            Err(code) => return code,
-        };
+    /// The error is the exit code of a failure that has been reported.
+    pub(super) fn run(self) -> Result<ExitCode, ExitCode> {
+        let (node, json) = (self.options.node()?, self.options.json);
         let request = match self.noun {
             AdminCommand::Defined(request) => request,
-            AdminCommand::Special(command) => return command.run(node, json),
+            AdminCommand::Special(command) => return Ok(command.run(node, json)),
         };
         let search_order =
             request.verb.strip_prefix("search.").filter(|verb| *verb != "status").map(str::to_owned);
-        let result = match list::request_all_pages(node.clone(), request.clone()) {
-            Ok(result) => result,
-            Err(code) => return code,
-        };
+        let result = list::request_all_pages(node.clone(), request.clone())?;
         for warning in result["warnings"].as_array().into_iter().flatten().filter_map(Value::as_str) {
             eprintln!("waggle: warning: {}", super::terminal::escape_lines(warning));
         }
-        let result = match regions::wait(node, &request, result) {
-            Ok(result) => result,
-            Err(code) => return code,
-        };
+        let result = regions::wait(node, &request, result)?;
         let text =
             recovery::format(&request.verb, &result).or_else(|| regions::format(&request.verb, &result));
         let text = text.filter(|_| !json);
         println!("{}", super::terminal::escape_lines(&text.unwrap_or_else(|| format_result(&result, json))));
         if regions::is_incomplete(&request.verb, &result) {
-            return ExitCode::FAILURE;
+            return Err(ExitCode::FAILURE);
         }
-        search_order.map_or(ExitCode::SUCCESS, |order| search::exit_code(&order, &result))
+        Ok(search_order.map_or(ExitCode::SUCCESS, |order| search::exit_code(&order, &result)))
     }
 }
 

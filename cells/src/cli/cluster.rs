@@ -9,7 +9,6 @@ mod progress;
 mod top;
 mod trace;
 
-use super::exit;
 use super::request::{parse, request_or_exit_code};
 use super::table::{cell, row, span, table};
 use actors::node::commands;
@@ -90,7 +89,7 @@ impl ClusterQuery {
             Self::Overrides(command) => Request::of(command),
             Self::AutoMove(command) => Request::of(command),
         };
-        let result = match request_or_exit_code(node, &request, exit::UNKNOWN) {
+        let result = match request_or_exit_code(node, &request) {
             Ok(result) => result,
             Err(code) => return Ok(code),
         };

@@ -11,12 +11,8 @@ use std::{path::PathBuf, process::ExitCode};
 
 /// Sends a request and returns its result. On failure, prints the reason to stderr and returns the exit code.
 ///
-/// `node` defaults to the operator socket in the data directory. `unknown` is the exit code for an unknown outcome.
-pub(super) fn request_or_exit_code(
-    node: Option<PathBuf>,
-    request: &Request,
-    unknown: u8,
-) -> Result<Value, ExitCode> {
+/// `node` defaults to the operator socket in the data directory.
+pub(super) fn request_or_exit_code(node: Option<PathBuf>, request: &Request) -> Result<Value, ExitCode> {
     let reply = match send_request(&node.unwrap_or_else(default_operator), request) {
         Ok(reply) => reply,
         Err(error) => {
@@ -24,7 +20,7 @@ pub(super) fn request_or_exit_code(
             return Err(ExitCode::from(match error {
                 _ if error.is_denied() => exit::DENIED,
                 OperatorClientError::NoNode(..) => exit::NO_NODE,
-                OperatorClientError::NoAnswer(..) => unknown,
+                OperatorClientError::NoAnswer(..) => exit::UNKNOWN,
             }));
         }
     };
@@ -34,7 +30,7 @@ pub(super) fn request_or_exit_code(
     eprintln!("waggle: {}", escape_lines(&reply.error.unwrap_or_default()));
     Err(match reply.kind {
         Some(OperatorErrorKind::Usage) => ExitCode::from(exit::USAGE),
-        Some(OperatorErrorKind::Unknown) => ExitCode::from(unknown),
+        Some(OperatorErrorKind::Unknown) => ExitCode::from(exit::UNKNOWN),
         _ => ExitCode::FAILURE,
     })
 }

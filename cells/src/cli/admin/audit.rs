@@ -1,9 +1,9 @@
 //! `waggle admin audit`: lists the audit log, newest entry first.
 
+use crate::cli::output;
 use crate::cli::request::request_or_exit_code;
 use crate::cli::table::{cell, table};
 use crate::cli::terminal::escape;
-use crate::cli::{exit, output};
 use actors_admin::audit::List;
 use actors_admin::audit::workspace::Entries;
 use actors_admin::command::Command;
@@ -33,7 +33,7 @@ impl Audit {
             request.args["workspace"] = workspace.into();
         }
         loop {
-            let page = match request_or_exit_code(node.clone(), &request, exit::UNKNOWN) {
+            let page = match request_or_exit_code(node.clone(), &request) {
                 Ok(page) => page,
                 Err(code) => return code,
             };

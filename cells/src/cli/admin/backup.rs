@@ -1,7 +1,7 @@
 //! `waggle admin backup` and `waggle admin restore`.
 
 use super::super::terminal::escape_lines;
-use super::super::{exit, request};
+use super::super::{exit, output, request};
 use anyhow::{Context, Result, anyhow};
 use cells_config::Sources;
 use cells_data::backup;
@@ -106,10 +106,7 @@ fn progress(activity: &'static str) -> ProgressBar {
 fn report(result: Result<Summary>, done: &str, json: bool) -> ExitCode {
     let summary = match result {
         Ok(summary) => summary,
-        Err(error) => {
-            eprintln!("waggle: {}", escape_lines(&format!("{error:#}")));
-            return ExitCode::FAILURE;
-        }
+        Err(error) => return output::fail(&error),
     };
     summary.warnings.iter().for_each(|warning| eprintln!("waggle: warning: {}", escape_lines(warning)));
     match json {

@@ -30,7 +30,7 @@ pub(super) fn wait(node: Option<PathBuf>, order: &Request, mut result: Value) ->
             shown = line;
         }
         std::thread::sleep(POLL_INTERVAL);
-        result = request_or_exit_code(node.clone(), &request, exit::UNKNOWN).map_err(|_| cannot_follow())?;
+        result = request_or_exit_code(node.clone(), &request).map_err(|_| cannot_follow())?;
         row = read(&result)?;
     }
     if *to != row.home {

@@ -78,9 +78,7 @@ impl DatabaseCommand {
             Self::Copy(copy) => return copy.run(json),
             Self::Check(database) => database.with_database(async |database| check(&database, json).await),
         };
-        let Err(error) = result else { return ExitCode::SUCCESS };
-        eprintln!("waggle: {}", terminal::escape_lines(&format!("{error:#}")));
-        ExitCode::FAILURE
+        result.map_or_else(|error| output::fail(&error), |()| ExitCode::SUCCESS)
     }
 }
 

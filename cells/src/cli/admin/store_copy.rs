@@ -1,6 +1,6 @@
 //! `waggle admin store copy`.
 
-use super::super::terminal::escape_lines;
+use super::super::output;
 use anyhow::{Context, Result};
 use cells_config::Sources;
 use cells_data::store_copy;
@@ -40,10 +40,7 @@ impl StoreCopy {
                      files.store or files.folder, or move the data directory's folder `files`"
                 );
             }
-            Err(error) => {
-                eprintln!("waggle: {}", escape_lines(&format!("{error:#}")));
-                return ExitCode::FAILURE;
-            }
+            Err(error) => return output::fail(&error),
         }
         ExitCode::SUCCESS
     }

@@ -43,7 +43,7 @@ impl MoveCommand {
             Self::Spread(given) => (Request::of(&given.command), given.timeout, None),
             Self::Release(given) => (Request::of(&given.command), given.timeout, None),
         };
-        let mut answer = match request_or_exit_code(node.clone(), &request, exit::UNKNOWN) {
+        let mut answer = match request_or_exit_code(node.clone(), &request) {
             Ok(answer) => answer,
             // The command line is valid, so the node has refused the order because of the cluster's state.
             Err(code) if code == ExitCode::from(exit::USAGE) => return Ok(ExitCode::FAILURE),

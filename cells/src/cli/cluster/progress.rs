@@ -1,6 +1,5 @@
 //! Waits until the work that an order moves has arrived, and shows the progress on stderr.
 
-use crate::cli::exit;
 use crate::cli::request::{parse, request_or_exit_code};
 use actors::node::commands::Moves;
 use actors::node::results::{GatewaysLeft, OrderPlan, Progress, WorkLeft};
@@ -81,7 +80,7 @@ impl Wait<'_> {
         let (begun, mut display) = (Instant::now(), Display::new(total));
         let (mut failures, mut slots_left, mut slots_moved_at) = (0, total, None);
         loop {
-            let response = request_or_exit_code(self.node.clone(), &request, exit::UNKNOWN).ok();
+            let response = request_or_exit_code(self.node.clone(), &request).ok();
             let Some((Ok(Progress { left, .. }), last)) = response.map(|last| (parse(&last), last)) else {
                 failures += 1;
                 if failures == FAILURES_MAX {

@@ -2,9 +2,9 @@
 
 use super::cell_tables::node_table;
 use super::{hot_spots, state, uptime};
+use crate::cli::output;
 use crate::cli::request::{parse, request_or_exit_code};
 use crate::cli::table::row;
-use crate::cli::{exit, output};
 use actors::node::commands::Status;
 use actors::node::results::{Answer, NodeStatus, Nodes, Statistics};
 use cells_operator::Request;
@@ -38,7 +38,7 @@ impl Top {
         let mut status = Status::default();
         status.hot_spots = Some(true);
         let request = Request::of(&status);
-        let poll = || request_or_exit_code(node.clone(), &request, exit::UNKNOWN);
+        let poll = || request_or_exit_code(node.clone(), &request);
         let mut before = match poll() {
             Ok(answer) => parse::<Nodes>(&answer)?.nodes,
             Err(code) => return Ok(code),
