@@ -21,8 +21,8 @@ use proto::refusal::Refusal;
 use proto::ts::{self, Micros};
 use proto::v1::item_row::What;
 use proto::v1::{Credential, ItemKind, ItemRow, MessageKind, MessageRow};
-use serde::Serialize;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 /// The start of an item's id. The report's id follows, which is the reporter's id and a hash of the message's address.
 const PREFIX: &str = "report:";
@@ -42,26 +42,37 @@ define_commands! {
     Resolve(Manager) -> Changed = "report.resolve" as "report resolve", ManageWorkspace, Change, Moderate;
 }
 
-/// A stored report.
-struct Report {
-    reporter: UserId,
+/// The data of a report's item. The deletion of a channel or a person finds the item by these names.
+#[derive(Serialize, Deserialize)]
+struct Stored {
+    reporter: String,
     author: String,
     kind: String,
-    channel: ConversationId,
+    channel: String,
     us: Micros,
+    /// Only in the reporter's log.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    note: String,
+}
+
+/// A report whose item has been validated.
+struct Report {
+    reporter: UserId,
+    channel: ConversationId,
     created_us: Micros,
+    stored: Stored,
 }
 
 impl Report {
-    fn of(row: &ItemRow) -> Option<Self> {
-        let data = data(row)?;
-        Some(Self {
-            reporter: UserId::parse(data["reporter"].as_str()?).ok()?,
-            author: data["author"].as_str()?.to_owned(),
-            kind: data["kind"].as_str()?.to_owned(),
-            channel: ConversationId::parse(data["channel"].as_str()?).ok()?,
-            us: data["us"].as_u64()?,
-            created_us: row.created_us,
+    fn of(id: &str, row: &ItemRow) -> Result<Self, StoreError> {
+        let read = || {
+            let Some(What::Credential(credential)) = &row.what else { return None };
+            let stored: Stored = serde_json::from_str(&credential.data).ok()?;
+            let (reporter, channel) = (stored.reporter.parse().ok()?, stored.channel.parse().ok()?);
+            Some(Self { reporter, channel, created_us: row.created_us, stored })
+        };
+        read().ok_or_else(|| {
+            StoreError::Damaged(format!("cannot read the report {id}; `report resolve` removes it"))
         })
     }
 
@@ -74,19 +85,14 @@ impl Report {
     }
 }
 
-fn data(row: &ItemRow) -> Option<Value> {
-    let Some(What::Credential(stored)) = &row.what else { return None };
-    serde_json::from_str(&stored.data).ok()
-}
-
 async fn put(
     context: &Context,
     log: LogId,
     id: &str,
-    data: Value,
+    data: &Stored,
     when: PutCondition,
 ) -> Result<(), Refusal> {
-    let what = Some(What::Credential(Credential { data: data.to_string(), ..Credential::default() }));
+    let what = Some(What::Credential(Credential { data: json!(data).to_string(), ..Credential::default() }));
     let keep =
         Operation::Keep { id: format!("{PREFIX}{id}"), item: ItemRow { what, ..ItemRow::default() }, when };
     match context.execute(log, LogCommand::system("", keep)).await {
@@ -150,14 +156,19 @@ impl Create {
         }
         let hash = auth::hash(&format!("{channel}:{us}"));
         let id = format!("{reporter}{}", hash[..HASH_CHARS].to_uppercase());
-        let mut report = json!({
-            "reporter": reporter.as_str(), "author": author, "kind": self.kind, "channel": channel.as_str(), "us": us,
-        });
-        put(context, log, &id, report.clone(), PutCondition::Absent).await?;
+        let mut report = Stored {
+            reporter: reporter.to_string(),
+            author,
+            kind: self.kind,
+            channel: channel.to_string(),
+            us,
+            note: String::new(),
+        };
+        put(context, log, &id, &report, PutCondition::Absent).await?;
         if let Some(note) = &self.note {
             // The ids let the deletion of the channel or the author find the note.
-            report["note"] = note.expose().into();
-            put(context, Context::user(workspace, reporter), &id, report, PutCondition::Either).await?;
+            report.note = note.expose().into();
+            put(context, Context::user(workspace, reporter), &id, &report, PutCondition::Either).await?;
         }
         Ok(Changed { id })
     }
@@ -170,8 +181,8 @@ impl List {
             manager.context.store.items(&manager.log(), ItemKind::Credential, after, PAGE_ROWS).await?;
         let mut reports = Vec::new();
         for (id, row) in &page.rows {
-            if let (Some(id), Some(report)) = (id.strip_prefix(PREFIX), Report::of(row)) {
-                reports.push(Box::pin(describe(manager, id, &report)).await?);
+            if let Some(id) = id.strip_prefix(PREFIX) {
+                reports.push(Box::pin(describe(manager, id, &Report::of(id, row)?)).await?);
             }
         }
         let next = page.rows.last().filter(|_| page.more).and_then(|(id, _)| id.strip_prefix(PREFIX));
@@ -197,13 +208,14 @@ struct Listed {
 
 async fn describe(manager: &Manager<'_>, id: &str, report: &Report) -> Result<Listed, StoreError> {
     let (context, workspace) = (manager.context, &manager.workspace);
-    let note = get(context, &Context::user(workspace, &report.reporter), id).await?.as_ref().and_then(data);
+    let note = get(context, &Context::user(workspace, &report.reporter), id).await?;
+    let note = note.map(|row| Report::of(id, &row)).transpose()?;
     let mut listed = Listed {
         id: id.to_owned(),
         reporter: report.reporter.to_string(),
-        author: report.author.clone(),
-        kind: report.kind.clone(),
-        note: note.as_ref().and_then(|data| data["note"].as_str()).unwrap_or_default().to_owned(),
+        author: report.stored.author.clone(),
+        kind: report.stored.kind.clone(),
+        note: note.map(|copy| copy.stored.note).unwrap_or_default(),
         created: report.created_us / 1_000_000,
         state: "deleted",
         ..Listed::default()
@@ -215,8 +227,9 @@ async fn describe(manager: &Manager<'_>, id: &str, report: &Report) -> Result<Li
         return Ok(Listed { state: "hidden", ..listed });
     }
     (listed.channel, listed.channel_name) = (report.channel.to_string(), conversation.name);
-    listed.ts = ts::format(report.us);
-    if let Some(row) = message(context, &Context::conversation(workspace, &report.channel), report.us).await?
+    listed.ts = ts::format(report.stored.us);
+    if let Some(row) =
+        message(context, &Context::conversation(workspace, &report.channel), report.stored.us).await?
     {
         let content = row.content.unwrap_or_default();
         listed.state = "visible";
@@ -229,20 +242,23 @@ async fn describe(manager: &Manager<'_>, id: &str, report: &Report) -> Result<Li
 impl Resolve {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
         let (context, workspace) = (manager.context, &manager.workspace);
-        let report =
-            get(context, &Context::workspace(workspace), &self.id).await?.as_ref().and_then(Report::of);
-        let report = report.ok_or_else(|| AdminError::NotFound { kind: "report", name: self.id.clone() })?;
+        let not_found = || AdminError::NotFound { kind: "report", name: self.id.clone() };
+        let row = get(context, &manager.log(), &self.id).await?.ok_or_else(not_found)?;
+        // The reporter is taken from the id, so that a damaged report can be closed too.
+        let reporter = self.id.get(..self.id.len().saturating_sub(HASH_CHARS));
+        let reporter = reporter.and_then(|id| UserId::parse(id).ok()).ok_or_else(not_found)?;
         if self.delete {
+            let report = Report::of(&self.id, &row)?;
             if !report.is_readable(context, manager.admin).await? {
                 return Err(Refusal::Named("channel_not_found").into());
             }
             let log = Context::conversation(workspace, &report.channel);
-            match delete_message(context, log, manager.sender(), report.us).await {
+            match delete_message(context, log, manager.sender(), report.stored.us).await {
                 Err(Refusal::Named("message_not_found")) => {}
                 done => done?,
             }
         }
-        for log in [Context::user(workspace, &report.reporter), Context::workspace(workspace)] {
+        for log in [Context::user(workspace, &reporter), manager.log()] {
             let remove = Operation::Drop { kind: ItemKind::Credential, id: format!("{PREFIX}{}", self.id) };
             match context.execute(log, LogCommand::system("", remove)).await {
                 Err(Refusal::Named("item_not_found")) => {}
@@ -250,5 +266,24 @@ impl Resolve {
             }
         }
         Ok(Changed { id: self.id })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_released_report_reads_and_a_damaged_one_is_an_error() {
+        let read = |data: &str| {
+            let what = Some(What::Credential(Credential { data: data.to_owned(), ..Credential::default() }));
+            Report::of("U1", &ItemRow { what, ..ItemRow::default() })
+        };
+        let released =
+            r#"{"author":"","channel":"C0123456789","kind":"spam","reporter":"U0123456789","us":7}"#;
+        assert_eq!(serde_json::to_string(&json!(read(released).unwrap().stored)).unwrap(), released);
+        for damaged in ["", "{}", &released.replace("C0", "?"), &released.replace(":7", ":null")] {
+            assert!(matches!(read(damaged), Err(StoreError::Damaged(_))), "{damaged}");
+        }
     }
 }

@@ -14,7 +14,7 @@ use actors_store::{MessageRange, READ_ROWS_MAX, StoreError};
 use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::{Content, Event, MessageRow};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -33,7 +33,7 @@ define_commands! {
 }
 
 /// The right of one operator to sign in, or to use the console.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Grant {
     /// The operator's name.
@@ -46,15 +46,10 @@ pub struct Grant {
 }
 
 impl Grant {
+    /// Returns an entry's grant. A damaged one grants nothing. It is not a store error, because a node keeps its known
+    /// sessions through those.
     fn of(content: Option<&Content>) -> Option<Self> {
-        let fields: Value = serde_json::from_str(&content?.metadata).ok()?;
-        let (who, hash) = (fields["who"].as_str()?.to_owned(), fields["hash"].as_str()?.to_owned());
-        Some(Self { who, hash, ends_us: fields["ends_us"].as_u64()?, link_us: fields["link_us"].as_u64() })
-    }
-
-    fn stored(&self) -> String {
-        json!({ "who": self.who, "hash": self.hash, "ends_us": self.ends_us, "link_us": self.link_us })
-            .to_string()
+        serde_json::from_str(&content?.metadata).ok()
     }
 }
 
@@ -140,9 +135,9 @@ impl ConsoleAccess {
         let (now_us, secret) = (self.context.host.now_us(), auth::secret::<SECRET_BYTES>(&self.context));
         let ttl = if link_us.is_some() { SESSION_TTL } else { LINK_TTL };
         let ends_us = now_us + ttl.as_micros() as Micros;
-        let grant = Grant { who: who.to_owned(), ends_us, hash: auth::hash(&secret), link_us }.stored();
+        let grant = Grant { who: who.to_owned(), ends_us, hash: auth::hash(&secret), link_us };
         let text = action.entry(now_us, &Outcome::Done, &Value::Null).to_string();
-        let row = self.audit.appender.write(Write::with_grant(text, grant)).await?;
+        let row = self.audit.appender.write(Write::with_grant(text, json!(grant).to_string())).await?;
         Ok((format!("{}-{secret}", row.us), row))
     }
 
