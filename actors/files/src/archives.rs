@@ -141,12 +141,18 @@ impl Job {
         Self { workspace, id, user, sha256: String::new(), status, attempt: Attempt::default() }
     }
 
+    fn decode(record: FileRecord) -> Result<Self, StoreError> {
+        let read = || {
+            let (workspace, id) = (record.workspace.parse().ok()?, FileId::parse(&record.file).ok()?);
+            let (status, attempt) = serde_json::from_str(&record.text).ok()?;
+            Some(Self { workspace, user: id.owner()?, id, sha256: record.sha256, status, attempt })
+        };
+        read().ok_or_else(|| StoreError::Damaged(format!("cannot read the export or import {}", record.file)))
+    }
+
     /// Reads a row, unless its job has expired or is of another generation of its workspace.
-    fn of(context: &Context, record: FileRecord, generation: u32) -> Option<Self> {
-        let (workspace, id) =
-            (WorkspaceId::parse(&record.workspace).ok()?, FileId::parse(&record.file).ok()?);
-        let (status, attempt) = serde_json::from_str(&record.text).ok()?;
-        let mut job = Self { workspace, user: id.owner()?, id, sha256: record.sha256, status, attempt };
+    fn of(context: &Context, record: FileRecord, generation: u32) -> Result<Option<Self>, StoreError> {
+        let mut job = Self::decode(record)?;
         let (now_us, written_us) = (context.host.now_us(), job.attempt.written_us);
         let runner = context.router.extensions().get::<SharedRunner>();
         let has_restarted = job.attempt.node == context.router.me().as_str()
@@ -155,7 +161,7 @@ impl Job {
             job.status.state = State::Interrupted;
         }
         let is_current = job.attempt.generation.is_none_or(|own| own == generation);
-        (is_current && now_us < job.expires_us()).then_some(job)
+        Ok((is_current && now_us < job.expires_us()).then_some(job))
     }
 
     /// Returns the job with this id.
@@ -166,14 +172,14 @@ impl Job {
     ) -> Result<Option<Self>, StoreError> {
         let record = Rows::archives(Some(workspace)).get(&*context.store, id.as_str()).await?;
         let generation = context.router.home_standing(workspace).await?.generation();
-        Ok(record.and_then(|record| Self::of(context, record, generation)))
+        record.map_or(Ok(None), |record| Self::of(context, record, generation))
     }
 
     /// Returns a workspace's jobs, newest first.
     pub async fn list(context: &Context, workspace: &WorkspaceId) -> Result<Vec<Self>, StoreError> {
         let rows = Rows::archives(Some(workspace)).all(&*context.store).await?;
         let generation = context.router.home_standing(workspace).await?.generation();
-        Ok(rows.into_iter().filter_map(|(_, record)| Self::of(context, record, generation)).collect())
+        rows.into_iter().filter_map(|(_, record)| Self::of(context, record, generation).transpose()).collect()
     }
 
     /// Returns whether the job is queued or running.
@@ -288,6 +294,11 @@ pub(super) async fn for_download(context: &Context, me: &Identity, id: &FileId) 
     Ok(job)
 }
 
+/// Removes a job whose row cannot be read. The sweep then removes its ZIP file.
+pub async fn remove_damaged(context: &Context, workspace: &WorkspaceId, id: &FileId) -> Result<(), Refusal> {
+    Rows::archives(Some(workspace)).remove(context, id.as_str()).await
+}
+
 /// Stops and removes all jobs of a workspace. A deletion calls this, because any archive may hold the deleted content.
 pub async fn forget(context: &Context, workspace: &WorkspaceId) -> Result<(), Failure> {
     let rows = Rows::archives(Some(workspace));
@@ -320,11 +331,30 @@ pub async fn sweep(context: &Context, store: &FileStore) -> Result<(), Failure> 
 async fn remove_unused_blobs(context: &Context, store: &FileStore, prefix: &str) -> Result<(), Failure> {
     for name in store.blobs.list_prefixed(FOLDER, prefix).await? {
         // The remains of an unfinished write have a suffix.
-        if let Some((workspace, id)) = BlobNames::parse(name.split('#').next().unwrap_or_default())
-            && Job::find(context, &workspace, &id).await?.is_none()
-        {
-            store.blobs.remove(&format!("{FOLDER}/{name}")).await?;
+        if let Some((workspace, id)) = BlobNames::parse(name.split('#').next().unwrap_or_default()) {
+            match Job::find(context, &workspace, &id).await {
+                Ok(None) => store.blobs.remove(&format!("{FOLDER}/{name}")).await?,
+                // A damaged row keeps its ZIP file until it expires, and must not hold up the others.
+                Ok(Some(_)) | Err(StoreError::Damaged(_)) => {}
+                Err(error) => return Err(error.into()),
+            }
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_released_row_reads_and_an_unknown_state_is_an_error() {
+        let decode = |state: &str| {
+            let file = FileId::new(1, 2, &UserId::parse("U0123456789").unwrap()).to_string();
+            let text = json!([{ "kind": "import", "state": state }, { "number": 3 }]).to_string();
+            Job::decode(FileRecord { workspace: "T0123456789".into(), file, text, ..FileRecord::default() })
+        };
+        assert_eq!(decode("done").unwrap().status.state, State::Done);
+        assert!(matches!(decode("dome"), Err(StoreError::Damaged(_))));
+    }
 }

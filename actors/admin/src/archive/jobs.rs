@@ -5,9 +5,10 @@ use crate::page::Page;
 use crate::{AdminError, arguments, define_commands, usage};
 use actors_access::auth::Identity;
 use actors_context::Context;
-use actors_files::archives::{Job, Kind, SharedRunner, State, Status};
+use actors_files::archives::{Job, Kind, SharedRunner, State, Status, remove_damaged};
 use actors_files::quota::format_size;
 use actors_files::{BlobNames, FileStore, upload};
+use actors_store::StoreError;
 use proto::id::FileId;
 use proto::refusal::Refusal;
 use serde::Serialize;
@@ -259,8 +260,10 @@ impl Delete {
             own_id(me, &self.id)?;
         }
         let id = FileId::parse(&self.id).map_err(|_| not_found(&self.id))?;
-        let job = Job::find(context, workspace, &id).await?.ok_or_else(|| not_found(&self.id))?;
-        job.remove(context).await?;
+        match Job::find(context, workspace, &id).await {
+            Err(StoreError::Damaged(_)) => remove_damaged(context, workspace, &id).await?,
+            found => found?.ok_or_else(|| not_found(&self.id))?.remove(context).await?,
+        }
         Ok(Changed { id: self.id })
     }
 }
