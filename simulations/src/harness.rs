@@ -1,12 +1,14 @@
 //! The harness builds a plan's deployments, tenants and clients in a simulated world, and operates on them as a whole.
 
 pub mod cell_network;
+pub(crate) mod connection;
 pub mod deployment;
 pub mod endpoints;
 pub mod fake_cell;
 pub mod fan_out_check;
 pub mod gossip;
 pub mod node_slot;
+pub(crate) mod operations;
 pub mod operator;
 pub mod scheduled;
 pub mod sim_database;

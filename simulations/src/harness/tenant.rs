@@ -2,6 +2,7 @@
 //!
 //! All workspaces use the same user and channel IDs, so code that omits the workspace reaches another tenant's data.
 
+use crate::harness::operations;
 use crate::invariants::no_phantom::PRELOADED_MARKER;
 use crate::invariants::tenant_isolation;
 use crate::plan;
@@ -16,7 +17,7 @@ use futures::future::try_join_all;
 use proto::{
     id::{ConversationId, UserId, WorkspaceId},
     refusal::Refusal,
-    v1::{Content, ConversationKind, TokenKind},
+    v1::{ConversationKind, TokenKind},
 };
 use std::time::Duration;
 
@@ -38,14 +39,6 @@ pub struct Tenant {
     pub channels: Vec<ConversationId>,
 }
 
-fn user_id(person: usize) -> UserId {
-    UserId::parse(&format!("U{person:010}")).expect("a valid ID")
-}
-
-fn channel_id(channel: usize) -> ConversationId {
-    ConversationId::parse(&format!("C{channel:010}")).expect("a valid ID")
-}
-
 /// Runs a setup command, retrying whenever a refusal gives a retry delay.
 async fn execute_with_retry(context: &Context, log: LogId, command: Command) -> Result<(), Refusal> {
     let command = context.router.keyed(command);
@@ -63,26 +56,26 @@ async fn execute_with_retry(context: &Context, log: LogId, command: Command) -> 
 impl Tenant {
     /// Creates a workspace with its users and conversations.
     pub async fn create(context: &Context, number: usize, plan: &plan::Workspace) -> Result<Self, Refusal> {
-        let workspace = WorkspaceId::parse(&format!("T{number:010}")).expect("a valid ID");
+        let workspace = operations::workspace_id(number);
         let tag = tenant_isolation::tag(number);
         let create = Operation::CreateWorkspace { name: tag.clone(), domain: tag };
         execute_with_retry(context, Context::workspace(&workspace), Command::system("", create)).await?;
         let mut tenant = Self { number, workspace, people: Vec::new(), channels: Vec::new() };
         let tokens = try_join_all((0..plan.people).map(|person| tenant.add(context, person))).await?;
-        tenant.people = (0..plan.people).map(user_id).zip(tokens).collect();
+        tenant.people = (0..plan.people).map(operations::user).zip(tokens).collect();
         let silent = plan.channels.iter().map(|channel| channel.silent_members).max().unwrap_or(0);
         tenant.add_silent(context, silent).await?;
         let channels = plan.channels.iter().enumerate();
         let opened = channels.map(|(channel, about)| tenant.open(context, channel, about));
         tenant.channels = try_join_all(opened).await?;
         if let Some(last) = silent.checked_sub(1) {
-            tenant.wait_for_membership(context, &user_id(SILENT_FROM + last)).await;
+            tenant.wait_for_membership(context, &operations::user(SILENT_FROM + last)).await;
         }
         Ok(tenant)
     }
 
     async fn add(&self, context: &Context, person: usize) -> Result<String, Refusal> {
-        let user = user_id(person);
+        let user = operations::user(person);
         let add = Operation::AddUser {
             user: user.clone(),
             name: format!("{}-person{person}", tenant_isolation::tag(self.number)),
@@ -100,14 +93,8 @@ impl Tenant {
         let numbers: Vec<usize> = (0..user_count).collect();
         for some in numbers.chunks(CONCURRENCY) {
             let adds = some.iter().map(|number| {
-                let add = Operation::AddUser {
-                    user: user_id(SILENT_FROM + number),
-                    name: format!("{}-silent{number}", tenant_isolation::tag(self.number)),
-                    real_name: String::new(),
-                    email: String::new(),
-                    bot_id: String::new(),
-                    admin: false,
-                };
+                let name = format!("{}-silent{number}", tenant_isolation::tag(self.number));
+                let add = operations::add_user(operations::user(SILENT_FROM + number), name);
                 execute_with_retry(context, Context::workspace(&self.workspace), Command::system("", add))
             });
             try_join_all(adds).await?;
@@ -141,13 +128,13 @@ impl Tenant {
         channel: usize,
         about: &plan::Channel,
     ) -> Result<ConversationId, Refusal> {
-        let mut members: Vec<UserId> = about.members.iter().map(|person| user_id(*person)).collect();
-        let silent = (0..about.silent_members).map(|number| user_id(SILENT_FROM + number));
+        let mut members: Vec<UserId> = about.members.iter().map(|person| operations::user(*person)).collect();
+        let silent = (0..about.silent_members).map(|number| operations::user(SILENT_FROM + number));
         members.extend(silent);
         let kind = if about.private { ConversationKind::Private } else { ConversationKind::Public };
         let name = format!("{}-room{channel}", tenant_isolation::tag(self.number));
         let first = members.first().cloned();
-        let plan = NewConversation { channel: channel_id(channel), name, kind, members };
+        let plan = NewConversation { channel: operations::channel_id(channel), name, kind, members };
         let opened = create_conversation::open(context, &self.workspace, first.as_ref(), plan).await?;
         self.preload_messages(context, &opened.channel, about.aged).await?;
         Ok(opened.channel)
@@ -165,10 +152,8 @@ impl Tenant {
         for some in numbers.chunks(CONCURRENCY) {
             let posts = some.iter().map(|number| {
                 let text = format!("{}{PRELOADED_MARKER}{number}", tenant_isolation::tag(self.number));
-                let content = Content { text, ..Content::default() };
-                let client_msg_id = String::new();
-                let post = Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id };
-                execute_with_retry(context, log.clone(), Command::by(&user_id(0), post))
+                let post = operations::post(text);
+                execute_with_retry(context, log.clone(), Command::by(&operations::user(0), post))
             });
             try_join_all(posts).await?;
         }

@@ -47,22 +47,23 @@ pub mod read_caches;
 mod region_episodes;
 mod region_users;
 pub mod regions;
-pub(crate) mod subscriber;
+mod subscriber;
 pub mod write_behind;
 mod wrong_views;
 
+use crate::harness::operations;
 use crate::{
     scenarios::Settings,
     world::{World, machine::Hardware, report::Violation},
 };
 use actors_channel::router::Router;
 use actors_context::Context;
-use actors_model::command::{Command, Operation};
+use actors_model::command::Command;
 use actors_store::LogId;
 use cluster::host::Entropy;
 use fixture::{FailoverCluster, NODES_MIN};
 use parking_lot::{Mutex, MutexGuard};
-use proto::v1::{Content, Event, event::Body};
+use proto::v1::{Event, event::Body};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -205,10 +206,7 @@ struct AckedPost {
 
 /// Retries a post with the same key until it is acknowledged.
 async fn post(fixture: &FailoverCluster, log: &LogId, person: usize, text: &str, rng: &Entropy) -> AckedPost {
-    let content = Content { text: text.to_owned(), ..Content::default() };
-    let verb =
-        Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
-    let command = Command::by(&fixture::user(person), verb).keyed(format!("key-{text}"));
+    let command = Command::by(&fixture::user(person), operations::post(text)).keyed(format!("key-{text}"));
     retry_until_acked(fixture, log, command, text, rng).await
 }
 

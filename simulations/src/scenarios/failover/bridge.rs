@@ -3,12 +3,12 @@
 use super::cell_traffic::Cluster;
 use super::fixture::user;
 use super::{SharedHistory, subscriber};
+use crate::harness::operations;
 use crate::invariants::{cell_isolation, convergence, fan_out};
 use crate::world::machine::Crash;
 use crate::world::report::Violation;
-use actors_model::command::{Command, Operation};
+use actors_model::command::Command;
 use cluster::node::CellId;
-use proto::v1::Content;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -95,9 +95,7 @@ impl Episode<'_> {
     async fn post(&self, readers: &[usize], limit: Duration, although: &str) -> Result<(), Violation> {
         let Cluster { world, logs, rng, .. } = self.cluster;
         let context = self.cluster.node(self.writers[rng.below(self.writers.len() as u64) as usize]).context;
-        let content = Content { text: format!("{:?}", world.now()), ..Content::default() };
-        let post =
-            Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
+        let post = operations::post(format!("{:?}", world.now()));
         let posts = logs.iter().map(|log| context.execute(log.clone(), Command::by(&user(0), post.clone())));
         let acks = futures::future::try_join_all(posts.collect::<Vec<_>>()).await;
         let acks =

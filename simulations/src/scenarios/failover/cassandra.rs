@@ -17,6 +17,7 @@ use super::{
 };
 use crate::fold::ConversationFold;
 use crate::fold::compare::{self, Effort};
+use crate::harness::operations;
 use crate::harness::sim_database::{Condition, LATE_MAX, SimDatabase};
 use crate::invariants::{availability, deletion, durability, idempotency, liveness, log_integrity};
 use crate::invariants::{send_order, views};
@@ -30,7 +31,7 @@ use actors_model::command::{Command, Operation};
 use actors_store::{LogId, Store, StoreError};
 use cluster::host::{Entropy, FaultPoint};
 use parking_lot::Mutex;
-use proto::v1::{Content, Event};
+use proto::v1::Event;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -203,17 +204,11 @@ pub(crate) fn next_operation(
     number: u64,
     rng: &Entropy,
 ) -> Operation {
-    let content = |text: String| Content { text, ..Content::default() };
-    let post = |thread_us| Operation::Post {
-        content: content(text.to_owned()),
-        thread_us,
-        reply_broadcast: false,
-        client_msg_id: String::new(),
-    };
+    let post = |thread_us| operations::reply(text, thread_us);
     let Some(&(target_us, ref original)) = newest else { return post(0) };
     match rng.below(8) {
         0 | 1 => Operation::Delete { target_us },
-        2 => Operation::Edit { target_us, content: content(format!("{original} edit {number}")) },
+        2 => Operation::Edit { target_us, content: operations::content(format!("{original} edit {number}")) },
         3 => Operation::React { target_us, name: format!("emoji{number}") },
         4 => post(target_us),
         _ => post(0),

@@ -4,6 +4,7 @@ use super::cassandra::{History, read_log};
 use super::cassandra_reader::undamaged;
 use super::fixture::{FailoverCluster, user, workspace};
 use super::retry_until_acked;
+use crate::harness::operations;
 use crate::harness::sim_database::{Condition, LATE_MAX, SimDatabase};
 use crate::invariants::{availability, durability, views};
 use crate::world::World;
@@ -16,7 +17,7 @@ use actors_store::{Append, BatchId, LogId, Store};
 use futures::future::{join_all, try_join_all};
 use parking_lot::Mutex;
 use proto::id::ConversationId;
-use proto::v1::{Content, Event, Posted, event::Body};
+use proto::v1::{Event, Posted, event::Body};
 use std::time::Duration;
 
 /// Number of posts whose statements are counted, and the time between them.
@@ -36,11 +37,8 @@ pub(super) async fn count_statements(fixture: &FailoverCluster, database: &SimDa
     let (world, logs, rng) = (&fixture.world, &fixture.logs(), &fixture.world.entropy("counted"));
     let post = |number: u32| async move {
         world.sleep(POST_GAP * number).await;
-        let content = Content { text: "counted".into(), ..Content::default() };
-        let post =
-            Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
         let key = format!("counted-{}", rng.next_u64());
-        let command = Command::by(&user(0), post).keyed(key.clone());
+        let command = Command::by(&user(0), operations::post("counted")).keyed(key.clone());
         retry_until_acked(fixture, &logs[number as usize % logs.len()], command, &key, rng).await
     };
     // The counts are taken between the last two checks that follow the claims of the slots.

@@ -7,6 +7,7 @@
 
 use super::fixture::{FailoverCluster, NODES_MIN, user};
 use super::{CLIENT_TIMEOUT, POLL_INTERVAL, SharedHistory, USERS, subscriber};
+use crate::harness::operations;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::{Crash, Hardware, MachineIncarnation};
@@ -15,9 +16,8 @@ use actors::node::Node;
 use actors::node::trace::sampled::Trace;
 use actors_admin::audit::Caller;
 use actors_admin::audit::console::ConsoleAccess;
-use actors_model::command::{Command, Operation};
+use actors_model::command::Command;
 use futures::future::join_all;
-use proto::v1::Content;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -121,10 +121,9 @@ async fn trace_post(
     is_calm: bool,
 ) -> Result<(), Violation> {
     let traces = exporters.entry(node.me.boot.0).or_insert_with(|| node.start_tracing(1, TRACES_MAX));
-    let content = Content { text: "traced".to_owned(), ..Content::default() };
-    let verb =
-        Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
-    let posting = Box::pin(node.context.execute(fixture.logs()[0].clone(), Command::by(&user(0), verb)));
+    let posting = Box::pin(
+        node.context.execute(fixture.logs()[0].clone(), Command::by(&user(0), operations::post("traced"))),
+    );
     let Some(Ok(done)) = fixture.with_timeout(*incarnation, CLIENT_TIMEOUT, posting).await else {
         return Violation::unless(!is_calm, CHECK, || "a post failed while no fault was active".to_owned());
     };

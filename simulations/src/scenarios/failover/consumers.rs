@@ -12,6 +12,7 @@ use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
 use super::{
     CAUGHT_UP_WITHIN, CLIENT_TIMEOUT, POLL_INTERVAL, POST_GAP_MS_MAX, USERS, post, retry_until_acked,
 };
+use crate::harness::operations;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::{Crash, Hardware};
@@ -27,7 +28,6 @@ use cluster::host::Entropy;
 use cluster::ownership::slots::Slot;
 use parking_lot::Mutex;
 use proto::ts::Micros;
-use proto::v1::Content;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -223,7 +223,7 @@ async fn write(fixture: &FailoverCluster, history: &Mutex<History>, person: usiz
         if is_searched {
             Box::pin(expect_matches(fixture, log, &word, 1, &rng)).await;
         }
-        let content = Content { text: EDITED.to_owned(), ..Content::default() };
+        let content = operations::content(EDITED);
         let (change, is_edited) = match rng.below(5) {
             0 => (Some(Operation::Delete { target_us }), None),
             1 => (Some(Operation::Edit { target_us, content }), Some(true)),

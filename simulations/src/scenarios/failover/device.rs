@@ -2,22 +2,17 @@
 
 use super::POLL_INTERVAL;
 use super::fixture::{FailoverCluster, user, workspace};
-use super::subscriber::{ChannelSocket, PING};
+use crate::harness::connection;
 use actors_model::login::Login;
 use actors_model::scopes::Scopes;
-use actors_session::session::{self, Incoming};
+use actors_session::session::Incoming;
 use cluster::host::Host;
 use parking_lot::{Mutex, MutexGuard};
 use proto::frame::{self, WireForm};
-use proto::v1::{
-    Activity, ClientFrame, Hello, Watch, client_frame::Frame as Ask, server_frame::Frame as Say,
-};
+use proto::v1::{Activity, Hello, Watch, client_frame::Frame as Ask, server_frame::Frame as Say};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::mpsc;
 
-/// Maximum number of frames queued in each direction.
-const FRAMES_MAX: usize = 64;
 /// Delay before a device replaces a lost connection. It is longer than the grace for an ordinary disconnection.
 const RECONNECT_DELAY: Duration = Duration::from_secs(3);
 
@@ -87,18 +82,8 @@ impl Device {
         };
         let (incarnation, node) = fixture.node(number)?;
         let permit = node.gateway.try_admit().ok()?;
-        let ((to_server, incoming), (out, mut from_server)) =
-            (mpsc::channel(FRAMES_MAX), mpsc::channel(FRAMES_MAX));
-        let (shard, socket) = (permit.shard(), ChannelSocket { incoming, out });
-        node.context.host.spawn_on(
-            shard,
-            "session",
-            session::run(permit, socket, WireForm::Proto, Some(login)),
-        );
-        let send = |ask| {
-            let bytes = frame::encode_client(&ClientFrame { id: 0, frame: Some(ask) }, WireForm::Proto);
-            to_server.try_send(Incoming::Binary(bytes.into())).ok()
-        };
+        let (to_server, mut from_server) = connection::open(&node, permit, Some(login));
+        let send = |ask| to_server.try_send(connection::encode(0, ask)).ok();
         greeting.into_iter().try_for_each(send)?;
         while fixture.world.is_running(incarnation) {
             let received = fixture.with_timeout(incarnation, POLL_INTERVAL, from_server.recv()).await;
@@ -113,7 +98,7 @@ impl Device {
             }
             let Some(received) = received else { continue };
             let bytes = received?;
-            if bytes.first() == Some(&PING) {
+            if connection::is_ping(&bytes) {
                 to_server.try_send(Incoming::Pong).ok()?;
             } else if let Some(payload) = frame::binary_payload(&bytes) {
                 record(&mut state, frame::decode_server(&payload, WireForm::Proto).ok()?.frame?, now);

@@ -9,6 +9,7 @@
 
 use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
 use super::{ANSWERED_WITHIN, POLL_INTERVAL, USERS, text_of};
+use crate::harness::operations;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::hooked_store::ReadCounter;
@@ -26,7 +27,7 @@ use actors_store::LogId;
 use cluster::host::Entropy;
 use futures::future::{try_join, try_join_all};
 use proto::v1::item_row::What;
-use proto::v1::{Content, DirectoryQuery, DirectoryResults, ItemRow, Scheduled, UserRow};
+use proto::v1::{DirectoryQuery, DirectoryResults, ItemRow, Scheduled, UserRow};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -181,7 +182,7 @@ async fn check_dormancy(fixture: &FailoverCluster, log: &LogId) -> Result<(), Vi
     })?;
 
     let post_at_us = node.context.host.now_us() + 2 * DORMANT_AFTER.as_micros() as u64;
-    let content = Some(Content { text: "later".into(), ..Content::default() });
+    let content = Some(operations::content("later"));
     let scheduled =
         Scheduled { channel: log.channel.to_string(), post_at_us, content, ..Scheduled::default() };
     let item = ItemRow { what: Some(What::Scheduled(scheduled)), ..ItemRow::default() };

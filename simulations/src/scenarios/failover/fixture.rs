@@ -2,9 +2,10 @@
 //! store.
 
 use super::{POLL_INTERVAL, is_owned};
-use crate::harness::cell_network;
 use crate::harness::cell_network::{CellNetwork, Topology};
+pub(super) use crate::harness::operations::{user, workspace};
 use crate::harness::sim_database::SimDatabase;
+use crate::harness::{cell_network, operations};
 use crate::world::World;
 use crate::world::hooked_store::{HookedStore, StoreHook};
 use crate::world::machine::{Crash, Hardware, MachineId, MachineIncarnation};
@@ -12,8 +13,6 @@ use crate::world::report::Violation;
 use actors::node::Node;
 use actors_channel::config::Config;
 use actors_context::Context;
-use actors_conversations::create_conversation;
-use actors_conversations::create_conversation::NewConversation;
 use actors_model::command::{Command, Operation};
 use actors_store::memory::MemoryStore;
 use actors_store::{LogId, READ_ROWS_MAX, Store};
@@ -21,11 +20,7 @@ use cluster::host::Entropy;
 use cluster::node::NodeId;
 use cluster::transport::link::roles::{Role, Roles};
 use parking_lot::{Mutex, MutexGuard};
-use proto::{
-    id::{ConversationId, UserId, WorkspaceId},
-    ts,
-    v1::{ConversationKind, Event},
-};
+use proto::{ts, v1::Event};
 use serde_json::{Value, json};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -85,14 +80,6 @@ pub(super) struct FailoverCluster {
 fn name(nodes: usize, number: usize) -> NodeId {
     let letter = if number < nodes { 'n' } else { 'g' };
     NodeId::parse(&format!("{letter}{number}")).expect("a valid name")
-}
-
-pub(super) fn user(person: usize) -> UserId {
-    UserId::parse(&format!("U{person:0>10}")).expect("a valid ID")
-}
-
-pub(super) fn workspace() -> WorkspaceId {
-    WorkspaceId::parse("T0000000001").expect("a valid ID")
 }
 
 impl FailoverCluster {
@@ -443,28 +430,14 @@ impl FailoverCluster {
         let make = Operation::CreateWorkspace { name: "Town".into(), domain: "town".into() };
         context.execute(log.clone(), Command::system("make", make)).await.expect("no fault is active");
         for person in 0..user_count {
-            let verb = Operation::AddUser {
-                user: user(person),
-                name: format!("p{person}"),
-                real_name: String::new(),
-                email: String::new(),
-                bot_id: String::new(),
-                admin: false,
-            };
+            let verb = operations::add_user(user(person), format!("p{person}"));
             let add = Command::system(format!("add-{person}"), verb);
             context.execute(log.clone(), add).await.expect("no fault is active");
         }
-        let mut logs = Vec::new();
+        let (mut logs, members) = (Vec::new(), Vec::from_iter(0..user_count));
         for number in 0..CHANNELS {
-            let channel = ConversationId::parse(&context.mint('C')).expect("a valid ID");
-            let plan = NewConversation {
-                channel: channel.clone(),
-                name: format!("c{number}"),
-                kind: ConversationKind::Public,
-                members: (0..user_count).map(user).collect(),
-            };
-            create_conversation::open(&context, &workspace(), None, plan).await.expect("no fault is active");
-            logs.push(LogId::new(workspace(), channel));
+            let log = operations::mint_log(&context);
+            logs.push(operations::create_channel(&context, log, format!("c{number}"), &members).await);
         }
         self.logs.get_or_init(|| logs).clone()
     }

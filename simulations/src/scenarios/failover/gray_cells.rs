@@ -2,6 +2,7 @@
 //! drain must empty it, end after its recovery, and give way to an operator.
 
 use super::cell_traffic::{CELLS, Cluster};
+use crate::harness::operations;
 use crate::world::hooked_store::StoreHook;
 use crate::world::machine::MachineId;
 use crate::world::{World, report::Violation};
@@ -16,7 +17,6 @@ use cluster::ownership::layout::{DrainOrigin, DrainTarget, Order};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::{Mutex, MutexGuard};
-use proto::id::{UserId, WorkspaceId};
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
@@ -144,23 +144,15 @@ pub(super) async fn run(cluster: &Cluster, trouble: Trouble, faults: &AppendFaul
 
 /// Creates a workspace in a node's cell, and keeps adding users to it through that node.
 fn start_commands(cluster: &Cluster, number: usize, interval: Duration) {
-    let mut workspaces =
-        (2..).map(|number| WorkspaceId::parse(&format!("T{number:010}")).expect("a valid ID"));
+    let mut workspaces = (2..).map(operations::workspace_id);
     let workspace = workspaces.find(|workspace| cluster.home_of(workspace) == cluster.cell_of(number));
     let log = Context::workspace(&workspace.expect("every cell has blocks"));
     let (context, world) = (cluster.node(number).context, cluster.world.clone());
     cluster.clients.spawn("commands", async move {
         let create = Operation::CreateWorkspace { name: format!("w{number}"), domain: format!("w{number}") };
         context.execute(log.clone(), Command::system("", create)).await.expect("no fault is active");
-        for person in 0u64.. {
-            let add = Operation::AddUser {
-                user: UserId::parse(&format!("U{person:010}")).expect("a valid ID"),
-                name: format!("p{person}"),
-                real_name: String::new(),
-                email: String::new(),
-                bot_id: String::new(),
-                admin: false,
-            };
+        for person in 0.. {
+            let add = operations::add_user(operations::user(person), format!("p{person}"));
             // The nodes record the outcome, so nothing waits for it here.
             let command = context.router.keyed(Command::system("", add));
             let (reply, answer) = tokio::sync::oneshot::channel();

@@ -3,15 +3,15 @@
 
 use super::fixture::{FailoverCluster, NODES_MIN, user};
 use super::{CLIENT_TIMEOUT, SharedHistory, post, subscriber, text_of};
+use crate::harness::operations;
 use crate::invariants::{convergence, fan_out, idempotency, refusal_not_applied};
 use crate::scenarios::Settings;
 use crate::world::{World, machine::Hardware, report::Violation};
-use actors_model::command::{Command, Operation};
+use actors_model::command::Command;
 use actors_store::LogId;
 use cluster::host::{Entropy, FaultPoint};
 use futures::future::join;
 use proto::refusal::Refusal;
-use proto::v1::Content;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -98,10 +98,7 @@ async fn check_lost_response(fixture: &FailoverCluster, log: &LogId, rng: &Entro
     let copies = async || fixture.read_log(log).await.iter().filter(|event| text_of(event) == TEXT).count();
     owners().for_each(|owner| world.set_stream_delay(owner, gateway, Some((SLOW, SLOW))));
 
-    let content = Content { text: TEXT.to_owned(), ..Content::default() };
-    let verb =
-        Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
-    let command = Command::by(&user(0), verb).keyed(TEXT);
+    let command = Command::by(&user(0), operations::post(TEXT)).keyed(TEXT);
     let (incarnation, node) = fixture.node(GATEWAY).expect("no fault has ended this node");
     let posting = node.context.execute(log.clone(), command.clone());
     let cutting = async {

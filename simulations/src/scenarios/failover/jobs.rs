@@ -9,6 +9,7 @@
 
 use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
 use super::{CLIENT_TIMEOUT, POLL_INTERVAL, post, retry_until_acked};
+use crate::harness::operations;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::clock::Skew;
@@ -28,7 +29,7 @@ use actors_store::{LogId, MessageRange, READ_ROWS_MAX, Store};
 use cluster::host::Entropy;
 use proto::id::{FileId, UserId};
 use proto::v1::item_row::What;
-use proto::v1::{Content, File, ItemRow, KeptFile, Scheduled};
+use proto::v1::{File, ItemRow, KeptFile, Scheduled};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
@@ -132,7 +133,7 @@ impl Scenario {
         let file = Some(File { id: id.to_string(), ..File::default() });
         let mut items = vec![(id.to_string(), What::KeptFile(KeptFile { file, ..KeptFile::default() }))];
         for (name, delay_us) in [("near", self.rng.below(10_000_000)), ("distant", DAY_US)] {
-            let content = Some(Content { text: name.to_owned(), ..Content::default() });
+            let content = Some(operations::content(name));
             let (channel, post_at_us) = (self.logs[1].channel.to_string(), now_us + delay_us);
             let scheduled = Scheduled { channel, content, post_at_us, ..Scheduled::default() };
             items.push((format!("{name}-{round}"), What::Scheduled(scheduled)));

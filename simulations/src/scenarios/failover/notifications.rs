@@ -10,6 +10,7 @@
 
 use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
 use super::{POLL_INTERVAL, inbox, post, retry_until_acked};
+use crate::harness::operations;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::{Crash, Hardware, MachineIncarnation};
@@ -191,12 +192,7 @@ async fn write(
         world.sleep(random_span(&rng, 2 * span.as_millis() as u64 / MENTIONS as u64)).await;
         let (log, text) = (&logs[rng.below(logs.len() as u64) as usize], format!("{person}-{number}"));
         Box::pin(post(fixture, log, person, &format!("plain-{text}"), &rng)).await;
-        let content = proto::v1::Content {
-            text: format!("<@{}> {text}", user((person + 1) % USERS)),
-            ..Default::default()
-        };
-        let verb =
-            Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
+        let verb = operations::post(format!("<@{}> {text}", user((person + 1) % USERS)));
         let command = Command::by(&user(person), verb).keyed(format!("mention-{text}"));
         let target_us = Box::pin(retry_until_acked(fixture, log, command, &text, &rng)).await.us;
         let mut deleted = None;
@@ -210,13 +206,7 @@ async fn write(
         } else {
             let has_reply = number % REPLY_INTERVAL == 0;
             if has_reply {
-                let content = proto::v1::Content { text: format!("reply-{text}"), ..Default::default() };
-                let verb = Operation::Post {
-                    content,
-                    thread_us: target_us,
-                    reply_broadcast: false,
-                    client_msg_id: String::new(),
-                };
+                let verb = operations::reply(format!("reply-{text}"), target_us);
                 let reply = Command::by(&user(person), verb).keyed(format!("reply-{text}"));
                 Box::pin(retry_until_acked(fixture, log, reply, &text, &rng)).await;
                 world.count("notifications.replies", 1);

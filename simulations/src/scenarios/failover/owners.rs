@@ -2,12 +2,12 @@
 
 use super::POLL_INTERVAL;
 use super::fixture::{FailoverCluster, user};
+use crate::harness::operations;
 use crate::world::report::Violation;
 use actors_channel::router::Router;
 use actors_context::placement::Placement;
 use actors_store::LogId;
 use cluster::ownership::claimant::read_rows;
-use proto::id::{UserId, WorkspaceId};
 use serde_json::Value;
 use std::{collections::BTreeSet, time::Duration};
 
@@ -38,16 +38,11 @@ impl FailoverCluster {
     /// Returns whether any node advertises this node as some user's preferred gateway.
     pub(super) fn is_preferred_gateway(&self, number: usize) -> bool {
         let url = format!("ws://{}/", self.name(number));
-        let workspace = |number| WorkspaceId::parse(&format!("T{number:0>10}")).expect("a valid ID");
-        let users =
-            (0..WORKSPACES).flat_map(|at| (0..USERS).map(move |person| (workspace(at), user(person))));
-        let users: Vec<(WorkspaceId, UserId)> = users.collect();
-        let names = |by: Placement| {
-            users
-                .iter()
-                .any(|(at, user)| by.preferred_url(at, user, "").is_some_and(|preferred| preferred == url))
+        let names = |by: &Placement, workspace| {
+            (0..USERS).any(|person| by.preferred_url(&workspace, &user(person), "").as_ref() == Some(&url))
         };
-        self.running().any(|(_, node)| names(node.context.placement))
+        let workspaces = || (0..WORKSPACES).map(operations::workspace_id);
+        self.running().any(|(_, node)| workspaces().any(|at| names(&node.context.placement, at)))
     }
 
     /// Returns the number of slots that each node owns according to the store.

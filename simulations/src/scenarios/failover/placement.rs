@@ -4,23 +4,21 @@
 //! No post is lost, doubled or refused, every subscriber receives every event, and no block leaves its cell.
 
 use super::cell_traffic::Cluster;
-use super::fixture::{FailoverCluster, user, workspace};
+use super::fixture::{FailoverCluster, workspace};
 use super::gray_cells::AppendFaults;
 use super::{POLL_INTERVAL, SharedHistory, USERS, check_logs, post, subscriber, write};
+use crate::harness::operations;
 use crate::invariants::cell_placement::{self, Owners};
 use crate::scenarios::Settings;
 use crate::world::machine::{Crash, Hardware};
 use crate::world::{World, report::Violation};
 use actors_channel::config::Config;
 use actors_channel::router::Router;
-use actors_conversations::create_conversation::{self, NewConversation};
 use actors_store::LogId;
 use cluster::node::NodeId;
 use cluster::ownership::claimant::read_rows;
 use cluster::ownership::slots::Slot;
 use futures::future::join_all;
-use proto::id::ConversationId;
-use proto::v1::ConversationKind;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -138,15 +136,9 @@ async fn spread(cluster: &Cluster) -> Result<(), Violation> {
 
 /// Creates a channel in this slot of the workspace's block.
 async fn channel_in(cluster: &Cluster, slot: Slot) -> LogId {
-    let mut ids =
-        (0..u32::MAX).map(|number| ConversationId::parse(&format!("C{number:010}")).expect("a valid ID"));
-    let channel = ids.find(|id| Router::slot(&LogId::new(workspace(), id.clone())) == slot).expect("an ID");
-    let (name, kind) = (format!("hot{slot}"), ConversationKind::Public);
-    let plan = NewConversation { channel: channel.clone(), name, kind, members: [user(0)].into() };
-    create_conversation::open(&cluster.node(0).context, &workspace(), None, plan)
-        .await
-        .expect("no fault is active");
-    LogId::new(workspace(), channel)
+    let log_of = |number| LogId::new(workspace(), operations::channel_id(number));
+    let log = (0..usize::MAX).map(log_of).find(|log| Router::slot(log) == slot).expect("an ID");
+    operations::create_channel(&cluster.node(0).context, log, format!("hot{slot}"), &[0]).await
 }
 
 /// Two hot channels share a node, to which an operator has assigned the first. The second must move, and only once.

@@ -9,6 +9,7 @@
 
 use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
 use super::{ANSWERED_WITHIN, POLL_INTERVAL};
+use crate::harness::operations;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::{Crash, Hardware};
@@ -22,7 +23,7 @@ use actors_model::command::{Command, Operation};
 use actors_store::{LogId, MessageRange, StoreError, message_pages};
 use cluster::host::Entropy;
 use futures::future::{join, try_join, try_join_all};
-use proto::v1::{Content, TokenKind};
+use proto::v1::TokenKind;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -86,9 +87,7 @@ impl Round<'_> {
     async fn run(&self) -> Result<(), Violation> {
         let (user, name) = (user(self.number + 1), format!("round{}", self.number));
         let (own, token) = (Context::user(&workspace(), &user), format!("xoxp-{name}"));
-        let [real_name, email, bot_id] = <[String; 3]>::default();
-        let add = Operation::AddUser { user: user.clone(), name, real_name, email, bot_id, admin: false };
-        self.execute(&Context::workspace(&workspace()), add).await;
+        self.execute(&Context::workspace(&workspace()), operations::add_user(user.clone(), name)).await;
         self.execute(self.log, Operation::Invite { user: user.clone() }).await;
         let hash = auth::hash(&token);
         self.execute(
@@ -173,7 +172,7 @@ impl Round<'_> {
     async fn write(&self) -> Result<(), Violation> {
         while !self.is_over() {
             let target_us = self.recent_message().await;
-            let content = Content { text: self.rng.next_u64().to_string(), ..Content::default() };
+            let content = operations::content(self.rng.next_u64().to_string());
             let operation = match self.rng.below(7) {
                 0 => Operation::Delete { target_us },
                 1 => Operation::Edit { target_us, content },

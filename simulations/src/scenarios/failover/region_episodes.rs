@@ -1,18 +1,13 @@
 //! The episodes of the regions scenario, in the order in which each seed runs them.
 
-use super::fixture::{user, workspace};
 use super::region_users::USER_COUNT;
 use super::regions::{MARGIN, REGIONS, Regions, SETTLED_WITHIN, check, nodes_of};
 use super::{USERS, check_logs, write};
+use crate::harness::operations;
 use crate::invariants::{cell_isolation, fan_out};
 use crate::world::machine::Crash;
 use crate::world::report::Violation;
-use actors_conversations::create_conversation;
-use actors_conversations::create_conversation::NewConversation;
-use actors_store::LogId;
 use futures::future::try_join_all;
-use proto::id::ConversationId;
-use proto::v1::ConversationKind;
 use serde_json::json;
 use std::time::Duration;
 
@@ -119,13 +114,8 @@ async fn flood(regions: &Regions) -> Result<(), Violation> {
 async fn brief_outage(regions: &Regions) -> Result<(), Violation> {
     let (context, mut logs) = (regions.node(0).context, Vec::new());
     for number in 0..BUSY_CHANNELS {
-        let channel = ConversationId::parse(&context.mint('C')).expect("a valid ID");
-        logs.push(LogId::new(workspace(), channel.clone()));
-        let (name, members) = (format!("busy-{number}"), vec![user(0), user(3)]);
-        let plan = NewConversation { channel, name, kind: ConversationKind::Public, members };
-        Box::pin(create_conversation::open(&context, &workspace(), None, plan))
-            .await
-            .expect("no fault is active");
+        let log = operations::mint_log(&context);
+        logs.push(operations::create_channel(&context, log, format!("busy-{number}"), &[0, 3]).await);
     }
     regions.world.sleep(2 * SETTLED_WITHIN).await;
     let waits = || regions.world.metrics().labelled("waggle_region_catch_up_waits_total", "repair");

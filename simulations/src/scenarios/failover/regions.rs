@@ -7,17 +7,17 @@
 use super::fixture::{FailoverCluster, user};
 use super::region_users::{USER_COUNT, Users};
 use super::{CAUGHT_UP_WITHIN, POLL_INTERVAL, SharedHistory, region_episodes};
+use crate::harness::operations;
 use crate::invariants::convergence;
 use crate::scenarios::Settings;
 use crate::world::machine::{Hardware, MachineId};
 use crate::world::{World, report::Violation};
 use actors::node::Node;
 use actors_channel::config::Config;
-use actors_model::command::{Command, Operation};
+use actors_model::command::Command;
 use actors_store::LogId;
 use cluster::host::{Entropy, Host};
 use cluster::ownership::slots::Slot;
-use proto::v1::Content;
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
@@ -138,11 +138,8 @@ impl Regions {
     /// Posts a unique text of at least this size at a node, and returns its seq.
     pub(super) async fn post(&self, node: usize, log: &LogId, bytes: usize) -> Result<u64, Violation> {
         let text = format!("{:x} {}", self.rng.next_u64(), "x".repeat(bytes));
-        let content = Content { text, ..Content::default() };
-        let post =
-            Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
         let context = self.node(node).context;
-        let done = context.execute(log.clone(), Command::by(&user(0), post)).await;
+        let done = context.execute(log.clone(), Command::by(&user(0), operations::post(text))).await;
         self.world.count("messages", 1);
         done.map(|done| done.seq)
             .map_err(|refusal| convergence::INVARIANT.violation(format!("cannot post: {refusal}")))

@@ -1,47 +1,18 @@
 //! A subscribing client. When its node fails, it resumes from its cursors at another node.
 
 use super::fixture::{FailoverCluster, user, workspace};
-use super::{CLIENT_TIMEOUT, POLL_INTERVAL, SharedHistory, presence, text_of};
+use super::{CLIENT_TIMEOUT, POLL_INTERVAL, SharedHistory, device, presence, text_of};
+use crate::harness::connection;
 use crate::world::machine::MachineIncarnation;
 use crate::world::report::Violation;
 use actors::node::Node;
-use actors_model::login::Login;
-use actors_model::scopes::Scopes;
-use actors_session::session;
-use actors_session::session::{FrameSocket, Incoming, SocketError};
+use actors_session::session::Incoming;
 use actors_store::LogId;
-use bytes::Bytes;
 use proto::{
     frame::{self, WireForm},
     id::ConversationId,
-    v1::{ClientFrame, Cursor, Hello, Here, Watch, client_frame::Frame as Ask, server_frame::Frame as Say},
+    v1::{Cursor, Hello, Here, Watch, client_frame::Frame as Ask, server_frame::Frame as Say},
 };
-use tokio::sync::mpsc;
-
-/// Maximum number of frames queued for the subscriber.
-const FRAMES_MAX: usize = 64;
-
-/// The server's end of a connection.
-pub(crate) struct ChannelSocket {
-    pub(crate) incoming: mpsc::Receiver<Incoming>,
-    pub(crate) out: mpsc::Sender<Bytes>,
-}
-
-impl FrameSocket for ChannelSocket {
-    async fn next(&mut self) -> Option<Result<Incoming, SocketError>> {
-        self.incoming.recv().await.map(Ok)
-    }
-    async fn send(&mut self, frames: &[Bytes]) -> Result<(), SocketError> {
-        for frame in frames {
-            let gone = |_| SocketError::Io("the subscriber disconnected".into());
-            self.out.send(frame.clone()).await.map_err(gone)?;
-        }
-        Ok(())
-    }
-    async fn close(&mut self, _: u16, _: &str) {
-        self.incoming.close();
-    }
-}
 
 /// Stays subscribed, reconnecting as needed, until asked to leave.
 pub(super) async fn run(fixture: &FailoverCluster, history: &SharedHistory, person: usize) {
@@ -87,45 +58,28 @@ pub(super) async fn run_session(
     incarnation: MachineIncarnation,
     node: &Node,
 ) {
-    let (to_server, incoming) = mpsc::channel(FRAMES_MAX);
-    let (out, mut from_server) = mpsc::channel(FRAMES_MAX);
     let Ok(permit) = node.gateway.try_admit() else { return };
-    let login = Login {
-        workspace: workspace(),
-        user: user(person),
-        token_hash: String::new(),
-        bot_id: String::new(),
-        app_id: String::new(),
-        scopes: Scopes::Default(&[]),
-        batches_presence: false,
-        is_guest: false,
-    };
     // Log in with a ticket from any node, like a bot that got its URL from another node.
     let Some((_, issuer)) =
         (0..fixture.node_count()).find_map(|n| fixture.node((person + n) % fixture.node_count()))
     else {
         return;
     };
-    let Some(ticket) = issuer.context.tickets.issue(login) else { return };
+    let Some(ticket) = issuer.context.tickets.issue(device::login(person)) else { return };
     let redeemed =
         fixture.with_timeout(incarnation, CLIENT_TIMEOUT, node.context.tickets.redeem(&ticket)).await;
     // The issuing node may be partitioned or may crash. The client then gets a new ticket.
     let Some(Some(login)) = redeemed else { return };
-    let (shard, wire) = (permit.shard(), ChannelSocket { incoming, out });
     fixture.set_subscriber_node(person, Some(&node.me.id));
-    node.context.host.spawn_on(shard, "session", session::run(permit, wire, WireForm::Proto, Some(login)));
+    let (to_server, mut from_server) = connection::open(node, permit, Some(login));
     let cursors = cursors(fixture, history, person);
-    let hello = ClientFrame { id: 1, frame: Some(Ask::Hello(Hello { cursors, ..Hello::default() })) };
-    let hello = frame::encode_client(&hello, WireForm::Proto);
-    let _ = to_server.send(Incoming::Binary(hello.into())).await;
+    let _ = to_server.send(connection::encode(1, Ask::Hello(Hello { cursors, ..Hello::default() }))).await;
     history.lock().presence.remove(&person);
-    let watch = ClientFrame { id: 2, frame: Some(Ask::Watch(Watch { users: presence::watched() })) };
-    let watch = frame::encode_client(&watch, WireForm::Proto);
-    let _ = to_server.send(Incoming::Binary(watch.into())).await;
+    let _ = to_server.send(connection::encode(2, Ask::Watch(Watch { users: presence::watched() }))).await;
     while !history.must_leave(person)
         && let Some(Some(bytes)) = fixture.with_timeout(incarnation, CLIENT_TIMEOUT, from_server.recv()).await
     {
-        if bytes.first() == Some(&PING) {
+        if connection::is_ping(&bytes) {
             let _ = to_server.send(Incoming::Pong).await;
         } else if let Some(Err(violation)) =
             frame::binary_payload(&bytes).map(|payload| handle_frame(history, person, &payload))
@@ -166,6 +120,3 @@ fn handle_frame(history: &SharedHistory, person: usize, payload: &[u8]) -> Resul
     }
     Ok(())
 }
-
-/// First byte of a WebSocket ping frame.
-pub(crate) const PING: u8 = 0x89;

@@ -5,8 +5,8 @@
 //! order sent, and that all journals end up empty.
 
 use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
-use super::subscriber::{ChannelSocket, PING};
 use super::{CAUGHT_UP_WITHIN, CLIENT_TIMEOUT, POLL_INTERVAL, USERS, text_of};
+use crate::harness::{connection, operations};
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::disk::{POWER_LOSS_MODES, SimDisk};
@@ -14,20 +14,17 @@ use crate::world::machine::{Crash, Hardware, MachineIncarnation};
 use crate::world::report::Violation;
 use actors::node::Node;
 use actors_model::login::Login;
-use actors_session::session::{self, Incoming};
+use actors_session::session::Incoming;
 use actors_store::LogId;
 use cells_store_redb::RedbJournal;
 use cluster::host::Entropy;
 use parking_lot::Mutex;
 use proto::frame::{self, WireForm};
-use proto::v1::{
-    ClientFrame, Content, Hello, Post, UserRow, client_frame::Frame as Ask, server_frame::Frame as Say,
-};
+use proto::v1::{Hello, Post, UserRow, client_frame::Frame as Ask, server_frame::Frame as Say};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::mpsc;
 
 const CHECK: &str = "write-behind";
 /// Default duration, in virtual hours.
@@ -38,8 +35,6 @@ const BURST_MAX: u64 = 5;
 const BURST_GAP_MS_MAX: u64 = 1500;
 /// Maximum duration of a store outage, and of the calm after it.
 const OUTAGE_MS_MAX: u64 = 8000;
-/// Maximum number of frames queued in either direction of a connection.
-const FRAMES_MAX: usize = 64;
 
 #[derive(Default)]
 struct History {
@@ -160,16 +155,9 @@ impl Writer {
     async fn run_session(&mut self, incarnation: MachineIncarnation, node: &Node) -> Option<()> {
         node.gateway.write_behind()?;
         let permit = node.gateway.try_admit().ok()?;
-        let ((to_server, incoming), (out, mut from_server)) =
-            (mpsc::channel(FRAMES_MAX), mpsc::channel(FRAMES_MAX));
         let login = Login::of_bot(&workspace(), &user(self.person), &UserRow::default());
-        let shard = permit.shard();
-        let session = session::run(permit, ChannelSocket { incoming, out }, WireForm::Proto, Some(login));
-        node.context.host.spawn_on(shard, "session", session);
-        let send = |id, ask| {
-            let bytes = frame::encode_client(&ClientFrame { id, frame: Some(ask) }, WireForm::Proto);
-            to_server.try_send(Incoming::Binary(bytes.into())).ok()
-        };
+        let (to_server, mut from_server) = connection::open(node, permit, Some(login));
+        let send = |id, ask| to_server.try_send(connection::encode(id, ask)).ok();
         send(0, Ask::Hello(Hello::default()))?;
         while !self.history.lock().is_over {
             if self.unanswered.is_empty() {
@@ -180,7 +168,7 @@ impl Writer {
             while !waiting.is_empty() {
                 let bytes =
                     self.fixture.with_timeout(incarnation, CLIENT_TIMEOUT, from_server.recv()).await??;
-                if bytes.first() == Some(&PING) {
+                if connection::is_ping(&bytes) {
                     to_server.try_send(Incoming::Pong).ok()?;
                 } else if let Some(payload) = frame::binary_payload(&bytes) {
                     let server = frame::decode_server(&payload, WireForm::Proto).expect("a valid frame");
@@ -201,10 +189,7 @@ impl Writer {
             let post = Post {
                 channel: logs[self.rng.below(2) as usize].channel.to_string(),
                 key: proto::key::mint(now_us, u128::from(self.rng.next_u64()) << 64),
-                content: Some(Content {
-                    text: format!("{}-{:08}", self.person, self.sent),
-                    ..Content::default()
-                }),
+                content: Some(operations::content(format!("{}-{:08}", self.person, self.sent))),
                 ..Post::default()
             };
             self.unanswered.insert(self.sent, post);

@@ -1,6 +1,7 @@
 //! A node on a store of limited capacity, and open-loop load on it.
 
 use crate::harness::deployment::node_id;
+use crate::harness::operations;
 use crate::harness::tenant::Tenant;
 use crate::plan;
 use crate::world::World;
@@ -19,8 +20,8 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
+use proto::v1::Posted;
 use proto::v1::event::Body;
-use proto::v1::{Content, Posted};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -128,16 +129,13 @@ pub(super) fn check(holds: bool, detail: impl FnOnce() -> String) -> Result<(), 
     Violation::unless(holds, "fairness", detail)
 }
 
-fn content() -> Content {
-    Content { text: "tea?".into(), ..Content::default() }
-}
-
 pub(super) fn post(_: Micros) -> Operation {
-    Operation::Post { content: content(), thread_us: 0, reply_broadcast: false, client_msg_id: String::new() }
+    operations::post("tea?")
 }
 
 pub(super) fn import(at_us: Micros) -> Operation {
-    let what = Box::new(Body::Posted(Posted { content: Some(content()), ..Posted::default() }));
+    let content = Some(operations::content("tea?"));
+    let what = Box::new(Body::Posted(Posted { content, ..Posted::default() }));
     Operation::Import { at_us, after_us: 0, what }
 }
 

@@ -1,16 +1,14 @@
 //! Two connected users who keep causing presence updates, typing indicators and read marks, and note what arrives.
 
 use super::fixture::{SharedNode, post};
+use crate::harness::connection;
 use crate::harness::tenant::Tenant;
-use crate::scenarios::failover::subscriber::{ChannelSocket, PING};
 use actors_channel::overload::Shed;
 use actors_model::command::Command;
-use actors_session::session::{self, Incoming};
+use actors_session::session::Incoming;
 use parking_lot::Mutex;
 use proto::frame::{self, WireForm};
-use proto::v1::{
-    ClientFrame, Hello, Mark, Typing, Watch, client_frame::Frame as Ask, server_frame::Frame as Say,
-};
+use proto::v1::{Hello, Mark, Typing, Watch, client_frame::Frame as Ask, server_frame::Frame as Say};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,8 +16,6 @@ use tokio::sync::mpsc;
 
 /// Interval between rounds. It is well below the time between two levels of shedding.
 const ROUND: Duration = Duration::from_millis(50);
-/// Capacity of a connection in each direction, in frames.
-const FRAMES_MAX: usize = 64;
 
 /// The kinds of work that were served, with the times.
 #[derive(Clone, Default)]
@@ -56,17 +52,13 @@ impl Probe {
     }
 
     fn connect(&self, node: &SharedNode, token: &str) -> mpsc::Sender<Incoming> {
-        let ((to_server, incoming), (out, mut from_server)) =
-            (mpsc::channel(FRAMES_MAX), mpsc::channel(FRAMES_MAX));
-        let (host, permit) =
-            (&node.node.context.host, node.node.gateway.try_admit().expect("the node has room"));
-        let (shard, socket) = (permit.shard(), ChannelSocket { incoming, out });
-        host.spawn_on(shard, "session", session::run(permit, socket, WireForm::Proto, None));
+        let permit = node.node.gateway.try_admit().expect("the node has room");
+        let (to_server, mut from_server) = connection::open(&node.node, permit, None);
         send(&to_server, Ask::Hello(Hello { token: token.to_owned(), ..Hello::default() }));
         let (probe, world, pongs) = (self.clone(), node.world.clone(), to_server.clone());
-        host.spawn("probe reader", async move {
+        node.node.context.host.spawn("probe reader", async move {
             while let Some(bytes) = from_server.recv().await {
-                if bytes.first() == Some(&PING) {
+                if connection::is_ping(&bytes) {
                     let _ = pongs.try_send(Incoming::Pong);
                 }
                 let Some(payload) = frame::binary_payload(&bytes) else { continue };
@@ -85,7 +77,6 @@ impl Probe {
 }
 
 /// Sends a frame. If the session has stopped reading, the checks find that its work is not served.
-fn send(connection: &mpsc::Sender<Incoming>, ask: Ask) {
-    let bytes = frame::encode_client(&ClientFrame { id: 1, frame: Some(ask) }, WireForm::Proto);
-    let _ = connection.try_send(Incoming::Binary(bytes.into()));
+fn send(to_server: &mpsc::Sender<Incoming>, ask: Ask) {
+    let _ = to_server.try_send(connection::encode(1, ask));
 }

@@ -2,6 +2,7 @@
 
 use super::clients::{StormClient, StormClients};
 use crate::harness::cell_network::{CellNetwork, Topology};
+use crate::harness::{operations, operations::user};
 use crate::world::World;
 use crate::world::hooked_store::{HookedStore, ReadCounter};
 use crate::world::machine::{Crash, Hardware, MachineId};
@@ -10,8 +11,6 @@ use actors_access::auth;
 use actors_channel::config::Config;
 use actors_channel::router::Router;
 use actors_context::Context;
-use actors_conversations::create_conversation;
-use actors_conversations::create_conversation::NewConversation;
 use actors_model::command::{Command, Operation};
 use actors_model::scopes::Scopes;
 use actors_session::session;
@@ -24,8 +23,8 @@ use futures::{StreamExt, future::join_all, stream};
 use parking_lot::Mutex;
 use proto::{
     frame::WireForm,
-    id::{ChannelId, ConversationId, UserId, WorkspaceId},
-    v1::{Content, ConversationKind, TokenKind},
+    id::{ChannelId, WorkspaceId},
+    v1::TokenKind,
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -129,13 +128,7 @@ impl StormCell {
     /// Posts one message in each conversation.
     pub(super) async fn post_everywhere(&self, storm_clients: &StormClients) {
         let spoken = storm_clients.channels.iter().enumerate().map(|(number, (log, members))| {
-            let content = Content { text: format!("is {number} there?"), ..Content::default() };
-            let verb = Operation::Post {
-                content,
-                thread_us: 0,
-                reply_broadcast: false,
-                client_msg_id: String::new(),
-            };
+            let verb = operations::post(format!("is {number} there?"));
             (log.clone(), self.context(number), Command::by(&storm_clients.clients[members[0]].user, verb))
         });
         // An async closure here crashes incremental builds with Rust 1.95.
@@ -159,17 +152,9 @@ impl StormCell {
         let guests: Vec<Arc<StormClient>> = guests.buffered(CONCURRENCY).collect().await;
         let made =
             stream::iter(groups(user_count).into_iter().enumerate()).map(|(number, members)| async move {
-                let plan = NewConversation {
-                    channel: ConversationId::parse(&format!("C{number:0>10}")).expect("a valid ID"),
-                    name: format!("c{number}"),
-                    kind: ConversationKind::Public,
-                    members: members.iter().map(|member| user(*member)).collect(),
-                };
-                let (at, channel) = (workspace(members[0]), plan.channel.clone());
-                create_conversation::open(&self.context(number), &at, None, plan)
-                    .await
-                    .expect("no fault is active");
-                (LogId::new(at, channel), members)
+                let log = LogId::new(workspace(members[0]), operations::channel_id(number));
+                let name = format!("c{number}");
+                (operations::create_channel(&self.context(number), log, name, &members).await, members)
             });
         let channels = made.buffered(CONCURRENCY).collect().await;
         self.world.sleep(FOLLOW_UPS_MIN.max(FOLLOW_UPS_PER_USER * user_count as u32)).await;
@@ -190,14 +175,7 @@ impl StormCell {
 
     async fn create_client(&self, number: usize) -> StormClient {
         let (at, user) = (workspace(number), user(number));
-        let add = Operation::AddUser {
-            user: user.clone(),
-            name: format!("p{number}"),
-            real_name: String::new(),
-            email: String::new(),
-            bot_id: String::new(),
-            admin: false,
-        };
+        let add = operations::add_user(user.clone(), format!("p{number}"));
         self.execute(Context::workspace(&at), add).await;
         StormClient::new(number, user, self.token(number).await)
     }
@@ -219,10 +197,6 @@ impl StormCell {
     }
 }
 
-fn user(number: usize) -> UserId {
-    UserId::parse(&format!("U{number:0>10}")).expect("a valid ID")
-}
-
 /// Returns the number of workspaces needed for this many users.
 pub(super) fn workspaces(user_count: usize) -> usize {
     user_count.div_ceil(USERS_PER_WORKSPACE)
@@ -230,7 +204,7 @@ pub(super) fn workspaces(user_count: usize) -> usize {
 
 /// Returns a user's workspace.
 fn workspace(person: usize) -> WorkspaceId {
-    WorkspaceId::parse(&format!("T{:0>10}", person / USERS_PER_WORKSPACE)).expect("a valid ID")
+    operations::workspace_id(person / USERS_PER_WORKSPACE)
 }
 
 /// Returns the members of each conversation. Every user is in one group of consecutive users, and in one that has a

@@ -1,6 +1,7 @@
 //! Lightweight clients that scale to many thousands. Each connection is a socket that responds inline, without a task
 //! of its own.
 
+use crate::harness::connection;
 use crate::world::{World, report::Violation};
 use actors_session::session::{FrameSocket, Incoming, SocketError};
 use actors_store::LogId;
@@ -10,16 +11,13 @@ use parking_lot::{Mutex, MutexGuard};
 use proto::{
     frame::{self, WireForm},
     id::{ChannelId, UserId},
-    v1::{ClientFrame, Cursor, Hello, client_frame::Frame as Ask, server_frame::Frame as Say},
+    v1::{Cursor, Hello, client_frame::Frame as Ask, server_frame::Frame as Say},
 };
 use std::{collections::BTreeMap, pin::pin, sync::Arc};
 use tokio::sync::{
     oneshot::{self, error::TryRecvError},
     watch,
 };
-
-/// First byte of a WebSocket ping frame.
-const PING: u8 = 0x89;
 
 /// One client.
 pub(super) struct StormClient {
@@ -133,8 +131,7 @@ impl StormClients {
         let cursors = cursors.into_iter();
         let cursors = cursors.map(|(channel, seq)| Cursor { channel, seq }).collect();
         let hello = Hello { token: storm_client.token.clone(), cursors, ..Hello::default() };
-        let hello = ClientFrame { id: 1, frame: Some(Ask::Hello(hello)) };
-        let hello = Some(frame::encode_client(&hello, WireForm::Proto).into());
+        let hello = Some(connection::encode(1, Ask::Hello(hello)));
         let (world, storm_client, cut) = (world.clone(), storm_client.clone(), self.disconnect.subscribe());
         StormSocket { world, client: storm_client, given_up, hello, owes_pong: false, cut }
     }
@@ -145,7 +142,7 @@ pub(super) struct StormSocket {
     world: World,
     client: Arc<StormClient>,
     given_up: oneshot::Receiver<()>,
-    hello: Option<Bytes>,
+    hello: Option<Incoming>,
     owes_pong: bool,
     cut: watch::Receiver<()>,
 }
@@ -169,7 +166,7 @@ impl StormSocket {
 impl FrameSocket for StormSocket {
     async fn next(&mut self) -> Option<Result<Incoming, SocketError>> {
         if let Some(hello) = self.hello.take() {
-            return Some(Ok(Incoming::Binary(hello)));
+            return Some(Ok(hello));
         }
         if std::mem::take(&mut self.owes_pong) {
             return Some(Ok(Incoming::Pong));
@@ -184,7 +181,7 @@ impl FrameSocket for StormSocket {
             return Err(SocketError::Io("the connection was cut".into()));
         }
         for bytes in frames {
-            self.owes_pong |= bytes.first() == Some(&PING);
+            self.owes_pong |= connection::is_ping(bytes);
             if let Some(Err(violation)) =
                 frame::binary_payload(bytes).map(|payload| self.client.handle_frame(&payload))
             {

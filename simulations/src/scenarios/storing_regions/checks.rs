@@ -1,9 +1,10 @@
 //! The scenario's invariants. They read both regions' stores directly.
 
 use super::fixture::{Fixture, NAMES};
-use super::users::{USERS, workspace};
+use super::users::USERS;
 use crate::fold::ConversationFold;
 use crate::fold::compare::{self, Effort};
+use crate::harness::operations::workspace;
 use crate::invariants::{availability, convergence, deletion, durability, idempotency, log_integrity, views};
 use crate::oracle::Logs;
 use crate::scenarios::failover::cassandra::read_log;

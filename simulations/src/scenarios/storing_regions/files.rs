@@ -1,7 +1,7 @@
 //! Stores and removes file content during an episode, and compares the regions' file storages afterwards.
 
 use super::fixture::Fixture;
-use super::users::workspace;
+use crate::harness::operations::workspace;
 use crate::invariants::durability;
 use crate::world::report::Violation;
 use std::time::Duration;

@@ -3,9 +3,10 @@
 use super::Deadline;
 use super::disks::{Backend, Snapshot, open_redb};
 use super::link::Link;
-use super::users::{History, workspace};
+use super::users::History;
 use crate::faults::AmbiguousOutcome;
 use crate::harness::cell_network::{CellNetwork, Topology};
+use crate::harness::operations::workspace;
 use crate::harness::sim_database::{Condition, SimDatabase};
 use crate::harness::store_faults::{SharedStoreFaults, StoreFaultInjector};
 use crate::world::World;

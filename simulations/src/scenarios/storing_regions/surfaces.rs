@@ -1,7 +1,8 @@
 //! The [generated workload](crate::surfaces) during the episodes of two storing regions, in the workspace that moves.
 
 use super::fixture::{Fixture, NAMES, Options};
-use super::users::{self, workspace};
+use super::users;
+use crate::harness::operations::workspace;
 use crate::scenarios::Settings;
 use crate::surfaces::{self, Client, Installation, Site};
 use crate::world::World;

@@ -1,6 +1,7 @@
 //! The workload. Each user stays with a region until it refuses, and then repeats the command in the other one.
 
 use super::fixture::{Fixture, NAMES, POLL_INTERVAL};
+use crate::harness::operations::{channel_id, workspace};
 use crate::harness::tenant::Tenant;
 use crate::invariants::availability;
 use crate::plan;
@@ -9,7 +10,7 @@ use crate::world::report::Violation;
 use actors_conversations::create_conversation::{self, NewConversation};
 use actors_model::command::{Command, Operation};
 use actors_store::LogId;
-use proto::id::{ConversationId, UserId, WorkspaceId};
+use proto::id::UserId;
 use proto::refusal::Refusal;
 use proto::v1::ConversationKind;
 use std::collections::BTreeSet;
@@ -53,10 +54,6 @@ pub(super) struct History {
     pub(super) loss_windows: Vec<LossWindow>,
     pub(super) is_over: bool,
     pub(super) users_done: usize,
-}
-
-pub(super) fn workspace() -> WorkspaceId {
-    WorkspaceId::parse("T0000000001").expect("a valid ID")
 }
 
 /// Creates the workspace in the first region, and starts its users. Returns its channels.
@@ -112,7 +109,7 @@ impl User {
 
     async fn create_conversation(&self) -> Option<LogId> {
         let number = Some(self.fixture.history.lock().logs.len()).filter(|logs| *logs < LOGS_MAX)?;
-        let channel = ConversationId::parse(&format!("C{number:010}")).expect("a valid ID");
+        let channel = channel_id(number);
         let (log, user) = (LogId::of_conversation(&workspace(), &channel), self.id.clone());
         self.fixture.history.lock().logs.insert(log.clone());
         let (name, members) = (format!("new{number}"), vec![user.clone()]);
