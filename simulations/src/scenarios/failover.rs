@@ -36,6 +36,7 @@ mod gray_cells;
 pub mod in_flight;
 mod inbox;
 pub(super) mod jobs;
+mod layout;
 pub(super) mod mesh;
 mod nemesis;
 pub mod notifications;
@@ -54,15 +55,16 @@ mod wrong_views;
 use crate::harness::operations;
 use crate::{
     scenarios::Settings,
-    world::{World, machine::Hardware, report::Violation},
+    world::{World, report::Violation},
 };
 use actors_channel::router::Router;
 use actors_context::Context;
 use actors_model::command::Command;
 use actors_store::LogId;
 use cluster::host::Entropy;
+use cluster::node::NodeId;
 use fixture::{FailoverCluster, NODES_MIN};
-use parking_lot::{Mutex, MutexGuard};
+use layout::Layout;
 use proto::v1::{Event, event::Body};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -91,6 +93,11 @@ const LONG_WAIT: Duration = Duration::from_millis(250);
 struct FailoverHistory {
     /// The log and seq of each acknowledged text.
     acked: BTreeMap<String, (LogId, u64)>,
+    /// The log and timestamp of the first and the latest acknowledged post.
+    first: Option<(LogId, u64)>,
+    latest: Option<(LogId, u64)>,
+    /// The node to which each subscriber is connected.
+    subscriber_nodes: BTreeMap<usize, NodeId>,
     /// Delivered texts, by subscriber and log, and then by seq.
     delivered: BTreeMap<(usize, LogId), BTreeMap<u64, String>>,
     /// Longest response time at unaffected gateways: overall, and since the last fault.
@@ -113,17 +120,24 @@ impl FailoverHistory {
     }
 }
 
-/// The history, shared by all clients.
-#[derive(Clone, Default)]
-struct SharedHistory(Arc<Mutex<FailoverHistory>>);
-
-impl SharedHistory {
-    fn lock(&self) -> MutexGuard<'_, FailoverHistory> {
-        self.0.lock()
+impl FailoverCluster {
+    /// Starts a user who posts until the history is over.
+    fn start_writer(self: &Arc<Self>, person: usize) {
+        self.history().writing += 1;
+        let fixture = self.clone();
+        self.clients.spawn("writes", async move { write(&fixture, person).await });
     }
-    /// Returns whether this subscriber must disconnect.
-    fn must_leave(&self, person: usize) -> bool {
-        self.lock().leaves == Some(person)
+
+    /// Starts a subscriber who moves to another node when one fails.
+    fn start_subscriber(self: &Arc<Self>, person: usize) {
+        let fixture = self.clone();
+        self.clients.spawn("listens", async move { subscriber::run(&fixture, person).await });
+    }
+
+    /// Starts a subscriber who has one session, at this node.
+    fn start_session(self: &Arc<Self>, person: usize, number: usize) {
+        let (fixture, at) = (self.clone(), self.node(number).expect("no fault has ended this node"));
+        self.clients.spawn("listens", async move { subscriber::run_session(&fixture, person, &at).await });
     }
 }
 
@@ -137,47 +151,32 @@ fn text_of(event: &Event) -> String {
 /// Runs the scenario for the configured time.
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     let nodes = settings.nodes.unwrap_or(NODES_MIN).max(NODES_MIN);
-    let (fixture, history) = (Arc::new(FailoverCluster::new(&world, nodes)), SharedHistory::default());
-    let client_host = world.boot(world.machine("people", Hardware::default()));
-    for number in 0..fixture.node_count() {
-        let fixture = fixture.clone();
-        client_host.spawn("boots", async move { fixture.keep_up(number).await });
-    }
-    let logs = fixture.populate(USERS).await;
+    let fixture = FailoverCluster::start(&world, Layout { nodes, ..Layout::of_seed(&world) }, USERS).await;
     for person in 0..USERS {
-        let (fixture, history, logs) = (fixture.clone(), history.clone(), logs.clone());
-        history.lock().writing += 1;
-        let rng = world.entropy(&format!("writer/{person}"));
-        let (writes_in, notes) = (fixture.clone(), history.clone());
-        client_host.spawn("writes", async move { write(&writes_in, &notes, &logs, person, rng).await });
-        client_host.spawn("listens", async move { subscriber::run(&fixture, &history, person).await });
+        fixture.start_writer(person);
+        fixture.start_subscriber(person);
     }
-    Box::pin(nemesis::run(&fixture, &history, settings.span_or(HOURS) / nemesis::FAULTS_PER_SEED as u32))
-        .await?;
+    Box::pin(nemesis::run(&fixture, settings.span_or(HOURS) / nemesis::FAULTS_PER_SEED as u32)).await?;
     world.heal_all();
     fixture.boot_at_once(0..fixture.node_count());
-    history.lock().over = true;
-    check_final_state(&world, &fixture, &history, &logs).await
+    fixture.history().over = true;
+    check_final_state(&fixture, &fixture.logs()).await
 }
 
 /// Posts repeatedly, each time at a random running node.
-async fn write(
-    fixture: &FailoverCluster,
-    history: &SharedHistory,
-    logs: &[LogId],
-    person: usize,
-    rng: Entropy,
-) {
+async fn write(fixture: &FailoverCluster, person: usize) {
+    let (logs, rng) = (fixture.logs(), fixture.world.entropy(&format!("writer/{person}")));
     for number in 0.. {
-        if history.lock().over {
+        if fixture.history().over {
             break;
         }
         fixture.world.sleep(Duration::from_millis(rng.below(POST_GAP_MS_MAX))).await;
         let log = &logs[rng.below(logs.len() as u64 - 1) as usize];
         let text = format!("{person}-{number}");
         let AckedPost { seq, us, waited, is_unaffected } = post(fixture, log, person, &text, &rng).await;
-        fixture.acked(log, us);
-        let mut state = history.lock();
+        let mut state = fixture.history();
+        state.first.get_or_insert_with(|| (log.clone(), us));
+        state.latest = Some((log.clone(), us));
         if is_unaffected {
             state.longest = state.longest.max(waited);
             state.longest_since_fault = state.longest_since_fault.max(waited);
@@ -191,7 +190,7 @@ async fn write(
         drop(state);
         fixture.world.count("messages", 1);
     }
-    history.lock().writing -= 1;
+    fixture.history().writing -= 1;
 }
 
 /// An acknowledged post.
@@ -230,12 +229,8 @@ async fn retry_until_acked(
         match done {
             Some(Ok(done)) => {
                 fixture.world.end_wait(text, None);
-                return AckedPost {
-                    seq: done.seq,
-                    us: done.us,
-                    waited: fixture.world.now() - began,
-                    is_unaffected,
-                };
+                let waited = fixture.world.now() - began;
+                return AckedPost { seq: done.seq, us: done.us, waited, is_unaffected };
             }
             Some(Err(refusal)) => {
                 fixture.world.count_refusal(refusal.code());
@@ -255,22 +250,18 @@ async fn retry_until_acked(
 
 /// Runs the final checks: all acknowledged posts are stored and delivered, and latency, fan-out and presence are
 /// correct.
-async fn check_final_state(
-    world: &World,
-    fixture: &FailoverCluster,
-    history: &SharedHistory,
-    logs: &[LogId],
-) -> Result<(), Violation> {
+async fn check_final_state(fixture: &FailoverCluster, logs: &[LogId]) -> Result<(), Violation> {
+    let world = &fixture.world;
     let until = world.now() + CAUGHT_UP_WITHIN;
     loop {
-        let verdict = check_logs(fixture, history, logs).await;
+        let verdict = check_logs(fixture, logs).await;
         match verdict {
             Err(_) if world.now() < until => world.sleep(POLL_INTERVAL).await,
             Ok(()) => break,
             verdict => return verdict,
         }
     }
-    let longest = history.lock().longest;
+    let longest = fixture.history().longest;
     world.count("company.longest_ms", u64::try_from(longest.as_millis()).unwrap_or(u64::MAX));
     let refused = world.counted("company.refused_in_calm");
     Violation::unless(refused == 0, "company", || format!("{refused} posts were refused at healthy nodes"))?;
@@ -280,22 +271,18 @@ async fn check_final_state(
     })?;
     Violation::unless(longest <= ANSWERED_WITHIN, "company", || format!("a response took {longest:?}"))?;
     fan_out::check(world, fixture, logs).await?;
-    presence::check(world, history).await
+    presence::check(fixture).await
 }
 
-async fn check_logs(
-    fixture: &FailoverCluster,
-    history: &SharedHistory,
-    logs: &[LogId],
-) -> Result<(), Violation> {
+async fn check_logs(fixture: &FailoverCluster, logs: &[LogId]) -> Result<(), Violation> {
     let broken = |detail: String| Violation::new("company", detail);
-    if history.lock().writing > 0 {
+    if fixture.history().writing > 0 {
         return Err(broken("a writer is still waiting for a response".to_owned()));
     }
     for log in logs {
         let events = fixture.read_log(log).await;
         let stored: BTreeMap<u64, String> = events.iter().map(|event| (event.seq, text_of(event))).collect();
-        let state = history.lock();
+        let state = fixture.history();
         let texts: Vec<&String> = stored.values().filter(|text| !text.is_empty()).collect();
         let once: BTreeSet<&String> = texts.iter().copied().collect();
         Violation::unless(texts.len() == once.len(), "company", || {

@@ -9,12 +9,12 @@
 
 use super::device::{Device, DeviceState, Update};
 use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
+use super::layout::Layout;
 use crate::scenarios::Settings;
-use crate::world::machine::{Crash, Hardware};
+use crate::world::machine::Crash;
 use crate::world::{World, report::Violation};
-use actors_channel::router::Router;
 use actors_context::Context;
-use cluster::host::{Entropy, Host};
+use cluster::host::Entropy;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,7 +36,6 @@ const RECOVERED_WITHIN: Duration = Duration::from_secs(12);
 
 struct Run {
     fixture: Arc<FailoverCluster>,
-    clients: Host,
     rng: Entropy,
     watcher: Device,
     /// The gateway-only node that does not serve the watcher.
@@ -46,19 +45,13 @@ struct Run {
 /// Runs the scenario.
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     let nodes = settings.nodes.unwrap_or(NODES_MIN).max(NODES_MIN);
-    let fixture = Arc::new(FailoverCluster::new(&world, nodes));
-    let clients = world.boot(world.machine("people", Hardware::default()));
-    for number in 0..fixture.node_count() {
-        let fixture = fixture.clone();
-        clients.spawn("boots", async move { fixture.keep_up(number).await });
-    }
+    let fixture = FailoverCluster::start(&world, Layout { nodes, ..Layout::of_seed(&world) }, USERS).await;
     fixture.boot_at_once(0..fixture.node_count());
-    fixture.populate(USERS).await;
     let watching = |watched| DeviceState { person: WATCHER, node: nodes, watched, ..DeviceState::default() };
-    let watcher = Device::start(&fixture, &clients, watching((FLAPPING..USERS).collect()));
-    let bystander = Device::start(&fixture, &clients, watching(vec![WATCHER]));
+    let watcher = Device::start(&fixture, watching((FLAPPING..USERS).collect()));
+    let bystander = Device::start(&fixture, watching(vec![WATCHER]));
     world.sleep(SETTLED_WITHIN).await;
-    let run = Run { fixture, clients, rng: world.entropy("presence"), watcher, gateway: nodes + 1 };
+    let run = Run { fixture, rng: world.entropy("presence"), watcher, gateway: nodes + 1 };
     let silent = run.device(SILENT, None);
     let (flapping, idle, suspended) =
         Box::pin(futures::future::join3(run.flap(), run.become_idle(), run.suspend())).await;
@@ -74,7 +67,7 @@ impl Run {
     fn device(&self, person: usize, idle: Option<Duration>) -> Device {
         let input = idle.map(|idle| (idle, self.fixture.world.now()));
         let state = DeviceState { person, node: self.gateway, input, ..DeviceState::default() };
-        Device::start(&self.fixture, &self.clients, state)
+        Device::start(&self.fixture, state)
     }
 
     fn updates(&self, person: usize) -> Vec<Update> {
@@ -142,12 +135,9 @@ impl Run {
     }
 
     fn crash_owner_of(&self, person: usize) {
-        let (_, node) = self.fixture.node(self.fixture.nodes).expect("the watcher's gateway never fails");
-        let table = node.context.router.table().now();
-        let owner = table.owner(Router::slot(&Context::user(&workspace(), &user(person))));
-        let is_owner =
-            |number: &usize| owner.is_some_and(|owner| owner.node.id == self.fixture.name(*number));
-        let number = (0..self.fixture.nodes).find(is_owner).expect("every slot has an owner");
+        let router = self.fixture.expect_node(self.fixture.nodes).context.router;
+        let log = Context::user(&workspace(), &user(person));
+        let number = self.fixture.owner_known_to(&router, &log).expect("every slot has an owner");
         self.fixture.world.crash(self.fixture.machine(number), Crash::Process);
     }
 

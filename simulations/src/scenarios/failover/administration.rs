@@ -7,20 +7,19 @@
 //! - once the end of a person's sessions is acknowledged, no node accepts them;
 //! - two owners who demote each other leave one owner, and an acknowledged change holds on all nodes and is audited.
 
+use super::CLIENT_TIMEOUT;
 use super::administration_credentials as credentials;
-use super::fixture::{FailoverCluster, NODES_MIN};
-use super::{CLIENT_TIMEOUT, POLL_INTERVAL};
+use super::fixture::FailoverCluster;
+use super::layout::{Backend, Layout};
 use crate::harness::sim_database::SimDatabase;
 use crate::scenarios::Settings;
 use crate::world::World;
-use crate::world::machine::{Crash, Hardware};
 use crate::world::report::Violation;
 use actors_access::auth;
 use actors_admin::administrator;
-use actors_channel::router::Router;
 use actors_context::Context;
 use actors_store::LogId;
-use cluster::host::{Entropy, Host};
+use cluster::host::Entropy;
 use futures::future::{BoxFuture, join, join_all};
 use proto::id::WorkspaceId;
 use serde_json::{Value, json};
@@ -45,7 +44,6 @@ pub(super) type Request<'a> = dyn Fn(Context) -> BoxFuture<'a, Answer> + Send + 
 /// The cluster, and the workspace of the current round.
 pub(super) struct Round {
     pub(super) fixture: Arc<FailoverCluster>,
-    pub(super) clients: Host,
     rng: Entropy,
     pub(super) workspace: WorkspaceId,
 }
@@ -53,15 +51,10 @@ pub(super) struct Round {
 /// Runs the scenario for the configured time.
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     let database = SimDatabase::new(&world, "database").with_journals();
-    let fixture = Arc::new(FailoverCluster::on_database(&world, NODES_MIN, database));
-    let clients = world.boot(world.machine("people", Hardware::default()));
+    let fixture = FailoverCluster::start(&world, Layout::on(Backend::Database(database)), 1).await;
     fixture.boot_at_once(0..fixture.node_count());
-    for number in 0..fixture.node_count() {
-        let fixture = fixture.clone();
-        clients.spawn("boots", async move { fixture.keep_up(number).await });
-    }
-    let workspace = fixture.populate(1).await[0].workspace.clone();
-    let mut round = Round { fixture, clients, rng: world.entropy(CHECK), workspace };
+    let workspace = fixture.logs()[0].workspace.clone();
+    let mut round = Round { fixture, rng: world.entropy(CHECK), workspace };
     let until = world.now() + settings.span_or(HOURS);
     while world.now() < until {
         let created = round
@@ -134,25 +127,16 @@ impl Round {
     /// Crashes or pauses a node within `span`: mostly the owner of this log.
     pub(super) fn disturb(&self, log: &LogId, span: Duration) {
         let fixture = &self.fixture;
-        let owns = |number: &usize| {
-            fixture.node(*number).is_some_and(|(_, node)| node.context.router.is_local(Router::slot(log)))
-        };
-        let owner = (0..fixture.nodes).find(owns).filter(|_| self.rng.chance(2, 3));
+        let owner = fixture.acting_owner(log).filter(|_| self.rng.chance(2, 3));
         let victim = fixture.machine(owner.unwrap_or(self.rng.below(fixture.node_count() as u64) as usize));
         let delay = Duration::from_micros(self.rng.below(span.as_micros() as u64));
-        let (world, is_crash) = (fixture.world.clone(), self.rng.chance(1, 2));
-        self.clients.spawn("fault", async move {
-            world.sleep(delay).await;
-            if is_crash { world.crash(victim, Crash::Process) } else { world.pause(victim, PAUSE) }
-        });
+        fixture.disturb_after(delay, victim, (!self.rng.chance(1, 2)).then_some(PAUSE));
     }
 
     /// Waits until the last fault is over.
     pub(super) async fn calm(&self) {
         self.fixture.world.sleep(PAUSE).await;
-        while !self.fixture.all_run() {
-            self.fixture.world.sleep(POLL_INTERVAL).await;
-        }
+        self.fixture.wait_until_all_run().await;
         self.fixture.world.sleep(CALM_AFTER).await;
     }
 }

@@ -45,8 +45,8 @@ fn only_session(round: &Round, what: &str, answers: Vec<Answer>) -> Result<Optio
 async fn enrol(round: &Round, cookie: &str) -> Result<Value, Violation> {
     let offer = undisturbed("a setup", round.at_any(&*browser(cookie, "two-factor/setup", json!({}))).await)?;
     let secret = Secret::try_from_base32(text(&offer["secret"])).expect("a node generates valid keys");
-    let code =
-        Builder::new().with_secret(secret).build_noncompliant().generate(round.clients.now_us() / 1_000_000);
+    let now_s = round.fixture.clients.now_us() / 1_000_000;
+    let code = Builder::new().with_secret(secret).build_noncompliant().generate(now_s);
     let enable = browser(cookie, "two-factor/enable", json!({ "code": code.to_string() }));
     Ok(undisturbed("an enrolment", round.at_any(&*enable).await)?["recovery_codes"][0].take())
 }

@@ -2,7 +2,6 @@
 
 use super::cell_traffic::Cluster;
 use super::fixture::user;
-use super::{SharedHistory, subscriber};
 use crate::harness::operations;
 use crate::invariants::{cell_isolation, convergence, fan_out};
 use crate::world::machine::Crash;
@@ -26,7 +25,6 @@ const ROUNDS: u64 = 40;
 
 struct Episode<'a> {
     cluster: &'a Cluster,
-    history: SharedHistory,
     home: CellId,
     /// The nodes of the home cell, at which all posts are made.
     writers: Vec<usize>,
@@ -34,8 +32,7 @@ struct Episode<'a> {
 
 pub(super) async fn run(cluster: &Cluster) -> Result<(), Violation> {
     let (world, fixture, home) = (&cluster.world, &cluster.fixture, cluster.home());
-    let episode =
-        Episode { cluster, history: SharedHistory::default(), writers: cluster.nodes_of(&home), home };
+    let episode = Episode { cluster, writers: cluster.nodes_of(&home), home };
     let all: Vec<usize> = (0..fixture.node_count()).collect();
     episode.subscribe(&episode.writers).await;
     let before = cell_isolation::crossings(world);
@@ -81,20 +78,15 @@ fn except(nodes: &[usize], left_out: &[usize]) -> Vec<usize> {
 impl Episode<'_> {
     /// Connects a subscriber to each of these nodes.
     async fn subscribe(&self, nodes: &[usize]) {
-        for number in nodes.iter().copied() {
-            let (fixture, history) = (self.cluster.fixture.clone(), self.history.clone());
-            let (incarnation, node) = fixture.node(number).expect("no fault has ended this node");
-            self.cluster.clients.spawn("listens", async move {
-                subscriber::run_session(&fixture, &history, number, incarnation, &node).await;
-            });
-        }
+        nodes.iter().for_each(|number| self.cluster.fixture.start_session(*number, *number));
         self.cluster.world.sleep(QUIET_AFTER).await;
     }
 
     /// Posts to all channels at once. The subscribers at `readers` must have all posts after `limit`.
     async fn post(&self, readers: &[usize], limit: Duration, although: &str) -> Result<(), Violation> {
-        let Cluster { world, logs, rng, .. } = self.cluster;
-        let context = self.cluster.node(self.writers[rng.below(self.writers.len() as u64) as usize]).context;
+        let Cluster { fixture, world, logs, rng } = self.cluster;
+        let context =
+            fixture.expect_node(self.writers[rng.below(self.writers.len() as u64) as usize]).context;
         let post = operations::post(format!("{:?}", world.now()));
         let posts = logs.iter().map(|log| context.execute(log.clone(), Command::by(&user(0), post.clone())));
         let acks = futures::future::try_join_all(posts.collect::<Vec<_>>()).await;
@@ -104,7 +96,7 @@ impl Episode<'_> {
         world.sleep(limit).await;
         for (log, ack) in logs.iter().zip(acks) {
             let late =
-                readers.iter().find(|reader| self.history.lock().last_delivered(**reader, log) != ack.seq);
+                readers.iter().find(|reader| fixture.history().last_delivered(**reader, log) != ack.seq);
             convergence::INVARIANT.check(late.is_none(), || {
                 format!(
                     "node {late:?} has not delivered the post in {log:?} after {limit:?}, when {although}"

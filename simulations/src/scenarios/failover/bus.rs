@@ -4,15 +4,13 @@
 //! nodes are in another region. Consecutive seeds try each fault of the server, first for all nodes and then for one.
 
 use super::bus_server::{Fault, Server, SimBus};
-use super::fixture::FailoverCluster;
-use super::{SharedHistory, check_logs, post, subscriber};
+use super::fixture::{FailoverCluster, GATEWAYS};
+use super::layout::{Backend, Layout};
+use super::{check_logs, post};
 use crate::invariants::{convergence, fan_out};
 use crate::scenarios::Settings;
-use crate::world::machine::{Crash, Hardware};
+use crate::world::machine::Crash;
 use crate::world::{World, report::Violation};
-use actors::node::Node;
-use actors_channel::config::Config;
-use actors_channel::router::Router;
 use actors_store::LogId;
 use actors_store::identity::StoreIdentity;
 use cluster::host::Entropy;
@@ -37,7 +35,6 @@ const RELEASED_WITHIN: Duration = Duration::from_secs(120);
 struct Episode {
     world: World,
     fixture: Arc<FailoverCluster>,
-    history: SharedHistory,
     server: Arc<Mutex<Server>>,
     rng: Entropy,
     log: LogId,
@@ -47,33 +44,23 @@ struct Episode {
 
 /// Runs the scenario.
 pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
-    let fixture =
-        Arc::new(FailoverCluster::in_regions(&world, (OWNERS, 1), &["home", "away"], Config::default()));
-    let clients = world.boot(world.machine("people", Hardware::default()));
-    for number in 0..fixture.node_count() {
-        let fixture = fixture.clone();
-        clients.spawn("boots", async move { fixture.keep_up(number).await });
-    }
-    let log = fixture.populate(fixture.node_count()).await.remove(0);
+    let layout = Layout { nodes: OWNERS, regions: &["home", "away"], ..Layout::on(Backend::Memory) };
+    let fixture = FailoverCluster::start(&world, layout, OWNERS + GATEWAYS).await;
     world.sleep(SETTLED_WITHIN).await;
-    let (history, server) = Default::default();
+    let (log, server) = (fixture.logs().remove(0), Arc::default());
     let (rng, readers) = (world.entropy("bus"), (0..fixture.node_count()).collect());
-    let mut episode = Episode { world, fixture, history, server, rng, log, readers };
-    let owns = |number: &usize| episode.node(*number).context.router.is_local(Router::slot(&episode.log));
-    let owner = (0..OWNERS).find(owns).expect("the cluster has settled");
+    let mut episode = Episode { world, fixture, server, rng, log, readers };
+    let owner = episode.fixture.acting_owner(&episode.log).expect("the cluster has settled");
     let [without_bus, gateway] = [1, 2].map(|steps| episode.fixture.next(owner, steps));
     for number in 0..episode.fixture.node_count() {
-        let (fixture, history) = (episode.fixture.clone(), episode.history.clone());
-        let (incarnation, node) = fixture.node(number).expect("no fault has ended this node");
         if number != without_bus {
+            let node = episode.fixture.expect_node(number);
             let (world, host) = (episode.world.clone(), node.context.host.clone());
             // The remote nodes count like those of another installation.
             node.context.router.extensions().insert(StoreIdentity::new(u64::from(number < OWNERS), false));
             node.use_bus(SimBus { world, host, node: number, server: episode.server.clone() }, GATEWAYS_MIN);
         }
-        clients.spawn("listens", async move {
-            subscriber::run_session(&fixture, &history, number, incarnation, &node).await;
-        });
+        episode.fixture.start_session(number, number);
     }
     episode.world.sleep(SETTLED_WITHIN).await;
     episode.check_rate_limit([owner, gateway]).await?;
@@ -83,22 +70,18 @@ pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
 }
 
 impl Episode {
-    fn node(&self, number: usize) -> Node {
-        self.fixture.node(number).expect("no fault has ended this node").1
-    }
-
     async fn post(&self) -> u64 {
         let text = format!("{:?}", self.world.now());
         let seq = Box::pin(post(&self.fixture, &self.log, 0, &text, &self.rng)).await.seq;
-        self.history.lock().acked.insert(text, (self.log.clone(), seq));
+        self.fixture.history().acked.insert(text, (self.log.clone(), seq));
         self.world.count("messages", 1);
         seq
     }
 
     async fn expect(&self, seq: u64, limit: Duration, when: &str) -> Result<(), Violation> {
         self.world.sleep(limit).await;
-        let late =
-            self.readers.iter().find(|reader| self.history.lock().last_delivered(**reader, &self.log) != seq);
+        let history = self.fixture.history();
+        let late = self.readers.iter().find(|reader| history.last_delivered(**reader, &self.log) != seq);
         convergence::INVARIANT
             .check(late.is_none(), || format!("node {late:?} lacks seq {seq} after {limit:?}, {when}"))
     }
@@ -143,12 +126,12 @@ impl Episode {
         self.server.lock().faults.clear();
         self.post_for(3 * RETRIED_WITHIN, "while the bus recovers").await?;
         self.check_copies(OWNERS - 2).await?;
-        check_logs(&self.fixture, &self.history, std::slice::from_ref(&self.log)).await
+        check_logs(&self.fixture, std::slice::from_ref(&self.log)).await
     }
 
     /// A gateway whose last listener has left ends its subscription.
     async fn lose_listener(&mut self, gateway: usize) -> Result<(), Violation> {
-        self.history.lock().leaves = Some(gateway);
+        self.fixture.history().leaves = Some(gateway);
         self.readers.retain(|reader| *reader != gateway);
         self.post().await;
         let until = self.world.now() + RELEASED_WITHIN;
@@ -175,7 +158,8 @@ impl Episode {
     async fn check_rate_limit(&self, [one, other]: [usize; 2]) -> Result<(), Violation> {
         let mut allowed = [0; 3];
         for (allowed, number) in allowed.iter_mut().zip([one, other, OWNERS]) {
-            let bus = self.node(number).context.router.extensions().bus().cloned().expect("it has a bus");
+            let router = self.fixture.expect_node(number).context.router;
+            let bus = router.extensions().bus().cloned().expect("it has a bus");
             for _ in 0..15 {
                 *allowed += u32::from(bus.take_token("caller", 20).is_ok());
                 self.world.sleep(Duration::from_millis(10)).await;

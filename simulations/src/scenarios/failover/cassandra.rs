@@ -9,8 +9,9 @@
 //! - a migration under load leaves complete indexes, and moves the logs to journals;
 //! - engines that compete for one log keep the store's contract.
 
-use super::fixture::{FailoverCluster, NODES_MIN, user};
-use super::{AckedPost, CAUGHT_UP_WITHIN, POLL_INTERVAL, SharedHistory, retry_until_acked, subscriber};
+use super::fixture::{FailoverCluster, user};
+use super::layout::{Backend, Layout};
+use super::{AckedPost, CAUGHT_UP_WITHIN, POLL_INTERVAL, retry_until_acked};
 use super::{
     cassandra_migration as migration, cassandra_reader as reader, cassandra_rivals as rivals,
     cassandra_writes as writes,
@@ -24,7 +25,7 @@ use crate::invariants::{send_order, views};
 use crate::oracle::Logs;
 use crate::scenarios::Settings;
 use crate::world::World;
-use crate::world::machine::{Crash, Hardware};
+use crate::world::machine::Crash;
 use crate::world::report::Violation;
 use actors_channel::router::Router;
 use actors_model::command::{Command, Operation};
@@ -75,36 +76,31 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     Box::pin(writes::check_feed(&world)).await?;
     Box::pin(migration::run(&world)).await?;
     let database = SimDatabase::new(&world, "database");
-    let fixture = Arc::new(FailoverCluster::on_database(&world, NODES_MIN, database.clone()));
-    let machine = world.machine("people", Hardware::default());
-    let clients = world.boot(machine);
+    let layout = Layout::on(Backend::Database(database.clone()));
+    let fixture = FailoverCluster::start(&world, layout, USERS).await;
     fixture.boot_at_once(0..fixture.node_count());
-    for number in 0..fixture.node_count() {
-        let fixture = fixture.clone();
-        clients.spawn("boots", async move { fixture.keep_up(number).await });
-    }
-    let logs = fixture.populate(USERS).await[..CHANNELS].to_vec();
+    let clients = &fixture.clients;
+    let engine = || database.engine(clients, fixture.client_machine);
+    let logs = fixture.logs()[..CHANNELS].to_vec();
     Box::pin(writes::count_statements(&fixture, &database)).await;
     database.set_condition(Condition::Faulty);
-    let (history, delivered) = (Arc::new(Mutex::new(History::default())), SharedHistory::default());
+    let history = Arc::new(Mutex::new(History::default()));
     for person in 0..USERS {
         let (fixture, history, log) = (fixture.clone(), history.clone(), logs[person % CHANNELS].clone());
         clients.spawn("writes", async move { write(&fixture, &history, &log, person).await });
     }
     for log in &logs {
-        let (store, history) = (database.engine(&clients, machine), history.clone());
-        clients.spawn("reads", reader::run(world.clone(), store, history, log.clone()));
+        clients.spawn("reads", reader::run(world.clone(), engine(), history.clone(), log.clone()));
     }
-    let (cluster, store, shared) = (fixture.clone(), database.engine(&clients, machine), history.clone());
+    let (cluster, store, shared) = (fixture.clone(), engine(), history.clone());
     clients.spawn("marks", async move {
         match writes::check_marks(&cluster, &store, &shared).await {
             Ok(()) => shared.lock().writers_done += 1,
             Err(violation) => cluster.world.violate(violation),
         }
     });
-    let (cluster, received) = (fixture.clone(), delivered.clone());
-    clients.spawn("listens", async move { subscriber::run(&cluster, &received, 0).await });
-    let operator = database.engine(&clients, machine);
+    fixture.start_subscriber(0);
+    let operator = engine();
     let faults = inject_faults(&fixture, &database, &logs[0], settings.span_or(HOURS));
     let upgrade = async {
         // One seed in four stays on schema 2.
@@ -118,10 +114,10 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     history.lock().is_over = true;
     wait_until(&world, "every command is acknowledged", || history.lock().writers_done == USERS + 1).await?;
     world.sleep(LATE_MAX).await;
-    let store = database.engine(&clients, machine);
+    let store = engine();
     for log in &logs {
         let tail = Box::pin(check_log(&world, &store, &history, log)).await?;
-        wait_until(&world, "every event is delivered", || delivered.lock().last_delivered(0, log) == tail)
+        wait_until(&world, "every event is delivered", || fixture.history().last_delivered(0, log) == tail)
             .await?;
     }
     check_stored_texts(&database, &history)

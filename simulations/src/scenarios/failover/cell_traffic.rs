@@ -2,17 +2,18 @@
 //!
 //! Consecutive seeds check the bridge, each kind of gray cell with the automatic drain, and a cell under load.
 
-use super::fixture::{FailoverCluster, workspace};
+use super::fixture::{FailoverCluster, GATEWAYS, workspace};
 use super::gray_cells::Trouble;
+use super::layout::{Backend, Layout};
 use super::{bridge, gray_cells};
 use crate::scenarios::Settings;
-use crate::world::{World, machine::Hardware, report::Violation};
+use crate::world::{World, report::Violation};
 use actors::node::Node;
 use actors_channel::config::Config;
 use actors_channel::router::Router;
 use actors_context::Context;
 use actors_store::LogId;
-use cluster::host::{Entropy, Host};
+use cluster::host::Entropy;
 use cluster::node::CellId;
 use cluster::ownership::cluster_view::ClusterView;
 use proto::id::WorkspaceId;
@@ -37,8 +38,6 @@ const SETTLED_WITHIN: Duration = Duration::from_secs(3);
 pub(super) struct Cluster {
     pub(super) fixture: Arc<FailoverCluster>,
     pub(super) world: World,
-    /// The machine on which clients run.
-    pub(super) clients: Host,
     pub(super) rng: Entropy,
     /// The channels of the fixture's workspace.
     pub(super) logs: Vec<LogId>,
@@ -55,15 +54,10 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
         ..Config::default()
     };
     let faults = gray_cells::AppendFaults::new(&world);
-    let fixture = Arc::new(FailoverCluster::in_cells(&world, (nodes, CELLS), config, faults.clone()));
-    let clients = world.boot(world.machine("people", Hardware::default()));
-    for number in 0..fixture.node_count() {
-        let fixture = fixture.clone();
-        clients.spawn("boots", async move { fixture.keep_up(number).await });
-    }
-    let logs = fixture.populate(fixture.node_count()).await;
+    let layout = Layout { nodes, cells: CELLS, config, ..Layout::on(Backend::Faulty(faults.clone())) };
+    let fixture = FailoverCluster::start(&world, layout, nodes + GATEWAYS).await;
     world.sleep(SETTLED_WITHIN).await;
-    let cluster = Cluster { fixture, world, clients, rng, logs };
+    let cluster = Cluster { logs: fixture.logs(), fixture, world, rng };
     cluster.world.count_of("episode", &trouble.map_or("Bridge".to_owned(), |trouble| format!("{trouble:?}")));
     match trouble {
         None => Box::pin(bridge::run(&cluster)).await,
@@ -73,7 +67,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
 
 impl Cluster {
     pub(super) fn node(&self, number: usize) -> Node {
-        self.fixture.node(number).expect("no fault has ended this node").1
+        self.fixture.expect_node(number)
     }
 
     pub(super) fn view(&self, number: usize) -> Arc<ClusterView> {

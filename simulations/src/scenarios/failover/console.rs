@@ -5,14 +5,13 @@
 //! - an acknowledged post gets exactly one trace, whichever other node is dead or paused;
 //! - while no fault is active, the trace is complete and counts every subscriber.
 
-use super::fixture::{FailoverCluster, NODES_MIN, user};
-use super::{CLIENT_TIMEOUT, POLL_INTERVAL, SharedHistory, USERS, subscriber};
+use super::fixture::{FailoverCluster, RunningNode, user};
+use super::layout::Layout;
+use super::{CLIENT_TIMEOUT, USERS};
 use crate::harness::operations;
 use crate::scenarios::Settings;
 use crate::world::World;
-use crate::world::machine::{Crash, Hardware, MachineIncarnation};
 use crate::world::report::Violation;
-use actors::node::Node;
 use actors::node::trace::sampled::Trace;
 use actors_admin::audit::Caller;
 use actors_admin::audit::console::ConsoleAccess;
@@ -20,7 +19,6 @@ use actors_model::command::Command;
 use futures::future::join_all;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -39,24 +37,13 @@ type Exporters = BTreeMap<u64, mpsc::Receiver<Vec<Trace>>>;
 
 /// Runs the scenario for the configured time.
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
-    let (fixture, history) = (Arc::new(FailoverCluster::new(&world, NODES_MIN)), SharedHistory::default());
-    let clients = world.boot(world.machine("people", Hardware::default()));
+    let fixture = FailoverCluster::start(&world, Layout::of_seed(&world), USERS).await;
     fixture.boot_at_once(0..fixture.node_count());
-    for number in 0..fixture.node_count() {
-        let fixture = fixture.clone();
-        clients.spawn("boots", async move { fixture.keep_up(number).await });
-    }
-    fixture.populate(USERS).await;
-    for person in 0..USERS {
-        let (fixture, history) = (fixture.clone(), history.clone());
-        clients.spawn("listens", async move { subscriber::run(&fixture, &history, person).await });
-    }
+    (0..USERS).for_each(|person| fixture.start_subscriber(person));
     let (rng, mut exporters) = (world.entropy("console"), Exporters::new());
     let until = world.now() + settings.span_or(HOURS);
     while world.now() < until {
-        while !fixture.all_run() {
-            world.sleep(POLL_INTERVAL).await;
-        }
+        fixture.wait_until_all_run().await;
         world.sleep(CALM_AFTER).await;
         let count = fixture.node_count();
         let number = rng.below(count as u64) as usize;
@@ -64,19 +51,12 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
         Box::pin(race_for_link(&fixture, &at, true)).await?;
         Box::pin(trace_post(&fixture, &at, &mut exporters, true)).await?;
         let victim = fixture.machine((number + 1 + rng.below(count as u64 - 1) as usize) % count);
-        let (pause, delay) = (rng.below(PAUSE_MS_MAX), Duration::from_micros(rng.below(20_000)));
-        let (faults, is_crash) = (world.clone(), rng.chance(1, 2));
-        clients.spawn("fault", async move {
-            faults.sleep(delay).await;
-            if is_crash {
-                faults.crash(victim, Crash::Process);
-            } else {
-                faults.pause(victim, Duration::from_millis(pause));
-            }
-        });
+        let pause = Duration::from_millis(rng.below(PAUSE_MS_MAX));
+        let delay = Duration::from_micros(rng.below(20_000));
+        fixture.disturb_after(delay, victim, (!rng.chance(1, 2)).then_some(pause));
         Box::pin(race_for_link(&fixture, &at, false)).await?;
         Box::pin(trace_post(&fixture, &at, &mut exporters, false)).await?;
-        world.sleep(Duration::from_millis(pause)).await;
+        world.sleep(pause).await;
     }
     Ok(())
 }
@@ -84,7 +64,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
 /// Creates a link at one node, and uses it at all nodes at once.
 async fn race_for_link(
     fixture: &FailoverCluster,
-    (incarnation, node): &(MachineIncarnation, Node),
+    (incarnation, node): &RunningNode,
     is_calm: bool,
 ) -> Result<(), Violation> {
     let (access, caller) = (ConsoleAccess::new(node.context.clone()), Caller::system("ada"));
@@ -116,7 +96,7 @@ async fn race_for_link(
 /// Posts at a node that no fault targets, and checks the post's trace.
 async fn trace_post(
     fixture: &FailoverCluster,
-    (incarnation, node): &(MachineIncarnation, Node),
+    (incarnation, node): &RunningNode,
     exporters: &mut Exporters,
     is_calm: bool,
 ) -> Result<(), Violation> {

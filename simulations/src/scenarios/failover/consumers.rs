@@ -8,14 +8,15 @@
 //! - posts that only crashed nodes knew of reach every index from the slot cursors, without a sweep.
 
 use super::consumer_services::Services;
-use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
+use super::fixture::{FailoverCluster, user, workspace};
+use super::layout::{Backend, Layout};
 use super::{
     CAUGHT_UP_WITHIN, CLIENT_TIMEOUT, POLL_INTERVAL, POST_GAP_MS_MAX, USERS, post, retry_until_acked,
 };
 use crate::harness::operations;
 use crate::scenarios::Settings;
 use crate::world::World;
-use crate::world::machine::{Crash, Hardware};
+use crate::world::machine::Crash;
 use crate::world::report::Violation;
 use actors_model::command::{Command, Operation};
 use actors_search::condition::Condition;
@@ -63,17 +64,16 @@ pub(crate) async fn run_restored(world: World, settings: Settings) -> Result<(),
 
 async fn run_on(world: World, settings: Settings, restored: Option<StoreIdentity>) -> Result<(), Violation> {
     // Every node may get an index of its own. Only gateways have one, so only they are notified of changes.
-    let fixture = Arc::new(FailoverCluster::with_roles(&world, NODES_MIN, true));
+    let fixture = FailoverCluster::new(&world, Layout::on(Backend::Memory));
     let (history, services) = (Arc::new(Mutex::new(History::default())), Services::new(&world, restored));
-    let clients = world.boot(world.machine("people", Hardware::default()));
+    let clients = &fixture.clients;
     fixture.boot_at_once(0..fixture.node_count());
     let connect = |number| {
         let (connected, services) = (fixture.clone(), services.clone());
         clients.spawn("indexes", async move { services.keep_connected(&connected, number).await });
     };
     for number in 0..fixture.node_count() {
-        let booted = fixture.clone();
-        clients.spawn("boots", async move { booted.keep_up(number).await });
+        fixture.keep_up(number);
         if restored.is_none() {
             connect(number);
         }
@@ -172,12 +172,8 @@ async fn inject_faults(fixture: &FailoverCluster, services: &Services, span: Dur
             3 => fixture.restart_store(duration).await,
             4 => Box::pin(reindex(fixture)).await,
             _ => {
-                Box::pin(set_language(
-                    fixture,
-                    [Language::NONE, Language::ENGLISH][rng.below(2) as usize],
-                    &rng,
-                ))
-                .await
+                let language = [Language::NONE, Language::ENGLISH][rng.below(2) as usize];
+                Box::pin(set_language(fixture, language, &rng)).await;
             }
         }
         world.sleep(duration).await;
@@ -199,9 +195,8 @@ async fn set_language(fixture: &FailoverCluster, language: Language, rng: &Entro
 /// Rebuilds the index as an operator would, who repeats the command until it has reached every node.
 async fn reindex(fixture: &FailoverCluster) {
     loop {
-        if let Some((incarnation, node)) = fixture.node(0) {
-            let reply = fixture.world.while_alive(incarnation, node.operate("search.reindex", &Value::Null));
-            let reply = Box::pin(reply).await.and_then(Result::ok).unwrap_or_default();
+        if let Some(at) = fixture.node(0) {
+            let reply = fixture.operate(&at, "search.reindex", Value::Null).await.unwrap_or_default();
             let nodes = reply["nodes"].as_array().into_iter().flatten();
             if nodes.filter(|node| node["state"] != "failed").count() == fixture.node_count() {
                 return fixture.world.count("consumers.reindexed", 1);

@@ -2,7 +2,7 @@
 
 use super::fixture::FailoverCluster;
 use super::nemesis::{KILLED_WITHIN, LINKS_RECOVER_WITHIN, SLOT_POLL_INTERVAL, STEPS_DOWN_WITHIN};
-use super::{POLL_INTERVAL, SharedHistory, USERS};
+use super::{POLL_INTERVAL, USERS};
 use crate::world::{machine::Crash, report::Violation};
 use actors_model::command::{Command, Operation};
 use cluster::host::{Entropy, FaultPoint};
@@ -13,10 +13,7 @@ const FLAPPING_FOR: Duration = Duration::from_secs(10);
 
 /// Crashes an owner between an acknowledgement and its fan-out, in a channel that gets no further writes. All
 /// subscribers must still receive the event by the time that writers are served again.
-pub(super) async fn before_fan_out(
-    fixture: &FailoverCluster,
-    history: &SharedHistory,
-) -> Result<(), Violation> {
+pub(super) async fn before_fan_out(fixture: &FailoverCluster) -> Result<(), Violation> {
     let (world, log) = (&fixture.world, fixture.logs().pop().expect("the last channel has no writers"));
     let owner = fixture.owner(&log).await;
     let (incarnation, node) = fixture.node(owner).expect("all nodes are healthy");
@@ -27,7 +24,7 @@ pub(super) async fn before_fan_out(
         Command::system("", Operation::SetTopic { topic: format!("last words at {:?}", world.now()) });
     world.while_alive(incarnation, node.context.execute(log.clone(), topic)).await;
     world.sleep(KILLED_WITHIN).await;
-    let (tail, state) = (fixture.read_log(&log).await.len() as u64, history.lock());
+    let (tail, state) = (fixture.read_log(&log).await.len() as u64, fixture.history());
     // Occasionally a batch of another channel reaches the fault point first.
     world.count("company.last_words", tail - before);
     let behind = (0..USERS).find(|person| state.last_delivered(*person, &log) != tail);
@@ -42,9 +39,7 @@ pub(super) async fn before_fan_out(
 pub(super) async fn one_after_another(fixture: &FailoverCluster, node: usize) {
     fixture.world.crash(fixture.machine(node), Crash::Process);
     fixture.world.sleep(POLL_INTERVAL).await;
-    while !fixture.all_run() {
-        fixture.world.sleep(POLL_INTERVAL).await;
-    }
+    fixture.wait_until_all_run().await;
     let next = fixture.next(node, 1);
     fixture.set_affected([next]);
     fixture.world.crash(fixture.machine(next), Crash::Process);

@@ -6,7 +6,6 @@ use crate::harness::connection;
 use actors_model::login::Login;
 use actors_model::scopes::Scopes;
 use actors_session::session::Incoming;
-use cluster::host::Host;
 use parking_lot::{Mutex, MutexGuard};
 use proto::frame::{self, WireForm};
 use proto::v1::{Activity, Hello, Watch, client_frame::Frame as Ask, server_frame::Frame as Say};
@@ -55,9 +54,9 @@ impl DeviceState {
 pub(super) struct Device(Arc<Mutex<DeviceState>>);
 
 impl Device {
-    pub(super) fn start(fixture: &Arc<FailoverCluster>, clients: &Host, state: DeviceState) -> Self {
+    pub(super) fn start(fixture: &Arc<FailoverCluster>, state: DeviceState) -> Self {
         let (fixture, device) = (fixture.clone(), Self(Arc::new(Mutex::new(state))));
-        let running = device.clone();
+        let (clients, running) = (fixture.clients.clone(), device.clone());
         clients.spawn("device", async move {
             while !running.state().is_off {
                 running.run_connection(&fixture).await;

@@ -7,16 +7,16 @@
 //! - a dormant workspace leaves no cached directory, actor or tail on any node;
 //! - its scheduled message is posted on time, and the next query brings it back.
 
-use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
-use super::{ANSWERED_WITHIN, POLL_INTERVAL, USERS, text_of};
+use super::fixture::{FailoverCluster, user, workspace};
+use super::layout::{Backend, Layout};
+use super::{ANSWERED_WITHIN, USERS, text_of};
 use crate::harness::operations;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::hooked_store::ReadCounter;
-use crate::world::machine::{Crash, Hardware};
+use crate::world::machine::Crash;
 use crate::world::report::Violation;
 use actors_channel::config::Config;
-use actors_channel::router::Router;
 use actors_context::Context;
 use actors_context::dormancy::Dormancy;
 use actors_edge::edge_cache::EdgeCache;
@@ -24,11 +24,9 @@ use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_model::login::Login;
 use actors_store::LogId;
-use cluster::host::Entropy;
 use futures::future::{try_join, try_join_all};
 use proto::v1::item_row::What;
 use proto::v1::{DirectoryQuery, DirectoryResults, ItemRow, Scheduled, UserRow};
-use std::sync::Arc;
 use std::time::Duration;
 
 const CHECK: &str = "edge-cache";
@@ -52,14 +50,10 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     let (dormant_after_ms, channel_idle_ms) =
         (DORMANT_AFTER.as_millis() as u64, CHANNEL_IDLE.as_millis() as u64);
     let config = Config { dormant_after_ms, channel_idle_ms, ..Config::default() };
-    let fixture = Arc::new(FailoverCluster::in_cells(&world, (NODES_MIN, 1), config, ReadCounter::default()));
-    let clients = world.boot(world.machine("people", Hardware::default()));
+    let layout = Layout { config, ..Layout::on(Backend::Counted(ReadCounter::default())) };
+    let fixture = FailoverCluster::start(&world, layout, USERS).await;
     fixture.boot_at_once(0..fixture.node_count());
-    for number in 0..fixture.node_count() {
-        let fixture = fixture.clone();
-        clients.spawn("boots", async move { fixture.keep_up(number).await });
-    }
-    let logs = fixture.populate(USERS).await;
+    let logs = fixture.logs();
     let until = world.now() + settings.span_or(HOURS);
     let writers: Vec<_> =
         (0..USERS).map(|person| Box::pin(write_and_query(&fixture, person, &logs[person], until))).collect();
@@ -76,11 +70,8 @@ async fn inject_faults(fixture: &FailoverCluster, until: Duration) -> Result<(),
             break;
         }
         let (_, _, context) = fixture.any_node(&rng).await;
-        let slot = Router::slot(&Context::workspace(&workspace()));
-        let owner = context.router.table().now().owner(slot).map(|owner| owner.node.id.clone());
-        let Some(owner) = (0..fixture.nodes).find(|number| Some(fixture.name(*number)) == owner) else {
-            continue;
-        };
+        let log = Context::workspace(&workspace());
+        let Some(owner) = fixture.owner_known_to(&context.router, &log) else { continue };
         let span = Duration::from_millis(rng.below(FAULT_MS_MAX));
         match if round == 0 { 0 } else { rng.below(3) } {
             0 => {
@@ -92,18 +83,6 @@ async fn inject_faults(fixture: &FailoverCluster, until: Duration) -> Result<(),
         }
     }
     Ok(())
-}
-
-/// Repeats a command at random nodes until it is acknowledged.
-async fn execute(fixture: &FailoverCluster, rng: &Entropy, log: LogId, command: Command) {
-    loop {
-        let (_, incarnation, context) = fixture.any_node(rng).await;
-        let attempt = Box::pin(context.execute(log.clone(), command.clone()));
-        if let Some(Ok(_)) = fixture.with_timeout(incarnation, ANSWERED_WITHIN, attempt).await {
-            return;
-        }
-        fixture.world.sleep(POLL_INTERVAL).await;
-    }
 }
 
 /// Queries a node for a user and for channels by name. Returns `None` if the node or the store fails.
@@ -138,7 +117,7 @@ async fn write_and_query(
         let rename = Operation::RenameConversation { channel: channel.clone(), name: name.clone() };
         for (kind, verb) in [("user", change), ("channel", rename)] {
             let command = Command::system(format!("{kind}-{name}"), verb);
-            execute(fixture, &rng, Context::workspace(&workspace()), command).await;
+            fixture.execute(&rng, &Context::workspace(&workspace()), command).await;
         }
         let number = rng.below(fixture.node_count() as u64) as usize;
         for (asked, expected) in [(name.as_str(), 1), (old.as_str(), 0)] {
@@ -171,7 +150,7 @@ async fn check_dormancy(fixture: &FailoverCluster, log: &LogId) -> Result<(), Vi
         let is_answered = query(fixture, number, 0, &[]).await.is_some();
         Violation::unless(is_answered, CHECK, || format!("node {number} does not answer after the faults"))?;
     }
-    let (_, node) = fixture.node(gateway).expect("it has just answered");
+    let node = fixture.expect_node(gateway);
     let mut connection =
         node.gateway.try_admit().map_err(|refusal| Violation::new(CHECK, refusal.to_string()))?;
     connection.watch_home(&workspace());
@@ -187,7 +166,7 @@ async fn check_dormancy(fixture: &FailoverCluster, log: &LogId) -> Result<(), Vi
         Scheduled { channel: log.channel.to_string(), post_at_us, content, ..Scheduled::default() };
     let item = ItemRow { what: Some(What::Scheduled(scheduled)), ..ItemRow::default() };
     let keep = Command::by(&user(0), Operation::Keep { id: "Q1".into(), item, when: PutCondition::Either });
-    execute(fixture, &rng, Context::user(&workspace(), &user(0)), keep.keyed("schedule")).await;
+    fixture.execute(&rng, &Context::user(&workspace(), &user(0)), keep.keyed("schedule")).await;
     drop(connection);
     world.sleep(DORMANT_AFTER + SLACK).await;
     let (awake, tasks) = (awake_nodes(fixture), fixture.machines().map(|machine| world.tasks(machine)));

@@ -5,7 +5,7 @@ use super::fixture::FailoverCluster;
 use crate::world::{World, report::Violation};
 use actors_model::command::{Command, Operation};
 use actors_store::LogId;
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 /// Time within which an event reaches all subscribers.
 const ARRIVES_WITHIN: Duration = Duration::from_millis(500);
@@ -16,15 +16,16 @@ pub(super) async fn check(world: &World, fixture: &FailoverCluster, logs: &[LogI
         let gauges = world.metrics();
         (gauges.sum("waggle_events_total"), gauges.sum("waggle_fanout_copies_total"))
     };
+    let subscribed_nodes = || BTreeSet::from_iter(fixture.history().subscriber_nodes.values().cloned());
     let rng = world.entropy("copies");
     for log in logs {
-        let (listened_at, (events, copies)) = (fixture.subscribed_nodes(), moved());
+        let (listened_at, (events, copies)) = (subscribed_nodes(), moved());
         let (_, _, context) = fixture.any_node(&rng).await;
         let topic = Command::system("copies", Operation::SetTopic { topic: "is everybody there".into() });
         let result = context.execute(log.clone(), topic).await;
         result.map_err(|refusal| Violation::new("company", format!("cannot set a topic: {refusal}")))?;
         world.sleep(ARRIVES_WITHIN).await;
-        if fixture.subscribed_nodes() != listened_at {
+        if subscribed_nodes() != listened_at {
             continue; // A subscriber has moved meanwhile.
         }
         let (events, copies) = (moved().0 - events, moved().1 - copies);

@@ -6,11 +6,12 @@
 //! - every file and its message get the right result, and the uploader of an infected file gets one notice;
 //! - once all files are deleted, the storage is empty.
 
-use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
+use super::fixture::{FailoverCluster, user, workspace};
+use super::layout::Layout;
 use super::{CLIENT_TIMEOUT, POLL_INTERVAL, text_of};
 use crate::scenarios::Settings;
 use crate::world::World;
-use crate::world::machine::{Crash, Hardware};
+use crate::world::machine::Crash;
 use crate::world::report::Violation;
 use actors_context::Context;
 use actors_files::blobs::BlobReader;
@@ -52,7 +53,7 @@ struct State {
 }
 
 struct Scenario {
-    fixture: FailoverCluster,
+    fixture: Arc<FailoverCluster>,
     blobs: MemoryBlobs,
     state: Mutex<State>,
 }
@@ -87,13 +88,12 @@ impl Scanner for SimScanner {
 
 /// Runs the scenario for the configured time.
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
-    let fixture = FailoverCluster::new(&world, NODES_MIN);
+    let fixture = FailoverCluster::new(&world, Layout::of_seed(&world));
     let scenario = Arc::new(Scenario { fixture, blobs: MemoryBlobs::default(), state: Mutex::default() });
-    let (fixture, clients) = (&scenario.fixture, world.boot(world.machine("people", Hardware::default())));
+    let fixture = &scenario.fixture;
     for number in 0..fixture.node_count() {
-        let booted = scenario.clone();
-        clients.spawn("boots", async move { booted.fixture.keep_up(number).await });
-        clients.spawn("storage", open_files(scenario.clone(), number));
+        fixture.keep_up(number);
+        fixture.clients.spawn("storage", open_files(scenario.clone(), number));
     }
     let log = fixture.populate(UPLOADERS).await.swap_remove(0);
     let (mut users, (_, node)) = (Vec::new(), fixture.node(0).expect("all nodes are running"));
@@ -105,7 +105,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
         let uploader =
             Arc::new(Uploader { scenario: scenario.clone(), person, token, log: log.clone(), rng });
         users.push(uploader.clone());
-        clients.spawn("uploads", async move { Box::pin(uploader.run()).await });
+        fixture.clients.spawn("uploads", async move { Box::pin(uploader.run()).await });
     }
     inject_faults(&scenario, settings.span_or(HOURS)).await;
     scenario.state.lock().is_calm = true;
@@ -273,7 +273,7 @@ impl Uploader {
     async fn check_result(&self, id: &FileId, content: &str) -> Result<(), Violation> {
         let fixture = &self.scenario.fixture;
         Violation::unless(self.download(id, content).await?, CHECK, || format!("{id} was never scanned"))?;
-        let (_, node) = fixture.node(0).expect("all nodes are running");
+        let node = fixture.expect_node(0);
         let kept = access::stored_metadata(&node.context, &workspace(), id).await.ok().flatten();
         let file = kept.and_then(|kept| kept.file).unwrap_or_default();
         fixture.world.count("files.shared_content", u64::from(!file.stored_under.is_empty()));

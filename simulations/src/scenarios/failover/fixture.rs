@@ -1,22 +1,22 @@
 //! The failover scenario's cluster: slot owners and gateway-only nodes, each on its own machine, and a machine for the
 //! store.
 
-use super::{POLL_INTERVAL, is_owned};
+use super::layout::{Backend, Layout};
+use super::{ANSWERED_WITHIN, FailoverHistory, POLL_INTERVAL, is_owned};
 use crate::harness::cell_network::{CellNetwork, Topology};
 pub(super) use crate::harness::operations::{user, workspace};
-use crate::harness::sim_database::SimDatabase;
-use crate::harness::{cell_network, operations};
+use crate::harness::{cell_network, deployment, operations};
 use crate::world::World;
-use crate::world::hooked_store::{HookedStore, StoreHook};
+use crate::world::hooked_store::HookedStore;
 use crate::world::machine::{Crash, Hardware, MachineId, MachineIncarnation};
 use crate::world::report::Violation;
 use actors::node::Node;
 use actors_channel::config::Config;
 use actors_context::Context;
 use actors_model::command::{Command, Operation};
+use actors_store::LogId;
 use actors_store::memory::MemoryStore;
-use actors_store::{LogId, READ_ROWS_MAX, Store};
-use cluster::host::Entropy;
+use cluster::host::{Entropy, Host};
 use cluster::node::NodeId;
 use cluster::transport::link::roles::{Role, Roles};
 use parking_lot::{Mutex, MutexGuard};
@@ -40,11 +40,7 @@ const OLD_TRACE_AFTER: Duration = Duration::from_secs(180);
 const REPAIRED_AFTER: Duration = Duration::from_secs(20);
 
 /// A running node and its machine's incarnation.
-#[derive(Clone)]
-struct RunningNode {
-    incarnation: MachineIncarnation,
-    node: Node,
-}
+pub(super) type RunningNode = (MachineIncarnation, Node);
 
 pub(super) struct FailoverCluster {
     pub(super) world: World,
@@ -58,6 +54,9 @@ pub(super) struct FailoverCluster {
     config: Config,
     /// The machine that hosts the store.
     pub(super) store_machine: MachineId,
+    /// The machine on which clients run, and its host.
+    pub(super) client_machine: MachineId,
+    pub(super) clients: Host,
     /// Whether slot owners also act as gateways.
     pub(super) members_take_users: bool,
     seats: Mutex<BTreeMap<usize, RunningNode>>,
@@ -67,12 +66,7 @@ pub(super) struct FailoverCluster {
     second: MachineId,
     /// Nodes affected by the current fault.
     affected: Mutex<BTreeSet<usize>>,
-    /// The node to which each subscriber is connected.
-    subscriber_nodes: Mutex<BTreeMap<usize, NodeId>>,
-    /// The log and timestamp of a recently acknowledged message.
-    latest: Mutex<Option<(LogId, u64)>>,
-    /// The log and timestamp of the first acknowledged message.
-    first: OnceLock<(LogId, u64)>,
+    history: Mutex<FailoverHistory>,
     /// The channels, once they are created.
     logs: OnceLock<Vec<LogId>>,
 }
@@ -83,70 +77,9 @@ fn name(nodes: usize, number: usize) -> NodeId {
 }
 
 impl FailoverCluster {
-    /// Creates the cluster and starts its store. [`Self::keep_up`] boots the nodes.
-    pub(super) fn new(world: &World, nodes: usize) -> Self {
-        Self::with_roles(world, nodes, world.entropy("town").chance(1, 2))
-    }
-
-    /// Like [`Self::new`], but the caller decides whether the slot owners act as gateways too.
-    pub(super) fn with_roles(world: &World, nodes: usize, members_take_users: bool) -> Self {
-        let cluster = Self::without_store(world, nodes, members_take_users, Config::default());
-        cluster.network.serve_store(&world.boot(cluster.store_machine), cluster.store.clone());
-        cluster
-    }
-
-    /// Like [`Self::new`], but the slot owners form several cells and all act as gateways, and the store has a hook.
-    pub(super) fn in_cells(
-        world: &World,
-        (nodes, cells): (usize, usize),
-        config: Config,
-        hook: impl StoreHook,
-    ) -> Self {
-        let mut cluster = Self::without_store(world, nodes, true, config);
-        cluster.network = cluster.network.in_cells(cells);
-        let store = HookedStore::new(MemoryStore::clone(&cluster.store), hook);
-        cluster.network.serve_store(&world.boot(cluster.store_machine), Arc::new(store));
-        cluster
-    }
-
-    /// Like [`Self::new`], but each node runs the Cassandra engine on this database, and `store` stays empty.
-    pub(super) fn on_database(world: &World, nodes: usize, database: SimDatabase) -> Self {
-        let mut cluster = Self::without_store(world, nodes, true, Config::default());
-        cluster.network = cluster.network.on_database(database);
-        cluster
-    }
-
-    /// Like [`Self::in_cells`], with two gateway-only nodes in each region after the first.
-    pub(super) fn in_regions(
-        world: &World,
-        (nodes, cells): (usize, usize),
-        regions: &[&str],
-        config: Config,
-    ) -> Self {
-        let mut cluster = Self::with_gateways(world, (nodes, GATEWAYS * (regions.len() - 1)), true, config);
-        cluster.network = cluster.network.in_cells(cells).in_regions(regions);
-        cluster.network.serve_store(&world.boot(cluster.store_machine), cluster.store.clone());
-        cluster
-    }
-
-    /// Like [`Self::in_cells`], with any number of gateway-only nodes.
-    pub(super) fn large(world: &World, (nodes, gateways): (usize, usize), cells: usize) -> Self {
-        let mut cluster = Self::with_gateways(world, (nodes, gateways), true, Config::default());
-        cluster.network = cluster.network.in_cells(cells);
-        cluster.network.serve_store(&world.boot(cluster.store_machine), cluster.store.clone());
-        cluster
-    }
-
-    fn without_store(world: &World, nodes: usize, members_take_users: bool, config: Config) -> Self {
-        Self::with_gateways(world, (nodes, GATEWAYS), members_take_users, config)
-    }
-
-    fn with_gateways(
-        world: &World,
-        (nodes, gateway_count): (usize, usize),
-        members_take_users: bool,
-        config: Config,
-    ) -> Self {
+    /// Creates the cluster and starts its store. [`Self::keep_up`] boots a node.
+    pub(super) fn new(world: &World, layout: Layout) -> Arc<Self> {
+        let Layout { nodes, gateways: gateway_count, members_take_users, .. } = layout;
         let (second, name) = (world.machine("second", Hardware::default()), |number| name(nodes, number));
         let machine = |id: NodeId| (id.clone(), world.machine(id.to_string(), Hardware::default()));
         let members = (0..nodes).map(name).map(machine).collect();
@@ -154,29 +87,46 @@ impl FailoverCluster {
         let store = machine(NodeId::parse("store").expect("a valid name"));
         let of_gateways: &[Role] = if members_take_users { &[Role::Gateway] } else { &[] };
         let roles = Roles::of(&[of_gateways, &[Role::Channels]].concat());
-        let store_machine = store.1;
-        let neighbours = CellNetwork::new(world, "town", Topology { members, roles, gateways, store });
-        let memory = Arc::new(MemoryStore::new());
-        let (seats, hurried, troubled, listens, latest, first, logs) = Default::default();
-        let (world, store) = (world.clone(), memory);
-        Self {
-            world,
+        let (store_machine, topology) = (store.1, Topology { members, roles, gateways, store });
+        let mut network = CellNetwork::new(world, "town", topology).in_cells(layout.cells);
+        if !layout.regions.is_empty() {
+            network = network.in_regions(layout.regions);
+        }
+        let store = Arc::new(MemoryStore::new());
+        let (memory, host) = (MemoryStore::clone(&store), || world.boot(store_machine));
+        match layout.backend {
+            Backend::Memory => network.serve_store(&host(), store.clone()),
+            Backend::Counted(hook) => network.serve_store(&host(), Arc::new(HookedStore::new(memory, hook))),
+            Backend::Faulty(hook) => network.serve_store(&host(), Arc::new(HookedStore::new(memory, hook))),
+            Backend::Database(database) => network = network.on_database(database),
+        }
+        let client_machine = world.machine("people", Hardware::default());
+        Arc::new(Self {
+            world: world.clone(),
             nodes,
             gateway_count,
             store,
-            network: neighbours,
-            config,
+            network,
+            config: layout.config,
             store_machine,
+            client_machine,
+            clients: world.boot(client_machine),
             members_take_users,
-            seats,
-            restart_at_once: hurried,
+            seats: Mutex::default(),
+            restart_at_once: Mutex::default(),
             second,
-            affected: troubled,
-            subscriber_nodes: listens,
-            latest,
-            first,
-            logs,
-        }
+            affected: Mutex::default(),
+            history: Mutex::default(),
+            logs: OnceLock::new(),
+        })
+    }
+
+    /// Creates the cluster, boots its nodes, and creates a workspace with this many users.
+    pub(super) async fn start(world: &World, layout: Layout, users: usize) -> Arc<Self> {
+        let fixture = Self::new(world, layout);
+        (0..fixture.node_count()).for_each(|number| fixture.keep_up(number));
+        Box::pin(fixture.populate(users)).await;
+        fixture
     }
 
     /// Returns the total number of nodes, including gateway-only ones.
@@ -201,15 +151,12 @@ impl FailoverCluster {
     pub(super) fn machines(&self) -> impl Iterator<Item = MachineId> {
         self.network.machines()
     }
-    fn seats(&self) -> MutexGuard<'_, BTreeMap<usize, RunningNode>> {
-        self.seats.lock()
+    pub(super) fn history(&self) -> MutexGuard<'_, FailoverHistory> {
+        self.history.lock()
     }
     /// Makes these nodes reboot immediately after a crash, and all others after a delay.
     pub(super) fn boot_at_once(&self, numbers: impl IntoIterator<Item = usize>) {
         *self.restart_at_once.lock() = numbers.into_iter().collect();
-    }
-    fn restarts_at_once(&self, number: usize) -> bool {
-        self.restart_at_once.lock().contains(&number)
     }
     /// Sets the nodes affected by the current fault.
     pub(super) fn set_affected(&self, numbers: impl IntoIterator<Item = usize>) {
@@ -221,42 +168,24 @@ impl FailoverCluster {
     pub(super) fn is_affected(&self, number: usize) -> bool {
         self.affected().contains(&number)
     }
-    /// Records the node to which a subscriber is connected, if any.
-    pub(super) fn set_subscriber_node(&self, person: usize, at: Option<&NodeId>) {
-        let mut listens = self.subscriber_nodes.lock();
-        match at {
-            Some(node) => listens.insert(person, node.clone()),
-            None => listens.remove(&person),
-        };
-    }
-    /// Returns the nodes that have a subscriber.
-    pub(super) fn subscribed_nodes(&self) -> BTreeSet<NodeId> {
-        self.subscriber_nodes.lock().values().cloned().collect()
-    }
-    /// Records an acknowledged message.
-    pub(super) fn acked(&self, log: &LogId, us: u64) {
-        self.first.get_or_init(|| (log.clone(), us));
-        *self.latest.lock() = Some((log.clone(), us));
+
+    /// Boots a node's machine, and reboots it whenever it has been down for long enough.
+    pub(super) fn keep_up(self: &Arc<Self>, number: usize) {
+        self.clients.spawn("boots", self.clone().reboot_forever(number));
     }
 
-    /// Reboots a node's machine whenever it has been down for long enough.
-    pub(super) async fn keep_up(&self, number: usize) {
+    async fn reboot_forever(self: Arc<Self>, number: usize) {
         let machine = self.machine(number);
+        let is_up = || self.world.incarnation(machine).is_some();
         loop {
-            if self.world.incarnation(machine).is_none() {
-                self.seats().remove(&number);
+            if !is_up() {
+                self.seats.lock().remove(&number);
                 self.boot(number).await;
             }
             let mut down = Duration::ZERO;
-            while self.world.incarnation(machine).is_some()
-                || down < REPAIRED_AFTER && !self.restarts_at_once(number)
-            {
+            while is_up() || down < REPAIRED_AFTER && !self.restart_at_once.lock().contains(&number) {
                 self.world.sleep(POLL_INTERVAL).await;
-                down = if self.world.incarnation(machine).is_some() {
-                    Duration::ZERO
-                } else {
-                    down + POLL_INTERVAL
-                };
+                down = if is_up() { Duration::ZERO } else { down + POLL_INTERVAL };
             }
         }
     }
@@ -271,13 +200,17 @@ impl FailoverCluster {
         let Some(node) = self.world.while_alive(incarnation, starting).await else { return };
         let root = node.clone();
         self.world.on_crash(machine, move |_: Crash| root.kill());
-        self.seats().insert(number, RunningNode { incarnation, node });
+        self.seats.lock().insert(number, (incarnation, node));
     }
 
     /// Returns a node, if it is running.
     pub(super) fn node(&self, number: usize) -> Option<(MachineIncarnation, Node)> {
-        let running = self.seats().get(&number).cloned()?;
-        self.world.is_running(running.incarnation).then_some((running.incarnation, running.node))
+        self.seats.lock().get(&number).cloned().filter(|(incarnation, _)| self.world.is_running(*incarnation))
+    }
+
+    /// Returns a node that must be running.
+    pub(super) fn expect_node(&self, number: usize) -> Node {
+        self.node(number).expect("no fault has ended this node").1
     }
 
     /// Returns all running nodes.
@@ -305,8 +238,20 @@ impl FailoverCluster {
         let others = (0..self.nodes).filter(|other| *other != number).map(|other| self.name(other));
         let holders = self.network.holders(&host, self.second, &self.name(number), others).await;
         self.world.crash(self.second, Crash::Process);
-        let (_, node) = self.node(number).expect("the original node is running");
+        let node = self.expect_node(number);
         holders.into_iter().filter(|holder| *holder == node.me.boot).count()
+    }
+
+    /// After a delay, pauses a machine for the given time, or else crashes it.
+    pub(super) fn disturb_after(&self, delay: Duration, victim: MachineId, pause: Option<Duration>) {
+        let world = self.world.clone();
+        self.clients.spawn("fault", async move {
+            world.sleep(delay).await;
+            match pause {
+                Some(span) => world.pause(victim, span),
+                None => world.crash(victim, Crash::Process),
+            }
+        });
     }
 
     /// Crashes the store's process and restarts it after a delay.
@@ -321,6 +266,31 @@ impl FailoverCluster {
         (0..self.node_count()).all(|number| self.node(number).is_some())
     }
 
+    pub(super) async fn wait_until_all_run(&self) {
+        while !self.all_run() {
+            self.world.sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Runs an operator's command. Returns `None` if it fails or the node dies.
+    pub(super) async fn operate(&self, at: &RunningNode, verb: &str, args: Value) -> Option<Value> {
+        self.world.while_alive(at.0, Box::pin(at.1.operate(verb, &args))).await?.ok()
+    }
+
+    /// Repeats a command's first attempt at random nodes, and returns the node that acknowledged it.
+    pub(super) async fn execute(&self, rng: &Entropy, log: &LogId, command: Command) -> usize {
+        let began = self.world.now();
+        loop {
+            let (node, incarnation, context) = self.any_node(rng).await;
+            let attempt = Box::pin(context.execute(log.clone(), command.clone()));
+            if let Some(Ok(_)) = self.with_timeout(incarnation, ANSWERED_WITHIN, attempt).await {
+                return node;
+            }
+            assert!(self.world.now() < began + 30 * ANSWERED_WITHIN, "no node accepts {command:?}");
+            self.world.sleep(POLL_INTERVAL).await;
+        }
+    }
+
     /// Runs operator queries at a random running node. Each must get a response, whatever faults are active.
     pub(super) async fn check_operator_commands(&self, rng: &Entropy) -> Result<(), Violation> {
         let (number, incarnation, _) = self.any_node(rng).await;
@@ -332,25 +302,22 @@ impl FailoverCluster {
                 format!("n{number} gave no valid response to {verb}")
             })?;
         }
-        let channel = json!({ "channel": "c0" });
-        let placement = node.operate("cluster.placement", &channel);
+        let at = (incarnation, node);
         // Resolving the channel name needs the store, so the query may fail.
-        if let Some(Ok(placement)) = self.world.while_alive(incarnation, placement).await {
+        if let Some(placement) = self.operate(&at, "cluster.placement", json!({ "channel": "c0" })).await {
             let why = placement["placement"]["why"].as_array().is_some_and(|why| !why.is_empty());
             Violation::unless(why, "company", || {
                 format!("n{number} gave no reason for a placement: {placement}")
             })?;
         }
-        let latest = self.latest.lock().clone();
+        let latest = self.history().latest.clone();
         let is_old = self.world.now() >= OLD_TRACE_AFTER;
-        let first = self.first.get().filter(|_| is_old).cloned();
+        let first = self.history().first.clone().filter(|_| is_old);
         for (message, counted) in [(latest, "company.traced"), (first, "company.traced_minutes_later")] {
             let Some((log, us)) = message else { continue };
             let message = json!({ "message": format!("{}/{}", log.channel, ts::format(us)) });
             // The nodes that hold the trace may be dead or partitioned.
-            if let Some(Ok(response)) =
-                self.world.while_alive(incarnation, node.operate("cluster.trace", &message)).await
-            {
+            if let Some(response) = self.operate(&at, "cluster.trace", message).await {
                 let spans = response["trace"]["hops"].as_array().map_or(0, Vec::len);
                 Violation::unless(spans > 0, "company", || {
                     format!("n{number} returned a trace without spans: {response}")
@@ -364,9 +331,8 @@ impl FailoverCluster {
     /// Checks that another node reports this node's clock as wrong.
     pub(super) async fn check_clock_warning(&self, number: usize, rng: &Entropy) -> Result<(), Violation> {
         let other = (number + 1 + rng.below(self.nodes as u64 - 1) as usize) % self.nodes;
-        let Some((incarnation, node)) = self.node(other) else { return Ok(()) };
-        let reply = self.world.while_alive(incarnation, node.operate("cluster.health", &Value::Null)).await;
-        let Some(Ok(response)) = reply else { return Ok(()) };
+        let Some(at) = self.node(other) else { return Ok(()) };
+        let Some(response) = self.operate(&at, "cluster.health", Value::Null).await else { return Ok(()) };
         let expected = format!("the clock of {} is 600.0 s", self.name(number));
         let issues = response["troubles"].as_array().cloned().unwrap_or_default();
         let is_reported = issues.iter().any(|issue| issue.as_str().is_some_and(|t| t.starts_with(&expected)));
@@ -403,30 +369,19 @@ impl FailoverCluster {
 
     /// Reads all events of a log directly from the store.
     pub(super) async fn read_log(&self, log: &LogId) -> Vec<Event> {
-        let mut events: Vec<Event> = Vec::new();
-        loop {
-            let after = events.last().map_or(0, |event| event.seq);
-            let page =
-                self.store.log(log, after, READ_ROWS_MAX).await.expect("the in-memory store cannot fail");
-            if page.events.is_empty() {
-                return events;
-            }
-            events.extend(page.events);
-        }
+        let (events, error) = deployment::read_all(&*self.store, log).await;
+        assert_eq!(error, None, "the in-memory store cannot fail");
+        events
     }
 
     /// Waits until all nodes run and know the workspace log's owner, and then creates a workspace with users and
     /// channels.
     pub(super) async fn populate(&self, user_count: usize) -> Vec<LogId> {
-        let context = loop {
-            let nodes: Vec<Node> = self.running().map(|(_, node)| node).collect();
-            let log = Context::workspace(&workspace());
-            if nodes.len() == self.node_count() && nodes.iter().all(|node| is_owned(&node.context, &log)) {
-                break nodes[0].context.clone();
-            }
-            self.world.sleep(POLL_INTERVAL).await;
-        };
         let log = Context::workspace(&workspace());
+        while !(self.all_run() && self.running().all(|(_, node)| is_owned(&node.context, &log))) {
+            self.world.sleep(POLL_INTERVAL).await;
+        }
+        let context = self.expect_node(0).context;
         let make = Operation::CreateWorkspace { name: "Town".into(), domain: "town".into() };
         context.execute(log.clone(), Command::system("make", make)).await.expect("no fault is active");
         for person in 0..user_count {

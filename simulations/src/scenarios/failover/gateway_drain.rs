@@ -3,10 +3,10 @@
 
 use super::fixture::{FailoverCluster, NODES_MIN, workspace};
 use super::gray_cells::AppendFaults;
+use super::layout::{Backend, Layout};
 use crate::scenarios::Settings;
-use crate::world::machine::{Crash, Hardware};
+use crate::world::machine::Crash;
 use crate::world::{World, report::Violation};
-use actors::node::Node;
 use actors_channel::config::Config;
 use cluster::ownership::layout::{DrainOrigin, DrainTarget, Order};
 use std::sync::Arc;
@@ -23,15 +23,9 @@ const MINUTE: Duration = Duration::from_secs(61);
 pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
     let config =
         Config { gateway_auto_drain: true, gateway_auto_drain_disconnects: LIMIT, ..Config::default() };
-    let fixture =
-        Arc::new(FailoverCluster::in_cells(&world, (NODES_MIN, 1), config, AppendFaults::new(&world)));
-    let (people, rng) = (world.boot(world.machine("people", Hardware::default())), world.entropy("gateways"));
-    let count = fixture.node_count();
-    for number in 0..count {
-        let fixture = fixture.clone();
-        people.spawn("boots", async move { fixture.keep_up(number).await });
-    }
-    fixture.populate(1).await;
+    let layout = Layout { config, ..Layout::on(Backend::Faulty(AppendFaults::new(&world))) };
+    let fixture = FailoverCluster::start(&world, layout, 1).await;
+    let (count, rng) = (fixture.node_count(), world.entropy("gateways"));
     world.sleep(SETTLED_WITHIN).await;
     let (gateways, victim) = (Gateways(fixture.clone()), (world.seed() % count as u64) as usize);
 
@@ -69,19 +63,15 @@ pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
 struct Gateways(Arc<FailoverCluster>);
 
 impl Gateways {
-    fn node(&self, number: usize) -> Node {
-        self.0.node(number).expect("the node is running").1
-    }
-
     fn lose_clients(&self, number: usize, count: u64) {
-        let gateway = self.node(number).gateway;
+        let gateway = self.0.expect_node(number).gateway;
         for _ in 0..count {
             gateway.try_admit().expect("the gateway has room").watch_home(&workspace());
         }
     }
 
     async fn order(&self, order: Order) -> Result<(), Violation> {
-        let view = self.node(1).cell_view().expect("the node is clustered");
+        let view = self.0.expect_node(1).cell_view().expect("the node is clustered");
         let stored = view.order(order).await;
         stored
             .map(drop)

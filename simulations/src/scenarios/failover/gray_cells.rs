@@ -16,7 +16,7 @@ use cluster::node::CellId;
 use cluster::ownership::layout::{DrainOrigin, DrainTarget, Order};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
@@ -61,10 +61,6 @@ impl AppendFaults {
     pub(super) fn new(world: &World) -> Self {
         Self { world: world.clone(), rng: world.entropy("append faults"), active: Arc::default() }
     }
-
-    fn active(&self) -> MutexGuard<'_, Option<(Trouble, CellId, Router)>> {
-        self.active.lock()
-    }
 }
 
 impl StoreHook for AppendFaults {
@@ -73,7 +69,7 @@ impl StoreHook for AppendFaults {
         append: &Append,
         _: &Arc<dyn Store>,
     ) -> BoxFuture<'static, Option<Result<Appended, StoreError>>> {
-        let trouble = self.active().as_ref().and_then(|(trouble, cell, router)| {
+        let trouble = self.active.lock().as_ref().and_then(|(trouble, cell, router)| {
             (router.table().now().owner(Router::slot(&append.log))?.node.cell == *cell).then_some(*trouble)
         });
         let (world, fails) = (self.world.clone(), trouble == Some(Trouble::Errors) && self.rng.chance(1, 5));
@@ -108,7 +104,8 @@ pub(super) async fn run(cluster: &Cluster, trouble: Trouble, faults: &AppendFaul
         start_commands(cluster, number, if is_loaded { LOADED_INTERVAL } else { COMMAND_INTERVAL });
     }
     episode.stays(WINDOW, "there is no fault", |state| !state.is_gray && !state.is_drained).await?;
-    *faults.active() = Some((trouble, episode.cell.clone(), cluster.node(episode.observer).context.router));
+    *faults.active.lock() =
+        Some((trouble, episode.cell.clone(), cluster.node(episode.observer).context.router));
     for (from, to) in episode.paths_out() {
         world.exempt_datagrams(from, to);
         match trouble {
@@ -136,7 +133,7 @@ pub(super) async fn run(cluster: &Cluster, trouble: Trouble, faults: &AppendFaul
             .map_err(|error| Violation::new(PROPERTY, format!("cannot undrain: {error}")))?;
         episode.stays(WINDOW + MARGIN, "an operator undrained it", |state| !state.is_drained).await?;
     }
-    *faults.active() = None;
+    *faults.active.lock() = None;
     world.heal_all();
     let has_recovered = |state: &State| !state.is_gray && !state.is_drained && !state.is_exempt;
     episode.becomes(WINDOW + 2 * UNDRAIN_AFTER + MARGIN, "healthy and undrained", has_recovered).await
@@ -148,7 +145,7 @@ fn start_commands(cluster: &Cluster, number: usize, interval: Duration) {
     let workspace = workspaces.find(|workspace| cluster.home_of(workspace) == cluster.cell_of(number));
     let log = Context::workspace(&workspace.expect("every cell has blocks"));
     let (context, world) = (cluster.node(number).context, cluster.world.clone());
-    cluster.clients.spawn("commands", async move {
+    cluster.fixture.clients.spawn("commands", async move {
         let create = Operation::CreateWorkspace { name: format!("w{number}"), domain: format!("w{number}") };
         context.execute(log.clone(), Command::system("", create)).await.expect("no fault is active");
         for person in 0.. {

@@ -2,17 +2,17 @@
 //! then between the owner and the gateway. One post also loses its actor before the fan-out.
 
 use super::fixture::{FailoverCluster, NODES_MIN, user};
-use super::{CLIENT_TIMEOUT, SharedHistory, post, subscriber, text_of};
+use super::layout::Layout;
+use super::{CLIENT_TIMEOUT, post, text_of};
 use crate::harness::operations;
 use crate::invariants::{convergence, fan_out, idempotency, refusal_not_applied};
 use crate::scenarios::Settings;
-use crate::world::{World, machine::Hardware, report::Violation};
+use crate::world::{World, report::Violation};
 use actors_model::command::Command;
 use actors_store::LogId;
 use cluster::host::{Entropy, FaultPoint};
 use futures::future::join;
 use proto::refusal::Refusal;
-use std::sync::Arc;
 use std::time::Duration;
 
 /// The first gateway-only node. It owns nothing, so its faults move no slots.
@@ -26,32 +26,18 @@ const SLOW_POSTS: usize = 30;
 
 /// Runs the scenario.
 pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
-    let (fixture, history) = (Arc::new(FailoverCluster::new(&world, NODES_MIN)), SharedHistory::default());
-    let (clients, rng) = (world.boot(world.machine("people", Hardware::default())), world.entropy("posts"));
-    for number in 0..fixture.node_count() {
-        let fixture = fixture.clone();
-        clients.spawn("boots", async move { fixture.keep_up(number).await });
-    }
-    let log = fixture.populate(1).await.remove(0);
+    let fixture = FailoverCluster::start(&world, Layout::of_seed(&world), 1).await;
+    let (log, rng) = (fixture.logs().remove(0), world.entropy("posts"));
     world.sleep(SETTLED_WITHIN).await;
-    let (incarnation, node) = fixture.node(GATEWAY).expect("no fault has ended this node");
-    let (subscribes_in, notes) = (fixture.clone(), history.clone());
-    clients.spawn("listens", async move {
-        subscriber::run_session(&subscribes_in, &notes, 0, incarnation, &node).await;
-    });
+    fixture.start_session(0, GATEWAY);
     world.sleep(SETTLED_WITHIN).await;
-    check_slow_appends(&fixture, &history, &log, &rng).await?;
-    check_lost_fan_out(&fixture, &history, &log, &rng).await?;
+    check_slow_appends(&fixture, &log, &rng).await?;
+    check_lost_fan_out(&fixture, &log, &rng).await?;
     check_lost_response(&fixture, &log, &rng).await
 }
 
 /// Checks that a pending append is not announced: the gateway would ask for an event that does not exist yet.
-async fn check_slow_appends(
-    fixture: &FailoverCluster,
-    history: &SharedHistory,
-    log: &LogId,
-    rng: &Entropy,
-) -> Result<(), Violation> {
+async fn check_slow_appends(fixture: &FailoverCluster, log: &LogId, rng: &Entropy) -> Result<(), Violation> {
     let world = &fixture.world;
     let repairs = || world.metrics().sum("waggle_relay_gaps_total");
     let (repairs_before, mut tail) = (repairs(), 0);
@@ -64,19 +50,14 @@ async fn check_slow_appends(
     }
     world.heal_all();
     world.sleep(SETTLED_WITHIN).await;
-    let (last, repairs) = (history.lock().last_delivered(0, log), repairs() - repairs_before);
+    let (last, repairs) = (fixture.history().last_delivered(0, log), repairs() - repairs_before);
     convergence::INVARIANT.check(last == tail, || format!("the subscriber is at seq {last} of {tail}"))?;
     fan_out::INVARIANT
         .check(repairs == 0, || format!("{repairs} repairs asked for events, although none was lost"))
 }
 
 /// Makes the actor panic after it has acknowledged a post. The post must be delivered although nothing follows it.
-async fn check_lost_fan_out(
-    fixture: &FailoverCluster,
-    history: &SharedHistory,
-    log: &LogId,
-    rng: &Entropy,
-) -> Result<(), Violation> {
+async fn check_lost_fan_out(fixture: &FailoverCluster, log: &LogId, rng: &Entropy) -> Result<(), Violation> {
     let world = &fixture.world;
     let owners = || (0..NODES_MIN).map(|owner| fixture.machine(owner));
     owners().for_each(|owner| world.panic_at(owner, FaultPoint::BetweenAckAndFanOut, 1));
@@ -84,7 +65,7 @@ async fn check_lost_fan_out(
     world.count("messages", 1);
     owners().for_each(|owner| world.disarm(owner));
     world.sleep(SETTLED_WITHIN).await;
-    let last = history.lock().last_delivered(0, log);
+    let last = fixture.history().last_delivered(0, log);
     convergence::INVARIANT
         .check(last == tail, || format!("after a panic, the subscriber is at seq {last} of {tail}"))
 }

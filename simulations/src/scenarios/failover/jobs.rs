@@ -7,18 +7,18 @@
 //! - each scheduled message is posted once, also one that was too distant to be loaded at a takeover;
 //! - each acknowledged audit entry is listed once, across shards and pages.
 
-use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
+use super::fixture::{FailoverCluster, user, workspace};
+use super::layout::{Backend, Layout};
 use super::{CLIENT_TIMEOUT, POLL_INTERVAL, post, retry_until_acked};
 use crate::harness::operations;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::clock::Skew;
 use crate::world::hooked_store::ReadCounter;
-use crate::world::machine::{Crash, Hardware};
+use crate::world::machine::Crash;
 use crate::world::report::Violation;
 use actors_admin::audit::{self, Action, AuditLog, Caller, Outcome};
 use actors_channel::config::Config;
-use actors_channel::router::Router;
 use actors_files::blobs::BlobStore;
 use actors_files::memory::MemoryBlobs;
 use actors_files::{BlobNames, FileLimits};
@@ -54,11 +54,11 @@ struct Scenario {
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     let config = Config { retention_interval_ms: PASS_INTERVAL.as_millis() as u64, ..Config::default() };
     let (reads, blobs) = (ReadCounter::default(), MemoryBlobs::default());
-    let fixture = Arc::new(FailoverCluster::in_cells(&world, (NODES_MIN, 1), config, reads.clone()));
-    let clients = world.boot(world.machine("people", Hardware::default()));
+    let layout = Layout { config, ..Layout::on(Backend::Counted(reads.clone())) };
+    let fixture = FailoverCluster::new(&world, layout);
+    let clients = &fixture.clients;
     for number in 0..fixture.node_count() {
-        let booted = fixture.clone();
-        clients.spawn("boots", async move { booted.keep_up(number).await });
+        fixture.keep_up(number);
         clients.spawn("jobs", start_jobs(fixture.clone(), blobs.clone(), number));
     }
     let logs = Box::pin(fixture.populate(1)).await;
@@ -113,10 +113,8 @@ async fn crash_an_owner(fixture: Arc<FailoverCluster>, rng: Entropy) {
     let delay_max = if rng.chance(1, 2) { 20 } else { PASS_INTERVAL.as_millis() as u64 };
     fixture.world.sleep(Duration::from_millis(rng.below(delay_max))).await;
     let of = if rng.chance(1, 2) { user(0) } else { UserId::parse(RETENTION_USER).expect("a valid ID") };
-    let slot = Router::slot(&LogId::of_user(&workspace(), &of));
-    let owns =
-        |number: &usize| fixture.node(*number).is_some_and(|(_, node)| node.context.router.is_local(slot));
-    if let Some(owner) = (0..fixture.nodes).find(owns).filter(|_| fixture.all_run()) {
+    let log = LogId::of_user(&workspace(), &of);
+    if let Some(owner) = fixture.acting_owner(&log).filter(|_| fixture.all_run()) {
         fixture.world.count("jobs.crashes", 1);
         fixture.world.crash(fixture.machine(owner), Crash::Process);
     }

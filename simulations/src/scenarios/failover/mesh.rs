@@ -7,16 +7,17 @@
 //! - a restarted node learns all owners, and no node has become degraded.
 
 use super::fixture::{FailoverCluster, NODES_MIN};
+use super::layout::{Backend, Layout};
 use super::nemesis::KILLED_WITHIN;
 use super::{POLL_INTERVAL, post, text_of};
 use crate::scenarios::Settings;
 use crate::world::World;
-use crate::world::machine::{Crash, Hardware};
+use crate::world::machine::Crash;
 use crate::world::report::Violation;
 use actors_store::LogId;
 use cluster::transport::link::on_demand::IDLE_AFTER;
 use futures::future::join_all;
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 const NODES_DEFAULT: usize = 30;
 const CELLS: usize = 3;
@@ -34,13 +35,10 @@ const POSTS: usize = 8;
 /// Runs the scenario.
 pub(crate) async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     let nodes = settings.nodes.unwrap_or(NODES_DEFAULT).max(3 * NODES_MIN);
-    let fixture = Arc::new(FailoverCluster::large(&world, (nodes / 3, nodes - nodes / 3), CELLS));
-    let host = world.boot(world.machine("people", Hardware::default()));
-    for number in 0..nodes {
-        let fixture = fixture.clone();
-        host.spawn("boots", async move { fixture.keep_up(number).await });
-    }
-    let logs = Box::pin(fixture.populate(1)).await;
+    let layout =
+        Layout { nodes: nodes / 3, gateways: nodes - nodes / 3, cells: CELLS, ..Layout::on(Backend::Memory) };
+    let fixture = FailoverCluster::start(&world, layout, 1).await;
+    let logs = fixture.logs();
     world.count("mesh.nodes", nodes as u64);
     world.count("mesh.started_ms", world.now().as_millis() as u64);
     world.sleep(SETTLED_AFTER).await;

@@ -1,7 +1,7 @@
 //! Injects the failover scenario's faults one at a time, and checks that the cluster recovers from each.
 
 use super::fixture::{FailoverCluster, GATEWAYS};
-use super::{POLL_INTERVAL, SharedHistory, crashes, degraded_links, partitions, wrong_views};
+use super::{POLL_INTERVAL, crashes, degraded_links, partitions, wrong_views};
 use crate::names::FAILOVER_FAULTS;
 use crate::world::{clock::Skew, machine::Crash, report::Violation};
 use cluster::host::Entropy;
@@ -91,13 +91,7 @@ impl FailoverFault {
     }
 
     /// Injects the fault and checks its effects.
-    async fn inject(
-        self,
-        fixture: &FailoverCluster,
-        history: &SharedHistory,
-        node: usize,
-        rng: &Entropy,
-    ) -> Result<(), Violation> {
+    async fn inject(self, fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Result<(), Violation> {
         let (world, machine) = (&fixture.world, fixture.machine(node));
         if matches!(self, Self::CutFromOne | Self::CutInRing | Self::CutFromGateways | Self::BadLink) {
             partitions::use_all_links(fixture).await;
@@ -105,7 +99,7 @@ impl FailoverFault {
         match self {
             Self::Killed => world.crash(machine, Crash::Process),
             Self::Unpowered => world.crash(machine, Crash::Power),
-            Self::KilledBeforeFanOut => return crashes::before_fan_out(fixture, history).await,
+            Self::KilledBeforeFanOut => return crashes::before_fan_out(fixture).await,
             Self::OneAfterAnother => crashes::one_after_another(fixture, node).await,
             Self::Restless => return crashes::flapping(fixture, node, rng).await,
             Self::GatewayKilled => {
@@ -140,22 +134,18 @@ impl FailoverFault {
 }
 
 /// Injects a seed's faults in turn. Before each, all nodes are healthy and the slots are stable.
-pub(super) async fn run(
-    fixture: &FailoverCluster,
-    history: &SharedHistory,
-    part: Duration,
-) -> Result<(), Violation> {
+pub(super) async fn run(fixture: &FailoverCluster, part: Duration) -> Result<(), Violation> {
     let (world, rng) = (&fixture.world, fixture.world.entropy("company"));
     for fault in FailoverFault::for_seed(world.seed()) {
         fixture.wait_until_stable().await?;
         let node = rng.below(fixture.nodes as u64) as usize;
         fixture.set_affected([node]);
-        history.lock().longest_since_fault = Duration::ZERO;
+        fixture.history().longest_since_fault = Duration::ZERO;
         let label = format!("{fault:?}");
         world.count_of("fault", &label);
         world.narrate(|| format!("injecting {} at {}", FAILOVER_FAULTS.name(&label), fixture.name(node)));
         let span = world.draw_fault(FAILOVER_FAULTS.name(&label), || format!("at {}", fixture.name(node)));
-        Box::pin(fault.inject(fixture, history, node, &rng)).await?;
+        Box::pin(fault.inject(fixture, node, &rng)).await?;
         world.sleep(part / 4).await;
         fixture.check_operator_commands(&rng).await?;
         let (degraded, troubled) = (fixture.degraded().await, fixture.affected());
@@ -163,7 +153,7 @@ pub(super) async fn run(
             format!("nodes {degraded:?} are degraded, but the fault affected only {troubled:?}")
         })?;
         world.sleep(part / 4).await;
-        let waited = u64::try_from(history.lock().longest_since_fault.as_millis()).unwrap_or(u64::MAX);
+        let waited = u64::try_from(fixture.history().longest_since_fault.as_millis()).unwrap_or(u64::MAX);
         let upto = WAITS_MS.into_iter().find(|upto| waited <= *upto).unwrap_or(u64::MAX);
         match fault {
             FailoverFault::Killed

@@ -8,12 +8,13 @@
 //! - each user's inbox has every such mention once, and its thread with the right number of unread replies;
 //! - all queues end up empty, and cursors are stored at most once per log and interval.
 
-use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
+use super::fixture::{FailoverCluster, user, workspace};
+use super::layout::Layout;
 use super::{POLL_INTERVAL, inbox, post, retry_until_acked};
 use crate::harness::operations;
 use crate::scenarios::Settings;
 use crate::world::World;
-use crate::world::machine::{Crash, Hardware, MachineIncarnation};
+use crate::world::machine::{Crash, MachineIncarnation};
 use crate::world::report::Violation;
 use actors_model::command::{Command, Operation};
 use actors_notifications::Notifier;
@@ -115,12 +116,12 @@ impl Mailer for SimulatedMailer {
 
 /// Runs the scenario for the configured time.
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
-    let fixture = Arc::new(FailoverCluster::new(&world, NODES_MIN));
+    let fixture = FailoverCluster::new(&world, Layout::of_seed(&world));
     let history = Arc::new(Mutex::new(History::default()));
-    let clients = world.boot(world.machine("people", Hardware::default()));
+    let clients = &fixture.clients;
     for number in 0..fixture.node_count() {
-        let (booted, notified, history) = (fixture.clone(), fixture.clone(), history.clone());
-        clients.spawn("boots", async move { booted.keep_up(number).await });
+        let (notified, history) = (fixture.clone(), history.clone());
+        fixture.keep_up(number);
         clients.spawn("notifiers", async move { keep_notifier_running(&notified, number, &history).await });
     }
     let (logs, rng) = (fixture.populate(USERS).await, world.entropy("addresses"));

@@ -3,10 +3,12 @@
 use super::POLL_INTERVAL;
 use super::fixture::{FailoverCluster, user};
 use crate::harness::operations;
+use crate::invariants::cell_placement::Owners;
 use crate::world::report::Violation;
 use actors_channel::router::Router;
 use actors_context::placement::Placement;
 use actors_store::LogId;
+use cluster::node::NodeId;
 use cluster::ownership::claimant::read_rows;
 use serde_json::Value;
 use std::{collections::BTreeSet, time::Duration};
@@ -45,24 +47,41 @@ impl FailoverCluster {
         self.running().any(|(_, node)| workspaces().any(|at| names(&node.context.placement, at)))
     }
 
+    /// Reads the slots' owners from the store.
+    pub(super) async fn owners(&self) -> Owners {
+        read_rows(&*self.store).await.expect("the in-memory store cannot fail")
+    }
+
+    pub(super) fn number_of(&self, owner: &NodeId) -> usize {
+        (0..self.nodes).find(|number| self.name(*number) == *owner).expect("only members own slots")
+    }
+
+    /// Returns a log's owner according to a router's table.
+    pub(super) fn owner_known_to(&self, router: &Router, log: &LogId) -> Option<usize> {
+        Some(self.number_of(&router.table().now().owner(Router::slot(log))?.node.id))
+    }
+
+    /// Returns the first running node that takes itself for a log's owner.
+    pub(super) fn acting_owner(&self, log: &LogId) -> Option<usize> {
+        let slot = Router::slot(log);
+        (0..self.nodes).find(|at| self.node(*at).is_some_and(|(_, node)| node.context.router.is_local(slot)))
+    }
+
     /// Returns the number of slots that each node owns according to the store.
     pub(super) async fn slot_counts(&self) -> Vec<usize> {
-        let rows = read_rows(&*self.store).await.expect("the in-memory store cannot fail");
+        let rows = self.owners().await;
         let owned = |number| rows.values().filter(|owner| owner.node.id == self.name(number)).count();
         (0..self.nodes).map(owned).collect()
     }
 
     /// Returns the node that owns a log according to the store.
     pub(super) async fn owner(&self, log: &LogId) -> usize {
-        let rows = read_rows(&*self.store).await.expect("the in-memory store cannot fail");
-        let owner = &rows[&Router::slot(log)].node.id;
-        (0..self.nodes).find(|number| self.name(*number) == *owner).expect("only members own slots")
+        self.number_of(&self.owners().await[&Router::slot(log)].node.id)
     }
 
     /// Returns the total number of ownership changes.
     pub(super) async fn changes(&self) -> u64 {
-        let rows = read_rows(&*self.store).await.expect("the in-memory store cannot fail");
-        rows.values().map(|owner| owner.epoch).sum()
+        self.owners().await.values().map(|owner| owner.epoch).sum()
     }
 
     /// Waits until all nodes are running and healthy, and then until slots stop moving. Each wait has a timeout.
@@ -91,12 +110,8 @@ impl FailoverCluster {
     /// Returns the nodes that any node considers degraded.
     pub(super) async fn degraded(&self) -> BTreeSet<usize> {
         let mut degraded = BTreeSet::new();
-        for (incarnation, node) in self.running() {
-            let reply = self
-                .world
-                .while_alive(incarnation, Box::pin(node.operate("cluster.status", &Value::Null)))
-                .await;
-            let Some(Ok(status)) = reply else { continue };
+        for at in self.running() {
+            let Some(status) = self.operate(&at, "cluster.status", Value::Null).await else { continue };
             let lines = status["nodes"].as_array().cloned().unwrap_or_default();
             let is_degraded = |number: &usize| {
                 let is_it = |line: &&Value| line["node"] == self.name(*number).as_str();

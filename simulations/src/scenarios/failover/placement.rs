@@ -6,22 +6,20 @@
 use super::cell_traffic::Cluster;
 use super::fixture::{FailoverCluster, workspace};
 use super::gray_cells::AppendFaults;
-use super::{POLL_INTERVAL, SharedHistory, USERS, check_logs, post, subscriber, write};
+use super::layout::{Backend, Layout};
+use super::{POLL_INTERVAL, USERS, check_logs, post};
 use crate::harness::operations;
 use crate::invariants::cell_placement::{self, Owners};
 use crate::scenarios::Settings;
-use crate::world::machine::{Crash, Hardware};
+use crate::world::machine::Crash;
 use crate::world::{World, report::Violation};
-use actors_channel::config::Config;
 use actors_channel::router::Router;
 use actors_store::LogId;
 use cluster::node::NodeId;
-use cluster::ownership::claimant::read_rows;
 use cluster::ownership::slots::Slot;
 use futures::future::join_all;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 const PROPERTY: &str = "placement";
@@ -36,26 +34,16 @@ const HOT_POSTS: u64 = 120;
 
 /// Runs the scenario.
 pub(crate) async fn run(world: World, _: Settings) -> Result<(), Violation> {
-    let shape = [(9, 3), (6, 1), (3, 1), (9, 3)][(world.seed() % 4) as usize];
-    let fixture =
-        Arc::new(FailoverCluster::in_cells(&world, shape, Config::default(), AppendFaults::new(&world)));
-    let (clients, history) =
-        (world.boot(world.machine("people", Hardware::default())), SharedHistory::default());
-    for number in 0..fixture.node_count() {
-        let fixture = fixture.clone();
-        clients.spawn("boots", async move { fixture.keep_up(number).await });
-    }
-    let logs = fixture.populate(USERS).await;
+    let (nodes, cells) = [(9, 3), (6, 1), (3, 1), (9, 3)][(world.seed() % 4) as usize];
+    let layout = Layout { nodes, cells, ..Layout::on(Backend::Faulty(AppendFaults::new(&world))) };
+    let fixture = FailoverCluster::start(&world, layout, USERS).await;
     for person in 0..USERS {
-        let (fixture, history, logs) = (fixture.clone(), history.clone(), logs.clone());
-        history.lock().writing += 1;
-        let (writes_in, notes, rng) =
-            (fixture.clone(), history.clone(), world.entropy(&format!("writer/{person}")));
-        clients.spawn("writes", async move { write(&writes_in, &notes, &logs, person, rng).await });
-        clients.spawn("listens", async move { subscriber::run(&fixture, &history, person).await });
+        fixture.start_writer(person);
+        fixture.start_subscriber(person);
     }
     world.sleep(MOVED_WITHIN).await;
-    let cluster = Cluster { fixture, world: world.clone(), clients, rng: world.entropy("placement"), logs };
+    let (logs, rng) = (fixture.logs(), world.entropy("placement"));
+    let cluster = Cluster { fixture: fixture.clone(), world: world.clone(), rng, logs };
     let first = order(&cluster, "rebalance", json!({})).await?;
     if world.seed() % 4 < 2 {
         Box::pin(move_through_faults(&cluster, &first)).await?;
@@ -64,17 +52,17 @@ pub(crate) async fn run(world: World, _: Settings) -> Result<(), Violation> {
         Box::pin(move_automatically(&cluster, &first)).await?;
     }
     cell_placement::same_nodes(&first, &order(&cluster, "release", json!({ "all": true })).await?)?;
-    history.lock().over = true;
+    fixture.history().over = true;
     world.sleep(MOVED_WITHIN).await;
     let refused = world.counted("company.refused_in_calm");
     Violation::unless(refused == 0, PROPERTY, || format!("{refused} posts were refused at healthy nodes"))?;
-    check_logs(&cluster.fixture, &history, &cluster.logs).await
+    check_logs(&cluster.fixture, &cluster.logs).await
 }
 
 /// Waits, and then reads the owners from the store.
 async fn owners_after(cluster: &Cluster, wait: Duration) -> Result<Owners, Violation> {
     cluster.world.sleep(wait).await;
-    let owners = read_rows(&*cluster.fixture.store).await.expect("the in-memory store cannot fail");
+    let owners = cluster.fixture.owners().await;
     cell_placement::blocks_are_whole(&owners).map(|()| owners)
 }
 
@@ -97,7 +85,7 @@ async fn move_through_faults(cluster: &Cluster, first: &Owners) -> Result<(), Vi
     let slots = moved(first, &placed);
     Violation::unless(slots == [slot], PROPERTY, || format!("the move of {slot} moved {slots:?}"))?;
     let target = &placed[&slot].node;
-    let number = (0..fixture.nodes).find(|number| fixture.name(*number) == target.id).expect("a member");
+    let number = fixture.number_of(&target.id);
     let has_left = |owners: Owners, cause: &str| {
         Violation::unless(owners[&slot].node.id != target.id, PROPERTY, || {
             format!("{slot} stayed at a {cause} node")

@@ -1,8 +1,8 @@
 //! Checks that presence converges to the true state after any owner or gateway failure.
 
-use super::fixture::user;
-use super::{CAUGHT_UP_WITHIN, POLL_INTERVAL, SharedHistory, USERS};
-use crate::world::{World, report::Violation};
+use super::fixture::{FailoverCluster, user};
+use super::{CAUGHT_UP_WITHIN, POLL_INTERVAL, USERS};
+use crate::world::report::Violation;
 use std::time::Duration;
 
 /// Time within which a presence change must reach all subscribers.
@@ -14,33 +14,32 @@ pub(super) fn watched() -> Vec<String> {
 }
 
 /// Checks that all subscribers see each other as active, and that all notice when one leaves.
-pub(super) async fn check(world: &World, history: &SharedHistory) -> Result<(), Violation> {
-    wait_until_correct(world, history, CAUGHT_UP_WITHIN, None).await?;
-    history.lock().leaves = Some(0);
-    while history.lock().left_at.is_none() {
-        world.sleep(POLL_INTERVAL).await;
+pub(super) async fn check(fixture: &FailoverCluster) -> Result<(), Violation> {
+    wait_until_correct(fixture, CAUGHT_UP_WITHIN, None).await?;
+    fixture.history().leaves = Some(0);
+    while fixture.history().left_at.is_none() {
+        fixture.world.sleep(POLL_INTERVAL).await;
     }
-    wait_until_correct(world, history, KNOWN_WITHIN, Some(0)).await
+    wait_until_correct(fixture, KNOWN_WITHIN, Some(0)).await
 }
 
 /// Waits until every subscriber's view of presence is correct.
 async fn wait_until_correct(
-    world: &World,
-    history: &SharedHistory,
+    fixture: &FailoverCluster,
     within: Duration,
     gone: Option<usize>,
 ) -> Result<(), Violation> {
-    let until = world.now() + within;
-    while let Some(wrong) = find_mismatch(history, gone) {
-        Violation::unless(world.now() < until, "company", || wrong)?;
-        world.sleep(POLL_INTERVAL).await;
+    let until = fixture.world.now() + within;
+    while let Some(wrong) = find_mismatch(fixture, gone) {
+        Violation::unless(fixture.world.now() < until, "company", || wrong)?;
+        fixture.world.sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }
 
 /// Describes the first incorrect presence state, if any.
-fn find_mismatch(history: &SharedHistory, gone: Option<usize>) -> Option<String> {
-    let state = history.lock();
+fn find_mismatch(fixture: &FailoverCluster, gone: Option<usize>) -> Option<String> {
+    let state = fixture.history();
     for listener in (0..USERS).filter(|listener| Some(*listener) != gone) {
         for person in 0..=USERS {
             let is_active = person < USERS && Some(person) != gone;

@@ -7,16 +7,16 @@
 //! - a removal holds at once without a fault, and otherwise within 2 s;
 //! - a page of history and cached rows equal the store's, unless the log has advanced during the read.
 
-use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
+use super::fixture::{FailoverCluster, user, workspace};
+use super::layout::{Backend, Layout};
 use super::{ANSWERED_WITHIN, POLL_INTERVAL};
 use crate::harness::operations;
 use crate::scenarios::Settings;
 use crate::world::World;
-use crate::world::machine::{Crash, Hardware};
+use crate::world::machine::Crash;
 use crate::world::report::Violation;
 use actors_access::auth;
 use actors_channel::channel::load;
-use actors_channel::router::Router;
 use actors_channel::views::{STALE_MAX, Views};
 use actors_context::Context;
 use actors_model::command::{Command, Operation};
@@ -24,7 +24,7 @@ use actors_store::{LogId, MessageRange, StoreError, message_pages};
 use cluster::host::Entropy;
 use futures::future::{join, try_join, try_join_all};
 use proto::v1::TokenKind;
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 const CHECK: &str = "read-caches";
@@ -39,25 +39,14 @@ const ROUND: Duration = Duration::from_secs(10);
 
 /// Runs the scenario for the configured time.
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
-    let fixture = Arc::new(FailoverCluster::with_roles(&world, NODES_MIN, true));
-    let clients = world.boot(world.machine("people", Hardware::default()));
+    let fixture = FailoverCluster::start(&world, Layout::on(Backend::Memory), 1).await;
     fixture.boot_at_once(0..fixture.node_count());
-    for number in 0..fixture.node_count() {
-        let fixture = fixture.clone();
-        clients.spawn("boots", async move { fixture.keep_up(number).await });
-    }
     let rounds = 1 + (settings.span_or(HOURS).as_secs() / ROUND.as_secs()) as usize;
-    let (log, rng) = (fixture.populate(1).await.remove(0), world.entropy(CHECK));
+    let (log, rng) = (fixture.logs().remove(0), world.entropy(CHECK));
     world.sleep(ROUND).await;
     for number in 0..rounds {
-        let round = Round {
-            fixture: &fixture,
-            rng: &rng,
-            log: &log,
-            number,
-            changed: OnceLock::new(),
-            removed: OnceLock::new(),
-        };
+        let (changed, removed) = Default::default();
+        let round = Round { fixture: &fixture, rng: &rng, log: &log, number, changed, removed };
         Box::pin(round.run()).await?;
         world.heal_all();
     }
@@ -135,10 +124,7 @@ impl Round<'_> {
     async fn inject_fault(&self, own: &LogId) {
         let (fixture, world) = (self.fixture, &self.fixture.world);
         let router = fixture.any_node(self.rng).await.2.router;
-        let owner = |log: &LogId| {
-            let name = router.table().now().owner(Router::slot(log)).map(|owner| owner.node.id.clone());
-            fixture.machine((0..fixture.nodes).find(|node| Some(fixture.name(*node)) == name).unwrap_or(0))
-        };
+        let owner = |log: &LogId| fixture.machine(fixture.owner_known_to(&router, log).unwrap_or(0));
         let isolate = |victim| {
             let others = (0..fixture.node_count()).map(|node| fixture.machine(node));
             others.filter(|other| *other != victim).for_each(|other| world.partition(victim, other));
@@ -156,16 +142,7 @@ impl Round<'_> {
     /// Repeats a command at random nodes, and returns the node that acknowledged it.
     async fn execute(&self, log: &LogId, operation: Operation) -> usize {
         let command = Command::system(format!("k{}", self.rng.next_u64()), operation);
-        let began = self.fixture.world.now();
-        loop {
-            let (node, incarnation, context) = self.fixture.any_node(self.rng).await;
-            let attempt = Box::pin(context.execute(log.clone(), command.clone()));
-            if let Some(Ok(_)) = self.fixture.with_timeout(incarnation, ANSWERED_WITHIN, attempt).await {
-                return node;
-            }
-            assert!(self.fixture.world.now() < began + 30 * ANSWERED_WITHIN, "no node accepts {command:?}");
-            self.fixture.world.sleep(POLL_INTERVAL).await;
-        }
+        self.fixture.execute(self.rng, log, command).await
     }
 
     /// Changes the conversation at random. A refusal or a lost reply does not matter, because the store is the oracle.

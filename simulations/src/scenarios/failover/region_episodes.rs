@@ -2,7 +2,7 @@
 
 use super::region_users::USER_COUNT;
 use super::regions::{MARGIN, REGIONS, Regions, SETTLED_WITHIN, check, nodes_of};
-use super::{USERS, check_logs, write};
+use super::{USERS, check_logs};
 use crate::harness::operations;
 use crate::invariants::{cell_isolation, fan_out};
 use crate::world::machine::Crash;
@@ -30,21 +30,14 @@ pub(super) async fn run(regions: &Regions) -> Result<(), Violation> {
     Box::pin(calm(regions)).await?;
     Box::pin(flood(regions)).await?;
     Box::pin(brief_outage(regions)).await?;
-    for person in 0..USERS {
-        let (fixture, history) = (regions.fixture.clone(), regions.history.clone());
-        let rng = regions.world.entropy(&format!("writer/{person}"));
-        history.lock().writing += 1;
-        regions
-            .clients
-            .spawn("writes", async move { write(&fixture, &history, &fixture.logs(), person, rng).await });
-    }
+    (0..USERS).for_each(|person| regions.fixture.start_writer(person));
     Box::pin(packet_loss(regions)).await?;
     Box::pin(drains(regions)).await?;
     Box::pin(loss_of_a_region(regions)).await?;
-    regions.history.lock().over = true;
-    regions.until("all posts are acknowledged", || regions.history.lock().writing == 0).await?;
+    regions.fixture.history().over = true;
+    regions.until("all posts are acknowledged", || regions.fixture.history().writing == 0).await?;
     regions.world.sleep(SETTLED_WITHIN).await;
-    check_logs(&regions.fixture, &regions.history, &regions.fixture.logs()).await?;
+    check_logs(&regions.fixture, &regions.fixture.logs()).await?;
     for region in 0..REGIONS.len() {
         regions.check_delivery_time(region).await?;
     }

@@ -2,9 +2,8 @@
 
 use super::fixture::{FailoverCluster, user, workspace};
 use super::regions::{OWNERS, SETTLED_WITHIN, region_of};
-use super::{POLL_INTERVAL, SharedHistory, subscriber};
+use super::{POLL_INTERVAL, subscriber};
 use crate::world::report::Violation;
-use cluster::host::Host;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,26 +20,25 @@ const CONNECT_TIME: Duration = Duration::from_millis(1200);
 #[derive(Clone)]
 pub(super) struct Users {
     fixture: Arc<FailoverCluster>,
-    history: SharedHistory,
     /// The node to which each user is connected.
     gateways: Arc<Mutex<BTreeMap<usize, usize>>>,
     reconnect: Arc<Notify>,
 }
 
 impl Users {
-    pub(super) fn new(fixture: &Arc<FailoverCluster>, history: &SharedHistory) -> Self {
+    pub(super) fn new(fixture: &Arc<FailoverCluster>) -> Self {
         let (gateways, reconnect) = Default::default();
-        Self { fixture: fixture.clone(), history: history.clone(), gateways, reconnect }
+        Self { fixture: fixture.clone(), gateways, reconnect }
     }
 
     /// Connects all users. From then on, no user may see another as away.
-    pub(super) async fn start(&self, clients: &Host) {
+    pub(super) async fn start(&self) {
         for person in 0..USER_COUNT {
-            clients.spawn("listens", self.clone().stay_connected(person));
+            self.fixture.clients.spawn("listens", self.clone().stay_connected(person));
         }
         // A user who was seen as away before connecting is reported as active after the flap limit.
         self.fixture.world.sleep(2 * SETTLED_WITHIN).await;
-        clients.spawn("watches presence", self.clone().watch_presence());
+        self.fixture.clients.spawn("watches presence", self.clone().watch_presence());
     }
 
     /// Returns the node to which a user is connected.
@@ -87,12 +85,12 @@ impl Users {
         loop {
             self.fixture.world.sleep(CONNECT_TIME).await;
             let Some(number) = self.choose_gateway(person) else { continue };
-            let Some((incarnation, node)) = self.fixture.node(number) else { continue };
+            let Some(at) = self.fixture.node(number) else { continue };
             self.gateways.lock().insert(person, number);
             tokio::select! {
                 biased;
                 () = self.reconnect.notified() => {}
-                () = subscriber::run_session(&self.fixture, &self.history, person, incarnation, &node) => {}
+                () = subscriber::run_session(&self.fixture, person, &at) => {}
             }
             self.gateways.lock().remove(&person);
         }
@@ -109,7 +107,7 @@ impl Users {
     }
 
     fn find_absence(&self) -> Option<String> {
-        let history = self.history.lock();
+        let history = self.fixture.history();
         history.presence.iter().find_map(|(watcher, seen)| {
             let (away, _) = seen.iter().find(|(_, is_active)| !**is_active)?;
             Some(format!("user {watcher} sees {away} as away, although that user at most changed regions"))
@@ -118,6 +116,6 @@ impl Users {
 
     /// Returns whether every user has been told the presence of all users.
     pub(super) fn know_each_other(&self) -> bool {
-        self.history.lock().presence.values().filter(|seen| seen.len() == USER_COUNT).count() == USER_COUNT
+        self.fixture.history().presence.values().filter(|seen| seen.len() == USER_COUNT).count() == USER_COUNT
     }
 }

@@ -5,18 +5,19 @@
 //! a region. Throughout, no slot moves, no cell is drained automatically, and no connected user is reported as away.
 
 use super::fixture::{FailoverCluster, user};
+use super::layout::{Backend, Layout};
 use super::region_users::{USER_COUNT, Users};
-use super::{CAUGHT_UP_WITHIN, POLL_INTERVAL, SharedHistory, region_episodes};
+use super::{CAUGHT_UP_WITHIN, POLL_INTERVAL, region_episodes};
 use crate::harness::operations;
 use crate::invariants::convergence;
 use crate::scenarios::Settings;
-use crate::world::machine::{Hardware, MachineId};
+use crate::world::machine::MachineId;
 use crate::world::{World, report::Violation};
 use actors::node::Node;
 use actors_channel::config::Config;
 use actors_model::command::Command;
 use actors_store::LogId;
-use cluster::host::{Entropy, Host};
+use cluster::host::Entropy;
 use cluster::ownership::slots::Slot;
 use serde_json::Value;
 use std::sync::Arc;
@@ -38,10 +39,7 @@ pub(super) const SETTLED_WITHIN: Duration = Duration::from_secs(6);
 pub(super) struct Regions {
     pub(super) fixture: Arc<FailoverCluster>,
     pub(super) world: World,
-    /// The machine on which clients run.
-    pub(super) clients: Host,
     pub(super) rng: Entropy,
-    pub(super) history: SharedHistory,
     pub(super) users: Users,
     /// The round-trip time from each region to the home region.
     pub(super) round_trips: [Duration; 3],
@@ -68,19 +66,16 @@ pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
     // Every second seed has both extremes.
     let round_trips = if world.seed().is_multiple_of(2) { [0, shortest, longest] } else { [0, any(), any()] };
     let config = Config { auto_drain: true, ..Config::default() };
-    let fixture = Arc::new(FailoverCluster::in_regions(&world, (OWNERS, 3), &REGIONS, config));
-    let (clients, history) =
-        (world.boot(world.machine("people", Hardware::default())), SharedHistory::default());
-    let (users, round_trips) = (Users::new(&fixture, &history), round_trips.map(Duration::from_millis));
-    let regions = Regions { fixture, world, clients, rng, history, users, round_trips };
+    let (gateways, base) = (USER_COUNT - 1, Layout::on(Backend::Memory));
+    let layout = Layout { nodes: OWNERS, gateways, cells: 3, regions: &REGIONS, config, ..base };
+    let fixture = FailoverCluster::new(&world, layout);
+    let (users, round_trips) = (Users::new(&fixture), round_trips.map(Duration::from_millis));
+    let regions = Regions { fixture, world, rng, users, round_trips };
     regions.heal();
-    for number in 0..regions.fixture.node_count() {
-        let fixture = regions.fixture.clone();
-        regions.clients.spawn("boots", async move { fixture.keep_up(number).await });
-    }
+    (0..regions.fixture.node_count()).for_each(|number| regions.fixture.keep_up(number));
     regions.fixture.populate(USER_COUNT).await;
     regions.world.sleep(SETTLED_WITHIN).await;
-    regions.users.start(&regions.clients).await;
+    regions.users.start().await;
     let epochs = regions.epochs();
     Box::pin(region_episodes::run(&regions)).await?;
     check(epochs == regions.epochs(), || "slots moved, although only remote regions had faults".to_owned())?;
@@ -90,7 +85,7 @@ pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
 
 impl Regions {
     pub(super) fn node(&self, number: usize) -> Node {
-        self.fixture.node(number).expect("no fault has ended this node").1
+        self.fixture.expect_node(number)
     }
 
     /// Returns the epoch of every slot's claim.
@@ -147,7 +142,7 @@ impl Regions {
 
     /// Returns a user among these who has not received a post.
     pub(super) fn lacks(&self, users: &[usize], log: &LogId, seq: u64) -> Option<usize> {
-        users.iter().copied().find(|person| self.history.lock().last_delivered(*person, log) < seq)
+        users.iter().copied().find(|person| self.fixture.history().last_delivered(*person, log) < seq)
     }
 
     /// Posts in a region, and checks that its subscribers have the post within the target.

@@ -4,13 +4,14 @@
 //! The scenario checks that every accepted or acknowledged post is in its log once, that one user's posts are in the
 //! order sent, and that all journals end up empty.
 
-use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
+use super::fixture::{FailoverCluster, user, workspace};
+use super::layout::Layout;
 use super::{CAUGHT_UP_WITHIN, CLIENT_TIMEOUT, POLL_INTERVAL, USERS, text_of};
 use crate::harness::{connection, operations};
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::disk::{POWER_LOSS_MODES, SimDisk};
-use crate::world::machine::{Crash, Hardware, MachineIncarnation};
+use crate::world::machine::{Crash, MachineIncarnation};
 use crate::world::report::Violation;
 use actors::node::Node;
 use actors_model::login::Login;
@@ -47,17 +48,17 @@ struct History {
 
 /// Runs the scenario for the configured time.
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
-    let fixture = Arc::new(FailoverCluster::new(&world, NODES_MIN));
+    let fixture = FailoverCluster::new(&world, Layout::of_seed(&world));
     let history = Arc::new(Mutex::new(History::default()));
-    let clients = world.boot(world.machine("people", Hardware::default()));
+    let clients = &fixture.clients;
     fixture.boot_at_once(0..fixture.node_count());
     for number in 0..fixture.node_count() {
-        let (booted, journaled) = (fixture.clone(), fixture.clone());
-        clients.spawn("boots", async move { booted.keep_up(number).await });
+        let journaled = fixture.clone();
+        fixture.keep_up(number);
         clients.spawn("journals", async move { keep_journal_open(&journaled, number).await });
     }
     let logs = fixture.populate(USERS).await;
-    let (_, node) = fixture.node(0).expect("all nodes are running");
+    let node = fixture.expect_node(0);
     let on = json!({ "workspace": workspace().as_str(), "on": true });
     Box::pin(node.operate("write_behind.set", &on)).await.expect("no fault is active");
     for person in 0..USERS {

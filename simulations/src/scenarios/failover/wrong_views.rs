@@ -31,7 +31,7 @@ pub(super) async fn wrong_view(fixture: &FailoverCluster, rng: &Entropy) -> Resu
     let logs = fixture.logs();
     let log = &logs[rng.below(logs.len() as u64) as usize];
     let victim = fixture.owner(log).await;
-    let (_, thief) = fixture.node(fixture.next(victim, 1)).expect("all nodes are healthy");
+    let thief = fixture.expect_node(fixture.next(victim, 1));
     fixture.set_affected([]);
     let table = thief.context.router.table();
     let rows = thief.context.router.slots_of(&fixture.name(victim)).into_iter();

@@ -2,7 +2,7 @@
 
 use super::clients::{StormClient, StormClients};
 use crate::harness::cell_network::{CellNetwork, Topology};
-use crate::harness::{operations, operations::user};
+use crate::harness::operations::{self, user};
 use crate::world::World;
 use crate::world::hooked_store::{HookedStore, ReadCounter};
 use crate::world::machine::{Crash, Hardware, MachineId};
