@@ -186,9 +186,7 @@ impl SimClient {
     }
     /// Reports the violation, if any, to the simulation.
     pub fn report(&self, verdict: Result<(), Violation>) {
-        if let Err(violation) = verdict {
-            self.world.violate(violation);
-        }
+        self.world.record(verdict);
     }
     /// Checks received bytes for data from another workspace.
     pub fn check_received(&self, bytes: &[u8]) {

@@ -23,6 +23,7 @@ use actors_files::memory::MemoryBlobs;
 use actors_store::Store;
 use cluster::host::Entropy;
 use facts::Facts;
+use futures::future::BoxFuture;
 use markers::Markers;
 pub(crate) use peers::FILE_LIMITS;
 use peers::Peers;
@@ -216,14 +217,11 @@ impl Client {
 /// Limits a run's virtual time, because the client waits for a store without a limit of its own.
 pub(crate) async fn bounded(
     world: &World,
-    run: impl Future<Output = Result<(), Violation>>,
+    run: BoxFuture<'_, Result<(), Violation>>,
 ) -> Result<(), Violation> {
     const RUN_MAX: Duration = Duration::from_secs(1800);
-    tokio::select! {
-        biased;
-        ended = run => ended,
-        () = world.sleep(RUN_MAX) => Err(availability::INVARIANT.violation("the workload does not end")),
-    }
+    let ended = world.timeout(RUN_MAX, run).await;
+    ended.ok_or_else(|| availability::INVARIANT.violation("the workload does not end"))?
 }
 
 #[cfg(test)]

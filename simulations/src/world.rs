@@ -25,6 +25,7 @@ mod timeline;
 pub mod timer;
 pub mod trace;
 pub mod virtual_machine;
+pub(crate) mod wait;
 
 use crate::invariants::liveness;
 use crate::world::clock::Nanos;
@@ -171,6 +172,11 @@ impl World {
         self.0.seed
     }
 
+    /// Returns the seed's choice, such as its episode. Consecutive seeds take the choices in turn, `seeds` at a time.
+    pub(crate) fn in_turn<'a, T>(&self, choices: &'a [T], seeds: usize) -> &'a T {
+        &choices[self.seed() as usize / seeds % choices.len()]
+    }
+
     /// Returns an independent random stream for `label`.
     pub fn entropy(&self, label: &str) -> Entropy {
         self.0.entropy.fork(label)
@@ -241,6 +247,11 @@ impl World {
         }
     }
 
+    /// Reports a failed check, for a task that cannot return it.
+    pub(crate) fn record(&self, verdict: Result<(), Violation>) {
+        verdict.unwrap_or_else(|violation| self.violate(violation));
+    }
+
     /// Runs `call` after `delay`, unless `owner` has crashed by then. The call is deferred while `owner` is paused.
     pub(crate) fn schedule(
         &self,
@@ -298,9 +309,7 @@ impl World {
     }
 
     fn finish(&self, result: Result<(), Violation>) {
-        if let Err(violation) = result {
-            self.violate(violation);
-        }
+        self.record(result);
         self.state().finished = true;
     }
 

@@ -44,9 +44,7 @@ pub async fn run(world: World, me: MachineId, host: Host, server: MachineId, rng
             received.extend_from_slice(&answer[..bytes]);
         }
         // No workspace has this index, so data from any workspace is a violation.
-        if let Err(violation) = tenant_isolation::check_bytes(usize::MAX, usize::MAX, &received) {
-            world.violate(violation);
-        }
+        world.record(tenant_isolation::check_bytes(usize::MAX, usize::MAX, &received));
     };
     // Disconnect when the timeout expires.
     let _ = host.timeout(HOLD_MAX, exchange).await;

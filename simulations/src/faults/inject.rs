@@ -59,16 +59,11 @@ impl Harness {
         let draw = || self.world.draw_fault(names::FAULTS.name(fault.name()), || format!("{fault:?}"));
         let _span = (!matches!(fault, Fault::BitRot { .. })).then(draw);
         match (fault.site(), fault.client()) {
-            (Some(site), _) => self.at_site(&self.sites[site].clone(), fault, &rng).await,
-            (_, Some(client)) => {
-                self.at_client(client, fault).await;
-                Ok(())
-            }
-            _ => {
-                self.between_nodes(fault).await;
-                Ok(())
-            }
+            (Some(site), _) => self.at_site(&self.sites[site].clone(), fault, &rng).await?,
+            (_, Some(client)) => self.at_client(client, fault).await,
+            _ => self.between_nodes(fault).await,
         }
+        Ok(())
     }
 
     /// Counts a fault. Faults that wait for a condition are counted only when they take effect.
@@ -81,25 +76,24 @@ impl Harness {
         let node_slot = site.any(&rng.fork("seat"));
         match fault {
             Fault::Crash { down_ms, .. } => {
-                self.crash_and_restart(site, node_slot, Crash::Process, down_ms).await
+                self.crash_and_restart(site, node_slot, Crash::Process, down_ms).await?
             }
             Fault::PowerCut { down_ms, .. } => {
-                self.crash_and_restart(site, node_slot, Crash::Power, down_ms).await
+                self.crash_and_restart(site, node_slot, Crash::Power, down_ms).await?
             }
-            Fault::Stop { down_ms, .. } => self.stop(site, node_slot, down_ms).await,
+            Fault::Stop { down_ms, .. } => self.stop(site, node_slot, down_ms).await?,
             Fault::CrashAt { point, passage, power, down_ms, .. } => {
                 let crash = if power { Crash::Power } else { Crash::Process };
                 let point = FaultPoint::ALL[point % FaultPoint::ALL.len()];
-                self.crash_at_point(site, node_slot, (point, passage), crash, down_ms).await
+                self.crash_at_point(site, node_slot, (point, passage), crash, down_ms).await?
             }
             Fault::PanicAt { point, passage, more, .. } => {
                 let point = PANIC_POINTS[point % PANIC_POINTS.len()];
                 // Each panic fires on a separate pass through the fault point.
                 (passage..=passage + more)
                     .for_each(|passage| world.panic_at(node_slot.machine(), point, passage));
-                Ok(())
             }
-            Fault::CrashLoop { times, .. } => self.crash_loop(site, node_slot, times).await,
+            Fault::CrashLoop { times, .. } => self.crash_loop(site, node_slot, times).await?,
             Fault::Pause { for_ms, .. } => {
                 let owns = node_slot
                     .node()
@@ -107,34 +101,28 @@ impl Harness {
                 world.count("cell.owners_paused", u64::from(owns && site.is_cell()));
                 world.pause(node_slot.machine(), ms(for_ms));
                 world.sleep(ms(for_ms)).await;
-                Ok(())
             }
             Fault::ClockStep { by_ms, .. } => {
-                node_slot.set_clock(|skew| Skew { offset_us: skew.offset_us + by_ms * 1000, ..skew });
-                Ok(())
+                node_slot.set_clock(|skew| Skew { offset_us: skew.offset_us + by_ms * 1000, ..skew })
             }
-            Fault::ClockDrift { ppm, .. } => {
-                node_slot.set_clock(|skew| Skew { drift_ppm: ppm, ..skew });
-                Ok(())
-            }
+            Fault::ClockDrift { ppm, .. } => node_slot.set_clock(|skew| Skew { drift_ppm: ppm, ..skew }),
             Fault::Storm { .. } => {
                 let there =
                     self.places.iter().filter(|handle| Arc::ptr_eq(self.deployment_of(handle.tenant), site));
                 there.for_each(|handle| self.reset(handle.machine, site));
-                Ok(())
             }
             Fault::Strangers { count, .. } => {
                 (0..count).for_each(|number| self.spawn_malformed_client(site, number, rng));
-                Ok(())
             }
-            Fault::Takeover { frozen_ms, .. } => self.take_over(site, frozen_ms).await,
+            Fault::Takeover { frozen_ms, .. } => self.take_over(site, frozen_ms).await?,
             Fault::CellCut { .. }
             | Fault::GrayLink { .. }
             | Fault::SparedProbes { .. }
             | Fault::CellRing { .. }
-            | Fault::CellChurn { .. } => self.within_cell(site, fault, rng).await,
-            other => self.at_store(site, other).await,
+            | Fault::CellChurn { .. } => self.within_cell(site, fault, rng).await?,
+            other => self.at_store(site, other).await?,
         }
+        Ok(())
     }
 
     /// Injects a fault into a deployment's store or disk.
@@ -145,14 +133,12 @@ impl Harness {
                 site.disk().set_free_blocks(Some(blocks));
                 world.sleep(ms(for_ms)).await;
                 site.disk().set_free_blocks(None);
-                Ok(())
             }
             Fault::SlowDisk { access_ms, for_ms, .. } => {
                 let well = self.plan.sites[site.number].access();
                 world.set_blocking(site.disk_machine(), (well.0, ms(access_ms).max(well.1)));
                 world.sleep(ms(for_ms)).await;
                 world.set_blocking(site.disk_machine(), well);
-                Ok(())
             }
             Fault::BrokenDisk { changes, only_syncs, for_ms, .. } => {
                 match only_syncs {
@@ -160,13 +146,11 @@ impl Harness {
                     true => site.disk().break_syncs_in(changes),
                 }
                 world.sleep(ms(for_ms)).await;
-                self.power_cut_all(site).await
+                self.power_cut_all(site).await?
             }
-            other => {
-                self.inject_store_fault(site, other).await;
-                Ok(())
-            }
+            other => self.inject_store_fault(site, other).await,
         }
+        Ok(())
     }
 
     /// Connects a malformed client to one of the deployment's nodes.
@@ -356,11 +340,7 @@ impl Harness {
             let point = [FaultPoint::BeforeClaims, FaultPoint::SlotsClaimed, FaultPoint::StoreCommit];
             node_slot.crash_next_boot_at(point[number as usize % point.len()]);
             // The boot is expected to crash. Abandon it if it does not reach the fault point in time.
-            tokio::select! {
-                biased;
-                _ = site.boot(node_slot) => {}
-                () = self.world.sleep(FAULT_POINT_TIMEOUT) => {}
-            }
+            self.world.timeout(FAULT_POINT_TIMEOUT, Box::pin(site.boot(node_slot))).await;
             if self.world.incarnation(node_slot.machine()).is_some() {
                 self.world.crash(node_slot.machine(), Crash::Power);
             }

@@ -100,10 +100,7 @@ impl FakeClaimant {
                 continue;
             };
             self.world.count(if is_forced { "cell.claimed" } else { "rule.F2" }, 1);
-            if let Err(violation) = from.map_or(Ok(()), |from| check_claim(&self.me, &from, peers, is_forced))
-            {
-                self.world.violate(violation);
-            }
+            self.world.record(from.map_or(Ok(()), |from| check_claim(&self.me, &from, peers, is_forced)));
         }
     }
 

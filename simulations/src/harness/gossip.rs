@@ -103,13 +103,8 @@ pub async fn check(
 ) -> Result<(), Violation> {
     let alone: Vec<&NodeSlot> =
         sites.iter().filter(|site| !site.is_cell()).map(|site| &**site.first()).collect();
-    let until = world.now() + CONVERGENCE_TIMEOUT;
-    loop {
-        match check_incarnations(world, &alone).and_then(|()| fake_cell::settled(fake_table, &alone)) {
-            Err(_) if world.now() < until => world.sleep(HEARTBEAT_INTERVAL).await,
-            verdict => return verdict,
-        }
-    }
+    let check = || check_incarnations(world, &alone).and_then(|()| fake_cell::settled(fake_table, &alone));
+    world.deadline(CONVERGENCE_TIMEOUT, HEARTBEAT_INTERVAL).until(&check).await
 }
 
 fn check_incarnations(world: &World, seats: &[&NodeSlot]) -> Result<(), Violation> {

@@ -74,7 +74,7 @@ impl Harness {
         let Some(node) = self.any_node(place.tenant) else { return };
         let old = place.token.lock().expect("no task panics while it holds this lock").clone();
         // Issue a replacement token before revoking the old one.
-        let fresh = self.with_timeout(tenant.token(&node.context, user)).await;
+        let fresh = self.world.timeout(OPERATOR_TIMEOUT, Box::pin(tenant.token(&node.context, user))).await;
         let Some(Ok(fresh)) = fresh else { return };
         *place.token.lock().expect("no task panics while it holds this lock") = fresh;
         let log = Context::user(&tenant.workspace, user);
@@ -84,15 +84,6 @@ impl Harness {
         if done {
             let mut revoked = place.revoked.lock().expect("no task panics while it holds this lock");
             *revoked = Some((old, self.world.now()));
-        }
-    }
-
-    /// Waits for a response, up to the operator's timeout.
-    async fn with_timeout<T>(&self, doing: impl Future<Output = T>) -> Option<T> {
-        tokio::select! {
-            biased;
-            answer = doing => Some(answer),
-            () = self.world.sleep(OPERATOR_TIMEOUT) => None,
         }
     }
 
@@ -165,7 +156,8 @@ impl Harness {
         args: &Value,
     ) -> Option<Result<Value, AdminError>> {
         self.world.narrate(|| format!("an operator runs {verb} {args}"));
-        let answer = self.with_timeout(actors_admin::run(context, verb, args)).await;
+        let answer =
+            self.world.timeout(OPERATOR_TIMEOUT, Box::pin(actors_admin::run(context, verb, args))).await;
         if let Some(Err(AdminError::Refused(refusal))) = &answer {
             self.world.count_refusal(refusal.code());
         }
@@ -189,13 +181,8 @@ impl Harness {
     /// Runs a command on a node and returns whether it was acknowledged.
     async fn run(&self, client: usize, log: LogId, by: &UserId, kind: &'static str, verb: Operation) -> bool {
         let Some(node) = self.any_node(self.places[client].tenant) else { return false };
-        let key = format!(
-            "{kind}-{}",
-            self.world
-                .entropy("operator")
-                .fork(&format!("{client} {verb:?} {:?}", self.world.now()))
-                .next_u64()
-        );
+        let rng = self.world.entropy("operator").fork(&format!("{client} {verb:?} {:?}", self.world.now()));
+        let key = format!("{kind}-{}", rng.next_u64());
         let sent = Sent {
             channel: log_name(&log),
             sender: by.to_string(),
@@ -209,13 +196,11 @@ impl Harness {
         };
         self.oracle.sent(&key, sent);
         let executing = node.context.execute(log, Command::by(by, verb).keyed(key.clone()));
-        let result = self.with_timeout(executing).await;
+        let result = self.world.timeout(OPERATOR_TIMEOUT, Box::pin(executing)).await;
         match result {
             Some(Ok(done)) => {
                 let place = AckPosition { us: done.us, seq: (done.seq > 0).then_some(done.seq) };
-                if let Err(violation) = self.oracle.acked(&key, place, self.world.now()) {
-                    self.world.violate(violation);
-                }
+                self.world.record(self.oracle.acked(&key, place, self.world.now()));
                 return true;
             }
             Some(Err(refusal)) => {

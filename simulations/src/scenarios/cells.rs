@@ -54,16 +54,12 @@ static EPISODES: &[Episode] = &[
 
 /// Runs the scenario.
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
-    let episode = &EPISODES[(world.seed() % EPISODES.len() as u64) as usize];
+    let episode = world.in_turn(EPISODES, 1);
     let plan = settings.plan.clone().unwrap_or_else(|| plan(&world, &settings, episode));
     world.count_of("episode", episode.name);
-    tokio::select! {
-        biased;
-        ended = Box::pin(run_and_check(&world, plan, episode)) => ended,
-        () = world.sleep(chaos::ENDED_WITHIN) => Err(availability::INVARIANT.violation(
-            "a node start, an order or a request is still pending after an hour"
-        )),
-    }
+    let ended = world.timeout(chaos::ENDED_WITHIN, Box::pin(run_and_check(&world, plan, episode))).await;
+    let detail = "a node start, an order or a request is still pending after an hour";
+    ended.ok_or_else(|| availability::INVARIANT.violation(detail))?
 }
 
 /// Generates a chaos plan with one deployment, in which no fault or operator command falls into the calm period.

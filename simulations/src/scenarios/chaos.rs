@@ -50,13 +50,9 @@ pub fn plan(world: &World, settings: &Settings) -> Plan {
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     let plan = plan(&world, &settings);
     let until = plan.heals_at() + ENDED_WITHIN;
-    tokio::select! {
-        biased;
-        ended = run_and_check(world.clone(), plan) => ended,
-        () = world.sleep(until) => Err(availability::INVARIANT.violation(
-            "a node start or a request is still pending an hour after all faults healed"
-        )),
-    }
+    let ended = world.timeout(until, Box::pin(run_and_check(world.clone(), plan))).await;
+    let detail = "a node start or a request is still pending an hour after all faults healed";
+    ended.ok_or_else(|| availability::INVARIANT.violation(detail))?
 }
 
 async fn run_and_check(world: World, plan: Plan) -> Result<(), Violation> {

@@ -252,14 +252,9 @@ async fn retry_until_acked(
 /// correct.
 async fn check_final_state(fixture: &FailoverCluster, logs: &[LogId]) -> Result<(), Violation> {
     let world = &fixture.world;
-    let until = world.now() + CAUGHT_UP_WITHIN;
-    loop {
-        let verdict = check_logs(fixture, logs).await;
-        match verdict {
-            Err(_) if world.now() < until => world.sleep(POLL_INTERVAL).await,
-            Ok(()) => break,
-            verdict => return verdict,
-        }
+    let deadline = world.deadline(CAUGHT_UP_WITHIN, POLL_INTERVAL);
+    while let Err(reason) = check_logs(fixture, logs).await {
+        deadline.retry(reason).await?;
     }
     let longest = fixture.history().longest;
     world.count("company.longest_ms", u64::try_from(longest.as_millis()).unwrap_or(u64::MAX));
@@ -275,10 +270,9 @@ async fn check_final_state(fixture: &FailoverCluster, logs: &[LogId]) -> Result<
 }
 
 async fn check_logs(fixture: &FailoverCluster, logs: &[LogId]) -> Result<(), Violation> {
-    let broken = |detail: String| Violation::new("company", detail);
-    if fixture.history().writing > 0 {
-        return Err(broken("a writer is still waiting for a response".to_owned()));
-    }
+    Violation::unless(fixture.history().writing == 0, "company", || {
+        "a writer is still waiting for a response".to_owned()
+    })?;
     for log in logs {
         let events = fixture.read_log(log).await;
         let stored: BTreeMap<u64, String> = events.iter().map(|event| (event.seq, text_of(event))).collect();
@@ -296,9 +290,9 @@ async fn check_logs(fixture: &FailoverCluster, logs: &[LogId]) -> Result<(), Vio
             let shown = state.delivered.get(&(person, log.clone()));
             let last = state.last_delivered(person, log);
             let tail = stored.keys().next_back().copied().unwrap_or_default();
-            if last != tail {
-                return Err(broken(format!("subscriber {person} is at seq {last} of {tail} in {log:?}")));
-            }
+            Violation::unless(last == tail, "company", || {
+                format!("subscriber {person} is at seq {last} of {tail} in {log:?}")
+            })?;
             let other = shown.into_iter().flatten().find(|(seq, text)| stored.get(*seq) != Some(*text));
             Violation::unless(other.is_none(), "company", || {
                 format!("subscriber {person} received {other:?}, which differs from the log")

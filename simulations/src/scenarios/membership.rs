@@ -19,7 +19,7 @@ use cluster::membership::gossip::{Gossip, MembershipView};
 use cluster::membership::swim::SwimConfig;
 use cluster::node::{BootId, CellId, Node, NodeId};
 use cluster::transport::link::{LinkConfig, LinkEvent, Links};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -50,9 +50,6 @@ impl MemberNode {
     fn view(&self) -> Arc<MembershipView> {
         self.gossip.view()
     }
-    fn up(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
-        self.up.lock()
-    }
 }
 
 /// A cluster of gossiping nodes, each on its own machine.
@@ -78,10 +75,6 @@ impl GossipCluster {
         fixture
     }
 
-    fn nodes(&self) -> MutexGuard<'_, BTreeMap<NodeId, MemberNode>> {
-        self.nodes.lock()
-    }
-
     /// Boots a node's machine and joins it to the cluster. The first two nodes are the gossip seeds.
     fn boot(&self, node: &NodeId) {
         let machine = self.machines[node];
@@ -97,13 +90,13 @@ impl GossipCluster {
             let links = links::join(&self.world, machine, &host, me.clone(), config, all);
             track_links(&host, links, up.clone());
         }
-        self.nodes().insert(node.clone(), MemberNode { me, gossip, up });
+        self.nodes.lock().insert(node.clone(), MemberNode { me, gossip, up });
     }
 
     /// Returns the running nodes.
     fn running(&self) -> Vec<MemberNode> {
         let runs = |node: &NodeId| self.world.incarnation(self.machines[node]).is_some();
-        self.nodes().iter().filter(|(node, _)| runs(node)).map(|(_, part)| part.clone()).collect()
+        self.nodes.lock().iter().filter(|(node, _)| runs(node)).map(|(_, part)| part.clone()).collect()
     }
 
     /// Sets the packet loss on every path.
@@ -129,16 +122,12 @@ impl GossipCluster {
         })
     }
 
-    /// Waits until all nodes agree. Returns false on timeout.
-    async fn settles(&self, within: Duration) -> bool {
-        let until = self.world.now() + within;
-        while !self.agrees() {
-            if self.world.now() >= until {
-                return false;
-            }
-            self.world.sleep(POLL_INTERVAL).await;
-        }
-        true
+    /// Waits until all nodes agree.
+    async fn settle(&self, within: Duration, when: &str) -> Result<(), Violation> {
+        let sees = |part: &MemberNode| format!("{} sees {:?}", part.me.id, part.view().members.keys());
+        let views = || self.running().iter().map(sees).collect::<Vec<_>>().join(", ");
+        let check = || Violation::unless(self.agrees(), "membership", || format!("{when}: {}", views()));
+        self.world.deadline(within, POLL_INTERVAL).until(&check).await
     }
 }
 
@@ -159,13 +148,7 @@ fn track_links(host: &Host, links: SimLinks, up: Arc<Mutex<BTreeSet<NodeId>>>) {
 /// Runs the scenario for the configured time.
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     let fixture = GossipCluster::new(&world, NODES, SwimConfig::default(), true);
-    let settled = |fixture: &GossipCluster, when: &str| {
-        let sees = |part: &MemberNode| format!("{} sees {:?}", part.me.id, part.view().members.keys());
-        let views: Vec<String> = fixture.running().iter().map(sees).collect();
-        Violation::unless(fixture.agrees(), "membership", || format!("{when}: {}", views.join(", ")))
-    };
-    fixture.settles(SETTLED_WITHIN).await;
-    settled(&fixture, "after all nodes started")?;
+    fixture.settle(SETTLED_WITHIN, "after all nodes started").await?;
     let rng = world.entropy("membership");
     let part = settings.span_or(HOURS) / 16;
     for _ in 0..8 {
@@ -188,8 +171,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
         }
         world.sleep(part / 2).await;
         world.heal_all();
-        fixture.settles(SETTLED_WITHIN).await;
-        settled(&fixture, "after the fault healed")?;
+        fixture.settle(SETTLED_WITHIN, "after the fault healed").await?;
         world.count("membership.settled", 1);
     }
     Ok(())

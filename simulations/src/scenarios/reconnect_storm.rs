@@ -136,15 +136,11 @@ async fn storm(
 
 /// Waits until all clients are connected and have received every event, once and in order.
 async fn wait_until_caught_up(cell: &StormCell, storm_clients: &StormClients) -> Result<(), Violation> {
-    let until = cell.world.now() + RECOVERED_WITHIN * 2;
-    loop {
+    let check = || {
         let behind = storm_clients.behind(&cell.tails());
-        if behind == 0 {
-            return Ok(());
-        }
-        Violation::unless(cell.world.now() < until, "storm", || {
+        Violation::unless(behind == 0, "storm", || {
             format!("{behind} clients are disconnected or have missed events")
-        })?;
-        cell.world.sleep(POLL_INTERVAL).await;
-    }
+        })
+    };
+    cell.world.deadline(RECOVERED_WITHIN * 2, POLL_INTERVAL).until(&check).await
 }

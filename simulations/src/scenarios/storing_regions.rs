@@ -16,7 +16,7 @@ use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::Crash;
 use crate::world::report::Violation;
-use fixture::{DEPLOYMENTS, Fixture, NAMES, Options, POLL_INTERVAL};
+use fixture::{Fixture, NAMES, Options};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,14 +33,10 @@ const CRASH_DELAY_MS_MAX: u64 = 5000;
 
 /// Runs the seed's episode.
 pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
-    let fixture = start(&world, Options::default());
+    let fixture = Fixture::start(&world, EPISODES as usize, Options::default());
     let channels = Box::pin(users::start(&fixture)).await?;
     let episode = run_checked_episode(&fixture, &channels);
     futures::future::try_join(episode, Box::pin(files::run(&fixture))).await.map(drop)
-}
-
-fn start(world: &World, options: Options) -> Arc<Fixture> {
-    Fixture::start(world, DEPLOYMENTS[(world.seed() / EPISODES) as usize % DEPLOYMENTS.len()], options)
 }
 
 /// Returns the last home.
@@ -53,18 +49,6 @@ async fn run_checked_episode(
     let home = Box::pin(Operator(fixture.clone()).run_episode(&channels[0])).await?;
     fixture.set_faulty(false);
     Box::pin(checks::finish(fixture, home, channels)).await.map(|()| home)
-}
-
-/// The limit of a wait for a condition.
-struct Deadline(World, Duration);
-
-impl Deadline {
-    /// Waits before the next try, or fails with the reason for waiting.
-    async fn retry(&self, reason: String) -> Result<(), Violation> {
-        liveness::INVARIANT.check(self.0.now() < self.1, || format!("timed out: {reason}"))?;
-        self.0.sleep(POLL_INTERVAL).await;
-        Ok(())
-    }
 }
 
 struct Operator(Arc<Fixture>);
@@ -128,7 +112,9 @@ impl Operator {
         let count = || self.0.history.lock().acks.iter().filter(|ack| ack.region == region).count();
         let (deadline, wanted) = (self.0.deadline(), count() + ACKS_PER_STEP);
         while count() < wanted {
-            deadline.retry(format!("{} acknowledges no commands", NAMES[region])).await?;
+            deadline
+                .retry(liveness::timed_out(&format!("{} acknowledges no commands", NAMES[region])))
+                .await?;
         }
         Ok(())
     }

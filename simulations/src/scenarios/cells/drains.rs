@@ -21,7 +21,7 @@ const STAYS_FOR: Duration = Duration::from_secs(14);
 impl Cells {
     /// Waits until cell 0 owns no slot.
     async fn wait_until_drained(&self, limit: Duration) -> Result<Owners, Violation> {
-        self.wait_for(limit, |owners| cell_placement::owns(owners, self.name(0), 0)).await
+        self.wait_for(limit, &|owners| cell_placement::owns(owners, self.name(0), 0)).await
     }
 
     /// Checks that only the slots of cell 0 have ever moved.
@@ -40,7 +40,7 @@ pub(super) async fn stepwise(cells: Cells) -> Result<(), Violation> {
         cells.order(1, drain(cells.target(0), percent as u32)).await?;
         let left = (blocks - (blocks * percent).div_ceil(100)) * per_block;
         let owners =
-            cells.wait_for(limit, |owners| cell_placement::owns(owners, cells.name(0), left)).await?;
+            cells.wait_for(limit, &|owners| cell_placement::owns(owners, cells.name(0), left)).await?;
         cell_placement::blocks_are_whole(&owners)?;
         cells.check_others_unmoved(&owners)?;
         cells.world.sleep(Duration::from_secs(2)).await;
@@ -53,7 +53,7 @@ pub(super) async fn stepwise(cells: Cells) -> Result<(), Violation> {
         format!("one of the last two cells must be drained and one refused: {outcomes:?}")
     })?;
     let second = cells.name(if is_last(&outcomes[0]) { 2 } else { 1 });
-    cells.wait_for(MOVED_WITHIN, |owners| cell_placement::owns(owners, second, 0)).await.map(drop)
+    cells.wait_for(MOVED_WITHIN, &|owners| cell_placement::owns(owners, second, 0)).await.map(drop)
 }
 
 /// Drains one of two cells while it is frozen, cut off, or answers only gossip. The other cell has no majority, and in
@@ -99,7 +99,7 @@ pub(super) async fn cancelled(cells: Cells) -> Result<(), Violation> {
         cells.order(2, undrain(target)).await?;
         cells.world.sleep(STEP_WITHIN).await;
         let is_back = |owners: &Owners| cell_placement::same_nodes(&cells.first_owners, owners);
-        cells.check_others_unmoved(&cells.wait_for(MOVED_WITHIN, is_back).await?)?;
+        cells.check_others_unmoved(&cells.wait_for(MOVED_WITHIN, &is_back).await?)?;
     }
     Ok(())
 }
@@ -116,7 +116,7 @@ pub(super) async fn then_loss(cells: Cells) -> Result<(), Violation> {
         let left = owners.values().filter(|owner| owner.node.id == lost.id).count();
         INVARIANT.check(left == 0, || format!("{} is dead but still owns {left} slots", lost.id))
     };
-    cells.wait_for(TAKEN_OVER_WITHIN, is_replaced).await.map(drop)
+    cells.wait_for(TAKEN_OVER_WITHIN, &is_replaced).await.map(drop)
 }
 
 /// Gives random orders at random nodes during the plan's faults. Any of them may fail.

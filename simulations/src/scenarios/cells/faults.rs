@@ -38,7 +38,7 @@ pub(super) async fn cell_loss(cells: Cells) -> Result<(), Violation> {
         _ => cells.machines(0).into_iter().for_each(|machine| cells.world.pause(machine, GRAY_FOR)),
     }
     let is_replaced = |owners: &_| cell_placement::owns(owners, cells.name(0), 0);
-    let taken = cells.wait_for(TAKEN_OVER_WITHIN, is_replaced).await?;
+    let taken = cells.wait_for(TAKEN_OVER_WITHIN, &is_replaced).await?;
     cell_placement::blocks_are_whole(&taken)?;
     cells.world.sleep(Duration::from_millis(cells.rng.below(8000))).await;
     cells.world.resume_all();
@@ -88,7 +88,7 @@ pub(super) async fn asymmetric_cut(cells: Cells) -> Result<(), Violation> {
         let counts = counts(owners);
         INVARIANT.check(counts.contains(&0), || format!("both sides of a cut still own slots: {counts:?}"))
     };
-    let owners = cells.wait_for(STEPS_BACK_WITHIN - STEPS_BACK_AFTER, has_yielded).await?;
+    let owners = cells.wait_for(STEPS_BACK_WITHIN - STEPS_BACK_AFTER, &has_yielded).await?;
     let yielded = cells.name(usize::from(counts(&owners)[0] > 0));
     cell_placement::unmoved("a cut between two cells", &cells.first_owners, &owners, |owner| {
         owner.cell != *yielded

@@ -40,18 +40,16 @@ async fn stored_owners(site: &Deployment) -> Owners {
     read_rows(&*claims).await.unwrap_or_default()
 }
 
+type OwnersCheck<'a> = dyn Fn(&Owners) -> Result<(), Violation> + Sync + 'a;
+
 /// Waits until the stored owners pass the check, and returns them.
-async fn wait_for(
-    site: &Deployment,
-    (world, limit): (&World, Duration),
-    check: impl Fn(&Owners) -> Result<(), Violation>,
-) -> Result<Owners, Violation> {
-    let until = world.now() + limit;
+async fn wait_for(harness: &Harness, limit: Duration, check: &OwnersCheck<'_>) -> Result<Owners, Violation> {
+    let deadline = harness.world.deadline(limit, POLL_INTERVAL);
     loop {
-        let owners = stored_owners(site).await;
+        let owners = stored_owners(&harness.sites[0]).await;
         match cell_placement::all_owned(&owners, SLOTS.into()).and_then(|()| check(&owners)) {
-            Err(_) if world.now() < until => world.sleep(POLL_INTERVAL).await,
-            verdict => return verdict.map(|()| owners),
+            Ok(()) => return Ok(owners),
+            Err(reason) => deadline.retry(reason).await?,
         }
     }
 }
@@ -59,7 +57,7 @@ async fn wait_for(
 /// Checks the first placement, and lets each workspace's clients connect only to its home cell. Returns the owners.
 pub(super) async fn keep_clients_at_home(harness: &Harness) -> Result<Owners, Violation> {
     let site = &harness.sites[0];
-    let owners = wait_for(site, (&harness.world, STARTED_WITHIN), |_| Ok(())).await?;
+    let owners = wait_for(harness, STARTED_WITHIN, &|_| Ok(())).await?;
     cell_placement::blocks_are_whole(&owners)?;
     for tenant in &harness.tenants {
         let home = &owners[&Router::slot(&Context::workspace(&tenant.workspace))].node.cell;
@@ -117,9 +115,9 @@ impl Cells {
     pub(super) async fn wait_for(
         &self,
         limit: Duration,
-        check: impl Fn(&Owners) -> Result<(), Violation>,
+        check: &OwnersCheck<'_>,
     ) -> Result<Owners, Violation> {
-        wait_for(self.site(), (&self.world, limit), check).await
+        wait_for(&self.harness, limit, check).await
     }
 
     /// Gives an order at a node. Returns `None` if the node is down or dies meanwhile.

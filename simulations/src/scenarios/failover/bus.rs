@@ -111,12 +111,9 @@ impl Episode {
     }
 
     async fn survive_fault(&self, pair: [usize; 2]) -> Result<(), Violation> {
-        let seed = self.world.seed() as usize;
-        let fault = FAULTS[seed % FAULTS.len()];
-        let affected = match (seed / FAULTS.len()) % 3 {
-            0 => self.readers.clone(),
-            one => vec![pair[one - 1]],
-        };
+        let fault = *self.world.in_turn(&FAULTS, 1);
+        let groups = [self.readers.clone(), vec![pair[0]], vec![pair[1]]];
+        let affected = self.world.in_turn(&groups, FAULTS.len()).clone();
         self.world.count_of("episode", &format!("{fault:?}"));
         self.check_copies(OWNERS - 2).await?;
         self.world.sleep(Duration::from_millis(self.rng.below(1000))).await;
@@ -134,12 +131,10 @@ impl Episode {
         self.fixture.history().leaves = Some(gateway);
         self.readers.retain(|reader| *reader != gateway);
         self.post().await;
-        let until = self.world.now() + RELEASED_WITHIN;
-        while self.server.lock().subscriptions(gateway) > 0 {
-            fan_out::INVARIANT
-                .check(self.world.now() < until, || "a gateway without listeners uses the bus".into())?;
-            self.world.sleep(ARRIVES_WITHIN).await;
-        }
+        let uses_bus = || self.server.lock().subscriptions(gateway) > 0;
+        let check =
+            || fan_out::INVARIANT.check(!uses_bus(), || "a gateway without listeners uses the bus".into());
+        self.world.deadline(RELEASED_WITHIN, ARRIVES_WITHIN).until(&check).await?;
         self.check_copies(OWNERS - 3).await
     }
 

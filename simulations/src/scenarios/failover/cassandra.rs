@@ -112,24 +112,20 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     Box::pin(futures::future::join(upgrade, faults)).await.0?;
     database.set_condition(Condition::Healthy);
     history.lock().is_over = true;
-    wait_until(&world, "every command is acknowledged", || history.lock().writers_done == USERS + 1).await?;
+    wait_until(&world, "every command is acknowledged", &|| history.lock().writers_done == USERS + 1).await?;
     world.sleep(LATE_MAX).await;
     let store = engine();
     for log in &logs {
         let tail = Box::pin(check_log(&world, &store, &history, log)).await?;
-        wait_until(&world, "every event is delivered", || fixture.history().last_delivered(0, log) == tail)
+        wait_until(&world, "every event is delivered", &|| fixture.history().last_delivered(0, log) == tail)
             .await?;
     }
     check_stored_texts(&database, &history)
 }
 
-async fn wait_until(world: &World, what: &str, holds: impl Fn() -> bool) -> Result<(), Violation> {
-    let until = world.now() + CAUGHT_UP_WITHIN;
-    while !holds() {
-        liveness::INVARIANT.check(world.now() < until, || format!("timed out waiting until {what}"))?;
-        world.sleep(POLL_INTERVAL).await;
-    }
-    Ok(())
+async fn wait_until(world: &World, what: &str, holds: &(dyn Fn() -> bool + Sync)) -> Result<(), Violation> {
+    let check = || liveness::INVARIANT.check(holds(), || format!("timed out waiting until {what}"));
+    world.deadline(CAUGHT_UP_WITHIN, POLL_INTERVAL).until(&check).await
 }
 
 /// Injects the three kinds of faults in turn, beginning with one that the seed selects.

@@ -45,7 +45,7 @@ pub(super) struct Cluster {
 
 /// Runs the scenario.
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
-    let (trouble, rng) = (EPISODES[(world.seed() % EPISODES.len() as u64) as usize], world.entropy("cells"));
+    let (trouble, rng) = (*world.in_turn(&EPISODES, 1), world.entropy("cells"));
     let nodes = settings.nodes.unwrap_or(CELLS * (2 + rng.below(2) as usize)).max(2 * CELLS);
     let config = Config {
         auto_drain: trouble.is_some(),

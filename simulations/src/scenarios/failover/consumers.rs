@@ -129,15 +129,14 @@ async fn resume_from_cursors(
 
 /// Waits until all nodes run, and have completed their checks.
 async fn until_checked(fixture: &FailoverCluster) -> Result<(), Violation> {
-    let until = fixture.world.now() + CAUGHT_UP_WITHIN;
     let is_done = |search: Search| search.indexing().is_some_and(|own| !own.consumer.status().is_sweeping);
-    while !(fixture.all_run() && fixture.running().all(|(_, node)| is_done(Search::of(&node.context)))) {
-        Violation::unless(fixture.world.now() < until, CHECK, || {
+    let are_done = || fixture.running().all(|(_, node)| is_done(Search::of(&node.context)));
+    let check = || {
+        Violation::unless(fixture.all_run() && are_done(), CHECK, || {
             "a consumer's check does not end".to_owned()
-        })?;
-        fixture.world.sleep(10 * POLL_INTERVAL).await;
-    }
-    Ok(())
+        })
+    };
+    fixture.world.deadline(CAUGHT_UP_WITHIN, 10 * POLL_INTERVAL).until(&check).await
 }
 
 async fn until_indexed(
@@ -145,13 +144,11 @@ async fn until_indexed(
     services: &Services,
     history: &Mutex<History>,
 ) -> Result<(), Violation> {
-    let until = world.now() + CAUGHT_UP_WITHIN;
-    loop {
-        match check_indexes(services, history).await {
-            Err(_) if world.now() < until => world.sleep(10 * POLL_INTERVAL).await,
-            verdict => return verdict,
-        }
+    let deadline = world.deadline(CAUGHT_UP_WITHIN, 10 * POLL_INTERVAL);
+    while let Err(reason) = check_indexes(services, history).await {
+        deadline.retry(reason).await?;
     }
+    Ok(())
 }
 
 async fn inject_faults(fixture: &FailoverCluster, services: &Services, span: Duration) {

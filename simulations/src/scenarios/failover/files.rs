@@ -168,7 +168,7 @@ struct Uploader {
 
 impl Uploader {
     /// Runs work at random nodes until one neither crashes nor times out, and the work returns a result.
-    async fn at_any_node<T>(&self, work: impl Fn(Context) -> BoxFuture<'static, Option<T>>) -> T {
+    async fn at_any_node<T: Send>(&self, work: impl Fn(Context) -> BoxFuture<'static, Option<T>>) -> T {
         let fixture = &self.scenario.fixture;
         loop {
             let node = fixture.node(self.rng.below(fixture.node_count() as u64) as usize);

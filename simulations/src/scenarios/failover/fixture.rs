@@ -354,17 +354,13 @@ impl FailoverCluster {
     }
 
     /// Runs `work` at a node. Returns `None` if the node dies or the timeout expires.
-    pub(super) async fn with_timeout<T>(
+    pub(super) async fn with_timeout<T: Send>(
         &self,
         incarnation: MachineIncarnation,
         timeout: Duration,
-        work: impl Future<Output = T>,
+        work: impl Future<Output = T> + Send,
     ) -> Option<T> {
-        tokio::select! {
-            biased;
-            output = self.world.while_alive(incarnation, work) => output,
-            () = self.world.sleep(timeout) => None,
-        }
+        self.world.timeout(timeout, Box::pin(self.world.while_alive(incarnation, work))).await?
     }
 
     /// Reads all events of a log directly from the store.

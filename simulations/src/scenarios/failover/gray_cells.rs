@@ -103,7 +103,8 @@ pub(super) async fn run(cluster: &Cluster, trouble: Trouble, faults: &AppendFaul
         let is_loaded = trouble == Trouble::Load && number == first;
         start_commands(cluster, number, if is_loaded { LOADED_INTERVAL } else { COMMAND_INTERVAL });
     }
-    episode.stays(WINDOW, "there is no fault", |state| !state.is_gray && !state.is_drained).await?;
+    let is_healthy = |state: &State| !state.is_gray && !state.is_drained;
+    episode.stays(WINDOW, "there is no fault", is_healthy).await?;
     *faults.active.lock() =
         Some((trouble, episode.cell.clone(), cluster.node(episode.observer).context.router));
     for (from, to) in episode.paths_out() {
@@ -115,9 +116,7 @@ pub(super) async fn run(cluster: &Cluster, trouble: Trouble, faults: &AppendFaul
         }
     }
     if trouble == Trouble::Load {
-        return episode
-            .stays(WINDOW + MARGIN, "it is loaded", |state| !state.is_gray && !state.is_drained)
-            .await;
+        return episode.stays(WINDOW + MARGIN, "it is loaded", is_healthy).await;
     }
     episode.becomes(WINDOW + MARGIN, "gray", |state| state.is_gray).await?;
     episode
@@ -205,12 +204,7 @@ impl Episode<'_> {
         Ok(state)
     }
 
-    async fn stays(
-        &self,
-        span: Duration,
-        cause: &str,
-        holds: impl Fn(&State) -> bool,
-    ) -> Result<(), Violation> {
+    async fn stays(&self, span: Duration, cause: &str, holds: fn(&State) -> bool) -> Result<(), Violation> {
         let (world, until) = (&self.cluster.world, self.cluster.world.now() + span);
         while world.now() < until {
             let state = self.state().await?;
@@ -222,21 +216,15 @@ impl Episode<'_> {
         Ok(())
     }
 
-    async fn becomes(
-        &self,
-        limit: Duration,
-        what: &str,
-        holds: impl Fn(&State) -> bool,
-    ) -> Result<(), Violation> {
-        let (world, until) = (&self.cluster.world, self.cluster.world.now() + limit);
+    async fn becomes(&self, limit: Duration, what: &str, holds: fn(&State) -> bool) -> Result<(), Violation> {
+        let deadline = self.cluster.world.deadline(limit, POLL_INTERVAL);
         loop {
             let state = self.state().await?;
-            if holds(&state) || world.now() >= until {
-                return Violation::unless(holds(&state), PROPERTY, || {
-                    format!("{} is not {what} after {limit:?}: {state:?}", self.cell)
-                });
+            if holds(&state) {
+                return Ok(());
             }
-            world.sleep(POLL_INTERVAL).await;
+            let detail = format!("{} is not {what} after {limit:?}: {state:?}", self.cell);
+            deadline.retry(Violation::new(PROPERTY, detail)).await?;
         }
     }
 }

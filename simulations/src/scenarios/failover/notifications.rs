@@ -102,9 +102,7 @@ impl Mailer for SimulatedMailer {
                 self.world.count("notifications.refused", 1);
                 return Err(SendError::Refused("451 try again later".to_owned()));
             }
-            if let Err(violation) = self.accept(&mail) {
-                self.world.violate(violation);
-            }
+            self.world.record(self.accept(&mail));
             self.history.lock().sending = Some(self.incarnation);
             self.world.count("notifications.mails", 1);
             self.host.sleep(REPLY_DELAY).await;
@@ -139,15 +137,14 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     work.push(inject_faults(&fixture, &history, span).boxed());
     join_all(work).await;
     history.lock().is_calm = true;
-    let until = world.now() + SENT_WITHIN;
+    let [mailed, listed] =
+        [1, CURSOR_INTERVAL_S].map(|period| world.deadline(SENT_WITHIN, Duration::from_secs(period)));
     while let Some(problem) = unfinished(&fixture, &history).await {
-        Violation::unless(world.now() < until, CHECK, || problem)?;
-        world.sleep(Duration::from_secs(1)).await;
+        mailed.retry(Violation::new(CHECK, problem)).await?;
     }
     let expected = history.lock().inboxes.clone();
     while let Some(problem) = inbox::difference(&fixture, expected.clone()).await {
-        Violation::unless(world.now() < until, CHECK, || problem)?;
-        world.sleep(Duration::from_secs(CURSOR_INTERVAL_S)).await;
+        listed.retry(Violation::new(CHECK, problem)).await?;
     }
     let cursors = LogId::of_user(&workspace(), &UserId::parse("UNOTIFYCURSORS").expect("a valid ID"));
     let writes = fixture.read_log(&cursors).await.len() as u64;

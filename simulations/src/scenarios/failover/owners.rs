@@ -86,12 +86,10 @@ impl FailoverCluster {
 
     /// Waits until all nodes are running and healthy, and then until slots stop moving. Each wait has a timeout.
     pub(super) async fn wait_until_stable(&self) -> Result<(), Violation> {
-        let healthy_by = self.world.now() + HEALTHY_WITHIN;
+        let deadline = self.world.deadline(HEALTHY_WITHIN, POLL_INTERVAL * 5);
         while !self.all_run() || !self.degraded().await.is_empty() {
-            Violation::unless(self.world.now() < healthy_by, "company", || {
-                "a node is still degraded or down although no fault is active".to_owned()
-            })?;
-            self.world.sleep(POLL_INTERVAL * 5).await;
+            let detail = "a node is still degraded or down although no fault is active";
+            deadline.retry(Violation::new("company", detail)).await?;
         }
         let (healthy_at, mut moved_at, mut changes) = (self.world.now(), self.world.now(), 0);
         while self.world.now() < moved_at + STABLE_FOR {

@@ -15,41 +15,27 @@ pub(super) fn watched() -> Vec<String> {
 
 /// Checks that all subscribers see each other as active, and that all notice when one leaves.
 pub(super) async fn check(fixture: &FailoverCluster) -> Result<(), Violation> {
-    wait_until_correct(fixture, CAUGHT_UP_WITHIN, None).await?;
+    fixture.world.deadline(CAUGHT_UP_WITHIN, POLL_INTERVAL).until(&|| check_views(fixture, None)).await?;
     fixture.history().leaves = Some(0);
     while fixture.history().left_at.is_none() {
         fixture.world.sleep(POLL_INTERVAL).await;
     }
-    wait_until_correct(fixture, KNOWN_WITHIN, Some(0)).await
+    fixture.world.deadline(KNOWN_WITHIN, POLL_INTERVAL).until(&|| check_views(fixture, Some(0))).await
 }
 
-/// Waits until every subscriber's view of presence is correct.
-async fn wait_until_correct(
-    fixture: &FailoverCluster,
-    within: Duration,
-    gone: Option<usize>,
-) -> Result<(), Violation> {
-    let until = fixture.world.now() + within;
-    while let Some(wrong) = find_mismatch(fixture, gone) {
-        Violation::unless(fixture.world.now() < until, "company", || wrong)?;
-        fixture.world.sleep(POLL_INTERVAL).await;
-    }
-    Ok(())
-}
-
-/// Describes the first incorrect presence state, if any.
-fn find_mismatch(fixture: &FailoverCluster, gone: Option<usize>) -> Option<String> {
+/// Checks every subscriber's view of presence.
+fn check_views(fixture: &FailoverCluster, gone: Option<usize>) -> Result<(), Violation> {
     let state = fixture.history();
     for listener in (0..USERS).filter(|listener| Some(*listener) != gone) {
         for person in 0..=USERS {
             let is_active = person < USERS && Some(person) != gone;
             let reported = state.presence.get(&listener).and_then(|here| here.get(user(person).as_str()));
-            if reported != Some(&is_active) {
-                return Some(format!(
+            Violation::unless(reported == Some(&is_active), "company", || {
+                format!(
                     "subscriber {listener} has active = {reported:?} for user {person}, expected {is_active}"
-                ));
-            }
+                )
+            })?;
         }
     }
-    None
+    Ok(())
 }

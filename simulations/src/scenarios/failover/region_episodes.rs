@@ -35,7 +35,7 @@ pub(super) async fn run(regions: &Regions) -> Result<(), Violation> {
     Box::pin(drains(regions)).await?;
     Box::pin(loss_of_a_region(regions)).await?;
     regions.fixture.history().over = true;
-    regions.until("all posts are acknowledged", || regions.fixture.history().writing == 0).await?;
+    regions.until("all posts are acknowledged", &|| regions.fixture.history().writing == 0).await?;
     regions.world.sleep(SETTLED_WITHIN).await;
     check_logs(&regions.fixture, &regions.fixture.logs()).await?;
     for region in 0..REGIONS.len() {
@@ -92,11 +92,11 @@ async fn flood(regions: &Regions) -> Result<(), Violation> {
     let sent = to_third(cell_isolation::between_cells(world, COPIES)) - before;
     // The second post may have gone to a channel of another owner, whose own breaker is closed.
     check(sent <= 1, || format!("{sent} events were sent through an open breaker"))?;
-    regions.until("the second region has the flood", || regions.lacks(&[1, 2], log, last).is_none()).await?;
+    regions.until("the second region has the flood", &|| regions.lacks(&[1, 2], log, last).is_none()).await?;
     regions.world.sleep(SETTLED_WITHIN).await;
     regions.check_delivery_time(1).await?;
     regions.heal();
-    regions.until("all users have the flood", || regions.lacks(&EVERYBODY, log, last).is_none()).await?;
+    regions.until("all users have the flood", &|| regions.lacks(&EVERYBODY, log, last).is_none()).await?;
     regions.world.sleep(SETTLED_WITHIN).await;
     let seq = regions.post(0, log, 0).await?;
     regions.world.sleep(regions.round_trips[2] / 2 + MARGIN).await;
@@ -119,7 +119,7 @@ async fn brief_outage(regions: &Regions) -> Result<(), Violation> {
     let posts: Vec<_> = logs.iter().map(|log| regions.post(0, log, 0)).collect();
     let seqs = try_join_all(posts).await?;
     let has_all = || logs.iter().zip(&seqs).all(|(log, seq)| regions.lacks(&[3], log, *seq).is_none());
-    regions.until("the returning region has caught up", has_all).await?;
+    regions.until("the returning region has caught up", &has_all).await?;
     check(waits() > before, || format!("{BUSY_CHANNELS} logs were repaired without a limit"))
 }
 
@@ -141,7 +141,7 @@ async fn packet_loss(regions: &Regions) -> Result<(), Violation> {
 /// Waits until exactly these users are connected in a region, and have subscribed.
 async fn until_in(regions: &Regions, region: usize, users: &[usize]) -> Result<(), Violation> {
     let what = format!("the users {users:?} are in {}", REGIONS[region]);
-    regions.until(&what, || regions.users.in_region(region) == users).await?;
+    regions.until(&what, &|| regions.users.in_region(region) == users).await?;
     regions.world.sleep(SETTLED_WITHIN).await;
     Ok(())
 }
@@ -186,7 +186,7 @@ async fn loss_of_a_region(regions: &Regions) -> Result<(), Violation> {
     regions.heal();
     let is_back =
         |number: &usize| regions.fixture.node(*number).is_some_and(|(_, node)| !node.gateway.is_draining());
-    regions.until("the region accepts clients again", || nodes_of(lost).iter().all(is_back)).await?;
+    regions.until("the region accepts clients again", &|| nodes_of(lost).iter().all(is_back)).await?;
     regions.world.sleep(SETTLED_WITHIN).await;
     regions.users.reconnect();
     until_in(regions, lost, &users).await

@@ -161,12 +161,8 @@ impl Regions {
     }
 
     /// Waits for a condition.
-    pub(super) async fn until(&self, what: &str, holds: impl Fn() -> bool) -> Result<(), Violation> {
-        let deadline = self.world.now() + CAUGHT_UP_WITHIN;
-        while !holds() {
-            check(self.world.now() < deadline, || format!("timed out waiting until {what}"))?;
-            self.world.sleep(POLL_INTERVAL).await;
-        }
-        Ok(())
+    pub(super) async fn until(&self, what: &str, holds: &(dyn Fn() -> bool + Sync)) -> Result<(), Violation> {
+        let passes = || check(holds(), || format!("timed out waiting until {what}"));
+        self.world.deadline(CAUGHT_UP_WITHIN, POLL_INTERVAL).until(&passes).await
     }
 }

@@ -71,10 +71,8 @@ pub(super) async fn run_session(fixture: &FailoverCluster, person: usize, at: &R
     {
         if connection::is_ping(&bytes) {
             let _ = to_server.send(Incoming::Pong).await;
-        } else if let Some(Err(violation)) =
-            frame::binary_payload(&bytes).map(|payload| handle_frame(fixture, person, &payload))
-        {
-            fixture.world.violate(violation);
+        } else if let Some(payload) = frame::binary_payload(&bytes) {
+            fixture.world.record(handle_frame(fixture, person, &payload));
         }
     }
 }

@@ -39,7 +39,7 @@ pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
     let heavy: Vec<Load> =
         tenants.iter().map(|(tenant, per_s)| node.offer(tenant, post, *per_s, OVERLOAD)).collect();
     let light = node.offer(&light, post, LIGHT_PER_S, OVERLOAD);
-    check_shedding_order(&world, steady.start).await?;
+    check_shedding_order(&world).await?;
     world.sleep(steady.end - world.now()).await;
     check_shares(&world, &heavy, &steady)?;
     let served = Shed::ALL.into_iter().find(|work| probe.saw(*work, &steady));
@@ -55,13 +55,11 @@ pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
 }
 
 /// Waits until sends are shed, and checks that each kind of work was first shed after the one before it.
-async fn check_shedding_order(world: &World, deadline: Duration) -> Result<(), Violation> {
+async fn check_shedding_order(world: &World) -> Result<(), Violation> {
+    let deadline = world.deadline(ONSET, POLL_INTERVAL);
     let is_shed = |work: &Shed| world.metrics().labelled("waggle_shed_total", work.name()) > 0;
     for (position, work) in Shed::ALL.iter().enumerate() {
-        while !is_shed(work) {
-            check(world.now() < deadline, || format!("{work:?} was never shed"))?;
-            world.sleep(POLL_INTERVAL).await;
-        }
+        deadline.until(&|| check(is_shed(work), || format!("{work:?} was never shed"))).await?;
         let early = Shed::ALL[position + 1..].iter().find(|later| is_shed(later));
         check(early.is_none(), || format!("{early:?} was shed no later than {work:?}"))?;
     }
@@ -98,10 +96,12 @@ async fn check_recovery(node: &SharedNode, probe: &Probe) -> Result<(), Violatio
     let period = world.now()..world.now() + RECOVERED_WITHIN;
     let is_served =
         || [Shed::Presence, Shed::Typing, Shed::Unread].iter().all(|work| probe.saw(*work, &period));
-    while overload.level() > 0 || !is_served() {
-        check(world.now() < period.end, || format!("no recovery; the level is {}", overload.level()))?;
-        world.sleep(POLL_INTERVAL).await;
-    }
+    let has_recovered = || {
+        check(overload.level() == 0 && is_served(), || {
+            format!("no recovery; the level is {}", overload.level())
+        })
+    };
+    world.deadline(RECOVERED_WITHIN, POLL_INTERVAL).until(&has_recovered).await?;
     world.count("fairness.recovery_ms", (world.now() - period.start).as_millis() as u64);
     Ok(())
 }

@@ -41,7 +41,7 @@ impl FailureSignal {
 
     fn is_raised(self, observer: &MemberNode, node: &NodeId) -> bool {
         let view = observer.view();
-        let (member, silent) = (view.members.get(node), !observer.up().contains(node));
+        let (member, silent) = (view.members.get(node), !observer.up.lock().contains(node));
         match self {
             FailureSignal::Down => member.is_none(),
             FailureSignal::Silent => silent,
@@ -99,7 +99,8 @@ pub fn measure(seed: u64, setting: MeasureOptions) -> DetectionStats {
 
 async fn watch(world: &World, setting: MeasureOptions) -> DetectionStats {
     let fixture = GossipCluster::new(world, setting.nodes, setting.config, true);
-    fixture.settles(DETECTION_TIMEOUT).await;
+    // Nodes that never agree show in the measurement.
+    let _ = fixture.settle(DETECTION_TIMEOUT, "after all nodes started").await;
     let mut measured = DetectionStats::default();
     fixture.set_loss(setting.loss);
     let (began, mut before) = (world.metrics().sum("waggle_gossip_sent_bytes_total"), BTreeMap::new());

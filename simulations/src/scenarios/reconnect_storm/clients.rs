@@ -182,10 +182,8 @@ impl FrameSocket for StormSocket {
         }
         for bytes in frames {
             self.owes_pong |= connection::is_ping(bytes);
-            if let Some(Err(violation)) =
-                frame::binary_payload(bytes).map(|payload| self.client.handle_frame(&payload))
-            {
-                self.world.violate(violation);
+            if let Some(payload) = frame::binary_payload(bytes) {
+                self.world.record(self.client.handle_frame(&payload));
             }
         }
         Ok(())

@@ -5,7 +5,9 @@ use super::users::USERS;
 use crate::fold::ConversationFold;
 use crate::fold::compare::{self, Effort};
 use crate::harness::operations::workspace;
-use crate::invariants::{availability, convergence, deletion, durability, idempotency, log_integrity, views};
+use crate::invariants::{
+    availability, convergence, deletion, durability, idempotency, liveness, log_integrity, views,
+};
 use crate::oracle::Logs;
 use crate::scenarios::failover::cassandra::read_log;
 use crate::world::report::Violation;
@@ -69,14 +71,14 @@ pub(super) async fn finish(fixture: &Fixture, home: usize, channels: &[LogId]) -
     let deadline = fixture.deadline();
     fixture.history.lock().is_over = true;
     while fixture.history.lock().users_done < USERS {
-        deadline.retry("a command gets no final response".to_owned()).await?;
+        deadline.retry(liveness::timed_out("a command gets no final response")).await?;
     }
     world.sleep(QUIET_AFTER).await;
     let mut all = fixture.history.lock().logs.clone();
     all.insert(actors_store::audit_log::of_workspace(&workspace()));
     for log in &all {
         while let Some(difference) = Box::pin(difference(fixture, log)).await.map_err(unreadable)? {
-            deadline.retry(format!("{log:?}: {difference}")).await?;
+            deadline.retry(liveness::timed_out(&format!("{log:?}: {difference}"))).await?;
             world.sleep(COMPARISON_INTERVAL).await;
         }
     }

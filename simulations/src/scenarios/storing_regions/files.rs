@@ -2,7 +2,7 @@
 
 use super::fixture::Fixture;
 use crate::harness::operations::workspace;
-use crate::invariants::durability;
+use crate::invariants::{durability, liveness};
 use crate::world::report::Violation;
 use std::time::Duration;
 
@@ -27,7 +27,9 @@ async fn change(fixture: &Fixture, name: &str, is_removal: bool) -> Result<(), V
         });
         match Box::pin(result).await {
             Some(Ok(())) => return Ok(()),
-            failed => deadline.retry(format!("changing {name} gives {failed:?}")).await?,
+            failed => {
+                deadline.retry(liveness::timed_out(&format!("changing {name} gives {failed:?}"))).await?
+            }
         }
     }
 }
@@ -51,7 +53,9 @@ pub(super) async fn run(fixture: &Fixture) -> Result<(), Violation> {
     };
     let deadline = fixture.deadline();
     while stored(0) != stored(1) {
-        deadline.retry(format!("the regions store {:?} and {:?}", stored(0), stored(1))).await?;
+        deadline
+            .retry(liveness::timed_out(&format!("the regions store {:?} and {:?}", stored(0), stored(1))))
+            .await?;
     }
     // No row refers to this content, so a returned region does not hand it over.
     let may_lose = !fixture.history.lock().loss_windows.is_empty();

@@ -1,6 +1,5 @@
 //! The two regions: their stores and nodes, their faults, and an operator's access to them.
 
-use super::Deadline;
 use super::disks::{Backend, Snapshot, open_redb};
 use super::link::Link;
 use super::users::History;
@@ -9,11 +8,13 @@ use crate::harness::cell_network::{CellNetwork, Topology};
 use crate::harness::operations::workspace;
 use crate::harness::sim_database::{Condition, SimDatabase};
 use crate::harness::store_faults::{SharedStoreFaults, StoreFaultInjector};
+use crate::invariants::liveness;
 use crate::world::World;
 use crate::world::disk::SimDisk;
 use crate::world::hooked_store::HookedStore;
 use crate::world::machine::{Crash, Hardware, MachineId, MachineIncarnation};
 use crate::world::report::Violation;
+use crate::world::wait::Deadline;
 use actors::node::Node;
 use actors_channel::config::Config;
 use actors_channel::router::Router;
@@ -48,7 +49,7 @@ const FAULTY_FOR: Duration = Duration::from_secs(10);
 
 /// What each region consists of.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Deployment {
+enum Deployment {
     /// One node on redb, whose appends may commit late, also after the node's crash.
     Standalone,
     /// A cluster with a store node in memory.
@@ -57,8 +58,7 @@ pub(super) enum Deployment {
     Cassandra,
 }
 
-pub(super) const DEPLOYMENTS: [Deployment; 3] =
-    [Deployment::Standalone, Deployment::StoreNode, Deployment::Cassandra];
+const DEPLOYMENTS: [Deployment; 3] = [Deployment::Standalone, Deployment::StoreNode, Deployment::Cassandra];
 
 #[derive(Clone)]
 pub(super) struct RunningNode {
@@ -202,7 +202,9 @@ pub(super) struct Fixture {
 }
 
 impl Fixture {
-    pub(super) fn start(world: &World, deployment: Deployment, options: Options) -> Arc<Self> {
+    /// Boots both regions. Consecutive seeds run all of a scenario's `episodes` on one deployment.
+    pub(super) fn start(world: &World, episodes: usize, options: Options) -> Arc<Self> {
+        let deployment = *world.in_turn(&DEPLOYMENTS, episodes);
         let fixture = Arc::new(Self {
             options,
             world: world.clone(),
@@ -224,8 +226,8 @@ impl Fixture {
     }
 
     /// Returns the deadline of a step that starts now.
-    pub(super) fn deadline(&self) -> Deadline {
-        Deadline(self.world.clone(), self.world.now() + self.options.step_timeout)
+    pub(super) fn deadline(&self) -> Deadline<'_> {
+        self.world.deadline(self.options.step_timeout, POLL_INTERVAL)
     }
 
     /// Boots a node whenever it has crashed, unless its region is down.
@@ -367,10 +369,12 @@ impl Fixture {
             let result = self.try_order(region, verb, args.clone()).await;
             let text = result.as_ref().map_or_else(String::clone, Value::to_string);
             self.world.narrate(|| format!("{verb} in {}: {text}", NAMES[region]));
-            match result {
-                Ok(result) => return Ok(result),
-                Err(error) => deadline.retry(format!("{verb} fails in {}: {error}", NAMES[region])).await?,
+            if let Ok(result) = result {
+                return Ok(result);
             }
+            deadline
+                .retry(liveness::timed_out(&format!("{verb} fails in {}: {text}", NAMES[region])))
+                .await?;
         }
     }
 
@@ -389,7 +393,8 @@ impl Fixture {
                 }
                 let errors = self.job_errors(home);
                 errors.iter().for_each(|error| self.world.narrate(|| error.clone()));
-                deadline.retry(format!("{} reports {row}; jobs fail with {errors:?}", NAMES[region])).await?;
+                let reason = format!("{} reports {row}; jobs fail with {errors:?}", NAMES[region]);
+                deadline.retry(liveness::timed_out(&reason)).await?;
             }
         }
         self.set_faulty(was_faulty);

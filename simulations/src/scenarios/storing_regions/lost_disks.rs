@@ -1,11 +1,11 @@
 //! One of two storing regions comes back on empty disks, or on an older snapshot. The seed selects the fault and the
 //! deployment. An acknowledged command that survives on any disk must be served again, or be in the recovery's report.
 
-use super::fixture::{DEPLOYMENTS, Fixture, NAMES, Options};
+use super::fixture::{Fixture, NAMES, Options};
 use super::users::{self, LossWindow};
 use super::{Operator, checks};
 use crate::harness::sim_database::LATE_MAX;
-use crate::invariants::{availability, durability};
+use crate::invariants::{availability, durability, liveness};
 use crate::scenarios::Settings;
 use crate::scenarios::failover::cassandra::read_log;
 use crate::world::World;
@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Number of faults: of the home or the standby, with empty or older disks, while the other region is up or down.
-const FAULTS: u64 = 8;
+const FAULTS: usize = 8;
 /// Maximum number of moves between the snapshot and the fault.
 const MOVES_MAX: u64 = 2;
 /// The time that a region gets to start, and to notice what it has lost.
@@ -24,11 +24,7 @@ const START_TIME: Duration = Duration::from_secs(8);
 /// Runs the seed's fault.
 pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
     let [hits_home, is_snapshot, is_other_down] = [1, 2, 4].map(|bit| world.seed() & bit != 0);
-    let fixture = Fixture::start(
-        &world,
-        DEPLOYMENTS[(world.seed() / FAULTS) as usize % DEPLOYMENTS.len()],
-        Options::default(),
-    );
+    let fixture = Fixture::start(&world, FAULTS, Options::default());
     let (channels, operator) = (Box::pin(users::start(&fixture)).await?, Operator(fixture.clone()));
     let mode = if fixture.rng.chance(1, 2) { "sync" } else { "async" };
     fixture.order(0, "workspace.standby", json!({ "region": NAMES[1], "mode": mode })).await?;
@@ -110,6 +106,6 @@ async fn resolve(fixture: &Fixture) -> Result<usize, Violation> {
             fixture.order(1 - home, "region.failover", order).await?;
             fixture.world.count("disks.divergences", 1);
         }
-        deadline.retry(format!("the regions report {rows:?}")).await?;
+        deadline.retry(liveness::timed_out(&format!("the regions report {rows:?}"))).await?;
     }
 }

@@ -54,7 +54,7 @@ pub(in crate::scenarios) async fn run(world: World, _: Settings) -> Result<(), V
     let run = async {
         // The workload adds about a hundred logs, which a recovery visits one by one.
         let options = Options { step_timeout: 4 * super::STEP_TIMEOUT, ..Options::default() };
-        let fixture = super::start(&world, options);
+        let fixture = Fixture::start(&world, super::EPISODES as usize, options);
         let channels = Box::pin(users::start(&fixture)).await?;
         let regions = Arc::new(Regions { fixture: fixture.clone(), home: AtomicUsize::new(0) });
         let mut client = Client::new(&world, regions.clone(), Some(workspace().to_string()));

@@ -3,7 +3,7 @@
 use super::fixture::{Fixture, NAMES, POLL_INTERVAL};
 use crate::harness::operations::{channel_id, workspace};
 use crate::harness::tenant::Tenant;
-use crate::invariants::availability;
+use crate::invariants::{availability, liveness};
 use crate::plan;
 use crate::scenarios::failover::cassandra::next_operation;
 use crate::world::report::Violation;
@@ -60,7 +60,7 @@ pub(super) struct History {
 pub(super) async fn start(fixture: &Arc<Fixture>) -> Result<Vec<LogId>, Violation> {
     let deadline = fixture.deadline();
     while !fixture.has_started() {
-        deadline.retry("the nodes do not start".to_owned()).await?;
+        deadline.retry(liveness::timed_out("the nodes do not start")).await?;
     }
     let context = fixture.any_node(0).expect("all nodes run").node.context;
     let channel = plan::Channel { members: (0..USERS).collect(), private: false, silent_members: 0, aged: 2 };

@@ -1,7 +1,7 @@
 //! Two storing regions and their witness. The seed selects the episode and the deployment. Except in `async`, every
 //! acknowledged command must keep its seq, which also shows that the regions have never both acknowledged.
 
-use super::fixture::{DEPLOYMENTS, Fixture, NAMES, Options, WITNESS};
+use super::fixture::{Fixture, NAMES, Options, WITNESS};
 use super::users::{self, LossWindow};
 use super::{Operator, checks};
 use crate::invariants::{availability, durability, liveness};
@@ -13,7 +13,7 @@ use actors_replication::{Services, serve_witness};
 use actors_store::Store;
 use actors_store::memory::MemoryStore;
 use futures::FutureExt;
-use futures::future::join;
+use futures::future::{BoxFuture, join};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,65 +28,41 @@ const FLAPS: usize = 4;
 const FLAP_TIME: Duration = Duration::from_secs(8);
 /// The share of messages that a gray link loses in each direction.
 const GRAY_PERCENT: u64 = 50;
-/// Number of faults in [`Episode::Random`], and the longest time between two.
+/// Number of faults in [`Run::inject_random_faults`], and the longest time between two.
 const RANDOM_FAULTS: usize = 12;
 const RANDOM_GAP_MS_MAX: u64 = 16_000;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Episode {
-    HomeLost,
-    StandbyLost,
-    WitnessLost,
-    GrayLink,
-    FrozenWitness,
-    Flapping,
-    LeftBehind,
-    Operators,
-    Async,
-    Random,
-}
+type Episode = fn(&Run) -> BoxFuture<'_, Result<(), Violation>>;
 
-const EPISODES: [Episode; 10] = [
-    Episode::HomeLost,
-    Episode::StandbyLost,
-    Episode::WitnessLost,
-    Episode::GrayLink,
-    Episode::FrozenWitness,
-    Episode::Flapping,
-    Episode::LeftBehind,
-    Episode::Operators,
-    Episode::Async,
-    Episode::Random,
+/// Each episode with the standby's mode.
+const EPISODES: [(&str, Episode); 10] = [
+    ("sync", |run| run.lose_each_home().boxed()),
+    ("sync", |run| run.lose_standby().boxed()),
+    ("sync", |run| run.lose_witness().boxed()),
+    ("sync", |run| run.degrade_link().boxed()),
+    ("sync", |run| run.freeze_witness().boxed()),
+    ("sync", |run| run.flap().boxed()),
+    ("sync", |run| run.leave_standby_behind().boxed()),
+    ("sync", |run| run.race_operators().boxed()),
+    ("async", |run| run.lose_async_home().boxed()),
+    ("sync", |run| run.inject_random_faults().boxed()),
 ];
 
 /// Runs the seed's episode.
 pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
-    let (seed, mut options) = (world.seed() as usize, Options::default());
-    let episode = EPISODES[seed % EPISODES.len()];
+    let (mode, episode) = *world.in_turn(&EPISODES, 1);
+    let mut options = Options::default();
     (options.witness.names, options.witness.period) = (vec![super::fixture::region_id(WITNESS)], PERIOD);
     options.witness.async_loss_max = ASYNC_LOSS_MAX;
-    let fixture = Fixture::start(&world, DEPLOYMENTS[seed / EPISODES.len() % DEPLOYMENTS.len()], options);
+    let fixture = Fixture::start(&world, EPISODES.len(), options);
     let machine = world.machine(NAMES[WITNESS], Hardware::default());
     let run = Run { fixture: fixture.clone(), world, machine, disk: MemoryStore::new() };
     run.restart_witness(&run.disk);
     let channels = Box::pin(users::start(&fixture)).await?;
-    let mode = if episode == Episode::Async { "async" } else { "sync" };
     fixture.order(0, "workspace.standby", json!({ "region": NAMES[1], "mode": mode })).await?;
     run.heal().await?;
     fixture.clients.spawn("prefixes", checks::watch_prefixes(fixture.clone(), channels.clone()));
-    let faults = match episode {
-        Episode::HomeLost => run.lose_each_home().boxed(),
-        Episode::StandbyLost => run.lose_standby().boxed(),
-        Episode::WitnessLost => run.lose_witness().boxed(),
-        Episode::GrayLink => run.degrade_link().boxed(),
-        Episode::FrozenWitness => run.freeze_witness().boxed(),
-        Episode::Flapping => run.flap().boxed(),
-        Episode::LeftBehind => run.leave_standby_behind().boxed(),
-        Episode::Operators => run.race_operators().boxed(),
-        Episode::Async => run.lose_async_home().boxed(),
-        Episode::Random => run.inject_random_faults().boxed(),
-    };
-    faults.await?;
+    episode(&run).await?;
     let home = run.heal().await?;
     Box::pin(checks::finish(&fixture, home, &channels)).await
 }
@@ -138,7 +114,9 @@ impl Run {
             if status["peers"][0]["witness"]["protected"] == 1 && status["unfinished"] == 0 {
                 return Operator(fixture.clone()).wait_until_ready(home).boxed().await.map(|()| home);
             }
-            deadline.retry(format!("the workspace is not protected: {row} {status}")).await?;
+            deadline
+                .retry(liveness::timed_out(&format!("the workspace is not protected: {row} {status}")))
+                .await?;
         }
     }
 
