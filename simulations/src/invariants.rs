@@ -53,6 +53,10 @@ pub struct Invariant {
 }
 
 impl Invariant {
+    /// Returns the invariant of one scenario's own checks, which its module describes. It is not in [`ALL`].
+    pub(crate) const fn of_scenario(name: &'static str) -> Self {
+        Self { name, says: "" }
+    }
     /// Returns a violation of this invariant with the given detail.
     pub fn violation(&self, detail: impl Into<String>) -> Violation {
         Violation::new(self.name, detail)

@@ -4,6 +4,7 @@
 //! cut. Every response must equal its request, and all clients must be served again at the end.
 
 use crate::{
+    invariants::liveness,
     scenarios::Settings,
     world::{
         World,
@@ -66,7 +67,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     world.sleep(part).await;
     for (before, client) in served {
         let now = world.counted(name_of(client));
-        Violation::unless(now > before, "liveness", || format!("{client:?} is not served at the end"))?;
+        liveness::INVARIANT.check(now > before, || format!("{client:?} is not served at the end"))?;
     }
     Ok(())
 }

@@ -53,6 +53,7 @@ pub mod write_behind;
 mod wrong_views;
 
 use crate::harness::operations;
+use crate::invariants::Invariant;
 use crate::{
     scenarios::Settings,
     world::{World, report::Violation},
@@ -72,6 +73,7 @@ use std::{
     time::Duration,
 };
 
+const INVARIANT: Invariant = Invariant::of_scenario("company");
 /// Default duration, in virtual hours.
 const HOURS: f64 = 0.05;
 /// Number of users. Each has one writer and one subscriber.
@@ -259,42 +261,39 @@ async fn check_final_state(fixture: &FailoverCluster, logs: &[LogId]) -> Result<
     let longest = fixture.history().longest;
     world.count("company.longest_ms", u64::try_from(longest.as_millis()).unwrap_or(u64::MAX));
     let refused = world.counted("company.refused_in_calm");
-    Violation::unless(refused == 0, "company", || format!("{refused} posts were refused at healthy nodes"))?;
+    INVARIANT.check(refused == 0, || format!("{refused} posts were refused at healthy nodes"))?;
     let (left, clean) = (world.counted("company.left"), world.counted("company.left_with_nothing"));
-    Violation::unless(left == clean, "company", || {
+    INVARIANT.check(left == clean, || {
         format!("{} of {left} stopped nodes kept slots or did not shut down in time", left - clean)
     })?;
-    Violation::unless(longest <= ANSWERED_WITHIN, "company", || format!("a response took {longest:?}"))?;
+    INVARIANT.check(longest <= ANSWERED_WITHIN, || format!("a response took {longest:?}"))?;
     fan_out::check(world, fixture, logs).await?;
     presence::check(fixture).await
 }
 
 async fn check_logs(fixture: &FailoverCluster, logs: &[LogId]) -> Result<(), Violation> {
-    Violation::unless(fixture.history().writing == 0, "company", || {
-        "a writer is still waiting for a response".to_owned()
-    })?;
+    INVARIANT
+        .check(fixture.history().writing == 0, || "a writer is still waiting for a response".to_owned())?;
     for log in logs {
         let events = fixture.read_log(log).await;
         let stored: BTreeMap<u64, String> = events.iter().map(|event| (event.seq, text_of(event))).collect();
         let state = fixture.history();
         let texts: Vec<&String> = stored.values().filter(|text| !text.is_empty()).collect();
         let once: BTreeSet<&String> = texts.iter().copied().collect();
-        Violation::unless(texts.len() == once.len(), "company", || {
-            format!("a text appears twice in {log:?}")
-        })?;
+        INVARIANT.check(texts.len() == once.len(), || format!("a text appears twice in {log:?}"))?;
         for (text, (of, seq)) in state.acked.iter().filter(|(_, (of, _))| of == log) {
             let is_there = stored.get(seq) == Some(text);
-            Violation::unless(is_there, "company", || format!("{text:?} is not at seq {seq} of {of:?}"))?;
+            INVARIANT.check(is_there, || format!("{text:?} is not at seq {seq} of {of:?}"))?;
         }
         for person in 0..USERS {
             let shown = state.delivered.get(&(person, log.clone()));
             let last = state.last_delivered(person, log);
             let tail = stored.keys().next_back().copied().unwrap_or_default();
-            Violation::unless(last == tail, "company", || {
+            INVARIANT.check(last == tail, || {
                 format!("subscriber {person} is at seq {last} of {tail} in {log:?}")
             })?;
             let other = shown.into_iter().flatten().find(|(seq, text)| stored.get(*seq) != Some(*text));
-            Violation::unless(other.is_none(), "company", || {
+            INVARIANT.check(other.is_none(), || {
                 format!("subscriber {person} received {other:?}, which differs from the log")
             })?;
         }

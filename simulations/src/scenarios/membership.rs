@@ -9,6 +9,7 @@ pub mod measure;
 pub mod scaling;
 
 use crate::harness::cell_network;
+use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::links::SimLinks;
 use crate::world::machine::{Crash, Hardware, MachineId};
@@ -29,6 +30,7 @@ use std::{
 #[doc(hidden)]
 pub use crate::compat::scenarios::membership::*;
 
+const INVARIANT: Invariant = Invariant::of_scenario("membership");
 /// Default duration, in virtual hours.
 const HOURS: f64 = 0.1;
 /// Number of nodes.
@@ -126,7 +128,7 @@ impl GossipCluster {
     async fn settle(&self, within: Duration, when: &str) -> Result<(), Violation> {
         let sees = |part: &MemberNode| format!("{} sees {:?}", part.me.id, part.view().members.keys());
         let views = || self.running().iter().map(sees).collect::<Vec<_>>().join(", ");
-        let check = || Violation::unless(self.agrees(), "membership", || format!("{when}: {}", views()));
+        let check = || INVARIANT.check(self.agrees(), || format!("{when}: {}", views()));
         self.world.deadline(within, POLL_INTERVAL).until(&check).await
     }
 }
@@ -181,7 +183,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
 async fn check_no_false_positives(fixture: &GossipCluster, span: Duration) -> Result<(), Violation> {
     let until = fixture.world.now() + span;
     while fixture.world.now() < until {
-        Violation::unless(fixture.agrees(), "membership", || "a running node was declared dead".to_owned())?;
+        INVARIANT.check(fixture.agrees(), || "a running node was declared dead".to_owned())?;
         fixture.world.sleep(POLL_INTERVAL).await;
     }
     Ok(())

@@ -10,6 +10,7 @@ pub(crate) mod busy_failover;
 mod cell;
 mod clients;
 
+use crate::invariants::Invariant;
 use crate::{
     scenarios::Settings,
     world::{World, machine::Hardware, report::Violation},
@@ -20,6 +21,7 @@ use clients::StormClients;
 use cluster::host::Host;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+const INVARIANT: Invariant = Invariant::of_scenario("storm");
 /// Default number of clients.
 const CLIENTS: usize = 400;
 /// Maximum number of clients.
@@ -62,19 +64,19 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
 
     let clients = storm_clients.clients.len() as u64;
     let warm: u64 = storm(&cell, &storm_clients, &people, Survivors::Nodes).await?.values().sum();
-    Violation::unless(warm * WARM_CLIENTS_PER_READ <= clients, "storm", || {
+    INVARIANT.check(warm * WARM_CLIENTS_PER_READ <= clients, || {
         format!("{warm} store reads for {clients} clients with warm caches")
     })?;
     let mut cold = storm(&cell, &storm_clients, &people, Survivors::Store).await?;
     let logs = storm_clients.channels.len() as u64 + cell::workspaces(storm_clients.clients.len()) as u64;
     let loads = cold.remove("waking").unwrap_or_default();
-    Violation::unless(loads <= logs * COLD_READS_PER_LOG, "storm", || {
+    INVARIANT.check(loads <= logs * COLD_READS_PER_LOG, || {
         format!("{loads} log loads for {logs} conversations and workspaces")
     })?;
     let (cold, nodes): (u64, _) = (cold.values().sum(), cell::NODES as u64);
     let people = (nodes * COLD_READS_PER_NODE_SECOND * (RECONNECT_WINDOW.as_secs() + 2)).min(2 * clients);
     let allowed = nodes * COLD_READS_PER_NODE + people + clients / LOGIN_SNAPSHOTS.keys_max as u64;
-    Violation::unless(cold <= allowed, "storm", || {
+    INVARIANT.check(cold <= allowed, || {
         format!("{cold} other store reads for {clients} clients with cold caches; the limit is {allowed}")
     })
 }
@@ -128,9 +130,7 @@ async fn storm(
     let name = if left == Survivors::Nodes { "warm" } else { "cold" };
     reads.iter().for_each(|(kind, count)| world.count(&format!("storm.{name}.{kind}"), *count));
     world.count(&format!("storm.{name}_ms"), took.as_millis() as u64);
-    Violation::unless(took <= RECOVERED_WITHIN, "storm", || {
-        format!("reconnecting all clients took {took:?}")
-    })?;
+    INVARIANT.check(took <= RECOVERED_WITHIN, || format!("reconnecting all clients took {took:?}"))?;
     Ok(reads)
 }
 
@@ -138,9 +138,7 @@ async fn storm(
 async fn wait_until_caught_up(cell: &StormCell, storm_clients: &StormClients) -> Result<(), Violation> {
     let check = || {
         let behind = storm_clients.behind(&cell.tails());
-        Violation::unless(behind == 0, "storm", || {
-            format!("{behind} clients are disconnected or have missed events")
-        })
+        INVARIANT.check(behind == 0, || format!("{behind} clients are disconnected or have missed events"))
     };
     cell.world.deadline(RECOVERED_WITHIN * 2, POLL_INTERVAL).until(&check).await
 }

@@ -5,7 +5,9 @@
 //! restarted. One machine crashes and reboots, and another is paused. Randomness used by dependencies (hash order,
 //! `select!`, the C library's entropy and clock) is deliberately written into the trace.
 
+use crate::invariants::Invariant;
 use crate::{
+    invariants::liveness,
     scenarios::Settings,
     world::{
         World,
@@ -41,12 +43,11 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     world.sleep(part * 2).await;
     record_system_randomness(&world).await;
     let after = world.counted("messages");
-    Violation::unless(after > before, "liveness", || "no messages were sent after the restart".into())?;
+    liveness::INVARIANT.check(after > before, || "no messages were sent after the restart".into())?;
     let (panics, restarts) = (world.counted("panics.planned"), world.counted("restarts"));
     // A crash may kill the supervisor between a panic and the worker's restart.
-    Violation::unless(panics - restarts <= 1, "supervision", || {
-        format!("{panics} panics, {restarts} restarts")
-    })
+    Invariant::of_scenario("supervision")
+        .check(panics - restarts <= 1, || format!("{panics} panics, {restarts} restarts"))
 }
 
 /// Boots a machine and its supervisor.

@@ -7,6 +7,7 @@
 //! - presence does not change when a gateway is drained or crashes, an idle device reconnects, or an owner crashes;
 //! - a connection receives only the users that it watches.
 
+use super::INVARIANT;
 use super::device::{Device, DeviceState, Update};
 use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
 use super::layout::Layout;
@@ -59,7 +60,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     Box::pin(run.survive_faults(&idle?, &silent)).await?;
     let others: Vec<Update> =
         bystander.state().updates.iter().filter(|of| of.person != WATCHER).copied().collect();
-    Violation::unless(others.is_empty(), "company", || format!("a connection received unwatched {others:?}"))
+    INVARIANT.check(others.is_empty(), || format!("a connection received unwatched {others:?}"))
 }
 
 impl Run {
@@ -87,7 +88,7 @@ impl Run {
         let is_as_expected =
             updates.iter().map(|update| update.is_active).eq((0..=changes).map(|n| n % 2 == 1));
         self.fixture.world.count("presence.checks", 1);
-        Violation::unless(is_as_expected, "company", || {
+        INVARIANT.check(is_as_expected, || {
             format!("{when}: expected {changes} changes of user {person}, but got {updates:?}")
         })
     }
@@ -107,7 +108,7 @@ impl Run {
         world.count("presence.flapping_changes", changes.len() as u64);
         let is_spaced = changes.windows(2).all(|pair| pair[1].at - pair[0].at >= GAP_MIN);
         let ends_away = changes.last().is_some_and(|last| !last.is_active);
-        Violation::unless(is_spaced && ends_away, "company", || format!("a flapping user caused {updates:?}"))
+        INVARIANT.check(is_spaced && ends_away, || format!("a flapping user caused {updates:?}"))
     }
 
     /// Returns the device of a user who is idle by now.
@@ -157,9 +158,7 @@ impl Run {
         idle.state().node = self.fixture.nodes;
         self.unchanged("after the idle device changed gateways").await?;
         let welcomes = [idle, silent].map(|device| device.state().welcomes);
-        Violation::unless(welcomes == [4, 3], "company", || {
-            format!("the devices connected {welcomes:?} times")
-        })?;
+        INVARIANT.check(welcomes == [4, 3], || format!("the devices connected {welcomes:?} times"))?;
         {
             let (mut state, now) = (idle.state(), self.fixture.world.now());
             (state.input, state.next_report) = (Some((Duration::ZERO, now)), now);

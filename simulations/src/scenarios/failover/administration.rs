@@ -12,6 +12,7 @@ use super::administration_credentials as credentials;
 use super::fixture::FailoverCluster;
 use super::layout::{Backend, Layout};
 use crate::harness::sim_database::SimDatabase;
+use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::report::Violation;
@@ -26,7 +27,7 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(super) const CHECK: &str = "administration";
+pub(super) const INVARIANT: Invariant = Invariant::of_scenario("administration");
 /// Default duration, in virtual hours. A run has at least one round.
 const HOURS: f64 = 0.01;
 /// The duration of a pause, which is long enough for a takeover.
@@ -54,7 +55,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     let fixture = FailoverCluster::start(&world, Layout::on(Backend::Database(database)), 1).await;
     fixture.boot_at_once(0..fixture.node_count());
     let workspace = fixture.logs()[0].workspace.clone();
-    let mut round = Round { fixture, rng: world.entropy(CHECK), workspace };
+    let mut round = Round { fixture, rng: world.entropy(INVARIANT.name), workspace };
     let until = world.now() + settings.span_or(HOURS);
     while world.now() < until {
         let created = round
@@ -73,9 +74,7 @@ pub(super) fn text(value: &Value) -> String {
 
 /// Returns the result of a request that no fault has disturbed.
 pub(super) fn undisturbed(what: &str, answer: Answer) -> Result<Value, Violation> {
-    Violation::unless(answer.is_ok(), CHECK, || {
-        format!("{what} failed while no fault was active: {answer:?}")
-    })?;
+    INVARIANT.check(answer.is_ok(), || format!("{what} failed while no fault was active: {answer:?}"))?;
     Ok(answer.unwrap_or_default())
 }
 
@@ -161,13 +160,13 @@ async fn demote_each_other(round: &Round) -> Result<String, Violation> {
             tries.iter().all(|answer| answer.as_ref().is_err_and(|code| code.starts_with("not_")));
         let is_audited =
             audit["entries"].as_array().into_iter().flatten().any(|entry| entry["args"]["user"] == *id);
-        Violation::unless(is_refused && is_audited, CHECK, || {
+        INVARIANT.check(is_refused && is_audited, || {
             format!(
                 "the demotion of {id} gave {demotion:?}, the nodes answer {tries:?}, and the log has {audit}"
             )
         })?;
         round.fixture.world.count("administration.demotions", 1);
     }
-    Violation::unless(remaining.is_some(), CHECK, || "the workspace has no owner left".to_owned())?;
+    INVARIANT.check(remaining.is_some(), || "the workspace has no owner left".to_owned())?;
     Ok(remaining.unwrap_or_default())
 }

@@ -1,6 +1,6 @@
 //! A person signs in by link and with a recovery code, and an owner then ends the sessions.
 
-use super::administration::{Answer, CHECK, REQUEST_SPAN, Request, Round, command, text, undisturbed};
+use super::administration::{Answer, INVARIANT, REQUEST_SPAN, Request, Round, command, text, undisturbed};
 use crate::world::report::Violation;
 use actors_access::session_key::SessionKey;
 use actors_accounts::{Accounts, CookieChange};
@@ -36,7 +36,7 @@ async fn link(round: &Round, user: &str) -> Result<Box<Request<'static>>, Violat
 fn only_session(round: &Round, what: &str, answers: Vec<Answer>) -> Result<Option<String>, Violation> {
     let mut cookies: Vec<String> =
         answers.into_iter().flatten().map(|answer| text(&answer["cookie"])).collect();
-    Violation::unless(cookies.len() <= 1, CHECK, || format!("one {what} opened {} sessions", cookies.len()))?;
+    INVARIANT.check(cookies.len() <= 1, || format!("one {what} opened {} sessions", cookies.len()))?;
     round.fixture.world.count("administration.sessions", cookies.len() as u64);
     Ok(cookies.pop())
 }
@@ -63,9 +63,7 @@ pub(super) async fn run(round: &Round, owner: &str) -> Result<(), Violation> {
     let (code, mut requests) = (Box::pin(enrol(round, &cookie)).await?, Vec::new());
     for _ in 0..round.fixture.nodes {
         let first = undisturbed("a sign-in", round.at_any(&*link(round, &user).await?).await)?;
-        Violation::unless(first["cookie"].is_null(), CHECK, || {
-            "a link bypassed the second factor".to_owned()
-        })?;
+        INVARIANT.check(first["cookie"].is_null(), || "a link bypassed the second factor".to_owned())?;
         requests.push(browser(
             "",
             "challenge/answer",
@@ -86,7 +84,7 @@ pub(super) async fn run(round: &Round, owner: &str) -> Result<(), Violation> {
     let cookies: Vec<String> = [by_link, by_code, Some(cookie)].into_iter().flatten().collect();
     for cookie in cookies {
         let answers = round.at_all(&*browser(&cookie, "token", json!({}))).await;
-        Violation::unless(answers.iter().all(Result::is_err), CHECK, || {
+        INVARIANT.check(answers.iter().all(Result::is_err), || {
             format!("a node accepts a session that has ended: {answers:?}")
         })?;
     }

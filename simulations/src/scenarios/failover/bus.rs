@@ -7,7 +7,7 @@ use super::bus_server::{Fault, Server, SimBus};
 use super::fixture::{FailoverCluster, GATEWAYS};
 use super::layout::{Backend, Layout};
 use super::{check_logs, post};
-use crate::invariants::{convergence, fan_out};
+use crate::invariants::{Invariant, convergence, fan_out};
 use crate::scenarios::Settings;
 use crate::world::machine::Crash;
 use crate::world::{World, report::Violation};
@@ -160,8 +160,7 @@ impl Episode {
                 self.world.sleep(Duration::from_millis(10)).await;
             }
         }
-        Violation::unless(allowed == [15, 5, 15], "bus", || {
-            format!("a limit of 20 allowed {allowed:?} calls")
-        })
+        Invariant::of_scenario("bus")
+            .check(allowed == [15, 5, 15], || format!("a limit of 20 allowed {allowed:?} calls"))
     }
 }

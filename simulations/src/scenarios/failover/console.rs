@@ -9,6 +9,7 @@ use super::fixture::{FailoverCluster, RunningNode, user};
 use super::layout::Layout;
 use super::{CLIENT_TIMEOUT, USERS};
 use crate::harness::operations;
+use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::report::Violation;
@@ -22,7 +23,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-const CHECK: &str = "console";
+const INVARIANT: Invariant = Invariant::of_scenario("console");
 /// Default duration, in virtual hours.
 const HOURS: f64 = 0.05;
 /// Maximum duration of a pause.
@@ -78,7 +79,7 @@ async fn race_for_link(
         attempts.push(Box::pin(fixture.with_timeout(incarnation, CLIENT_TIMEOUT, signing_in)));
     }
     let sessions: Vec<String> = join_all(attempts).await.into_iter().flatten().flatten().flatten().collect();
-    Violation::unless(sessions.len() == 1 || (sessions.is_empty() && !is_calm), CHECK, || {
+    INVARIANT.check(sessions.len() == 1 || (sessions.is_empty() && !is_calm), || {
         format!("one link opened {} sessions", sessions.len())
     })?;
     fixture.world.count("console.sessions", sessions.len() as u64);
@@ -86,7 +87,7 @@ async fn race_for_link(
     for (incarnation, node) in &nodes {
         let access = ConsoleAccess::new(node.context.clone());
         let found = fixture.with_timeout(*incarnation, CLIENT_TIMEOUT, access.session(session)).await;
-        Violation::unless(matches!(found, Some(Ok(Some(_)))), CHECK, || {
+        INVARIANT.check(matches!(found, Some(Ok(Some(_)))), || {
             format!("{} does not accept a session: {found:?}", node.me.id)
         })?;
     }
@@ -105,7 +106,7 @@ async fn trace_post(
         node.context.execute(fixture.logs()[0].clone(), Command::by(&user(0), operations::post("traced"))),
     );
     let Some(Ok(done)) = fixture.with_timeout(*incarnation, CLIENT_TIMEOUT, posting).await else {
-        return Violation::unless(!is_calm, CHECK, || "a post failed while no fault was active".to_owned());
+        return INVARIANT.check(!is_calm, || "a post failed while no fault was active".to_owned());
     };
     fixture.world.count("messages", 1);
     let batch =
@@ -115,7 +116,7 @@ async fn trace_post(
         let is_whole = trace.is_complete && sessions as usize == USERS && trace.spans[1].name == "append";
         trace.post.us == done.us && trace.spans[0].name == "post" && (is_whole || !is_calm)
     };
-    Violation::unless(matches!(&batch[..], [trace] if is_right(trace)), CHECK, || {
+    INVARIANT.check(matches!(&batch[..], [trace] if is_right(trace)), || {
         format!("the post at {} got these traces: {batch:?}", done.us)
     })?;
     fixture.world.count(if is_calm { "console.traces" } else { "console.traces_during_faults" }, 1);

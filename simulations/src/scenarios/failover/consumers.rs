@@ -14,6 +14,7 @@ use super::{
     CAUGHT_UP_WITHIN, CLIENT_TIMEOUT, POLL_INTERVAL, POST_GAP_MS_MAX, USERS, post, retry_until_acked,
 };
 use crate::harness::operations;
+use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::Crash;
@@ -34,7 +35,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-const CHECK: &str = "consumers";
+const INVARIANT: Invariant = Invariant::of_scenario("consumers");
 /// Default duration, in virtual hours.
 const HOURS: f64 = 0.03;
 /// Maximum duration of a fault, and of the calm before it.
@@ -124,18 +125,15 @@ async fn resume_from_cursors(
         return Ok(());
     }
     world.count("consumers.resumed", u64::from(was_behind));
-    Violation::unless(swept() == before, CHECK, || "a slot with a cursor was swept".to_owned())
+    INVARIANT.check(swept() == before, || "a slot with a cursor was swept".to_owned())
 }
 
 /// Waits until all nodes run, and have completed their checks.
 async fn until_checked(fixture: &FailoverCluster) -> Result<(), Violation> {
     let is_done = |search: Search| search.indexing().is_some_and(|own| !own.consumer.status().is_sweeping);
     let are_done = || fixture.running().all(|(_, node)| is_done(Search::of(&node.context)));
-    let check = || {
-        Violation::unless(fixture.all_run() && are_done(), CHECK, || {
-            "a consumer's check does not end".to_owned()
-        })
-    };
+    let check =
+        || INVARIANT.check(fixture.all_run() && are_done(), || "a consumer's check does not end".to_owned());
     fixture.world.deadline(CAUGHT_UP_WITHIN, 10 * POLL_INTERVAL).until(&check).await
 }
 
@@ -247,12 +245,12 @@ async fn expect_matches(fixture: &FailoverCluster, log: &LogId, word: &str, tota
     fixture.world.count("consumers.searches", 1);
     if found.hits.total != total {
         let detail = format!("n{number} found {word} {} times instead of {total}", found.hits.total);
-        fixture.world.violate(Violation::new(CHECK, detail));
+        fixture.world.violate(INVARIANT.violation(detail));
     }
 }
 
 async fn check_indexes(services: &Services, history: &Mutex<History>) -> Result<(), Violation> {
-    Violation::unless(history.lock().writing == 0, CHECK, || "a writer is still waiting".to_owned())?;
+    INVARIANT.check(history.lock().writing == 0, || "a writer is still waiting".to_owned())?;
     let messages = history.lock().messages.clone();
     for (name, index) in services.indexes() {
         let edited =
@@ -265,7 +263,7 @@ async fn check_indexes(services: &Services, history: &Mutex<History>) -> Result<
             let wanted = messages.iter().filter(|(_, edited)| **edited == is_edited);
             let wanted: BTreeSet<_> = wanted.map(|(message, _)| message.clone()).collect();
             let difference = found.symmetric_difference(&wanted).next();
-            Violation::unless(difference.is_none(), CHECK, || {
+            INVARIANT.check(difference.is_none(), || {
                 format!("the index of node {name} is wrong about {difference:?}")
             })?;
         }

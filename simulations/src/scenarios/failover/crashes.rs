@@ -2,7 +2,7 @@
 
 use super::fixture::FailoverCluster;
 use super::nemesis::{KILLED_WITHIN, LINKS_RECOVER_WITHIN, SLOT_POLL_INTERVAL, STEPS_DOWN_WITHIN};
-use super::{POLL_INTERVAL, USERS};
+use super::{INVARIANT, POLL_INTERVAL, USERS};
 use crate::world::{machine::Crash, report::Violation};
 use actors_model::command::{Command, Operation};
 use cluster::host::{Entropy, FaultPoint};
@@ -28,7 +28,7 @@ pub(super) async fn before_fan_out(fixture: &FailoverCluster) -> Result<(), Viol
     // Occasionally a batch of another channel reaches the fault point first.
     world.count("company.last_words", tail - before);
     let behind = (0..USERS).find(|person| state.last_delivered(*person, &log) != tail);
-    Violation::unless(behind.is_none(), "company", || {
+    INVARIANT.check(behind.is_none(), || {
         format!(
             "subscriber {behind:?} has not reached seq {tail} of {log:?} {KILLED_WITHIN:?} after its owner died"
         )
@@ -57,7 +57,7 @@ pub(super) async fn flapping(fixture: &FailoverCluster, node: usize, rng: &Entro
         fixture.world.sleep(Duration::from_millis(1000 + rng.below(1000))).await;
         let rows = fixture.slot_counts().await;
         let others = rows.iter().sum::<usize>() - rows[node];
-        Violation::unless(others >= theirs, "company", || {
+        INVARIANT.check(others >= theirs, || {
             format!(
                 "flapping node {} was given slots: the others went from {theirs} to {others}",
                 fixture.name(node)
@@ -75,15 +75,13 @@ pub(super) async fn flapping(fixture: &FailoverCluster, node: usize, rng: &Entro
 pub(super) async fn duplicate_name(fixture: &FailoverCluster, node: usize) -> Result<(), Violation> {
     let before = fixture.changes().await;
     let held = fixture.run_name_check(node).await;
-    Violation::unless(held == fixture.nodes - 1, "company", || {
+    INVARIANT.check(held == fixture.nodes - 1, || {
         format!("only {held} nodes reported the name {} as taken", fixture.name(node))
     })?;
     fixture.world.count("company.names_taken", held as u64);
     fixture.world.sleep(LINKS_RECOVER_WITHIN).await;
     let after = fixture.changes().await;
-    Violation::unless(before == after, "company", || {
-        "slots moved because of a duplicate node's name check".to_owned()
-    })
+    INVARIANT.check(before == after, || "slots moved because of a duplicate node's name check".to_owned())
 }
 
 /// Restarts the store's process. No node may become degraded because of that.
@@ -93,7 +91,7 @@ pub(super) async fn restart_store(fixture: &FailoverCluster, rng: &Entropy) -> R
     let until = fixture.world.now() + STEPS_DOWN_WITHIN;
     while fixture.world.now() < until {
         let degraded = fixture.degraded().await;
-        Violation::unless(degraded.is_empty(), "company", || {
+        INVARIANT.check(degraded.is_empty(), || {
             format!("nodes {degraded:?} are degraded after a store restart")
         })?;
         fixture.world.sleep(SLOT_POLL_INTERVAL).await;

@@ -1,5 +1,6 @@
 //! Faults that degrade the network paths between nodes, or between a node and the store.
 
+use super::INVARIANT;
 use super::fixture::FailoverCluster;
 use super::nemesis::STEPS_DOWN_WITHIN;
 use crate::world::{
@@ -102,7 +103,7 @@ pub(super) async fn degrade_peer_link(
         }
         Some(false) => {
             let degraded = fixture.degraded().await;
-            Violation::unless(degraded.is_empty(), "company", || {
+            INVARIANT.check(degraded.is_empty(), || {
                 format!("{bad:?} is too mild to degrade a node, but {degraded:?} are degraded")
             })
         }

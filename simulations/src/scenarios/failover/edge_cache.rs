@@ -11,6 +11,7 @@ use super::fixture::{FailoverCluster, user, workspace};
 use super::layout::{Backend, Layout};
 use super::{ANSWERED_WITHIN, USERS, text_of};
 use crate::harness::operations;
+use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::hooked_store::ReadCounter;
@@ -29,7 +30,7 @@ use proto::v1::item_row::What;
 use proto::v1::{DirectoryQuery, DirectoryResults, ItemRow, Scheduled, UserRow};
 use std::time::Duration;
 
-const CHECK: &str = "edge-cache";
+const INVARIANT: Invariant = Invariant::of_scenario("edge-cache");
 /// Default duration of the faults, in virtual hours.
 const HOURS: f64 = 0.01;
 /// The product's five minutes and one minute, scaled down alike.
@@ -123,7 +124,7 @@ async fn write_and_query(
         for (asked, expected) in [(name.as_str(), 1), (old.as_str(), 0)] {
             let Some(results) = query(fixture, number, person, &[asked]).await else { continue };
             let is_current = results.users.first().is_some_and(|user| user.display_name == name);
-            Violation::unless(is_current && results.channels.len() == expected, CHECK, || {
+            INVARIANT.check(is_current && results.channels.len() == expected, || {
                 format!(
                     "after the renames to {name}, node {number} answered a query for #{asked} with {results:?}"
                 )
@@ -148,17 +149,15 @@ async fn check_dormancy(fixture: &FailoverCluster, log: &LogId) -> Result<(), Vi
     let (world, rng, gateway) = (&fixture.world, fixture.world.entropy("dormancy"), fixture.nodes);
     for number in 0..fixture.node_count() {
         let is_answered = query(fixture, number, 0, &[]).await.is_some();
-        Violation::unless(is_answered, CHECK, || format!("node {number} does not answer after the faults"))?;
+        INVARIANT.check(is_answered, || format!("node {number} does not answer after the faults"))?;
     }
     let node = fixture.expect_node(gateway);
     let mut connection =
-        node.gateway.try_admit().map_err(|refusal| Violation::new(CHECK, refusal.to_string()))?;
+        node.gateway.try_admit().map_err(|refusal| INVARIANT.violation(refusal.to_string()))?;
     connection.watch_home(&workspace());
     world.sleep(DORMANT_AFTER + SLACK).await;
     let awake = awake_nodes(fixture);
-    Violation::unless(awake == [gateway], CHECK, || {
-        format!("one node has a connection, but {awake:?} are awake")
-    })?;
+    INVARIANT.check(awake == [gateway], || format!("one node has a connection, but {awake:?} are awake"))?;
 
     let post_at_us = node.context.host.now_us() + 2 * DORMANT_AFTER.as_micros() as u64;
     let content = Some(operations::content("later"));
@@ -172,7 +171,7 @@ async fn check_dormancy(fixture: &FailoverCluster, log: &LogId) -> Result<(), Vi
     let (awake, tasks) = (awake_nodes(fixture), fixture.machines().map(|machine| world.tasks(machine)));
     let holding: Vec<_> =
         tasks.flatten().filter(|(label, count)| *count > 0 && HOLDING_TASKS.contains(label)).collect();
-    Violation::unless(awake.is_empty() && holding.is_empty(), CHECK, || {
+    INVARIANT.check(awake.is_empty() && holding.is_empty(), || {
         format!("the workspace should be dormant, but nodes {awake:?} are awake and {holding:?} are running")
     })?;
 
@@ -181,10 +180,10 @@ async fn check_dormancy(fixture: &FailoverCluster, log: &LogId) -> Result<(), Vi
     let times: Vec<u64> =
         events.iter().filter(|event| text_of(event) == "later").map(|event| event.us).collect();
     let is_on_time = matches!(times[..], [us] if us.abs_diff(post_at_us) <= SLACK.as_micros() as u64);
-    Violation::unless(is_on_time, CHECK, || format!("a message for {post_at_us} was posted at {times:?}"))?;
+    INVARIANT.check(is_on_time, || format!("a message for {post_at_us} was posted at {times:?}"))?;
     let is_woken = query(fixture, gateway, 0, &[]).await.is_some_and(|results| results.users.len() == 1);
     world.count("edge_cache.woken", 1);
-    Violation::unless(is_woken && awake_nodes(fixture) == [gateway], CHECK, || {
+    INVARIANT.check(is_woken && awake_nodes(fixture) == [gateway], || {
         "a query did not wake the workspace at exactly its node".to_owned()
     })
 }

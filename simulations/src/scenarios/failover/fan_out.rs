@@ -1,6 +1,7 @@
 //! Checks, once all subscribers have caught up, that an event is sent once to each node with subscribers and to no
 //! other node (I9).
 
+use super::INVARIANT;
 use super::fixture::FailoverCluster;
 use crate::world::{World, report::Violation};
 use actors_model::command::{Command, Operation};
@@ -23,13 +24,13 @@ pub(super) async fn check(world: &World, fixture: &FailoverCluster, logs: &[LogI
         let (_, _, context) = fixture.any_node(&rng).await;
         let topic = Command::system("copies", Operation::SetTopic { topic: "is everybody there".into() });
         let result = context.execute(log.clone(), topic).await;
-        result.map_err(|refusal| Violation::new("company", format!("cannot set a topic: {refusal}")))?;
+        result.map_err(|refusal| INVARIANT.violation(format!("cannot set a topic: {refusal}")))?;
         world.sleep(ARRIVES_WITHIN).await;
         if subscribed_nodes() != listened_at {
             continue; // A subscriber has moved meanwhile.
         }
         let (events, copies) = (moved().0 - events, moved().1 - copies);
-        Violation::unless(events == 1 && copies == listened_at.len() as u64, "company", || {
+        INVARIANT.check(events == 1 && copies == listened_at.len() as u64, || {
             format!("{copies} copies of {events} events in {log:?}, with subscribers at {listened_at:?}")
         })?;
         world.count("company.copies_exact", 1);

@@ -9,6 +9,7 @@
 use super::fixture::{FailoverCluster, user, workspace};
 use super::layout::Layout;
 use super::{CLIENT_TIMEOUT, POLL_INTERVAL, text_of};
+use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::Crash;
@@ -32,7 +33,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-const CHECK: &str = "files";
+const INVARIANT: Invariant = Invariant::of_scenario("files");
 /// Default duration, in virtual hours.
 const HOURS: f64 = 0.03;
 const UPLOADERS: usize = 3;
@@ -120,7 +121,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     }
     world.sleep(Duration::from_millis(3 * LIMITS.upload_ms)).await;
     let left = scenario.blobs.names();
-    Violation::unless(left.is_empty(), CHECK, || format!("all files are deleted, but {left:?} are stored"))
+    INVARIANT.check(left.is_empty(), || format!("all files are deleted, but {left:?} are stored"))
 }
 
 /// Gives every incarnation of a node the shared storage and a scanner.
@@ -263,7 +264,7 @@ impl Uploader {
         };
         let is_pending = outcome == "file_scan_pending";
         world.count(if is_pending { "files.refused_pending" } else { count }, 1);
-        Violation::unless(is_pending || outcome == expected, CHECK, || {
+        INVARIANT.check(is_pending || outcome == expected, || {
             format!("{id} holds {content}, but its download gave {outcome}")
         })?;
         Ok(!is_pending)
@@ -272,7 +273,7 @@ impl Uploader {
     /// Checks a shared file, its message and its notice, while no fault is active.
     async fn check_result(&self, id: &FileId, content: &str) -> Result<(), Violation> {
         let fixture = &self.scenario.fixture;
-        Violation::unless(self.download(id, content).await?, CHECK, || format!("{id} was never scanned"))?;
+        INVARIANT.check(self.download(id, content).await?, || format!("{id} was never scanned"))?;
         let node = fixture.expect_node(0);
         let kept = access::stored_metadata(&node.context, &workspace(), id).await.ok().flatten();
         let file = kept.and_then(|kept| kept.file).unwrap_or_default();
@@ -287,11 +288,11 @@ impl Uploader {
         let shown = rows.into_iter().flat_map(|row| row.content.unwrap_or_default().files);
         let shown: Vec<FileScan> =
             shown.filter(|shown| shown.id == file.id).map(|shown| shown.scan()).collect();
-        Violation::unless(shown == [file.scan()], CHECK, || format!("{file:?} is shown as {shown:?}"))?;
+        INVARIANT.check(shown == [file.scan()], || format!("{file:?} is shown as {shown:?}"))?;
         let own = LogId::of_conversation(&workspace(), &id::direct(&workspace(), &[user(self.person)]));
         let notices =
             fixture.read_log(&own).await.iter().filter(|event| text_of(event).contains(&file.name)).count();
-        Violation::unless(notices == usize::from(content == CONTENTS[0]), CHECK, || {
+        INVARIANT.check(notices == usize::from(content == CONTENTS[0]), || {
             format!("{id} holds {content}, and its uploader got {notices} notices")
         })
     }

@@ -2,7 +2,7 @@
 //! store.
 
 use super::layout::{Backend, Layout};
-use super::{ANSWERED_WITHIN, FailoverHistory, POLL_INTERVAL, is_owned};
+use super::{ANSWERED_WITHIN, FailoverHistory, INVARIANT, POLL_INTERVAL, is_owned};
 use crate::harness::cell_network::{CellNetwork, Topology};
 pub(super) use crate::harness::operations::{user, workspace};
 use crate::harness::{cell_network, deployment, operations};
@@ -298,17 +298,13 @@ impl FailoverCluster {
         for verb in ["cluster.status", "cluster.ring", "cluster.health"] {
             let reply = self.world.while_alive(incarnation, node.operate(verb, &Value::Null)).await;
             let is_answered = reply.is_none_or(|answer| answer.is_ok_and(|answer| answer["v"] == 1));
-            Violation::unless(is_answered, "company", || {
-                format!("n{number} gave no valid response to {verb}")
-            })?;
+            INVARIANT.check(is_answered, || format!("n{number} gave no valid response to {verb}"))?;
         }
         let at = (incarnation, node);
         // Resolving the channel name needs the store, so the query may fail.
         if let Some(placement) = self.operate(&at, "cluster.placement", json!({ "channel": "c0" })).await {
             let why = placement["placement"]["why"].as_array().is_some_and(|why| !why.is_empty());
-            Violation::unless(why, "company", || {
-                format!("n{number} gave no reason for a placement: {placement}")
-            })?;
+            INVARIANT.check(why, || format!("n{number} gave no reason for a placement: {placement}"))?;
         }
         let latest = self.history().latest.clone();
         let is_old = self.world.now() >= OLD_TRACE_AFTER;
@@ -319,9 +315,8 @@ impl FailoverCluster {
             // The nodes that hold the trace may be dead or partitioned.
             if let Some(response) = self.operate(&at, "cluster.trace", message).await {
                 let spans = response["trace"]["hops"].as_array().map_or(0, Vec::len);
-                Violation::unless(spans > 0, "company", || {
-                    format!("n{number} returned a trace without spans: {response}")
-                })?;
+                INVARIANT
+                    .check(spans > 0, || format!("n{number} returned a trace without spans: {response}"))?;
                 self.world.count(counted, 1);
             }
         }
@@ -337,9 +332,7 @@ impl FailoverCluster {
         let issues = response["troubles"].as_array().cloned().unwrap_or_default();
         let is_reported = issues.iter().any(|issue| issue.as_str().is_some_and(|t| t.starts_with(&expected)));
         self.world.count("company.clock_told", u64::from(is_reported));
-        Violation::unless(is_reported, "company", || {
-            format!("n{other} does not report \"{expected}\": {response}")
-        })
+        INVARIANT.check(is_reported, || format!("n{other} does not report \"{expected}\": {response}"))
     }
 
     /// Waits for and returns a random running node.

@@ -4,6 +4,7 @@
 use super::fixture::{FailoverCluster, NODES_MIN, workspace};
 use super::gray_cells::AppendFaults;
 use super::layout::{Backend, Layout};
+use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::machine::Crash;
 use crate::world::{World, report::Violation};
@@ -12,7 +13,7 @@ use cluster::ownership::layout::{DrainOrigin, DrainTarget, Order};
 use std::sync::Arc;
 use std::time::Duration;
 
-const PROPERTY: &str = "gateway drain";
+const INVARIANT: Invariant = Invariant::of_scenario("gateway drain");
 /// The number of disconnects per minute that a gateway tolerates.
 const LIMIT: u64 = 20;
 /// Time within which a gateway has asked its members, and all nodes know the result.
@@ -73,9 +74,7 @@ impl Gateways {
     async fn order(&self, order: Order) -> Result<(), Violation> {
         let view = self.0.expect_node(1).cell_view().expect("the node is clustered");
         let stored = view.order(order).await;
-        stored
-            .map(drop)
-            .map_err(|error| Violation::new(PROPERTY, format!("an operator's order failed: {error}")))
+        stored.map(drop).map_err(|error| INVARIANT.violation(format!("an operator's order failed: {error}")))
     }
 
     async fn undrain(&self, number: usize) -> Result<(), Violation> {
@@ -91,9 +90,7 @@ impl Gateways {
             self.0.node(*number).is_some_and(|(_, node)| node.gateway.relocations().is_drained())
         };
         let drained: Vec<usize> = (0..self.0.node_count()).filter(is_drained).collect();
-        Violation::unless(holds(&drained), PROPERTY, || {
-            format!("{cause}, but the drained nodes are {drained:?}")
-        })?;
+        INVARIANT.check(holds(&drained), || format!("{cause}, but the drained nodes are {drained:?}"))?;
         self.0.world.count("gateway_drain.checks", 1);
         Ok(drained)
     }

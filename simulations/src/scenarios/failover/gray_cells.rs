@@ -3,6 +3,7 @@
 
 use super::cell_traffic::{CELLS, Cluster};
 use crate::harness::operations;
+use crate::invariants::Invariant;
 use crate::world::hooked_store::StoreHook;
 use crate::world::machine::MachineId;
 use crate::world::{World, report::Violation};
@@ -31,7 +32,7 @@ const MARGIN: Duration = Duration::from_secs(8);
 /// The interval between a workspace's commands, normally and under load.
 const COMMAND_INTERVAL: Duration = Duration::from_millis(100);
 const LOADED_INTERVAL: Duration = Duration::from_millis(8);
-const PROPERTY: &str = "gray cells";
+const INVARIANT: Invariant = Invariant::of_scenario("gray cells");
 
 /// The trouble of one cell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -127,9 +128,7 @@ pub(super) async fn run(cluster: &Cluster, trouble: Trouble, faults: &AppendFaul
         let order =
             Order::Undrain { target: DrainTarget::Cell(episode.cell.clone()), origin: DrainOrigin::Operator };
         let view = cluster.node(episode.observer).cell_view().expect("the node is clustered");
-        view.order(order)
-            .await
-            .map_err(|error| Violation::new(PROPERTY, format!("cannot undrain: {error}")))?;
+        view.order(order).await.map_err(|error| INVARIANT.violation(format!("cannot undrain: {error}")))?;
         episode.stays(WINDOW + MARGIN, "an operator undrained it", |state| !state.is_drained).await?;
     }
     *faults.active.lock() = None;
@@ -182,12 +181,12 @@ impl Episode<'_> {
     async fn state(&self) -> Result<State, Violation> {
         let (node, target) = (self.cluster.node(self.observer), DrainTarget::Cell(self.cell.clone()));
         let health = Box::pin(node.operate("cluster.health", &Value::Null)).await;
-        let health = health.map_err(|error| Violation::new(PROPERTY, format!("health failed: {error}")))?;
+        let health = health.map_err(|error| INVARIANT.violation(format!("health failed: {error}")))?;
         let (gray, view) =
             (health["gray_cells"].as_array().cloned().unwrap_or_default(), self.cluster.view(self.observer));
         let is_right = gray.iter().all(|gray| gray["cell"] == self.cell.as_str())
             && view.layout().drains().keys().all(|drained| *drained == target);
-        Violation::unless(is_right, PROPERTY, || {
+        INVARIANT.check(is_right, || {
             format!(
                 "only {} has trouble, but health is {health} and the layout is {:?}",
                 self.cell,
@@ -208,9 +207,7 @@ impl Episode<'_> {
         let (world, until) = (&self.cluster.world, self.cluster.world.now() + span);
         while world.now() < until {
             let state = self.state().await?;
-            Violation::unless(holds(&state), PROPERTY, || {
-                format!("{} is {state:?} although {cause}", self.cell)
-            })?;
+            INVARIANT.check(holds(&state), || format!("{} is {state:?} although {cause}", self.cell))?;
             world.sleep(POLL_INTERVAL).await;
         }
         Ok(())
@@ -224,7 +221,7 @@ impl Episode<'_> {
                 return Ok(());
             }
             let detail = format!("{} is not {what} after {limit:?}: {state:?}", self.cell);
-            deadline.retry(Violation::new(PROPERTY, detail)).await?;
+            deadline.retry(INVARIANT.violation(detail)).await?;
         }
     }
 }

@@ -11,6 +11,7 @@ use super::fixture::{FailoverCluster, user, workspace};
 use super::layout::{Backend, Layout};
 use super::{CLIENT_TIMEOUT, POLL_INTERVAL, post, retry_until_acked};
 use crate::harness::operations;
+use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::clock::Skew;
@@ -34,7 +35,7 @@ use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
 
-const CHECK: &str = "jobs";
+const INVARIANT: Invariant = Invariant::of_scenario("jobs");
 /// Default duration of the workload, in virtual hours.
 const HOURS: f64 = 0.01;
 const PASS_INTERVAL: Duration = Duration::from_secs(2);
@@ -87,7 +88,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     world.sleep(3 * PASS_INTERVAL).await;
     let reads = reads.take();
     let is_idle = !reads.contains_key("conversations") && !reads.contains_key("users");
-    Violation::unless(is_idle, CHECK, || format!("nothing is due, but the nodes read {reads:?}"))?;
+    INVARIANT.check(is_idle, || format!("nothing is due, but the nodes read {reads:?}"))?;
     world.count("jobs.rounds", rounds as u64);
     scenario.check_audit_log(&audited).await
 }
@@ -149,7 +150,7 @@ impl Scenario {
     async fn operate(&self, round: usize, period: &str) -> bool {
         let (_, incarnation, context) = self.fixture.any_node(&self.rng).await;
         let node = context.router.me().as_str();
-        let action = Action::new(Caller::system(CHECK), node, "round", &json!({ "round": round }));
+        let action = Action::new(Caller::system(INVARIANT.name), node, "round", &json!({ "round": round }));
         let action = if self.rng.chance(3, 4) { action.in_workspace(workspace()) } else { action };
         let log = AuditLog::new(context.host.clone(), context.store.clone());
         let record = Box::pin(log.record(action, Outcome::Done));
@@ -173,7 +174,7 @@ impl Scenario {
             world.sleep(PASS_INTERVAL).await;
             let found = [self.posts(0).await, self.posts(1).await, self.blobs.names().len()];
             passes = if found == expected && self.fixture.all_run() { passes + 1 } else { 0 };
-            Violation::unless(world.now() < until, CHECK, || {
+            INVARIANT.check(world.now() < until, || {
                 format!("there are {found:?} posts, scheduled posts and blobs instead of {expected:?}")
             })?;
         }
@@ -190,13 +191,13 @@ impl Scenario {
         let (mut entries, mut before) = (Vec::new(), Some(u64::MAX));
         while before.is_some() {
             let page = audit::page(&*self.fixture.store, before, 3).await;
-            let page = page.map_err(|error| Violation::new(CHECK, error.to_string()))?;
+            let page = page.map_err(|error| INVARIANT.violation(error.to_string()))?;
             entries.extend(page["entries"].as_array().cloned().unwrap_or_default());
             before = page["next"].as_str().and_then(|next| next.parse().ok());
         }
         for (round, is_acked) in audited.iter().enumerate() {
             let count = entries.iter().filter(|entry| entry["args"]["round"] == round).count();
-            Violation::unless(count == 1 || (count == 0 && !is_acked), CHECK, || {
+            INVARIANT.check(count == 1 || (count == 0 && !is_acked), || {
                 format!("the audit entry of round {round} is listed {count} times")
             })?;
         }

@@ -10,6 +10,7 @@ use super::fixture::{FailoverCluster, NODES_MIN};
 use super::layout::{Backend, Layout};
 use super::nemesis::KILLED_WITHIN;
 use super::{POLL_INTERVAL, post, text_of};
+use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::Crash;
@@ -19,6 +20,7 @@ use cluster::transport::link::on_demand::IDLE_AFTER;
 use futures::future::join_all;
 use std::{collections::BTreeMap, time::Duration};
 
+const INVARIANT: Invariant = Invariant::of_scenario("mesh");
 const NODES_DEFAULT: usize = 30;
 const CELLS: usize = 3;
 /// Time from the start until gossip has spread all joins, and the slots have moved to their owners on the ring.
@@ -50,10 +52,10 @@ pub(crate) async fn run(world: World, settings: Settings) -> Result<(), Violatio
     world.sleep(QUIET_AFTER).await;
     fixture.boot_at_once([]);
     let is_back = fixture.node(killed).is_some_and(|(_, node)| node.knows_all_owners());
-    Violation::unless(is_back, "mesh", || format!("n{killed} has not restarted"))?;
+    INVARIANT.check(is_back, || format!("n{killed} has not restarted"))?;
     fail_over(&fixture, &logs[0], Crash::Power, "power_cut").await?;
     let degraded = world.metrics().sum("waggle_gray_total");
-    Violation::unless(degraded == 0, "mesh", || format!("{degraded} nodes became degraded"))
+    INVARIANT.check(degraded == 0, || format!("{degraded} nodes became degraded"))
 }
 
 /// Measures the bytes that each node sends and receives per second, with and without its polls of the store.
@@ -78,11 +80,11 @@ async fn measure_idle(fixture: &FailoverCluster) -> Result<(), Violation> {
     let mean = open.iter().sum::<usize>().div_ceil(nodes);
     world.count("mesh.idle_connections.mean", mean as u64);
     world.count("mesh.idle_connections.max", open.into_iter().max().unwrap_or(0) as u64);
-    Violation::unless(mean <= CONNECTIONS_MAX || nodes < world.full_mesh_nodes_max(), "mesh", || {
+    INVARIANT.check(mean <= CONNECTIONS_MAX || nodes < world.full_mesh_nodes_max(), || {
         format!("an idle node has {mean} connections on average")
     })?;
     let down = world.metrics().sum("waggle_links_down_total");
-    Violation::unless(down == 0, "mesh", || format!("{down} links went down without a fault"))
+    INVARIANT.check(down == 0, || format!("{down} links went down without a fault"))
 }
 
 /// Crashes a log's owner, and measures the longest wait of the posts that follow. Returns the owner.
@@ -103,16 +105,12 @@ async fn fail_over(
     let waited = acked.iter().map(|post| post.waited).max().unwrap_or_default();
     world.count("messages", POSTS as u64);
     world.count(&format!("mesh.failover_ms.{name}"), waited.as_millis() as u64);
-    Violation::unless(waited <= KILLED_WITHIN, "mesh", || {
-        format!("a post waited {waited:?} after a {name}")
-    })?;
+    INVARIANT.check(waited <= KILLED_WITHIN, || format!("a post waited {waited:?} after a {name}"))?;
     let events = fixture.read_log(log).await;
     for (text, post) in texts.iter().zip(acked) {
         let stored: Vec<u64> =
             events.iter().filter(|event| text_of(event) == *text).map(|event| event.seq).collect();
-        Violation::unless(stored == [post.seq], "mesh", || {
-            format!("{text} is at {stored:?}, not at {}", post.seq)
-        })?;
+        INVARIANT.check(stored == [post.seq], || format!("{text} is at {stored:?}, not at {}", post.seq))?;
     }
     Ok(owner)
 }

@@ -1,7 +1,7 @@
 //! Injects the failover scenario's faults one at a time, and checks that the cluster recovers from each.
 
 use super::fixture::{FailoverCluster, GATEWAYS};
-use super::{POLL_INTERVAL, crashes, degraded_links, partitions, wrong_views};
+use super::{INVARIANT, POLL_INTERVAL, crashes, degraded_links, partitions, wrong_views};
 use crate::names::FAILOVER_FAULTS;
 use crate::world::{clock::Skew, machine::Crash, report::Violation};
 use cluster::host::Entropy;
@@ -149,7 +149,7 @@ pub(super) async fn run(fixture: &FailoverCluster, part: Duration) -> Result<(),
         world.sleep(part / 4).await;
         fixture.check_operator_commands(&rng).await?;
         let (degraded, troubled) = (fixture.degraded().await, fixture.affected());
-        Violation::unless(degraded.is_subset(&troubled), "company", || {
+        INVARIANT.check(degraded.is_subset(&troubled), || {
             format!("nodes {degraded:?} are degraded, but the fault affected only {troubled:?}")
         })?;
         world.sleep(part / 4).await;
@@ -163,7 +163,7 @@ pub(super) async fn run(fixture: &FailoverCluster, part: Duration) -> Result<(),
                 world.count(&format!("company.waited_for_killed_ms.{upto:05}"), 1);
                 let bound =
                     if matches!(fault, FailoverFault::Killed) { REFUSED_WITHIN } else { KILLED_WITHIN };
-                Violation::unless(u128::from(waited) <= bound.as_millis(), "company", || {
+                INVARIANT.check(u128::from(waited) <= bound.as_millis(), || {
                     format!("a post waited {waited} ms for a dead owner")
                 })?;
             }
@@ -193,7 +193,7 @@ async fn pause(fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Result<
     }
     fixture.world.count("company.frozen_for_long", 1);
     let owned = fixture.slot_counts().await[node];
-    Violation::unless(owned == 0, "company", || {
+    INVARIANT.check(owned == 0, || {
         format!("{} was paused for {span:?} but still owns {owned} slots", fixture.name(node))
     })
 }

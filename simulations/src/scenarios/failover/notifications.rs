@@ -12,6 +12,7 @@ use super::fixture::{FailoverCluster, user, workspace};
 use super::layout::Layout;
 use super::{POLL_INTERVAL, inbox, post, retry_until_acked};
 use crate::harness::operations;
+use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::{Crash, MachineIncarnation};
@@ -29,7 +30,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-const CHECK: &str = "notifications";
+const INVARIANT: Invariant = Invariant::of_scenario("notifications");
 /// Default duration, in virtual hours.
 const HOURS: f64 = 0.045;
 const USERS: usize = 6;
@@ -77,16 +78,14 @@ impl SimulatedMailer {
         for quote in mail.text.lines().filter_map(|line| line.strip_prefix("> @")) {
             let (name, text) = quote.split_once(' ').unwrap_or_default();
             let is_own = mail.address == format!("{name}@example.org");
-            Violation::unless(is_own, CHECK, || format!("{quote} was mailed to {}", mail.address))?;
+            INVARIANT.check(is_own, || format!("{quote} was mailed to {}", mail.address))?;
             let deleted = history.posted.get(text).copied().flatten();
-            Violation::unless(deleted.is_none_or(|at| now < at + CHECK_TO_MAIL_MAX), CHECK, || {
+            INVARIANT.check(deleted.is_none_or(|at| now < at + CHECK_TO_MAIL_MAX), || {
                 format!("{text} was deleted at {deleted:?} and mailed at {now:?}")
             })?;
             if let Some((at, sender)) = history.mailed.insert(text.to_owned(), (now, self.incarnation)) {
                 let is_allowed = !self.world.is_running(sender) && now >= at + REPEATED_AFTER_MIN;
-                Violation::unless(is_allowed, CHECK, || {
-                    format!("{text} was mailed at {at:?} and at {now:?}")
-                })?;
+                INVARIANT.check(is_allowed, || format!("{text} was mailed at {at:?} and at {now:?}"))?;
                 self.world.count("notifications.repeated", 1);
             }
         }
@@ -140,20 +139,18 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     let [mailed, listed] =
         [1, CURSOR_INTERVAL_S].map(|period| world.deadline(SENT_WITHIN, Duration::from_secs(period)));
     while let Some(problem) = unfinished(&fixture, &history).await {
-        mailed.retry(Violation::new(CHECK, problem)).await?;
+        mailed.retry(INVARIANT.violation(problem)).await?;
     }
     let expected = history.lock().inboxes.clone();
     while let Some(problem) = inbox::difference(&fixture, expected.clone()).await {
-        listed.retry(Violation::new(CHECK, problem)).await?;
+        listed.retry(INVARIANT.violation(problem)).await?;
     }
     let cursors = LogId::of_user(&workspace(), &UserId::parse("UNOTIFYCURSORS").expect("a valid ID"));
     let writes = fixture.read_log(&cursors).await.len() as u64;
     world.count("notifications.cursor_writes", writes);
     // A log's former and present owner may both store its cursor.
     let allowed = 2 * logs.len() as u64 * (world.now().as_secs() / CURSOR_INTERVAL_S);
-    Violation::unless(writes <= allowed, CHECK, || {
-        format!("{writes} cursors were stored, more than {allowed}")
-    })
+    INVARIANT.check(writes <= allowed, || format!("{writes} cursors were stored, more than {allowed}"))
 }
 
 /// Starts notifications on every incarnation of a node.

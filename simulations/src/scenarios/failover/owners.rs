@@ -1,7 +1,7 @@
 //! Queries on the failover cluster: slot owners, node health and preferred gateways.
 
-use super::POLL_INTERVAL;
 use super::fixture::{FailoverCluster, user};
+use super::{INVARIANT, POLL_INTERVAL};
 use crate::harness::operations;
 use crate::invariants::cell_placement::Owners;
 use crate::world::report::Violation;
@@ -30,9 +30,8 @@ impl FailoverCluster {
         for (_, other) in others.filter_map(|other| self.node(other)) {
             let slots = other.context.router.slots_of(&self.name(number)).len();
             let (id, by) = (self.name(number), &other.me.id);
-            Violation::unless(slots == 0, "company", || {
-                format!("{id} is degraded but owns {slots} slots according to {by}")
-            })?;
+            INVARIANT
+                .check(slots == 0, || format!("{id} is degraded but owns {slots} slots according to {by}"))?;
         }
         Ok(())
     }
@@ -89,7 +88,7 @@ impl FailoverCluster {
         let deadline = self.world.deadline(HEALTHY_WITHIN, POLL_INTERVAL * 5);
         while !self.all_run() || !self.degraded().await.is_empty() {
             let detail = "a node is still degraded or down although no fault is active";
-            deadline.retry(Violation::new("company", detail)).await?;
+            deadline.retry(INVARIANT.violation(detail)).await?;
         }
         let (healthy_at, mut moved_at, mut changes) = (self.world.now(), self.world.now(), 0);
         while self.world.now() < moved_at + STABLE_FOR {
@@ -97,7 +96,7 @@ impl FailoverCluster {
             if now != changes {
                 (moved_at, changes) = (self.world.now(), now);
             }
-            Violation::unless(moved_at < healthy_at + SETTLED_WITHIN, "company", || {
+            INVARIANT.check(moved_at < healthy_at + SETTLED_WITHIN, || {
                 format!("slots still move {SETTLED_WITHIN:?} after all nodes became healthy")
             })?;
             self.world.sleep(POLL_INTERVAL * 10).await;

@@ -1,5 +1,6 @@
 //! Partitions between nodes, and checks on which nodes give up their slots.
 
+use super::INVARIANT;
 use super::fixture::{FailoverCluster, GATEWAYS};
 use super::nemesis::{SLOT_POLL_INTERVAL, STEPS_DOWN_WITHIN};
 use crate::world::report::Violation;
@@ -52,7 +53,7 @@ pub(super) async fn in_ring(fixture: &FailoverCluster, node: usize) -> Result<()
     fixture.set_affected(step_down);
     fixture.world.sleep(STEPS_DOWN_WITHIN).await;
     let rows = fixture.slot_counts().await;
-    Violation::unless(stay.iter().all(|node| rows[*node] > 0), "company", || {
+    INVARIANT.check(stay.iter().all(|node| rows[*node] > 0), || {
         format!("nodes {stay:?} reach each other and must own slots, but the counts are {rows:?}")
     })?;
     step_down.into_iter().try_for_each(|node| fixture.check_owns_nothing(node))
@@ -93,7 +94,7 @@ async fn check_no_slots_lost(
         for party in parties.iter().filter(|party| owned(&now, party) < owned(&before, party)) {
             let degraded = fixture.degraded().await;
             let loser = party.iter().find(|node| now[**node] < before[**node] && !degraded.contains(node));
-            Violation::unless(loser.is_none(), "company", || {
+            INVARIANT.check(loser.is_none(), || {
                 format!("node {loser:?} must not lose slots, but the counts went from {before:?} to {now:?}")
             })?;
         }
@@ -119,19 +120,17 @@ pub(super) async fn from_gateways(
     if cut.len() == GATEWAYS && !fixture.members_take_users {
         fixture.world.count("company.yielded_to_gateways", 1);
         let left = cut.iter().find(|gateway| !fixture.is_preferred_gateway(**gateway));
-        Violation::unless(left.is_none(), "company", || {
-            format!("gateway {left:?} is no user's preferred gateway")
-        })?;
+        INVARIANT.check(left.is_none(), || format!("gateway {left:?} is no user's preferred gateway"))?;
         return fixture.check_owns_nothing(node);
     }
     fixture.world.count("company.gateways_yielded", 1);
     let homes: Vec<usize> =
         cut.into_iter().filter(|gateway| fixture.is_preferred_gateway(*gateway)).collect();
-    Violation::unless(homes.is_empty(), "company", || {
+    INVARIANT.check(homes.is_empty(), || {
         format!("{homes:?} cannot reach n{node} but are still preferred gateways")
     })?;
     let owned = fixture.slot_counts().await[node];
-    Violation::unless(owned * 2 >= before, "company", || {
+    INVARIANT.check(owned * 2 >= before, || {
         format!("n{node} went from {before} to {owned} slots although most gateways reach it")
     })
 }
@@ -149,10 +148,9 @@ pub(super) async fn from_nodes(fixture: &FailoverCluster, node: usize) -> Result
         let rows = fixture.slot_counts().await;
         let (owned, others) = (rows[node], rows.iter().sum::<usize>() - rows[node]);
         let may_own = world.now() < cut_at + LOST_WITHIN;
-        Violation::unless(owned == 0 || may_own, "company", || {
-            format!("isolated node n{node} still owns {owned} slots")
-        })?;
-        Violation::unless(others >= theirs, "company", || {
+        INVARIANT
+            .check(owned == 0 || may_own, || format!("isolated node n{node} still owns {owned} slots"))?;
+        INVARIANT.check(others >= theirs, || {
             format!("isolated node n{node} took slots: the others went from {theirs} to {others}")
         })?;
         theirs = others;

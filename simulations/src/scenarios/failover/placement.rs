@@ -9,6 +9,7 @@ use super::gray_cells::AppendFaults;
 use super::layout::{Backend, Layout};
 use super::{POLL_INTERVAL, USERS, check_logs, post};
 use crate::harness::operations;
+use crate::invariants::Invariant;
 use crate::invariants::cell_placement::{self, Owners};
 use crate::scenarios::Settings;
 use crate::world::machine::Crash;
@@ -22,7 +23,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-const PROPERTY: &str = "placement";
+const INVARIANT: Invariant = Invariant::of_scenario("placement");
 /// Time within which an order or a failover has moved its slots. It is shorter than the rebalancer's usual wait.
 const MOVED_WITHIN: Duration = Duration::from_secs(4);
 /// Time within which a restarted node has its slots back.
@@ -55,7 +56,7 @@ pub(crate) async fn run(world: World, _: Settings) -> Result<(), Violation> {
     fixture.history().over = true;
     world.sleep(MOVED_WITHIN).await;
     let refused = world.counted("company.refused_in_calm");
-    Violation::unless(refused == 0, PROPERTY, || format!("{refused} posts were refused at healthy nodes"))?;
+    INVARIANT.check(refused == 0, || format!("{refused} posts were refused at healthy nodes"))?;
     check_logs(&cluster.fixture, &cluster.logs).await
 }
 
@@ -70,7 +71,7 @@ async fn owners_after(cluster: &Cluster, wait: Duration) -> Result<Owners, Viola
 async fn order(cluster: &Cluster, verb: &str, args: Value) -> Result<Owners, Violation> {
     let node = cluster.node(cluster.rng.below(cluster.fixture.nodes as u64) as usize);
     let answer = node.operate(&format!("cluster.{verb}"), &args).await;
-    answer.map_err(|error| Violation::new(PROPERTY, format!("{verb} {args} failed: {error}")))?;
+    answer.map_err(|error| INVARIANT.violation(format!("{verb} {args} failed: {error}")))?;
     owners_after(cluster, MOVED_WITHIN).await
 }
 
@@ -83,13 +84,11 @@ async fn move_through_faults(cluster: &Cluster, first: &Owners) -> Result<(), Vi
     let (fixture, slot) = (&cluster.fixture, Router::slot(&cluster.logs[0]));
     let placed = order(cluster, "move", json!({ "channel": "c0" })).await?;
     let slots = moved(first, &placed);
-    Violation::unless(slots == [slot], PROPERTY, || format!("the move of {slot} moved {slots:?}"))?;
+    INVARIANT.check(slots == [slot], || format!("the move of {slot} moved {slots:?}"))?;
     let target = &placed[&slot].node;
     let number = fixture.number_of(&target.id);
     let has_left = |owners: Owners, cause: &str| {
-        Violation::unless(owners[&slot].node.id != target.id, PROPERTY, || {
-            format!("{slot} stayed at a {cause} node")
-        })
+        INVARIANT.check(owners[&slot].node.id != target.id, || format!("{slot} stayed at a {cause} node"))
     };
 
     fixture.set_affected([number]);
@@ -105,7 +104,7 @@ async fn move_through_faults(cluster: &Cluster, first: &Owners) -> Result<(), Vi
     // The second node is a gateway that owns no slots.
     for to in [target.id.clone(), fixture.name(fixture.nodes)] {
         let answer = cluster.node(0).operate("cluster.move", &json!({ "channel": "c1", "to": to })).await;
-        Violation::unless(answer.is_err(), PROPERTY, || format!("the move to {to} was accepted"))?;
+        INVARIANT.check(answer.is_err(), || format!("the move to {to} was accepted"))?;
     }
     cell_placement::same_nodes(&placed, &order(cluster, "undrain", drained).await?)
 }
@@ -119,7 +118,7 @@ async fn spread(cluster: &Cluster) -> Result<(), Violation> {
     }
     cluster.world.count("placement.spread_nodes", shares.len() as u64);
     let is_even = shares.values().all(|one| shares.values().all(|other| one.abs_diff(*other) <= 1));
-    Violation::unless(is_even, PROPERTY, || format!("the spread workspace's shares are {shares:?}"))
+    INVARIANT.check(is_even, || format!("the spread workspace's shares are {shares:?}"))
 }
 
 /// Creates a channel in this slot of the workspace's block.
@@ -154,11 +153,11 @@ async fn move_automatically(cluster: &Cluster, first: &Owners) -> Result<(), Vio
     }
     for (log, tail) in logs.iter().zip(tails) {
         let stored = cluster.fixture.read_log(log).await.len() - tail;
-        Violation::unless(stored == posts, PROPERTY, || format!("{log:?} has {stored} of {posts} posts"))?;
+        INVARIANT.check(stored == posts, || format!("{log:?} has {stored} of {posts} posts"))?;
     }
     let owners = owners_after(cluster, POLL_INTERVAL).await?;
     let moves = [kept, other].map(|slot| owners[&slot].epoch - first[&slot].epoch);
     world.count("placement.moved_automatically", moved(first, &owners).len() as u64);
-    Violation::unless(moves == [0, 1], PROPERTY, || format!("the hot slots moved {moves:?} times"))?;
+    INVARIANT.check(moves == [0, 1], || format!("the hot slots moved {moves:?} times"))?;
     order(cluster, "auto_move", json!({ "on": false })).await.map(drop)
 }

@@ -1,7 +1,7 @@
 //! Checks that presence converges to the true state after any owner or gateway failure.
 
 use super::fixture::{FailoverCluster, user};
-use super::{CAUGHT_UP_WITHIN, POLL_INTERVAL, USERS};
+use super::{CAUGHT_UP_WITHIN, INVARIANT, POLL_INTERVAL, USERS};
 use crate::world::report::Violation;
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ fn check_views(fixture: &FailoverCluster, gone: Option<usize>) -> Result<(), Vio
         for person in 0..=USERS {
             let is_active = person < USERS && Some(person) != gone;
             let reported = state.presence.get(&listener).and_then(|here| here.get(user(person).as_str()));
-            Violation::unless(reported == Some(&is_active), "company", || {
+            INVARIANT.check(reported == Some(&is_active), || {
                 format!(
                     "subscriber {listener} has active = {reported:?} for user {person}, expected {is_active}"
                 )

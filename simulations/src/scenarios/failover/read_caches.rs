@@ -11,6 +11,7 @@ use super::fixture::{FailoverCluster, user, workspace};
 use super::layout::{Backend, Layout};
 use super::{ANSWERED_WITHIN, POLL_INTERVAL};
 use crate::harness::operations;
+use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::Crash;
@@ -27,7 +28,7 @@ use proto::v1::TokenKind;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-const CHECK: &str = "read-caches";
+const INVARIANT: Invariant = Invariant::of_scenario("read-caches");
 /// Default duration, in virtual hours.
 const HOURS: f64 = 0.03;
 /// The documented time within which a change holds on all nodes.
@@ -42,7 +43,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     let fixture = FailoverCluster::start(&world, Layout::on(Backend::Memory), 1).await;
     fixture.boot_at_once(0..fixture.node_count());
     let rounds = 1 + (settings.span_or(HOURS).as_secs() / ROUND.as_secs()) as usize;
-    let (log, rng) = (fixture.logs().remove(0), world.entropy(CHECK));
+    let (log, rng) = (fixture.logs().remove(0), world.entropy(INVARIANT.name));
     world.sleep(ROUND).await;
     for number in 0..rounds {
         let (changed, removed) = Default::default();
@@ -196,7 +197,7 @@ impl Round<'_> {
         let is_stale = matches!(result, Some(Ok(me)) if !me.login.is_guest);
         world.count(if is_stale { "read_caches.stale_tokens" } else { "read_caches.current_tokens" }, 1);
         let may_be_stale = self.number > 0 && number != by && began < at + EFFECTIVE_WITHIN;
-        Violation::unless(!is_stale || may_be_stale, CHECK, || {
+        INVARIANT.check(!is_stale || may_be_stale, || {
             format!("node {number} ignores a change that node {by} acknowledged {:?} earlier", began - at)
         })
     }
@@ -207,11 +208,9 @@ impl Round<'_> {
             (user(self.number + 1), self.removed.get().map(|at| self.fixture.world.now() - *at));
         let read = Box::pin(node.context.views().is_member(self.log, &user));
         let is_member = self.fixture.with_timeout(incarnation, ANSWERED_WITHIN, read).await == Some(Ok(true));
-        Violation::unless(
-            !is_member || since.is_none_or(|since| self.number > 0 && since < STALE_MAX),
-            CHECK,
-            || format!("node {number} still has a member who was removed {since:?} earlier"),
-        )
+        INVARIANT.check(!is_member || since.is_none_or(|since| self.number > 0 && since < STALE_MAX), || {
+            format!("node {number} still has a member who was removed {since:?} earlier")
+        })
     }
 
     /// Describes all cached rows that concern a message.
@@ -240,7 +239,7 @@ impl Round<'_> {
         let stored = Box::pin(self.rows(Views::cached(&node.context.router, store).uncached(), us)).await;
         let has_advanced = load::tail(store, self.log).await != Ok(before);
         self.fixture.world.count("read_caches.views", u64::from(!has_advanced));
-        Violation::unless(has_advanced || rows == stored, CHECK, || {
+        INVARIANT.check(has_advanced || rows == stored, || {
             format!("node {number} returns {rows:?}, but the store has {stored:?}")
         })
     }
@@ -259,7 +258,7 @@ impl Round<'_> {
         let stored = message_pages::read(store, self.log, 0, range).await;
         let has_advanced = load::tail(store, self.log).await != before;
         self.fixture.world.count("read_caches.pages", u64::from(!has_advanced));
-        Violation::unless(has_advanced || page == stored, CHECK, || {
+        INVARIANT.check(has_advanced || page == stored, || {
             format!("node {number} returns {page:?} for {range:?}, but the store has {stored:?}")
         })
     }

@@ -1,7 +1,7 @@
 //! The episodes of the regions scenario, in the order in which each seed runs them.
 
 use super::region_users::USER_COUNT;
-use super::regions::{MARGIN, REGIONS, Regions, SETTLED_WITHIN, check, nodes_of};
+use super::regions::{INVARIANT, MARGIN, REGIONS, Regions, SETTLED_WITHIN, nodes_of};
 use super::{USERS, check_logs};
 use crate::harness::operations;
 use crate::invariants::{cell_isolation, fan_out};
@@ -24,7 +24,7 @@ const CONGESTED: Duration = Duration::from_millis(400);
 const BUSY_CHANNELS: usize = 100;
 
 pub(super) async fn run(regions: &Regions) -> Result<(), Violation> {
-    check(regions.users.know_each_other(), || {
+    INVARIANT.check(regions.users.know_each_other(), || {
         "some users have not learned each other's presence".to_owned()
     })?;
     Box::pin(calm(regions)).await?;
@@ -41,7 +41,8 @@ pub(super) async fn run(regions: &Regions) -> Result<(), Violation> {
     for region in 0..REGIONS.len() {
         regions.check_delivery_time(region).await?;
     }
-    check(regions.users.know_each_other(), || "some users have lost each other's presence".to_owned())
+    INVARIANT
+        .check(regions.users.know_each_other(), || "some users have lost each other's presence".to_owned())
 }
 
 /// Distance alone is no fault: posts arrive on time, cross to each cell once, and nothing is reported.
@@ -59,8 +60,8 @@ async fn calm(regions: &Regions) -> Result<(), Violation> {
         posts += 1;
     }
     let issues = regions.health_issues().await;
-    check(issues == "[]", || format!("a cluster without faults has the health issues {issues}"))?;
-    check(faults() == faults_before, || {
+    INVARIANT.check(issues == "[]", || format!("a cluster without faults has the health issues {issues}"))?;
+    INVARIANT.check(faults() == faults_before, || {
         format!("lost links, degraded nodes and repairs rose from {faults_before:?} to {:?}", faults())
     })?;
     let crossed = cell_isolation::increase(&before, &cell_isolation::between_cells(world, COPIES));
@@ -79,7 +80,7 @@ async fn flood(regions: &Regions) -> Result<(), Violation> {
     for _ in 0..posts {
         last = regions.post(0, log, bytes).await?;
     }
-    check(world.metrics().sum(BREAKER_OPENED) > 0, || {
+    INVARIANT.check(world.metrics().sum(BREAKER_OPENED) > 0, || {
         "a flood did not open the bridge's breaker".to_owned()
     })?;
     let to_third = |crossings: cell_isolation::Crossings| -> u64 {
@@ -91,7 +92,7 @@ async fn flood(regions: &Regions) -> Result<(), Violation> {
     regions.check_delivery_time(0).await?;
     let sent = to_third(cell_isolation::between_cells(world, COPIES)) - before;
     // The second post may have gone to a channel of another owner, whose own breaker is closed.
-    check(sent <= 1, || format!("{sent} events were sent through an open breaker"))?;
+    INVARIANT.check(sent <= 1, || format!("{sent} events were sent through an open breaker"))?;
     regions.until("the second region has the flood", &|| regions.lacks(&[1, 2], log, last).is_none()).await?;
     regions.world.sleep(SETTLED_WITHIN).await;
     regions.check_delivery_time(1).await?;
@@ -100,7 +101,8 @@ async fn flood(regions: &Regions) -> Result<(), Violation> {
     regions.world.sleep(SETTLED_WITHIN).await;
     let seq = regions.post(0, log, 0).await?;
     regions.world.sleep(regions.round_trips[2] / 2 + MARGIN).await;
-    check(regions.lacks(&[3, 4], log, seq).is_none(), || "the breaker has not closed again".to_owned())
+    INVARIANT
+        .check(regions.lacks(&[3, 4], log, seq).is_none(), || "the breaker has not closed again".to_owned())
 }
 
 /// A region whose links return has missed events in many logs. It reads them a limited number at a time.
@@ -120,7 +122,7 @@ async fn brief_outage(regions: &Regions) -> Result<(), Violation> {
     let seqs = try_join_all(posts).await?;
     let has_all = || logs.iter().zip(&seqs).all(|(log, seq)| regions.lacks(&[3], log, *seq).is_none());
     regions.until("the returning region has caught up", &has_all).await?;
-    check(waits() > before, || format!("{BUSY_CHANNELS} logs were repaired without a limit"))
+    INVARIANT.check(waits() > before, || format!("{BUSY_CHANNELS} logs were repaired without a limit"))
 }
 
 /// Retransmissions between regions make no node degraded and no cell gray.
@@ -133,7 +135,7 @@ async fn packet_loss(regions: &Regions) -> Result<(), Violation> {
     regions.world.sleep(OBSERVED_FOR).await;
     let issues = regions.health_issues().await;
     regions.heal();
-    check(issues == "[]" && degraded() == before, || {
+    INVARIANT.check(issues == "[]" && degraded() == before, || {
         format!("packet loss between regions was reported: {issues}")
     })
 }
@@ -151,16 +153,17 @@ async fn drains(regions: &Regions) -> Result<(), Violation> {
     for (drained, next, users) in [(1, 2, &EVERYBODY[1..]), (0, 2, &EVERYBODY[..])] {
         let answer = regions.operate("cluster.drain", json!({ "target": REGIONS[drained] })).await;
         let is_right = answer.as_ref().is_ok_and(|answer| answer["order"]["next"] == REGIONS[next]);
-        check(is_right, || format!("the drain of {} was answered with {answer:?}", REGIONS[drained]))?;
+        INVARIANT
+            .check(is_right, || format!("the drain of {} was answered with {answer:?}", REGIONS[drained]))?;
         until_in(regions, next, users).await?;
     }
     for target in [REGIONS[2], "region-9"] {
         let answer = regions.operate("cluster.drain", json!({ "target": target })).await;
-        check(answer.is_err(), || format!("the drain of {target} was not refused"))?;
+        INVARIANT.check(answer.is_err(), || format!("the drain of {target} was not refused"))?;
     }
     for target in &REGIONS[..2] {
         let answer = regions.operate("cluster.undrain", json!({ "target": target })).await;
-        check(answer.is_ok(), || format!("the undrain of {target} failed: {answer:?}"))?;
+        INVARIANT.check(answer.is_ok(), || format!("the undrain of {target} failed: {answer:?}"))?;
     }
     regions.world.sleep(SETTLED_WITHIN).await;
     regions.users.reconnect();
@@ -180,7 +183,7 @@ async fn loss_of_a_region(regions: &Regions) -> Result<(), Violation> {
     }
     until_in(regions, 0, &[vec![0], users.clone()].concat()).await?;
     let issues = regions.health_issues().await;
-    check(issues.contains(&format!("{} is down", REGIONS[lost])), || {
+    INVARIANT.check(issues.contains(&format!("{} is down", REGIONS[lost])), || {
         format!("a lost region is not among {issues}")
     })?;
     regions.heal();

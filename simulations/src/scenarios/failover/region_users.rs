@@ -1,9 +1,8 @@
 //! The users of the regions scenario. Each connects in its own region, as long as that accepts clients.
 
 use super::fixture::{FailoverCluster, user, workspace};
-use super::regions::{OWNERS, SETTLED_WITHIN, region_of};
+use super::regions::{INVARIANT, OWNERS, SETTLED_WITHIN, region_of};
 use super::{POLL_INTERVAL, subscriber};
-use crate::world::report::Violation;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -100,7 +99,7 @@ impl Users {
     async fn watch_presence(self) {
         loop {
             if let Some(detail) = self.find_absence() {
-                return self.fixture.world.violate(Violation::new("regions", detail));
+                return self.fixture.world.violate(INVARIANT.violation(detail));
             }
             self.fixture.world.sleep(POLL_INTERVAL).await;
         }

@@ -9,7 +9,7 @@ use super::layout::{Backend, Layout};
 use super::region_users::{USER_COUNT, Users};
 use super::{CAUGHT_UP_WITHIN, POLL_INTERVAL, region_episodes};
 use crate::harness::operations;
-use crate::invariants::convergence;
+use crate::invariants::{Invariant, convergence};
 use crate::scenarios::Settings;
 use crate::world::machine::MachineId;
 use crate::world::{World, report::Violation};
@@ -23,6 +23,7 @@ use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(super) const INVARIANT: Invariant = Invariant::of_scenario("regions");
 /// The number of slot owners. Two remote gateways of the second region follow them, and then two of the third.
 pub(super) const OWNERS: usize = 6;
 pub(super) const REGIONS: [&str; 3] = ["region-1", "region-2", "region-3"];
@@ -55,10 +56,6 @@ pub(super) fn nodes_of(region: usize) -> Vec<usize> {
     (0..OWNERS + 4).filter(|node| region_of(*node) == region).collect()
 }
 
-pub(super) fn check(holds: bool, detail: impl FnOnce() -> String) -> Result<(), Violation> {
-    Violation::unless(holds, "regions", detail)
-}
-
 /// Runs the scenario.
 pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
     let (rng, (shortest, longest)) = (world.entropy("regions"), ROUND_TRIP_MS);
@@ -78,9 +75,11 @@ pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
     regions.users.start().await;
     let epochs = regions.epochs();
     Box::pin(region_episodes::run(&regions)).await?;
-    check(epochs == regions.epochs(), || "slots moved, although only remote regions had faults".to_owned())?;
+    INVARIANT.check(epochs == regions.epochs(), || {
+        "slots moved, although only remote regions had faults".to_owned()
+    })?;
     let orders = regions.world.metrics().sum("waggle_automatic_orders_total");
-    check(orders == 0, || format!("{orders} automatic orders were given"))
+    INVARIANT.check(orders == 0, || format!("{orders} automatic orders were given"))
 }
 
 impl Regions {
@@ -148,21 +147,21 @@ impl Regions {
     /// Posts in a region, and checks that its subscribers have the post within the target.
     pub(super) async fn check_delivery_time(&self, region: usize) -> Result<(), Violation> {
         let (readers, logs) = (self.users.in_region(region), self.fixture.logs());
-        check(!readers.is_empty(), || format!("no user is connected in {}", REGIONS[region]))?;
+        INVARIANT.check(!readers.is_empty(), || format!("no user is connected in {}", REGIONS[region]))?;
         let (log, limit) =
             (&logs[self.rng.below(logs.len() as u64) as usize], self.round_trips[region] + MARGIN);
         let due = self.world.now() + limit;
         let seq = self.post(self.users.gateway_of(readers[0]).unwrap_or_default(), log, 0).await?;
         let is_acked_in_time = self.world.now() <= due;
         self.world.sleep(due.saturating_sub(self.world.now())).await;
-        check(is_acked_in_time && self.lacks(&readers, log, seq).is_none(), || {
+        INVARIANT.check(is_acked_in_time && self.lacks(&readers, log, seq).is_none(), || {
             format!("a post in {} was not acknowledged and delivered there within {limit:?}", REGIONS[region])
         })
     }
 
     /// Waits for a condition.
     pub(super) async fn until(&self, what: &str, holds: &(dyn Fn() -> bool + Sync)) -> Result<(), Violation> {
-        let passes = || check(holds(), || format!("timed out waiting until {what}"));
+        let passes = || INVARIANT.check(holds(), || format!("timed out waiting until {what}"));
         self.world.deadline(CAUGHT_UP_WITHIN, POLL_INTERVAL).until(&passes).await
     }
 }

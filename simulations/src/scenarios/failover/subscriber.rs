@@ -1,7 +1,7 @@
 //! A subscribing client. When its node fails, it resumes from its cursors at another node.
 
 use super::fixture::{FailoverCluster, RunningNode, user, workspace};
-use super::{CLIENT_TIMEOUT, POLL_INTERVAL, device, presence, text_of};
+use super::{CLIENT_TIMEOUT, INVARIANT, POLL_INTERVAL, device, presence, text_of};
 use crate::harness::connection;
 use crate::world::report::Violation;
 use actors::node::Node;
@@ -88,7 +88,7 @@ fn cursors(fixture: &FailoverCluster, person: usize) -> Vec<Cursor> {
 /// Records a received frame and checks that no event was skipped.
 fn handle_frame(fixture: &FailoverCluster, person: usize, payload: &[u8]) -> Result<(), Violation> {
     let server = frame::decode_server(payload, WireForm::Proto);
-    let server = server.map_err(|error| Violation::new("company", format!("invalid frame: {error}")))?;
+    let server = server.map_err(|error| INVARIANT.violation(format!("invalid frame: {error}")))?;
     if let Some(Say::Here(Here { active, away })) = server.frame {
         let updates =
             active.into_iter().map(|user| (user, true)).chain(away.into_iter().map(|user| (user, false)));
@@ -101,7 +101,7 @@ fn handle_frame(fixture: &FailoverCluster, person: usize, payload: &[u8]) -> Res
     let shown = state.delivered.entry((person, LogId::new(workspace(), channel))).or_default();
     for event in deliver.events {
         let last = shown.keys().next_back().copied();
-        Violation::unless(last.is_none_or(|last| event.seq == last + 1), "company", || {
+        INVARIANT.check(last.is_none_or(|last| event.seq == last + 1), || {
             format!("subscriber {person} received seq {} of {} after {last:?}", event.seq, deliver.channel)
         })?;
         shown.insert(event.seq, text_of(&event));

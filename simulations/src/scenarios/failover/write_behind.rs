@@ -8,6 +8,7 @@ use super::fixture::{FailoverCluster, user, workspace};
 use super::layout::Layout;
 use super::{CAUGHT_UP_WITHIN, CLIENT_TIMEOUT, POLL_INTERVAL, USERS, text_of};
 use crate::harness::{connection, operations};
+use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::disk::{POWER_LOSS_MODES, SimDisk};
@@ -27,7 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-const CHECK: &str = "write-behind";
+const INVARIANT: Invariant = Invariant::of_scenario("write-behind");
 /// Default duration, in virtual hours.
 const HOURS: f64 = 0.03;
 /// Maximum number of posts that a user sends without waiting for a reply.
@@ -93,7 +94,7 @@ async fn keep_journal_open(fixture: &FailoverCluster, number: usize) {
             if let Some(Err(error)) =
                 world.while_alive(incarnation, node.gateway.open_journal(Arc::new(journal))).await
             {
-                return world.violate(Violation::new(CHECK, format!("cannot open a journal: {error}")));
+                return world.violate(INVARIANT.violation(format!("cannot open a journal: {error}")));
             }
         }
         world.sleep(POLL_INTERVAL).await;
@@ -217,20 +218,16 @@ async fn check(fixture: &FailoverCluster, history: &Mutex<History>, logs: &[LogI
         let mut last_by_sender = BTreeMap::new();
         for event in fixture.read_log(log).await.iter().filter(|event| !text_of(event).is_empty()) {
             let text = text_of(event);
-            Violation::unless(stored.insert(text.clone()), CHECK, || format!("{text} was appended twice"))?;
+            INVARIANT.check(stored.insert(text.clone()), || format!("{text} was appended twice"))?;
             if !history.lock().refused.contains(&text) {
                 let last = last_by_sender.insert(event.sender.clone(), text.clone()).unwrap_or_default();
-                Violation::unless(last < text, CHECK, || format!("{last} was appended before {text}"))?;
+                INVARIANT.check(last < text, || format!("{last} was appended before {text}"))?;
             }
         }
     }
     let lost = history.lock().promised.difference(&stored).next().cloned();
-    Violation::unless(lost.is_none(), CHECK, || {
-        format!("{lost:?} was accepted or acknowledged, but is in no log")
-    })?;
+    INVARIANT.check(lost.is_none(), || format!("{lost:?} was accepted or acknowledged, but is in no log"))?;
     let is_empty = |node: &Node| node.gateway.write_behind().is_some_and(|queues| queues.is_empty());
     let empty = fixture.running().filter(|(_, node)| is_empty(node)).count();
-    Violation::unless(empty == fixture.node_count(), CHECK, || {
-        format!("only {empty} nodes have an empty journal")
-    })
+    INVARIANT.check(empty == fixture.node_count(), || format!("only {empty} nodes have an empty journal"))
 }

@@ -1,5 +1,6 @@
 //! Faults that give nodes a wrong view of the cluster.
 
+use super::INVARIANT;
 use super::fixture::FailoverCluster;
 use super::nemesis::LINKS_RECOVER_WITHIN;
 use crate::world::report::Violation;
@@ -20,9 +21,8 @@ pub(super) async fn false_gossip(fixture: &FailoverCluster, node: usize) -> Resu
     fixture.set_affected([]);
     fixture.world.sleep(LINKS_RECOVER_WITHIN).await;
     let moved = fixture.changes().await - before;
-    Violation::unless(moved == 0, "company", || {
-        format!("{moved} slots moved because gossip wrongly declared n{node} dead")
-    })
+    INVARIANT
+        .check(moved == 0, || format!("{moved} slots moved because gossip wrongly declared n{node} dead"))
 }
 
 /// Makes a node take the slots of a live owner without notifying any peer. Both act as owners for a while. No post may
@@ -49,7 +49,5 @@ pub(super) async fn wrong_view(fixture: &FailoverCluster, rng: &Entropy) -> Resu
     let theft = taken.iter().find(|(of, _)| *of == slot).map_or(u64::MAX, |(_, owner)| owner.epoch);
     let unaware = fixture.running().find(|(_, node)| epoch(node.context.router.table()) < theft);
     let unaware = unaware.map(|(_, node)| node.me.id.clone());
-    Violation::unless(unaware.is_none(), "company", || {
-        format!("{unaware:?} does not know that {slot} has moved")
-    })
+    INVARIANT.check(unaware.is_none(), || format!("{unaware:?} does not know that {slot} has moved"))
 }

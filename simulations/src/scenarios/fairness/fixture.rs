@@ -3,6 +3,7 @@
 use crate::harness::deployment::node_id;
 use crate::harness::operations;
 use crate::harness::tenant::Tenant;
+use crate::invariants::Invariant;
 use crate::plan;
 use crate::world::World;
 use crate::world::hooked_store::{HookedStore, StoreHook};
@@ -26,6 +27,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(super) const INVARIANT: Invariant = Invariant::of_scenario("fairness");
 /// The events that the store writes per second.
 pub(super) const CAPACITY: u64 = 500;
 /// The time from writing an append to its acknowledgement, during which the store writes others.
@@ -104,7 +106,9 @@ impl Load {
                 Some((_, Err(refusal))) => matches!(refusal, Refusal::Busy { retry_after_ms: 1.. }),
                 None => false,
             };
-            check(is_correct, || format!("the command sent at {at:?} to channel {channel} got {answer:?}"))
+            INVARIANT.check(is_correct, || {
+                format!("the command sent at {at:?} to channel {channel} got {answer:?}")
+            })
         })
     }
 }
@@ -123,10 +127,6 @@ impl Reply for RecordedReply {
     fn is_abandoned(&self) -> bool {
         false
     }
-}
-
-pub(super) fn check(holds: bool, detail: impl FnOnce() -> String) -> Result<(), Violation> {
-    Violation::unless(holds, "fairness", detail)
 }
 
 pub(super) fn post(_: Micros) -> Operation {

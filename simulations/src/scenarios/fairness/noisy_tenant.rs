@@ -3,7 +3,7 @@
 //! The quiet workspace must barely notice. The noisy one must get its limit, be delayed for a bounded time and only
 //! then be refused. It must not be limited while it is alone, and an import must not be limited at all.
 
-use super::fixture::{CAPACITY, PAUSE, SharedNode, check, import, post};
+use super::fixture::{CAPACITY, INVARIANT, PAUSE, SharedNode, import, post};
 use crate::harness::tenant::Tenant;
 use crate::invariants::bounds;
 use crate::scenarios::Settings;
@@ -32,7 +32,7 @@ pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
     let lone = node.offer(&noisy, post, BUSY_PER_S, PHASE);
     world.sleep(PHASE).await;
     let delayed = world.metrics().sum("waggle_workspace_delayed_total");
-    check(delayed + imported.refused() + lone.refused() == 0, || {
+    INVARIANT.check(delayed + imported.refused() + lone.refused() == 0, || {
         format!("an import or a lone workspace was limited; {delayed} commands were delayed")
     })?;
     compete(&node, &config, (&quiet, &noisy), alone.latency(95)).await?;
@@ -58,20 +58,20 @@ async fn compete(
     world.count("fairness.quiet_p95_us", p95.as_micros() as u64);
     world.count("fairness.noisy_served", served);
     world.count("fairness.noisy_refused", noisy.refused());
-    check(quiet.refused() == 0 && p95 <= 2 * p95_alone, || {
+    INVARIANT.check(quiet.refused() == 0 && p95 <= 2 * p95_alone, || {
         format!("the quiet workspace had {} refusals, and p95 {p95:?} after {p95_alone:?}", quiet.refused())
     })?;
     let limit = LIMIT_PER_S * PHASE.as_secs();
-    check(served.abs_diff(limit) <= limit / 20, || {
+    INVARIANT.check(served.abs_diff(limit) <= limit / 20, || {
         format!("{served} commands were served; the limit is {limit}")
     })?;
     // The queue holds what the limit allows in the longest delay, and fills before any command is refused.
     let room = LIMIT_PER_S * config.workspace_delay_ms / 1000;
-    check(noisy.refused() > 0 && queued.abs_diff(room) <= 2, || {
+    INVARIANT.check(noisy.refused() > 0 && queued.abs_diff(room) <= 2, || {
         format!("{queued} commands were queued and {} refused; the queue holds {room}", noisy.refused())
     })?;
     let longest = noisy.latency(100);
-    check(longest <= Duration::from_millis(config.workspace_delay_ms + 100), || {
+    INVARIANT.check(longest <= Duration::from_millis(config.workspace_delay_ms + 100), || {
         format!("a command was delayed for {longest:?}")
     })
 }

@@ -4,7 +4,7 @@
 //! Work must be shed in the documented order. The backlog must stay bounded, the store must stay busy, the heavy
 //! workspaces must get equal shares of it, and the light one must lose no post. The node must then recover by itself.
 
-use super::fixture::{CAPACITY, Load, PAUSE, SharedNode, check, post};
+use super::fixture::{CAPACITY, INVARIANT, Load, PAUSE, SharedNode, post};
 use super::probe::Probe;
 use crate::invariants::bounds;
 use crate::scenarios::Settings;
@@ -43,8 +43,9 @@ pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
     world.sleep(steady.end - world.now()).await;
     check_shares(&world, &heavy, &steady)?;
     let served = Shed::ALL.into_iter().find(|work| probe.saw(*work, &steady));
-    check(served.is_none(), || format!("{served:?} was served while sends were refused"))?;
-    check(light.refused() == 0, || format!("the light workspace had {} refusals", light.refused()))?;
+    INVARIANT.check(served.is_none(), || format!("{served:?} was served while sends were refused"))?;
+    INVARIANT
+        .check(light.refused() == 0, || format!("the light workspace had {} refusals", light.refused()))?;
 
     let after: Vec<Load> =
         tenants.iter().map(|(tenant, _)| node.offer(tenant, post, CAPACITY / 10, PAUSE * 2)).collect();
@@ -59,9 +60,9 @@ async fn check_shedding_order(world: &World) -> Result<(), Violation> {
     let deadline = world.deadline(ONSET, POLL_INTERVAL);
     let is_shed = |work: &Shed| world.metrics().labelled("waggle_shed_total", work.name()) > 0;
     for (position, work) in Shed::ALL.iter().enumerate() {
-        deadline.until(&|| check(is_shed(work), || format!("{work:?} was never shed"))).await?;
+        deadline.until(&|| INVARIANT.check(is_shed(work), || format!("{work:?} was never shed"))).await?;
         let early = Shed::ALL[position + 1..].iter().find(|later| is_shed(later));
-        check(early.is_none(), || format!("{early:?} was shed no later than {work:?}"))?;
+        INVARIANT.check(early.is_none(), || format!("{early:?} was shed no later than {work:?}"))?;
     }
     Ok(())
 }
@@ -72,9 +73,9 @@ fn check_shares(world: &World, heavy: &[Load], steady: &Range<Duration>) -> Resu
     let percent = 100 * total / (CAPACITY * seconds);
     world.count("fairness.goodput_percent", percent);
     (0..).zip(&shares).for_each(|(number, share)| world.count(&format!("fairness.share_{number}"), *share));
-    check(percent >= 80, || format!("the goodput was {percent} % of the capacity"))?;
+    INVARIANT.check(percent >= 80, || format!("the goodput was {percent} % of the capacity"))?;
     let equal = total / shares.len() as u64;
-    check(shares.iter().all(|share| share.abs_diff(equal) <= equal / 4), || {
+    INVARIANT.check(shares.iter().all(|share| share.abs_diff(equal) <= equal / 4), || {
         format!("unequal shares: {shares:?}")
     })?;
     let backlog_at = |second| -> u64 {
@@ -85,7 +86,7 @@ fn check_shares(world: &World, heavy: &[Load], steady: &Range<Duration>) -> Resu
     world.count("fairness.backlog", backlog);
     world.count("fairness.backlog_peak", peak);
     // Without refusals the backlog would grow by twice the capacity each second.
-    check(backlog <= 2 * BACKLOG_MIN as u64 && peak <= 7 * CAPACITY, || {
+    INVARIANT.check(backlog <= 2 * BACKLOG_MIN as u64 && peak <= 7 * CAPACITY, || {
         format!("the backlog was {backlog} commands, and {peak} at the onset")
     })
 }
@@ -97,7 +98,7 @@ async fn check_recovery(node: &SharedNode, probe: &Probe) -> Result<(), Violatio
     let is_served =
         || [Shed::Presence, Shed::Typing, Shed::Unread].iter().all(|work| probe.saw(*work, &period));
     let has_recovered = || {
-        check(overload.level() == 0 && is_served(), || {
+        INVARIANT.check(overload.level() == 0 && is_served(), || {
             format!("no recovery; the level is {}", overload.level())
         })
     };

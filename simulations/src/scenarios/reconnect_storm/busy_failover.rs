@@ -5,7 +5,7 @@
 
 use super::cell::{NODES, StormCell};
 use super::clients::StormClient;
-use super::wait_until_caught_up;
+use super::{INVARIANT, wait_until_caught_up};
 use crate::world::{World, machine::Hardware, report::Violation};
 use std::{sync::Arc, time::Duration};
 
@@ -58,7 +58,7 @@ async fn welcome(
     }
     let took = world.now() - since;
     world.count(&format!("busy-failover.{group}_ms"), took.as_millis() as u64);
-    Violation::unless(took <= limit, "storm", || {
+    INVARIANT.check(took <= limit, || {
         format!("the {group} clients waited {took:?} for their welcome; the limit is {limit:?}")
     })
 }

@@ -1,6 +1,7 @@
 //! Lightweight clients that scale to many thousands. Each connection is a socket that responds inline, without a task
 //! of its own.
 
+use super::INVARIANT;
 use crate::harness::connection;
 use crate::world::{World, report::Violation};
 use actors_session::session::{FrameSocket, Incoming, SocketError};
@@ -66,14 +67,14 @@ impl StormClient {
     /// Handles a server frame, checking that the client resumes at its cursor and misses no event.
     fn handle_frame(&self, payload: &[u8]) -> Result<(), Violation> {
         let decoded = frame::decode_server(payload, WireForm::Proto);
-        let decoded = decoded.map_err(|error| Violation::new("storm", format!("invalid frame: {error}")))?;
+        let decoded = decoded.map_err(|error| INVARIANT.violation(format!("invalid frame: {error}")))?;
         let mut seen = self.state();
         match decoded.frame {
             Some(Say::Welcome(welcome)) => {
                 seen.is_connected = true;
                 for Cursor { channel, seq } in welcome.following {
                     let position = *seen.cursors.entry(channel.clone()).or_insert(seq);
-                    Violation::unless(position == seq, "storm", || {
+                    INVARIANT.check(position == seq, || {
                         format!(
                             "client {} sent cursor {position} for {channel} but resumed at {seq}",
                             self.number
@@ -84,7 +85,7 @@ impl StormClient {
             Some(Say::Deliver(deliver)) => {
                 for event in deliver.events {
                     let cursor = seen.cursors.entry(deliver.channel.clone()).or_insert(event.seq - 1);
-                    Violation::unless(event.seq == *cursor + 1, "storm", || {
+                    INVARIANT.check(event.seq == *cursor + 1, || {
                         let channel = &deliver.channel;
                         format!(
                             "client {} received seq {} of {channel} after {cursor}",
