@@ -32,7 +32,7 @@ use crate::plan::{Client, Device, Op, Plan, TimedOp};
 use crate::world::World;
 use crate::world::clock::Skew;
 use crate::world::machine::{Hardware, MachineId};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors::node::Node;
 use actors_admin::bootstrap;
 use actors_channel::config::Config;
@@ -112,12 +112,12 @@ fn tight_limits() -> Config {
 
 impl Harness {
     /// Boots the deployments and creates the workspaces. No client is connected yet.
-    pub async fn build(world: &World, plan: Plan) -> Result<Self, Violation> {
+    pub async fn build(world: &World, plan: Plan) -> Checked<Self> {
         Self::build_in_cells(world, plan, 1).await
     }
 
     /// Like [`Self::build`], and divides the nodes of each deployment into this many cells.
-    pub async fn build_in_cells(world: &World, plan: Plan, cells: usize) -> Result<Self, Violation> {
+    pub async fn build_in_cells(world: &World, plan: Plan, cells: usize) -> Checked<Self> {
         let machines: BTreeMap<NodeId, MachineId> = plan
             .sites
             .iter()
@@ -160,7 +160,7 @@ impl Harness {
     }
 
     /// Issues tokens and starts all clients.
-    pub async fn start_clients(&mut self) -> Result<(), Violation> {
+    pub async fn start_clients(&mut self) -> Checked {
         let tokens = (0..self.plan.clients.len()).map(|number| self.token_for(number));
         let tokens = try_join_all(tokens).await;
         let tokens = tokens.map_err(|refusal| availability::failed("cannot issue a token", refusal))?;
@@ -279,7 +279,7 @@ impl Harness {
 
     /// Returns a workspace's logs: all of its conversations, including those opened during the run, its user logs and
     /// the workspace log.
-    pub async fn logs_of(&self, tenant: &Tenant) -> Result<Vec<LogId>, Violation> {
+    pub async fn logs_of(&self, tenant: &Tenant) -> Checked<Vec<LogId>> {
         let store = self.deployment_of(tenant.number).store().expect("the deployment is running");
         let page = store.conversations(&tenant.workspace, None, 1000).await;
         let page = page.map_err(|error| availability::failed("cannot read conversations", error))?;
@@ -288,7 +288,7 @@ impl Harness {
     }
 
     /// Reads all logs from the stores of the running deployments.
-    pub async fn read_logs(&self) -> Result<Logs, Violation> {
+    pub async fn read_logs(&self) -> Checked<Logs> {
         let mut logs = Logs::default();
         for tenant in &self.tenants {
             for log in self.logs_of(tenant).await? {
@@ -351,7 +351,7 @@ pub fn is_operator_op(what: &Op) -> bool {
 }
 
 /// Boots a node slot, retrying if its machine crashes during startup.
-pub async fn boot(site: &Deployment, node_slot: &NodeSlot) -> Result<(), Violation> {
+pub async fn boot(site: &Deployment, node_slot: &NodeSlot) -> Checked {
     loop {
         match site.boot(node_slot).await {
             Ok(()) => return Ok(()),
@@ -362,12 +362,12 @@ pub async fn boot(site: &Deployment, node_slot: &NodeSlot) -> Result<(), Violati
 }
 
 /// Boots all of a deployment's node slots concurrently.
-async fn boot_all(site: &Deployment) -> Result<(), Violation> {
+async fn boot_all(site: &Deployment) -> Checked {
     try_join_all(site.seats.iter().map(|node_slot| boot(site, node_slot))).await.map(|_| ())
 }
 
 /// Checks that an empty store is seeded with a first workspace exactly once.
-async fn check_bootstrap(site: &Deployment) -> Result<(), Violation> {
+async fn check_bootstrap(site: &Deployment) -> Checked {
     let node = site.node().expect("the node was just booted");
     for is_empty in [true, false] {
         let made = bootstrap(&node.context).await;

@@ -41,7 +41,7 @@ pub mod views;
 
 use crate::oracle::Logs;
 use crate::oracle::history::History;
-use crate::world::report::Violation;
+use crate::world::report::{Checked, Violation};
 
 /// An invariant's name and description.
 #[derive(Debug)]
@@ -62,7 +62,7 @@ impl Invariant {
         Violation::new(self.name, detail)
     }
     /// Returns a violation unless `check` is true.
-    pub fn check(&self, holds: bool, detail: impl FnOnce() -> String) -> Result<(), Violation> {
+    pub fn check(&self, holds: bool, detail: impl FnOnce() -> String) -> Checked {
         if holds { Ok(()) } else { Err(self.violation(detail())) }
     }
 }
@@ -107,7 +107,7 @@ pub const ALL: &[&Invariant] = &[
 ];
 
 /// Checks the recorded history against the final logs.
-pub fn check(history: &History, logs: &Logs, user_of: &dyn Fn(usize) -> String) -> Result<(), Violation> {
+pub fn check(history: &History, logs: &Logs, user_of: &dyn Fn(usize) -> String) -> Checked {
     log_integrity::check(logs)?;
     idempotency::check(logs)?;
     durability::check(history, logs)?;

@@ -8,7 +8,7 @@ pub mod logs;
 
 use crate::invariants;
 use crate::invariants::{delivery_order, idempotency, read_your_writes};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use history::{AckPosition, Command, History, RtmDelivery, ScheduledMessage};
 use logs::EventFingerprint;
 use proto::v1::{Event, Page, event::Body};
@@ -39,7 +39,7 @@ impl Oracle {
     }
 
     /// Records that a command was acknowledged as durable. A repeated ack must give the same position.
-    pub fn acked(&self, key: &str, position: AckPosition, now: Duration) -> Result<(), Violation> {
+    pub fn acked(&self, key: &str, position: AckPosition, now: Duration) -> Checked {
         let mut history = self.history();
         let Some(command) = history.commands.get_mut(key) else {
             return Err(
@@ -72,7 +72,7 @@ impl Oracle {
     }
 
     /// Records that a client is subscribed to a channel, starting after seq `from`.
-    pub fn subscribed(&self, client: usize, channel: &str, from: u64) -> Result<(), Violation> {
+    pub fn subscribed(&self, client: usize, channel: &str, from: u64) -> Checked {
         let mut history = self.history();
         let shown = history.shown.entry(client).or_default().entry(channel.to_owned()).or_default();
         delivery_order::resumed(client, channel, shown, from)
@@ -98,7 +98,7 @@ impl Oracle {
     }
 
     /// Records that a client received an event from a subscribed channel.
-    pub fn delivered(&self, client: usize, channel: &str, event: &Event) -> Result<(), Violation> {
+    pub fn delivered(&self, client: usize, channel: &str, event: &Event) -> Checked {
         let mut history = self.history();
         let all = history.shown.entry(client).or_default();
         let shown = match all.get_mut(channel) {
@@ -121,13 +121,7 @@ impl Oracle {
     }
 
     /// Records a page of a log that a client requested at time `asked`.
-    pub fn page(
-        &self,
-        client: usize,
-        channel: &str,
-        requested_at: Duration,
-        page: &Page,
-    ) -> Result<(), Violation> {
+    pub fn page(&self, client: usize, channel: &str, requested_at: Duration, page: &Page) -> Checked {
         let mut history = self.history();
         delivery_order::page(channel, page)?;
         read_your_writes::readable(&history, channel, requested_at, page.tail)?;

@@ -13,7 +13,7 @@ pub(crate) mod surfaces;
 
 use crate::{
     plan::Plan,
-    world::{World, report::Violation},
+    world::{World, report::Checked},
 };
 use futures::future::BoxFuture;
 use std::time::Duration;
@@ -60,7 +60,7 @@ impl Settings {
 }
 
 /// A running scenario, which resolves to its first violation, if any.
-pub type ScenarioFuture = BoxFuture<'static, Result<(), Violation>>;
+pub type ScenarioFuture = BoxFuture<'static, Checked>;
 
 /// An entry in the list of scenarios.
 pub struct Scenario {

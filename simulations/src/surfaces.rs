@@ -17,7 +17,7 @@ mod transport;
 use crate::invariants::{availability, reached_surfaces};
 use crate::world::World;
 use crate::world::machine::{Hardware, MachineId};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors::node::Node;
 use actors_files::memory::MemoryBlobs;
 use actors_store::Store;
@@ -141,7 +141,7 @@ impl Client {
 
     /// Requires that the rows which only this installation can run, and optionally the seed's share of all others,
     /// succeed for a rightful caller and are refused for another.
-    pub(crate) async fn sweep(&mut self, has_share: bool) -> Result<(), Violation> {
+    pub(crate) async fn sweep(&mut self, has_share: bool) -> Checked {
         let (table, operator) = (self.table.clone(), self.transport.installation.operator());
         for (number, row) in (0..).zip(&table.rows) {
             let is_due = match row.allowed.ends_with("_operator") {
@@ -161,7 +161,7 @@ impl Client {
     }
 
     /// Repeats a row as these kinds of caller, until it is allowed or until it is refused.
-    async fn reach(&mut self, row: &Row, kinds: &[&'static str], is_allowed: bool) -> Result<(), Violation> {
+    async fn reach(&mut self, row: &Row, kinds: &[&'static str], is_allowed: bool) -> Checked {
         let mut outcomes = Vec::new();
         for tries in 1..=TRIES_MAX {
             let Some(&kind) = pick(&self.rng, kinds) else { return Ok(()) };
@@ -179,7 +179,7 @@ impl Client {
     }
 
     /// Makes one random case.
-    pub(crate) async fn draw(&mut self) -> Result<(), Violation> {
+    pub(crate) async fn draw(&mut self) -> Checked {
         let (table, deletes) = (self.table.clone(), self.rng.chance(1, DELETION_ONE_IN));
         // An import that a failover cuts leaves logs that disagree, until it is run again.
         let has_failovers = self.transport.installation.has_failovers();
@@ -209,16 +209,13 @@ impl Client {
     }
 
     /// Runs the checks of the stored data, after the faults have ended. It deletes the workspace.
-    pub(crate) async fn finish(&mut self) -> Result<(), Violation> {
+    pub(crate) async fn finish(&mut self) -> Checked {
         Box::pin(self.check_stored()).await
     }
 }
 
 /// Limits a run's virtual time, because the client waits for a store without a limit of its own.
-pub(crate) async fn bounded(
-    world: &World,
-    run: BoxFuture<'_, Result<(), Violation>>,
-) -> Result<(), Violation> {
+pub(crate) async fn bounded(world: &World, run: BoxFuture<'_, Checked>) -> Checked {
     const RUN_MAX: Duration = Duration::from_secs(1800);
     let ended = world.timeout(RUN_MAX, run).await;
     ended.ok_or_else(|| availability::INVARIANT.violation("the workload does not end"))?

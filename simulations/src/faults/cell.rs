@@ -6,7 +6,7 @@ use crate::faults::Direction;
 use crate::harness::Harness;
 use crate::harness::deployment::Deployment;
 use crate::world::machine::Crash;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use cluster::host::Entropy;
 use std::time::Duration;
 
@@ -34,12 +34,7 @@ fn non_adjacent(site: &Deployment) -> Paths {
 }
 
 impl Harness {
-    pub(super) async fn within_cell(
-        &self,
-        site: &Deployment,
-        fault: Fault,
-        rng: &Entropy,
-    ) -> Result<(), Violation> {
+    pub(super) async fn within_cell(&self, site: &Deployment, fault: Fault, rng: &Entropy) -> Checked {
         match fault {
             Fault::CellCut { one, other, way, for_ms, .. } => {
                 self.cut(between(site, one, other), way, ms(for_ms)).await;

@@ -12,7 +12,7 @@ use crate::world::World;
 use crate::world::clock::Skew;
 use crate::world::machine::{Crash, Hardware, MachineId};
 use crate::world::network::LATENCY_DEFAULT;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use cluster::host::{Entropy, FaultPoint};
 use futures::future::try_join_all;
 use std::{
@@ -41,7 +41,7 @@ fn paths(from: MachineId, site: &Deployment) -> Paths {
 
 impl Harness {
     /// Injects a fault and, if it is temporary, heals it. Completes when the fault is over.
-    pub async fn inject(self: Arc<Self>, fault: Fault, rng: Entropy) -> Result<(), Violation> {
+    pub async fn inject(self: Arc<Self>, fault: Fault, rng: Entropy) -> Checked {
         let waits = matches!(
             fault,
             Fault::BitRot { .. }
@@ -71,7 +71,7 @@ impl Harness {
         self.world.count_of("fault", name);
     }
 
-    async fn at_site(&self, site: &Arc<Deployment>, fault: Fault, rng: &Entropy) -> Result<(), Violation> {
+    async fn at_site(&self, site: &Arc<Deployment>, fault: Fault, rng: &Entropy) -> Checked {
         let world = &self.world;
         let node_slot = site.any(&rng.fork("seat"));
         match fault {
@@ -126,7 +126,7 @@ impl Harness {
     }
 
     /// Injects a fault into a deployment's store or disk.
-    async fn at_store(&self, site: &Deployment, fault: Fault) -> Result<(), Violation> {
+    async fn at_store(&self, site: &Deployment, fault: Fault) -> Checked {
         let world = &self.world;
         match fault {
             Fault::FullDisk { blocks, for_ms, .. } => {
@@ -278,13 +278,13 @@ impl Harness {
         node_slot: &NodeSlot,
         crash: Crash,
         down_ms: u64,
-    ) -> Result<(), Violation> {
+    ) -> Checked {
         self.world.crash(node_slot.machine(), crash);
         self.restart(site, node_slot, ms(down_ms)).await
     }
 
     /// Shuts a node down gracefully, then restarts it. The process exits when the shutdown completes or times out.
-    async fn stop(&self, site: &Deployment, node_slot: &NodeSlot, down_ms: u64) -> Result<(), Violation> {
+    async fn stop(&self, site: &Deployment, node_slot: &NodeSlot, down_ms: u64) -> Checked {
         let Some(RunningProcess { life, node: Some(node), .. }) = node_slot.running() else { return Ok(()) };
         if node_slot.repairing.swap(true, Relaxed) {
             return Ok(());
@@ -297,7 +297,7 @@ impl Harness {
     }
 
     /// Cuts the power to all of a deployment's machines and restarts them. The disk retains only synced writes.
-    async fn power_cut_all(&self, site: &Deployment) -> Result<(), Violation> {
+    async fn power_cut_all(&self, site: &Deployment) -> Checked {
         site.up().into_iter().for_each(|machine| self.world.crash(machine, Crash::Power));
         self.restart_all(site, ms(200)).await
     }
@@ -309,7 +309,7 @@ impl Harness {
         (point, passage): (FaultPoint, u64),
         crash: Crash,
         down_ms: u64,
-    ) -> Result<(), Violation> {
+    ) -> Checked {
         let machine = node_slot.machine();
         let trapped = self.world.trapped(machine);
         self.world.crash_at(machine, point, passage, crash);
@@ -329,7 +329,7 @@ impl Harness {
         self.restart(site, node_slot, ms(down_ms)).await
     }
 
-    async fn crash_loop(&self, site: &Deployment, node_slot: &NodeSlot, times: u64) -> Result<(), Violation> {
+    async fn crash_loop(&self, site: &Deployment, node_slot: &NodeSlot, times: u64) -> Checked {
         if node_slot.repairing.swap(true, Relaxed) {
             return Ok(());
         }
@@ -350,7 +350,7 @@ impl Harness {
     }
 
     /// Pauses a node and starts a replacement. The original node later resumes and must detect that it was replaced.
-    async fn take_over(&self, site: &Deployment, frozen_ms: u64) -> Result<(), Violation> {
+    async fn take_over(&self, site: &Deployment, frozen_ms: u64) -> Checked {
         let node_slot = site.first();
         let (frozen, next) = (node_slot.machine(), node_slot.spare());
         if node_slot.repairing.swap(true, Relaxed) {
@@ -382,12 +382,7 @@ impl Harness {
     }
 
     /// Boots a node slot that is down, unless another task is already restarting it.
-    pub(crate) async fn restart(
-        &self,
-        site: &Deployment,
-        node_slot: &NodeSlot,
-        after: Duration,
-    ) -> Result<(), Violation> {
+    pub(crate) async fn restart(&self, site: &Deployment, node_slot: &NodeSlot, after: Duration) -> Checked {
         if node_slot.repairing.swap(true, Relaxed) {
             return Ok(());
         }
@@ -400,14 +395,14 @@ impl Harness {
     }
 
     /// Boots all of a deployment's node slots that are down.
-    pub(crate) async fn restart_all(&self, site: &Deployment, after: Duration) -> Result<(), Violation> {
+    pub(crate) async fn restart_all(&self, site: &Deployment, after: Duration) -> Checked {
         try_join_all(site.seats.iter().map(|node_slot| self.restart(site, node_slot, after)))
             .await
             .map(|_| ())
     }
 
     /// Heals all faults: restores network paths, disks and stores, and resumes or restarts all machines.
-    pub async fn heal_faults(&self) -> Result<(), Violation> {
+    pub async fn heal_faults(&self) -> Checked {
         self.world.heal_all();
         self.world.resume_all();
         self.resume_readers();

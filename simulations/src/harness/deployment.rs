@@ -13,7 +13,7 @@ use crate::plan;
 use crate::world::World;
 use crate::world::disk::SimDisk;
 use crate::world::machine::{Hardware, MachineId};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors::node::Node;
 use actors_channel::config::Config;
 use actors_store::{LogId, Store};
@@ -199,7 +199,7 @@ impl Deployment {
     }
 
     /// Reads a whole log from the store.
-    pub async fn read(&self, log: &LogId) -> Result<Vec<Event>, Violation> {
+    pub async fn read(&self, log: &LogId) -> Checked<Vec<Event>> {
         let store = self.store().expect("the deployment is running");
         let (events, error) = read_all(&*store, log).await;
         match error {

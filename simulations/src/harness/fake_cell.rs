@@ -4,7 +4,7 @@
 use crate::harness::node_slot::NodeSlot;
 use crate::invariants::{cluster_recovery, one_owner};
 use crate::world::World;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use cluster::host::Host;
 use cluster::node::{BootId, Node as Me, NodeId};
 use cluster::ownership::claims::Claim;
@@ -156,7 +156,7 @@ fn observe_owner(owner: &Owner, me: &Me, peers: &PeerView) -> (OwnerStatus, bool
 
 /// Checks that a forced claim does not target an owner whose incarnation is up, and that only the owner hands a slot
 /// over.
-fn check_claim(me: &Me, from: &Owner, peers: &PeerView, is_forced: bool) -> Result<(), Violation> {
+fn check_claim(me: &Me, from: &Owner, peers: &PeerView, is_forced: bool) -> Checked {
     let is_up = peers.up.get(&from.node.id) == Some(&from.node.boot);
     let is_fair = if is_forced { !is_up } else { *from.node == *me };
     one_owner::INVARIANT
@@ -164,7 +164,7 @@ fn check_claim(me: &Me, from: &Owner, peers: &PeerView, is_forced: bool) -> Resu
 }
 
 /// Checks that every slot ends up owned by a running node.
-pub fn settled(fake_table: &FakeSlotTable, seats: &[&NodeSlot]) -> Result<(), Violation> {
+pub fn settled(fake_table: &FakeSlotTable, seats: &[&NodeSlot]) -> Checked {
     // Links do not rediscover a node that has moved to another machine.
     if seats.is_empty() || seats.iter().any(|node_slot| node_slot.has_moved()) {
         return Ok(());

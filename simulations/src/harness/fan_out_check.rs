@@ -7,7 +7,7 @@ use crate::clients::WELCOMES;
 use crate::invariants::{availability, bounds, cell_isolation, fan_out};
 use crate::plan::Device;
 use crate::world::machine::MachineId;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_channel::router::Router;
 use actors_context::Context;
 use actors_model::command::{Command, Operation};
@@ -20,7 +20,7 @@ use std::{collections::BTreeSet, time::Duration};
 const ARRIVES_WITHIN: Duration = Duration::from_millis(200);
 
 /// Writes a system event to every conversation after all clients have left.
-pub async fn write_without_subscribers(harness: &Harness) -> Result<(), Violation> {
+pub async fn write_without_subscribers(harness: &Harness) -> Checked {
     let posts = all_channels(harness)
         .map(|(tenant, channel)| set_topic(harness, tenant, channel, "is anybody there"));
     let posts = try_join_all(posts.collect::<Vec<_>>()).await?;
@@ -35,7 +35,7 @@ pub async fn write_without_subscribers(harness: &Harness) -> Result<(), Violatio
 }
 
 /// Writes a system event to each conversation in turn while all clients are subscribed, and checks its copies.
-pub async fn check_with_subscribers(harness: &Harness) -> Result<(), Violation> {
+pub async fn check_with_subscribers(harness: &Harness) -> Checked {
     let (world, gauges) = (&harness.world, harness.world.metrics());
     let counts = || {
         [gauges.sum("waggle_fanout_copies_total"), gauges.sum("waggle_events_total"), world.counted(WELCOMES)]
@@ -70,7 +70,7 @@ fn check_crossings(
     (tenant, channel): (&Tenant, &ConversationId),
     crossed: &cell_isolation::Crossings,
     listening: &BTreeSet<MachineId>,
-) -> Result<(), Violation> {
+) -> Checked {
     let (site, table) =
         (harness.deployment_of(tenant.number), context(harness, tenant).router.table().now().clone());
     let cells = site.cells();
@@ -91,11 +91,7 @@ fn connected(harness: &Harness, handle: &ClientHandle) -> BTreeSet<MachineId> {
 
 /// Returns the nodes to which a conversation's members have a socket. A leftover earlier connection counts too, because
 /// it may have any subscriptions.
-async fn nodes_with_members(
-    harness: &Harness,
-    tenant: &Tenant,
-    name: &str,
-) -> Result<BTreeSet<MachineId>, Violation> {
+async fn nodes_with_members(harness: &Harness, tenant: &Tenant, name: &str) -> Checked<BTreeSet<MachineId>> {
     let mut nodes = BTreeSet::new();
     for (handle, client) in harness.places.iter().zip(&harness.plan.clients) {
         if handle.tenant == tenant.number && client.device != Device::Web {
@@ -142,7 +138,7 @@ async fn set_topic(
     tenant: &Tenant,
     channel: &ConversationId,
     topic: &str,
-) -> Result<u64, Violation> {
+) -> Checked<u64> {
     let topic = Operation::SetTopic { topic: topic.into() };
     let done = context(harness, tenant).execute(tenant.log(channel), Command::system("", topic)).await;
     done.map(|done| done.seq).map_err(|refusal| availability::failed("cannot set a topic", refusal))

@@ -8,7 +8,7 @@ use crate::harness::node_slot::NodeSlot;
 use crate::invariants::cluster_recovery;
 use crate::world::World;
 use crate::world::links::SimLinks;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use bytes::Bytes;
 use cluster::host::Host;
 use cluster::node::{Node as Me, NodeId};
@@ -96,18 +96,14 @@ impl StandaloneGossip {
 
 /// Waits until every node knows the current incarnation of all others and every fake slot has a running owner. Fails on
 /// timeout.
-pub async fn check(
-    world: &World,
-    sites: &[Arc<Deployment>],
-    fake_table: &FakeSlotTable,
-) -> Result<(), Violation> {
+pub async fn check(world: &World, sites: &[Arc<Deployment>], fake_table: &FakeSlotTable) -> Checked {
     let alone: Vec<&NodeSlot> =
         sites.iter().filter(|site| !site.is_cell()).map(|site| &**site.first()).collect();
     let check = || check_incarnations(world, &alone).and_then(|()| fake_cell::settled(fake_table, &alone));
     world.deadline(CONVERGENCE_TIMEOUT, HEARTBEAT_INTERVAL).until(&check).await
 }
 
-fn check_incarnations(world: &World, seats: &[&NodeSlot]) -> Result<(), Violation> {
+fn check_incarnations(world: &World, seats: &[&NodeSlot]) -> Checked {
     for member in seats {
         let gossip = member.gossip().expect("all deployments are running at the end");
         let received = gossip.0.lock();

@@ -3,7 +3,7 @@
 use crate::harness::Harness;
 use crate::harness::deployment::Deployment;
 use crate::invariants::{availability, scheduled_messages};
-use crate::world::report::Violation;
+use crate::world::report::{Checked, Violation};
 use actors_model::command::{Command, Operation};
 use actors_store::{LogId, READ_ROWS_MAX};
 use proto::{refusal::Refusal, ts::Micros, v1::ItemKind};
@@ -13,14 +13,14 @@ use std::time::Duration;
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Returns a deployment's logs that have a pending timer, each with its due time. Empty while the deployment is down.
-async fn pending_timers(site: &Deployment) -> Result<Vec<(LogId, Micros)>, Violation> {
+async fn pending_timers(site: &Deployment) -> Checked<Vec<(LogId, Micros)>> {
     let Some(store) = site.store() else { return Ok(Vec::new()) };
     let listed = store.all_due(None, READ_ROWS_MAX).await;
     Ok(listed.map_err(|error| availability::failed("cannot read pending timers", error))?.rows)
 }
 
 /// Returns the logs that have a timer overdue by their owner's clock.
-pub async fn overdue(harness: &Harness) -> Result<Vec<String>, Violation> {
+pub async fn overdue(harness: &Harness) -> Checked<Vec<String>> {
     let mut late = Vec::new();
     for site in &harness.sites {
         let now = site
@@ -40,7 +40,7 @@ pub fn overdue_violation(overdue: &[String]) -> Violation {
 }
 
 /// Cancels all scheduled messages so that the logs become idle. Returns the number cancelled.
-pub async fn cancel_all(harness: &Harness) -> Result<usize, Violation> {
+pub async fn cancel_all(harness: &Harness) -> Checked<usize> {
     let mut called_off = 0;
     for site in &harness.sites {
         for (log, _) in pending_timers(site).await? {

@@ -8,7 +8,7 @@ use crate::world::disk::{POWER_LOSS_MODES, SimDisk};
 use crate::world::hooked_store::HookedStore;
 use crate::world::machine::{Crash, MachineId};
 use crate::world::partitions;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_store::Store;
 use cells_store_redb::{OpenError, RedbStore, StorageConfig};
 use cluster::host::{Entropy, Host};
@@ -65,7 +65,7 @@ impl SimStore {
     }
 
     /// Opens the engine for a node, on the node's machine or on the store's own, where it may already be open.
-    pub fn open_for(&self, node: &Host, machine: MachineId) -> Result<FaultyStore, Violation> {
+    pub fn open_for(&self, node: &Host, machine: MachineId) -> Checked<FaultyStore> {
         let Some(own) = self.machine else {
             let engine = self.open_at(node, machine)?;
             return Ok(self.with_faults(engine, node.clone(), None));
@@ -83,14 +83,14 @@ impl SimStore {
     }
 
     /// Opens the engine on a freshly booted machine, to serve nodes over links.
-    pub fn open_to_serve(&self, host: &Host, machine: MachineId) -> Result<FaultyStore, Violation> {
+    pub fn open_to_serve(&self, host: &Host, machine: MachineId) -> Checked<FaultyStore> {
         *self.open.lock() = None;
         let engine = self.open_at(host, machine)?;
         *self.open.lock() = Some((host.clone(), engine.clone()));
         Ok(self.with_faults(engine, host.clone(), None))
     }
 
-    fn open_at(&self, host: &Host, machine: MachineId) -> Result<RedbStore, Violation> {
+    fn open_at(&self, host: &Host, machine: MachineId) -> Checked<RedbStore> {
         self.disk_at_crash(machine);
         let config = StorageConfig { cache_bytes: CACHE_BYTES, ..StorageConfig::default() };
         let broken = |error: OpenError| availability::failed("cannot open the store", error);

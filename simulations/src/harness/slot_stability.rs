@@ -5,7 +5,7 @@ use crate::harness::deployment::Deployment;
 use crate::harness::tenant::log_name;
 use crate::invariants::{cluster_recovery, one_owner};
 use crate::world::World;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors::node::Node;
 use actors_channel::router::Router;
 use cluster::ownership::fence::HOLD_MIN;
@@ -35,7 +35,7 @@ fn owners(table: &SlotTable) -> Owners {
 }
 
 /// Returns the owners, if all nodes of the cluster agree on them and all of them are running.
-fn agreed(site: &Deployment) -> Result<Owners, Violation> {
+fn agreed(site: &Deployment) -> Checked<Owners> {
     let nodes: Vec<Node> = site.nodes().filter_map(|node_slot| node_slot.node()).collect();
     let incarnations: Vec<(String, u64)> =
         nodes.iter().map(|node| (node.me.id.to_string(), node.me.boot.0)).collect();
@@ -53,7 +53,7 @@ fn agreed(site: &Deployment) -> Result<Owners, Violation> {
 }
 
 /// Waits until the cluster's slots are stable.
-async fn wait_until_stable(world: &World, site: &Deployment) -> Result<Owners, Violation> {
+async fn wait_until_stable(world: &World, site: &Deployment) -> Checked<Owners> {
     let until = world.now() + SETTLED_WITHIN;
     let (mut since, mut last) = (world.now(), Owners::new());
     loop {
@@ -73,7 +73,7 @@ async fn wait_until_stable(world: &World, site: &Deployment) -> Result<Owners, V
 }
 
 /// Watches the slot table of each node incarnation. Returns only if one goes back to an earlier epoch.
-pub async fn watch(harness: &Harness) -> Result<(), Violation> {
+pub async fn watch(harness: &Harness) -> Checked {
     let cells = || harness.sites.iter().filter(|site| site.is_cell());
     let mut known = BTreeMap::new();
     while cells().next().is_some() {
@@ -92,7 +92,7 @@ pub async fn watch(harness: &Harness) -> Result<(), Violation> {
 }
 
 /// Checks that every cluster stabilizes, and that no log has an epoch that was never claimed.
-pub async fn check(harness: &Harness) -> Result<(), Violation> {
+pub async fn check(harness: &Harness) -> Checked {
     for site in harness.sites.iter().filter(|site| site.is_cell()) {
         let owners = wait_until_stable(&harness.world, site).await?;
         let here = |tenant: usize| Arc::ptr_eq(harness.deployment_of(tenant), site);

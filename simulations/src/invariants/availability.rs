@@ -1,7 +1,7 @@
 //! Invariant: a node with a healthy machine and store starts, recovers its data and responds.
 
 use super::Invariant;
-use crate::world::report::Violation;
+use crate::world::report::{Checked, Violation};
 use std::fmt::Display;
 
 /// The invariant's name and description.
@@ -16,6 +16,6 @@ pub fn failed(what: &str, error: impl Display) -> Violation {
 }
 
 /// Checks that a store is seeded with a first workspace exactly when it is empty.
-pub fn seeded(is_empty: bool, made: bool) -> Result<(), Violation> {
+pub fn seeded(is_empty: bool, made: bool) -> Checked {
     INVARIANT.check(is_empty == made, || format!("store empty: {is_empty}, but seeded: {made}"))
 }

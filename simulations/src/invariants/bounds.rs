@@ -3,7 +3,7 @@
 use super::Invariant;
 use crate::world::World;
 use crate::world::recorder::MetricsRecorder;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_channel::config::Config;
 
 /// The invariant's name and description.
@@ -74,7 +74,7 @@ impl Work {
 }
 
 /// Checks the peak queue lengths against their limits.
-pub fn queues(gauges: &MetricsRecorder, limits: &Config) -> Result<(), Violation> {
+pub fn queues(gauges: &MetricsRecorder, limits: &Config) -> Checked {
     let queues = [
         ("slot", limits.slot_pending_max),
         ("channel", limits.channel_pending_max),
@@ -89,14 +89,14 @@ pub fn queues(gauges: &MetricsRecorder, limits: &Config) -> Result<(), Violation
 }
 
 /// Checks a run's peak memory use.
-pub fn memory(peak_bytes: u64) -> Result<(), Violation> {
+pub fn memory(peak_bytes: u64) -> Checked {
     INVARIANT.check(peak_bytes <= MEMORY_BYTES_MAX, || {
         format!("peak memory was {} MiB, over the limit of {} MiB", peak_bytes >> 20, MEMORY_BYTES_MAX >> 20)
     })
 }
 
 /// Checks a run's store reads against its budget.
-pub fn check_reads(work: Work) -> Result<(), Violation> {
+pub fn check_reads(work: Work) -> Checked {
     let Work { visits, commands, boots, takeovers, seconds_among_others, reads } = work;
     let budget = visits * READS_PER_CONNECTION
         + commands * READS_PER_COMMAND
@@ -108,6 +108,6 @@ pub fn check_reads(work: Work) -> Result<(), Violation> {
 }
 
 /// Checks that requests for just-written events caused no store reads.
-pub fn recent_reads(reads: u64) -> Result<(), Violation> {
+pub fn recent_reads(reads: u64) -> Checked {
     INVARIANT.check(reads == 0, || format!("{reads} store reads for events that had just been written"))
 }

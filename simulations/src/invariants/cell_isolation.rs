@@ -1,7 +1,7 @@
 //! Invariant: in steady state, a workspace's messages stay in its home cell.
 
 use super::Invariant;
-use crate::world::{World, report::Violation};
+use crate::world::{World, report::Checked};
 use std::collections::BTreeMap;
 
 /// The invariant's name and description.
@@ -41,7 +41,7 @@ pub fn increase(before: &Crossings, after: &Crossings) -> Crossings {
 }
 
 /// Checks a period in which no slot moved, no workspace was spread, and all clients were in their home cells.
-pub fn check(before: &Crossings, after: &Crossings) -> Result<(), Violation> {
+pub fn check(before: &Crossings, after: &Crossings) -> Checked {
     let crossed = increase(before, after);
     INVARIANT.check(crossed.is_empty(), || format!("messages crossed between cells: {crossed:?}"))
 }

@@ -1,7 +1,7 @@
 //! Invariant: each block is in one cell, drains empty their target, and a cell's fault moves no other cell's slots.
 
 use super::Invariant;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use cluster::node::{CellId, Node};
 use cluster::ownership::slots::Slot;
 use cluster::ownership::table::Owner;
@@ -22,18 +22,18 @@ pub fn count(owners: &Owners, cell: &CellId) -> usize {
 }
 
 /// Checks that all slots have an owner.
-pub fn all_owned(owners: &Owners, slots: usize) -> Result<(), Violation> {
+pub fn all_owned(owners: &Owners, slots: usize) -> Checked {
     INVARIANT.check(owners.len() == slots, || format!("only {} slots have an owner", owners.len()))
 }
 
 /// Checks the number of slots that a cell owns.
-pub fn owns(owners: &Owners, cell: &CellId, expected: usize) -> Result<(), Violation> {
+pub fn owns(owners: &Owners, cell: &CellId, expected: usize) -> Checked {
     let owned = count(owners, cell);
     INVARIANT.check(owned == expected, || format!("{cell} owns {owned} slots instead of {expected}"))
 }
 
 /// Checks that the slots of each block are in one cell.
-pub fn blocks_are_whole(owners: &Owners) -> Result<(), Violation> {
+pub fn blocks_are_whole(owners: &Owners) -> Checked {
     let mut homes = BTreeMap::new();
     owners.iter().try_for_each(|(slot, Owner { node, .. })| {
         let home = *homes.entry(slot.block()).or_insert(&node.cell);
@@ -43,12 +43,7 @@ pub fn blocks_are_whole(owners: &Owners) -> Result<(), Violation> {
 }
 
 /// Checks that no slot of a `protected` node has changed its epoch, which it would have even if it had come back.
-pub fn unmoved(
-    cause: &str,
-    before: &Owners,
-    after: &Owners,
-    protected: impl Fn(&Node) -> bool,
-) -> Result<(), Violation> {
+pub fn unmoved(cause: &str, before: &Owners, after: &Owners, protected: impl Fn(&Node) -> bool) -> Checked {
     before.iter().filter(|(_, owner)| protected(&owner.node)).try_for_each(|(slot, owner)| {
         let now = after.get(slot);
         INVARIANT.check(now == Some(owner), || format!("{cause} moved slot {slot} from {owner:?} to {now:?}"))
@@ -56,7 +51,7 @@ pub fn unmoved(
 }
 
 /// Checks that every slot is at the same node as before, in any incarnation and epoch.
-pub fn same_nodes(before: &Owners, after: &Owners) -> Result<(), Violation> {
+pub fn same_nodes(before: &Owners, after: &Owners) -> Checked {
     before.iter().try_for_each(|(slot, Owner { node, .. })| {
         let now = after.get(slot).map(|owner| &owner.node.id);
         INVARIANT

@@ -1,7 +1,7 @@
 //! Invariant: after a partition heals, nodes communicate again and every slot has a stable, running owner.
 
 use super::Invariant;
-use crate::world::report::Violation;
+use crate::world::report::{Checked, Violation};
 use cluster::node::NodeId;
 use cluster::ownership::slots::Slot;
 use std::time::Duration;
@@ -13,14 +13,14 @@ pub const INVARIANT: Invariant = Invariant {
 };
 
 /// Checks that a node's last message from another node came from that node's current incarnation.
-pub fn knows_incarnation(node: &str, other: &str, boot: u64, current: Option<u64>) -> Result<(), Violation> {
+pub fn knows_incarnation(node: &str, other: &str, boot: u64, current: Option<u64>) -> Checked {
     INVARIANT.check(Some(boot) == current, || {
         format!("{node} last saw incarnation {boot:x} of {other}, whose current incarnation is {current:x?}")
     })
 }
 
 /// Checks that running nodes own all `played` slots. `owned` holds the count for each node.
-pub fn settled(owned: &[usize], played: usize) -> Result<(), Violation> {
+pub fn settled(owned: &[usize], played: usize) -> Checked {
     INVARIANT.check(owned.iter().sum::<usize>() == played, || {
         format!("running nodes own {owned:?} of {played} slots")
     })
@@ -28,7 +28,7 @@ pub fn settled(owned: &[usize], played: usize) -> Result<(), Violation> {
 
 /// Checks that a node agrees with its cluster's first node on all slot owners. `other` is a slot on which they
 /// disagree.
-pub fn agree(node: &str, other: Option<(Slot, String)>) -> Result<(), Violation> {
+pub fn agree(node: &str, other: Option<(Slot, String)>) -> Checked {
     INVARIANT.check(other.is_none(), || format!("{node} disagrees about the owner of a slot: {other:?}"))
 }
 

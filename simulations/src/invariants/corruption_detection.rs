@@ -1,7 +1,7 @@
 //! Invariant: corrupt bytes on disk are reported as corruption and never served as valid events.
 
 use super::Invariant;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use proto::v1::Event;
 
 /// The invariant's name and description.
@@ -11,7 +11,7 @@ pub const INVARIANT: Invariant = Invariant {
 };
 
 /// Checks that the events returned by a corrupt store are a prefix of the original log.
-pub fn check_prefix(channel: &str, was: &[Event], answered: &[Event]) -> Result<(), Violation> {
+pub fn check_prefix(channel: &str, was: &[Event], answered: &[Event]) -> Checked {
     for (at, event) in answered.iter().enumerate() {
         INVARIANT.check(was.get(at) == Some(event), || {
             let missing = if event.seq > at as u64 + 1 {

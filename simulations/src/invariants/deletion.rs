@@ -4,7 +4,7 @@ use super::Invariant;
 use crate::oracle::history::History;
 use crate::oracle::logs::target_message;
 use crate::oracle::{Logs, logs};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use proto::v1::{Event, event::Body};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,12 +17,7 @@ pub const INVARIANT: Invariant = Invariant {
 
 /// Checks that events requested after a deletion was acknowledged do not contain the deleted content. This applies to
 /// pages and to everything that a new connection receives.
-pub fn events(
-    history: &History,
-    channel: &str,
-    requested_at: Duration,
-    events: &[Event],
-) -> Result<(), Violation> {
+pub fn events(history: &History, channel: &str, requested_at: Duration, events: &[Event]) -> Checked {
     let Some(deleted) = history.deleted.get(channel) else { return Ok(()) };
     for event in events {
         let Some(us) = target_message(event) else { continue };
@@ -37,7 +32,7 @@ pub fn events(
 
 /// Checks that each log redacts the content of the deleted messages, and holds only the last version of the others.
 /// Their posts and last edits must have it.
-pub fn check(logs: &Logs) -> Result<(), Violation> {
+pub fn check(logs: &Logs) -> Checked {
     for (channel, events) in logs.iter() {
         let deleted: BTreeSet<u64> = events
             .iter()

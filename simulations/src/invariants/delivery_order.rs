@@ -4,7 +4,7 @@ use super::Invariant;
 use super::members_only::MembershipRanges;
 use crate::oracle::Logs;
 use crate::oracle::history::{Deliveries, History};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use proto::v1::Page;
 
 /// The invariant's name and description.
@@ -15,7 +15,7 @@ pub const INVARIANT: Invariant = Invariant {
 
 /// Checks the next event of a channel. A channel joined while connected must start with the join, which is checked
 /// against the log at the end.
-pub fn next(client: usize, channel: &str, shown: &mut Deliveries, seq: u64) -> Result<(), Violation> {
+pub fn next(client: usize, channel: &str, shown: &mut Deliveries, seq: u64) -> Checked {
     if !shown.has_begun() {
         shown.unannounced = true;
         shown.start_run(seq.saturating_sub(1));
@@ -29,7 +29,7 @@ pub fn next(client: usize, channel: &str, shown: &mut Deliveries, seq: u64) -> R
 
 /// Checks that a subscription resumes from the client's cursor. It may skip ahead only to a rejoin, which is checked
 /// against the log at the end.
-pub fn resumed(client: usize, channel: &str, shown: &mut Deliveries, from: u64) -> Result<(), Violation> {
+pub fn resumed(client: usize, channel: &str, shown: &mut Deliveries, from: u64) -> Checked {
     if from > shown.last() || !shown.has_begun() {
         shown.start_run(from);
     }
@@ -39,7 +39,7 @@ pub fn resumed(client: usize, channel: &str, shown: &mut Deliveries, from: u64) 
 }
 
 /// Checks that a page is a gapless range within its log.
-pub fn page(channel: &str, page: &Page) -> Result<(), Violation> {
+pub fn page(channel: &str, page: &Page) -> Checked {
     let dense = page.events.windows(2).all(|two| two[0].seq + 1 == two[1].seq);
     let within = page.events.last().is_none_or(|event| event.seq <= page.tail);
     INVARIANT.check(dense && within, || {
@@ -49,7 +49,7 @@ pub fn page(channel: &str, page: &Page) -> Result<(), Violation> {
 }
 
 /// Checks that every run starts with a join by its user, except a first run that a welcome frame announced.
-pub fn check(history: &History, logs: &Logs, user_of: &dyn Fn(usize) -> String) -> Result<(), Violation> {
+pub fn check(history: &History, logs: &Logs, user_of: &dyn Fn(usize) -> String) -> Checked {
     for (client, channels) in &history.shown {
         let user = user_of(*client);
         for (channel, shown) in channels {

@@ -4,7 +4,7 @@ use super::Invariant;
 use crate::oracle::history::{Command, History, RTM_POST};
 use crate::oracle::logs::EventsByKey;
 use crate::oracle::{Logs, logs};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use proto::v1::Event;
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ pub const INVARIANT: Invariant = Invariant {
 };
 
 /// Checks that all events stored before a total power loss are unchanged after it.
-pub fn check_preserved(before: &Logs, after: &Logs) -> Result<(), Violation> {
+pub fn check_preserved(before: &Logs, after: &Logs) -> Checked {
     for (channel, events) in before.iter() {
         let left = after.of(channel);
         INVARIANT.check(left.get(..events.len()) == Some(events), || {
@@ -46,7 +46,7 @@ pub fn event_of<'a>(
 }
 
 /// Checks that every acknowledged command is in the log at its acknowledged position, which no other command shares.
-pub fn check(history: &History, logs: &Logs) -> Result<(), Violation> {
+pub fn check(history: &History, logs: &Logs) -> Checked {
     let (keyed, mut taken) = (logs.by_key(), BTreeSet::new());
     for (key, command) in &history.commands {
         let Some((position, _)) = &command.acked else { continue };

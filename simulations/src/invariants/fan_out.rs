@@ -3,7 +3,7 @@
 
 use super::Invariant;
 use super::cell_isolation::Crossings;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use std::ops::RangeInclusive;
 
 /// The invariant's name and description.
@@ -14,14 +14,14 @@ pub const INVARIANT: Invariant = Invariant {
 };
 
 /// Checks that each event was copied to at most `gateways` gateways.
-pub fn at_most(copies: u64, events: u64, gateways: usize) -> Result<(), Violation> {
+pub fn at_most(copies: u64, events: u64, gateways: usize) -> Checked {
     INVARIANT.check(copies <= events * gateways as u64, || {
         format!("{copies} copies of {events} events, with at most {gateways} gateways per event")
     })
 }
 
 /// Checks the copies of one event against the number of nodes that have subscribers.
-pub fn one_each(copies: u64, listening: RangeInclusive<usize>) -> Result<(), Violation> {
+pub fn one_each(copies: u64, listening: RangeInclusive<usize>) -> Checked {
     let is_right = usize::try_from(copies).is_ok_and(|copies| listening.contains(&copies));
     INVARIANT
         .check(is_right, || format!("{copies} copies of an event with subscribers on {listening:?} nodes"))
@@ -29,12 +29,7 @@ pub fn one_each(copies: u64, listening: RangeInclusive<usize>) -> Result<(), Vio
 
 /// Checks the copies that crossed between cells for `events` events of an owner in the cell `home`. `listening` are the
 /// cells with subscribers.
-pub fn one_per_cell(
-    crossed: &Crossings,
-    events: u64,
-    home: &str,
-    listening: &[&str],
-) -> Result<(), Violation> {
+pub fn one_per_cell(crossed: &Crossings, events: u64, home: &str, listening: &[&str]) -> Checked {
     let others = listening.iter().filter(|cell| **cell != home);
     let expected: Crossings = others.map(|cell| ((home.to_owned(), (*cell).to_owned()), events)).collect();
     INVARIANT.check(*crossed == expected, || {
@@ -44,7 +39,7 @@ pub fn one_per_cell(
 
 /// Checks how often `events` events were published, received from the bus and sent on links, against the numbers that
 /// are expected for each event.
-pub(crate) fn one_path_each(events: u64, copies: [u64; 3], each: [usize; 3]) -> Result<(), Violation> {
+pub(crate) fn one_path_each(events: u64, copies: [u64; 3], each: [usize; 3]) -> Checked {
     INVARIANT.check(copies == each.map(|each| each as u64 * events), || {
         format!(
             "{events} events were published, received and sent {copies:?} times, instead of {each:?} each"
@@ -53,6 +48,6 @@ pub(crate) fn one_path_each(events: u64, copies: [u64; 3], each: [usize; 3]) -> 
 }
 
 /// Checks that messages posted after all clients left were not copied.
-pub fn none_without_subscribers(copies: u64) -> Result<(), Violation> {
+pub fn none_without_subscribers(copies: u64) -> Checked {
     INVARIANT.check(copies == 0, || format!("{copies} copies were made of messages that had no subscribers"))
 }

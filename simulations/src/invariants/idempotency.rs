@@ -3,7 +3,7 @@
 use super::Invariant;
 use crate::oracle::Logs;
 use crate::oracle::history::AckPosition;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use std::collections::BTreeMap;
 
 /// The invariant's name and description.
@@ -13,7 +13,7 @@ pub const INVARIANT: Invariant = Invariant {
 };
 
 /// Checks that a repeated acknowledgement gives the same position as the first.
-pub fn same_position(key: &str, first: &AckPosition, second: &AckPosition) -> Result<(), Violation> {
+pub fn same_position(key: &str, first: &AckPosition, second: &AckPosition) -> Checked {
     let same_seq = first.seq.is_none() || second.seq.is_none() || first.seq == second.seq;
     INVARIANT.check(first.us == second.us && same_seq, || {
         format!("key {key} was acknowledged at {first:?} and then at {second:?}")
@@ -22,7 +22,7 @@ pub fn same_position(key: &str, first: &AckPosition, second: &AckPosition) -> Re
 
 /// Checks that a user's key occurs only once per workspace, and a server key only once per log. Server keys identify
 /// the causing event, so the same one may appear in many logs.
-pub fn check(logs: &Logs) -> Result<(), Violation> {
+pub fn check(logs: &Logs) -> Checked {
     let mut keys = BTreeMap::new();
     for (channel, events) in logs.iter() {
         let workspace = channel.split('/').next().unwrap_or_default();

@@ -3,7 +3,7 @@
 use super::Invariant;
 use crate::oracle::Logs;
 use crate::oracle::history::History;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 
 /// The invariant's name and description.
 pub const INVARIANT: Invariant = Invariant {
@@ -12,7 +12,7 @@ pub const INVARIANT: Invariant = Invariant {
 };
 
 /// Checks that every event delivered live or in a page matches the log.
-pub fn check(history: &History, logs: &Logs) -> Result<(), Violation> {
+pub fn check(history: &History, logs: &Logs) -> Checked {
     for (client, channels) in &history.shown {
         for (channel, shown) in channels {
             for run in &shown.runs {

@@ -3,7 +3,7 @@
 use super::{Invariant, durability};
 use crate::oracle::Logs;
 use crate::oracle::history::History;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use std::{collections::BTreeMap, time::Duration};
 
 /// The invariant's name and description.
@@ -15,7 +15,7 @@ pub const INVARIANT: Invariant = Invariant {
 /// Checks that appends are linearizable. The log gives the order, so one backward pass suffices, tracking the earliest
 /// ack among later events. A retry may have been applied at any time after its first attempt. An unacknowledged command
 /// must not precede one that was acknowledged before it was sent.
-pub fn check(history: &History, logs: &Logs) -> Result<(), Violation> {
+pub fn check(history: &History, logs: &Logs) -> Checked {
     let (keyed, mut by_channel) = (logs.by_key(), BTreeMap::<&str, Vec<_>>::new());
     for (key, command) in &history.commands {
         if let Some((channel, event)) = durability::event_of(logs, &keyed, key, command) {

@@ -1,7 +1,7 @@
 //! Invariant: a log has no gaps, its timestamps increase, and a replaced owner never appends to it.
 
 use super::Invariant;
-use crate::{oracle::Logs, world::report::Violation};
+use crate::{oracle::Logs, world::report::Checked};
 
 /// The invariant's name and description.
 pub const INVARIANT: Invariant = Invariant {
@@ -10,7 +10,7 @@ pub const INVARIANT: Invariant = Invariant {
 };
 
 /// Checks that each log has consecutive seqs, increasing timestamps and non-decreasing epochs.
-pub fn check(logs: &Logs) -> Result<(), Violation> {
+pub fn check(logs: &Logs) -> Checked {
     for (channel, events) in logs.iter() {
         let (mut us, mut epoch) = (0, 0);
         for (seq, event) in (1..).zip(events) {

@@ -3,7 +3,7 @@
 use super::Invariant;
 use crate::oracle::Logs;
 use crate::oracle::history::{History, RtmDelivery};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use proto::v1::{ConversationKind, Event, event::Body};
 use std::collections::BTreeMap;
 
@@ -60,7 +60,7 @@ fn is_private(log: &[Event]) -> bool {
 }
 
 /// Checks that no client received an event from a time when its user was not a member.
-pub fn check(history: &History, logs: &Logs, user_of: &dyn Fn(usize) -> String) -> Result<(), Violation> {
+pub fn check(history: &History, logs: &Logs, user_of: &dyn Fn(usize) -> String) -> Checked {
     for (client, channels) in &history.shown {
         let user = user_of(*client);
         for (channel, shown) in channels {

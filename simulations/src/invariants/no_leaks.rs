@@ -1,7 +1,7 @@
 //! Invariant: no actor, session or connection outlives its client or node.
 
 use super::Invariant;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use std::collections::BTreeMap;
 
 /// The invariant's name and description.
@@ -11,7 +11,7 @@ pub const INVARIANT: Invariant = Invariant {
 };
 
 /// Checks that healthy nodes have no sessions left after all clients have disconnected.
-pub fn after_all_left(sessions: usize, tasks: &[BTreeMap<&str, usize>]) -> Result<(), Violation> {
+pub fn after_all_left(sessions: usize, tasks: &[BTreeMap<&str, usize>]) -> Checked {
     INVARIANT.check(sessions == 0, || {
         format!("{sessions} sessions remain after all clients disconnected; tasks per node: {tasks:?}")
     })
@@ -19,7 +19,7 @@ pub fn after_all_left(sessions: usize, tasks: &[BTreeMap<&str, usize>]) -> Resul
 
 /// Checks that no actors remain after all machines lost power. The registry is process-wide, so a process can run only
 /// one simulation with actors.
-pub fn after_power_loss() -> Result<(), Violation> {
+pub fn after_power_loss() -> Checked {
     let left = ractor::registry::get_all_pids().len();
     INVARIANT.check(left == 0, || format!("{left} actors outlived their nodes"))
 }

@@ -3,7 +3,7 @@
 use super::{Invariant, scheduled_messages};
 use crate::oracle::history::{History, RtmDelivery};
 use crate::oracle::{Logs, logs};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use proto::v1::{Event, event::Body};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -22,7 +22,7 @@ pub const INVARIANT: Invariant = Invariant {
 
 /// Checks that every delivered event is in the log, and that every logged event with a client key was sent with the
 /// same text.
-pub fn check(history: &History, logs: &Logs) -> Result<(), Violation> {
+pub fn check(history: &History, logs: &Logs) -> Checked {
     for (client, channels) in &history.shown {
         for (channel, shown) in channels {
             INVARIANT.check(shown.last() <= logs.tail(channel), || {
@@ -87,7 +87,7 @@ pub fn check(history: &History, logs: &Logs) -> Result<(), Violation> {
 
 /// Checks that a Web API history page contains only text that was sent to this channel. System messages, which have a
 /// subtype, and messages from setup are exempt.
-pub fn history(history: &History, client: usize, channel: &str, messages: &[Value]) -> Result<(), Violation> {
+pub fn history(history: &History, client: usize, channel: &str, messages: &[Value]) -> Checked {
     let plain = messages.iter().filter(|message| message["subtype"].is_null());
     let texts: Vec<&str> = plain.filter_map(|message| message["text"].as_str()).collect();
     let sent_hashes: BTreeSet<u64> = if texts.is_empty() {

@@ -2,7 +2,7 @@
 
 use super::Invariant;
 use crate::oracle::history::History;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use std::time::Duration;
 
 /// The invariant's name and description.
@@ -16,12 +16,7 @@ pub const INVARIANT: Invariant = Invariant {
 pub const STALE_MAX: Duration = Duration::from_millis(2_100);
 
 /// Checks that a tail requested after an acknowledgement includes the acknowledged seq.
-pub fn readable(
-    history: &History,
-    channel: &str,
-    requested_at: Duration,
-    tail: u64,
-) -> Result<(), Violation> {
+pub fn readable(history: &History, channel: &str, requested_at: Duration, tail: u64) -> Checked {
     let acked =
         history.commands.values().filter(|command| command.channel == channel).filter_map(|command| {
             let (position, acked_at) = command.acked.as_ref()?;

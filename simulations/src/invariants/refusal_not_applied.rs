@@ -3,7 +3,7 @@
 use super::Invariant;
 use crate::oracle::Logs;
 use crate::oracle::history::History;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 
 /// The invariant's name and description.
 pub const INVARIANT: Invariant = Invariant {
@@ -12,7 +12,7 @@ pub const INVARIANT: Invariant = Invariant {
 };
 
 /// Checks that no log contains a command that was refused as not applied and was not retried.
-pub fn check(history: &History, logs: &Logs) -> Result<(), Violation> {
+pub fn check(history: &History, logs: &Logs) -> Checked {
     let stored = logs.by_key();
     for (key, command) in &history.commands {
         let Some((code, false)) = &command.given_up else { continue };

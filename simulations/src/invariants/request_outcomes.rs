@@ -2,7 +2,7 @@
 //! error.
 
 use super::Invariant;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 
 /// The invariant's name and description.
 pub const INVARIANT: Invariant = Invariant {
@@ -33,7 +33,7 @@ const MEMBERSHIP_ERRORS: [&str; 2] = ["not_in_channel", "channel_not_found"];
 
 /// Checks that a final refusal is justified. `moves` is true if the user's membership in the channel may change.
 /// `plain` is true for a post that does not depend on another message.
-pub fn refused(client: usize, kind: &str, code: &str, moves: bool, plain: bool) -> Result<(), Violation> {
+pub fn refused(client: usize, kind: &str, code: &str, moves: bool, plain: bool) -> Checked {
     let justified = (!plain && RACE_ERRORS.contains(&code)) || (moves && MEMBERSHIP_ERRORS.contains(&code));
     INVARIANT.check(justified, || format!("client {client}: a {kind} was refused with {code}"))
 }
@@ -54,7 +54,7 @@ pub fn called(
     due: ExpectedResponse,
     code: Option<&str>,
     moves: bool,
-) -> Result<(), Violation> {
+) -> Checked {
     let justified = match (due, code) {
         (_, Some(code)) if moves && MEMBERSHIP_ERRORS.contains(&code) => true,
         (ExpectedResponse::Answer(errors), code) => code.is_none_or(|code| errors.contains(&code)),

@@ -1,7 +1,7 @@
 //! Invariant: a revoked token cannot open a connection, and its existing connections close within five seconds.
 
 use super::Invariant;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use std::time::Duration;
 
 /// The invariant's name and description.
@@ -15,7 +15,7 @@ pub const WITHIN: Duration = Duration::from_secs(5);
 
 /// Checks that a connection accepted with a revoked token was requested before the revocation. Both arguments are
 /// simulation times.
-pub fn opened(client: usize, revoked: Duration, requested_at: Duration) -> Result<(), Violation> {
+pub fn opened(client: usize, revoked: Duration, requested_at: Duration) -> Checked {
     INVARIANT.check(requested_at <= revoked, || {
         format!("client {client} was accepted at {requested_at:?} with a token revoked at {revoked:?}")
     })
@@ -23,7 +23,7 @@ pub fn opened(client: usize, revoked: Duration, requested_at: Duration) -> Resul
 
 /// Checks that an event delivered to a connection with a revoked token was sent within the grace period. Both arguments
 /// are simulation times.
-pub fn delivered(client: usize, revoked: Duration, sent_at: Duration) -> Result<(), Violation> {
+pub fn delivered(client: usize, revoked: Duration, sent_at: Duration) -> Checked {
     INVARIANT.check(sent_at <= revoked + WITHIN, || {
         format!("client {client} received an event sent at {sent_at:?} with a token revoked at {revoked:?}")
     })

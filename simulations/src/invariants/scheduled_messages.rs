@@ -3,7 +3,7 @@
 use super::Invariant;
 use crate::oracle::history::{History, ScheduledMessage};
 use crate::oracle::{Logs, logs};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_model::follow_ups;
 use actors_store::LogId;
 use proto::{
@@ -50,7 +50,7 @@ fn settled(events: &[Event], seq: u64) -> Option<bool> {
 
 /// Checks that every due message was posted once and only in its channel, unless it was refused there. Also checks that
 /// the logs match the responses that authors received.
-pub fn check(history: &History, logs: &Logs) -> Result<(), Violation> {
+pub fn check(history: &History, logs: &Logs) -> Checked {
     for (log, events) in logs.iter() {
         for event in events {
             let Some(((id, message), key)) = due_message(event).zip(key(log, event)) else { continue };
@@ -82,7 +82,7 @@ pub fn check(history: &History, logs: &Logs) -> Result<(), Violation> {
 }
 
 /// Checks one scheduled message against the responses that its author received.
-fn check_acknowledged(logs: &Logs, log: &str, id: &str, message: &ScheduledMessage) -> Result<(), Violation> {
+fn check_acknowledged(logs: &Logs, log: &str, id: &str, message: &ScheduledMessage) -> Checked {
     let events = logs.of(log);
     let is_stored = |event: &Event| matches!(&event.body, Some(Body::ItemKept(kept)) if kept.id == id);
     INVARIANT

@@ -1,7 +1,7 @@
 //! Invariant: a new command is sequenced after the previous one from its connection to that conversation, acked or not.
 
 use super::Invariant;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use std::collections::BTreeMap;
 
 /// The invariant's name and description.
@@ -31,7 +31,7 @@ impl SendOrder {
     }
 
     /// Records the ack of a command's last attempt, and checks that `seq` lies between those of the adjacent commands.
-    pub fn acked(&mut self, channel: &str, id: u64, seq: u64) -> Result<(), Violation> {
+    pub fn acked(&mut self, channel: &str, id: u64, seq: u64) -> Checked {
         let Some(tries) = self.0.get_mut(channel) else { return Ok(()) };
         let Some(at) = tries.iter().rposition(|one| one.id == id) else { return Ok(()) };
         tries[at].seq = seq;

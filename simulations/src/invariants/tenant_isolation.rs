@@ -2,7 +2,7 @@
 
 use super::Invariant;
 use crate::oracle::history::History;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 
 /// The invariant's name and description.
 pub const INVARIANT: Invariant =
@@ -15,7 +15,7 @@ pub fn tag(workspace: usize) -> String {
 
 /// Checks that a user reported as typing did type in that workspace's channel. All workspaces use the same user and
 /// channel IDs, so an indicator from another workspace would otherwise look valid.
-pub fn typing(history: &History, client: usize, channel: &str, user: &str) -> Result<(), Violation> {
+pub fn typing(history: &History, client: usize, channel: &str, user: &str) -> Checked {
     let typed = history.typed.contains(&(channel.to_owned(), user.to_owned()));
     INVARIANT.check(typed, || {
         format!("client {client} received a typing indicator for {user} in {channel} that was never sent")
@@ -23,7 +23,7 @@ pub fn typing(history: &History, client: usize, channel: &str, user: &str) -> Re
 }
 
 /// Checks that the bytes received on a connection contain no tag of another workspace.
-pub fn check_bytes(client: usize, workspace: usize, bytes: &[u8]) -> Result<(), Violation> {
+pub fn check_bytes(client: usize, workspace: usize, bytes: &[u8]) -> Checked {
     let own = workspace.to_string();
     let after_zz =
         bytes.windows(2).enumerate().filter(|(_, two)| two == b"zz").map(|(at, _)| &bytes[at + 2..]);

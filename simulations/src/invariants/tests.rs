@@ -12,7 +12,7 @@ mod views;
 use super::{
     ALL, Invariant, access_rules, audiences, convergence, erasure, liveness, reached_surfaces, responsiveness,
 };
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use sample_run::{C1, C2, SampleRun};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,19 +23,19 @@ struct Case {
     /// A description of the corruption.
     description: &'static str,
     /// Applies the corruption. An immediate violation is the case's result; otherwise the end-of-run checks decide.
-    corrupt: fn(&mut SampleRun) -> Result<(), Violation>,
+    corrupt: fn(&mut SampleRun) -> Checked,
 }
 
 const fn case(
     invariant: &'static Invariant,
     how: &'static str,
-    corrupt: fn(&mut SampleRun) -> Result<(), Violation>,
+    corrupt: fn(&mut SampleRun) -> Checked,
 ) -> Case {
     Case { invariant, description: how, corrupt }
 }
 
 impl Case {
-    fn run(&self) -> Result<(), Violation> {
+    fn run(&self) -> Checked {
         let mut sample = SampleRun::valid();
         (self.corrupt)(&mut sample)?;
         sample.check()

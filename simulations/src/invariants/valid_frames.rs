@@ -1,7 +1,7 @@
 //! Invariant: every frame sent to a client can be decoded and is not empty.
 
 use super::Invariant;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use proto::{
     frame::{self, WireForm},
     v1::ServerFrame,
@@ -15,7 +15,7 @@ pub const INVARIANT: Invariant = Invariant {
 };
 
 /// Decodes and checks a native-protocol frame.
-pub fn native(who: &str, payload: &[u8], form: WireForm) -> Result<ServerFrame, Violation> {
+pub fn native(who: &str, payload: &[u8], form: WireForm) -> Checked<ServerFrame> {
     let frame = frame::decode_server(payload, form);
     let frame =
         frame.map_err(|error| INVARIANT.violation(format!("{who} received an invalid frame: {error}")))?;
@@ -24,7 +24,7 @@ pub fn native(who: &str, payload: &[u8], form: WireForm) -> Result<ServerFrame, 
 }
 
 /// Decodes and checks an RTM frame.
-pub fn rtm(who: &str, text: &str) -> Result<Value, Violation> {
+pub fn rtm(who: &str, text: &str) -> Checked<Value> {
     let frame = serde_json::from_str::<Value>(text);
     let frame =
         frame.map_err(|error| INVARIANT.violation(format!("{who} received invalid JSON {text}: {error}")))?;

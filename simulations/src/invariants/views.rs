@@ -5,7 +5,7 @@ use crate::fold::compare::Effort;
 use crate::fold::{ConversationFold, Privileged, UserFold, WorkspaceFold, compare};
 use crate::harness::tenant::{Tenant, log_name};
 use crate::oracle::Logs;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_store::{LogId, Store};
 use cluster::host::Entropy;
 use proto::id::ChannelId;
@@ -23,12 +23,12 @@ pub const INVARIANT: Invariant = Invariant {
     says: "Pages, threads, members, names and unread counts equal the values computed from the log.",
 };
 
-fn to_violation<T>(channel: &str, compared: Result<T, String>) -> Result<T, Violation> {
+fn to_violation<T>(channel: &str, compared: Result<T, String>) -> Checked<T> {
     compared.map_err(|difference| INVARIANT.violation(format!("{channel}: {difference}")))
 }
 
 /// Compares all of a workspace's views in the store with its logs, which must be idle.
-pub async fn check(store: &dyn Store, tenant: &Tenant, logs: &Logs, rng: &Entropy) -> Result<(), Violation> {
+pub async fn check(store: &dyn Store, tenant: &Tenant, logs: &Logs, rng: &Entropy) -> Checked {
     for (name, events) in logs.iter() {
         let Some((workspace, channel)) = name.split_once('/') else { continue };
         if workspace != tenant.workspace.as_str() {
@@ -51,7 +51,7 @@ pub(crate) async fn check_log(
     privileged: &Privileged,
     has_failovers: bool,
     rng: &Entropy,
-) -> Result<(), Violation> {
+) -> Checked {
     let name = &log_name(log);
     match &log.channel {
         ChannelId::Conversation(_) => {

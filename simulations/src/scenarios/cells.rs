@@ -14,7 +14,7 @@ use crate::invariants::{availability, cell_isolation, cell_placement};
 use crate::plan::{Plan, generate};
 use crate::scenarios::{ScenarioFuture, Settings, chaos};
 use crate::world::World;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use fixture::Cells;
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,7 +53,7 @@ static EPISODES: &[Episode] = &[
 ];
 
 /// Runs the scenario.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     let episode = world.in_turn(EPISODES, 1);
     let plan = settings.plan.clone().unwrap_or_else(|| plan(&world, &settings, episode));
     world.count_of("episode", episode.name);
@@ -87,7 +87,7 @@ fn plan(world: &World, settings: &Settings, episode: &Episode) -> Plan {
     plan
 }
 
-async fn run_and_check(world: &World, plan: Plan, episode: &Episode) -> Result<(), Violation> {
+async fn run_and_check(world: &World, plan: Plan, episode: &Episode) -> Checked {
     let mut harness = Harness::build_in_cells(world, plan, episode.cells).await?;
     let first_owners = fixture::keep_clients_at_home(&harness).await?;
     harness.start_clients().await?;

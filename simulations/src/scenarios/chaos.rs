@@ -20,7 +20,7 @@ use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::Crash;
 use crate::world::panics::{ENGINE_MAY_PANIC, PLANNED_PANICS};
-use crate::world::report::{PLANNED, Violation};
+use crate::world::report::{Checked, PLANNED};
 use actors_channel::channel::FOLLOW_UP;
 use cells_store_redb::StorageConfig;
 use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
@@ -47,7 +47,7 @@ pub fn plan(world: &World, settings: &Settings) -> Plan {
 }
 
 /// Runs the scenario.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     let plan = plan(&world, &settings);
     let until = plan.heals_at() + ENDED_WITHIN;
     let ended = world.timeout(until, Box::pin(run_and_check(world.clone(), plan))).await;
@@ -55,7 +55,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     ended.ok_or_else(|| availability::INVARIANT.violation(detail))?
 }
 
-async fn run_and_check(world: World, plan: Plan) -> Result<(), Violation> {
+async fn run_and_check(world: World, plan: Plan) -> Checked {
     world.count(PLANNED, 1);
     world.count_of("workload", &plan.workload);
     let mut harness = Harness::build(&world, plan).await?;
@@ -68,7 +68,7 @@ async fn run_and_check(world: World, plan: Plan) -> Result<(), Violation> {
 }
 
 /// Runs the fault phase, and checks the number of store reads that it caused.
-pub(super) async fn run_bounded_fault_phase(harness: &Arc<Harness>) -> Result<(), Violation> {
+pub(super) async fn run_bounded_fault_phase(harness: &Arc<Harness>) -> Checked {
     let world = &harness.world;
     let clustered_nodes =
         harness.sites.iter().filter(|site| site.is_cell()).map(|site| site.nodes().count()).sum();
@@ -83,7 +83,7 @@ pub(super) async fn run_bounded_fault_phase(harness: &Arc<Harness>) -> Result<()
 }
 
 /// Waits for recovery after all faults have healed, and checks all invariants.
-pub(super) async fn check_after_healing(harness: &Harness) -> Result<(), Violation> {
+pub(super) async fn check_after_healing(harness: &Harness) -> Checked {
     let world = &harness.world;
     wait_for_recovery(harness).await?;
     if scheduled::cancel_all(harness).await? > 0 {
@@ -103,11 +103,11 @@ pub(super) async fn check_after_healing(harness: &Harness) -> Result<(), Violati
 }
 
 /// Injects the plan's faults and runs its operator actions until the fault phase ends.
-pub(super) async fn run_fault_phase(harness: &Arc<Harness>) -> Result<(), Violation> {
+pub(super) async fn run_fault_phase(harness: &Arc<Harness>) -> Checked {
     let world = &harness.world;
     let begun = world.now();
     world.count("begun_us", u64::try_from(begun.as_micros()).unwrap_or(u64::MAX));
-    let mut in_flight: FuturesUnordered<BoxFuture<'static, Result<(), Violation>>> = FuturesUnordered::new();
+    let mut in_flight: FuturesUnordered<BoxFuture<'static, Checked>> = FuturesUnordered::new();
     for fault in harness.plan.faults.iter() {
         let (harness, fault) = (harness.clone(), fault.clone());
         // Each fault has its own random stream, so removing other faults from the plan does not change it.
@@ -142,7 +142,7 @@ pub(super) async fn run_fault_phase(harness: &Arc<Harness>) -> Result<(), Violat
 }
 
 /// Waits until every command has a response and every client has caught up with its logs.
-async fn wait_for_recovery(harness: &Harness) -> Result<(), Violation> {
+async fn wait_for_recovery(harness: &Harness) -> Checked {
     let until = harness.world.now() + HEALED_WITHIN;
     let mut quiet = 0;
     loop {
@@ -204,7 +204,7 @@ async fn behind(harness: &Harness) -> Vec<String> {
 
 /// Checks the logs and views. The follow-ups of a previous owner's late append run at its successor's next poll, so
 /// views may lag only while such polls are pending. Few runs need this, so the wait happens only after a mismatch.
-async fn check_after_recovery(harness: &Harness) -> Result<(), Violation> {
+async fn check_after_recovery(harness: &Harness) -> Checked {
     let until = harness.world.now() + HEALED_WITHIN;
     loop {
         let may_lag = count_tasks(harness, actors_channel::router::activation::ACTIVATION_TASK) > 0
@@ -220,7 +220,7 @@ async fn check_after_recovery(harness: &Harness) -> Result<(), Violation> {
 }
 
 /// Checks the recorded history against the logs.
-fn check_history(harness: &Harness, logs: &Logs) -> Result<(), Violation> {
+fn check_history(harness: &Harness, logs: &Logs) -> Checked {
     let history = harness.oracle.history();
     invariants::check(&history, logs, &|client| harness.user_of(client))?;
     harness.tenants.iter().try_for_each(|tenant| {
@@ -234,7 +234,7 @@ fn check_history(harness: &Harness, logs: &Logs) -> Result<(), Violation> {
 }
 
 /// Compares pages, members, names and unread counts with the logs.
-async fn compare_views(harness: &Harness, logs: &Logs) -> Result<(), Violation> {
+async fn compare_views(harness: &Harness, logs: &Logs) -> Checked {
     let rng = harness.world.entropy("pages");
     for tenant in &harness.tenants {
         let store = harness.deployment_of(tenant.number).store().expect("the store is running");
@@ -244,7 +244,7 @@ async fn compare_views(harness: &Harness, logs: &Logs) -> Result<(), Violation> 
 }
 
 /// Disconnects all clients, and checks that no sessions leak and that no more events are fanned out.
-async fn disconnect_all_clients(harness: &Harness) -> Result<(), Violation> {
+async fn disconnect_all_clients(harness: &Harness) -> Checked {
     let world = &harness.world;
     fan_out_check::check_with_subscribers(harness).await?;
     harness.places.iter().for_each(|handle| world.crash(handle.machine, Crash::Process));
@@ -268,7 +268,7 @@ async fn disconnect_all_clients(harness: &Harness) -> Result<(), Violation> {
 }
 
 /// Cuts the power to all machines at once and reboots them.
-async fn power_cycle_all(harness: &Harness) -> Result<(), Violation> {
+async fn power_cycle_all(harness: &Harness) -> Checked {
     let _span =
         harness.world.draw_fault("final power cut", || "all machines, to check their disks".to_owned());
     let up: Vec<_> = harness.sites.iter().flat_map(|site| site.up()).collect();
@@ -282,7 +282,7 @@ async fn power_cycle_all(harness: &Harness) -> Result<(), Violation> {
 }
 
 /// Corrupts disks at rest, and checks that each read is either correct or reported as corrupt.
-async fn check_bit_rot(harness: &Harness, logs: &Logs) -> Result<(), Violation> {
+async fn check_bit_rot(harness: &Harness, logs: &Logs) -> Checked {
     for fault in &harness.plan.faults {
         let Fault::BitRot { site, flips } = fault.what else { continue };
         harness.world.count_of("fault", fault.what.name());

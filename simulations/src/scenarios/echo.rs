@@ -9,7 +9,7 @@ use crate::{
     world::{
         World,
         machine::{Crash, Hardware, MachineId},
-        report::Violation,
+        report::{Checked, Violation},
         stream::SimStream,
     },
 };
@@ -36,7 +36,7 @@ const BODY_BYTES_MAX: u64 = 200_000;
 const PAUSE_MS_MAX: u64 = 1_000;
 
 /// Runs the scenario for the configured time.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     let server = world.machine("server", Hardware::default());
     serve(&world, server);
     let clients: Vec<MachineId> =

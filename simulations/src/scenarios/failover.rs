@@ -56,7 +56,7 @@ use crate::harness::operations;
 use crate::invariants::Invariant;
 use crate::{
     scenarios::Settings,
-    world::{World, report::Violation},
+    world::{World, report::Checked},
 };
 use actors_channel::router::Router;
 use actors_context::Context;
@@ -151,7 +151,7 @@ fn text_of(event: &Event) -> String {
 }
 
 /// Runs the scenario for the configured time.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     let nodes = settings.nodes.unwrap_or(NODES_MIN).max(NODES_MIN);
     let fixture = FailoverCluster::start(&world, Layout { nodes, ..Layout::of_seed(&world) }, USERS).await;
     for person in 0..USERS {
@@ -252,7 +252,7 @@ async fn retry_until_acked(
 
 /// Runs the final checks: all acknowledged posts are stored and delivered, and latency, fan-out and presence are
 /// correct.
-async fn check_final_state(fixture: &FailoverCluster, logs: &[LogId]) -> Result<(), Violation> {
+async fn check_final_state(fixture: &FailoverCluster, logs: &[LogId]) -> Checked {
     let world = &fixture.world;
     let deadline = world.deadline(CAUGHT_UP_WITHIN, POLL_INTERVAL);
     while let Err(reason) = check_logs(fixture, logs).await {
@@ -271,7 +271,7 @@ async fn check_final_state(fixture: &FailoverCluster, logs: &[LogId]) -> Result<
     presence::check(fixture).await
 }
 
-async fn check_logs(fixture: &FailoverCluster, logs: &[LogId]) -> Result<(), Violation> {
+async fn check_logs(fixture: &FailoverCluster, logs: &[LogId]) -> Checked {
     INVARIANT
         .check(fixture.history().writing == 0, || "a writer is still waiting for a response".to_owned())?;
     for log in logs {

@@ -13,7 +13,7 @@ use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::links::SimLinks;
 use crate::world::machine::{Crash, Hardware, MachineId};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use crate::world::{World, links};
 use cluster::host::Host;
 use cluster::membership::gossip::{Gossip, MembershipView};
@@ -125,7 +125,7 @@ impl GossipCluster {
     }
 
     /// Waits until all nodes agree.
-    async fn settle(&self, within: Duration, when: &str) -> Result<(), Violation> {
+    async fn settle(&self, within: Duration, when: &str) -> Checked {
         let sees = |part: &MemberNode| format!("{} sees {:?}", part.me.id, part.view().members.keys());
         let views = || self.running().iter().map(sees).collect::<Vec<_>>().join(", ");
         let check = || INVARIANT.check(self.agrees(), || format!("{when}: {}", views()));
@@ -148,7 +148,7 @@ fn track_links(host: &Host, links: SimLinks, up: Arc<Mutex<BTreeSet<NodeId>>>) {
 }
 
 /// Runs the scenario for the configured time.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     let fixture = GossipCluster::new(&world, NODES, SwimConfig::default(), true);
     fixture.settle(SETTLED_WITHIN, "after all nodes started").await?;
     let rng = world.entropy("membership");
@@ -180,7 +180,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
 }
 
 /// Checks that no node is declared dead while there are no faults.
-async fn check_no_false_positives(fixture: &GossipCluster, span: Duration) -> Result<(), Violation> {
+async fn check_no_false_positives(fixture: &GossipCluster, span: Duration) -> Checked {
     let until = fixture.world.now() + span;
     while fixture.world.now() < until {
         INVARIANT.check(fixture.agrees(), || "a running node was declared dead".to_owned())?;

@@ -13,7 +13,7 @@ mod clients;
 use crate::invariants::Invariant;
 use crate::{
     scenarios::Settings,
-    world::{World, machine::Hardware, report::Violation},
+    world::{World, machine::Hardware, report::Checked},
 };
 use actors_store::batcher::LOGIN_SNAPSHOTS;
 use cell::StormCell;
@@ -47,7 +47,7 @@ const COLD_READS_PER_NODE: u64 = 20;
 const COLD_READS_PER_NODE_SECOND: u64 = 40;
 
 /// Runs the scenario.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     let cell = StormCell::build(&world, &Hardware::default()).await;
     let storm_clients = Arc::new(cell.populate(settings.clients.unwrap_or(CLIENTS)).await);
     cell.age(storm_clients.clients.len()).await;
@@ -116,7 +116,7 @@ async fn storm(
     storm_clients: &Arc<StormClients>,
     people: &Host,
     left: Survivors,
-) -> Result<BTreeMap<&'static str, u64>, Violation> {
+) -> Checked<BTreeMap<&'static str, u64>> {
     let (world, began) = (&cell.world, cell.world.now());
     storm_clients.cut();
     cell.reads.take();
@@ -135,7 +135,7 @@ async fn storm(
 }
 
 /// Waits until all clients are connected and have received every event, once and in order.
-async fn wait_until_caught_up(cell: &StormCell, storm_clients: &StormClients) -> Result<(), Violation> {
+async fn wait_until_caught_up(cell: &StormCell, storm_clients: &StormClients) -> Checked {
     let check = || {
         let behind = storm_clients.behind(&cell.tails());
         INVARIANT.check(behind == 0, || format!("{behind} clients are disconnected or have missed events"))

@@ -15,7 +15,7 @@ use crate::invariants::{availability, liveness};
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::Crash;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use fixture::{Fixture, NAMES, Options};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -32,7 +32,7 @@ const ACKS_PER_STEP: usize = 8;
 const CRASH_DELAY_MS_MAX: u64 = 5000;
 
 /// Runs the seed's episode.
-pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, _: Settings) -> Checked {
     let fixture = Fixture::start(&world, EPISODES as usize, Options::default());
     let channels = Box::pin(users::start(&fixture)).await?;
     let episode = run_checked_episode(&fixture, &channels);
@@ -40,10 +40,7 @@ pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
 }
 
 /// Returns the last home.
-async fn run_checked_episode(
-    fixture: &Arc<Fixture>,
-    channels: &[actors_store::LogId],
-) -> Result<usize, Violation> {
+async fn run_checked_episode(fixture: &Arc<Fixture>, channels: &[actors_store::LogId]) -> Checked<usize> {
     fixture.clients.spawn("prefixes", checks::watch_prefixes(fixture.clone(), channels.to_vec()));
     fixture.set_faulty(true);
     let home = Box::pin(Operator(fixture.clone()).run_episode(&channels[0])).await?;
@@ -55,7 +52,7 @@ struct Operator(Arc<Fixture>);
 
 impl Operator {
     /// Returns the last home.
-    async fn run_episode(&self, channel: &actors_store::LogId) -> Result<usize, Violation> {
+    async fn run_episode(&self, channel: &actors_store::LogId) -> Checked<usize> {
         let (fixture, episode) = (&self.0, self.0.world.seed() % EPISODES);
         let is_sync = episode == 3 || episode != 4 && fixture.rng.chance(1, 2);
         self.wait_for_acks(0).await?;
@@ -108,7 +105,7 @@ impl Operator {
         }
     }
 
-    async fn wait_for_acks(&self, region: usize) -> Result<(), Violation> {
+    async fn wait_for_acks(&self, region: usize) -> Checked {
         let count = || self.0.history.lock().acks.iter().filter(|ack| ack.region == region).count();
         let (deadline, wanted) = (self.0.deadline(), count() + ACKS_PER_STEP);
         while count() < wanted {
@@ -119,19 +116,19 @@ impl Operator {
         Ok(())
     }
 
-    async fn wait_until_ready(&self, home: usize) -> Result<(), Violation> {
+    async fn wait_until_ready(&self, home: usize) -> Checked {
         self.0.wait_until_ready(home).await?;
         self.wait_for_acks(home).await
     }
 
-    async fn move_to(&self, to: usize) -> Result<(), Violation> {
+    async fn move_to(&self, to: usize) -> Checked {
         self.0.order(1 - to, "workspace.move", json!({ "to": NAMES[to] })).await?;
         self.0.world.count("homes.moves", 1);
         self.wait_until_ready(to).await
     }
 
     /// Cuts the link, promotes the standby, and lets the old home return. Unless `kills`, the old home keeps running.
-    async fn fail_over(&self, to: usize, is_sync: bool, kills: bool) -> Result<(), Violation> {
+    async fn fail_over(&self, to: usize, is_sync: bool, kills: bool) -> Checked {
         let (fixture, world, lost) = (&self.0, &self.0.world, 1 - to);
         loop {
             fixture.set_cut(true);

@@ -13,7 +13,7 @@ use crate::{
         World,
         machine::{Crash, Hardware, MachineId},
         panics::PLANNED_PANIC,
-        report::Violation,
+        report::Checked,
     },
 };
 use cluster::host::{Entropy, Host};
@@ -26,7 +26,7 @@ const THINK_MS_MAX: u64 = 2_000;
 const PANIC_ONE_IN: u64 = 200;
 
 /// Runs the scenario for the configured time.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     let machines: Vec<MachineId> =
         (0..MACHINES).map(|number| world.machine(format!("yard-{number}"), Hardware::default())).collect();
     for machine in &machines {

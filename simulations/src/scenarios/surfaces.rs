@@ -10,7 +10,7 @@ use crate::plan::{Plan, generate};
 use crate::surfaces::{self, BATCH_SEEDS, Client, Installation, Site};
 use crate::world::World;
 use crate::world::panics::PLANNED_PANICS;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_files::memory::MemoryBlobs;
 use futures::future::try_join;
 use std::collections::BTreeMap;
@@ -53,14 +53,14 @@ fn plan(world: &World, settings: &Settings) -> Plan {
     Plan { faults, workspaces: Vec::new(), clients: Vec::new(), deeds: Vec::new(), tight: false, ..plan }
 }
 
-pub(crate) async fn start(world: &World, settings: &Settings) -> Result<(Arc<Harness>, Client), Violation> {
+pub(crate) async fn start(world: &World, settings: &Settings) -> Checked<(Arc<Harness>, Client)> {
     let harness = Arc::new(Box::pin(Harness::build(world, plan(world, settings))).await?);
     let client =
         Client::new(world, Arc::new(Servers(harness.sites[0].clone(), MemoryBlobs::default())), None);
     Ok((harness, client))
 }
 
-pub(super) async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub(super) async fn run(world: World, settings: Settings) -> Checked {
     let run = async {
         let (harness, mut client) = start(&world, &settings).await?;
         client.sweep(true).await?;

@@ -6,7 +6,7 @@ use super::scene::Scene;
 use super::table::Row;
 use super::transport::Outcome;
 use crate::invariants::{access_rules, availability, refusal_not_applied};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_store::LogId;
 use proto::id::ChannelId;
 use proto::v1::event::Body;
@@ -99,13 +99,7 @@ fn is_change((log, event): &&(LogId, Event)) -> bool {
 
 impl Client {
     /// Judges the outcome of an attempt that began at this time.
-    pub(super) fn judge(
-        &self,
-        scene: &Scene,
-        row: &Row,
-        began: Duration,
-        outcome: &Outcome,
-    ) -> Result<(), Violation> {
+    pub(super) fn judge(&self, scene: &Scene, row: &Row, began: Duration, outcome: &Outcome) -> Checked {
         let before = self.facts.since(began).last().expect("the logs were read before the attempt");
         let describe = |what: &str| {
             let (kinds, is_public) = (kinds(before, scene, row), is_public(before, scene.get("channel")));

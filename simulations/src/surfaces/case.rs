@@ -5,7 +5,7 @@ use super::scene::{PEOPLE, Scene};
 use super::table::{Row, Step};
 use super::transport::{Call, Outcome, Reply};
 use super::{Client, RETRY_DELAY, STALE_MAX, pick, text};
-use crate::world::report::Violation;
+use crate::world::report::{Checked, Violation};
 use futures::future::{BoxFuture, join, join_all};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -45,7 +45,7 @@ impl From<Violation> for Stop {
 pub(super) type CaseResult<T> = Result<T, Stop>;
 
 /// Separates a failed preparation, after which the run continues, from a violation.
-pub(super) fn tolerate<T>(result: CaseResult<T>) -> Result<Result<T, String>, Violation> {
+pub(super) fn tolerate<T>(result: CaseResult<T>) -> Checked<Result<T, String>> {
     match result {
         Ok(value) => Ok(Ok(value)),
         Err(Stop::Unprepared(why)) => Ok(Err(why)),
@@ -73,7 +73,7 @@ impl Client {
     }
 
     /// Reads the logs up to now, and checks all that users have received before.
-    pub(super) async fn observe(&mut self) -> Result<(), Violation> {
+    pub(super) async fn observe(&mut self) -> Checked {
         let deliveries = std::mem::take(&mut self.transport.peers.state.lock().deliveries);
         let (host, installation) = (&self.transport.host, &*self.transport.installation);
         while !matches!(
@@ -395,7 +395,7 @@ impl Client {
         row: &Row,
         kind: &str,
         has_wrong_id: bool,
-    ) -> Result<Result<Outcome, String>, Violation> {
+    ) -> Checked<Result<Outcome, String>> {
         self.world.narrate(|| format!("case: {} as {kind}", row.surface));
         self.observe().await?;
         let case = async {

@@ -5,7 +5,7 @@ use super::facts::{Facts, Fold, State};
 use super::peers::Delivery;
 use super::table::Table;
 use crate::invariants::audiences;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use proto::ts::Micros;
 use std::time::Duration;
 
@@ -109,7 +109,7 @@ impl Markers {
         facts: &Facts,
         delivery: &Delivery,
         stale: Duration,
-    ) -> Result<usize, Violation> {
+    ) -> Checked<usize> {
         let Delivery { user, what, requested, text } = delivery;
         for (number, marker) in find(text).filter_map(|number| Some((number, self.0.get(number)?))) {
             let subject = self.subject(&facts.fold, number);

@@ -6,7 +6,7 @@ use super::{Client, Site, text};
 use crate::fold::Privileged;
 use crate::harness::deployment::read_all;
 use crate::invariants::{availability, durability, erasure, refusal_not_applied, views};
-use crate::world::report::Violation;
+use crate::world::report::{Checked, Violation};
 use actors_files::blobs::BlobStore;
 use actors_search::condition::Condition;
 use actors_search::index::{Index, Order, Request};
@@ -34,7 +34,7 @@ fn id(workspace: &str) -> WorkspaceId {
 }
 
 /// Returns a log's events, views and outbox.
-async fn export(store: &dyn Store, log: &LogId) -> Result<String, Violation> {
+async fn export(store: &dyn Store, log: &LogId) -> Checked<String> {
     let (mut text, mut cursor) =
         (format!("{:?}", replica::outbox(store, log, 0, 100).await.map_err(unreadable)?), None);
     loop {
@@ -47,7 +47,7 @@ async fn export(store: &dyn Store, log: &LogId) -> Result<String, Violation> {
 }
 
 impl Client {
-    async fn contents(&self, site: &Site) -> Result<Contents, Violation> {
+    async fn contents(&self, site: &Site) -> Checked<Contents> {
         let store = site.store.as_deref().ok_or_else(|| unreadable("the store is down"))?;
         let mut logs = self.facts.seen_logs.clone();
         logs.extend(audit_log::indexes().chain([audit_log::log_id()]));
@@ -93,7 +93,7 @@ impl Client {
     }
 
     /// Checks that a place holds no marker that is erased, or whose call was refused.
-    fn check_absent(&self, place: &str, content: &str) -> Result<(), Violation> {
+    fn check_absent(&self, place: &str, content: &str) -> Checked {
         for (number, marker) in
             markers::find(content).filter_map(|number| Some((number, self.markers.0.get(number)?)))
         {
@@ -116,7 +116,7 @@ impl Client {
     }
 
     /// Checks that every message that nobody has deleted is found. This also shows that the search for markers works.
-    fn check_present(&self, contents: &Contents, is_home: bool) -> Result<(), Violation> {
+    fn check_present(&self, contents: &Contents, is_home: bool) -> Checked {
         for (number, marker) in self.markers.0.iter().enumerate() {
             let Subject::Message(channel, _) = self.markers.subject(&self.facts.fold, number) else {
                 continue;
@@ -137,7 +137,7 @@ impl Client {
         Ok(())
     }
 
-    async fn check_once(&mut self) -> Result<(), Violation> {
+    async fn check_once(&mut self) -> Checked {
         self.observe().await?;
         let installation = &self.transport.installation;
         for (number, site) in installation.sites().iter().enumerate() {
@@ -186,7 +186,7 @@ impl Client {
     }
 
     /// Waits until the stored data is right. Then deletes the workspace, and waits again.
-    pub(super) async fn check_stored(&mut self) -> Result<(), Violation> {
+    pub(super) async fn check_stored(&mut self) -> Checked {
         for deletes in [false, true] {
             let (until, mut delay) = (self.world.now() + SETTLED_WITHIN, CHECK_DELAY);
             loop {

@@ -3,6 +3,7 @@
 use super::*;
 use crate::invariants::{Invariant, access_rules, audiences, erasure};
 use crate::scenarios::{Settings, surfaces::start};
+use crate::world::report::Checked;
 use crate::world::trace::TraceLevel;
 use futures::future::BoxFuture;
 
@@ -10,7 +11,7 @@ fn row(surface: &str, allowed: &str) -> Row {
     Row { surface: surface.into(), allowed: allowed.into(), arguments: "{}".into(), ..Row::default() }
 }
 
-fn assert_violates(invariant: &Invariant, run: fn(Client) -> BoxFuture<'static, Result<(), Violation>>) {
+fn assert_violates(invariant: &Invariant, run: fn(Client) -> BoxFuture<'static, Checked>) {
     let report = World::simulate(1, TraceLevel::Silent, move |world| async move {
         let (_harness, mut client) = start(&world, &Settings::default()).await.unwrap();
         client.reach(&row("auth.test", "member"), &["member"], true).await.unwrap();

@@ -7,6 +7,9 @@ use std::{collections::BTreeMap, time::Duration};
 /// The name of the counter that marks a run that follows a plan.
 pub const PLANNED: &str = "plans";
 
+/// The result of a step that may find a violation.
+pub type Checked<T = ()> = Result<T, Violation>;
+
 /// An invariant violation.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}: {detail}", names::INVARIANTS.name(property))]

@@ -1,7 +1,7 @@
 //! Bounded waits in world time. Every sleep is an event, so a change of a polling period changes what a seed does.
 
 use crate::world::World;
-use crate::world::report::Violation;
+use crate::world::report::{Checked, Violation};
 use futures::future::BoxFuture;
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ impl World {
 
 impl Deadline<'_> {
     /// Waits before the next try. Once the time is up, it fails with the reason for waiting.
-    pub(crate) async fn retry(&self, reason: Violation) -> Result<(), Violation> {
+    pub(crate) async fn retry(&self, reason: Violation) -> Checked {
         if self.world.now() >= self.at {
             return Err(reason);
         }
@@ -39,10 +39,7 @@ impl Deadline<'_> {
     }
 
     /// Repeats a check until it passes.
-    pub(crate) async fn until(
-        &self,
-        check: &(dyn Fn() -> Result<(), Violation> + Sync),
-    ) -> Result<(), Violation> {
+    pub(crate) async fn until(&self, check: &(dyn Fn() -> Checked + Sync)) -> Checked {
         while let Err(reason) = check() {
             self.retry(reason).await?;
         }

@@ -10,7 +10,7 @@ use crate::invariants::availability;
 use crate::world::World;
 use crate::world::links;
 use crate::world::machine::{Crash, MachineId, MachineIncarnation};
-use crate::world::report::Violation;
+use crate::world::report::{Checked, Violation};
 use actors::node::Node;
 use cells_http::Gateway;
 use cells_http::config::Config;
@@ -140,7 +140,7 @@ impl Deployment {
     }
 
     /// Handles the result of opening the store. Opening may fail only if the disk is faulty.
-    fn opened<T>(&self, opened: Result<T, Violation>, machine: MachineId) -> Result<T, BootError> {
+    fn opened<T>(&self, opened: Checked<T>, machine: MachineId) -> Result<T, BootError> {
         match opened {
             Err(_) if self.disk().is_faulty() => {
                 self.world.crash(machine, Crash::Process);

@@ -4,7 +4,7 @@ use super::sample_run::{C1, C2, U1, content, conversation_joined, leave, post, s
 use super::{Case, SampleRun, case};
 use crate::invariants::{delivery_order, immutability, members_only, no_phantom};
 use crate::oracle::history::RtmDelivery;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use proto::v1::{ConversationKind, Created, Event, Page, event::Body};
 use std::time::Duration;
 
@@ -127,7 +127,7 @@ pub const CASES: &[Case] = &[
     }),
 ];
 
-fn bot(sample: &SampleRun, delivery: RtmDelivery) -> Result<(), Violation> {
+fn bot(sample: &SampleRun, delivery: RtmDelivery) -> Checked {
     sample.oracle.delivered_rtm(delivery);
     Ok(())
 }

@@ -7,6 +7,7 @@ use crate::invariants::{
     refusal_not_applied,
 };
 use crate::oracle::history::{AckPosition, Command, RTM_POST};
+use crate::world::report::Checked;
 use proto::v1::{Content, event::Body};
 use std::time::Duration;
 
@@ -147,7 +148,7 @@ fn acked(command: &mut Command) -> &mut AckPosition {
     &mut command.acked.as_mut().expect("the command was acknowledged").0
 }
 
-fn forget_command(sample: &mut super::SampleRun, key: &str) -> Result<(), super::Violation> {
+fn forget_command(sample: &mut super::SampleRun, key: &str) -> Checked {
     sample.oracle.history().commands.remove(key).expect("the command exists");
     Ok(())
 }

@@ -7,6 +7,7 @@ use crate::invariants::{
     one_owner, send_order,
 };
 use crate::world::recorder::MetricsRecorder;
+use crate::world::report::Checked;
 use actors_channel::config::Config;
 use cluster::ownership::{slots::Slot, table::Owner};
 use proto::v1::SlotRow;
@@ -29,19 +30,14 @@ fn counted(name: &'static str) -> MetricsRecorder {
     gauges
 }
 
-fn check_caught_up(
-    sample: &super::SampleRun,
-    client: usize,
-    log: &str,
-    tail: u64,
-) -> Result<(), super::Violation> {
+fn check_caught_up(sample: &super::SampleRun, client: usize, log: &str, tail: u64) -> Checked {
     let behind =
         convergence::behind(&sample.oracle.history(), client, &BTreeMap::from([(log.to_owned(), tail)]));
     convergence::INVARIANT.check(behind.is_empty(), || behind.join(", "))
 }
 
 /// Sends two commands and acknowledges them with the given frame IDs and seqs.
-fn check_ack_order(acks: [(u64, u64); 2]) -> Result<(), super::Violation> {
+fn check_ack_order(acks: [(u64, u64); 2]) -> Checked {
     let mut sent = send_order::SendOrder::default();
     (1..=2).for_each(|id| sent.record_sent(C1, id, true));
     acks.into_iter().try_for_each(|(id, seq)| sent.acked(C1, id, seq))

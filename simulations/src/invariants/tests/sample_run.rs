@@ -4,7 +4,7 @@ use crate::invariants;
 use crate::oracle::history::{AckPosition, Command, RTM_POST, RtmDelivery};
 use crate::oracle::logs::text_hash;
 use crate::oracle::{Logs, Oracle, logs};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use proto::v1::{self, Content, ConversationKind, Event, Page, event::Body};
 use std::{collections::BTreeMap, ops::RangeInclusive, time::Duration};
 
@@ -220,7 +220,7 @@ impl SampleRun {
         us
     }
     /// Records an acknowledgement.
-    pub fn ack(&mut self, key: &str, position: AckPosition) -> Result<(), Violation> {
+    pub fn ack(&mut self, key: &str, position: AckPosition) -> Checked {
         let now = self.tick();
         self.oracle.acked(key, position, now)
     }
@@ -231,7 +231,7 @@ impl SampleRun {
         }
     }
     /// Delivers one of a log's events to a client.
-    pub fn deliver(&self, client: usize, log: &str, seq: u64) -> Result<(), Violation> {
+    pub fn deliver(&self, client: usize, log: &str, seq: u64) -> Checked {
         self.oracle.delivered(client, log, &self.logs[log][seq as usize - 1])
     }
     /// Builds the RTM delivery of a logged message.
@@ -245,12 +245,12 @@ impl SampleRun {
         self.oracle.delivered_rtm(self.rtm_delivery(client, log, seq));
     }
     /// Delivers a range of a log as a page.
-    pub fn read_range(&mut self, log: &str, seqs: RangeInclusive<u64>, tail: u64) -> Result<(), Violation> {
+    pub fn read_range(&mut self, log: &str, seqs: RangeInclusive<u64>, tail: u64) -> Checked {
         let events = seqs.map(|seq| self.logs[log][seq as usize - 1].clone()).collect();
         self.page(log, events, tail)
     }
     /// Delivers a page with the given events.
-    pub fn page(&mut self, log: &str, events: Vec<Event>, tail: u64) -> Result<(), Violation> {
+    pub fn page(&mut self, log: &str, events: Vec<Event>, tail: u64) -> Checked {
         let now = self.tick();
         self.oracle.page(0, log, now, &Page { events, tail, ..Page::default() })
     }
@@ -277,7 +277,7 @@ impl SampleRun {
         logs
     }
     /// Runs the end-of-run checks.
-    pub fn check(&self) -> Result<(), Violation> {
+    pub fn check(&self) -> Checked {
         let user_of = |client: usize| ["U1", "U2"][client % 2].to_owned();
         invariants::check(&self.oracle.history(), &self.logs(), &user_of)
     }

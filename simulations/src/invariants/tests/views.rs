@@ -1,10 +1,11 @@
 //! Cases that build the product's views of the sample run in the reference store, and corrupt one view each.
 
 use super::sample_run::{C1, SampleRun, U2, WS};
-use super::{Case, Violation, case};
+use super::{Case, case};
 use crate::harness::tenant::Tenant;
 use crate::invariants::views;
 use crate::oracle::Logs;
+use crate::world::report::Checked;
 use actors_model::aggregate::Aggregate;
 use actors_model::conversation::{Conversation, ConversationLimits};
 use actors_model::user_log::UserLog;
@@ -97,12 +98,12 @@ fn store_with_views(sample: &SampleRun, corruption: Option<(&str, ViewWrite)>) -
     store
 }
 
-fn check_views(store: &MemoryStore, logs: &Logs) -> Result<(), Violation> {
+fn check_views(store: &MemoryStore, logs: &Logs) -> Checked {
     let tenant = Tenant { number: 1, workspace: workspace(), people: Vec::new(), channels: Vec::new() };
     now(views::check(store, &tenant, logs, &Entropy::from_u64(7)))
 }
 
-fn check_corrupted(sample: &SampleRun, log: &str, view: ViewWrite) -> Result<(), Violation> {
+fn check_corrupted(sample: &SampleRun, log: &str, view: ViewWrite) -> Checked {
     check_views(&store_with_views(sample, Some((log, view))), &sample.logs())
 }
 

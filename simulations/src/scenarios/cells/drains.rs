@@ -5,7 +5,7 @@ use super::faults::TAKEN_OVER_WITHIN;
 use super::fixture::{Cells, drain, undrain};
 use crate::invariants::cell_placement::{self, INVARIANT, Owners};
 use crate::world::machine::Crash;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use cluster::ownership::layout::{DrainTarget, Order, OrderError, OrderRefused};
 use cluster::ownership::slots::SLOTS_PER_BLOCK;
 use std::time::Duration;
@@ -20,18 +20,18 @@ const STAYS_FOR: Duration = Duration::from_secs(14);
 
 impl Cells {
     /// Waits until cell 0 owns no slot.
-    async fn wait_until_drained(&self, limit: Duration) -> Result<Owners, Violation> {
+    async fn wait_until_drained(&self, limit: Duration) -> Checked<Owners> {
         self.wait_for(limit, &|owners| cell_placement::owns(owners, self.name(0), 0)).await
     }
 
     /// Checks that only the slots of cell 0 have ever moved.
-    fn check_others_unmoved(&self, owners: &Owners) -> Result<(), Violation> {
+    fn check_others_unmoved(&self, owners: &Owners) -> Checked {
         cell_placement::unmoved("a drain", &self.first_owners, owners, |owner| owner.cell != *self.name(0))
     }
 }
 
 /// Drains a cell in steps, then a second one. The last cell must be refused.
-pub(super) async fn stepwise(cells: Cells) -> Result<(), Violation> {
+pub(super) async fn stepwise(cells: Cells) -> Checked {
     let per_block = usize::from(SLOTS_PER_BLOCK);
     let blocks = cell_placement::count(&cells.first_owners, cells.name(0)) / per_block;
     for (percent, limit) in
@@ -58,7 +58,7 @@ pub(super) async fn stepwise(cells: Cells) -> Result<(), Violation> {
 
 /// Drains one of two cells while it is frozen, cut off, or answers only gossip. The other cell has no majority, and in
 /// the last case no reason to declare it dead, so only the order helps.
-pub(super) async fn unreachable(cells: Cells) -> Result<(), Violation> {
+pub(super) async fn unreachable(cells: Cells) -> Checked {
     let (world, stalled) = (&cells.world, Some((STAYS_FOR, STAYS_FOR)));
     match world.seed() / EPISODES.len() as u64 % 3 {
         0 => cells
@@ -80,7 +80,7 @@ pub(super) async fn unreachable(cells: Cells) -> Result<(), Violation> {
 }
 
 /// Crashes the node that took the order while slots are moving, and later all nodes. The drain must stay in force.
-pub(super) async fn with_crash(cells: Cells) -> Result<(), Violation> {
+pub(super) async fn with_crash(cells: Cells) -> Checked {
     cells.order(1, drain(cells.target(0), 100)).await?;
     cells.world.sleep(Duration::from_millis(cells.rng.below(300))).await;
     cells.world.crash(cells.machines(1)[0], Crash::Power);
@@ -92,7 +92,7 @@ pub(super) async fn with_crash(cells: Cells) -> Result<(), Violation> {
 }
 
 /// Ends a drain while its slots are still moving. They must return without the hold time.
-pub(super) async fn cancelled(cells: Cells) -> Result<(), Violation> {
+pub(super) async fn cancelled(cells: Cells) -> Checked {
     for target in [cells.target(0), DrainTarget::Node(cells.nodes(0)[0].id.clone())] {
         cells.order(1, drain(target.clone(), 100)).await?;
         cells.world.sleep(Duration::from_millis(cells.rng.below(500))).await;
@@ -105,7 +105,7 @@ pub(super) async fn cancelled(cells: Cells) -> Result<(), Violation> {
 }
 
 /// Stops a drained cell, as for an upgrade, and then loses one more node. Three of the four other nodes are a majority.
-pub(super) async fn then_loss(cells: Cells) -> Result<(), Violation> {
+pub(super) async fn then_loss(cells: Cells) -> Checked {
     cells.order(1, drain(cells.target(0), 100)).await?;
     cells.wait_until_drained(MOVED_WITHIN).await?;
     cells.crash(0, Crash::Process);
@@ -120,7 +120,7 @@ pub(super) async fn then_loss(cells: Cells) -> Result<(), Violation> {
 }
 
 /// Gives random orders at random nodes during the plan's faults. Any of them may fail.
-pub(super) async fn at_random(cells: Cells) -> Result<(), Violation> {
+pub(super) async fn at_random(cells: Cells) -> Checked {
     let any_cell = || cells.rng.below(3) as usize;
     let any_node = || cells.nodes(any_cell())[cells.rng.below(2) as usize];
     for _ in 0..8 {

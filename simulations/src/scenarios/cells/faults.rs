@@ -4,7 +4,7 @@ use super::fixture::Cells;
 use crate::invariants::availability;
 use crate::invariants::cell_placement::{self, INVARIANT};
 use crate::world::machine::Crash;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_channel::router::Router;
 use actors_model::command::{Command, Operation};
 use std::time::Duration;
@@ -24,14 +24,14 @@ const LINK_DOWN_FOR: Duration = Duration::from_millis(1500);
 
 impl Cells {
     /// Checks that no slot of a cell other than cell 0 has ever moved.
-    async fn check_isolation(&self, cause: &str) -> Result<(), Violation> {
+    async fn check_isolation(&self, cause: &str) -> Checked {
         let owners = self.owners().await;
         cell_placement::unmoved(cause, &self.first_owners, &owners, |owner| owner.cell != *self.name(0))
     }
 }
 
 /// Kills or freezes a whole cell, and brings it back.
-pub(super) async fn cell_loss(cells: Cells) -> Result<(), Violation> {
+pub(super) async fn cell_loss(cells: Cells) -> Checked {
     match cells.rng.below(3) {
         0 => cells.crash(0, Crash::Process),
         1 => cells.crash(0, Crash::Power),
@@ -48,7 +48,7 @@ pub(super) async fn cell_loss(cells: Cells) -> Result<(), Violation> {
 }
 
 /// Makes all paths of a cell lossy, in one or both directions, and sometimes drops all gossip to the cell as well.
-pub(super) async fn gray_cell(cells: Cells) -> Result<(), Violation> {
+pub(super) async fn gray_cell(cells: Cells) -> Checked {
     let (loss, directions) = (Some((1, 3 + cells.rng.below(18))), cells.rng.below(3));
     cells.world.narrate(|| format!("{} loses {loss:?} packets, directions {directions}", cells.name(0)));
     for (one, other) in cells.all_paths(0) {
@@ -63,7 +63,7 @@ pub(super) async fn gray_cell(cells: Cells) -> Result<(), Violation> {
 }
 
 /// Slows the paths between cell 0 and one node of cell 1. That node's links to cell 0 stand out, but it must not yield.
-pub(super) async fn slow_path(cells: Cells) -> Result<(), Violation> {
+pub(super) async fn slow_path(cells: Cells) -> Checked {
     let (node, late) = (cells.machines(1)[0], Some((Duration::from_millis(50), Duration::from_millis(120))));
     for other in cells.machines(0) {
         cells.world.set_stream_delay(node, other, late);
@@ -75,7 +75,7 @@ pub(super) async fn slow_path(cells: Cells) -> Result<(), Violation> {
 
 /// Cuts the paths from cell 0 to cell 1, while cell 2 reaches both. Neither may take the other's slots by force, even
 /// if gossip suspects cell 0. After a while exactly one of the two yields.
-pub(super) async fn asymmetric_cut(cells: Cells) -> Result<(), Violation> {
+pub(super) async fn asymmetric_cut(cells: Cells) -> Checked {
     cells.paths(0, 1).into_iter().for_each(|(from, to)| cells.world.cut(from, to));
     let drops_gossip = cells.rng.chance(1, 2);
     if drops_gossip {
@@ -97,7 +97,7 @@ pub(super) async fn asymmetric_cut(cells: Cells) -> Result<(), Violation> {
 
 /// Writes a workspace's last events while the bridges of the other cells cannot pass them on. No later event reveals
 /// the gap, so subscribers catch up only if the owner announces its tails.
-pub(super) async fn broken_bridges(cells: &Cells) -> Result<(), Violation> {
+pub(super) async fn broken_bridges(cells: &Cells) -> Checked {
     let (site, tenants) = (cells.site(), &cells.harness.tenants);
     let tenant = &tenants[cells.rng.below(tenants.len() as u64) as usize];
     let home = &cells.first_owners[&Router::slot(&tenant.log(&tenant.channels[0]))].node.cell;

@@ -6,7 +6,7 @@ use crate::harness::node_slot::NodeSlot;
 use crate::invariants::cell_placement::{self, Owners};
 use crate::world::World;
 use crate::world::machine::{Crash, MachineId};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_channel::router::Router;
 use actors_context::Context;
 use cluster::host::Entropy;
@@ -40,10 +40,10 @@ async fn stored_owners(site: &Deployment) -> Owners {
     read_rows(&*claims).await.unwrap_or_default()
 }
 
-type OwnersCheck<'a> = dyn Fn(&Owners) -> Result<(), Violation> + Sync + 'a;
+type OwnersCheck<'a> = dyn Fn(&Owners) -> Checked + Sync + 'a;
 
 /// Waits until the stored owners pass the check, and returns them.
-async fn wait_for(harness: &Harness, limit: Duration, check: &OwnersCheck<'_>) -> Result<Owners, Violation> {
+async fn wait_for(harness: &Harness, limit: Duration, check: &OwnersCheck<'_>) -> Checked<Owners> {
     let deadline = harness.world.deadline(limit, POLL_INTERVAL);
     loop {
         let owners = stored_owners(&harness.sites[0]).await;
@@ -55,7 +55,7 @@ async fn wait_for(harness: &Harness, limit: Duration, check: &OwnersCheck<'_>) -
 }
 
 /// Checks the first placement, and lets each workspace's clients connect only to its home cell. Returns the owners.
-pub(super) async fn keep_clients_at_home(harness: &Harness) -> Result<Owners, Violation> {
+pub(super) async fn keep_clients_at_home(harness: &Harness) -> Checked<Owners> {
     let site = &harness.sites[0];
     let owners = wait_for(harness, STARTED_WITHIN, &|_| Ok(())).await?;
     cell_placement::blocks_are_whole(&owners)?;
@@ -105,18 +105,14 @@ impl Cells {
         self.world.narrate(|| format!("{} is lost: {crash:?}", self.name(cell)));
         self.machines(cell).into_iter().for_each(|machine| self.world.crash(machine, crash));
     }
-    pub(super) async fn restart_all(&self) -> Result<(), Violation> {
+    pub(super) async fn restart_all(&self) -> Checked {
         self.harness.restart_all(self.site(), Duration::ZERO).await
     }
 
     pub(super) async fn owners(&self) -> Owners {
         stored_owners(self.site()).await
     }
-    pub(super) async fn wait_for(
-        &self,
-        limit: Duration,
-        check: &OwnersCheck<'_>,
-    ) -> Result<Owners, Violation> {
+    pub(super) async fn wait_for(&self, limit: Duration, check: &OwnersCheck<'_>) -> Checked<Owners> {
         wait_for(&self.harness, limit, check).await
     }
 
@@ -131,13 +127,13 @@ impl Cells {
         outcome
     }
     /// Gives an order at the first node of a cell. It must be stored.
-    pub(super) async fn order(&self, at: usize, order: Order) -> Result<(), Violation> {
+    pub(super) async fn order(&self, at: usize, order: Order) -> Checked {
         let outcome = self.try_order(self.nodes(at)[0], order.clone()).await;
         cell_placement::INVARIANT.check(outcome == Some(Ok(())), || format!("{order:?} failed: {outcome:?}"))
     }
 
     /// Ends all drains, and waits until every slot is back at its first owner.
-    pub(super) async fn restore(&self) -> Result<(), Violation> {
+    pub(super) async fn restore(&self) -> Checked {
         let until = self.world.now() + RESTORED_WITHIN;
         loop {
             let view = self.site().node().and_then(|node| node.cell_view());

@@ -13,7 +13,7 @@ use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
 use super::layout::Layout;
 use crate::scenarios::Settings;
 use crate::world::machine::Crash;
-use crate::world::{World, report::Violation};
+use crate::world::{World, report::Checked};
 use actors_context::Context;
 use cluster::host::Entropy;
 use std::sync::Arc;
@@ -44,7 +44,7 @@ struct Run {
 }
 
 /// Runs the scenario.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     let nodes = settings.nodes.unwrap_or(NODES_MIN).max(NODES_MIN);
     let fixture = FailoverCluster::start(&world, Layout { nodes, ..Layout::of_seed(&world) }, USERS).await;
     fixture.boot_at_once(0..fixture.node_count());
@@ -76,13 +76,7 @@ impl Run {
     }
 
     /// Waits, and then checks that the watcher has seen this many changes. Every user starts as away.
-    async fn expect(
-        &self,
-        wait: Duration,
-        person: usize,
-        changes: usize,
-        when: &str,
-    ) -> Result<(), Violation> {
+    async fn expect(&self, wait: Duration, person: usize, changes: usize, when: &str) -> Checked {
         self.fixture.world.sleep(wait).await;
         let updates = self.updates(person);
         let is_as_expected =
@@ -93,7 +87,7 @@ impl Run {
         })
     }
 
-    async fn flap(&self) -> Result<(), Violation> {
+    async fn flap(&self) -> Checked {
         let world = &self.fixture.world;
         let pause = |least_ms: u64| world.sleep(Duration::from_millis(least_ms + self.rng.below(1200)));
         for _ in 0..25 {
@@ -112,7 +106,7 @@ impl Run {
     }
 
     /// Returns the device of a user who is idle by now.
-    async fn become_idle(&self) -> Result<Device, Violation> {
+    async fn become_idle(&self) -> Checked<Device> {
         let device = self.device(IDLE, Some(IDLE_AWAY - Duration::from_secs(20)));
         self.expect(Duration::from_secs(19), IDLE, 1, "before the idle time").await?;
         self.expect(Duration::from_secs(3), IDLE, 2, "after the idle time").await?;
@@ -123,7 +117,7 @@ impl Run {
         Ok(device)
     }
 
-    async fn suspend(&self) -> Result<(), Violation> {
+    async fn suspend(&self) -> Checked {
         let device = self.device(SUSPENDED, Some(Duration::ZERO));
         self.expect(Duration::from_secs(1), SUSPENDED, 1, "after connecting").await?;
         device.state().is_suspended = true;
@@ -142,13 +136,13 @@ impl Run {
         self.fixture.world.crash(self.fixture.machine(number), Crash::Process);
     }
 
-    async fn unchanged(&self, when: &str) -> Result<(), Violation> {
+    async fn unchanged(&self, when: &str) -> Checked {
         self.expect(RECOVERED_WITHIN, IDLE, 4, when).await?;
         self.expect(Duration::ZERO, SILENT, 1, when).await
     }
 
     /// Checks that the idle user stays away and the silent user stays active, whatever fails.
-    async fn survive_faults(&self, idle: &Device, silent: &Device) -> Result<(), Violation> {
+    async fn survive_faults(&self, idle: &Device, silent: &Device) -> Checked {
         self.crash_owner_of(if self.rng.chance(2, 3) { IDLE } else { SILENT });
         self.unchanged("after an owner crashed").await?;
         self.fixture.stop(self.gateway).await;

@@ -15,7 +15,7 @@ use crate::harness::sim_database::SimDatabase;
 use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::World;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_access::auth;
 use actors_admin::administrator;
 use actors_context::Context;
@@ -50,7 +50,7 @@ pub(super) struct Round {
 }
 
 /// Runs the scenario for the configured time.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     let database = SimDatabase::new(&world, "database").with_journals();
     let fixture = FailoverCluster::start(&world, Layout::on(Backend::Database(database)), 1).await;
     fixture.boot_at_once(0..fixture.node_count());
@@ -73,7 +73,7 @@ pub(super) fn text(value: &Value) -> String {
 }
 
 /// Returns the result of a request that no fault has disturbed.
-pub(super) fn undisturbed(what: &str, answer: Answer) -> Result<Value, Violation> {
+pub(super) fn undisturbed(what: &str, answer: Answer) -> Checked<Value> {
     INVARIANT.check(answer.is_ok(), || format!("{what} failed while no fault was active: {answer:?}"))?;
     Ok(answer.unwrap_or_default())
 }
@@ -109,14 +109,14 @@ impl Round {
     }
 
     /// Runs an operator's command on the round's workspace, while no fault is active.
-    pub(super) async fn operate(&self, verb: &str, mut args: Value) -> Result<Value, Violation> {
+    pub(super) async fn operate(&self, verb: &str, mut args: Value) -> Checked<Value> {
         args["workspace"] = self.workspace.as_str().into();
         let context = self.fixture.any_node(&self.rng).await.2;
         undisturbed(verb, actors_admin::run(&context, verb, &args).await.map_err(|error| error.to_string()))
     }
 
     /// Creates a user, and returns the id and a token.
-    pub(super) async fn person(&self, name: &str, role: &str) -> Result<(String, String), Violation> {
+    pub(super) async fn person(&self, name: &str, role: &str) -> Checked<(String, String)> {
         let id = text(&self.operate("user.create", json!({ "name": name })).await?["id"]);
         self.operate("user.role", json!({ "user": id, "role": role })).await?;
         let token = text(&self.operate("token.create", json!({ "user": id })).await?["token"]);
@@ -141,7 +141,7 @@ impl Round {
 }
 
 /// Has two owners demote each other at once. Returns the token of one who is still an owner.
-async fn demote_each_other(round: &Round) -> Result<String, Violation> {
+async fn demote_each_other(round: &Round) -> Checked<String> {
     let owners = [round.person("first", "owner").await?, round.person("second", "owner").await?];
     let demotions = [0, 1]
         .map(|n| command(&owners[1 - n].1, "user.role", json!({ "user": owners[n].0, "role": "member" })));

@@ -1,7 +1,7 @@
 //! A person signs in by link and with a recovery code, and an owner then ends the sessions.
 
 use super::administration::{Answer, INVARIANT, REQUEST_SPAN, Request, Round, command, text, undisturbed};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_access::session_key::SessionKey;
 use actors_accounts::{Accounts, CookieChange};
 use actors_context::Context;
@@ -27,13 +27,13 @@ fn browser<'a>(cookie: &'a str, action: &'a str, args: Value) -> Box<Request<'a>
 }
 
 /// Creates a link, and returns the request that uses it.
-async fn link(round: &Round, user: &str) -> Result<Box<Request<'static>>, Violation> {
+async fn link(round: &Round, user: &str) -> Checked<Box<Request<'static>>> {
     let url = text(&round.operate("user.link", json!({ "user": user, "name": user })).await?["url"]);
     Ok(browser("", "link/confirm", json!({ "code": url.rsplit('/').next() })))
 }
 
 /// Returns the cookie of the one request that may have succeeded.
-fn only_session(round: &Round, what: &str, answers: Vec<Answer>) -> Result<Option<String>, Violation> {
+fn only_session(round: &Round, what: &str, answers: Vec<Answer>) -> Checked<Option<String>> {
     let mut cookies: Vec<String> =
         answers.into_iter().flatten().map(|answer| text(&answer["cookie"])).collect();
     INVARIANT.check(cookies.len() <= 1, || format!("one {what} opened {} sessions", cookies.len()))?;
@@ -42,7 +42,7 @@ fn only_session(round: &Round, what: &str, answers: Vec<Answer>) -> Result<Optio
 }
 
 /// Sets up the second factor, and returns a recovery code.
-async fn enrol(round: &Round, cookie: &str) -> Result<Value, Violation> {
+async fn enrol(round: &Round, cookie: &str) -> Checked<Value> {
     let offer = undisturbed("a setup", round.at_any(&*browser(cookie, "two-factor/setup", json!({}))).await)?;
     let secret = Secret::try_from_base32(text(&offer["secret"])).expect("a node generates valid keys");
     let now_s = round.fixture.clients.now_us() / 1_000_000;
@@ -51,7 +51,7 @@ async fn enrol(round: &Round, cookie: &str) -> Result<Value, Violation> {
     Ok(undisturbed("an enrolment", round.at_any(&*enable).await)?["recovery_codes"][0].take())
 }
 
-pub(super) async fn run(round: &Round, owner: &str) -> Result<(), Violation> {
+pub(super) async fn run(round: &Round, owner: &str) -> Checked {
     let (user, _) = round.person("traveller", "member").await?;
     let log = Context::user(&round.workspace, &user.parse().expect("a node generates valid ids"));
     let contested = link(round, &user).await?;

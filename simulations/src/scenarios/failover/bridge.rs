@@ -5,7 +5,7 @@ use super::fixture::user;
 use crate::harness::operations;
 use crate::invariants::{cell_isolation, convergence, fan_out};
 use crate::world::machine::Crash;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_model::command::Command;
 use cluster::node::CellId;
 use std::collections::BTreeSet;
@@ -30,7 +30,7 @@ struct Episode<'a> {
     writers: Vec<usize>,
 }
 
-pub(super) async fn run(cluster: &Cluster) -> Result<(), Violation> {
+pub(super) async fn run(cluster: &Cluster) -> Checked {
     let (world, fixture, home) = (&cluster.world, &cluster.fixture, cluster.home());
     let episode = Episode { cluster, writers: cluster.nodes_of(&home), home };
     let all: Vec<usize> = (0..fixture.node_count()).collect();
@@ -83,7 +83,7 @@ impl Episode<'_> {
     }
 
     /// Posts to all channels at once. The subscribers at `readers` must have all posts after `limit`.
-    async fn post(&self, readers: &[usize], limit: Duration, although: &str) -> Result<(), Violation> {
+    async fn post(&self, readers: &[usize], limit: Duration, although: &str) -> Checked {
         let Cluster { fixture, world, logs, rng } = self.cluster;
         let context =
             fixture.expect_node(self.writers[rng.below(self.writers.len() as u64) as usize]).context;
@@ -106,7 +106,7 @@ impl Episode<'_> {
         Ok(())
     }
 
-    async fn post_rounds(&self, readers: &[usize]) -> Result<(), Violation> {
+    async fn post_rounds(&self, readers: &[usize]) -> Checked {
         for _ in 0..ROUNDS {
             self.post(readers, ARRIVES_WITHIN, "there is no fault").await?;
         }
@@ -115,7 +115,7 @@ impl Episode<'_> {
     }
 
     /// Checks that each event crosses to each cell once, and that no repair brings it across again.
-    async fn check_copies(&self, readers: &[usize]) -> Result<(), Violation> {
+    async fn check_copies(&self, readers: &[usize]) -> Checked {
         let world = &self.cluster.world;
         let repairs = || world.metrics().sum("waggle_relay_gaps_total");
         let (before, repairs_before) = (cell_isolation::between_cells(world, COPIES), repairs());

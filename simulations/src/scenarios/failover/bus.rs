@@ -10,7 +10,7 @@ use super::{check_logs, post};
 use crate::invariants::{Invariant, convergence, fan_out};
 use crate::scenarios::Settings;
 use crate::world::machine::Crash;
-use crate::world::{World, report::Violation};
+use crate::world::{World, report::Checked};
 use actors_store::LogId;
 use actors_store::identity::StoreIdentity;
 use cluster::host::Entropy;
@@ -43,7 +43,7 @@ struct Episode {
 }
 
 /// Runs the scenario.
-pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, _: Settings) -> Checked {
     let layout = Layout { nodes: OWNERS, regions: &["home", "away"], ..Layout::on(Backend::Memory) };
     let fixture = FailoverCluster::start(&world, layout, OWNERS + GATEWAYS).await;
     world.sleep(SETTLED_WITHIN).await;
@@ -78,7 +78,7 @@ impl Episode {
         seq
     }
 
-    async fn expect(&self, seq: u64, limit: Duration, when: &str) -> Result<(), Violation> {
+    async fn expect(&self, seq: u64, limit: Duration, when: &str) -> Checked {
         self.world.sleep(limit).await;
         let history = self.fixture.history();
         let late = self.readers.iter().find(|reader| history.last_delivered(**reader, &self.log) != seq);
@@ -87,7 +87,7 @@ impl Episode {
     }
 
     /// Posts for this long. Each post must arrive without waiting for a repair.
-    async fn post_for(&self, span: Duration, when: &str) -> Result<(), Violation> {
+    async fn post_for(&self, span: Duration, when: &str) -> Checked {
         let until = self.world.now() + span;
         while self.world.now() < until {
             self.expect(self.post().await, ARRIVES_WITHIN, when).await?;
@@ -96,7 +96,7 @@ impl Episode {
     }
 
     /// Checks that the bus serves this many gateways, and that each gateway gets one copy.
-    async fn check_copies(&self, on_bus: usize) -> Result<(), Violation> {
+    async fn check_copies(&self, on_bus: usize) -> Checked {
         self.post_for(5 * ARRIVES_WITHIN, "while gateways join the bus").await?;
         let names = ["events", "bus_published", "bus_received", "cell_event_copies", "relay_gaps"];
         let counts = || names.map(|name| self.world.metrics().sum(&format!("waggle_{name}_total")));
@@ -110,7 +110,7 @@ impl Episode {
         fan_out::INVARIANT.check(repairs == 0, || format!("{repairs} repairs on a healthy bus"))
     }
 
-    async fn survive_fault(&self, pair: [usize; 2]) -> Result<(), Violation> {
+    async fn survive_fault(&self, pair: [usize; 2]) -> Checked {
         let fault = *self.world.in_turn(&FAULTS, 1);
         let groups = [self.readers.clone(), vec![pair[0]], vec![pair[1]]];
         let affected = self.world.in_turn(&groups, FAULTS.len()).clone();
@@ -127,7 +127,7 @@ impl Episode {
     }
 
     /// A gateway whose last listener has left ends its subscription.
-    async fn lose_listener(&mut self, gateway: usize) -> Result<(), Violation> {
+    async fn lose_listener(&mut self, gateway: usize) -> Checked {
         self.fixture.history().leaves = Some(gateway);
         self.readers.retain(|reader| *reader != gateway);
         self.post().await;
@@ -139,7 +139,7 @@ impl Episode {
     }
 
     /// The bus loses an event, and the owner crashes before it announces the tail.
-    async fn lose_owner(&mut self, owner: usize) -> Result<(), Violation> {
+    async fn lose_owner(&mut self, owner: usize) -> Checked {
         self.server.lock().faults = (0..OWNERS).map(|node| (node, Fault::Loss)).collect();
         let seq = self.post().await;
         self.world.crash(self.fixture.machine(owner), Crash::Process);
@@ -150,7 +150,7 @@ impl Episode {
     }
 
     /// Two nodes share a limit. A node of another installation does not.
-    async fn check_rate_limit(&self, [one, other]: [usize; 2]) -> Result<(), Violation> {
+    async fn check_rate_limit(&self, [one, other]: [usize; 2]) -> Checked {
         let mut allowed = [0; 3];
         for (allowed, number) in allowed.iter_mut().zip([one, other, OWNERS]) {
             let router = self.fixture.expect_node(number).context.router;

@@ -26,7 +26,7 @@ use crate::oracle::Logs;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::Crash;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_channel::router::Router;
 use actors_model::command::{Command, Operation};
 use actors_store::{LogId, Store, StoreError};
@@ -71,7 +71,7 @@ pub(super) struct History {
 }
 
 /// Runs the scenario for the configured time.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     Box::pin(rivals::run(&world)).await?;
     Box::pin(writes::check_feed(&world)).await?;
     Box::pin(migration::run(&world)).await?;
@@ -123,7 +123,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     check_stored_texts(&database, &history)
 }
 
-async fn wait_until(world: &World, what: &str, holds: &(dyn Fn() -> bool + Sync)) -> Result<(), Violation> {
+async fn wait_until(world: &World, what: &str, holds: &(dyn Fn() -> bool + Sync)) -> Checked {
     let check = || liveness::INVARIANT.check(holds(), || format!("timed out waiting until {what}"));
     world.deadline(CAUGHT_UP_WITHIN, POLL_INTERVAL).until(&check).await
 }
@@ -220,12 +220,7 @@ pub(crate) async fn read_log(store: &dyn Store, log: &LogId) -> Result<Vec<Event
 }
 
 /// Compares an idle log with its acknowledgements and its views. Returns its tail.
-async fn check_log(
-    world: &World,
-    store: &dyn Store,
-    history: &Mutex<History>,
-    log: &LogId,
-) -> Result<u64, Violation> {
+async fn check_log(world: &World, store: &dyn Store, history: &Mutex<History>, log: &LogId) -> Checked<u64> {
     let events =
         read_log(store, log).await.map_err(|error| availability::failed("cannot read a log", error))?;
     let mut logs = Logs::default();
@@ -239,7 +234,7 @@ async fn check_log(
     Ok(fold.tail())
 }
 
-fn check_acks(log: &LogId, events: &[Event], acks: &[Ack]) -> Result<(), Violation> {
+fn check_acks(log: &LogId, events: &[Event], acks: &[Ack]) -> Checked {
     let mut keys = BTreeSet::new();
     for Event { key, .. } in events.iter().filter(|event| !event.key.is_empty()) {
         idempotency::INVARIANT.check(keys.insert(key), || format!("{key} appears twice in {log:?}"))?;
@@ -256,7 +251,7 @@ fn check_acks(log: &LogId, events: &[Event], acks: &[Ack]) -> Result<(), Violati
 }
 
 /// Checks that the database holds the texts of exactly those messages that were not deleted.
-fn check_stored_texts(database: &SimDatabase, history: &Mutex<History>) -> Result<(), Violation> {
+fn check_stored_texts(database: &SimDatabase, history: &Mutex<History>) -> Checked {
     let dump = database.dump();
     for (text, is_deleted) in &history.lock().texts {
         match (*is_deleted, dump.contains(text.as_str())) {

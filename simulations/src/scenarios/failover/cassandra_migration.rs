@@ -6,7 +6,7 @@ use crate::harness::sim_database::{Condition, LATE_MAX, SimDatabase};
 use crate::invariants::{availability, views};
 use crate::world::World;
 use crate::world::machine::Hardware;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_store::row_keys::home_slot;
 use actors_store::{Append, BatchId, LogId, READ_ROWS_MAX, Store, StoreError, ViewWrite};
 use cells_store_cassandra::CassandraStore;
@@ -25,13 +25,13 @@ const GAP_MS_MAX: u64 = 200;
 const START: Duration = Duration::from_secs(1);
 
 /// Migrates a keyspace as an operator would, who repeats the command after a failure.
-pub(super) async fn migrate(database: &SimDatabase, store: &CassandraStore) -> Result<(), Violation> {
+pub(super) async fn migrate(database: &SimDatabase, store: &CassandraStore) -> Checked {
     database.lock_out_older_engines();
     while undamaged(store.build_indexes().await)?.is_none() {}
     Ok(())
 }
 
-pub(super) async fn run(world: &World) -> Result<(), Violation> {
+pub(super) async fn run(world: &World) -> Checked {
     let database = SimDatabase::new(world, "migrated database");
     let machine = world.machine("migration", Hardware::default());
     let (host, mut logs) = (world.boot(machine), Vec::new());
@@ -73,7 +73,7 @@ fn name_at(log: &LogId, seq: u64) -> String {
     format!("{seq:02x}{}", log.workspace)
 }
 
-async fn write(world: &World, engines: &[CassandraStore; 2], log: &LogId) -> Result<(), Violation> {
+async fn write(world: &World, engines: &[CassandraStore; 2], log: &LogId) -> Checked {
     let rng = world.entropy(&format!("migration/{log:?}"));
     for _ in 0..=rng.below(ATTEMPTS_MAX) {
         world.sleep(Duration::from_millis(rng.below(GAP_MS_MAX))).await;

@@ -5,7 +5,7 @@ use crate::fold::ConversationFold;
 use crate::invariants::{deletion, durability, log_integrity, views};
 use crate::oracle::logs::{content, is_redacted};
 use crate::world::World;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_store::{LogId, MessageRange, Store, StoreError};
 use cells_store_cassandra::CassandraStore;
 use parking_lot::Mutex;
@@ -19,7 +19,7 @@ const GAP_MS_MAX: u64 = 1200;
 const MESSAGES_MAX: usize = 16;
 
 /// Returns a read's result, or `None` if it failed in a way that the faults explain.
-pub(super) fn undamaged<T>(result: Result<T, StoreError>) -> Result<Option<T>, Violation> {
+pub(super) fn undamaged<T>(result: Result<T, StoreError>) -> Checked<Option<T>> {
     match result {
         Err(error @ StoreError::Damaged(_)) => Err(log_integrity::INVARIANT.violation(error.to_string())),
         result => Ok(result.ok()),
@@ -39,7 +39,7 @@ pub(super) async fn run(world: World, store: CassandraStore, history: Arc<Mutex<
 }
 
 /// Reads the log, its newest messages, and the log again. Returns whether all reads succeeded.
-async fn check(store: &dyn Store, log: &LogId, acked: u64) -> Result<bool, Violation> {
+async fn check(store: &dyn Store, log: &LogId, acked: u64) -> Checked<bool> {
     let Some(before) = undamaged(read_log(store, log).await)? else { return Ok(false) };
     let tail = before.len();
     durability::INVARIANT.check(tail as u64 >= acked, || {
@@ -74,6 +74,6 @@ async fn check(store: &dyn Store, log: &LogId, acked: u64) -> Result<bool, Viola
     Ok(true)
 }
 
-fn fold(log: &LogId, events: &[Event]) -> Result<ConversationFold, Violation> {
+fn fold(log: &LogId, events: &[Event]) -> Checked<ConversationFold> {
     ConversationFold::of(events).map_err(|why| views::INVARIANT.violation(format!("{log:?}: {why}")))
 }

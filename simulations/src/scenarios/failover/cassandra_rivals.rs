@@ -9,7 +9,7 @@ use crate::harness::sim_database::{Condition, LATE_MAX, SimDatabase};
 use crate::invariants::{availability, durability, read_your_writes, refusal_not_applied, views};
 use crate::world::World;
 use crate::world::machine::Hardware;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_channel::router::Router;
 use actors_store::{Append, Appended, BatchId, LogId, Store, StoreError};
 use cluster::host::Entropy;
@@ -45,7 +45,7 @@ struct Rivals {
     outcomes: Mutex<Outcomes>,
 }
 
-pub(super) async fn run(world: &World) -> Result<(), Violation> {
+pub(super) async fn run(world: &World) -> Checked {
     let database = SimDatabase::new(world, "database of rivals");
     let machine = world.machine("rivals", Hardware::default());
     let host = world.boot(machine);
@@ -75,7 +75,7 @@ impl Rivals {
         Self { world: world.clone(), rng, log, outcomes: Mutex::default() }
     }
 
-    async fn compete(&self, one: &dyn Store, other: &dyn Store) -> Result<(), Violation> {
+    async fn compete(&self, one: &dyn Store, other: &dyn Store) -> Checked {
         try_join4(self.append(one, other), self.append(other, one), self.read(one), self.read(other))
             .await
             .map(drop)
@@ -90,7 +90,7 @@ impl Rivals {
     }
 
     /// Returns the log's tail, which must cover every append that was acknowledged before the call.
-    async fn tail(&self, store: &dyn Store) -> Result<Option<u64>, Violation> {
+    async fn tail(&self, store: &dyn Store) -> Checked<Option<u64>> {
         let acked = self.acked_tail();
         let Some(head) = undamaged(store.head(&self.log).await)? else { return Ok(None) };
         let tail = head.map_or(0, |(_, head)| head.tail);
@@ -100,7 +100,7 @@ impl Rivals {
     }
 
     /// Appends through one engine, and reads the tail through the other, right after the previous result.
-    async fn append(&self, store: &dyn Store, other: &dyn Store) -> Result<(), Violation> {
+    async fn append(&self, store: &dyn Store, other: &dyn Store) -> Checked {
         for _ in 0..ATTEMPTS {
             let tail = self.tail(other).await?;
             self.sleep(APPEND_DELAY_MS_MAX).await;
@@ -140,7 +140,7 @@ impl Rivals {
     }
 
     /// Reads until both engines have stopped appending. The engine reports a missing row below a tail as damage.
-    async fn read(&self, store: &dyn Store) -> Result<(), Violation> {
+    async fn read(&self, store: &dyn Store) -> Checked {
         while self.outcomes.lock().appenders_done < 2 {
             self.sleep(READ_GAP_MS_MAX).await;
             if self.rng.chance(3, 4) {
@@ -157,7 +157,7 @@ impl Rivals {
         Ok(())
     }
 
-    async fn check_outcomes(&self, store: &dyn Store) -> Result<(), Violation> {
+    async fn check_outcomes(&self, store: &dyn Store) -> Checked {
         let events = undamaged(read_log(store, &self.log).await)?;
         let events =
             events.ok_or_else(|| availability::INVARIANT.violation("cannot read the log of the rivals"))?;

@@ -9,7 +9,7 @@ use crate::harness::sim_database::{Condition, LATE_MAX, SimDatabase};
 use crate::invariants::{availability, durability, views};
 use crate::world::World;
 use crate::world::machine::Hardware;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_channel::router::Router;
 use actors_channel::router::activation::LATE_APPEND_CHECKS;
 use actors_model::command::{Command, Operation};
@@ -83,7 +83,7 @@ pub(super) async fn check_marks(
     fixture: &FailoverCluster,
     store: &dyn Store,
     history: &Mutex<History>,
-) -> Result<(), Violation> {
+) -> Checked {
     let (mut acks, mut run) = (Vec::new(), 0);
     while !history.lock().is_over {
         run += 1;
@@ -102,7 +102,7 @@ pub(super) async fn check_marks(
 }
 
 /// Appends to many logs of one slot under faults. The feed must list every committed append, even if it failed.
-pub(super) async fn check_feed(world: &World) -> Result<(), Violation> {
+pub(super) async fn check_feed(world: &World) -> Checked {
     let database = SimDatabase::new(world, "database of the busy slot");
     let machine = world.machine("busy-slot", Hardware::default());
     let host = world.boot(machine);

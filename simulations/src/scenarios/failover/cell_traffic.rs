@@ -7,7 +7,7 @@ use super::gray_cells::Trouble;
 use super::layout::{Backend, Layout};
 use super::{bridge, gray_cells};
 use crate::scenarios::Settings;
-use crate::world::{World, report::Violation};
+use crate::world::{World, report::Checked};
 use actors::node::Node;
 use actors_channel::config::Config;
 use actors_channel::router::Router;
@@ -44,7 +44,7 @@ pub(super) struct Cluster {
 }
 
 /// Runs the scenario.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     let (trouble, rng) = (*world.in_turn(&EPISODES, 1), world.entropy("cells"));
     let nodes = settings.nodes.unwrap_or(CELLS * (2 + rng.below(2) as usize)).max(2 * CELLS);
     let config = Config {

@@ -12,7 +12,7 @@ use crate::harness::operations;
 use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::World;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors::node::trace::sampled::Trace;
 use actors_admin::audit::Caller;
 use actors_admin::audit::console::ConsoleAccess;
@@ -37,7 +37,7 @@ const TRACES_MAX: usize = 10;
 type Exporters = BTreeMap<u64, mpsc::Receiver<Vec<Trace>>>;
 
 /// Runs the scenario for the configured time.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     let fixture = FailoverCluster::start(&world, Layout::of_seed(&world), USERS).await;
     fixture.boot_at_once(0..fixture.node_count());
     (0..USERS).for_each(|person| fixture.start_subscriber(person));
@@ -67,7 +67,7 @@ async fn race_for_link(
     fixture: &FailoverCluster,
     (incarnation, node): &RunningNode,
     is_calm: bool,
-) -> Result<(), Violation> {
+) -> Checked {
     let (access, caller) = (ConsoleAccess::new(node.context.clone()), Caller::system("ada"));
     let link = fixture.with_timeout(*incarnation, CLIENT_TIMEOUT, access.link(&caller, &Value::Null)).await;
     let link = link.and_then(Result::ok).unwrap_or_default();
@@ -100,7 +100,7 @@ async fn trace_post(
     (incarnation, node): &RunningNode,
     exporters: &mut Exporters,
     is_calm: bool,
-) -> Result<(), Violation> {
+) -> Checked {
     let traces = exporters.entry(node.me.boot.0).or_insert_with(|| node.start_tracing(1, TRACES_MAX));
     let posting = Box::pin(
         node.context.execute(fixture.logs()[0].clone(), Command::by(&user(0), operations::post("traced"))),

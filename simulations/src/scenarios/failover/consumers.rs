@@ -18,7 +18,7 @@ use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::Crash;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_model::command::{Command, Operation};
 use actors_search::condition::Condition;
 use actors_search::index::{HITS_MAX, Index, Order, Request};
@@ -54,16 +54,16 @@ struct History {
 }
 
 /// Runs the scenario for the configured time.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     Box::pin(run_on(world, settings, None)).await
 }
 
 /// Runs the scenario on a restored store, with indexes from a later history that the nodes must rebuild.
-pub(crate) async fn run_restored(world: World, settings: Settings) -> Result<(), Violation> {
+pub(crate) async fn run_restored(world: World, settings: Settings) -> Checked {
     Box::pin(run_on(world, settings, Some(StoreIdentity::new(1, true)))).await
 }
 
-async fn run_on(world: World, settings: Settings, restored: Option<StoreIdentity>) -> Result<(), Violation> {
+async fn run_on(world: World, settings: Settings, restored: Option<StoreIdentity>) -> Checked {
     // Every node may get an index of its own. Only gateways have one, so only they are notified of changes.
     let fixture = FailoverCluster::new(&world, Layout::on(Backend::Memory));
     let (history, services) = (Arc::new(Mutex::new(History::default())), Services::new(&world, restored));
@@ -101,7 +101,7 @@ async fn resume_from_cursors(
     fixture: &FailoverCluster,
     services: &Services,
     history: &Mutex<History>,
-) -> Result<(), Violation> {
+) -> Checked {
     let (world, rng) = (&fixture.world, fixture.world.entropy("resume"));
     let swept = || world.metrics().sum("waggle_consumer_swept_slots_total");
     let all: BTreeSet<Slot> = Slot::all().collect();
@@ -129,7 +129,7 @@ async fn resume_from_cursors(
 }
 
 /// Waits until all nodes run, and have completed their checks.
-async fn until_checked(fixture: &FailoverCluster) -> Result<(), Violation> {
+async fn until_checked(fixture: &FailoverCluster) -> Checked {
     let is_done = |search: Search| search.indexing().is_some_and(|own| !own.consumer.status().is_sweeping);
     let are_done = || fixture.running().all(|(_, node)| is_done(Search::of(&node.context)));
     let check =
@@ -137,11 +137,7 @@ async fn until_checked(fixture: &FailoverCluster) -> Result<(), Violation> {
     fixture.world.deadline(CAUGHT_UP_WITHIN, 10 * POLL_INTERVAL).until(&check).await
 }
 
-async fn until_indexed(
-    world: &World,
-    services: &Services,
-    history: &Mutex<History>,
-) -> Result<(), Violation> {
+async fn until_indexed(world: &World, services: &Services, history: &Mutex<History>) -> Checked {
     let deadline = world.deadline(CAUGHT_UP_WITHIN, 10 * POLL_INTERVAL);
     while let Err(reason) = check_indexes(services, history).await {
         deadline.retry(reason).await?;
@@ -249,7 +245,7 @@ async fn expect_matches(fixture: &FailoverCluster, log: &LogId, word: &str, tota
     }
 }
 
-async fn check_indexes(services: &Services, history: &Mutex<History>) -> Result<(), Violation> {
+async fn check_indexes(services: &Services, history: &Mutex<History>) -> Checked {
     INVARIANT.check(history.lock().writing == 0, || "a writer is still waiting".to_owned())?;
     let messages = history.lock().messages.clone();
     for (name, index) in services.indexes() {

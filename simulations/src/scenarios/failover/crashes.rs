@@ -3,7 +3,7 @@
 use super::fixture::FailoverCluster;
 use super::nemesis::{KILLED_WITHIN, LINKS_RECOVER_WITHIN, SLOT_POLL_INTERVAL, STEPS_DOWN_WITHIN};
 use super::{INVARIANT, POLL_INTERVAL, USERS};
-use crate::world::{machine::Crash, report::Violation};
+use crate::world::{machine::Crash, report::Checked};
 use actors_model::command::{Command, Operation};
 use cluster::host::{Entropy, FaultPoint};
 use std::time::Duration;
@@ -13,7 +13,7 @@ const FLAPPING_FOR: Duration = Duration::from_secs(10);
 
 /// Crashes an owner between an acknowledgement and its fan-out, in a channel that gets no further writes. All
 /// subscribers must still receive the event by the time that writers are served again.
-pub(super) async fn before_fan_out(fixture: &FailoverCluster) -> Result<(), Violation> {
+pub(super) async fn before_fan_out(fixture: &FailoverCluster) -> Checked {
     let (world, log) = (&fixture.world, fixture.logs().pop().expect("the last channel has no writers"));
     let owner = fixture.owner(&log).await;
     let (incarnation, node) = fixture.node(owner).expect("all nodes are healthy");
@@ -46,7 +46,7 @@ pub(super) async fn one_after_another(fixture: &FailoverCluster, node: usize) {
 }
 
 /// Repeatedly crashes or stops a node and restarts it. It must not be given slots that others own in the meantime.
-pub(super) async fn flapping(fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Result<(), Violation> {
+pub(super) async fn flapping(fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Checked {
     let (until, mut theirs) = (fixture.world.now() + FLAPPING_FOR, 0);
     fixture.boot_at_once(Some(node));
     while fixture.world.now() < until {
@@ -72,7 +72,7 @@ pub(super) async fn flapping(fixture: &FailoverCluster, node: usize, rng: &Entro
 
 /// Starts a second process with a running node's name, which runs the usual startup name check. Every node linked to
 /// the original must report the name as taken, and no slot may move.
-pub(super) async fn duplicate_name(fixture: &FailoverCluster, node: usize) -> Result<(), Violation> {
+pub(super) async fn duplicate_name(fixture: &FailoverCluster, node: usize) -> Checked {
     let before = fixture.changes().await;
     let held = fixture.run_name_check(node).await;
     INVARIANT.check(held == fixture.nodes - 1, || {
@@ -85,7 +85,7 @@ pub(super) async fn duplicate_name(fixture: &FailoverCluster, node: usize) -> Re
 }
 
 /// Restarts the store's process. No node may become degraded because of that.
-pub(super) async fn restart_store(fixture: &FailoverCluster, rng: &Entropy) -> Result<(), Violation> {
+pub(super) async fn restart_store(fixture: &FailoverCluster, rng: &Entropy) -> Checked {
     fixture.set_affected(0..fixture.node_count());
     fixture.restart_store(Duration::from_millis(200 + rng.below(3000))).await;
     let until = fixture.world.now() + STEPS_DOWN_WITHIN;

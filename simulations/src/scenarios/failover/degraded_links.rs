@@ -6,7 +6,7 @@ use super::nemesis::STEPS_DOWN_WITHIN;
 use crate::world::{
     machine::MachineId,
     network::{LATENCY_DEFAULT, Latency},
-    report::Violation,
+    report::Checked,
 };
 use cluster::host::Entropy;
 use std::time::Duration;
@@ -22,11 +22,7 @@ const SLOWER_MIN: u32 = 100;
 const DETECTED_WITHIN: Duration = Duration::from_secs(30);
 
 /// Makes one node's path to the store slow, lossy or cut, while the other nodes' paths stay healthy.
-pub(super) async fn degrade_store_link(
-    fixture: &FailoverCluster,
-    node: usize,
-    rng: &Entropy,
-) -> Result<(), Violation> {
+pub(super) async fn degrade_store_link(fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Checked {
     let (world, machine, store, kind) =
         (&fixture.world, fixture.machine(node), fixture.store_machine, rng.below(3));
     for (from, to) in [(machine, store), (store, machine)] {
@@ -79,11 +75,7 @@ impl LinkFault {
 
 /// Degrades the link between two nodes in one or both directions. If that is detected, the node whose name sorts later
 /// must give up its slots.
-pub(super) async fn degrade_peer_link(
-    fixture: &FailoverCluster,
-    node: usize,
-    rng: &Entropy,
-) -> Result<(), Violation> {
+pub(super) async fn degrade_peer_link(fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Checked {
     let (other, bad, is_one_way) = (fixture.next(node, 1), LinkFault::any(rng), rng.chance(1, 2));
     let [here, there] = [node, other].map(|node| fixture.machine(node));
     bad.apply(fixture, here, there);

@@ -16,7 +16,7 @@ use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::hooked_store::ReadCounter;
 use crate::world::machine::Crash;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_channel::config::Config;
 use actors_context::Context;
 use actors_context::dormancy::Dormancy;
@@ -47,7 +47,7 @@ const FAULT_MS_MAX: u64 = 5000;
 const HOLDING_TASKS: [&str; 2] = ["channel idleness", "idle tails"];
 
 /// Runs the scenario for the configured time.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     let (dormant_after_ms, channel_idle_ms) =
         (DORMANT_AFTER.as_millis() as u64, CHANNEL_IDLE.as_millis() as u64);
     let config = Config { dormant_after_ms, channel_idle_ms, ..Config::default() };
@@ -63,7 +63,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     Box::pin(check_dormancy(&fixture, &logs[0])).await
 }
 
-async fn inject_faults(fixture: &FailoverCluster, until: Duration) -> Result<(), Violation> {
+async fn inject_faults(fixture: &FailoverCluster, until: Duration) -> Checked {
     let (world, rng) = (&fixture.world, fixture.world.entropy("faults"));
     for round in 0.. {
         world.sleep(Duration::from_millis(FAULT_MS_MAX + rng.below(FAULT_MS_MAX))).await;
@@ -101,12 +101,7 @@ async fn query(
     fixture.with_timeout(incarnation, ANSWERED_WITHIN, Box::pin(cache.query(&login, &query))).await?.ok()
 }
 
-async fn write_and_query(
-    fixture: &FailoverCluster,
-    person: usize,
-    log: &LogId,
-    until: Duration,
-) -> Result<(), Violation> {
+async fn write_and_query(fixture: &FailoverCluster, person: usize, log: &LogId, until: Duration) -> Checked {
     let (world, rng) = (&fixture.world, fixture.world.entropy(&format!("writer/{person}")));
     let channel = log.channel.conversation().expect("the logs are conversations");
     let mut round = 0;
@@ -145,7 +140,7 @@ fn awake_nodes(fixture: &FailoverCluster) -> Vec<usize> {
     nodes.filter(|number| fixture.node(*number).is_none_or(|(_, node)| is_awake(&node.context))).collect()
 }
 
-async fn check_dormancy(fixture: &FailoverCluster, log: &LogId) -> Result<(), Violation> {
+async fn check_dormancy(fixture: &FailoverCluster, log: &LogId) -> Checked {
     let (world, rng, gateway) = (&fixture.world, fixture.world.entropy("dormancy"), fixture.nodes);
     for number in 0..fixture.node_count() {
         let is_answered = query(fixture, number, 0, &[]).await.is_some();

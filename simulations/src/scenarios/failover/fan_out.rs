@@ -3,7 +3,7 @@
 
 use super::INVARIANT;
 use super::fixture::FailoverCluster;
-use crate::world::{World, report::Violation};
+use crate::world::{World, report::Checked};
 use actors_model::command::{Command, Operation};
 use actors_store::LogId;
 use std::{collections::BTreeSet, time::Duration};
@@ -12,7 +12,7 @@ use std::{collections::BTreeSet, time::Duration};
 const ARRIVES_WITHIN: Duration = Duration::from_millis(500);
 
 /// Writes an event to each channel in turn and counts its copies.
-pub(super) async fn check(world: &World, fixture: &FailoverCluster, logs: &[LogId]) -> Result<(), Violation> {
+pub(super) async fn check(world: &World, fixture: &FailoverCluster, logs: &[LogId]) -> Checked {
     let moved = || {
         let gauges = world.metrics();
         (gauges.sum("waggle_events_total"), gauges.sum("waggle_fanout_copies_total"))

@@ -13,7 +13,7 @@ use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::Crash;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_context::Context;
 use actors_files::blobs::BlobReader;
 use actors_files::download::Download;
@@ -88,7 +88,7 @@ impl Scanner for SimScanner {
 }
 
 /// Runs the scenario for the configured time.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     let fixture = FailoverCluster::new(&world, Layout::of_seed(&world));
     let scenario = Arc::new(Scenario { fixture, blobs: MemoryBlobs::default(), state: Mutex::default() });
     let fixture = &scenario.fixture;
@@ -242,7 +242,7 @@ impl Uploader {
     }
 
     /// Downloads a file and checks the outcome. Returns whether its scan has a result.
-    async fn download(&self, id: &FileId, content: &str) -> Result<bool, Violation> {
+    async fn download(&self, id: &FileId, content: &str) -> Checked<bool> {
         let attempt = |context: Context| -> BoxFuture<'static, Option<String>> {
             let (token, address) = (self.token.clone(), format!("{}-{id}/name", workspace()));
             Box::pin(async move {
@@ -271,7 +271,7 @@ impl Uploader {
     }
 
     /// Checks a shared file, its message and its notice, while no fault is active.
-    async fn check_result(&self, id: &FileId, content: &str) -> Result<(), Violation> {
+    async fn check_result(&self, id: &FileId, content: &str) -> Checked {
         let fixture = &self.scenario.fixture;
         INVARIANT.check(self.download(id, content).await?, || format!("{id} was never scanned"))?;
         let node = fixture.expect_node(0);

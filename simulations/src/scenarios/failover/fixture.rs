@@ -9,7 +9,7 @@ use crate::harness::{cell_network, deployment, operations};
 use crate::world::World;
 use crate::world::hooked_store::HookedStore;
 use crate::world::machine::{Crash, Hardware, MachineId, MachineIncarnation};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors::node::Node;
 use actors_channel::config::Config;
 use actors_context::Context;
@@ -292,7 +292,7 @@ impl FailoverCluster {
     }
 
     /// Runs operator queries at a random running node. Each must get a response, whatever faults are active.
-    pub(super) async fn check_operator_commands(&self, rng: &Entropy) -> Result<(), Violation> {
+    pub(super) async fn check_operator_commands(&self, rng: &Entropy) -> Checked {
         let (number, incarnation, _) = self.any_node(rng).await;
         let Some((_, node)) = self.node(number) else { return Ok(()) };
         for verb in ["cluster.status", "cluster.ring", "cluster.health"] {
@@ -324,7 +324,7 @@ impl FailoverCluster {
     }
 
     /// Checks that another node reports this node's clock as wrong.
-    pub(super) async fn check_clock_warning(&self, number: usize, rng: &Entropy) -> Result<(), Violation> {
+    pub(super) async fn check_clock_warning(&self, number: usize, rng: &Entropy) -> Checked {
         let other = (number + 1 + rng.below(self.nodes as u64 - 1) as usize) % self.nodes;
         let Some(at) = self.node(other) else { return Ok(()) };
         let Some(response) = self.operate(&at, "cluster.health", Value::Null).await else { return Ok(()) };

@@ -7,7 +7,7 @@ use super::layout::{Backend, Layout};
 use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::machine::Crash;
-use crate::world::{World, report::Violation};
+use crate::world::{World, report::Checked};
 use actors_channel::config::Config;
 use cluster::ownership::layout::{DrainOrigin, DrainTarget, Order};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ const SETTLED_WITHIN: Duration = Duration::from_secs(4);
 const MINUTE: Duration = Duration::from_secs(61);
 
 /// Runs the scenario.
-pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, _: Settings) -> Checked {
     let config =
         Config { gateway_auto_drain: true, gateway_auto_drain_disconnects: LIMIT, ..Config::default() };
     let layout = Layout { config, ..Layout::on(Backend::Faulty(AppendFaults::new(&world))) };
@@ -71,20 +71,20 @@ impl Gateways {
         }
     }
 
-    async fn order(&self, order: Order) -> Result<(), Violation> {
+    async fn order(&self, order: Order) -> Checked {
         let view = self.0.expect_node(1).cell_view().expect("the node is clustered");
         let stored = view.order(order).await;
         stored.map(drop).map_err(|error| INVARIANT.violation(format!("an operator's order failed: {error}")))
     }
 
-    async fn undrain(&self, number: usize) -> Result<(), Violation> {
+    async fn undrain(&self, number: usize) -> Checked {
         let target = DrainTarget::Node(self.0.name(number));
         self.order(Order::Undrain { target, origin: DrainOrigin::Operator }).await?;
         self.expect("an operator ended the drain", |drained| drained.is_empty()).await.map(drop)
     }
 
     /// Waits, and then checks and returns the numbers of the drained nodes.
-    async fn expect(&self, cause: &str, holds: impl Fn(&[usize]) -> bool) -> Result<Vec<usize>, Violation> {
+    async fn expect(&self, cause: &str, holds: impl Fn(&[usize]) -> bool) -> Checked<Vec<usize>> {
         self.0.world.sleep(SETTLED_WITHIN).await;
         let is_drained = |number: &usize| {
             self.0.node(*number).is_some_and(|(_, node)| node.gateway.relocations().is_drained())

@@ -6,7 +6,7 @@ use crate::harness::operations;
 use crate::invariants::Invariant;
 use crate::world::hooked_store::StoreHook;
 use crate::world::machine::MachineId;
-use crate::world::{World, report::Violation};
+use crate::world::{World, report::Checked};
 use actors_channel::router::Router;
 use actors_context::Context;
 use actors_model::command::{Command, Operation};
@@ -96,7 +96,7 @@ struct Episode<'a> {
     observer: usize,
 }
 
-pub(super) async fn run(cluster: &Cluster, trouble: Trouble, faults: &AppendFaults) -> Result<(), Violation> {
+pub(super) async fn run(cluster: &Cluster, trouble: Trouble, faults: &AppendFaults) -> Checked {
     // Consecutive members are in different cells.
     let (world, first) = (&cluster.world, cluster.rng.below(CELLS as u64) as usize);
     let episode = Episode { cluster, cell: cluster.cell_of(first), observer: first + 1 };
@@ -178,7 +178,7 @@ impl Episode<'_> {
     }
 
     /// Returns the troubled cell's state. Fails if another cell is gray or drained.
-    async fn state(&self) -> Result<State, Violation> {
+    async fn state(&self) -> Checked<State> {
         let (node, target) = (self.cluster.node(self.observer), DrainTarget::Cell(self.cell.clone()));
         let health = Box::pin(node.operate("cluster.health", &Value::Null)).await;
         let health = health.map_err(|error| INVARIANT.violation(format!("health failed: {error}")))?;
@@ -203,7 +203,7 @@ impl Episode<'_> {
         Ok(state)
     }
 
-    async fn stays(&self, span: Duration, cause: &str, holds: fn(&State) -> bool) -> Result<(), Violation> {
+    async fn stays(&self, span: Duration, cause: &str, holds: fn(&State) -> bool) -> Checked {
         let (world, until) = (&self.cluster.world, self.cluster.world.now() + span);
         while world.now() < until {
             let state = self.state().await?;
@@ -213,7 +213,7 @@ impl Episode<'_> {
         Ok(())
     }
 
-    async fn becomes(&self, limit: Duration, what: &str, holds: fn(&State) -> bool) -> Result<(), Violation> {
+    async fn becomes(&self, limit: Duration, what: &str, holds: fn(&State) -> bool) -> Checked {
         let deadline = self.cluster.world.deadline(limit, POLL_INTERVAL);
         loop {
             let state = self.state().await?;

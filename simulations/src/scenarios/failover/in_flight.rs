@@ -7,7 +7,7 @@ use super::{CLIENT_TIMEOUT, post, text_of};
 use crate::harness::operations;
 use crate::invariants::{convergence, fan_out, idempotency, refusal_not_applied};
 use crate::scenarios::Settings;
-use crate::world::{World, report::Violation};
+use crate::world::{World, report::Checked};
 use actors_model::command::Command;
 use actors_store::LogId;
 use cluster::host::{Entropy, FaultPoint};
@@ -25,7 +25,7 @@ const SLOW: Duration = Duration::from_millis(150);
 const SLOW_POSTS: usize = 30;
 
 /// Runs the scenario.
-pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, _: Settings) -> Checked {
     let fixture = FailoverCluster::start(&world, Layout::of_seed(&world), 1).await;
     let (log, rng) = (fixture.logs().remove(0), world.entropy("posts"));
     world.sleep(SETTLED_WITHIN).await;
@@ -37,7 +37,7 @@ pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
 }
 
 /// Checks that a pending append is not announced: the gateway would ask for an event that does not exist yet.
-async fn check_slow_appends(fixture: &FailoverCluster, log: &LogId, rng: &Entropy) -> Result<(), Violation> {
+async fn check_slow_appends(fixture: &FailoverCluster, log: &LogId, rng: &Entropy) -> Checked {
     let world = &fixture.world;
     let repairs = || world.metrics().sum("waggle_relay_gaps_total");
     let (repairs_before, mut tail) = (repairs(), 0);
@@ -57,7 +57,7 @@ async fn check_slow_appends(fixture: &FailoverCluster, log: &LogId, rng: &Entrop
 }
 
 /// Makes the actor panic after it has acknowledged a post. The post must be delivered although nothing follows it.
-async fn check_lost_fan_out(fixture: &FailoverCluster, log: &LogId, rng: &Entropy) -> Result<(), Violation> {
+async fn check_lost_fan_out(fixture: &FailoverCluster, log: &LogId, rng: &Entropy) -> Checked {
     let world = &fixture.world;
     let owners = || (0..NODES_MIN).map(|owner| fixture.machine(owner));
     owners().for_each(|owner| world.panic_at(owner, FaultPoint::BetweenAckAndFanOut, 1));
@@ -72,7 +72,7 @@ async fn check_lost_fan_out(fixture: &FailoverCluster, log: &LogId, rng: &Entrop
 
 /// Cuts the gateway off after the owner has stored a post and before its response arrives. The gateway must report an
 /// unknown outcome, and the client's retry must not store the post again.
-async fn check_lost_response(fixture: &FailoverCluster, log: &LogId, rng: &Entropy) -> Result<(), Violation> {
+async fn check_lost_response(fixture: &FailoverCluster, log: &LogId, rng: &Entropy) -> Checked {
     const TEXT: &str = "cut";
     let (world, gateway) = (&fixture.world, fixture.machine(GATEWAY));
     let owners = || (0..NODES_MIN).map(|owner| fixture.machine(owner));

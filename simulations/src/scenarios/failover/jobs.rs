@@ -17,7 +17,7 @@ use crate::world::World;
 use crate::world::clock::Skew;
 use crate::world::hooked_store::ReadCounter;
 use crate::world::machine::Crash;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_admin::audit::{self, Action, AuditLog, Caller, Outcome};
 use actors_channel::config::Config;
 use actors_files::blobs::BlobStore;
@@ -52,7 +52,7 @@ struct Scenario {
 }
 
 /// Runs the scenario for the configured time.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     let config = Config { retention_interval_ms: PASS_INTERVAL.as_millis() as u64, ..Config::default() };
     let (reads, blobs) = (ReadCounter::default(), MemoryBlobs::default());
     let layout = Layout { config, ..Layout::on(Backend::Counted(reads.clone())) };
@@ -167,7 +167,7 @@ impl Scenario {
     }
 
     /// Waits until all nodes run, and the numbers of posts, scheduled posts and blobs are these for several passes.
-    async fn settle(&self, expected: [usize; 3]) -> Result<(), Violation> {
+    async fn settle(&self, expected: [usize; 3]) -> Checked {
         let (world, mut passes) = (&self.fixture.world, 0);
         let until = world.now() + SETTLED_WITHIN;
         while passes < 3 {
@@ -187,7 +187,7 @@ impl Scenario {
         rows.expect("the in-memory store cannot fail").len()
     }
 
-    async fn check_audit_log(&self, audited: &[bool]) -> Result<(), Violation> {
+    async fn check_audit_log(&self, audited: &[bool]) -> Checked {
         let (mut entries, mut before) = (Vec::new(), Some(u64::MAX));
         while before.is_some() {
             let page = audit::page(&*self.fixture.store, before, 3).await;

@@ -14,7 +14,7 @@ use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::Crash;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_store::LogId;
 use cluster::transport::link::on_demand::IDLE_AFTER;
 use futures::future::join_all;
@@ -35,7 +35,7 @@ const CONNECTIONS_MAX: usize = 7;
 const POSTS: usize = 8;
 
 /// Runs the scenario.
-pub(crate) async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub(crate) async fn run(world: World, settings: Settings) -> Checked {
     let nodes = settings.nodes.unwrap_or(NODES_DEFAULT).max(3 * NODES_MIN);
     let layout =
         Layout { nodes: nodes / 3, gateways: nodes - nodes / 3, cells: CELLS, ..Layout::on(Backend::Memory) };
@@ -59,7 +59,7 @@ pub(crate) async fn run(world: World, settings: Settings) -> Result<(), Violatio
 }
 
 /// Measures the bytes that each node sends and receives per second, with and without its polls of the store.
-async fn measure_idle(fixture: &FailoverCluster) -> Result<(), Violation> {
+async fn measure_idle(fixture: &FailoverCluster) -> Checked {
     let (world, nodes, store) = (&fixture.world, fixture.node_count(), fixture.store_machine);
     world.network().sent_bytes.clear();
     world.sleep(IDLE_FOR).await;
@@ -88,12 +88,7 @@ async fn measure_idle(fixture: &FailoverCluster) -> Result<(), Violation> {
 }
 
 /// Crashes a log's owner, and measures the longest wait of the posts that follow. Returns the owner.
-async fn fail_over(
-    fixture: &FailoverCluster,
-    log: &LogId,
-    crash: Crash,
-    name: &str,
-) -> Result<usize, Violation> {
+async fn fail_over(fixture: &FailoverCluster, log: &LogId, crash: Crash, name: &str) -> Checked<usize> {
     let (world, rng) = (&fixture.world, fixture.world.entropy(name));
     // Crash at any point between two heartbeats.
     world.sleep(Duration::from_millis(rng.below(POLL_INTERVAL.as_millis() as u64))).await;

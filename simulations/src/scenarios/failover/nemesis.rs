@@ -3,7 +3,7 @@
 use super::fixture::{FailoverCluster, GATEWAYS};
 use super::{INVARIANT, POLL_INTERVAL, crashes, degraded_links, partitions, wrong_views};
 use crate::names::FAILOVER_FAULTS;
-use crate::world::{clock::Skew, machine::Crash, report::Violation};
+use crate::world::{clock::Skew, machine::Crash, report::Checked};
 use cluster::host::Entropy;
 use std::time::Duration;
 
@@ -91,7 +91,7 @@ impl FailoverFault {
     }
 
     /// Injects the fault and checks its effects.
-    async fn inject(self, fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Result<(), Violation> {
+    async fn inject(self, fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Checked {
         let (world, machine) = (&fixture.world, fixture.machine(node));
         if matches!(self, Self::CutFromOne | Self::CutInRing | Self::CutFromGateways | Self::BadLink) {
             partitions::use_all_links(fixture).await;
@@ -134,7 +134,7 @@ impl FailoverFault {
 }
 
 /// Injects a seed's faults in turn. Before each, all nodes are healthy and the slots are stable.
-pub(super) async fn run(fixture: &FailoverCluster, part: Duration) -> Result<(), Violation> {
+pub(super) async fn run(fixture: &FailoverCluster, part: Duration) -> Checked {
     let (world, rng) = (&fixture.world, fixture.world.entropy("company"));
     for fault in FailoverFault::for_seed(world.seed()) {
         fixture.wait_until_stable().await?;
@@ -179,7 +179,7 @@ pub(super) async fn run(fixture: &FailoverCluster, part: Duration) -> Result<(),
 }
 
 /// Pauses an owner for between 10 ms and a minute. After a long pause, it must have lost its slots.
-async fn pause(fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Result<(), Violation> {
+async fn pause(fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Checked {
     /// The pause starts at 10 ms and doubles with each step, up to a minute.
     const STEPS: u64 = 13;
     const LOST_AFTER: Duration = Duration::from_secs(5);
@@ -199,7 +199,7 @@ async fn pause(fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Result<
 }
 
 /// Makes a node's event loop lag continuously. The node must give up its slots.
-async fn run_late(fixture: &FailoverCluster, node: usize) -> Result<(), Violation> {
+async fn run_late(fixture: &FailoverCluster, node: usize) -> Checked {
     let until = fixture.world.now() + STEPS_DOWN_WITHIN;
     while fixture.world.now() < until {
         fixture.world.pause(fixture.machine(node), LATE_BY);
@@ -209,7 +209,7 @@ async fn run_late(fixture: &FailoverCluster, node: usize) -> Result<(), Violatio
 }
 
 /// Sets a node's clock ten minutes off for a while. The only effect must be a warning to operators.
-async fn wrong_clock(fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Result<(), Violation> {
+async fn wrong_clock(fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Checked {
     let offset_us = if rng.chance(1, 2) { CLOCK_OFF_US } else { -CLOCK_OFF_US };
     let clock =
         |offset_us| fixture.world.set_skew(fixture.machine(node), Skew { offset_us, ..Skew::default() });

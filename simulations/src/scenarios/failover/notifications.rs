@@ -16,7 +16,7 @@ use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::{Crash, MachineIncarnation};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_model::command::{Command, Operation};
 use actors_notifications::Notifier;
 use actors_notifications::transport::{Mail, Mailer, SendError};
@@ -73,7 +73,7 @@ struct SimulatedMailer {
 }
 
 impl SimulatedMailer {
-    fn accept(&self, mail: &Mail) -> Result<(), Violation> {
+    fn accept(&self, mail: &Mail) -> Checked {
         let (mut history, now) = (self.history.lock(), self.world.now());
         for quote in mail.text.lines().filter_map(|line| line.strip_prefix("> @")) {
             let (name, text) = quote.split_once(' ').unwrap_or_default();
@@ -112,7 +112,7 @@ impl Mailer for SimulatedMailer {
 }
 
 /// Runs the scenario for the configured time.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     let fixture = FailoverCluster::new(&world, Layout::of_seed(&world));
     let history = Arc::new(Mutex::new(History::default()));
     let clients = &fixture.clients;

@@ -4,7 +4,7 @@ use super::fixture::{FailoverCluster, user};
 use super::{INVARIANT, POLL_INTERVAL};
 use crate::harness::operations;
 use crate::invariants::cell_placement::Owners;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_channel::router::Router;
 use actors_context::placement::Placement;
 use actors_store::LogId;
@@ -25,7 +25,7 @@ const STABLE_FOR: Duration = Duration::from_secs(12);
 
 impl FailoverCluster {
     /// Checks that all other nodes see a degraded node as owning no slots.
-    pub(super) fn check_owns_nothing(&self, number: usize) -> Result<(), Violation> {
+    pub(super) fn check_owns_nothing(&self, number: usize) -> Checked {
         let others = (0..self.node_count()).filter(|other| *other != number);
         for (_, other) in others.filter_map(|other| self.node(other)) {
             let slots = other.context.router.slots_of(&self.name(number)).len();
@@ -84,7 +84,7 @@ impl FailoverCluster {
     }
 
     /// Waits until all nodes are running and healthy, and then until slots stop moving. Each wait has a timeout.
-    pub(super) async fn wait_until_stable(&self) -> Result<(), Violation> {
+    pub(super) async fn wait_until_stable(&self) -> Checked {
         let deadline = self.world.deadline(HEALTHY_WITHIN, POLL_INTERVAL * 5);
         while !self.all_run() || !self.degraded().await.is_empty() {
             let detail = "a node is still degraded or down although no fault is active";

@@ -3,7 +3,7 @@
 use super::INVARIANT;
 use super::fixture::{FailoverCluster, GATEWAYS};
 use super::nemesis::{SLOT_POLL_INTERVAL, STEPS_DOWN_WITHIN};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use cluster::host::Entropy;
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ pub(super) async fn use_all_links(fixture: &FailoverCluster) {
 
 /// Partitions two nodes that all others still reach. The one whose name sorts later must give up its slots. If
 /// datagrams to it are dropped too, a node without a link to it considers it dead.
-pub(super) async fn from_one(fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Result<(), Violation> {
+pub(super) async fn from_one(fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Checked {
     let (world, other) = (&fixture.world, fixture.next(node, 1));
     world.partition(fixture.machine(node), fixture.machine(other));
     let steps_down = fixture.later_by_name(node, other);
@@ -42,7 +42,7 @@ pub(super) async fn from_one(fixture: &FailoverCluster, node: usize, rng: &Entro
 
 /// Cuts the path from each of four nodes to the next in a ring. The first node by name and the one that it still
 /// reaches must keep their slots, and the other two must give them up.
-pub(super) async fn in_ring(fixture: &FailoverCluster, node: usize) -> Result<(), Violation> {
+pub(super) async fn in_ring(fixture: &FailoverCluster, node: usize) -> Checked {
     let ring: [usize; 4] = std::array::from_fn(|step| fixture.next(node, step));
     for (at, from) in ring.iter().enumerate() {
         fixture.world.cut(fixture.machine(*from), fixture.machine(ring[(at + 1) % 4]));
@@ -61,7 +61,7 @@ pub(super) async fn in_ring(fixture: &FailoverCluster, node: usize) -> Result<()
 
 /// Splits the nodes into two halves, for links and datagrams. Neither half is a majority, so neither may take the
 /// other's slots by force. With an odd count, one node is in neither half.
-pub(super) async fn in_halves(fixture: &FailoverCluster, node: usize) -> Result<(), Violation> {
+pub(super) async fn in_halves(fixture: &FailoverCluster, node: usize) -> Checked {
     let half = |step: usize| step / (fixture.nodes / 2);
     let machine = |step| fixture.machine(fixture.next(node, step));
     for one in 0..fixture.nodes {
@@ -81,11 +81,7 @@ pub(super) async fn in_halves(fixture: &FailoverCluster, node: usize) -> Result<
 }
 
 /// Checks for `span` that no group's slot count ever decreases, except for nodes that report themselves as degraded.
-async fn check_no_slots_lost(
-    fixture: &FailoverCluster,
-    parties: &[Vec<usize>],
-    span: Duration,
-) -> Result<(), Violation> {
+async fn check_no_slots_lost(fixture: &FailoverCluster, parties: &[Vec<usize>], span: Duration) -> Checked {
     let (until, mut before) = (fixture.world.now() + span, fixture.slot_counts().await);
     while fixture.world.now() < until {
         fixture.world.sleep(SLOT_POLL_INTERVAL).await;
@@ -105,11 +101,7 @@ async fn check_no_slots_lost(
 
 /// Partitions gateway-only nodes from an owner that others still reach. They must stop being preferred gateways. If no
 /// other node serves clients, the owner must give up its slots instead.
-pub(super) async fn from_gateways(
-    fixture: &FailoverCluster,
-    node: usize,
-    rng: &Entropy,
-) -> Result<(), Violation> {
+pub(super) async fn from_gateways(fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Checked {
     let one = fixture.nodes + rng.below(GATEWAYS as u64) as usize;
     let cut: Vec<usize> =
         if rng.chance(1, 2) { (fixture.nodes..fixture.node_count()).collect() } else { vec![one] };
@@ -137,7 +129,7 @@ pub(super) async fn from_gateways(
 
 /// Partitions a node from all other owners but not from the store. They must take its slots, and it must take none of
 /// theirs.
-pub(super) async fn from_nodes(fixture: &FailoverCluster, node: usize) -> Result<(), Violation> {
+pub(super) async fn from_nodes(fixture: &FailoverCluster, node: usize) -> Checked {
     let world = &fixture.world;
     let others = (0..fixture.nodes).filter(|other| *other != node);
     others.for_each(|other| world.partition(fixture.machine(other), fixture.machine(node)));

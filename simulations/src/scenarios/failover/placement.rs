@@ -13,7 +13,7 @@ use crate::invariants::Invariant;
 use crate::invariants::cell_placement::{self, Owners};
 use crate::scenarios::Settings;
 use crate::world::machine::Crash;
-use crate::world::{World, report::Violation};
+use crate::world::{World, report::Checked};
 use actors_channel::router::Router;
 use actors_store::LogId;
 use cluster::node::NodeId;
@@ -34,7 +34,7 @@ const HOT_FOR: Duration = Duration::from_secs(80);
 const HOT_POSTS: u64 = 120;
 
 /// Runs the scenario.
-pub(crate) async fn run(world: World, _: Settings) -> Result<(), Violation> {
+pub(crate) async fn run(world: World, _: Settings) -> Checked {
     let (nodes, cells) = [(9, 3), (6, 1), (3, 1), (9, 3)][(world.seed() % 4) as usize];
     let layout = Layout { nodes, cells, ..Layout::on(Backend::Faulty(AppendFaults::new(&world))) };
     let fixture = FailoverCluster::start(&world, layout, USERS).await;
@@ -61,14 +61,14 @@ pub(crate) async fn run(world: World, _: Settings) -> Result<(), Violation> {
 }
 
 /// Waits, and then reads the owners from the store.
-async fn owners_after(cluster: &Cluster, wait: Duration) -> Result<Owners, Violation> {
+async fn owners_after(cluster: &Cluster, wait: Duration) -> Checked<Owners> {
     cluster.world.sleep(wait).await;
     let owners = cluster.fixture.owners().await;
     cell_placement::blocks_are_whole(&owners).map(|()| owners)
 }
 
 /// Runs a command at a random member, and returns the resulting owners.
-async fn order(cluster: &Cluster, verb: &str, args: Value) -> Result<Owners, Violation> {
+async fn order(cluster: &Cluster, verb: &str, args: Value) -> Checked<Owners> {
     let node = cluster.node(cluster.rng.below(cluster.fixture.nodes as u64) as usize);
     let answer = node.operate(&format!("cluster.{verb}"), &args).await;
     answer.map_err(|error| INVARIANT.violation(format!("{verb} {args} failed: {error}")))?;
@@ -80,7 +80,7 @@ fn moved(before: &Owners, after: &Owners) -> Vec<Slot> {
     Slot::all().filter(|slot| before.get(slot) != after.get(slot)).collect()
 }
 
-async fn move_through_faults(cluster: &Cluster, first: &Owners) -> Result<(), Violation> {
+async fn move_through_faults(cluster: &Cluster, first: &Owners) -> Checked {
     let (fixture, slot) = (&cluster.fixture, Router::slot(&cluster.logs[0]));
     let placed = order(cluster, "move", json!({ "channel": "c0" })).await?;
     let slots = moved(first, &placed);
@@ -109,7 +109,7 @@ async fn move_through_faults(cluster: &Cluster, first: &Owners) -> Result<(), Vi
     cell_placement::same_nodes(&placed, &order(cluster, "undrain", drained).await?)
 }
 
-async fn spread(cluster: &Cluster) -> Result<(), Violation> {
+async fn spread(cluster: &Cluster) -> Checked {
     let (block, mut shares) = (Router::slot(&cluster.logs[0]).block(), BTreeMap::<NodeId, usize>::new());
     for (slot, owner) in order(cluster, "spread", json!({ "workspace": "town" })).await? {
         if owner.node.cell == cluster.home() {
@@ -129,7 +129,7 @@ async fn channel_in(cluster: &Cluster, slot: Slot) -> LogId {
 }
 
 /// Two hot channels share a node, to which an operator has assigned the first. The second must move, and only once.
-async fn move_automatically(cluster: &Cluster, first: &Owners) -> Result<(), Violation> {
+async fn move_automatically(cluster: &Cluster, first: &Owners) -> Checked {
     let kept = Router::slot(&cluster.logs[0]);
     let home = &first[&kept].node.id;
     let is_beside =

@@ -2,7 +2,7 @@
 
 use super::fixture::{FailoverCluster, user};
 use super::{CAUGHT_UP_WITHIN, INVARIANT, POLL_INTERVAL, USERS};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use std::time::Duration;
 
 /// Time within which a presence change must reach all subscribers.
@@ -14,7 +14,7 @@ pub(super) fn watched() -> Vec<String> {
 }
 
 /// Checks that all subscribers see each other as active, and that all notice when one leaves.
-pub(super) async fn check(fixture: &FailoverCluster) -> Result<(), Violation> {
+pub(super) async fn check(fixture: &FailoverCluster) -> Checked {
     fixture.world.deadline(CAUGHT_UP_WITHIN, POLL_INTERVAL).until(&|| check_views(fixture, None)).await?;
     fixture.history().leaves = Some(0);
     while fixture.history().left_at.is_none() {
@@ -24,7 +24,7 @@ pub(super) async fn check(fixture: &FailoverCluster) -> Result<(), Violation> {
 }
 
 /// Checks every subscriber's view of presence.
-fn check_views(fixture: &FailoverCluster, gone: Option<usize>) -> Result<(), Violation> {
+fn check_views(fixture: &FailoverCluster, gone: Option<usize>) -> Checked {
     let state = fixture.history();
     for listener in (0..USERS).filter(|listener| Some(*listener) != gone) {
         for person in 0..=USERS {

@@ -15,7 +15,7 @@ use crate::invariants::Invariant;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::Crash;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_access::auth;
 use actors_channel::channel::load;
 use actors_channel::views::{STALE_MAX, Views};
@@ -39,7 +39,7 @@ const PAUSE: Duration = Duration::from_secs(4);
 const ROUND: Duration = Duration::from_secs(10);
 
 /// Runs the scenario for the configured time.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     let fixture = FailoverCluster::start(&world, Layout::on(Backend::Memory), 1).await;
     fixture.boot_at_once(0..fixture.node_count());
     let rounds = 1 + (settings.span_or(HOURS).as_secs() / ROUND.as_secs()) as usize;
@@ -74,7 +74,7 @@ struct Round<'a> {
 }
 
 impl Round<'_> {
-    async fn run(&self) -> Result<(), Violation> {
+    async fn run(&self) -> Checked {
         let (user, name) = (user(self.number + 1), format!("round{}", self.number));
         let (own, token) = (Context::user(&workspace(), &user), format!("xoxp-{name}"));
         self.execute(&Context::workspace(&workspace()), operations::add_user(user.clone(), name)).await;
@@ -147,7 +147,7 @@ impl Round<'_> {
     }
 
     /// Changes the conversation at random. A refusal or a lost reply does not matter, because the store is the oracle.
-    async fn write(&self) -> Result<(), Violation> {
+    async fn write(&self) -> Checked {
         while !self.is_over() {
             let target_us = self.recent_message().await;
             let content = operations::content(self.rng.next_u64().to_string());
@@ -177,7 +177,7 @@ impl Round<'_> {
         page.expect("the in-memory store cannot fail").0.last().map_or(0, |row| row.us)
     }
 
-    async fn read(&self, node: usize, token: &str) -> Result<(), Violation> {
+    async fn read(&self, node: usize, token: &str) -> Checked {
         while !self.is_over() {
             self.check_token(node, token).await?;
             self.check_history(node).await?;
@@ -188,7 +188,7 @@ impl Round<'_> {
         Ok(())
     }
 
-    async fn check_token(&self, number: usize, token: &str) -> Result<(), Violation> {
+    async fn check_token(&self, number: usize, token: &str) -> Checked {
         let (world, changed) = (&self.fixture.world, self.changed.get());
         let Some((incarnation, node)) = self.fixture.node(number) else { return Ok(()) };
         let (began, lookup) = (world.now(), Box::pin(auth::identify(&node.context, token)));
@@ -202,7 +202,7 @@ impl Round<'_> {
         })
     }
 
-    async fn check_removal(&self, number: usize) -> Result<(), Violation> {
+    async fn check_removal(&self, number: usize) -> Checked {
         let Some((incarnation, node)) = self.fixture.node(number) else { return Ok(()) };
         let (user, since) =
             (user(self.number + 1), self.removed.get().map(|at| self.fixture.world.now() - *at));
@@ -226,7 +226,7 @@ impl Round<'_> {
         Ok(format!("{rows:?}"))
     }
 
-    async fn check_views(&self, number: usize) -> Result<(), Violation> {
+    async fn check_views(&self, number: usize) -> Checked {
         let Some((incarnation, node)) = self.fixture.node(number) else { return Ok(()) };
         let (store, us) = (&*self.fixture.store, self.recent_message().await);
         // The message may change or vanish meanwhile.
@@ -244,7 +244,7 @@ impl Round<'_> {
         })
     }
 
-    async fn check_history(&self, number: usize) -> Result<(), Violation> {
+    async fn check_history(&self, number: usize) -> Checked {
         let Some((incarnation, node)) = self.fixture.node(number) else { return Ok(()) };
         let from_us = if self.rng.chance(1, 3) { self.recent_message().await } else { 0 };
         let limit = 1 + self.rng.below(30) as usize;

@@ -6,7 +6,7 @@ use super::{USERS, check_logs};
 use crate::harness::operations;
 use crate::invariants::{cell_isolation, fan_out};
 use crate::world::machine::Crash;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use futures::future::try_join_all;
 use serde_json::json;
 use std::time::Duration;
@@ -23,7 +23,7 @@ const CONGESTED: Duration = Duration::from_millis(400);
 /// The number of channels that miss an event in the brief outage. Each owner has more than it may repair at once.
 const BUSY_CHANNELS: usize = 100;
 
-pub(super) async fn run(regions: &Regions) -> Result<(), Violation> {
+pub(super) async fn run(regions: &Regions) -> Checked {
     INVARIANT.check(regions.users.know_each_other(), || {
         "some users have not learned each other's presence".to_owned()
     })?;
@@ -46,7 +46,7 @@ pub(super) async fn run(regions: &Regions) -> Result<(), Violation> {
 }
 
 /// Distance alone is no fault: posts arrive on time, cross to each cell once, and nothing is reported.
-async fn calm(regions: &Regions) -> Result<(), Violation> {
+async fn calm(regions: &Regions) -> Checked {
     let world = &regions.world;
     let faults = || {
         ["waggle_links_down_total", "waggle_gray_total", "waggle_relay_gaps_total"]
@@ -71,7 +71,7 @@ async fn calm(regions: &Regions) -> Result<(), Violation> {
 }
 
 /// A region that cannot keep up opens the breaker, delays no other region, and catches up.
-async fn flood(regions: &Regions) -> Result<(), Violation> {
+async fn flood(regions: &Regions) -> Checked {
     let (world, log, (posts, bytes)) = (&regions.world, &regions.fixture.logs()[0], FLOOD);
     for (from, to) in regions.paths(0, 2) {
         world.set_stream_delay(from, to, Some((CONGESTED, CONGESTED)));
@@ -106,7 +106,7 @@ async fn flood(regions: &Regions) -> Result<(), Violation> {
 }
 
 /// A region whose links return has missed events in many logs. It reads them a limited number at a time.
-async fn brief_outage(regions: &Regions) -> Result<(), Violation> {
+async fn brief_outage(regions: &Regions) -> Checked {
     let (context, mut logs) = (regions.node(0).context, Vec::new());
     for number in 0..BUSY_CHANNELS {
         let log = operations::mint_log(&context);
@@ -126,7 +126,7 @@ async fn brief_outage(regions: &Regions) -> Result<(), Violation> {
 }
 
 /// Retransmissions between regions make no node degraded and no cell gray.
-async fn packet_loss(regions: &Regions) -> Result<(), Violation> {
+async fn packet_loss(regions: &Regions) -> Checked {
     let degraded = || regions.world.metrics().sum("waggle_gray_total");
     let before = degraded();
     for (from, to) in [regions.paths(0, 1), regions.paths(0, 2)].concat() {
@@ -141,7 +141,7 @@ async fn packet_loss(regions: &Regions) -> Result<(), Violation> {
 }
 
 /// Waits until exactly these users are connected in a region, and have subscribed.
-async fn until_in(regions: &Regions, region: usize, users: &[usize]) -> Result<(), Violation> {
+async fn until_in(regions: &Regions, region: usize, users: &[usize]) -> Checked {
     let what = format!("the users {users:?} are in {}", REGIONS[region]);
     regions.until(&what, &|| regions.users.in_region(region) == users).await?;
     regions.world.sleep(SETTLED_WITHIN).await;
@@ -149,7 +149,7 @@ async fn until_in(regions: &Regions, region: usize, users: &[usize]) -> Result<(
 }
 
 /// Each drain sends a region's users to the next region, and the last region cannot be drained.
-async fn drains(regions: &Regions) -> Result<(), Violation> {
+async fn drains(regions: &Regions) -> Checked {
     for (drained, next, users) in [(1, 2, &EVERYBODY[1..]), (0, 2, &EVERYBODY[..])] {
         let answer = regions.operate("cluster.drain", json!({ "target": REGIONS[drained] })).await;
         let is_right = answer.as_ref().is_ok_and(|answer| answer["order"]["next"] == REGIONS[next]);
@@ -171,7 +171,7 @@ async fn drains(regions: &Regions) -> Result<(), Violation> {
 }
 
 /// A region is cut off or loses power. Its users move to the home region, and return when it does.
-async fn loss_of_a_region(regions: &Regions) -> Result<(), Violation> {
+async fn loss_of_a_region(regions: &Regions) -> Checked {
     let (lost, other) = if regions.rng.chance(1, 2) { (1, 2) } else { (2, 1) };
     let (users, is_cut) = (regions.users.in_region(lost), regions.world.seed() % 4 < 2);
     regions.world.count_of("episode", if is_cut { "RegionCutOff" } else { "RegionWithoutPower" });

@@ -12,7 +12,7 @@ use crate::harness::operations;
 use crate::invariants::{Invariant, convergence};
 use crate::scenarios::Settings;
 use crate::world::machine::MachineId;
-use crate::world::{World, report::Violation};
+use crate::world::{World, report::Checked};
 use actors::node::Node;
 use actors_channel::config::Config;
 use actors_model::command::Command;
@@ -57,7 +57,7 @@ pub(super) fn nodes_of(region: usize) -> Vec<usize> {
 }
 
 /// Runs the scenario.
-pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, _: Settings) -> Checked {
     let (rng, (shortest, longest)) = (world.entropy("regions"), ROUND_TRIP_MS);
     let any = || shortest + rng.below(longest - shortest + 1);
     // Every second seed has both extremes.
@@ -130,7 +130,7 @@ impl Regions {
     }
 
     /// Posts a unique text of at least this size at a node, and returns its seq.
-    pub(super) async fn post(&self, node: usize, log: &LogId, bytes: usize) -> Result<u64, Violation> {
+    pub(super) async fn post(&self, node: usize, log: &LogId, bytes: usize) -> Checked<u64> {
         let text = format!("{:x} {}", self.rng.next_u64(), "x".repeat(bytes));
         let context = self.node(node).context;
         let done = context.execute(log.clone(), Command::by(&user(0), operations::post(text))).await;
@@ -145,7 +145,7 @@ impl Regions {
     }
 
     /// Posts in a region, and checks that its subscribers have the post within the target.
-    pub(super) async fn check_delivery_time(&self, region: usize) -> Result<(), Violation> {
+    pub(super) async fn check_delivery_time(&self, region: usize) -> Checked {
         let (readers, logs) = (self.users.in_region(region), self.fixture.logs());
         INVARIANT.check(!readers.is_empty(), || format!("no user is connected in {}", REGIONS[region]))?;
         let (log, limit) =
@@ -160,7 +160,7 @@ impl Regions {
     }
 
     /// Waits for a condition.
-    pub(super) async fn until(&self, what: &str, holds: &(dyn Fn() -> bool + Sync)) -> Result<(), Violation> {
+    pub(super) async fn until(&self, what: &str, holds: &(dyn Fn() -> bool + Sync)) -> Checked {
         let passes = || INVARIANT.check(holds(), || format!("timed out waiting until {what}"));
         self.world.deadline(CAUGHT_UP_WITHIN, POLL_INTERVAL).until(&passes).await
     }

@@ -3,7 +3,7 @@
 use super::fixture::{FailoverCluster, RunningNode, user, workspace};
 use super::{CLIENT_TIMEOUT, INVARIANT, POLL_INTERVAL, device, presence, text_of};
 use crate::harness::connection;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors::node::Node;
 use actors_session::session::Incoming;
 use actors_store::LogId;
@@ -86,7 +86,7 @@ fn cursors(fixture: &FailoverCluster, person: usize) -> Vec<Cursor> {
 }
 
 /// Records a received frame and checks that no event was skipped.
-fn handle_frame(fixture: &FailoverCluster, person: usize, payload: &[u8]) -> Result<(), Violation> {
+fn handle_frame(fixture: &FailoverCluster, person: usize, payload: &[u8]) -> Checked {
     let server = frame::decode_server(payload, WireForm::Proto);
     let server = server.map_err(|error| INVARIANT.violation(format!("invalid frame: {error}")))?;
     if let Some(Say::Here(Here { active, away })) = server.frame {

@@ -13,7 +13,7 @@ use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::disk::{POWER_LOSS_MODES, SimDisk};
 use crate::world::machine::{Crash, MachineIncarnation};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors::node::Node;
 use actors_model::login::Login;
 use actors_session::session::Incoming;
@@ -48,7 +48,7 @@ struct History {
 }
 
 /// Runs the scenario for the configured time.
-pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, settings: Settings) -> Checked {
     let fixture = FailoverCluster::new(&world, Layout::of_seed(&world));
     let history = Arc::new(Mutex::new(History::default()));
     let clients = &fixture.clients;
@@ -212,7 +212,7 @@ impl Writer {
     }
 }
 
-async fn check(fixture: &FailoverCluster, history: &Mutex<History>, logs: &[LogId]) -> Result<(), Violation> {
+async fn check(fixture: &FailoverCluster, history: &Mutex<History>, logs: &[LogId]) -> Checked {
     let mut stored = BTreeSet::new();
     for log in logs {
         let mut last_by_sender = BTreeMap::new();

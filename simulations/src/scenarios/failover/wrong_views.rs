@@ -3,7 +3,7 @@
 use super::INVARIANT;
 use super::fixture::FailoverCluster;
 use super::nemesis::LINKS_RECOVER_WITHIN;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_channel::router::Router;
 use cluster::host::Entropy;
 use cluster::ownership::claims::Claims;
@@ -14,7 +14,7 @@ use std::time::Duration;
 const ROWS_READ_WITHIN: Duration = Duration::from_secs(12);
 
 /// Drops a node's gossip, so that it and its peers declare each other dead while their links work. No slot may move.
-pub(super) async fn false_gossip(fixture: &FailoverCluster, node: usize) -> Result<(), Violation> {
+pub(super) async fn false_gossip(fixture: &FailoverCluster, node: usize) -> Checked {
     let before = fixture.changes().await;
     fixture.world.block_datagrams(fixture.machine(node));
     // The node's clients must be unaffected.
@@ -27,7 +27,7 @@ pub(super) async fn false_gossip(fixture: &FailoverCluster, node: usize) -> Resu
 
 /// Makes a node take the slots of a live owner without notifying any peer. Both act as owners for a while. No post may
 /// be refused, and all nodes must learn the new owner.
-pub(super) async fn wrong_view(fixture: &FailoverCluster, rng: &Entropy) -> Result<(), Violation> {
+pub(super) async fn wrong_view(fixture: &FailoverCluster, rng: &Entropy) -> Checked {
     let logs = fixture.logs();
     let log = &logs[rng.below(logs.len() as u64) as usize];
     let victim = fixture.owner(log).await;

@@ -8,7 +8,7 @@ use crate::plan;
 use crate::world::World;
 use crate::world::hooked_store::{HookedStore, StoreHook};
 use crate::world::machine::Hardware;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors::node::Node;
 use actors_channel::config::Config;
 use actors_model::command::{Command, CommandResult, Operation, Reply};
@@ -98,7 +98,7 @@ impl Load {
 
     /// Checks that every command has an answer, that each refusal has a retry time, and that each channel's seqs are
     /// consecutive in sending order. A refused command that was applied would leave a gap.
-    pub(super) fn check_answers(&self) -> Result<(), Violation> {
+    pub(super) fn check_answers(&self) -> Checked {
         let mut last = std::collections::BTreeMap::new();
         self.0.lock().iter().try_for_each(|Sent { at, channel, answer }| {
             let is_correct = match answer {

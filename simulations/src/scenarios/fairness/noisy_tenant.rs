@@ -7,7 +7,7 @@ use super::fixture::{CAPACITY, INVARIANT, PAUSE, SharedNode, import, post};
 use crate::harness::tenant::Tenant;
 use crate::invariants::bounds;
 use crate::scenarios::Settings;
-use crate::world::{World, report::Violation};
+use crate::world::{World, report::Checked};
 use actors_channel::config::Config;
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ const BUSY_PER_S: u64 = 3 * LIMIT_PER_S;
 const PHASE: Duration = Duration::from_secs(6);
 
 /// Runs the scenario.
-pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, _: Settings) -> Checked {
     let config = Config { workspace_messages_per_s: LIMIT_PER_S, ..Config::default() };
     let node = SharedNode::start(&world, config.clone()).await;
     let (quiet, noisy) = (node.tenant(0, 20).await, node.tenant(1, 20).await);
@@ -45,7 +45,7 @@ async fn compete(
     config: &Config,
     (quiet, noisy): (&Tenant, &Tenant),
     p95_alone: Duration,
-) -> Result<(), Violation> {
+) -> Checked {
     let (world, began) = (&node.world, node.world.now());
     let quiet = node.offer(quiet, post, QUIET_PER_S, PHASE);
     let noisy = node.offer(noisy, post, 100 * QUIET_PER_S, PHASE);

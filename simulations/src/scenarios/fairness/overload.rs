@@ -8,7 +8,7 @@ use super::fixture::{CAPACITY, INVARIANT, Load, PAUSE, SharedNode, post};
 use super::probe::Probe;
 use crate::invariants::bounds;
 use crate::scenarios::Settings;
-use crate::world::{World, report::Violation};
+use crate::world::{World, report::Checked};
 use actors_channel::config::Config;
 use actors_channel::overload::{BACKLOG_MIN, Shed};
 use std::ops::Range;
@@ -24,7 +24,7 @@ const RECOVERED_WITHIN: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs the scenario.
-pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, _: Settings) -> Checked {
     let config = Config { workspace_messages_per_s: 0, rate_per_s: 100, ..Config::default() };
     let node = SharedNode::start(&world, config.clone()).await;
     let (observed, light) = (node.tenant(0, 2).await, node.tenant(1, 1).await);
@@ -56,7 +56,7 @@ pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
 }
 
 /// Waits until sends are shed, and checks that each kind of work was first shed after the one before it.
-async fn check_shedding_order(world: &World) -> Result<(), Violation> {
+async fn check_shedding_order(world: &World) -> Checked {
     let deadline = world.deadline(ONSET, POLL_INTERVAL);
     let is_shed = |work: &Shed| world.metrics().labelled("waggle_shed_total", work.name()) > 0;
     for (position, work) in Shed::ALL.iter().enumerate() {
@@ -67,7 +67,7 @@ async fn check_shedding_order(world: &World) -> Result<(), Violation> {
     Ok(())
 }
 
-fn check_shares(world: &World, heavy: &[Load], steady: &Range<Duration>) -> Result<(), Violation> {
+fn check_shares(world: &World, heavy: &[Load], steady: &Range<Duration>) -> Checked {
     let shares: Vec<u64> = heavy.iter().map(|load| load.acked_in(steady)).collect();
     let (total, seconds) = (shares.iter().sum::<u64>(), (steady.end - steady.start).as_secs());
     let percent = 100 * total / (CAPACITY * seconds);
@@ -92,7 +92,7 @@ fn check_shares(world: &World, heavy: &[Load], steady: &Range<Duration>) -> Resu
 }
 
 /// Waits until presence, typing and read marks are all served again.
-async fn check_recovery(node: &SharedNode, probe: &Probe) -> Result<(), Violation> {
+async fn check_recovery(node: &SharedNode, probe: &Probe) -> Checked {
     let (world, overload) = (&node.world, node.node.context.router.overload());
     let period = world.now()..world.now() + RECOVERED_WITHIN;
     let is_served =

@@ -6,7 +6,7 @@
 use super::cell::{NODES, StormCell};
 use super::clients::StormClient;
 use super::{INVARIANT, wait_until_caught_up};
-use crate::world::{World, machine::Hardware, report::Violation};
+use crate::world::{World, machine::Hardware, report::Checked};
 use std::{sync::Arc, time::Duration};
 
 const CLIENTS: usize = 90;
@@ -20,7 +20,7 @@ const ALL_WITHIN: Duration = Duration::from_millis(1500);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Runs the scenario.
-pub(crate) async fn run(world: World) -> Result<(), Violation> {
+pub(crate) async fn run(world: World) -> Checked {
     let cell = StormCell::build(&world, &Hardware { is_busy: true, ..Hardware::default() }).await;
     let all = cell.populate(CLIENTS).await;
     let owned = |node: &usize| all.clients.iter().filter(|client| cell.owns_user(*node, client)).count();
@@ -52,7 +52,7 @@ async fn welcome(
     clients: &[Arc<StormClient>],
     since: Duration,
     limit: Duration,
-) -> Result<(), Violation> {
+) -> Checked {
     while !clients.iter().all(|client| client.is_connected()) && world.now() - since <= 2 * ALL_WITHIN {
         world.sleep(POLL_INTERVAL).await;
     }

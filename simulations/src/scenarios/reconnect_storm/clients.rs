@@ -3,7 +3,7 @@
 
 use super::INVARIANT;
 use crate::harness::connection;
-use crate::world::{World, report::Violation};
+use crate::world::{World, report::Checked};
 use actors_session::session::{FrameSocket, Incoming, SocketError};
 use actors_store::LogId;
 use bytes::Bytes;
@@ -65,7 +65,7 @@ impl StormClient {
     }
 
     /// Handles a server frame, checking that the client resumes at its cursor and misses no event.
-    fn handle_frame(&self, payload: &[u8]) -> Result<(), Violation> {
+    fn handle_frame(&self, payload: &[u8]) -> Checked {
         let decoded = frame::decode_server(payload, WireForm::Proto);
         let decoded = decoded.map_err(|error| INVARIANT.violation(format!("invalid frame: {error}")))?;
         let mut seen = self.state();

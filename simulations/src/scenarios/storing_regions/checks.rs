@@ -10,7 +10,7 @@ use crate::invariants::{
 };
 use crate::oracle::Logs;
 use crate::scenarios::failover::cassandra::read_log;
-use crate::world::report::Violation;
+use crate::world::report::{Checked, Violation};
 use actors_channel::home::generation;
 use actors_store::bulk::Row;
 use actors_store::{LogId, READ_ROWS_MAX, Store, StoreError, replica};
@@ -43,7 +43,7 @@ pub(super) async fn watch_prefixes(fixture: Arc<Fixture>, channels: Vec<LogId>) 
 }
 
 /// Returns `None` if there is no ready standby, or if a read fails.
-async fn check_prefix(fixture: &Fixture, log: &LogId) -> Option<Result<(), Violation>> {
+async fn check_prefix(fixture: &Fixture, log: &LogId) -> Option<Checked> {
     let record = |region| fixture.try_order(region, "workspace.home", json!({}));
     let row = record(0).await.ok().filter(|row| row["state"] == "ready")?;
     let home = usize::from(row["home"] == NAMES[1]);
@@ -65,7 +65,7 @@ async fn check_prefix(fixture: &Fixture, log: &LogId) -> Option<Result<(), Viola
 }
 
 /// Stops the users, and checks the final logs.
-pub(super) async fn finish(fixture: &Fixture, home: usize, channels: &[LogId]) -> Result<(), Violation> {
+pub(super) async fn finish(fixture: &Fixture, home: usize, channels: &[LogId]) -> Checked {
     let (world, store) = (&fixture.world, fixture.regions[home].store());
     let store = &*store;
     let deadline = fixture.deadline();
@@ -143,12 +143,7 @@ async fn difference(fixture: &Fixture, log: &LogId) -> Result<Option<String>, St
 }
 
 /// Checks that each acknowledged command is at its seq. Within a loss window, it may be recovered or reported instead.
-fn check_acks(
-    fixture: &Fixture,
-    log: &LogId,
-    events: &[Event],
-    reported: &BTreeSet<String>,
-) -> Result<(), Violation> {
+fn check_acks(fixture: &Fixture, log: &LogId, events: &[Event], reported: &BTreeSet<String>) -> Checked {
     let mut keys = BTreeSet::new();
     for Event { key, .. } in events.iter().filter(|event| !event.key.is_empty()) {
         idempotency::INVARIANT.check(keys.insert(key), || format!("{key} appears twice in {log:?}"))?;

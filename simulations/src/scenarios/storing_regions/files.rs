@@ -3,13 +3,13 @@
 use super::fixture::Fixture;
 use crate::harness::operations::workspace;
 use crate::invariants::{durability, liveness};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use std::time::Duration;
 
 const CHANGE_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Repeats a change in random regions until one acknowledges it.
-async fn change(fixture: &Fixture, name: &str, is_removal: bool) -> Result<(), Violation> {
+async fn change(fixture: &Fixture, name: &str, is_removal: bool) -> Checked {
     let deadline = fixture.deadline();
     loop {
         let blob = name.to_owned();
@@ -35,7 +35,7 @@ async fn change(fixture: &Fixture, name: &str, is_removal: bool) -> Result<(), V
 }
 
 /// Runs until the users have stopped and both regions have the same content.
-pub(super) async fn run(fixture: &Fixture) -> Result<(), Violation> {
+pub(super) async fn run(fixture: &Fixture) -> Checked {
     let mut kept = Vec::new();
     while !fixture.history.lock().is_over {
         let name = format!("kept/{}-emoji-{:x}/png", workspace(), fixture.rng.next_u64());

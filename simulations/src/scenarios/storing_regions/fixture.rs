@@ -13,7 +13,7 @@ use crate::world::World;
 use crate::world::disk::SimDisk;
 use crate::world::hooked_store::HookedStore;
 use crate::world::machine::{Crash, Hardware, MachineId, MachineIncarnation};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use crate::world::wait::Deadline;
 use actors::node::Node;
 use actors_channel::config::Config;
@@ -358,12 +358,7 @@ impl Fixture {
     }
 
     /// Repeats an operator's command until it succeeds.
-    pub(super) async fn order(
-        &self,
-        region: usize,
-        verb: &'static str,
-        args: Value,
-    ) -> Result<Value, Violation> {
+    pub(super) async fn order(&self, region: usize, verb: &'static str, args: Value) -> Checked<Value> {
         let deadline = self.deadline();
         loop {
             let result = self.try_order(region, verb, args.clone()).await;
@@ -379,7 +374,7 @@ impl Fixture {
     }
 
     /// Waits until both regions name this home and a ready standby.
-    pub(super) async fn wait_until_ready(&self, home: usize) -> Result<(), Violation> {
+    pub(super) async fn wait_until_ready(&self, home: usize) -> Checked {
         let deadline = self.deadline();
         let (calm_at, was_faulty) = (self.world.now() + FAULTY_FOR, self.is_faulty.load(Relaxed));
         for region in [home, 1 - home] {

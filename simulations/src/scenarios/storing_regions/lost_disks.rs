@@ -9,7 +9,7 @@ use crate::invariants::{availability, durability, liveness};
 use crate::scenarios::Settings;
 use crate::scenarios::failover::cassandra::read_log;
 use crate::world::World;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,7 +22,7 @@ const MOVES_MAX: u64 = 2;
 const START_TIME: Duration = Duration::from_secs(8);
 
 /// Runs the seed's fault.
-pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, _: Settings) -> Checked {
     let [hits_home, is_snapshot, is_other_down] = [1, 2, 4].map(|bit| world.seed() & bit != 0);
     let fixture = Fixture::start(&world, FAULTS, Options::default());
     let (channels, operator) = (Box::pin(users::start(&fixture)).await?, Operator(fixture.clone()));
@@ -66,7 +66,7 @@ pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
 }
 
 /// Removes the acknowledgements of the commands that no disk holds any more.
-async fn forget_lost_acks(fixture: &Fixture) -> Result<(), Violation> {
+async fn forget_lost_acks(fixture: &Fixture) -> Checked {
     let (logs, count) = {
         let history = fixture.history.lock();
         (history.logs.clone(), history.acks.len())
@@ -87,7 +87,7 @@ async fn forget_lost_acks(fixture: &Fixture) -> Result<(), Violation> {
 }
 
 /// Follows the advice of `cluster health` until the standby is ready. Returns the home.
-async fn resolve(fixture: &Fixture) -> Result<usize, Violation> {
+async fn resolve(fixture: &Fixture) -> Checked<usize> {
     let deadline = fixture.deadline();
     loop {
         let rows = [

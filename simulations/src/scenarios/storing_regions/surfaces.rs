@@ -6,7 +6,7 @@ use crate::harness::operations::workspace;
 use crate::scenarios::Settings;
 use crate::surfaces::{self, Client, Installation, Site};
 use crate::world::World;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use futures::future::try_join;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -50,7 +50,7 @@ impl Installation for Regions {
     }
 }
 
-pub(in crate::scenarios) async fn run(world: World, _: Settings) -> Result<(), Violation> {
+pub(in crate::scenarios) async fn run(world: World, _: Settings) -> Checked {
     let run = async {
         // The workload adds about a hundred logs, which a recovery visits one by one.
         let options = Options { step_timeout: 4 * super::STEP_TIMEOUT, ..Options::default() };

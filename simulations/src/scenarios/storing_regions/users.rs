@@ -6,7 +6,7 @@ use crate::harness::tenant::Tenant;
 use crate::invariants::{availability, liveness};
 use crate::plan;
 use crate::scenarios::failover::cassandra::next_operation;
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_conversations::create_conversation::{self, NewConversation};
 use actors_model::command::{Command, Operation};
 use actors_store::LogId;
@@ -57,7 +57,7 @@ pub(super) struct History {
 }
 
 /// Creates the workspace in the first region, and starts its users. Returns its channels.
-pub(super) async fn start(fixture: &Arc<Fixture>) -> Result<Vec<LogId>, Violation> {
+pub(super) async fn start(fixture: &Arc<Fixture>) -> Checked<Vec<LogId>> {
     let deadline = fixture.deadline();
     while !fixture.has_started() {
         deadline.retry(liveness::timed_out("the nodes do not start")).await?;

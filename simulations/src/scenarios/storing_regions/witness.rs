@@ -8,7 +8,7 @@ use crate::invariants::{availability, durability, liveness};
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::{Crash, Hardware, MachineId};
-use crate::world::report::Violation;
+use crate::world::report::Checked;
 use actors_replication::{Services, serve_witness};
 use actors_store::Store;
 use actors_store::memory::MemoryStore;
@@ -32,7 +32,7 @@ const GRAY_PERCENT: u64 = 50;
 const RANDOM_FAULTS: usize = 12;
 const RANDOM_GAP_MS_MAX: u64 = 16_000;
 
-type Episode = fn(&Run) -> BoxFuture<'_, Result<(), Violation>>;
+type Episode = fn(&Run) -> BoxFuture<'_, Checked>;
 
 /// Each episode with the standby's mode.
 const EPISODES: [(&str, Episode); 10] = [
@@ -49,7 +49,7 @@ const EPISODES: [(&str, Episode); 10] = [
 ];
 
 /// Runs the seed's episode.
-pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
+pub async fn run(world: World, _: Settings) -> Checked {
     let (mode, episode) = *world.in_turn(&EPISODES, 1);
     let mut options = Options::default();
     (options.witness.names, options.witness.period) = (vec![super::fixture::region_id(WITNESS)], PERIOD);
@@ -104,7 +104,7 @@ impl Run {
     }
 
     /// Ends all faults, and waits until the workspace is protected again. Returns its home.
-    async fn heal(&self) -> Result<usize, Violation> {
+    async fn heal(&self) -> Checked<usize> {
         let (fixture, deadline) = (&self.fixture, self.fixture.deadline());
         self.end_faults();
         loop {
@@ -128,7 +128,7 @@ impl Run {
         (0..2).filter(|at| history.acks.iter().any(|ack| ack.region == *at && ack.at > settled)).collect()
     }
 
-    async fn expect_serving(&self, expected: &[usize]) -> Result<(), Violation> {
+    async fn expect_serving(&self, expected: &[usize]) -> Checked {
         let serving = self.serving().await;
         availability::INVARIANT.check(serving == expected, || {
             format!(
@@ -138,7 +138,7 @@ impl Run {
     }
 
     /// Heals, and compares the home and the decisions in its audit log with the expected ones.
-    async fn expect_outcome(&self, home: usize, decisions: &[&str]) -> Result<(), Violation> {
+    async fn expect_outcome(&self, home: usize, decisions: &[&str]) -> Checked {
         let found = self.heal().await?;
         let page = self.fixture.order(found, "audit.list", json!({})).await?;
         let entries = page["entries"].as_array().into_iter().flatten().rev();
@@ -153,7 +153,7 @@ impl Run {
         })
     }
 
-    async fn lose_each_home(&self) -> Result<(), Violation> {
+    async fn lose_each_home(&self) -> Checked {
         self.fixture.set_down(0, true);
         self.expect_serving(&[1]).await?;
         self.expect_outcome(1, &["failover", "resume"]).await?;
@@ -162,7 +162,7 @@ impl Run {
         self.expect_outcome(0, &["failover", "resume"]).await
     }
 
-    async fn lose_standby(&self) -> Result<(), Violation> {
+    async fn lose_standby(&self) -> Checked {
         self.fixture.set_down(1, true);
         self.expect_serving(&[0]).await?;
         self.heal().await?;
@@ -172,7 +172,7 @@ impl Run {
     }
 
     /// The witness's successor on an empty disk must be able to decide, also after a move.
-    async fn lose_witness(&self) -> Result<(), Violation> {
+    async fn lose_witness(&self) -> Checked {
         self.world.crash(self.machine, Crash::Process);
         self.expect_serving(&[0]).await?;
         self.restart_witness(&MemoryStore::new());
@@ -183,13 +183,13 @@ impl Run {
     }
 
     /// Either region may be the first to give up on the other.
-    async fn degrade_link(&self) -> Result<(), Violation> {
+    async fn degrade_link(&self) -> Checked {
         self.set_loss(0, 1, GRAY_PERCENT);
         self.world.sleep(3 * OUTAGE_MAX).await;
         self.expect_one_decision().await
     }
 
-    async fn expect_one_decision(&self) -> Result<(), Violation> {
+    async fn expect_one_decision(&self) -> Checked {
         match self.serving().await[..] {
             [0] => self.expect_outcome(0, &["suspend", "resume"]).await,
             [1] => self.expect_outcome(1, &["failover", "resume"]).await,
@@ -200,7 +200,7 @@ impl Run {
     }
 
     /// When the witness resumes, it finds both regions' claims, whose callers have long given up.
-    async fn freeze_witness(&self) -> Result<(), Violation> {
+    async fn freeze_witness(&self) -> Checked {
         self.world.pause(self.machine, 3 * OUTAGE_MAX);
         self.expect_serving(&[0]).await?;
         self.set_loss(0, 1, 100);
@@ -209,7 +209,7 @@ impl Run {
         self.expect_one_decision().await
     }
 
-    async fn flap(&self) -> Result<(), Violation> {
+    async fn flap(&self) -> Checked {
         for percent in [100, 0].repeat(FLAPS) {
             self.set_loss(0, 1, percent);
             self.world.sleep(FLAP_TIME).await;
@@ -218,7 +218,7 @@ impl Run {
     }
 
     /// The standby's record still says that it is ready. Neither it nor an operator may act on that.
-    async fn leave_standby_behind(&self) -> Result<(), Violation> {
+    async fn leave_standby_behind(&self) -> Checked {
         let older = self.disk.snapshot();
         self.set_loss(0, 1, 100);
         self.expect_serving(&[0]).await?;
@@ -246,7 +246,7 @@ impl Run {
         join(order(home, "region.override", "lost"), order(1 - home, "region.failover", "from")).await;
     }
 
-    async fn race_operators(&self) -> Result<(), Violation> {
+    async fn race_operators(&self) -> Checked {
         self.fixture.set_cut(true);
         self.order_both(0).await;
         let serving = self.serving().await;
@@ -255,7 +255,7 @@ impl Run {
     }
 
     /// The old home accepts commands until it returns. A standby that is too far behind does not take over.
-    async fn lose_async_home(&self) -> Result<(), Violation> {
+    async fn lose_async_home(&self) -> Checked {
         let from = (self.world.now() + OUTAGE_MAX).saturating_sub(ASYNC_LOSS_MAX);
         self.isolate(0);
         self.world.sleep(OUTAGE_MAX).await;
@@ -272,7 +272,7 @@ impl Run {
     }
 
     /// Faults overlap here, so only safety is checked until they end.
-    async fn inject_random_faults(&self) -> Result<(), Violation> {
+    async fn inject_random_faults(&self) -> Checked {
         let (fixture, rng, mut older) = (&self.fixture, &self.fixture.rng, self.disk.snapshot());
         let mut disk = self.disk.clone();
         fixture.set_faulty(true);
