@@ -173,14 +173,10 @@ impl SimClient {
     pub fn text(&self, words: usize, mention: Option<usize>) -> String {
         let mut text = tenant_isolation::tag(self.tenant);
         for _ in 0..words.max(1) {
-            // Writing to a string cannot fail.
-            let _ = std::fmt::Write::write_fmt(
-                &mut text,
-                format_args!(" {:x}", self.host.entropy().below(1 << 24)),
-            );
+            text += &format!(" {:x}", self.host.entropy().below(1 << 24));
         }
         if let Some(user) = mention.and_then(|person| self.users.get(person)) {
-            let _ = std::fmt::Write::write_fmt(&mut text, format_args!(" <@{user}>"));
+            text += &format!(" <@{user}>");
         }
         text
     }

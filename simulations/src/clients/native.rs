@@ -48,8 +48,8 @@ struct PendingCommand {
     requested_at: Duration,
 }
 
-/// An acknowledged command: its frame, key, kind and channel.
-type Acked = (Ask, String, &'static str, String);
+/// A command: its frame, key, kind and channel.
+type Request = (Ask, String, &'static str, String);
 
 /// A simulated native-protocol client.
 pub struct NativeClient {
@@ -59,7 +59,7 @@ pub struct NativeClient {
     open: BTreeMap<u64, PendingCommand>,
     last_frame_id: u64,
     /// The most recently acknowledged commands, newest first.
-    acked: VecDeque<Acked>,
+    acked: VecDeque<Request>,
     /// Commands sent on the current connection.
     sent: SendOrder,
     /// The token used by the current connection.
@@ -294,12 +294,14 @@ impl NativeClient {
             self.person.record_sent(&key, kind, &channel, text.as_deref(), deletes);
         }
         let plain = matches!(&ask, Ask::Post(post) if post.thread_us == 0);
+        self.enqueue((ask, key, kind, channel), plain);
+    }
+
+    fn enqueue(&mut self, (ask, key, kind, channel): Request, plain: bool) {
         self.last_frame_id += 1;
         let (due, requested_at) = (Some(self.person.host.monotonic()), self.person.world.now());
-        self.open.insert(
-            self.last_frame_id,
-            PendingCommand { ask, key, kind, channel, plain, due, tries: 0, requested_at },
-        );
+        let pending = PendingCommand { ask, key, kind, channel, plain, due, tries: 0, requested_at };
+        self.open.insert(self.last_frame_id, pending);
     }
 
     /// Resends the command that was acknowledged `back` commands ago.
@@ -310,13 +312,8 @@ impl NativeClient {
             let Ask::Post(post) = &mut ask else { return };
             post.content = Some(Content { text: self.person.text(3, None), ..Content::default() });
         }
-        self.last_frame_id += 1;
-        let (due, requested_at) = (Some(self.person.host.monotonic()), self.person.world.now());
         let kind = if changed { "changed retry" } else { kind };
-        self.open.insert(
-            self.last_frame_id,
-            PendingCommand { ask, key, kind, channel, plain: false, due, tries: 0, requested_at },
-        );
+        self.enqueue((ask, key, kind, channel), false);
     }
 
     async fn send_malformed(&mut self, kind: usize, socket: &mut Socket) -> Option<()> {

@@ -289,58 +289,39 @@ impl WebClient {
         };
         let channel = self.person.channel(*channel)?;
         let at = ts::format(self.memory.own(&channel, *back)?);
-        Some(match what {
+        let (method, kind, body) = match what {
             Op::Edit { words, .. } => {
                 let text = self.person.text(*words, None);
                 self.person.oracle.sent_unkeyed(&self.person.name_of(&channel), &text);
-                let body = json!({ "channel": channel, "ts": at, "text": text });
-                unkeyed_call("chat.update", "edit", channel, body)
+                ("chat.update", "edit", json!({ "channel": channel, "ts": at, "text": text }))
             }
-            Op::Delete { .. } => {
-                let body = json!({ "channel": channel, "ts": at });
-                unkeyed_call("chat.delete", "delete", channel, body)
-            }
+            Op::Delete { .. } => ("chat.delete", "delete", json!({ "channel": channel, "ts": at })),
             Op::React { emoji, .. } => {
                 let name = ["tada", "eyes", "wave", "+1"][emoji % 4];
-                let body = json!({ "channel": channel, "timestamp": at, "name": name });
-                unkeyed_call("reactions.add", "react", channel, body)
+                ("reactions.add", "react", json!({ "channel": channel, "timestamp": at, "name": name }))
             }
-            _ => {
-                let body = json!({ "channel": channel, "ts": at });
-                unkeyed_call("conversations.mark", "mark", channel, body)
-            }
-        })
+            _ => ("conversations.mark", "mark", json!({ "channel": channel, "ts": at })),
+        };
+        Some(unkeyed_call(method, kind, channel, body))
     }
 
     fn call_about_channel(&self, what: &Op) -> Option<Call> {
         let named = |number: usize| self.person.channel(number);
-        Some(match what {
-            Op::Join { channel } => {
-                let channel = named(*channel)?;
-                let body = json!({ "channel": channel });
-                unkeyed_call("conversations.join", "join", channel, body)
-            }
-            Op::Leave { channel } => {
-                let channel = named(*channel)?;
-                let body = json!({ "channel": channel });
-                unkeyed_call("conversations.leave", "leave", channel, body)
-            }
+        let user = |number: usize| self.person.users.get(number);
+        let (method, kind, body) = match *what {
+            Op::Join { channel } => ("conversations.join", "join", json!({ "channel": named(channel)? })),
+            Op::Leave { channel } => ("conversations.leave", "leave", json!({ "channel": named(channel)? })),
             Op::Invite { channel, person } => {
-                let channel = named(*channel)?;
-                let body = json!({ "channel": channel, "users": self.person.users.get(*person)? });
-                unkeyed_call("conversations.invite", "invite", channel, body)
+                let body = json!({ "channel": named(channel)?, "users": user(person)? });
+                ("conversations.invite", "invite", body)
             }
-            Op::Direct { person } => {
-                let body = json!({ "users": self.person.users.get(*person)? });
-                unkeyed_call("conversations.open", "direct", String::new(), body)
-            }
+            Op::Direct { person } => ("conversations.open", "direct", json!({ "users": user(person)? })),
             Op::History { channel, limit } => {
-                let channel = named(*channel)?;
-                let body = json!({ "channel": channel, "limit": limit });
-                unkeyed_call("conversations.history", "history", channel, body)
+                ("conversations.history", "history", json!({ "channel": named(channel)?, "limit": limit }))
             }
             _ => return None,
-        })
+        };
+        Some(unkeyed_call(method, kind, body["channel"].as_str().unwrap_or_default().to_owned(), body))
     }
 
     async fn handle_response(&mut self, mut call: Call, status: StatusCode, body: &Bytes) -> bool {

@@ -5,6 +5,7 @@ use super::inject::{Paths, ms};
 use crate::faults::Direction;
 use crate::harness::Harness;
 use crate::harness::deployment::Deployment;
+use crate::world::World;
 use crate::world::machine::Crash;
 use crate::world::report::Checked;
 use cluster::host::Entropy;
@@ -43,16 +44,8 @@ impl Harness {
                 self.degrade_link(between(site, one, other), one_in, ms(late_ms), ms(for_ms)).await;
             }
             Fault::SparedProbes { one, other, late_ms, for_ms, .. } => {
-                let paths = between(site, one, other);
-                let drag = |late| {
-                    for (one, other) in &paths {
-                        self.world.set_stream_delay(*one, *other, late);
-                        self.world.set_stream_delay(*other, *one, late);
-                    }
-                };
-                drag(Some((ms(late_ms) / 2, ms(late_ms))));
-                self.world.sleep(ms(for_ms)).await;
-                drag(None);
+                let (paths, late) = (between(site, one, other), Some((ms(late_ms) / 2, ms(late_ms))));
+                self.impair(&paths, World::set_stream_delay, [late, None], ms(for_ms)).await;
             }
             Fault::CellRing { for_ms, .. } => self.cut(non_adjacent(site), Direction::Both, ms(for_ms)).await,
             Fault::CellChurn { times, .. } => {

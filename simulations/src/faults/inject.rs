@@ -33,6 +33,8 @@ pub(super) fn ms(count: u64) -> Duration {
 
 /// Pairs of machines.
 pub(super) type Paths = Vec<(MachineId, MachineId)>;
+/// Changes one setting of a path.
+type Setter<T> = fn(&World, MachineId, MachineId, T);
 
 /// Returns the paths from a machine to all nodes of a deployment.
 fn paths(from: MachineId, site: &Deployment) -> Paths {
@@ -193,9 +195,7 @@ impl Harness {
         let (world, handle) = (&self.world, &self.places[client]);
         let (me, site) = (handle.machine, self.deployment_of(handle.tenant));
         match fault {
-            Fault::Cut { way: direction, for_ms, .. } => {
-                self.cut(paths(me, site), direction, ms(for_ms)).await
-            }
+            Fault::Cut { way, for_ms, .. } => self.cut(paths(me, site), way, ms(for_ms)).await,
             Fault::HalfOpen { for_ms, .. } => self.cut(paths(me, site), Direction::Both, ms(for_ms)).await,
             Fault::Delay { late_ms, for_ms, .. } => {
                 self.add_latency(&paths(me, site), ms(late_ms), ms(for_ms)).await;
@@ -216,9 +216,8 @@ impl Harness {
 
     async fn between_nodes(&self, fault: Fault) {
         match fault {
-            Fault::LinkCut { one, other, way: direction, for_ms } => {
-                self.cut(paths(self.sites[one].first().machine(), &self.sites[other]), direction, ms(for_ms))
-                    .await;
+            Fault::LinkCut { one, other, way, for_ms } => {
+                self.cut(paths(self.sites[one].first().machine(), &self.sites[other]), way, ms(for_ms)).await;
             }
             Fault::LossyLink { one, other, one_in, for_ms } => {
                 let paths = paths(self.sites[one].first().machine(), &self.sites[other]);
@@ -238,28 +237,32 @@ impl Harness {
         cut.iter().for_each(|(from, to)| self.world.heal(*from, *to));
     }
 
-    async fn add_latency(&self, paths: &Paths, late: Duration, span: Duration) {
-        let set = |latency| {
+    /// Gives both directions of the paths a faulty setting for `span`, and then the healthy one.
+    pub(super) async fn impair<T: Copy>(
+        &self,
+        paths: &Paths,
+        set: Setter<T>,
+        values: [T; 2],
+        span: Duration,
+    ) {
+        let set_all = |value| {
             for (one, other) in paths {
-                self.world.set_latency(*one, *other, latency);
-                self.world.set_latency(*other, *one, latency);
+                set(&self.world, *one, *other, value);
+                set(&self.world, *other, *one, value);
             }
         };
-        set((Duration::from_micros(100), late));
+        set_all(values[0]);
         self.world.sleep(span).await;
-        set(LATENCY_DEFAULT);
+        set_all(values[1]);
+    }
+
+    async fn add_latency(&self, paths: &Paths, late: Duration, span: Duration) {
+        let slow = (Duration::from_micros(100), late);
+        self.impair(paths, World::set_latency, [slow, LATENCY_DEFAULT], span).await;
     }
 
     async fn lossy(&self, paths: &Paths, one_in: u64, span: Duration) {
-        let set = |loss| {
-            for (one, other) in paths {
-                self.world.set_loss(*one, *other, loss);
-                self.world.set_loss(*other, *one, loss);
-            }
-        };
-        set(Some((1, one_in)));
-        self.world.sleep(span).await;
-        set(None);
+        self.impair(paths, World::set_loss, [Some((1, one_in)), None], span).await;
     }
 
     pub(super) async fn degrade_link(&self, paths: Paths, one_in: u64, late: Duration, span: Duration) {

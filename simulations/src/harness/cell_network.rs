@@ -232,18 +232,9 @@ impl CellNetwork {
         let gateway_url = if takes_users { format!("http://{id}/") } else { String::new() };
         let config = Config { gateway_url, ..config.clone() };
         loop {
-            let (shared_store, claims, others) = (store.clone(), claims.clone(), Some(handles.clone()));
-            match Node::start_peered(
-                host.clone(),
-                shared_store,
-                claims,
-                config.clone(),
-                me.clone(),
-                others,
-                peering.clone(),
-            )
-            .await
-            {
+            let (store, claims, config, me) = (store.clone(), claims.clone(), config.clone(), me.clone());
+            let (others, peering) = (Some(handles.clone()), peering.clone());
+            match Node::start_peered(host.clone(), store, claims, config, me, others, peering).await {
                 Ok(node) => {
                     self.world.draw_slots_of(self.machine(id), &node, self.store.as_str());
                     node.advertise_endpoint();

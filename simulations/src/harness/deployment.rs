@@ -73,7 +73,7 @@ impl Deployment {
         let own = |is_for, id, machines| Arc::new(NodeSlot::new(&world, is_for, id, machines));
         let store_hardware = Hardware { blocking: plan.access(), ..Hardware::default() };
         let store = || world.machine(format!("store-{number}"), store_hardware.clone());
-        if plan.is_cell() {
+        let (seats, store, network) = if plan.is_cell() {
             let nodes: BTreeMap<NodeId, MachineId> = (0..plan.nodes)
                 .map(|member| NodeId::parse(&format!("node-{number}-{member}")).expect("a valid name"))
                 .map(|id| (id.clone(), world.machine(id.to_string(), plan.hardware())))
@@ -87,36 +87,15 @@ impl Deployment {
             let roles = Roles::of(&[Role::Gateway, Role::Channels]);
             let cast =
                 Topology { members: nodes, roles, gateways: BTreeMap::new(), store: (store_node, there) };
-            let neighbours = Some(CellNetwork::new(&world, &cell, cast));
-            let sim_store = SimStore::new(&world, Some(there), rng);
-            return Self {
-                number,
-                seats,
-                vault: sim_store,
-                peers,
-                network: neighbours,
-                fake_table,
-                config,
-                world,
-                restricted: Mutex::default(),
-            };
-        }
-        let id = node_id(number);
-        let first = peers[&id];
-        let (spare, store) = match plan.remote_store {
-            true => {
-                let store = store();
-                (
-                    world.machine(format!("node-{number}b"), world.hardware(first, Hardware::clone)),
-                    Some(store),
-                )
-            }
-            false => (first, None),
+            (seats, Some(there), Some(CellNetwork::new(&world, &cell, cast)))
+        } else {
+            let (first, store) = (peers[&node_id(number)], plan.remote_store.then(store));
+            let hardware = world.hardware(first, Hardware::clone);
+            let spare = store.map_or(first, |_| world.machine(format!("node-{number}b"), hardware));
+            (vec![own(NodeSlotKind::Node, node_id(number), [first, spare])], store, None)
         };
-        let seats = vec![own(NodeSlotKind::Node, id, [first, spare])];
-        let sim_store = SimStore::new(&world, store, rng);
-        let restricted = Mutex::default();
-        Self { number, seats, vault: sim_store, peers, network: None, fake_table, config, world, restricted }
+        let (vault, restricted) = (SimStore::new(&world, store, rng), Mutex::default());
+        Self { number, seats, vault, peers, network, fake_table, config, world, restricted }
     }
 
     /// Returns the addresses to which clients connect.

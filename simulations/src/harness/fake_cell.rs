@@ -12,7 +12,7 @@ use cluster::ownership::fence::{ClaimView, MoveReason, MoveView, OwnerStatus, fo
 use cluster::ownership::ring::Ring;
 use cluster::ownership::slots::{SLOTS, Slot};
 use cluster::ownership::table::{Owner, Table};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -57,17 +57,13 @@ impl FakeSlotTable {
         Self { rows: Mutex::default(), members }
     }
 
-    fn rows(&self) -> MutexGuard<'_, BTreeMap<Slot, Owner>> {
-        self.rows.lock()
-    }
-
     fn read(&self) -> Vec<(Slot, Owner)> {
-        self.rows().iter().map(|(slot, owner)| (*slot, owner.clone())).collect()
+        self.rows.lock().iter().map(|(slot, owner)| (*slot, owner.clone())).collect()
     }
 
     /// Applies a claim by compare-and-set. Returns the previous owner if the claim was applied.
     fn claim(&self, claim: &Claim) -> Option<Option<Owner>> {
-        let mut rows = self.rows();
+        let mut rows = self.rows.lock();
         let there = rows.get(&claim.slot).cloned();
         if there.as_ref().map_or(0, |owner| owner.epoch) != claim.from_epoch {
             return None;

@@ -4,6 +4,7 @@ use actors_context::Context;
 use actors_conversations::create_conversation::{self, NewConversation};
 use actors_model::command::Operation;
 use actors_store::LogId;
+use cluster::ownership::layout::{DrainOrigin, DrainTarget, Order};
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::v1::{Content, ConversationKind};
 
@@ -55,4 +56,12 @@ pub(crate) async fn create_channel(context: &Context, log: LogId, name: String, 
 /// Returns the log of a new channel ID in [`workspace`].
 pub(crate) fn mint_log(context: &Context) -> LogId {
     LogId::new(workspace(), ConversationId::parse(&context.mint('C')).expect("a valid ID"))
+}
+
+pub(crate) fn drain(target: DrainTarget, percent: u32) -> Order {
+    Order::Drain { target, percent, origin: DrainOrigin::Operator, by: "simulator".to_owned() }
+}
+
+pub(crate) fn undrain(target: DrainTarget) -> Order {
+    Order::Undrain { target, origin: DrainOrigin::Operator }
 }

@@ -43,31 +43,34 @@ pub async fn run(world: World, _: Settings) -> Checked {
 async fn run_checked_episode(fixture: &Arc<Fixture>, channels: &[actors_store::LogId]) -> Checked<usize> {
     fixture.clients.spawn("prefixes", checks::watch_prefixes(fixture.clone(), channels.to_vec()));
     fixture.set_faulty(true);
-    let home = Box::pin(Operator(fixture.clone()).run_episode(&channels[0])).await?;
+    let home = Box::pin(fixture.run_episode(&channels[0])).await?;
     fixture.set_faulty(false);
     Box::pin(checks::finish(fixture, home, channels)).await.map(|()| home)
 }
 
-struct Operator(Arc<Fixture>);
+/// The operator's steps.
+impl Fixture {
+    /// Makes the second region the standby.
+    async fn add_standby(&self, mode: &str) -> Checked<Value> {
+        self.order(0, "workspace.standby", json!({ "region": NAMES[1], "mode": mode })).await
+    }
 
-impl Operator {
     /// Returns the last home.
     async fn run_episode(&self, channel: &actors_store::LogId) -> Checked<usize> {
-        let (fixture, episode) = (&self.0, self.0.world.seed() % EPISODES);
-        let is_sync = episode == 3 || episode != 4 && fixture.rng.chance(1, 2);
+        let episode = self.world.seed() % EPISODES;
+        let is_sync = episode == 3 || episode != 4 && self.rng.chance(1, 2);
         self.wait_for_acks(0).await?;
         if episode == 0 {
             self.crash_soon();
         }
-        let mode = if is_sync { "sync" } else { "async" };
-        fixture.order(0, "workspace.standby", json!({ "region": NAMES[1], "mode": mode })).await?;
-        self.wait_until_ready(0).await?;
+        self.add_standby(if is_sync { "sync" } else { "async" }).await?;
+        self.wait_until_serving(0).await?;
         match episode {
             0 => {
-                fixture.set_cut(true);
+                self.set_cut(true);
                 self.crash_soon();
-                fixture.world.sleep(Duration::from_millis(CRASH_DELAY_MS_MAX)).await;
-                fixture.set_cut(false);
+                self.world.sleep(Duration::from_millis(CRASH_DELAY_MS_MAX)).await;
+                self.set_cut(false);
                 return Ok(0);
             }
             1 => {
@@ -75,18 +78,18 @@ impl Operator {
                 self.move_to(1).await?;
             }
             2 => {
-                fixture.freeze_owner(channel).await;
+                self.freeze_owner(channel).await;
                 self.move_to(1).await?;
-                fixture.world.resume_all();
+                self.world.resume_all();
                 self.wait_for_acks(1).await?;
             }
-            3 | 4 => self.fail_over(1, is_sync, episode == 3 && fixture.rng.chance(1, 2)).await?,
+            3 | 4 => self.fail_over(1, is_sync, episode == 3 && self.rng.chance(1, 2)).await?,
             _ => {
                 for to in [1, 0, 1, 0] {
-                    if to == 0 && fixture.rng.chance(1, 2) {
+                    if to == 0 && self.rng.chance(1, 2) {
                         self.move_to(to).await?;
                     } else {
-                        self.fail_over(to, is_sync, fixture.rng.chance(1, 2)).await?;
+                        self.fail_over(to, is_sync, self.rng.chance(1, 2)).await?;
                     }
                 }
                 return Ok(0);
@@ -97,7 +100,7 @@ impl Operator {
 
     /// Crashes one node of each region, each after a random delay.
     fn crash_soon(&self) {
-        let Fixture { world, rng, regions, .. } = &*self.0;
+        let Fixture { world, rng, regions, .. } = self;
         for region in regions {
             let machine = region.machines[rng.below(region.machines.len() as u64) as usize];
             let (delay, crashing) = (Duration::from_millis(rng.below(CRASH_DELAY_MS_MAX)), world.clone());
@@ -106,8 +109,8 @@ impl Operator {
     }
 
     async fn wait_for_acks(&self, region: usize) -> Checked {
-        let count = || self.0.history.lock().acks.iter().filter(|ack| ack.region == region).count();
-        let (deadline, wanted) = (self.0.deadline(), count() + ACKS_PER_STEP);
+        let count = || self.history.lock().acks.iter().filter(|ack| ack.region == region).count();
+        let (deadline, wanted) = (self.deadline(), count() + ACKS_PER_STEP);
         while count() < wanted {
             deadline
                 .retry(liveness::timed_out(&format!("{} acknowledges no commands", NAMES[region])))
@@ -116,48 +119,48 @@ impl Operator {
         Ok(())
     }
 
-    async fn wait_until_ready(&self, home: usize) -> Checked {
-        self.0.wait_until_ready(home).await?;
+    async fn wait_until_serving(&self, home: usize) -> Checked {
+        self.wait_until_ready(home).await?;
         self.wait_for_acks(home).await
     }
 
     async fn move_to(&self, to: usize) -> Checked {
-        self.0.order(1 - to, "workspace.move", json!({ "to": NAMES[to] })).await?;
-        self.0.world.count("homes.moves", 1);
-        self.wait_until_ready(to).await
+        self.order(1 - to, "workspace.move", json!({ "to": NAMES[to] })).await?;
+        self.world.count("homes.moves", 1);
+        self.wait_until_serving(to).await
     }
 
     /// Cuts the link, promotes the standby, and lets the old home return. Unless `kills`, the old home keeps running.
     async fn fail_over(&self, to: usize, is_sync: bool, kills: bool) -> Checked {
-        let (fixture, world, lost) = (&self.0, &self.0.world, 1 - to);
+        let (world, lost) = (&self.world, 1 - to);
         loop {
-            fixture.set_cut(true);
-            world.sleep(Duration::from_millis(500 + fixture.rng.below(1500))).await;
-            if fixture.order(to, "workspace.home", json!({})).await?["state"] == "ready" {
+            self.set_cut(true);
+            world.sleep(Duration::from_millis(500 + self.rng.below(1500))).await;
+            if self.order(to, "workspace.home", json!({})).await?["state"] == "ready" {
                 break;
             }
             // The repair of a log had begun.
-            fixture.set_cut(false);
-            fixture.wait_until_ready(lost).await?;
+            self.set_cut(false);
+            self.wait_until_ready(lost).await?;
         }
-        fixture.set_down(lost, kills);
+        self.set_down(lost, kills);
         let ordered = world.now();
-        let result = fixture.order(to, "region.failover", json!({ "from": NAMES[lost] })).await?;
+        let result = self.order(to, "region.failover", json!({ "from": NAMES[lost] })).await?;
         availability::INVARIANT
             .check(result["not_ready"] == 0, || format!("the failover returned {result}"))?;
         world.count("homes.failovers", 1);
         self.wait_for_acks(to).await?;
-        fixture.set_down(lost, false);
-        fixture.set_cut(false);
-        if fixture.rng.chance(1, 2) {
+        self.set_down(lost, false);
+        self.set_cut(false);
+        if self.rng.chance(1, 2) {
             self.crash_soon();
         }
-        self.wait_until_ready(to).await?;
+        self.wait_until_serving(to).await?;
         // A repeated order reports no bound.
         let bound = result.pointer("/workspaces/0/loss_ms_max").and_then(Value::as_u64);
         let from = bound.map_or(Duration::ZERO, |ms| ordered.saturating_sub(Duration::from_millis(ms)));
         let window = LossWindow { region: lost, during: from..world.now() };
-        fixture.history.lock().loss_windows.extend((!is_sync).then_some(window));
+        self.history.lock().loss_windows.extend((!is_sync).then_some(window));
         Ok(())
     }
 }

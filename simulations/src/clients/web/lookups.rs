@@ -131,22 +131,16 @@ const LOOKUPS: &[MakeLookup] = &[
         valid("conversations.replies", body, NOT_FOUND_ERRORS)
     },
     |known| {
-        valid(
-            "reactions.get",
-            json!({ "channel": known.channel, "timestamp": known.at()? }),
-            NOT_FOUND_ERRORS,
-        )
+        let body = json!({ "channel": known.channel, "timestamp": known.at()? });
+        valid("reactions.get", body, NOT_FOUND_ERRORS)
     },
     |known| {
         let body = json!({ "channel": known.channel, "timestamp": known.at()?, "name": ":eyes:" });
         valid("reactions.remove", body, &["message_not_found", "no_reaction"])
     },
     |known| {
-        valid(
-            "chat.getPermalink",
-            json!({ "channel": known.channel, "message_ts": known.at()? }),
-            NOT_FOUND_ERRORS,
-        )
+        let body = json!({ "channel": known.channel, "message_ts": known.at()? });
+        valid("chat.getPermalink", body, NOT_FOUND_ERRORS)
     },
     |known| {
         let private = known.back.is_multiple_of(2);
@@ -167,11 +161,8 @@ const LOOKUPS: &[MakeLookup] = &[
         known.paged("conversations.history", body, NONE)
     },
     |known| {
-        valid(
-            "conversations.history",
-            json!({ "channel": known.channel, "latest": known.at()?, "limit": 2 }),
-            NONE,
-        )
+        let body = json!({ "channel": known.channel, "latest": known.at()?, "limit": 2 });
+        valid("conversations.history", body, NONE)
     },
 ];
 
@@ -190,11 +181,8 @@ const INVALID_CALLS: &[MakeLookup] = &[
     |known| invalid("chat.postMessage", json!({ "channel": known.channel }), "no_text"),
     |known| invalid("chat.postMessage", json!({ "channel": known.channel, "text": "" }), "no_text"),
     |known| {
-        invalid(
-            "chat.postMessage",
-            json!({ "channel": known.channel, "text": "x".repeat(50_000) }),
-            "msg_too_long",
-        )
+        let body = json!({ "channel": known.channel, "text": "x".repeat(50_000) });
+        invalid("chat.postMessage", body, "msg_too_long")
     },
     |known| {
         let body = json!({ "channel": known.channel, "text": "x", "blocks": [{ "no": "type" }] });

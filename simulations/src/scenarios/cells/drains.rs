@@ -2,7 +2,8 @@
 
 use super::EPISODES;
 use super::faults::TAKEN_OVER_WITHIN;
-use super::fixture::{Cells, drain, undrain};
+use super::fixture::Cells;
+use crate::harness::operations::{drain, undrain};
 use crate::invariants::cell_placement::{self, INVARIANT, Owners};
 use crate::world::machine::Crash;
 use crate::world::report::Checked;

@@ -3,6 +3,7 @@
 use crate::harness::Harness;
 use crate::harness::deployment::Deployment;
 use crate::harness::node_slot::NodeSlot;
+use crate::harness::operations::undrain;
 use crate::invariants::cell_placement::{self, Owners};
 use crate::world::World;
 use crate::world::machine::{Crash, MachineId};
@@ -12,7 +13,7 @@ use actors_context::Context;
 use cluster::host::Entropy;
 use cluster::node::CellId;
 use cluster::ownership::claimant::read_rows;
-use cluster::ownership::layout::{DrainOrigin, DrainTarget, Order, OrderError};
+use cluster::ownership::layout::{DrainTarget, Order, OrderError};
 use cluster::ownership::slots::SLOTS;
 use std::sync::Arc;
 use std::time::Duration;
@@ -151,12 +152,4 @@ impl Cells {
             self.world.sleep(4 * POLL_INTERVAL).await;
         }
     }
-}
-
-pub(super) fn drain(target: DrainTarget, percent: u32) -> Order {
-    Order::Drain { target, percent, origin: DrainOrigin::Operator, by: "simulator".to_owned() }
-}
-
-pub(super) fn undrain(target: DrainTarget) -> Order {
-    Order::Undrain { target, origin: DrainOrigin::Operator }
 }

@@ -228,9 +228,19 @@ async fn check_log(world: &World, store: &dyn Store, history: &Mutex<History>, l
     log_integrity::check(&logs)?;
     deletion::check(&logs)?;
     check_acks(log, &events, history.lock().acks.get(log).map_or(&[][..], Vec::as_slice))?;
+    check_views(store, log, &events, &world.entropy("views")).await
+}
+
+/// Compares an idle conversation's views with its events. Returns its tail.
+pub(crate) async fn check_views(
+    store: &dyn Store,
+    log: &LogId,
+    events: &[Event],
+    rng: &Entropy,
+) -> Checked<u64> {
     let differs = |difference: String| views::INVARIANT.violation(format!("{log:?}: {difference}"));
-    let (fold, rng) = (ConversationFold::of(&events).map_err(differs)?, world.entropy("views"));
-    compare::conversation(store, log, &fold, &rng, Effort::Pass).await.map_err(differs)?;
+    let fold = ConversationFold::of(events).map_err(differs)?;
+    Box::pin(compare::conversation(store, log, &fold, rng, Effort::Pass)).await.map_err(differs)?;
     Ok(fold.tail())
 }
 

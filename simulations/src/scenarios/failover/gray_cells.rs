@@ -14,7 +14,7 @@ use actors_store::{Append, Appended, Store, StoreError};
 use cluster::gray::evidence::{SLOW, WINDOW_SECONDS};
 use cluster::host::Entropy;
 use cluster::node::CellId;
-use cluster::ownership::layout::{DrainOrigin, DrainTarget, Order};
+use cluster::ownership::layout::DrainTarget;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -125,8 +125,7 @@ pub(super) async fn run(cluster: &Cluster, trouble: Trouble, faults: &AppendFaul
         .await?;
     let is_overruled = cluster.rng.chance(1, 2);
     if is_overruled {
-        let order =
-            Order::Undrain { target: DrainTarget::Cell(episode.cell.clone()), origin: DrainOrigin::Operator };
+        let order = operations::undrain(DrainTarget::Cell(episode.cell.clone()));
         let view = cluster.node(episode.observer).cell_view().expect("the node is clustered");
         view.order(order).await.map_err(|error| INVARIANT.violation(format!("cannot undrain: {error}")))?;
         episode.stays(WINDOW + MARGIN, "an operator undrained it", |state| !state.is_drained).await?;

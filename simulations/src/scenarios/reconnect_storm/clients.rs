@@ -8,7 +8,7 @@ use actors_session::session::{FrameSocket, Incoming, SocketError};
 use actors_store::LogId;
 use bytes::Bytes;
 use futures::future::select;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use proto::{
     frame::{self, WireForm},
     id::{ChannelId, UserId},
@@ -51,16 +51,13 @@ impl StormClient {
     pub(super) fn new(number: usize, user: UserId, token: String) -> Self {
         Self { number, user, token, state: Mutex::default() }
     }
-    fn state(&self) -> MutexGuard<'_, StormClientState> {
-        self.state.lock()
-    }
     /// Returns whether the client has been accepted and is still connected.
     pub(super) fn is_connected(&self) -> bool {
-        self.state().is_connected
+        self.state.lock().is_connected
     }
     /// Returns whether the client is waiting to be accepted.
     pub(super) fn is_connecting(&self) -> bool {
-        let seen = self.state();
+        let seen = self.state.lock();
         !seen.is_connected && seen.connection.as_ref().is_some_and(|line| !line.is_closed())
     }
 
@@ -68,7 +65,7 @@ impl StormClient {
     fn handle_frame(&self, payload: &[u8]) -> Checked {
         let decoded = frame::decode_server(payload, WireForm::Proto);
         let decoded = decoded.map_err(|error| INVARIANT.violation(format!("invalid frame: {error}")))?;
-        let mut seen = self.state();
+        let mut seen = self.state.lock();
         match decoded.frame {
             Some(Say::Welcome(welcome)) => {
                 seen.is_connected = true;
@@ -108,7 +105,7 @@ impl StormClients {
 
     /// Cuts all connections.
     pub(super) fn cut(&self) {
-        self.clients.iter().for_each(|storm_client| storm_client.state().is_connected = false);
+        self.clients.iter().for_each(|storm_client| storm_client.state.lock().is_connected = false);
         self.disconnect.send_replace(());
     }
 
@@ -120,7 +117,7 @@ impl StormClients {
             let (name, tail) =
                 (log.channel.to_string(), tails.get(&log.channel).copied().unwrap_or_default());
             for member in members {
-                behind[*member] |= self.clients[*member].state().cursors.get(&name) < Some(&tail);
+                behind[*member] |= self.clients[*member].state.lock().cursors.get(&name) < Some(&tail);
             }
         }
         behind.into_iter().filter(|behind| *behind).count()
@@ -128,7 +125,7 @@ impl StormClients {
 
     /// Creates a client's connection, with its hello frame queued.
     pub(super) fn open_socket(&self, world: &World, storm_client: &Arc<StormClient>) -> StormSocket {
-        let (cursors, given_up) = storm_client.state().begin();
+        let (cursors, given_up) = storm_client.state.lock().begin();
         let cursors = cursors.into_iter();
         let cursors = cursors.map(|(channel, seq)| Cursor { channel, seq }).collect();
         let hello = Hello { token: storm_client.token.clone(), cursors, ..Hello::default() };
@@ -193,7 +190,7 @@ impl FrameSocket for StormSocket {
     async fn close(&mut self, code: u16, _: &str) {
         self.world.count(&format!("storm.closed_{code}"), 1);
         if !self.is_closed() {
-            self.client.state().is_connected = false;
+            self.client.state.lock().is_connected = false;
         }
     }
 }

@@ -2,14 +2,12 @@
 
 use super::fixture::{Fixture, NAMES};
 use super::users::USERS;
-use crate::fold::ConversationFold;
-use crate::fold::compare::{self, Effort};
 use crate::harness::operations::workspace;
 use crate::invariants::{
-    availability, convergence, deletion, durability, idempotency, liveness, log_integrity, views,
+    availability, convergence, deletion, durability, idempotency, liveness, log_integrity,
 };
 use crate::oracle::Logs;
-use crate::scenarios::failover::cassandra::read_log;
+use crate::scenarios::failover::cassandra::{check_views, read_log};
 use crate::world::report::{Checked, Violation};
 use actors_channel::home::generation;
 use actors_store::bulk::Row;
@@ -94,11 +92,7 @@ pub(super) async fn finish(fixture: &Fixture, home: usize, channels: &[LogId]) -
         let events = read_log(store, log).await.map_err(unreadable)?;
         check_acks(fixture, log, &events, &reported)?;
         if channels.contains(log) {
-            let differs = |difference: String| views::INVARIANT.violation(format!("{log:?}: {difference}"));
-            let fold = ConversationFold::of(&events).map_err(differs)?;
-            Box::pin(compare::conversation(store, log, &fold, &fixture.rng, Effort::Pass))
-                .await
-                .map_err(differs)?;
+            check_views(store, log, &events, &fixture.rng).await?;
         }
         // An audit entry keeps its first version, which announces the action.
         if *log != actors_store::audit_log::of_workspace(&workspace()) {

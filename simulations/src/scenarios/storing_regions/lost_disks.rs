@@ -1,9 +1,9 @@
 //! One of two storing regions comes back on empty disks, or on an older snapshot. The seed selects the fault and the
 //! deployment. An acknowledged command that survives on any disk must be served again, or be in the recovery's report.
 
+use super::checks;
 use super::fixture::{Fixture, NAMES, Options};
 use super::users::{self, LossWindow};
-use super::{Operator, checks};
 use crate::harness::sim_database::LATE_MAX;
 use crate::invariants::{availability, durability, liveness};
 use crate::scenarios::Settings;
@@ -25,15 +25,14 @@ const START_TIME: Duration = Duration::from_secs(8);
 pub async fn run(world: World, _: Settings) -> Checked {
     let [hits_home, is_snapshot, is_other_down] = [1, 2, 4].map(|bit| world.seed() & bit != 0);
     let fixture = Fixture::start(&world, FAULTS, Options::default());
-    let (channels, operator) = (Box::pin(users::start(&fixture)).await?, Operator(fixture.clone()));
-    let mode = if fixture.rng.chance(1, 2) { "sync" } else { "async" };
-    fixture.order(0, "workspace.standby", json!({ "region": NAMES[1], "mode": mode })).await?;
-    operator.wait_until_ready(0).await?;
+    let channels = Box::pin(users::start(&fixture)).await?;
+    fixture.add_standby(if fixture.rng.chance(1, 2) { "sync" } else { "async" }).await?;
+    fixture.wait_until_serving(0).await?;
     let (mut snapshots, mut home) = ([0, 1].map(|region| Some(fixture.regions[region].snapshot(&world))), 0);
-    operator.wait_for_acks(home).await?;
+    fixture.wait_for_acks(home).await?;
     for _ in 0..fixture.rng.below(MOVES_MAX + 1) {
         home = 1 - home;
-        Box::pin(operator.move_to(home)).await?;
+        Box::pin(fixture.move_to(home)).await?;
     }
 
     let victim = if hits_home { home } else { 1 - home };
@@ -61,7 +60,7 @@ pub async fn run(world: World, _: Settings) -> Checked {
     let home = Box::pin(resolve(&fixture)).await?;
     let windows = [0, 1].map(|region| LossWindow { region, during: Duration::ZERO..world.now() });
     fixture.history.lock().loss_windows.extend(windows);
-    operator.wait_for_acks(home).await?;
+    fixture.wait_for_acks(home).await?;
     Box::pin(checks::finish(&fixture, home, &channels)).await
 }
 

@@ -1,9 +1,9 @@
 //! Two storing regions and their witness. The seed selects the episode and the deployment. Except in `async`, every
 //! acknowledged command must keep its seq, which also shows that the regions have never both acknowledged.
 
+use super::checks;
 use super::fixture::{Fixture, NAMES, Options, WITNESS};
 use super::users::{self, LossWindow};
-use super::{Operator, checks};
 use crate::invariants::{availability, durability, liveness};
 use crate::scenarios::Settings;
 use crate::world::World;
@@ -59,7 +59,7 @@ pub async fn run(world: World, _: Settings) -> Checked {
     let run = Run { fixture: fixture.clone(), world, machine, disk: MemoryStore::new() };
     run.restart_witness(&run.disk);
     let channels = Box::pin(users::start(&fixture)).await?;
-    fixture.order(0, "workspace.standby", json!({ "region": NAMES[1], "mode": mode })).await?;
+    fixture.add_standby(mode).await?;
     run.heal().await?;
     fixture.clients.spawn("prefixes", checks::watch_prefixes(fixture.clone(), channels.clone()));
     episode(&run).await?;
@@ -112,7 +112,7 @@ impl Run {
             let home = usize::from(row["home"] == NAMES[1]);
             let status = fixture.order(home, "region.status", json!({})).await?;
             if status["peers"][0]["witness"]["protected"] == 1 && status["unfinished"] == 0 {
-                return Operator(fixture.clone()).wait_until_ready(home).boxed().await.map(|()| home);
+                return fixture.wait_until_serving(home).boxed().await.map(|()| home);
             }
             deadline
                 .retry(liveness::timed_out(&format!("the workspace is not protected: {row} {status}")))
@@ -177,7 +177,7 @@ impl Run {
         self.expect_serving(&[0]).await?;
         self.restart_witness(&MemoryStore::new());
         self.expect_outcome(0, &[]).await?;
-        Operator(self.fixture.clone()).move_to(1).boxed().await?;
+        self.fixture.move_to(1).boxed().await?;
         self.fixture.set_down(1, true);
         self.expect_serving(&[0]).await
     }
