@@ -37,6 +37,7 @@ use crate::world::recorder::MetricsRecorder;
 use crate::world::report::{Report, Violation};
 use crate::world::trace::{Trace, TraceLevel};
 use cluster::host::{Entropy, FaultPoint};
+use futures::FutureExt;
 use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::BTreeMap,
@@ -104,6 +105,19 @@ impl World {
         let gauges = MetricsRecorder::default();
         let watched = gauges.clone();
         metrics::with_local_recorder(&watched, || Self::run_to_end(seed, trace_level, gauges, scenario))
+    }
+
+    /// Returns the output of `work` in a fresh world. Panics if an invariant is violated.
+    pub(crate) fn evaluate<F>(seed: u64, work: impl FnOnce(World) -> F) -> F::Output
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        let (sender, mut output) = tokio::sync::oneshot::channel();
+        let report = Self::simulate(seed, TraceLevel::Silent, |world| {
+            work(world).map(|done| sender.send(done).or(Ok(())))
+        });
+        assert_eq!(report.violation, None, "seed {seed}: {}", report.tail.join("\n"));
+        output.try_recv().expect("the work has ended")
     }
 
     fn run_to_end<F, S>(seed: u64, trace_level: TraceLevel, gauges: MetricsRecorder, scenario: S) -> Report

@@ -249,108 +249,36 @@ mod tests {
     }
 
     #[test]
-    fn tail_check_alone_lets_the_epoch_decrease() {
-        breaks(Variant::TailOnly, EPOCHS);
-    }
-
-    #[test]
-    fn speculation_without_time_condition_lets_ts_decrease() {
-        breaks(Variant::NoTsGuard, TS);
-    }
-
-    #[test]
-    fn retry_without_key_lookup_is_duplicated() {
-        breaks(Variant::BlindRetry, ONE_SEQ);
-    }
-
-    #[test]
-    fn speculative_retry_is_duplicated() {
-        breaks(Variant::GuessedRetry, ONE_SEQ);
-    }
-
-    #[test]
-    fn tail_report_newer_than_the_message_duplicates_it() {
-        breaks(Variant::GuessAtArrival, ONE_SEQ);
-    }
-
-    #[test]
-    fn one_speculative_append_does_not_make_every_first_attempt_new() {
-        breaks(Variant::FirstNeedsNoWindow, ONE_SEQ);
-    }
-
-    #[test]
-    fn opening_a_bucket_on_a_report_lets_the_epoch_decrease() {
-        breaks(Variant::OpenOnReport, EPOCHS);
-    }
-
-    #[test]
-    fn opening_a_bucket_on_an_unanswered_append_breaks_dense_seq() {
-        breaks(Variant::OpenOnUnknown, DENSE);
-    }
-
-    #[test]
-    fn a_head_that_expires_starts_the_log_again() {
-        breaks(Variant::HeadTtl, CONTENT);
-    }
-
-    #[test]
-    fn settling_by_the_tail_acks_a_message_that_is_not_there() {
-        breaks(Variant::SettleByTail, ACKED);
-    }
-
-    #[test]
-    fn fan_out_before_the_append_delivers_what_is_not_there() {
-        breaks(Variant::FanOutEarly, DELIVERED);
-    }
-
-    #[test]
-    fn rows_of_others_must_be_fanned_out_too() {
-        breaks(Variant::FanOutOwnOnly, NO_GAP);
-    }
-
-    #[test]
-    fn an_event_applied_early_leaves_a_gap_behind() {
-        breaks(Variant::ApplyEarly, CONTIGUOUS);
-    }
-
-    #[test]
-    fn snapshot_separate_from_registration_leaves_a_gap() {
-        breaks(Variant::TwoTurns, NO_GAP);
-    }
-
-    #[test]
-    fn forgotten_key_is_duplicated() {
-        breaks(Variant::ForgetOld, ONE_SEQ);
-    }
-
-    #[test]
-    fn message_may_be_in_a_later_bucket_than_its_key_suggests() {
-        breaks(Variant::LookUpOneBucket, ONE_SEQ);
-    }
-
-    #[test]
-    fn key_from_a_fast_clock_points_past_its_message() {
-        breaks(Variant::TrustKeyTime, ONE_SEQ);
-    }
-
-    #[test]
-    fn view_write_without_timestamp_reverts_the_view() {
-        breaks(Variant::ViewByArrival, FOLD);
-    }
-
-    #[test]
-    fn applied_must_wait_for_the_view_write() {
-        breaks(Variant::AppliedFirst, FOLD);
-    }
-
-    #[test]
-    fn retention_ahead_of_applied_loses_events_for_the_view() {
-        breaks(Variant::RetainEarly, FOLD);
-    }
-
-    #[test]
-    fn a_head_deleted_with_its_bucket_lets_an_old_request_in() {
-        breaks(Variant::DropHeads, CONTENT);
+    fn each_broken_rule_violates_its_invariant() {
+        use Variant::*;
+        let cases = [
+            (TailOnly, EPOCHS, "tail check alone lets the epoch decrease"),
+            (NoTsGuard, TS, "speculation without time condition lets ts decrease"),
+            (BlindRetry, ONE_SEQ, "retry without key lookup is duplicated"),
+            (GuessedRetry, ONE_SEQ, "speculative retry is duplicated"),
+            (GuessAtArrival, ONE_SEQ, "tail report newer than the message duplicates it"),
+            (FirstNeedsNoWindow, ONE_SEQ, "one speculative append does not make every first attempt new"),
+            (OpenOnReport, EPOCHS, "opening a bucket on a report lets the epoch decrease"),
+            (OpenOnUnknown, DENSE, "opening a bucket on an unanswered append breaks dense seq"),
+            (HeadTtl, CONTENT, "a head that expires starts the log again"),
+            (SettleByTail, ACKED, "settling by the tail acks a message that is not there"),
+            (FanOutEarly, DELIVERED, "fan out before the append delivers what is not there"),
+            (FanOutOwnOnly, NO_GAP, "rows of others must be fanned out too"),
+            (ApplyEarly, CONTIGUOUS, "an event applied early leaves a gap behind"),
+            (TwoTurns, NO_GAP, "snapshot separate from registration leaves a gap"),
+            (ForgetOld, ONE_SEQ, "forgotten key is duplicated"),
+            (LookUpOneBucket, ONE_SEQ, "message may be in a later bucket than its key suggests"),
+            (TrustKeyTime, ONE_SEQ, "key from a fast clock points past its message"),
+            (ViewByArrival, FOLD, "view write without timestamp reverts the view"),
+            (AppliedFirst, FOLD, "applied must wait for the view write"),
+            (RetainEarly, FOLD, "retention ahead of applied loses events for the view"),
+            (DropHeads, CONTENT, "a head deleted with its bucket lets an old request in"),
+            (RaiseUnhomed, HOME, "raising a slot that the channel left sets two slots against each other"),
+        ];
+        for (variant, property, claim) in cases {
+            println!("{claim}");
+            breaks(variant, property);
+        }
     }
 
     #[test]
@@ -358,11 +286,6 @@ mod tests {
         let case = of(Variant::StepDownOnHigher);
         assert_eq!(case.expected, Expected::Misses(RAISED));
         run(case.config, case.expected);
-    }
-
-    #[test]
-    fn raising_a_slot_that_the_channel_left_sets_two_slots_against_each_other() {
-        breaks(Variant::RaiseUnhomed, HOME);
     }
 
     #[test]

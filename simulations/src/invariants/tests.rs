@@ -22,22 +22,30 @@ struct Case {
     invariant: &'static Invariant,
     /// A description of the corruption.
     description: &'static str,
-    /// Applies the corruption. An immediate violation is the case's result; otherwise the end-of-run checks decide.
-    corrupt: fn(&mut SampleRun) -> Checked,
+    corrupt: Corruption,
 }
 
-const fn case(
-    invariant: &'static Invariant,
-    how: &'static str,
-    corrupt: fn(&mut SampleRun) -> Checked,
-) -> Case {
-    Case { invariant, description: how, corrupt }
+/// Unless a corruption is a violation at once, the end-of-run checks decide.
+enum Corruption {
+    Checked(fn(&mut SampleRun) -> Checked),
+    Silent(fn(&mut SampleRun)),
+}
+
+const fn case(invariant: &'static Invariant, how: &'static str, run: fn(&mut SampleRun) -> Checked) -> Case {
+    Case { invariant, description: how, corrupt: Corruption::Checked(run) }
+}
+
+const fn silent(invariant: &'static Invariant, how: &'static str, run: fn(&mut SampleRun)) -> Case {
+    Case { invariant, description: how, corrupt: Corruption::Silent(run) }
 }
 
 impl Case {
     fn run(&self) -> Checked {
         let mut sample = SampleRun::valid();
-        (self.corrupt)(&mut sample)?;
+        match self.corrupt {
+            Corruption::Checked(run) => run(&mut sample)?,
+            Corruption::Silent(run) => run(&mut sample),
+        }
         sample.check()
     }
 }

@@ -1,7 +1,7 @@
 //! Cases that corrupt the logs or the recorded acknowledgements.
 
 use super::sample_run::{C1, C2, content, post, redacted, set_content};
-use super::{Case, case};
+use super::{Case, case, silent};
 use crate::invariants::{
     deletion, durability, idempotency, immutability, linearizability, log_integrity, no_phantom,
     refusal_not_applied,
@@ -12,53 +12,34 @@ use proto::v1::{Content, event::Body};
 use std::time::Duration;
 
 pub const CASES: &[Case] = &[
-    case(&log_integrity::INVARIANT, "a log has a gap", |day| {
+    silent(&log_integrity::INVARIANT, "a log has a gap", |day| {
         day.log(C1).remove(3);
-        Ok(())
     }),
-    case(&log_integrity::INVARIANT, "two events have the same timestamp", |day| {
-        day.event(C1, 5).us = day.event(C1, 4).us;
-        Ok(())
+    silent(&log_integrity::INVARIANT, "two events have the same timestamp", |day| {
+        day.event(C1, 5).us = day.event(C1, 4).us
     }),
-    case(&log_integrity::INVARIANT, "a replaced owner appends", |day| {
-        day.event(C1, 5).epoch = 2;
-        Ok(())
-    }),
-    case(&idempotency::INVARIANT, "a key is in a log twice", |day| {
-        day.event(C1, 5).key = "k-well".into();
-        Ok(())
-    }),
-    case(&idempotency::INVARIANT, "a key is in two logs", |day| {
-        day.event(C2, 4).key = "k-well".into();
-        Ok(())
-    }),
-    case(&durability::INVARIANT, "an acknowledged event is lost", |day| {
+    silent(&log_integrity::INVARIANT, "a replaced owner appends", |day| day.event(C1, 5).epoch = 2),
+    silent(&idempotency::INVARIANT, "a key is in a log twice", |day| day.event(C1, 5).key = "k-well".into()),
+    silent(&idempotency::INVARIANT, "a key is in two logs", |day| day.event(C2, 4).key = "k-well".into()),
+    silent(&durability::INVARIANT, "an acknowledged event is lost", |day| {
         day.log(C2).pop();
-        Ok(())
     }),
-    case(&durability::INVARIANT, "an event has a different sender", |day| {
-        day.event(C1, 11).sender = "U1".into();
-        Ok(())
+    silent(&durability::INVARIANT, "an event has a different sender", |day| {
+        day.event(C1, 11).sender = "U1".into()
     }),
-    case(&durability::INVARIANT, "an event has a different timestamp", |day| {
-        day.event(C1, 11).us += 1;
-        Ok(())
-    }),
-    case(&durability::INVARIANT, "an event has a different seq", |day| {
+    silent(&durability::INVARIANT, "an event has a different timestamp", |day| day.event(C1, 11).us += 1),
+    silent(&durability::INVARIANT, "an event has a different seq", |day| {
         day.corrupt_command("k-well", |command| acked(command).seq = Some(4));
-        Ok(())
     }),
-    case(&durability::INVARIANT, "a bot's message has different text", |day| {
-        set_content(day.event(C1, 12), content("boop"));
-        Ok(())
+    silent(&durability::INVARIANT, "a bot's message has different text", |day| {
+        set_content(day.event(C1, 12), content("boop"))
     }),
-    case(&durability::INVARIANT, "a bot is acknowledged at the position of a user's message", |day| {
+    silent(&durability::INVARIANT, "a bot is acknowledged at the position of a user's message", |day| {
         let us = day.event(C1, 11).us;
         day.corrupt_command("k-bot", |command| {
             command.sender = "U2".into();
             acked(command).us = us;
         });
-        Ok(())
     }),
     case(&durability::INVARIANT, "two bot messages share a position", |day| {
         let twin = Command { kind: RTM_POST, ..day.command(C1, "U1", &post("beep")) };
@@ -87,24 +68,20 @@ pub const CASES: &[Case] = &[
     }),
     case(&no_phantom::INVARIANT, "a message was never sent", |day| forget_command(day, "k-alone")),
     case(&no_phantom::INVARIANT, "a reaction was never sent", |day| forget_command(day, "k-react")),
-    case(&no_phantom::INVARIANT, "a message was sent to another channel", |day| {
+    silent(&no_phantom::INVARIANT, "a message was sent to another channel", |day| {
         day.corrupt_command("k-lost", |command| command.channel = C2.into());
-        Ok(())
     }),
-    case(&no_phantom::INVARIANT, "a message has different text", |day| {
-        set_content(day.event(C1, 9), content("not alone"));
-        Ok(())
+    silent(&no_phantom::INVARIANT, "a message has different text", |day| {
+        set_content(day.event(C1, 9), content("not alone"))
     }),
-    case(&immutability::INVARIANT, "a reaction changes after delivery", |day| {
+    silent(&immutability::INVARIANT, "a reaction changes after delivery", |day| {
         let Some(Body::Reacted(reacted)) = &mut day.event(C1, 5).body else { panic!("expected a reaction") };
         reacted.name = "wave".into();
-        Ok(())
     }),
-    case(&linearizability::INVARIANT, "a message is sent after a later seq was acknowledged", |day| {
+    silent(&linearizability::INVARIANT, "a message is sent after a later seq was acknowledged", |day| {
         day.corrupt_command("k-hello", |command| command.sent = Duration::from_secs(10_000));
-        Ok(())
     }),
-    case(
+    silent(
         &linearizability::INVARIANT,
         "an unacked message is sent after a later seq was acknowledged",
         |day| {
@@ -112,35 +89,28 @@ pub const CASES: &[Case] = &[
                 (command.acked, command.given_up) = (None, Some(("internal_error".into(), true)));
                 command.sent = Duration::from_secs(10_000);
             });
-            Ok(())
         },
     ),
-    case(&refusal_not_applied::INVARIANT, "a refused command is in the log", |day| {
+    silent(&refusal_not_applied::INVARIANT, "a refused command is in the log", |day| {
         day.corrupt_command("k-lost", |command| command.given_up = Some(("not_in_channel".into(), false)));
-        Ok(())
     }),
-    case(&deletion::INVARIANT, "a deleted message is not redacted", |day| {
-        set_content(day.event(C1, 6), content("oops"));
-        Ok(())
+    silent(&deletion::INVARIANT, "a deleted message is not redacted", |day| {
+        set_content(day.event(C1, 6), content("oops"))
     }),
-    case(&deletion::INVARIANT, "a deleted message is marked redacted but keeps its text", |day| {
+    silent(&deletion::INVARIANT, "a deleted message is marked redacted but keeps its text", |day| {
         set_content(
             day.event(C1, 6),
             Some(Content { text: "oops".into(), redacted: true, ..Content::default() }),
         );
-        Ok(())
     }),
-    case(&deletion::INVARIANT, "a message is redacted without a deletion", |day| {
-        set_content(day.event(C1, 9), redacted());
-        Ok(())
+    silent(&deletion::INVARIANT, "a message is redacted without a deletion", |day| {
+        set_content(day.event(C1, 9), redacted())
     }),
-    case(&deletion::INVARIANT, "a post keeps the text from before its edit", |day| {
-        set_content(day.event(C1, 2), content("hello"));
-        Ok(())
+    silent(&deletion::INVARIANT, "a post keeps the text from before its edit", |day| {
+        set_content(day.event(C1, 2), content("hello"))
     }),
-    case(&deletion::INVARIANT, "an edit is redacted without a deletion", |day| {
-        set_content(day.event(C1, 4), redacted());
-        Ok(())
+    silent(&deletion::INVARIANT, "an edit is redacted without a deletion", |day| {
+        set_content(day.event(C1, 4), redacted())
     }),
 ];
 

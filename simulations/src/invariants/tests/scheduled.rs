@@ -1,46 +1,37 @@
 //! Cases that corrupt scheduled messages.
 
 use super::sample_run::{C1, C2, U1, content, post, redacted};
-use super::{Case, SampleRun, case};
+use super::{Case, SampleRun, silent};
 use crate::invariants::scheduled_messages;
 use crate::invariants::scheduled_messages::INVARIANT;
 use proto::v1::{Content, FellDue, ItemKept, ItemRow, Scheduled, Settled, event::Body, item_row::What};
 
 pub const CASES: &[Case] = &[
-    case(&INVARIANT, "a scheduled message is posted twice", |day| {
+    silent(&INVARIANT, "a scheduled message is posted twice", |day| {
         schedule_and_post(day, 0);
         day.append(C2, "U1", "s-again", post("later"));
-        Ok(())
     }),
-    case(&INVARIANT, "a scheduled message is recorded as posted but is missing", |day| {
+    silent(&INVARIANT, "a scheduled message is recorded as posted but is missing", |day| {
         schedule_and_post(day, 0);
         day.log(C2).pop();
-        Ok(())
     }),
-    case(&INVARIANT, "a scheduled message is posted in another conversation", |day| {
+    silent(&INVARIANT, "a scheduled message is posted in another conversation", |day| {
         schedule_and_post(day, 0);
         let key = day.log(C2).pop().expect("the message was posted").key;
         day.append(C1, "U1", &key, post("later"));
-        Ok(())
     }),
-    case(&INVARIANT, "a scheduled message is posted early", |day| {
-        schedule_and_post(day, 1_000_000_000_000);
-        Ok(())
+    silent(&INVARIANT, "a scheduled message is posted early", |day| {
+        schedule_and_post(day, 1_000_000_000_000)
     }),
-    case(&INVARIANT, "a scheduled message is lost", |day| {
-        day.oracle.scheduled(U1, "Q2", C2, "later");
-        Ok(())
-    }),
-    case(&INVARIANT, "a cancelled message is posted", |day| {
+    silent(&INVARIANT, "a scheduled message is lost", |day| day.oracle.scheduled(U1, "Q2", C2, "later")),
+    silent(&INVARIANT, "a cancelled message is posted", |day| {
         schedule_and_post(day, 0);
         day.oracle.cancelled(U1, "Q1");
-        Ok(())
     }),
-    case(&INVARIANT, "a posted message is not redacted in its author's log", |day| {
+    silent(&INVARIANT, "a posted message is not redacted in its author's log", |day| {
         schedule_and_post(day, 0);
         let seq = day.tail(U1) - 1;
         day.event(U1, seq).body = Some(fell_due(0, content("later")));
-        Ok(())
     }),
 ];
 

@@ -4,13 +4,10 @@
 use super::{GossipCluster, MemberNode, POLL_INTERVAL, name};
 use crate::world::World;
 use crate::world::machine::Crash;
-use crate::world::trace::TraceLevel;
 use cluster::membership::swim::SwimConfig;
 use cluster::node::NodeId;
-use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
     time::Duration,
 };
 
@@ -86,15 +83,7 @@ const OBSERVERS: usize = 2;
 
 /// Runs one measurement: all nodes are alive at first, and then one loses power.
 pub fn measure(seed: u64, setting: MeasureOptions) -> DetectionStats {
-    let result = Arc::new(Mutex::new(DetectionStats::default()));
-    let shared_result = result.clone();
-    let report = World::simulate(seed, TraceLevel::Silent, move |world| async move {
-        let measured = watch(&world, setting).await;
-        *shared_result.lock() = measured;
-        Ok(())
-    });
-    assert_eq!(report.violation, None, "a measurement violates no invariant");
-    result.lock().clone()
+    World::evaluate(seed, move |world| async move { watch(&world, setting).await })
 }
 
 async fn watch(world: &World, setting: MeasureOptions) -> DetectionStats {

@@ -3,10 +3,8 @@
 use super::{GossipCluster, name};
 use crate::world::World;
 use crate::world::machine::Crash;
-use crate::world::trace::TraceLevel;
 use cluster::membership::swim::SwimConfig;
-use parking_lot::Mutex;
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 /// Time for all nodes to discover each other and for the join updates to stop circulating.
 const SETTLED_AFTER: Duration = Duration::from_secs(90);
@@ -28,15 +26,7 @@ pub struct ScalingResult {
 
 /// Runs a cluster of `nodes` gossiping nodes, and measures its traffic for the duration `watch`.
 pub fn measure_scaling(seed: u64, nodes: usize, watch: Duration) -> ScalingResult {
-    let result = Arc::new(Mutex::new(ScalingResult::default()));
-    let shared_result = result.clone();
-    let report = World::simulate(seed, TraceLevel::Silent, move |world| async move {
-        let grown = run(&world, nodes, watch).await;
-        *shared_result.lock() = grown;
-        Ok(())
-    });
-    assert_eq!(report.violation, None, "a measurement violates no invariant");
-    *result.lock()
+    World::evaluate(seed, move |world| async move { run(&world, nodes, watch).await })
 }
 
 async fn run(world: &World, nodes: usize, watch: Duration) -> ScalingResult {

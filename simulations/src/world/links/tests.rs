@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::world::machine::{Crash, Hardware};
-use crate::world::trace::TraceLevel;
 use bytes::Bytes;
 use cluster::node::{BootId, CellId};
 use cluster::transport::link::contract::TestNetwork;
@@ -110,12 +109,10 @@ macro_rules! cases {
         $(#[test] fn $case() {
             let worlds = [(LinkConfig::default(), Crash::Process), (tight(), Crash::Power)];
             for (seed, (config, crash)) in (1..=SEEDS).zip(worlds.into_iter().cycle()) {
-                let report = World::simulate(seed, TraceLevel::Silent, |world| async move {
+                World::evaluate(seed, |world| async move {
                     let rig = Rig::new(&world, config, crash);
                     contract::$case(&rig).await;
-                    Ok(())
                 });
-                assert_eq!(report.violation, None, "{}", report.tail.join("\n"));
             }
         })+
     };
@@ -133,21 +130,19 @@ cases! {
 
 #[test]
 fn links_of_a_crashed_incarnation_are_closed() {
-    let report = World::simulate(1, TraceLevel::Silent, |world| async move {
+    World::evaluate(1, |world| async move {
         let rig = Rig::new(&world, LinkConfig::default(), Crash::Process);
         let old = rig.links(1);
         while !matches!(old.next().await, Some(LinkEvent::Up { .. })) {}
         world.crash(rig.machine(1), Crash::Process);
         while old.next().await.is_some() {}
         assert_eq!(old.send(&id(0), Priority::Urgent, Bytes::new()), Err(LinkError::Down));
-        Ok(())
     });
-    assert_eq!(report.violation, None);
 }
 
 #[test]
 fn silent_peer_is_down_after_the_heartbeat_timeout() {
-    let report = World::simulate(1, TraceLevel::Silent, |world| async move {
+    World::evaluate(1, |world| async move {
         let config = LinkConfig::default();
         let rig = Rig::new(&world, config, Crash::Power);
         let links = rig.links(0);
@@ -163,14 +158,12 @@ fn silent_peer_is_down_after_the_heartbeat_timeout() {
         let after = world.now() - off;
         // The peer's last batch took time to arrive, and the writer checks only once per heartbeat.
         assert!(after <= config.silence_max() + config.heartbeat, "{after:?}");
-        Ok(())
     });
-    assert_eq!(report.violation, None);
 }
 
 /// Crashes the middle node of three, and asserts whether both of the others see refused connections shortly afterwards.
 fn refusals_after(crash: Crash, is_known: bool) {
-    let report = World::simulate(1, TraceLevel::Silent, move |world| async move {
+    World::evaluate(1, move |world| async move {
         let rig = Rig::new(&world, LinkConfig::default(), crash);
         let refusals = || [0, 2].map(|at| rig.links(at).refuses(&id(1)));
         world.sleep(Duration::from_secs(5)).await;
@@ -181,9 +174,7 @@ fn refusals_after(crash: Crash, is_known: bool) {
         rig.boot(1, 2);
         world.sleep(Duration::from_secs(1)).await;
         assert_eq!(refusals(), [false; 2], "it is back");
-        Ok(())
     });
-    assert_eq!(report.violation, None);
 }
 
 #[test]
@@ -199,7 +190,7 @@ fn a_machine_without_power_refuses_nothing() {
 #[test]
 fn restarted_node_is_redialled_immediately_despite_backoff() {
     for away_ms in [3300, 4000, 9500] {
-        let report = World::simulate(1, TraceLevel::Silent, move |world| async move {
+        World::evaluate(1, move |world| async move {
             let rig = Rig::new(&world, LinkConfig::default(), Crash::Process);
             world.crash(rig.machine(2), Crash::Process);
             world.sleep(Duration::from_millis(away_ms)).await;
@@ -210,8 +201,6 @@ fn restarted_node_is_redialled_immediately_despite_backoff() {
             }
             let after = world.now() - back;
             assert!(after <= rig.config.reconnect_min * 3, "{after:?} after {away_ms} ms");
-            Ok(())
         });
-        assert_eq!(report.violation, None);
     }
 }

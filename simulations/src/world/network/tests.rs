@@ -1,7 +1,6 @@
 use super::*;
 use crate::world::machine::Hardware;
 use crate::world::pipe::WINDOW_BYTES;
-use crate::world::trace::TraceLevel;
 use std::future::Future;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -12,16 +11,14 @@ fn connected<F>(scenario: impl FnOnce(World, Ends) -> F + Send + 'static)
 where
     F: Future<Output = ()> + Send + 'static,
 {
-    let report = World::simulate(11, TraceLevel::Silent, |world| async move {
+    World::evaluate(11, |world| async move {
         let machines = [0, 1].map(|number| world.machine(format!("m{number}"), Hardware::default()));
         machines.iter().for_each(|machine| drop(world.boot(*machine)));
         let mut listener = world.listen(machines[1], PORT);
         let near = world.connect(machines[0], machines[1], PORT).await.expect("the port is listening");
         let far = listener.accept().await.expect("it was connected");
         scenario(world, Ends { machines, near, far }).await;
-        Ok(())
     });
-    assert_eq!(report.violation, None);
 }
 
 struct Ends {
