@@ -13,8 +13,8 @@ pub(crate) mod questions;
 pub(crate) mod routing_key;
 pub(crate) mod tunnel;
 
-use crate::api::IDEMPOTENCY_KEY;
 use crate::movable_stream::MovableStream;
+use crate::proxy::{self, Policy, SendError, SendResult};
 use crate::request_body::RequestBody;
 use crate::route::Route;
 use crate::web::cookie::Site;
@@ -24,10 +24,8 @@ use actors_context::Context;
 use actors_slack::failure::Failure;
 use cluster::node::NodeId;
 use cluster::region::RegionId;
-use connections::{Connections, SendError};
-use futures::FutureExt;
+use connections::Connections;
 use futures::future::BoxFuture;
-use http_body_util::{BodyExt, Either};
 use hyper::header::{self, HeaderName, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{Method, Request, StatusCode};
@@ -54,8 +52,6 @@ const ATTEMPTS_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_INTERVAL: Duration = Duration::from_millis(25);
 /// A request is given up after this many lost connections.
 const LOSSES_MAX: u32 = 3;
-/// A longer response is no refusal, and is not parsed.
-const REFUSAL_BYTES_MAX: usize = 1024;
 
 /// A byte stream in both directions.
 pub trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -133,32 +129,6 @@ pub(crate) fn client_address(request: &Request<RequestBody>) -> Option<IpAddr> {
     request.headers().get(CLIENT)?.to_str().ok()?.parse().ok()
 }
 
-/// What a response says about its request.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Outcome {
-    Answered,
-    NotApplied,
-    Unknown,
-}
-
-impl Outcome {
-    fn of(response: &HttpResponse) -> Self {
-        let body = whole_body(response).filter(|body| body.len() <= REFUSAL_BYTES_MAX).unwrap_or_default();
-        let body: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
-        match (response.status().as_u16(), body["error"].as_str()) {
-            (421 | 429 | 503, _) | (_, Some("service_unavailable")) => Self::NotApplied,
-            (500, _) | (_, Some("internal_error")) => Self::Unknown,
-            _ => Self::Answered,
-        }
-    }
-}
-
-/// Returns a response's body, unless it is streamed.
-fn whole_body(response: &HttpResponse) -> Option<bytes::Bytes> {
-    let Either::Left(body) = response.body() else { return None };
-    Some(body.clone().collect().now_or_never()?.ok()?.to_bytes())
-}
-
 /// Returns whether a request whose outcome is unknown may be sent again.
 fn is_repeatable(head: &Parts) -> bool {
     match Route::of(head.uri.path()) {
@@ -168,16 +138,13 @@ fn is_repeatable(head: &Parts) -> bool {
 }
 
 /// Builds the response to a request that no home has answered.
-fn failure(head: &Parts, may_have_applied: bool) -> HttpResponse {
+fn failure(head: &Parts, error: SendError) -> HttpResponse {
     metrics::counter!("waggle_forwarding_failures_total").increment(1);
-    let (status, error) = match may_have_applied {
-        true => (StatusCode::INTERNAL_SERVER_ERROR, "internal_error"),
-        false => (StatusCode::SERVICE_UNAVAILABLE, "service_unavailable"),
-    };
+    let (_, code) = error.status_and_code();
     let mut response = match Route::of(head.uri.path()) {
-        Route::Api(_) => page::refusal(StatusCode::OK, error, None),
-        Route::Web(_) => crate::web::failure(&Failure::named(error)),
-        _ => page::refusal(status, error, Some(1)),
+        Route::Api(_) => page::refusal(StatusCode::OK, code, None),
+        Route::Web(_) => crate::web::failure(&Failure::named(code)),
+        _ => error.response(),
     };
     response.extensions_mut().insert(awaiting::NoHome);
     response
@@ -201,11 +168,10 @@ impl Forwarder<'_> {
             return page::refusal(StatusCode::TOO_MANY_REQUESTS, "ratelimited", Some(1));
         };
         // A body that is too slow or too long is streamed, and its route applies the limits.
-        let (mut start, limit) = (Vec::new(), Duration::from_millis(config.body_timeout_ms));
-        if let Ok(Err(_)) = host.timeout(limit, body.read_ahead(&mut start, config.body_bytes_max)).await {
+        let limit = Duration::from_millis(config.body_timeout_ms);
+        if let Ok(Err(_)) = host.timeout(limit, body.read_ahead(config.body_bytes_max)).await {
             return page::refusal(StatusCode::BAD_REQUEST, "request_timeout", None).closing();
         }
-        body.start = start.into();
         let key = Box::pin(self.routing_key(&head, &body.start)).await;
         drop(permit);
         let Some(key) = key else { return local(Request::from_parts(head, body)).await };
@@ -218,11 +184,8 @@ impl Forwarder<'_> {
 
     /// Sets the headers that a repetition or another region needs.
     fn prepare(self, head: &mut Parts, address: Option<IpAddr>) {
-        let host = &self.context.host;
-        if is_repeatable(head) && head.headers.get(IDEMPOTENCY_KEY).is_none_or(HeaderValue::is_empty) {
-            let random =
-                (u128::from(host.entropy().next_u64()) << 64) | u128::from(host.entropy().next_u64());
-            set(head, IDEMPOTENCY_KEY, &proto::key::mint(host.now_us(), random));
+        if is_repeatable(head) {
+            proxy::ensure_key(&self.context.host, head);
         }
         set(head, CLIENT, &address.map(|address| address.to_string()).unwrap_or_default());
         // The home does not know this region's public URL, but it accepts an origin that equals the host.
@@ -240,35 +203,13 @@ impl Forwarder<'_> {
         self,
         key: &RoutingKey,
         head: &Parts,
-        mut body: RequestBody,
+        body: RequestBody,
         local: &LocalRoutes<'_>,
     ) -> HttpResponse {
         let host = &self.context.host;
-        let (deadline, is_streamed) = (host.monotonic() + ATTEMPTS_TIMEOUT, body.rest.is_some());
-        let (mut may_have_applied, mut losses) = (false, 0);
-        while host.monotonic() < deadline && losses < LOSSES_MAX {
-            let Ok(place) = Box::pin(self.locate(key)).await else { break };
-            let outcome = match Box::pin(self.attempt(&place, head, &mut body, local)).await {
-                Ok(response) if response.headers().contains_key(MOVED) => Outcome::of(&response),
-                Ok(response) if may_have_applied && Outcome::of(&response) == Outcome::NotApplied => break,
-                Ok(response) => return response,
-                Err(SendError::NotSent) => {
-                    losses += 1;
-                    Outcome::NotApplied
-                }
-                Err(SendError::Lost) => {
-                    losses += 1;
-                    Outcome::Unknown
-                }
-            };
-            self.state.places.forget(key);
-            may_have_applied |= outcome != Outcome::NotApplied;
-            if (may_have_applied && !is_repeatable(head)) || (is_streamed && body.rest.is_none()) {
-                break;
-            }
-            host.sleep(RETRY_INTERVAL).await;
-        }
-        failure(head, may_have_applied)
+        let deadline = host.monotonic() + ATTEMPTS_TIMEOUT;
+        let mut policy = ToHome { forwarder: self, key, head, local, deadline, losses: 0 };
+        proxy::deliver(host, &mut policy, body).await.unwrap_or_else(|error| failure(head, error))
     }
 
     /// Makes one attempt. A streamed body can be sent only once, so it is taken only after the home has been checked.
@@ -278,7 +219,7 @@ impl Forwarder<'_> {
         head: &Parts,
         body: &mut RequestBody,
         local: &LocalRoutes<'_>,
-    ) -> Result<HttpResponse, SendError> {
+    ) -> SendResult {
         let (mut head, workspace, connections) =
             (head.clone(), place.workspace.as_ref(), &self.state.connections);
         let region = match &place.home {
@@ -290,7 +231,8 @@ impl Forwarder<'_> {
         if body.rest.is_some() {
             let probe = Request::get("/healthz").header(WORKSPACE, &head.headers[WORKSPACE]);
             let probe = probe.body(RequestBody::default()).expect("the path and the header are valid");
-            let response = Box::pin(connections.send(region, probe)).await.map_err(|_| SendError::NotSent)?;
+            let response =
+                Box::pin(connections.send(region, probe)).await.map_err(|_| SendError::NotApplied)?;
             if response.headers().contains_key(MOVED) {
                 return Ok(response);
             }
@@ -331,9 +273,9 @@ impl Forwarder<'_> {
         };
         let mut response = match may_serve {
             true => local(Request::from_parts(head, body.for_attempt())).await,
-            false => failure(&head, false),
+            false => failure(&head, SendError::NotApplied),
         };
-        if Outcome::of(&response) != Outcome::Answered && self.has_left(workspace).await {
+        if SendError::reported_by(&response).is_some() && self.has_left(workspace).await {
             response.headers_mut().insert(MOVED, HeaderValue::from_static("1"));
         }
         response
@@ -351,6 +293,45 @@ impl Forwarder<'_> {
             }
             host.sleep(RETRY_INTERVAL).await;
         }
+    }
+}
+
+/// The attempts to bring one request to its workspace's home.
+struct ToHome<'a, 'r> {
+    forwarder: Forwarder<'a>,
+    key: &'a RoutingKey,
+    head: &'a Parts,
+    local: &'a LocalRoutes<'r>,
+    deadline: Duration,
+    losses: u32,
+}
+
+impl Policy for ToHome<'_, '_> {
+    async fn attempt(&mut self, body: &mut RequestBody) -> Option<SendResult> {
+        let place = Box::pin(self.forwarder.locate(self.key)).await.ok()?;
+        let error = match Box::pin(self.forwarder.attempt(&place, self.head, body, self.local)).await {
+            Ok(response) if !response.headers().contains_key(MOVED) => return Some(Ok(response)),
+            Ok(moved) => SendError::reported_by(&moved).unwrap_or(SendError::Unknown),
+            Err(error) => {
+                self.losses += 1;
+                error
+            }
+        };
+        self.forwarder.state.places.forget(self.key);
+        Some(Err(error))
+    }
+
+    fn is_repeatable(&self) -> bool {
+        is_repeatable(self.head)
+    }
+
+    fn refused_after_unknown(&mut self, _: HttpResponse) -> Option<HttpResponse> {
+        Some(failure(self.head, SendError::Unknown))
+    }
+
+    fn backoff(&mut self) -> Option<Duration> {
+        let next = self.forwarder.context.host.monotonic() + RETRY_INTERVAL;
+        (next < self.deadline && self.losses < LOSSES_MAX).then_some(RETRY_INTERVAL)
     }
 }
 

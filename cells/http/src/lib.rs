@@ -23,6 +23,7 @@ mod http;
 mod multipart;
 mod oauth;
 mod page;
+pub mod proxy;
 mod request_body;
 pub mod route;
 mod scim;
@@ -270,7 +271,7 @@ type FileChunks = BoxStream<'static, Result<Frame<Bytes>, BlobError>>;
 /// A response body: either in memory or streamed from a file.
 type ResponseBody = Either<Full<Bytes>, StreamBody<FileChunks>>;
 /// An HTTP response from the gateway.
-type HttpResponse = hyper::Response<ResponseBody>;
+pub type HttpResponse = hyper::Response<ResponseBody>;
 
 /// Creates an in-memory response body.
 fn full_body(bytes: impl Into<Bytes>) -> ResponseBody {

@@ -24,7 +24,7 @@ pub(super) fn json(status: StatusCode, body: &serde_json::Value) -> HttpResponse
 }
 
 /// Builds an HTTP-level refusal with an error code and an optional `Retry-After` delay in seconds.
-pub(super) fn refusal(status: StatusCode, error: &str, retry_after_s: Option<u32>) -> HttpResponse {
+pub fn refusal(status: StatusCode, error: &str, retry_after_s: Option<u32>) -> HttpResponse {
     let mut answer = json(status, &serde_json::json!({ "ok": false, "error": error }));
     if let Some(seconds) = retry_after_s {
         answer.headers_mut().insert(header::RETRY_AFTER, seconds.into());

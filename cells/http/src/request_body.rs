@@ -1,6 +1,6 @@
-//! A request's body, whose start may have been read to find the request's workspace.
+//! A request's body, whose start may have been read to find the request's workspace or to repeat the request.
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use std::pin::Pin;
@@ -8,26 +8,33 @@ use std::task::{Context, Poll};
 
 /// The bytes that were read ahead, and the rest unless those are all.
 #[derive(Default)]
-pub(crate) struct RequestBody {
+#[non_exhaustive]
+pub struct RequestBody {
     pub(crate) start: Bytes,
     pub(crate) rest: Option<Incoming>,
 }
 
 impl RequestBody {
-    pub(crate) fn unread(body: Incoming) -> Self {
+    /// Wraps a body of which nothing has been read.
+    pub fn unread(body: Incoming) -> Self {
         Self { start: Bytes::new(), rest: Some(body) }
     }
 
     /// Returns the body to send. If it was read whole, it remains available for another attempt.
-    pub(crate) fn for_attempt(&mut self) -> Self {
+    pub fn for_attempt(&mut self) -> Self {
         Self { start: self.start.clone(), rest: self.rest.take() }
     }
 
-    /// Appends the rest to `start`, until it ends or `start` exceeds `bytes_max`. Cancel-safe.
-    pub(crate) async fn read_ahead(&mut self, start: &mut Vec<u8>, bytes_max: usize) -> hyper::Result<()> {
-        while let Some(rest) = self.rest.as_mut().filter(|_| start.len() <= bytes_max) {
-            match rest.frame().await.transpose()? {
-                Some(frame) => start.extend_from_slice(&frame.into_data().unwrap_or_default()),
+    /// Reads until the body ends or more than `bytes_max` have been read. Cancel-safe.
+    pub async fn read_ahead(&mut self, bytes_max: usize) -> hyper::Result<()> {
+        while let Some(rest) = self.rest.as_mut().filter(|_| self.start.len() <= bytes_max) {
+            match rest.frame().await.transpose()?.map(|frame| frame.into_data().unwrap_or_default()) {
+                Some(data) if self.start.is_empty() => self.start = data,
+                Some(data) => {
+                    let mut start = BytesMut::from(std::mem::take(&mut self.start));
+                    start.extend_from_slice(&data);
+                    self.start = start.freeze();
+                }
                 None => self.rest = None,
             }
         }

@@ -3,8 +3,8 @@
 //! The balancer may have sent the call to the lost region first. Slack's SDKs do not know its key, so they would
 //! repeat a refused call under a new one, and it could take effect twice.
 
-use super::{Forwarder, LocalRoutes, Outcome, RoutingKey, failure, is_repeatable};
-use crate::request_body::RequestBody;
+use super::{Forwarder, LocalRoutes, RoutingKey, failure, is_repeatable};
+use crate::proxy::{RequestBody, SendError};
 use crate::route::Route;
 use crate::{HttpResponse, count_refusal};
 use hyper::http::request::Parts;
@@ -43,15 +43,15 @@ impl Forwarder<'_> {
         }
         let Ok(_permit) = self.state.awaiting.try_acquire() else {
             count_refusal("calls_max");
-            return failure(head, true);
+            return failure(head, SendError::Unknown);
         };
         while host.monotonic() < deadline {
             host.sleep(RETRY_INTERVAL).await;
             let response = Box::pin(self.deliver(key, head, body.for_attempt(), local)).await;
-            if Outcome::of(&response) == Outcome::Answered {
+            if SendError::reported_by(&response).is_none() {
                 return response;
             }
         }
-        failure(head, true)
+        failure(head, SendError::Unknown)
     }
 }

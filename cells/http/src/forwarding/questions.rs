@@ -1,9 +1,9 @@
 //! A gateway's own requests to another region: to locate a workspace, and for a browser that has sessions in several.
 
+use super::Forwarder;
 use super::locator::Home;
 use super::routing_key::RoutingKey;
-use super::{Forwarder, whole_body};
-use crate::request_body::RequestBody;
+use crate::proxy::{RequestBody, whole_body};
 use crate::{HttpResponse, api, page};
 use actors_access::session_key::SessionKey;
 use actors_accounts::{overview, sessions};

@@ -4,7 +4,7 @@ use super::{Duplex, Forwarder, LocalRoutes};
 use crate::linger::linger;
 use crate::request_body::RequestBody;
 use crate::write_timeout::WriteTimeout;
-use crate::{HttpResponse, page};
+use crate::{HttpResponse, page, proxy};
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::ready;
@@ -14,7 +14,7 @@ use proto::close::CloseCode;
 use proto::frame::{self, WireForm};
 use proto::v1::client_frame::Frame;
 use std::{io, time::Duration};
-use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, split};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, split};
 use tokio_util::sync::CancellationToken;
 use tungstenite::Message;
 
@@ -137,17 +137,11 @@ impl Forwarder<'_> {
     async fn copy(self, tunnel: Tunnel, client: &mut (dyn Duplex + 'static), read: Vec<u8>) {
         let Ok(home) = tunnel.upgrade.await else { return };
         let shared = &self.gateway.0;
-        let client = WriteTimeout::new(
-            client,
-            shared.host.clone(),
-            Duration::from_millis(shared.config.write_timeout_ms),
-        );
-        let ((from_client, mut to_client), (mut from_home, mut to_home)) =
-            (split(client), split(TokioIo::new(home)));
-        let mut from_client = AsyncReadExt::chain(&read[..], from_client);
+        let stalled = Duration::from_millis(shared.config.write_timeout_ms);
+        let client = (WriteTimeout::new(client, shared.host.clone(), stalled), &read[..]);
+        // The caller gives the client its time to close.
         tokio::select! {
-            _ = copy(&mut from_client, &mut to_home) => {}
-            _ = copy(&mut from_home, &mut to_client) => {}
+            () = proxy::tunnel(&shared.host, client, split(TokioIo::new(home)), Duration::ZERO) => {}
             () = tunnel.node_lost.cancelled() => {}
             () = shared.draining.cancelled() => {}
         }
