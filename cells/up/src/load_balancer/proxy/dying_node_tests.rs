@@ -5,7 +5,7 @@ use cells_machine::{Machine, Threads};
 use cluster::host::Host;
 use std::path::Path;
 use std::sync::atomic::AtomicUsize;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 
 const CALL: &str = "POST /api/chat.postMessage HTTP/1.1\r\nhost: a\r\ncontent-length: 0\r\n\r\n";
@@ -86,4 +86,12 @@ fn a_request_that_three_working_nodes_lose_reaches_no_fourth() {
     let loses = Mock::Answers(&[]);
     assert_eq!(status(CALL, &[loses, loses, loses, Mock::Answers(&[200])]), 500);
     assert_eq!(status(UPGRADE, &[loses, loses, loses, Mock::Answers(&[101])]), 503);
+}
+
+#[test]
+fn a_call_that_is_not_safe_to_repeat_is_sent_once_even_if_it_asks_for_an_upgrade() {
+    for call in [CALL.replace("chat.postMessage", "auth.revoke"), UPGRADE.replace("/connect", "/auth.revoke")]
+    {
+        assert_eq!(status(&call, &[Mock::Dying, Mock::Answers(&[200])]), 500, "{call}");
+    }
 }
