@@ -36,6 +36,8 @@ crate::method_args! {
     Thread { thread_ts: time("invalid_thread_ts") }
     Message { ..Channel, ts: required time("message_not_found") }
     Rendering { include_all_metadata: flag(false) }
+    // Arguments that their methods declare with another kind, for code that tests their presence or echoes them.
+    Unparsed { blocks: text, channels: text, limit: text, oldest: text, latest: text }
 }
 
 /// Merges the query string and the body; the body takes precedence. `fields` holds the text fields of a multipart body,

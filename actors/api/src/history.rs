@@ -109,11 +109,9 @@ pub async fn history(call: &Call) -> ApiResult {
             "channel_actions_count": 0,
         }),
     );
-    for name in ["oldest", "latest"] {
-        if let Some(bound) = args::text(&call.args, name) {
-            answer.insert(name.into(), bound.into());
-        }
-    }
+    let given = args::Unparsed(&call.args);
+    answer.extend(given.oldest().map(|bound| ("oldest".to_owned(), bound.into())));
+    answer.extend(given.latest().map(|bound| ("latest".to_owned(), bound.into())));
     if let Some(next_cursor) = next {
         answer.insert("response_metadata".into(), page::next(Some(next_cursor.token())));
     }

@@ -182,7 +182,7 @@ pub(crate) fn cursor_and_limit<K: FromStr>(
 ) -> Result<Option<(Option<K>, usize)>, Failure> {
     let cursor = args::Cursor(args).cursor();
     let is_rest = cursor.as_deref().is_some_and(|cursor| position(REST_KIND, cursor).is_some());
-    if is_rest || (cursor.is_none() && args::text(args, "limit").is_none()) {
+    if is_rest || (cursor.is_none() && args::Unparsed(args).limit().is_none()) {
         return Ok(None);
     }
     Ok(Some((after(kind, cursor.as_deref())?, Either(args).limit()?)))

@@ -39,6 +39,8 @@ const WAIT_MAX: Duration = Duration::from_secs(1);
 /// With `unfurl_links=false`, only links with these endings are fetched.
 const IMAGE_ENDINGS: [&str; 5] = [".png", ".jpg", ".jpeg", ".gif", ".webp"];
 
+crate::method_args! { Remove { ..args::Message, url: required text } }
+
 /// What a link shows, as plain text. A link to an image has no title.
 #[derive(Debug, Default, Serialize)]
 struct Preview {
@@ -107,7 +109,7 @@ pub async fn list(call: &Call) -> ApiResult {
 /// `/web/previews/remove`: the author removes the preview of one link for all readers, even one that an app attached.
 pub async fn remove(call: &Call) -> ApiResult {
     let (channel, row) = readable_message(call).await?;
-    let attachments = json!([args::required(&call.args, "url")?]).to_string();
+    let attachments = json!([Remove(&call.args).url()?]).to_string();
     call.execute_in(&channel, Operation::Unfurl { target_us: row.us, attachments }).await?;
     Ok(Object::new())
 }
@@ -115,7 +117,7 @@ pub async fn remove(call: &Call) -> ApiResult {
 async fn readable_message(call: &Call) -> Result<(ConversationId, MessageRow), Failure> {
     let conversation = access::visible_channel(call).await?;
     access::require_readable(call, &conversation)?;
-    let us = args::time(&call.args, "ts", "message_not_found")?.unwrap_or(0);
+    let us = args::Message(&call.args).ts()?.unwrap_or(0);
     let row = call.context.store.message(&call.log(&conversation.id), us).await?;
     let row = row.filter(|row| row.kind() == MessageKind::Plain);
     Ok((conversation.id, row.ok_or_else(|| Failure::named("message_not_found"))?))

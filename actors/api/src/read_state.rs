@@ -22,6 +22,7 @@ const CONCURRENT_MARKS: usize = 32;
 crate::method_args! {
     Counts { channels: required list }
     MarkAll { channels: list, ..inbox::UpTo }
+    Selection { channels: any }
     MarkUnread { ..args::Channel, ts: required time("invalid_timestamp") }
 }
 
@@ -40,7 +41,7 @@ pub fn count_fields(entry: &Entry) -> Object {
 /// Reads those of the caller's conversations that `channels` lists, or all of them if it is absent.
 async fn entries(call: &Call) -> Result<Vec<Entry>, Failure> {
     let listed = MarkAll(&call.args).channels()?.into_iter().collect();
-    let listed = call.args.contains_key("channels").then_some(&listed);
+    let listed = Selection(&call.args).channels().map(|_| &listed);
     Ok(Box::pin(first_screen::selected(&call.context, &call.me.login, listed)).await?)
 }
 

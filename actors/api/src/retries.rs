@@ -1,6 +1,6 @@
 //! Repeats a keyed call whose outcome is unknown, so that its caller gets the result instead of `internal_error`.
 
-use crate::{ApiResult, Call, args};
+use crate::{ApiResult, Call, chat};
 use actors_context::changes;
 use proto::refusal::Refusal;
 use std::time::Duration;
@@ -20,7 +20,7 @@ pub fn is_repeatable(method: &str) -> bool {
 
 impl Call {
     fn is_keyed(&self, method: &str) -> bool {
-        let has_message_id = args::text(&self.args, "client_msg_id").is_some_and(|id| !id.is_empty());
+        let has_message_id = !chat::Post(&self.args).client_msg_id().is_empty();
         (self.context.once.is_some() && is_repeatable(method))
             || (has_message_id && method == "chat.postMessage")
     }

@@ -141,7 +141,7 @@ fn apply_arguments(call: &Call, mut group: Usergroup) -> Result<Usergroup, Failu
     group.name = args.name().unwrap_or(group.name);
     group.handle = args.handle().unwrap_or(group.handle);
     group.description = args.description().unwrap_or(group.description);
-    if args::text(&call.args, "channels").is_some() {
+    if args::Unparsed(&call.args).channels().is_some() {
         group.channels = args.channels()?;
     }
     if is_valid_handle(&group.handle) { Ok(group) } else { Err(Failure::named("invalid_handle")) }

@@ -8,7 +8,7 @@ use crate::install::{Installation, put_item, remove_expired};
 use crate::{other_workspaces, uninstall};
 use actors_access::auth::Identity;
 use actors_access::{auth, session_key, visibility};
-use actors_api::{args, provision, webhook};
+use actors_api::{provision, webhook};
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_context::app_registry::{APP, app_settings, is_uninstalled};
@@ -35,6 +35,11 @@ const SECRET_BYTES: usize = 16;
 /// The extra scope of user tokens issued through OAuth (Slack's name). Such a token belongs to an app, not to the user,
 /// so it cannot authorize other apps.
 pub const OAUTH_TOKEN_SCOPE: &str = "identify";
+
+actors_api::method_args! {
+    Query { client_id: text(""), redirect_uri: text, scope: list, user_scope: list, state: text("") }
+    Approval { token: text(""), channel: text }
+}
 
 /// Returns an app's client id, made of its original workspace and its bot.
 pub fn client_id(workspace: &WorkspaceId, bot: &UserId) -> String {
@@ -146,20 +151,20 @@ impl AuthorizationRequest {
     /// Parses the query of an authorization URL. Errors: `invalid_client_id`, `bad_redirect_uri`, `invalid_scope`. An
     /// invalid request causes no redirect, so the app is not notified.
     pub async fn read(context: &Context, args: &Args) -> Result<Self, Failure> {
-        let client = OauthClient::find(context, &args::text(args, "client_id").unwrap_or_default()).await?;
+        let args = Query(args);
+        let client = OauthClient::find(context, &args.client_id()).await?;
         let known = &client.app.redirect_urls;
-        let redirect_url = args::text(args, "redirect_uri").or_else(|| known.first().cloned());
+        let redirect_url = args.redirect_uri().or_else(|| known.first().cloned());
         let redirect_url = redirect_url.filter(|url| known.iter().any(|known| is_at_or_below(url, known)));
         let redirect_url = redirect_url.ok_or_else(|| Failure::named("bad_redirect_uri"))?;
-        let (scopes, user_scopes) = (scope_list(args, "scope")?, scope_list(args, "user_scope")?);
+        let (scopes, user_scopes) = (scope_list(&args.scope()?), scope_list(&args.user_scope()?));
         let among =
             |requested: &[String], known: &[String]| requested.iter().all(|scope| known.contains(scope));
         let is_known = among(&scopes, &client.app.scopes) && among(&user_scopes, &client.app.user_scopes);
         if !is_known || (scopes.is_empty() && user_scopes.is_empty()) {
             return Err(Failure::named("invalid_scope"));
         }
-        let state = args::text(args, "state").unwrap_or_default();
-        Ok(Self { client, scopes, user_scopes, redirect_url, state })
+        Ok(Self { client, scopes, user_scopes, redirect_url, state: args.state() })
     }
 
     /// Returns whether the app requests an incoming webhook, for which the user must choose a channel.
@@ -170,7 +175,7 @@ impl AuthorizationRequest {
     /// Approves the request as the user whose token is in `args`. Returns the redirect URL with the code. Errors: token
     /// errors, `not_allowed_token_type`, `not_admin`, `channel_not_found`, and those of [`Installation::put`].
     pub async fn allow(&self, context: &Context, args: &Args) -> Result<String, Failure> {
-        let token = args::text(args, "token").unwrap_or_default();
+        let token = Approval(args).token();
         let me = auth::identify(context, &token).await?;
         if me.kind != TokenKind::User || me.user.bot || me.login.scopes.has(OAUTH_TOKEN_SCOPE) {
             return Err(Failure::named("not_allowed_token_type"));
@@ -182,7 +187,7 @@ impl AuthorizationRequest {
         if let Some(lacks) = self.user_scopes.iter().find(|scope| !has(scope)) {
             return Err(Failure::scope(lacks, &me.login.scopes));
         }
-        let channel = match args::text(args, "channel") {
+        let channel = match Approval(args).channel() {
             Some(name) if self.wants_channel() => channel(context, &me, &name).await?,
             _ if self.wants_channel() => return Err(Failure::channel_not_found()),
             _ => String::new(),
@@ -227,8 +232,8 @@ impl AuthorizationRequest {
 }
 
 /// Parses scopes that are separated by commas, as in Slack's examples, or by spaces (RFC 6749, 3.3).
-fn scope_list(args: &Args, name: &str) -> Result<Vec<String>, Failure> {
-    Ok(args::list(args, name)?.iter().flat_map(|item| item.split_whitespace()).map(str::to_owned).collect())
+fn scope_list(items: &[String]) -> Vec<String> {
+    items.iter().flat_map(|item| item.split_whitespace()).map(str::to_owned).collect()
 }
 
 /// Returns whether a URL equals a registered URL or is a subpath of it. A fragment is refused (RFC 6749, 3.1.2): the

@@ -25,11 +25,10 @@ use std::time::Duration;
 const OPTIONS_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum size of a response, in bytes of JSON. Enough for Slack's 100 options with their longest texts.
 const OPTIONS_BYTES_MAX: usize = 64 * 1024;
-/// The fields accepted in a response.
-const RESPONSE_FIELDS: [&str; 2] = ["options", "option_groups"];
 
 actors_api::method_args! {
     Suggest { action_id: required text, block_id: required text, ..Container, value: text("") }
+    Reply { options: json, option_groups: json }
 }
 
 /// `blocks.suggestions`: returns the options that menu `action_id` in block `block_id` offers for `value`.
@@ -85,9 +84,9 @@ pub(super) async fn handle_response(
     seq: u64,
     response_args: Args,
 ) -> Result<(), Failure> {
-    let lists = RESPONSE_FIELDS
-        .iter()
-        .filter_map(|name| Some(((*name).to_owned(), args::json(&response_args, name).ok()??)));
+    let reply = Reply(&response_args);
+    let lists = [("options", reply.options()), ("option_groups", reply.option_groups())];
+    let lists = lists.into_iter().filter_map(|(name, list)| Some((name.to_owned(), list.ok()??)));
     let options = Value::Object(lists.filter(|(_, list)| list.is_array()).collect()).to_string();
     args::check_depth("invalid_arguments", "options", &options)?;
     if options.len() > OPTIONS_BYTES_MAX {

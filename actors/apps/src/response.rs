@@ -5,7 +5,7 @@ use crate::install::remove_expired;
 use crate::interaction::StoredInteraction;
 use crate::{attachment_actions, ephemeral, interaction, options, view};
 use actors_access::auth::Identity;
-use actors_api::{Call, Response, args, chat};
+use actors_api::{Call, Response, chat};
 use actors_context::Context;
 use actors_context::app_registry::app_settings;
 use actors_model::access;
@@ -29,6 +29,11 @@ const RESPONSE_URL_TTL: Duration = Duration::from_secs(30 * 60);
 
 /// Maximum number of responses through one response URL (Slack's limit).
 const RESPONSES_MAX: u32 = 5;
+
+actors_api::method_args! {
+    Reply { response_type: text, delete_original: flag(false), replace_original: flag(false) }
+    AttachmentReply { replace_original: flag(true) }
+}
 
 /// Handles a POST to `/respond/{path}`. Responds in plain text with `ok` or an error code.
 pub async fn call(context: &Context, path: &str, args: Args) -> Response {
@@ -125,10 +130,12 @@ async fn post_response(
     }
     let asker = UserId::parse(&asked.user).map_err(|_| Failure::named("user_not_found"))?;
     let payload: Value = serde_json::from_str(&asked.payload).unwrap_or_default();
-    let deletes = args::flag(&args, "delete_original", false)?;
-    let replaces =
-        args::flag(&args, "replace_original", payload["type"] == attachment_actions::PAYLOAD_TYPE)?;
-    let to_all = args::text(&args, "response_type").is_some_and(|kind| kind == "in_channel");
+    let deletes = Reply(&args).delete_original()?;
+    let replaces = match payload["type"] == attachment_actions::PAYLOAD_TYPE {
+        true => AttachmentReply(&args).replace_original()?,
+        false => Reply(&args).replace_original()?,
+    };
+    let to_all = Reply(&args).response_type().is_some_and(|kind| kind == "in_channel");
     args.insert("channel".into(), asked.channel.as_str().into());
     let button = &payload["container"];
     args.insert("ts".into(), button["message_ts"].clone());

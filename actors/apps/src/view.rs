@@ -27,6 +27,8 @@ actors_api::method_args! {
     Body { view: required json }
     Open { ..Body, ..interaction::Trigger }
     Update { ..Body, view_id: text, external_id: text, hash: text }
+    UnparsedId { view_id: any }
+    Reply { response_action: text, errors: any, ..Body }
     Publish { user_id: required text, ..Body }
     Id { view_id: required text }
     Submit { ..Id, state: json }
@@ -74,7 +76,7 @@ async fn show(call: &Call, asked: &Asked, stacking: View) -> ApiResult {
 pub async fn update(call: &Call) -> ApiResult {
     let args = Update(&call.args);
     let id = match args.external_id() {
-        Some(name) if !call.args.contains_key("view_id") => {
+        Some(name) if UnparsedId(&call.args).view_id().is_none() => {
             external_id::resolve(&call.context, &Context::user(call.workspace(), call.user()), &name).await?
         }
         _ => args.view_id().ok_or_else(|| Failure::missing("view_id"))?,
@@ -165,9 +167,9 @@ pub(super) async fn handle_response(
             Err(refusal) => Err(Failure::from(refusal)),
         }
     };
-    match args::text(&args, "response_action").as_deref() {
+    match Reply(&args).response_action().as_deref() {
         Some("errors") => {
-            let errors = args.get("errors").map(Value::to_string).unwrap_or_default();
+            let errors = Reply(&args).errors().map(Value::to_string).unwrap_or_default();
             args::check_depth("invalid_arguments", "errors", &errors)?;
             put(&sent, View { errors, ..existing }, PutCondition::Present).await?;
         }

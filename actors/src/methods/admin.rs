@@ -147,9 +147,13 @@ fn bounded(name: &str, ids: Vec<String>) -> Result<Vec<String>, Failure> {
     }
 }
 
-/// Adds a warning for each of these arguments that the call has.
-fn warn_of_ignored(call: &Call, names: &[&str]) {
-    for name in names.iter().filter(|name| args::text(&call.args, name).is_some()) {
-        call.advise("argument_ignored", format!("Waggle ignores the argument {name}"));
+/// Adds a warning for each of the call's arguments that is declared as `ignored`.
+fn warn_of_ignored(call: &Call, entries: &[args::Entry]) {
+    for entry in entries {
+        if let args::Entry::Optional(name, "ignored") = entry
+            && args::text(&call.args, name).is_some()
+        {
+            call.advise("argument_ignored", format!("Waggle ignores the argument {name}"));
+        }
     }
 }

@@ -51,7 +51,7 @@ fn section(method: &Method, entries: &[Entry], tour: &[Value], examples: &Map<St
             declared(entries).into_iter().filter(|(name, _)| method.required.contains(name) == is_required);
         let shown = some.map(|(name, kind)| match kind {
             "text" | "any" => format!("`{name}`"),
-            "flag" | "list" | "time" | "json" => format!("`{name}` ({kind})"),
+            "flag" | "list" | "time" | "json" | "ignored" | "refused" => format!("`{name}` ({kind})"),
             _ => format!("`{name}` (number)"),
         });
         shown.collect::<Vec<_>>().join(", ")

@@ -107,12 +107,10 @@ impl Tour<'_> {
         let mut args = self.encode_args(given.as_object().unwrap());
         if matches!(self.shape, ArgEncoding::Undeclared) {
             let own = declared(TABLE.iter().find(|(one, _)| one.name == method).unwrap().1);
-            // This method warns that it ignores the order.
-            let is_read = |name: &str| {
-                own.contains_key(name) || (method == "admin.conversations.search" && name.starts_with("sort"))
-            };
             let others = TABLE.iter().flat_map(|(_, entries)| declared(entries).into_keys());
-            args.extend(others.filter(|name| !is_read(name)).map(|name| (name.to_owned(), "[".into())));
+            args.extend(
+                others.filter(|name| !own.contains_key(name)).map(|name| (name.to_owned(), "[".into())),
+            );
         }
         let is_twice = matches!(self.shape, ArgEncoding::Twice);
         let key = is_twice.then(|| self.fixture.context.mint('K'));

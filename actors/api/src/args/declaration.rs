@@ -48,6 +48,7 @@ impl RequiredNames {
 ///
 /// The kinds are the parsers of [`args`](crate::args): `text`, `text(DEFAULT)`, `flag(DEFAULT)`, `list`, `json`,
 /// `time(ERROR_CODE)`, `limit(DEFAULT, MAX)`, an integer such as `u32(ERROR_TEXT)`, and `any` for the unparsed value.
+/// An argument of Slack that Waggle lacks is `ignored` with a warning, or `refused`.
 #[macro_export]
 macro_rules! method_args {
     ($($type:ident { $($($name:ident: $($kind:ident)+ $(($($option:expr),+))?)? $(..$group:path)?),+ })+) => {$(
@@ -83,6 +84,8 @@ macro_rules! method_args {
     (@get $name:ident json) => {
         $crate::method_args!(@fn $name json() serde_json::Result<Option<serde_json::Value>>);
     };
+    (@get $name:ident ignored) => {};
+    (@get $name:ident refused) => { $crate::method_args!(@get $name text); };
     (@get $name:ident any) => {
         pub(crate) fn $name(&self) -> Option<&serde_json::Value> { self.0.get(stringify!($name)) }
     };

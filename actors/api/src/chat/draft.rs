@@ -31,6 +31,7 @@ crate::method_args! {
 /// An argument that holds a list of objects, with its validator and Slack's error codes.
 pub(super) struct ListArgument {
     name: &'static str,
+    read: fn(&Args) -> serde_json::Result<Option<Value>>,
     malformed: &'static str,
     invalid: &'static str,
     too_long: &'static str,
@@ -41,6 +42,7 @@ pub(super) struct ListArgument {
 
 pub(super) const BLOCKS: ListArgument = ListArgument {
     name: "blocks",
+    read: |args| Parts(args).blocks(),
     malformed: "invalid_blocks_format",
     invalid: "invalid_blocks",
     too_long: "msg_blocks_too_long",
@@ -49,6 +51,7 @@ pub(super) const BLOCKS: ListArgument = ListArgument {
 };
 pub(super) const ATTACHMENTS: ListArgument = ListArgument {
     name: "attachments",
+    read: |args| Parts(args).attachments(),
     malformed: "invalid_attachments",
     invalid: "invalid_attachments",
     too_long: "attachment_payload_limit_exceeded",
@@ -192,7 +195,7 @@ async fn stored_text(call: &Call, text: String) -> Result<String, Failure> {
 /// Adds a warning to the call for each block or element of an unknown type in these arguments.
 pub(super) fn warn_of_unknown_types(call: &Call, args: &Args) {
     for part in [&BLOCKS, &ATTACHMENTS] {
-        let Ok(Some(mut value)) = args::json(args, part.name) else { continue };
+        let Ok(Some(mut value)) = (part.read)(args) else { continue };
         for (at, list) in (part.block_lists)(&mut value) {
             for warning in blocks::unknown_types(&at, list) {
                 call.warn("unknown_block_type", warning);
@@ -208,7 +211,7 @@ pub(super) fn list_argument(
     bytes_max: usize,
 ) -> Result<Option<String>, Failure> {
     let malformed = |_| Failure::named(part.malformed);
-    let Some(mut value) = args::json(args, part.name).map_err(malformed)? else { return Ok(None) };
+    let Some(mut value) = (part.read)(args).map_err(malformed)? else { return Ok(None) };
     let Value::Array(items) = &value else { return Err(Failure::named(part.malformed)) };
     if items.is_empty() {
         return Ok(Some(String::new()));
@@ -232,7 +235,7 @@ pub(super) fn list_argument(
 fn text(args: &Args) -> Result<Option<String>, Failure> {
     let (text, markdown) = (Parts(args).text(), Parts(args).markdown_text());
     match &markdown {
-        Some(_) if text.is_some() || args::text(args, "blocks").is_some() => {
+        Some(_) if text.is_some() || args::Unparsed(args).blocks().is_some() => {
             Err(Failure::named("markdown_text_conflict"))
         }
         Some(long) if long.chars().count() > MARKDOWN_CHARS_MAX => Err(Failure::named("msg_too_long")),

@@ -16,7 +16,7 @@ const ADMINS: &str = "admins";
 actors_api::method_args! {
     Create { name: required text, is_private: flag(false), description: text }
     Invite { ..Channel, ..Users }
-    Search { query: text, search_channel_types: list, ..Page }
+    Search { query: text, search_channel_types: list, ..Page, sort: ignored, sort_dir: ignored }
     Prefs { ..Channel, prefs: required json }
 }
 
@@ -57,7 +57,7 @@ pub(crate) async fn search(call: &Call) -> ApiResult {
         };
         given[name] = value.into();
     }
-    warn_of_ignored(call, &["sort", "sort_dir"]);
+    warn_of_ignored(call, Search::ENTRIES);
     let (rows, next) = list_page(call, "channel.list", "channels", given).await?;
     let channels = rows.iter().map(|row| {
         json!({

@@ -1,8 +1,8 @@
 //! `admin.users.*`, and the lists of a workspace's administrators and owners.
 
-use super::{Page, User, bounded, change, for_each_user, forward, list_page, run, warn_of_ignored};
+use super::{Page, User, Users, bounded, change, for_each_user, list_page, run, warn_of_ignored};
 use actors_accounts::first_channels;
-use actors_api::{ApiResult, Call, args};
+use actors_api::{ApiResult, Call};
 use actors_slack::failure::Failure;
 use actors_slack::json::{Object, object};
 use serde_json::{Value, json};
@@ -10,8 +10,10 @@ use serde_json::{Value, json};
 actors_api::method_args! {
     List { is_active: flag(true), ..Page }
     Access { channel_ids: list, is_restricted: flag(false), is_ultra_restricted: flag(false) }
-    Invite { email: required text, ..Access }
+    Invite { email: required text, ..Access, custom_message: ignored, real_name: ignored, guest_expiration_ts: refused }
     Assign { ..User, ..Access }
+    Reset { ..User, mobile_only: ignored }
+    ResetBulk { ..Users, mobile_only: ignored }
     Sessions { user_id: text, ..Page }
     Session { session_id: required u64("must be a number") }
 }
@@ -56,13 +58,13 @@ fn is_guest(call: &Call) -> Result<bool, Failure> {
 
 /// `admin.users.invite`.
 pub(crate) async fn invite(call: &Call) -> ApiResult {
-    if args::text(&call.args, "guest_expiration_ts").is_some() {
+    if Invite(&call.args).guest_expiration_ts().is_some() {
         return Err(Failure::argument("guest_expiration_ts", "Waggle's guest accounts do not expire"));
     }
     if !actors_notifications::account::has_mail(&call.context) {
         return Err(Failure::named("mail_disabled"));
     }
-    warn_of_ignored(call, &["custom_message", "real_name"]);
+    warn_of_ignored(call, Invite::ENTRIES);
     let mut channels = Vec::new();
     for id in bounded("channel_ids", Access(&call.args).channel_ids()?)? {
         if channels.len() < first_channels::CHANNELS_MAX
@@ -113,12 +115,12 @@ pub(crate) async fn end_session(call: &Call) -> ApiResult {
 
 /// `admin.users.session.reset`. A phone's session is a browser's too, so every session ends.
 pub(crate) async fn reset(call: &Call) -> ApiResult {
-    warn_of_ignored(call, &["mobile_only"]);
-    forward(call, "user.end_sessions", &["user_id"], &[]).await
+    warn_of_ignored(call, Reset::ENTRIES);
+    change(call, "user.end_sessions", json!({ "user": User(&call.args).user_id()? })).await
 }
 
 /// `admin.users.session.resetBulk`.
 pub(crate) async fn reset_bulk(call: &Call) -> ApiResult {
-    warn_of_ignored(call, &["mobile_only"]);
+    warn_of_ignored(call, ResetBulk::ENTRIES);
     for_each_user(call, "user.end_sessions", json!({})).await
 }
