@@ -1,6 +1,7 @@
 //! Tells an author which of the people whom they mentioned are not in the conversation.
 
-use actors_api::{ApiResult, Call, access, args};
+use crate::args;
+use actors_api::{ApiResult, Call, access};
 use actors_model::follow_ups::MENTIONS_MAX;
 use actors_slack::failure::Failure;
 use actors_slack::json;
@@ -12,7 +13,7 @@ use serde_json::json;
 pub(crate) async fn list(call: &Call) -> ApiResult {
     let conversation = access::visible_channel(call).await?;
     access::require_readable(call, &conversation)?;
-    let named = args::list(&call.args, "users")?;
+    let named = args::AbsentMembers(&call.args).users()?;
     if named.len() > MENTIONS_MAX {
         return Err(Failure::argument("users", &format!("must have at most {MENTIONS_MAX} entries")));
     }

@@ -3,7 +3,8 @@
 //! A save names the version that it replaces, and the browser merges after a conflict. A sent draft stays as a row
 //! without content. Its `saves` tell a browser that missed an answer that its text did arrive, and has been sent.
 
-use actors_api::{ApiResult, Call, args};
+use crate::args;
+use actors_api::{ApiResult, Call};
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_model::command::{Command, Operation};
@@ -56,7 +57,7 @@ impl Draft {
 
 /// Returns all drafts, or only the one that `id` names.
 pub(crate) async fn list(call: &Call) -> ApiResult {
-    let drafts = match args::text(&call.args, "id") {
+    let drafts = match args::ListDrafts(&call.args).id() {
         Some(id) => vec![read(call, &item_id(&id)?).await?],
         None => all(call).await?,
     };
@@ -65,11 +66,11 @@ pub(crate) async fn list(call: &Call) -> ApiResult {
 
 /// Replaces a draft if it still has this `version`. In either case, returns the draft that is stored now.
 pub(crate) async fn save(call: &Call) -> ApiResult {
-    let id = item_id(&args::required(&call.args, "id")?)?;
-    let version = args::required(&call.args, "version")?.parse();
+    let args = args::SaveDraft(&call.args);
+    let id = item_id(&args.id()?)?;
+    let version = args.version()?.parse();
     let version = version.map_err(|_| Failure::argument("version", "must be a whole number"))?;
-    let content = args::text(&call.args, "content").unwrap_or_default();
-    let text = json!(Written { content, saves: args::list(&call.args, "saves")? }).to_string();
+    let text = json!(Written { content: args.content(), saves: args.saves()? }).to_string();
     if text.len() > DRAFT_BYTES_MAX {
         return Err(Failure::named("draft_too_long"));
     }

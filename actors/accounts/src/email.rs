@@ -5,10 +5,10 @@ use crate::allowance::{self, Allowance, HOUR};
 use crate::credentials::{Credentials, SECRET_BYTES, expiry, with_data};
 use crate::links::LINK_TTL;
 use crate::sessions::{self, Person};
-use crate::{Accounts, after_change, audit};
+use crate::{Accounts, after_change, args, audit};
 use actors_access::auth;
 use actors_api::account::base_url;
-use actors_api::{ApiResult, Call, args};
+use actors_api::{ApiResult, Call};
 use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
@@ -73,7 +73,7 @@ pub(crate) fn without_name(recipient: &str) -> &str {
 pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
     let (context, person) = (&call.context, sessions::caller(call));
     require_mail(context)?;
-    let address = checked(&args::text(&call.args, "email").unwrap_or_default())?;
+    let address = checked(&args::Email(&call.args).email())?;
     accounts.confirm_password(call).await?;
     allowance::take(context, person, VERIFICATIONS).await?;
     let secret = auth::secret::<SECRET_BYTES>(context);
@@ -98,7 +98,7 @@ pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
 /// Makes the pending address the caller's own, and tells the old one.
 pub(crate) async fn confirm(call: &Call) -> ApiResult {
     let (context, person) = (&call.context, sessions::caller(call));
-    let code = args::text(&call.args, "code").unwrap_or_default();
+    let code = args::Code(&call.args).code();
     let hash = auth::hash(code.rsplit('-').next().unwrap_or_default());
     let wanted = pending(context, person).read::<Pending>("").await?.filter(|wanted| wanted.hash == hash);
     let address = &*wanted.ok_or_else(|| Failure::named("invalid_verification"))?.email;

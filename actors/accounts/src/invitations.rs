@@ -4,9 +4,9 @@ pub(crate) mod joining;
 
 use crate::allowance::{self, Allowance};
 use crate::credentials::{Credentials, SECRET_BYTES, Stored, expiry};
-use crate::{admission, audit, email, first_channels, sessions};
+use crate::{admission, args, audit, email, first_channels, sessions};
 use actors_access::auth::{self, Identity};
-use actors_api::{ApiResult, Call, account, args};
+use actors_api::{ApiResult, Call, account};
 use actors_context::Context;
 use actors_edge::edge_cache;
 use actors_model::access::{Actor, InWorkspace};
@@ -289,12 +289,11 @@ pub async fn revoke(
 /// Handles `invitations/ACTION`, with which members invite one person at a time.
 pub(crate) async fn call(call: &Call, action: &str) -> ApiResult {
     let (context, workspace, me) = (&call.context, call.workspace(), Some(&call.me));
-    let text = |name: &str| args::text(&call.args, name).unwrap_or_default();
     match action {
         "invitations/create" => {
-            let channels = args::list(&call.args, "channels")?;
-            let details = Details { email: text("email"), channels, ..Details::default() };
-            let created = Box::pin(create(context, workspace, me, details, text("note"), None)).await?;
+            let args = args::Invite(&call.args);
+            let details = Details { email: args.email(), channels: args.channels()?, ..Details::default() };
+            let created = Box::pin(create(context, workspace, me, details, args.note(), None)).await?;
             // Only an invitation that was made is recorded, and only one that was recorded stays.
             if let Err(failure) = audit(context, sessions::caller(call), "invitation.create", json!({})).await
             {
@@ -305,7 +304,7 @@ pub(crate) async fn call(call: &Call, action: &str) -> ApiResult {
             Ok(created)
         }
         "invitations/list" => list(context, workspace, me).await,
-        "invitations/revoke" => revoke(context, workspace, me, &text("id")).await,
+        "invitations/revoke" => revoke(context, workspace, me, &args::Id(&call.args).id()).await,
         _ => Err(Failure::named("not_found")),
     }
 }

@@ -7,6 +7,7 @@
 mod absent_members;
 mod admission;
 pub mod allowance;
+mod args;
 mod attempts;
 pub mod credentials;
 mod drafts;
@@ -27,7 +28,7 @@ pub mod sessions;
 pub mod two_factor;
 
 use actors_access::session_key::SessionKey;
-use actors_api::{ApiResult, Call, account, args, previews};
+use actors_api::{ApiResult, Call, account, previews};
 use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::idempotency::Args;
@@ -105,7 +106,7 @@ pub struct Request<'a> {
 impl Request<'_> {
     /// Returns a field of the body, or an empty string.
     pub fn text(&self, name: &str) -> String {
-        args::text(&self.args, name).unwrap_or_default()
+        actors_api::args::text(&self.args, name).unwrap_or_default()
     }
 }
 
@@ -154,7 +155,7 @@ impl Accounts {
 
     /// Checks the argument `current` before a sensitive change, unless the caller has no password or may reset it.
     pub async fn confirm_password(&self, call: &Call) -> Result<(), Failure> {
-        Box::pin(passwords::confirm(self, call, &["current"])).await
+        Box::pin(passwords::confirm(self, call, &[args::Passwords(&call.args).current()])).await
     }
 
     /// Counts an anonymous request like a wrong password for `name`, or fails with `ratelimited`.

@@ -1,6 +1,7 @@
 //! The web client's calls about notifications. They need its session, with which a push subscription ends.
 
-use actors_api::{ApiResult, Call, access, args};
+use crate::args;
+use actors_api::{ApiResult, Call, access};
 use actors_notifications::{Notifier, account, devices, threads};
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
@@ -12,15 +13,15 @@ pub(crate) const PREFIX: &str = "notifications/";
 /// Handles one call.
 pub(crate) async fn call(call: &Call, action: &str) -> ApiResult {
     let (context, login) = (&call.context, &call.me.login);
-    let text = |name: &str| args::text(&call.args, name).unwrap_or_default();
+    let args = args::Subscription(&call.args);
     match action.trim_start_matches(PREFIX) {
         "info" => return Box::pin(info(call)).await,
         "thread" => return Box::pin(thread(call)).await,
         "subscribe" => {
-            let (endpoint, public_key, auth) = (text("endpoint"), text("p256dh"), text("auth"));
+            let (endpoint, public_key, auth) = (args.endpoint(), args.p256dh(), args.auth());
             Box::pin(devices::subscribe(context, login, &endpoint, &public_key, &auth)).await?;
         }
-        "unsubscribe" => Box::pin(devices::unsubscribe(context, login, &text("endpoint"))).await?,
+        "unsubscribe" => Box::pin(devices::unsubscribe(context, login, &args.endpoint())).await?,
         _ => return Err(Failure::named("not_found")),
     }
     Ok(Object::new())
@@ -45,7 +46,7 @@ async fn info(call: &Call) -> ApiResult {
 async fn thread(call: &Call) -> ApiResult {
     let conversation = access::visible_channel(call).await?;
     access::require_readable(call, &conversation)?;
-    let thread_us = args::time(&call.args, "thread_ts", "thread_not_found")?.unwrap_or(0);
+    let thread_us = args::Thread(&call.args).thread_ts()?.unwrap_or(0);
     let followers = threads::followers(&call.context, &call.log(&conversation.id), thread_us).await?;
     Ok(json::object(json!({ "following": followers.contains(call.user()) })))
 }

@@ -3,8 +3,8 @@
 use crate::admission::Admission;
 use crate::credentials::Credentials;
 use crate::sessions::{self, Person};
-use crate::{Accounts, Reply, Request, after_change, audit, email, is_active_person, links};
-use actors_api::{ApiResult, Call, args};
+use crate::{Accounts, Reply, Request, after_change, args, audit, email, is_active_person, links};
+use actors_api::{ApiResult, Call};
 use actors_context::{Context, workspaces};
 use actors_edge::edge_cache;
 use actors_model::item_table::PutCondition;
@@ -111,8 +111,8 @@ pub(crate) async fn find_user(
     }))
 }
 
-/// Checks that one of these arguments is the caller's password, unless there is none or the caller may reset it.
-pub(crate) async fn confirm(accounts: &Accounts, call: &Call, arguments: &[&str]) -> Result<(), Failure> {
+/// Checks that one of these texts is the caller's password, unless there is none or the caller may reset it.
+pub(crate) async fn confirm(accounts: &Accounts, call: &Call, candidates: &[String]) -> Result<(), Failure> {
     let context = &call.context;
     let current = stored_hash(context, sessions::caller(call)).await?;
     if current.is_none() || sessions::may_reset_password(call).await? {
@@ -120,9 +120,8 @@ pub(crate) async fn confirm(accounts: &Accounts, call: &Call, arguments: &[&str]
     }
     let counted = format!("{}:{}", call.workspace(), call.user());
     accounts.count_attempt(context, &counted, None)?;
-    for name in arguments {
-        let given = args::text(&call.args, name).unwrap_or_default();
-        if accounts.hasher.admit()?.verify(&context.host, &given, current.clone()).await? {
+    for given in candidates {
+        if accounts.hasher.admit()?.verify(&context.host, given, current.clone()).await? {
             accounts.attempts.count_success(context, &counted, None);
             return Ok(());
         }
@@ -133,10 +132,10 @@ pub(crate) async fn confirm(accounts: &Accounts, call: &Call, arguments: &[&str]
 /// Sets or changes the caller's password, and ends the caller's links and other sessions.
 pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
     let (context, person) = (&call.context, sessions::caller(call));
-    let new = args::text(&call.args, "password").unwrap_or_default();
+    let new = args::Passwords(&call.args).password();
     check_length(&new)?;
     // A load balancer may repeat a change that has taken effect. The new password is then the current one.
-    confirm(accounts, call, &["current", "password"]).await?;
+    confirm(accounts, call, &[args::Passwords(&call.args).current(), new.clone()]).await?;
     let had_password = exists(context, person.0, person.1).await?;
     let hash = accounts.hasher.admit()?.hash(&context.host, &new).await?;
     audit(context, person, "user.set_password", serde_json::json!({})).await?;

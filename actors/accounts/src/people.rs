@@ -1,6 +1,7 @@
 //! `/web/people`: the web client's directory of people and apps, which is read from the edge cache.
 
-use actors_api::{ApiResult, Call, args};
+use crate::args;
+use actors_api::{ApiResult, Call};
 use actors_edge::edge_cache;
 use actors_edge::edge_cache::directory::{Directory, User};
 use actors_slack::json;
@@ -15,8 +16,8 @@ const APPS_MAX: usize = 1000;
 
 /// Lists the active users whose handles follow `after`, or with `apps` the active bots.
 pub(crate) async fn list(call: &Call) -> ApiResult {
-    let after = args::text(&call.args, "after").unwrap_or_default();
-    let only_apps = args::flag(&call.args, "apps", false)?;
+    let after = args::People(&call.args).after();
+    let only_apps = args::People(&call.args).apps()?;
     let snapshot = edge_cache::current(&call.context, call.workspace()).await?;
     Ok(snapshot.read(|directory| {
         let (users, next) = if only_apps {

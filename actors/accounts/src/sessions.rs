@@ -3,11 +3,11 @@
 
 use crate::credentials::{Credentials, Stored, expiry};
 use crate::two_factor::{challenges, policy};
-use crate::{admission, everyone, passwords, team_json};
+use crate::{admission, args, everyone, passwords, team_json};
 use actors_access::auth;
 use actors_access::auth::Identity;
 use actors_access::session_key::{SessionKey, TOKEN_TTL};
-use actors_api::{ApiResult, Call, args};
+use actors_api::{ApiResult, Call};
 use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::command::{Command, Operation};
@@ -233,7 +233,7 @@ pub(crate) async fn list(call: &Call) -> ApiResult {
 
 /// Ends one of the caller's sessions.
 pub(crate) async fn revoke(call: &Call) -> ApiResult {
-    let id = args::text(&call.args, "id").unwrap_or_default();
+    let id = args::Id(&call.args).id();
     if !sessions(&call.context, caller(call)).all().await?.iter().any(|session| session.name == id) {
         return Err(Failure::named("session_not_found"));
     }

@@ -9,9 +9,9 @@ pub mod policy;
 use crate::allowance::{self, Allowance, HOUR};
 use crate::credentials::{Credentials, expiry, with_data};
 use crate::sessions::{self, Person};
-use crate::{Accounts, after_change, audit, email};
+use crate::{Accounts, after_change, args, audit, email};
 use actors_access::auth;
-use actors_api::{ApiResult, Call, account, args};
+use actors_api::{ApiResult, Call, account};
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
@@ -159,7 +159,7 @@ pub(crate) async fn recovery_codes_left(
 /// Handles `two-factor/ACTION` for a person who is signed in.
 pub(crate) async fn call(accounts: &Accounts, call: &Call, action: &str) -> ApiResult {
     let (context, person, session) = (&call.context, sessions::caller(call), &call.me.login.token_hash);
-    let code = args::text(&call.args, "code").unwrap_or_default();
+    let code = args::Code(&call.args).code();
     match action {
         "two-factor/setup" => {
             if is_enrolled(context, person).await? {

@@ -5,7 +5,7 @@ use crate::web::cookie::Site;
 use crate::{Gateway, HttpResponse, api, page};
 use actors_access::session_key::{SessionKey, TOKEN_PREFIX};
 use actors_accounts::sessions;
-use actors_api::{account, args};
+use actors_api::account;
 use actors_apps::oauth::AuthorizationRequest;
 use actors_context::Context;
 use actors_context::changes;
@@ -21,6 +21,8 @@ use hyper::{
 const UNCONFIRMED: &str = "The approval did not finish. The app may have been installed in your workspace, but it has \
                            not received a token. Please try again.";
 
+actors_api::method_args! { Form { answer: text, session: text, team: text, token: text } }
+
 /// Shows the consent page, or processes the user's decision and redirects back to the app.
 pub(super) async fn authorize(gateway: &Gateway, request: Request<RequestBody>) -> HttpResponse {
     let is_answer = request.method() == Method::POST;
@@ -35,9 +37,9 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<RequestBody>) 
             Err(failure) => return error_page(&failure.code),
         };
         // The form names the session that it showed, because another tab may have signed in since.
-        let shown = args::text(&args, "session");
+        let shown = Form(&args).session();
         let key = keys.iter().find(|key| shown.as_ref().is_none_or(|shown| *shown == key.hash()));
-        let answer = match args::text(&args, "answer").as_deref() {
+        let answer = match Form(&args).answer().as_deref() {
             Some("allow") if is_answer => match choose_token(context, &mut args, key) {
                 Ok(()) => match changes::track(Box::pin(question.allow(context, &args))).await {
                     (Err(_), true) => Err(UNCONFIRMED),
@@ -51,7 +53,7 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<RequestBody>) 
         match answer {
             Ok(url) => redirect(&url),
             Err(alert) => {
-                let preferred = shown.or_else(|| args::text(&args, "team")).unwrap_or_default();
+                let preferred = shown.or_else(|| Form(&args).team()).unwrap_or_default();
                 consent_page(
                     &question,
                     alert,
@@ -73,7 +75,7 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<RequestBody>) 
 /// Supplies the session's token if the user entered none. A short-lived token cannot be entered, because a stolen
 /// one could then be exchanged for a permanent grant.
 fn choose_token(context: &Context, args: &mut Args, key: Option<&SessionKey>) -> Result<(), &'static str> {
-    match (args::text(args, "token"), key) {
+    match (Form(args).token(), key) {
         (Some(token), _) if token.starts_with(TOKEN_PREFIX) => return Err("This token is not valid."),
         (Some(_), _) => {}
         (None, Some(key)) => _ = args.insert("token".into(), key.token(context.host.now_us()).into()),
