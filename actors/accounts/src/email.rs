@@ -102,7 +102,7 @@ pub(crate) async fn confirm(call: &Call) -> ApiResult {
     let hash = auth::hash(code.rsplit('-').next().unwrap_or_default());
     let wanted = pending(context, person).read::<Pending>("").await?.filter(|wanted| wanted.hash == hash);
     let address = &*wanted.ok_or_else(|| Failure::named("invalid_verification"))?.email;
-    let old = mail::address(context, person, &call.me.user).await?.text;
+    let old = mail::address_if_intact(context, person, &call.me.user).await?.unwrap_or_default().text;
     audit(context, person, "user.verify_email", json!({})).await?;
     // If a later step fails, the repetition still finds the old address.
     mail::pin(context, person, &call.me.user).await?;

@@ -2,8 +2,8 @@
 
 use actors_model::names;
 use actors_slack::failure::Failure;
-use argon2::Argon2;
 use argon2::password_hash::{PasswordHasher, PasswordVerifier};
+use argon2::{Algorithm, Argon2, Params, PasswordHash, Version};
 use cluster::host::Host;
 use proto::refusal::Refusal;
 use std::sync::Arc;
@@ -14,6 +14,21 @@ const RUNNING_MAX: usize = 2;
 /// Maximum number of requests that compute a hash or wait for their turn. Further ones are asked to retry.
 const ADMITTED_MAX: usize = 32;
 const SALT_BYTES: usize = 16;
+
+/// A password's hash in PHC format, with all that is needed to check a password against it.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Hash(pub(crate) Box<PasswordHash>);
+
+impl Hash {
+    /// Returns `None` for a damaged hash, for which Argon2 would report every password as wrong.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let hash = PasswordHash::new(text).ok()?;
+        Algorithm::try_from(hash.algorithm.as_str()).ok()?;
+        hash.version.map(Version::try_from).transpose().ok()?;
+        let is_whole = Params::try_from(&hash).ok()?.output_len() == Some(Params::DEFAULT_OUTPUT_LEN);
+        is_whole.then(|| Self(Box::new(hash)))
+    }
+}
 
 /// A node's capacity for hashing.
 pub(crate) struct Hasher {
@@ -48,12 +63,12 @@ impl Hasher {
 }
 
 impl HashPermit {
-    /// Returns the password's hash in PHC format. Passwords are composed (NFC), because keyboards differ in that.
-    pub(crate) async fn hash(self, host: &Host, password: &str) -> Result<String, Failure> {
+    /// Returns the password's hash. Passwords are composed (NFC), because keyboards differ in that.
+    pub(crate) async fn hash(self, host: &Host, password: &str) -> Result<Hash, Failure> {
         let (password, mut salt) = (names::compose(password), [0; SALT_BYTES]);
         host.entropy().fill(&mut salt);
         let hash = move || Argon2::default().hash_password_with_salt(password.as_bytes(), &salt).ok();
-        Ok(self.run(host, hash).await.flatten().ok_or_else(not_computed)?.to_string())
+        Ok(Hash(Box::new(self.run(host, hash).await.flatten().ok_or_else(not_computed)?)))
     }
 
     /// Returns whether a password matches a hash. Without a hash it does the same work, so that the response time does
@@ -62,11 +77,11 @@ impl HashPermit {
         self,
         host: &Host,
         password: &str,
-        hash: Option<String>,
+        hash: Option<Hash>,
     ) -> Result<bool, Failure> {
         let Some(hash) = hash else { return self.hash(host, password).await.map(|_| false) };
         let password = names::compose(password);
-        let verify = move || Argon2::default().verify_password(password.as_bytes(), hash.as_str()).is_ok();
+        let verify = move || Argon2::default().verify_password(password.as_bytes(), &*hash.0).is_ok();
         self.run(host, verify).await.ok_or_else(not_computed)
     }
 

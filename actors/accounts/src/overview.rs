@@ -14,7 +14,7 @@ use serde_json::json;
 /// Returns what an administrator may know about a person's means of signing in.
 pub async fn account(context: &Context, person: Person<'_>) -> ApiResult {
     let row = context.store.user(person.0, person.1).await?.unwrap_or_default();
-    let address = mail::address(context, person, &row).await?;
+    let address = mail::address_if_intact(context, person, &row).await?.unwrap_or_default();
     let has_password = passwords::exists(context, person.0, person.1).await?;
     let two_factor = two_factor::is_enrolled(context, person).await?;
     let sessions = sessions::valid(context, person).await?.len();

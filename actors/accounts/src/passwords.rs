@@ -2,6 +2,7 @@
 
 use crate::admission::Admission;
 use crate::credentials::Credentials;
+use crate::hasher::Hash;
 use crate::sessions::{self, Person};
 use crate::{Accounts, Reply, Request, after_change, args, audit, email, is_active_person, links};
 use actors_api::{ApiResult, Call};
@@ -11,6 +12,7 @@ use actors_model::item_table::PutCondition;
 use actors_model::names;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
+use actors_store::StoreError;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::Credential;
@@ -25,21 +27,24 @@ fn password<'a>(context: &'a Context, (workspace, user): Person<'_>) -> Credenti
     Credentials { context, log: Context::user(workspace, user), prefix: "password" }
 }
 
-async fn stored_hash(context: &Context, person: Person<'_>) -> Result<Option<String>, Failure> {
-    Ok(password(context, person).get("").await?.map(|stored| stored.credential.password_hash))
+async fn stored_hash(context: &Context, person: Person<'_>) -> Result<Option<Hash>, StoreError> {
+    let password = password(context, person);
+    let Some(stored) = password.get("").await? else { return Ok(None) };
+    Hash::parse(&stored.credential.password_hash).map(Some).ok_or_else(|| password.damaged())
 }
 
-/// Returns whether a user has set a password.
+/// Returns whether a user has set a password, even one whose hash is damaged.
 pub async fn exists(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<bool, Failure> {
-    Ok(stored_hash(context, (workspace, user)).await?.is_some())
+    Ok(password(context, (workspace, user)).get("").await?.is_some())
 }
 
 pub(crate) async fn store(
     context: &Context,
     person: Person<'_>,
-    password_hash: String,
+    hash: Hash,
     when: PutCondition,
 ) -> Result<(), Refusal> {
+    let password_hash = hash.0.to_string();
     password(context, person).put("", Credential { password_hash, ..Credential::default() }, when).await
 }
 
@@ -65,7 +70,14 @@ pub(crate) async fn sign_in(accounts: &Accounts, context: &Context, request: &Re
         user = find_user(context, workspace, &name).await?;
         // An unknown name costs the same read as a known one.
         let unused = UserId::parse(&context.mint('U')).map_err(|_| invalid())?;
-        hash = stored_hash(context, (workspace, user.as_ref().unwrap_or(&unused))).await?;
+        hash = match stored_hash(context, (workspace, user.as_ref().unwrap_or(&unused))).await {
+            // Only the log reports the damage, because another failure would show that the account exists.
+            Err(StoreError::Damaged(cause)) => {
+                tracing::error!(%workspace, ?user, cause, "refused a sign-in by password");
+                None
+            }
+            read => read?,
+        };
     }
     let is_right = permit.verify(&context.host, &request.text("password"), hash.clone()).await?;
     let (workspace, user) = workspace.zip(user).filter(|_| is_right).ok_or_else(invalid)?;
@@ -114,10 +126,12 @@ pub(crate) async fn find_user(
 /// Checks that one of these texts is the caller's password, unless there is none or the caller may reset it.
 pub(crate) async fn confirm(accounts: &Accounts, call: &Call, candidates: &[String]) -> Result<(), Failure> {
     let context = &call.context;
-    let current = stored_hash(context, sessions::caller(call)).await?;
-    if current.is_none() || sessions::may_reset_password(call).await? {
+    // A person who has signed in by link can replace a damaged hash.
+    let current = stored_hash(context, sessions::caller(call)).await;
+    if matches!(current, Ok(None)) || sessions::may_reset_password(call).await? {
         return Ok(());
     }
+    let current = current?;
     let counted = format!("{}:{}", call.workspace(), call.user());
     accounts.count_attempt(context, &counted, None)?;
     for given in candidates {

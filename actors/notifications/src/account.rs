@@ -14,7 +14,8 @@ use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
 use proto::v1::{Credential, ItemKind, UserRow};
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 use std::time::Duration;
 
 /// Maximum duration of an attempt, including the wait for a connection. A browser may be waiting for it.
@@ -27,50 +28,68 @@ const ID_BYTES: usize = 16;
 type Person<'a> = (&'a WorkspaceId, &'a UserId);
 
 /// The address to which a person's email goes.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Address {
     /// The address. Empty if there is none.
+    #[serde(rename = "email")]
     pub text: String,
     /// Whether the person has shown that they receive its email.
+    #[serde(rename = "verified", default, skip_serializing_if = "std::ops::Not::not")]
     pub is_verified: bool,
 }
 
-/// Returns the address to which a person's email goes.
+/// Returns the address to which a person's email goes. Fails if its record is damaged.
 pub async fn address(context: &Context, person: Person<'_>, row: &UserRow) -> Result<Address, Refusal> {
+    let address = address_if_intact(context, person, row).await?;
+    address.ok_or_else(|| Refusal::Unavailable("the stored email address is damaged".to_owned()))
+}
+
+/// Like [`address`], but only logs damage. It serves the steps that replace the address, and those whose failure would
+/// show an outsider that the account exists.
+pub async fn address_if_intact(
+    context: &Context,
+    person: Person<'_>,
+    row: &UserRow,
+) -> Result<Option<Address>, Refusal> {
     let log = Context::user(person.0, person.1);
     let item = context.store.item(&log, ItemKind::Credential, ADDRESS_ITEM_ID).await?;
     let Some(What::Credential(stored)) = item.and_then(|item| item.what) else {
-        return Ok(Address { text: row.email.clone(), is_verified: false });
+        return Ok(Some(Address { text: row.email.clone(), is_verified: false }));
     };
-    let data: Value = serde_json::from_str(&stored.data).unwrap_or_default();
-    let text = data["email"].as_str().unwrap_or_default().to_owned();
-    Ok(Address { text, is_verified: data["verified"] == true })
+    let address: Option<Address> = serde_json::from_str(&stored.data).ok();
+    if address.is_none() {
+        tracing::error!(?log, "cannot read a stored email address; no email is sent until one is verified");
+    }
+    Ok(address)
 }
 
 async fn store(
     context: &Context,
     person: Person<'_>,
-    data: Value,
+    data: Address,
     when: PutCondition,
 ) -> Result<(), Refusal> {
-    let what = What::Credential(Credential { data: data.to_string(), ..Credential::default() });
+    let what = What::Credential(Credential { data: json!(data).to_string(), ..Credential::default() });
     logs::put(context, &Context::user(person.0, person.1), ADDRESS_ITEM_ID, what, when).await
 }
 
 /// Directs a person's email to an address that they have shown to be theirs.
 pub async fn mark_verified(context: &Context, person: Person<'_>, address: &str) -> Result<(), Refusal> {
-    store(context, person, json!({ "email": address, "verified": true }), PutCondition::Either).await
+    store(context, person, Address { text: address.to_owned(), is_verified: true }, PutCondition::Either)
+        .await
 }
 
 /// Keeps a person's email going where it goes now. Call it before any unverified change of the profile's address.
 pub async fn pin(context: &Context, person: Person<'_>, row: &UserRow) -> Result<(), Refusal> {
-    store(context, person, json!({ "email": row.email }), PutCondition::Absent).await
+    store(context, person, Address { text: row.email.clone(), is_verified: false }, PutCondition::Absent)
+        .await
 }
 
 /// Tells a person of an unverified change of their profile's address. `before` is the row that was pinned.
 pub async fn announce_change(context: &Context, person: Person<'_>, before: &UserRow, new: &str) {
-    let old = address(context, person, before).await.map_or_else(|_| before.email.clone(), |old| old.text);
+    let old = address_if_intact(context, person, before).await;
+    let old = old.map_or_else(|_| before.email.clone(), |old| old.unwrap_or_default().text);
     let change = if new.is_empty() { "removed".to_owned() } else { format!("changed to {}", one_line(new)) };
     let text = format!(
         "The email address in the profile of your account {} was {change} by an administrator.\n\n\

@@ -48,7 +48,13 @@ impl<'a, T: Serialize + DeserializeOwned> Records<'a, T> {
             Some(What::Credential(credential)) => serde_json::from_str(&credential.data).ok(),
             _ => None,
         };
-        record.ok_or_else(|| Refusal::Unavailable(format!("a stored {:?} record is damaged", self.prefix)))
+        record.ok_or_else(|| self.damaged())
+    }
+
+    fn damaged(&self) -> Refusal {
+        let why = format!("a stored {:?} record is damaged", self.prefix);
+        tracing::error!(log = ?self.log, "{why}");
+        Refusal::Unavailable(why)
     }
 
     pub(crate) async fn get(&self, name: &str) -> Result<Option<T>, Refusal> {
@@ -111,6 +117,6 @@ impl<'a, T: Serialize + DeserializeOwned> Records<'a, T> {
 impl Records<'_, String> {
     /// Returns the user whose id a record holds.
     pub(crate) async fn user(&self, name: &str) -> Result<Option<UserId>, Refusal> {
-        Ok(self.get(name).await?.and_then(|id| UserId::parse(&id).ok()))
+        self.get(name).await?.map(|id| UserId::parse(&id).map_err(|_| self.damaged())).transpose()
     }
 }

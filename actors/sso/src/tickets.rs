@@ -63,7 +63,8 @@ pub(crate) async fn issue(context: &Context, person: Person<'_>, session: &str) 
 
 /// Mails a ticket, unless the account has no address or has had its share.
 pub(crate) async fn mail(context: &Context, person: Person<'_>) -> Result<(), Failure> {
-    let to = address(context, person).await?;
+    let row = context.store.user(person.0, person.1).await?.unwrap_or_default();
+    let to = Box::pin(account::address_if_intact(context, person, &row)).await?.unwrap_or_default().text;
     if to.is_empty() || !account::has_mail(context) {
         return Ok(());
     }

@@ -2,11 +2,13 @@
 
 use super::fixture::SlackFixture;
 use actors_access::auth::hash;
+use actors_access::session_key::SessionKey;
 use actors_accounts::credentials::Credentials;
-use actors_accounts::{Accounts, Request, invitations, links, two_factor};
+use actors_accounts::{Accounts, CookieChange, Request, invitations, links, two_factor};
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
-use proto::v1::Credential;
+use actors_notifications::account as mail;
+use proto::v1::{Credential, UserRow};
 use serde_json::{Value, json};
 
 const DAMAGED: &str = "service_unavailable";
@@ -18,9 +20,17 @@ async fn put(credentials: &Credentials<'_>, id: &str, data: &str) {
 
 /// Returns the answer to a browser's request, or its error code.
 async fn request(context: &Context, action: &str, args: Value) -> Value {
-    let args = serde_json::from_value(args).unwrap();
-    let request = Request { action, args, key: None, user_agent: "", address: None };
+    request_with(context, &mut String::new(), action, args).await
+}
+
+/// Like [`request`], for a browser that keeps its cookie.
+async fn request_with(context: &Context, cookie: &mut String, action: &str, args: Value) -> Value {
+    let (args, key) = (serde_json::from_value(args).unwrap(), SessionKey::from_cookie(cookie));
+    let request = Request { action, args, key, user_agent: "", address: None };
     let answer = Box::pin(Accounts::default().call(context, &request)).await;
+    if let Ok((_, CookieChange::Set(new))) = &answer {
+        cookie.clone_from(new);
+    }
     answer.map_or_else(|failure| failure.code.into(), |(answer, _)| answer.into())
 }
 
@@ -83,5 +93,73 @@ fn damaged_links_invitations_and_sign_on_settings_admit_nobody() {
         }
         put(&shared, &format!("invitation:{id}"), "{").await;
         invitations::revoke(context, &workspace, None, &id).await.unwrap();
+    });
+}
+
+#[test]
+fn a_damaged_password_is_an_error_only_for_its_owner_who_can_replace_it() {
+    SlackFixture::run(async |fixture| {
+        let (context, ann) = (&fixture.context, fixture.person("ann").await);
+        let (workspace, user) = (ann.workspace.parse().unwrap(), ann.id.parse().unwrap());
+        let own = Credentials::new(context, Context::user(&workspace, &user), "");
+        let (mut by_link, mut by_password) = (String::new(), String::new());
+        let link = links::create(context, &workspace, &user).await.unwrap();
+        request_with(context, &mut by_link, "link/confirm", json!({ "code": link.rsplit('/').next() })).await;
+        let form = || json!({ "workspace": ann.workspace, "name": "ann", "password": "correct horse" });
+        assert_eq!(request_with(context, &mut by_link, "password", form()).await, json!({}));
+        assert!(request_with(context, &mut by_password, "signin", form()).await["token"].is_string());
+        let intact = own.get("password").await.unwrap().unwrap().credential.password_hash;
+        assert!(intact.starts_with("$argon2id$v=19$m=19456,t=2,p=1$"), "{intact}");
+
+        let (without_output, shortened) = (intact.rsplit_once('$').unwrap().0, &intact[..intact.len() - 3]);
+        for damaged in ["", without_output, shortened, &intact.replace("argon2id", "other")] {
+            let credential = Credential { password_hash: damaged.to_owned(), ..Credential::default() };
+            own.put("password", credential, PutCondition::Either).await.unwrap();
+            assert_eq!(request(context, "signin", form()).await, "invalid_credentials", "{damaged}");
+            assert_eq!(request_with(context, &mut by_password, "password", form()).await, DAMAGED);
+        }
+        assert_eq!(request_with(context, &mut by_link, "password", form()).await, json!({}));
+        assert!(request(context, "signin", form()).await["token"].is_string());
+    });
+}
+
+#[test]
+fn an_address_keeps_its_format_and_a_damaged_one_is_an_error_until_it_is_replaced() {
+    SlackFixture::run(async |fixture| {
+        let (context, ann) = (&fixture.context, fixture.person("ann").await);
+        let (workspace, user) = (ann.workspace.parse().unwrap(), ann.id.parse().unwrap());
+        let own = Credentials::new(context, Context::user(&workspace, &user), "");
+        let data = async || own.get("email").await.unwrap().unwrap().credential.data;
+        let row = UserRow { email: "old@example.org".to_owned(), ..UserRow::default() };
+        let address = async || mail::address(context, (&workspace, &user), &row).await;
+        mail::pin(context, (&workspace, &user), &row).await.unwrap();
+        assert_eq!(data().await, r#"{"email":"old@example.org"}"#);
+        assert!(!address().await.unwrap().is_verified);
+        for damaged in ["", "{}", r#"{"email":1}"#, r#"{"email":"","verified":1}"#] {
+            put(&own, "email", damaged).await;
+            assert_eq!(address().await.unwrap_err().code(), DAMAGED, "{damaged}");
+        }
+
+        let (mut cookie, link) = (String::new(), links::create(context, &workspace, &user).await.unwrap());
+        request_with(context, &mut cookie, "link/confirm", json!({ "code": link.rsplit('/').next() })).await;
+        put(&own, "new-email", &json!({ "email": "new@example.org", "hash": hash("ab") }).to_string()).await;
+        request_with(context, &mut cookie, "email/confirm", json!({ "code": "ab" })).await;
+        assert_eq!(data().await, r#"{"email":"new@example.org","verified":true}"#);
+        assert!(address().await.unwrap().is_verified);
+    });
+}
+
+#[test]
+fn a_damaged_link_to_an_identity_is_not_a_missing_one() {
+    SlackFixture::run(async |fixture| {
+        let (context, ann) = (&fixture.context, fixture.person("ann").await);
+        let (workspace, user) = (ann.workspace.parse().unwrap(), ann.id.parse().unwrap());
+        let shared = Credentials::new(context, Context::workspace(&workspace), "");
+        let unlink = async || actors_sso::identities::unlink(context, &workspace, &user).await;
+        put(&shared, &format!("sso-user:{user}"), r#"{"issuer":"a","hash":"b"}"#).await;
+        put(&shared, "sso-id:b", r#""?""#).await;
+        assert_eq!(unlink().await.unwrap_err().code(), DAMAGED);
+        put(&shared, "sso-id:b", &json!(ann.id).to_string()).await;
+        unlink().await.unwrap();
     });
 }
