@@ -1,9 +1,9 @@
 //! Reads and writes `Credential` items. The id of an item is its kind's prefix and a name.
 
 use crate::sessions::Person;
+use actors_api::items;
 use actors_channel::channel::load;
 use actors_context::Context;
-use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
 use proto::refusal::Refusal;
@@ -131,19 +131,12 @@ impl<'a> Credentials<'a> {
 
     /// Stores a credential. Refusals: `item_exists` or `item_not_found` if the condition does not hold.
     pub async fn put(&self, name: &str, credential: Credential, when: PutCondition) -> Result<(), Refusal> {
-        let item = ItemRow { what: Some(What::Credential(credential)), ..ItemRow::default() };
-        let keep = Operation::Keep { id: self.id(name), item, when };
-        Box::pin(self.context.execute(self.log.clone(), Command::system("", keep))).await.map(drop)
+        items::put(self.context, &self.log, &self.id(name), What::Credential(credential), when).await
     }
 
     /// Removes a credential. The log's owner orders concurrent calls, so exactly one of them returns true.
     pub async fn remove(&self, name: &str) -> Result<bool, Refusal> {
-        let remove = Operation::Drop { kind: ItemKind::Credential, id: self.id(name) };
-        match Box::pin(self.context.execute(self.log.clone(), Command::system("", remove))).await {
-            Ok(_) => Ok(true),
-            Err(Refusal::Named("item_not_found")) => Ok(false),
-            Err(refusal) => Err(refusal),
-        }
+        items::remove(self.context, &self.log, ItemKind::Credential, self.id(name)).await
     }
 }
 

@@ -4,10 +4,10 @@
 //! without content. Its `saves` tell a browser that missed an answer that its text did arrive, and has been sent.
 
 use crate::args;
-use actors_api::{ApiResult, Call};
+use actors_api::{ApiResult, Call, items};
 use actors_channel::channel::load;
 use actors_context::Context;
-use actors_model::command::{Command, Operation};
+use actors_model::command::Command;
 use actors_model::item_table::{DRAFT_PREFIX, PutCondition};
 use actors_slack::failure::Failure;
 use actors_slack::json;
@@ -98,8 +98,7 @@ async fn make_room(call: &Call, new_id: &str) -> Result<(), Failure> {
 /// Replaces one version of a row, or removes it if `text` is empty. Does nothing if the row has another version.
 async fn replace(call: &Call, id: String, version: u64, text: String) -> Result<(), Failure> {
     let record = FileRecord { text, text_seq: version, ..FileRecord::default() };
-    let item = ItemRow { what: Some(What::FileRecord(record)), ..ItemRow::default() };
-    let command = Command::by(call.user(), Operation::Keep { id, item, when: PutCondition::Either });
+    let command = Command::by(call.user(), items::keep(id, What::FileRecord(record), PutCondition::Either));
     match call.execute(log(call), command).await {
         Err(failure) if failure.code != "item_exists" => Err(failure),
         _ => Ok(()),

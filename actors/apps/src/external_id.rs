@@ -2,7 +2,8 @@
 //! bot's log, as a view item whose `root` field holds the real view id.
 
 use crate::install::remove_expired;
-use crate::view::{find_open, store_command};
+use crate::view::find_open;
+use actors_api::items;
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
@@ -23,7 +24,7 @@ pub(super) async fn reserve(context: &Context, bot: &LogId, id: &str, view: &Vie
     let Some(name) = body["external_id"].as_str().filter(|name| !name.is_empty()) else { return Ok(()) };
     let put = async |when: PutCondition| {
         let meant = View { bot: view.bot.clone(), root: id.to_owned(), ..View::default() };
-        context.execute(bot.clone(), store_command(&key(name), meant, when)).await
+        items::put(context, bot, &key(name), What::View(meant), when).await
     };
     match put(PutCondition::Absent).await {
         Err(Refusal::Named("item_exists")) => {}
@@ -38,7 +39,7 @@ pub(super) async fn reserve(context: &Context, bot: &LogId, id: &str, view: &Vie
         Ok(existing) if find_open(context, &bot.workspace, &existing).await.is_ok() => {
             Err(Failure::named("duplicate_external_id"))
         }
-        _ => Ok(put(PutCondition::Either).await.map(drop)?),
+        _ => Ok(put(PutCondition::Either).await?),
     }
 }
 

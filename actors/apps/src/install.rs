@@ -2,6 +2,7 @@
 //! users are identified by workspace and id together.
 
 use crate::manifest;
+use actors_api::items;
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_context::app_registry::APP;
@@ -128,11 +129,7 @@ pub(super) async fn remove_expired(
     let page =
         context.store.items(log, kind, None, READ_ROWS_MAX).await.map_err(actors_model::login::refusal)?;
     for (id, _) in page.rows.into_iter().filter(|(_, row)| is_old(row)) {
-        match context.execute(log.clone(), Command::system("", Operation::Drop { kind, id })).await {
-            // A concurrent cleanup may have removed it already.
-            Ok(_) | Err(Refusal::Named("item_not_found")) => {}
-            Err(refusal) => return Err(refusal),
-        }
+        items::remove(context, log, kind, id).await?;
     }
     Ok(())
 }
@@ -145,10 +142,8 @@ pub(super) async fn put_item(
     what: What,
     when: PutCondition,
 ) -> Result<(), Refusal> {
-    let item = ItemRow { what: Some(what), ..ItemRow::default() };
-    let verb = Operation::Keep { id: id.to_owned(), item, when };
-    match context.execute(log.clone(), Command::system("", verb)).await {
-        Ok(_) | Err(Refusal::Named("item_exists")) => Ok(()),
-        Err(refusal) => Err(refusal),
+    match items::put(context, log, id, what, when).await {
+        Err(Refusal::Named("item_exists")) => Ok(()),
+        stored => stored,
     }
 }

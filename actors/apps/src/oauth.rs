@@ -5,15 +5,15 @@
 //! it has checked the request's origin. A third-party page therefore cannot forge an approval (CSRF).
 
 use crate::install::{Installation, put_item, remove_expired};
-use crate::{other_workspaces, uninstall};
+use crate::other_workspaces;
 use actors_access::auth::Identity;
 use actors_access::{auth, session_key, visibility};
-use actors_api::{provision, webhook};
+use actors_api::{items, provision, webhook};
 use actors_channel::channel::load;
 use actors_context::Context;
-use actors_context::app_registry::{APP, app_settings, is_uninstalled};
+use actors_context::app_registry::{APP, UNINSTALLED, app_settings, is_uninstalled};
 use actors_model::access::{Actor, InConversation, InWorkspace};
-use actors_model::command::{Command, Operation};
+use actors_model::command::Command;
 use actors_model::idempotency::Args;
 use actors_model::item_table::PutCondition;
 use actors_model::login;
@@ -130,7 +130,10 @@ impl OauthClient {
         let (bot, UserRow { bot_id, name, real_name, .. }) = (self.bot.clone(), self.row.clone());
         let installation = Installation { bot, bot_id, name, real_name, app, commands };
         installation.put(context, workspace).await?;
-        if was_uninstalled { uninstall::clear_marker(context, log).await } else { Ok(()) }
+        if was_uninstalled {
+            items::remove(context, &log, ItemKind::App, UNINSTALLED.to_owned()).await?;
+        }
+        Ok(())
     }
 }
 
@@ -208,8 +211,7 @@ impl AuthorizationRequest {
         let is_good =
             |row: &ItemRow| matches!(&row.what, Some(What::Grant(grant)) if grant.until_us > now_us);
         remove_expired(context, &log, ItemKind::Grant, |row| !is_good(row)).await?;
-        let item = ItemRow { what: Some(What::Grant(grant)), ..ItemRow::default() };
-        let keep = Operation::Keep { id: auth::hash(&secret), item, when: PutCondition::Absent };
+        let keep = items::keep(auth::hash(&secret), What::Grant(grant), PutCondition::Absent);
         context.execute(log, Command::by(&me.login.user, keep)).await?;
         let code = format!("{}.{}.{secret}", me.login.workspace, me.login.user);
         Ok(self.redirect_with(&[("code", &code)]))
@@ -287,13 +289,9 @@ pub async fn redeem(context: &Context, code: &str, client: &str) -> Result<Optio
     if grant.client != client || grant.until_us <= context.host.now_us() {
         return Ok(None);
     }
-    let drop = Operation::Drop { kind: ItemKind::Grant, id };
-    match context.execute(log, Command::system("", drop)).await {
-        Ok(_) => Ok(Some(Authorization { workspace, user, grant })),
-        // A concurrent request redeemed the code first.
-        Err(refusal) if refusal.code() == "item_not_found" => Ok(None),
-        Err(refusal) => Err(refusal.into()),
-    }
+    // A concurrent request may have redeemed the code first.
+    let is_first = items::remove(context, &log, ItemKind::Grant, id).await?;
+    Ok(is_first.then_some(Authorization { workspace, user, grant }))
 }
 
 #[cfg(test)]

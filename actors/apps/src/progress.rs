@@ -1,16 +1,16 @@
 //! Persists an app's delivery progress as items in its bot's log. Each item holds the positions of many logs.
 
+use actors_api::items;
 use actors_channel::channel::load;
 use actors_channel::home::Position;
 use actors_context::Context;
-use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
 use proto::id::ChannelId;
 use proto::refusal::Refusal;
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
-use proto::v1::{Event, Heard, HeardLog, ItemKind, ItemRow};
+use proto::v1::{Event, Heard, HeardLog, ItemKind};
 
 /// Number of log positions per item (about 20 KB).
 const LOGS_PER_ITEM: usize = 1000;
@@ -85,10 +85,8 @@ impl ProgressCheckpoint {
             if self.generation > 0 {
                 logs.push(HeardLog { channel: GENERATION.to_owned(), seq: self.generation.into() });
             }
-            let what = Some(What::Heard(Heard { logs }));
-            let item = ItemRow { what, ..ItemRow::default() };
-            let verb = Operation::Keep { id: number.to_string(), item, when: PutCondition::Either };
-            self.context.execute(self.log.clone(), Command::system("", verb)).await?;
+            let what = What::Heard(Heard { logs });
+            items::put(&self.context, &self.log, &number.to_string(), what, PutCondition::Either).await?;
         }
         Ok(())
     }

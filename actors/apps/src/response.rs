@@ -5,11 +5,10 @@ use crate::install::remove_expired;
 use crate::interaction::StoredInteraction;
 use crate::{attachment_actions, ephemeral, interaction, options, view};
 use actors_access::auth::Identity;
-use actors_api::{Call, Response, chat};
+use actors_api::{Call, Response, chat, items};
 use actors_context::Context;
 use actors_context::app_registry::app_settings;
 use actors_model::access;
-use actors_model::command::{Command, Operation};
 use actors_model::idempotency::Args;
 use actors_model::item_table::PutCondition;
 use actors_model::login::Login;
@@ -20,7 +19,7 @@ use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts;
 use proto::v1::item_row::What;
-use proto::v1::{Answered, Asked, AskedKind, ItemKind, ItemRow, Reach, TokenKind, UserRow};
+use proto::v1::{Answered, Asked, AskedKind, ItemKind, Reach, TokenKind, UserRow};
 use serde_json::Value;
 use std::time::Duration;
 
@@ -91,8 +90,7 @@ pub(super) fn handled_item_id(seq: u64) -> String {
 }
 
 async fn put_marker(context: &Context, log: &LogId, id: String, when: PutCondition) -> Result<(), Refusal> {
-    let item = ItemRow { what: Some(What::Answered(Answered::default())), ..ItemRow::default() };
-    context.execute(log.clone(), Command::system("", Operation::Keep { id, item, when })).await.map(drop)
+    items::put(context, log, &id, What::Answered(Answered::default()), when).await
 }
 
 /// Removes the records of responses whose URLs have expired.

@@ -146,15 +146,6 @@ async fn revoke(context: &Context, log: LogId, hash: String) -> Result<(), Refus
     context.execute(log, command).await.map(drop)
 }
 
-/// Removes the marker from a bot's log, if it has one.
-pub(super) async fn clear_marker(context: &Context, log: LogId) -> Result<(), Refusal> {
-    let remove = Operation::Drop { kind: ItemKind::App, id: UNINSTALLED.to_owned() };
-    match context.execute(log, Command::system("", remove)).await {
-        Err(refusal) if refusal.code() != "item_not_found" => Err(refusal),
-        _ => Ok(()),
-    }
-}
-
 /// Returns whether an event sets or removes the marker.
 pub(super) fn changes_marker(event: &Event) -> bool {
     match &event.body {

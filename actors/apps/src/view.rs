@@ -4,7 +4,7 @@
 use crate::block_actions::checked_json;
 use crate::{external_id, interaction};
 use actors_api::app_home::{view_id, view_json, view_payload};
-use actors_api::{ApiResult, Call, app_home, args, files};
+use actors_api::{ApiResult, Call, app_home, args, files, items};
 use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::idempotency::Args;
@@ -15,7 +15,7 @@ use actors_slack::json::Object;
 use proto::id::{ID_RANDOM_CHARS, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
-use proto::v1::{Asked, AskedKind, ItemKind, ItemRow, View};
+use proto::v1::{Asked, AskedKind, ItemKind, View};
 use serde_json::{Value, json};
 
 /// Maximum number of blocks in a view (Slack's limit).
@@ -161,7 +161,7 @@ pub(super) async fn handle_response(
     let put = async |id: &str, view: View, when: PutCondition| {
         external_id::reserve(context, &own, id, &view).await?;
         let view = View { hash: hash(&view), ..view };
-        match context.execute(log.clone(), store_command(id, view, when)).await {
+        match items::put(context, &log, id, What::View(view), when).await {
             // The response to another submission has closed the view in the meantime.
             Ok(_) | Err(Refusal::Named("item_not_found")) => Ok(()),
             Err(refusal) => Err(Failure::from(refusal)),
@@ -189,11 +189,7 @@ pub(super) async fn handle_response(
             // Close the view, which reveals the one below. The "clear" action closes the whole stack.
             let mut closes = Some((sent, existing));
             while let Some((id, view)) = closes.take() {
-                let verb = Operation::Drop { kind: ItemKind::View, id };
-                match context.execute(log.clone(), Command::system("", verb)).await {
-                    Ok(_) | Err(Refusal::Named("item_not_found")) => {}
-                    Err(refusal) => return Err(refusal.into()),
-                }
+                items::remove(context, &log, ItemKind::View, id).await?;
                 if action == Some("clear") && !view.previous.is_empty() {
                     let below = context.store.item(&log, ItemKind::View, &view.previous).await?;
                     if let Some(What::View(below)) = below.and_then(|row| row.what) {
@@ -231,14 +227,9 @@ async fn store_view(call: &Call, user: &UserId, id: &str, view: View, when: PutC
     let view = View { hash: hash(&view), ..view };
     let answer = json::object(json!({ "view": view_json(call, id, &view) }));
     external_id::reserve(&call.context, &Context::user(call.workspace(), call.user()), id, &view).await?;
-    call.execute(Context::user(call.workspace(), user), store_command(id, view, when)).await?;
+    let keep = Command::system("", items::keep(id, What::View(view), when));
+    call.execute(Context::user(call.workspace(), user), keep).await?;
     Ok(answer)
-}
-
-/// Builds the command that stores a view.
-pub(super) fn store_command(id: &str, view: View, when: PutCondition) -> Command {
-    let item = ItemRow { what: Some(What::View(view)), ..ItemRow::default() };
-    Command::system("", Operation::Keep { id: id.to_owned(), item, when })
 }
 
 /// Finds an open view by its id.

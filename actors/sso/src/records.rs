@@ -1,7 +1,7 @@
 //! Typed records, stored as the JSON of `Credential` items.
 
+use actors_api::items;
 use actors_context::Context;
-use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_model::login::refusal;
 use actors_store::LogId;
@@ -94,23 +94,14 @@ impl<'a, T: Serialize + DeserializeOwned> Records<'a, T> {
 
     /// Removes a record. Of concurrent calls, exactly one returns true.
     pub(crate) async fn remove(&self, name: &str) -> Result<bool, Refusal> {
-        match self.execute(Operation::Drop { kind: ItemKind::Credential, id: self.id(name) }).await {
-            Err(Refusal::Named("item_not_found")) => Ok(false),
-            removed => removed.map(|()| true),
-        }
+        items::remove(self.context, &self.log, ItemKind::Credential, self.id(name)).await
     }
 
     async fn keep(&self, name: &str, record: &T, when: PutCondition) -> Result<(), Refusal> {
         let data =
             serde_json::to_string(record).expect("a record has only text keys, so it converts to JSON");
         let credential = Credential { data, note: self.person.clone(), ..Credential::default() };
-        let item = ItemRow { what: Some(What::Credential(credential)), ..ItemRow::default() };
-        self.execute(Operation::Keep { id: self.id(name), item, when }).await
-    }
-
-    fn execute(&self, operation: Operation) -> futures::future::BoxFuture<'a, Result<(), Refusal>> {
-        let (context, log, command) = (self.context, self.log.clone(), Command::system("", operation));
-        Box::pin(async move { context.execute(log, command).await.map(drop) })
+        items::put(self.context, &self.log, &self.id(name), What::Credential(credential), when).await
     }
 }
 

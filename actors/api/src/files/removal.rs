@@ -1,5 +1,6 @@
 //! Deletes files and revokes their public links, for the Web API and for commands. The caller checks the access.
 
+use crate::items;
 use actors_context::Context;
 use actors_files::upload::FileUploadError;
 use actors_files::{BlobNames, access, content};
@@ -10,7 +11,7 @@ use actors_slack::failure::Failure;
 use proto::id::{ConversationId, FileId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
-use proto::v1::{ItemKind, ItemRow, KeptFile};
+use proto::v1::{ItemKind, KeptFile};
 
 const NOT_FOUND: Refusal = Refusal::Named("file_not_found");
 
@@ -26,13 +27,8 @@ pub async fn delete(
     store.record_deletion(&names).await?;
     for channel in channels {
         for share in access::sharing_messages(context, workspace, channel, id).await? {
-            let drop = Operation::Drop { kind: ItemKind::SharedFile, id: share_id(id.as_str(), share.us) };
-            match context.execute(Context::conversation(workspace, channel), Command::system("", drop)).await
-            {
-                // The message was deleted in the meantime.
-                Err(Refusal::Named("item_not_found")) => {}
-                done => _ = done?,
-            }
+            let log = Context::conversation(workspace, channel);
+            items::remove(context, &log, ItemKind::SharedFile, share_id(id.as_str(), share.us)).await?;
         }
     }
     as_owner(context, workspace, id, Operation::Drop { kind: ItemKind::File, id: id.to_string() }).await?;
@@ -45,15 +41,8 @@ pub async fn delete(
 pub async fn unpublish(context: &Context, workspace: &WorkspaceId, id: &FileId) -> Result<(), Refusal> {
     let stored =
         access::stored_metadata(context, workspace, id).await.map_err(actors_model::login::refusal)?;
-    let what = Some(What::KeptFile(KeptFile { public: String::new(), ..stored.ok_or(NOT_FOUND)? }));
-    let item = ItemRow { what, ..ItemRow::default() };
-    as_owner(
-        context,
-        workspace,
-        id,
-        Operation::Keep { id: id.to_string(), item, when: PutCondition::Present },
-    )
-    .await
+    let what = What::KeptFile(KeptFile { public: String::new(), ..stored.ok_or(NOT_FOUND)? });
+    as_owner(context, workspace, id, items::keep(id.as_str(), what, PutCondition::Present)).await
 }
 
 /// Changes a file's item in its owner's name, because the log takes changes of access from no one else.

@@ -6,11 +6,10 @@ use super::schema::Kind;
 use super::{Change, Tenant, items, text};
 use crate::people;
 use crate::records::Records;
-use actors_api::items::ITEMS_MAX;
+use actors_api::items::{self, ITEMS_MAX};
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_edge::edge_cache;
-use actors_model::command::{Command, Operation};
 use actors_model::item_table::{ITEM_ID_BYTES_MAX, PutCondition};
 use actors_model::names;
 use futures::future::BoxFuture;
@@ -203,10 +202,8 @@ async fn save(
 }
 
 async fn store(tenant: Tenant<'_>, id: &str, group: Usergroup) -> Result<(), Error> {
-    let item = ItemRow { what: Some(What::Usergroup(group)), ..ItemRow::default() };
-    let keep = Command::system("", Operation::Keep { id: id.to_owned(), item, when: PutCondition::Either });
-    Box::pin(tenant.context.execute(Context::workspace(tenant.workspace), keep)).await?;
-    Ok(())
+    let log = Context::workspace(tenant.workspace);
+    Ok(items::put(tenant.context, &log, id, What::Usergroup(group), PutCondition::Either).await?)
 }
 
 /// Runs one change of the workspace's groups at a time, on all nodes. A group is stored as a whole, and directories
