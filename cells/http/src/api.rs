@@ -3,7 +3,7 @@
 use crate::request_body::RequestBody;
 use crate::route::Route;
 use crate::upgrade::bearer;
-use crate::{Closing, Gateway, HttpResponse, count_refusal, full_body, multipart, page, uploads};
+use crate::{Gateway, HttpResponse, ResponseExt, count_refusal, full_body, multipart, page, uploads};
 use actors::dispatch;
 use actors::node::trace::TraceParent;
 use actors_api::{args, webhook};
@@ -196,7 +196,7 @@ async fn arguments(
             Ok(())
         }
     };
-    many(query.map_or(0, separators))?;
+    many(separators_in(query.unwrap_or_default().as_bytes()))?;
     let is_payload = expected == BodyKind::Payload;
     let is_json_payload = is_payload && args::is_json(&body);
     let mut fields = Vec::new();
@@ -212,10 +212,6 @@ async fn arguments(
     let args = parse(kind, query, &body, &fields).map_err(RequestRefusal::named)?;
     many(args.len())?;
     Ok(args)
-}
-
-fn separators(text: &str) -> usize {
-    separators_in(text.as_bytes())
 }
 
 /// Estimates a form's argument count before any memory is allocated for the arguments.

@@ -5,7 +5,7 @@
 
 use crate::route::Route;
 use crate::web::cookie::Site;
-use crate::{Gateway, HttpResponse, full_body};
+use crate::{Gateway, HttpResponse, ResponseExt, full_body};
 use hyper::{
     Response, StatusCode,
     header::{self, HeaderMap, HeaderValue},
@@ -47,8 +47,7 @@ pub(super) fn allowed_origin(
 
 /// Answers a browser's preflight request.
 pub(super) fn preflight() -> HttpResponse {
-    let mut response = Response::new(full_body(""));
-    *response.status_mut() = StatusCode::NO_CONTENT;
+    let mut response = Response::new(full_body("")).with_status(StatusCode::NO_CONTENT);
     let headers = response.headers_mut();
     headers.insert(header::ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static("GET, HEAD, POST, PUT"));
     headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, HeaderValue::from_static(REQUEST_HEADERS));

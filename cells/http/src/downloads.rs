@@ -3,7 +3,7 @@
 use crate::route::Route;
 use crate::upgrade::bearer;
 use crate::web::cookie::Site;
-use crate::{Closing, Gateway, HttpResponse, count_refusal, page};
+use crate::{Gateway, HttpResponse, ResponseExt, count_refusal, page};
 use actors_files::download::Download;
 use actors_files::photos;
 use actors_slack::failure::Failure;
@@ -48,16 +48,17 @@ pub(super) async fn download<B>(gateway: &Gateway, route: Route<'_>, request: &R
             return page::refusal(StatusCode::SERVICE_UNAVAILABLE, "service_unavailable", Some(1));
         }
     };
-    match file.signed_url(gateway.0.host.now_us()).filter(|_| may_redirect(route, request.headers())) {
-        Some(url) => redirect(url),
-        None => {
-            let mut answer = respond(route, request.method(), request.headers(), &file, permit).await;
-            if matches!(route, Route::WebFile(_)) {
-                let scope = HeaderValue::from_static(Site::of(gateway).embedding_scope());
-                answer.headers_mut().insert("cross-origin-resource-policy", scope);
-            }
-            answer
+    if let Some(url) =
+        file.signed_url(gateway.0.host.now_us()).filter(|_| may_redirect(route, request.headers()))
+    {
+        return redirect(url);
+    }
+    let answer = respond(route, request.method(), request.headers(), &file, permit).await;
+    match route {
+        Route::WebFile(_) => {
+            answer.with_header("cross-origin-resource-policy", Site::of(gateway).embedding_scope())
         }
+        _ => answer,
     }
 }
 
@@ -69,11 +70,9 @@ fn may_redirect(route: Route<'_>, headers: &HeaderMap) -> bool {
 }
 
 fn redirect(url: String) -> HttpResponse {
-    let mut answer = Response::new(crate::full_body(""));
-    *answer.status_mut() = StatusCode::FOUND;
+    let mut answer = Response::new(crate::full_body("")).with_status(StatusCode::FOUND);
     set(answer.headers_mut(), header::LOCATION, url);
-    answer.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("private, no-store"));
-    answer
+    answer.with_header(header::CACHE_CONTROL, "private, no-store")
 }
 
 /// Sends the content of an open file.
@@ -107,8 +106,7 @@ async fn respond(
             Err(failure) => return refusal(&failure),
         }
     };
-    let mut answer = Response::new(response_body);
-    *answer.status_mut() = status;
+    let mut answer = Response::new(response_body).with_status(status);
     let headers = answer.headers_mut();
     set(headers, header::CONTENT_LENGTH, (range.end - range.start).to_string());
     if status == StatusCode::PARTIAL_CONTENT {
@@ -189,10 +187,9 @@ fn refusal(failure: &Failure) -> HttpResponse {
         "file_not_found" => StatusCode::NOT_FOUND,
         _ => StatusCode::SERVICE_UNAVAILABLE,
     };
-    let mut answer = page::refusal(status, &failure.code, None);
+    let answer = page::refusal(status, &failure.code, None);
     if status == StatusCode::UNAUTHORIZED {
-        answer.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
-        return answer.closing();
+        return answer.with_header(header::WWW_AUTHENTICATE, "Bearer").closing();
     }
     answer
 }

@@ -18,7 +18,7 @@ use crate::proxy::{self, Policy, SendError, SendResult};
 use crate::request_body::RequestBody;
 use crate::route::Route;
 use crate::web::cookie::Site;
-use crate::{Closing, Gateway, HttpResponse, count_refusal, http, page};
+use crate::{Gateway, HttpResponse, ResponseExt, count_refusal, http, page};
 use actors_channel::home::Standing;
 use actors_context::Context;
 use actors_slack::failure::Failure;
@@ -271,12 +271,12 @@ impl Forwarder<'_> {
             Some(workspace) => self.context.router.require_home(workspace).await.is_ok(),
             None => true,
         };
-        let mut response = match may_serve {
+        let response = match may_serve {
             true => local(Request::from_parts(head, body.for_attempt())).await,
             false => failure(&head, SendError::NotApplied),
         };
         if SendError::reported_by(&response).is_some() && self.has_left(workspace).await {
-            response.headers_mut().insert(MOVED, HeaderValue::from_static("1"));
+            return response.with_header(MOVED, "1");
         }
         response
     }
@@ -336,9 +336,7 @@ impl Policy for ToHome<'_, '_> {
 }
 
 fn misdirected() -> HttpResponse {
-    let mut response = page::refusal(StatusCode::MISDIRECTED_REQUEST, "service_unavailable", None);
-    response.headers_mut().insert(MOVED, HeaderValue::from_static("1"));
-    response
+    page::refusal(StatusCode::MISDIRECTED_REQUEST, "service_unavailable", None).with_header(MOVED, "1")
 }
 
 /// Replaces a header, including any that the client has sent.

@@ -8,13 +8,13 @@ use crate::route::Route;
 use crate::timer::HeaderTimer;
 use crate::write_timeout::WriteTimeout;
 use crate::{
-    Closing, Gateway, HttpResponse, Phase, admission, api, cors, count_refusal, downloads, oauth, page,
+    Gateway, HttpResponse, Phase, ResponseExt, admission, api, cors, count_refusal, downloads, oauth, page,
     upgrade, uploads, web,
 };
 use hyper::{
     Method, Request, StatusCode,
     body::Incoming,
-    header::{self, HeaderName, HeaderValue},
+    header::{HeaderName, HeaderValue},
     server::conn::http1::{Builder, Connection},
     service::Service,
 };
@@ -244,24 +244,15 @@ async fn serve_route(
     if crate::scim::path(request.uri().path()).is_some() {
         return Box::pin(crate::scim::serve(gateway, request)).await;
     }
-    let (method, posted) = (request.method().clone(), request.method() == Method::POST);
-    let allowed = match route {
-        Route::Api(_) | Route::Authorize | Route::Unsubscribe(_) => method == Method::GET || posted,
-        Route::Webhook(_) | Route::Respond(_) | Route::Web(_) => posted,
-        Route::Rtm(_) | Route::App(_) | Route::Connect => method == Method::GET,
-        Route::Upload(_) => posted || method == Method::PUT,
-        _ => method == Method::GET || method == Method::HEAD,
+    let (methods, allowed): (&[&str], _) = match route {
+        Route::Api(_) | Route::Authorize | Route::Unsubscribe(_) => (&["GET", "POST"], "GET, POST"),
+        Route::Webhook(_) | Route::Respond(_) | Route::Web(_) => (&["POST"], "POST"),
+        Route::Rtm(_) | Route::App(_) | Route::Connect => (&["GET"], "GET"),
+        Route::Upload(_) => (&["POST", "PUT"], "POST, PUT"),
+        _ => (&["GET", "HEAD"], "GET"),
     };
-    if !allowed {
-        let mut answer = page::refusal(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", None);
-        let allow = match route {
-            Route::Api(_) | Route::Authorize | Route::Unsubscribe(_) => "GET, POST",
-            Route::Webhook(_) | Route::Respond(_) | Route::Web(_) => "POST",
-            Route::Upload(_) => "POST, PUT",
-            _ => "GET",
-        };
-        answer.headers_mut().insert(header::ALLOW, HeaderValue::from_static(allow));
-        return answer;
+    if !methods.contains(&request.method().as_str()) {
+        return page::wrong_method(allowed);
     }
     match route {
         Route::Api(method) => Box::pin(api::call(gateway, method, request, id)).await,

@@ -47,7 +47,8 @@ use cluster::host::{Entropy, Host};
 use config::Config;
 use futures::stream::BoxStream;
 use http_body_util::{Either, Full, StreamBody};
-use hyper::body::Frame;
+use hyper::header::{CONNECTION, HeaderValue, IntoHeaderName};
+use hyper::{StatusCode, body::Frame};
 use movable_stream::MovableStream;
 use socket::SocketLimits;
 use std::{
@@ -278,15 +279,23 @@ fn full_body(bytes: impl Into<Bytes>) -> ResponseBody {
     Either::Left(Full::new(bytes.into()))
 }
 
-/// Marks a response as the last one on its connection.
-trait Closing {
-    fn closing(self) -> Self;
+/// Changes to a response that can be chained.
+trait ResponseExt: Sized {
+    fn with_status(self, status: StatusCode) -> Self;
+    fn with_header(self, name: impl IntoHeaderName, value: &'static str) -> Self;
+    /// Marks the response as the last one on its connection.
+    fn closing(self) -> Self {
+        self.with_header(CONNECTION, "close")
+    }
 }
 
-impl Closing for HttpResponse {
-    fn closing(mut self) -> Self {
-        let close = hyper::header::HeaderValue::from_static("close");
-        self.headers_mut().insert(hyper::header::CONNECTION, close);
+impl ResponseExt for HttpResponse {
+    fn with_status(mut self, status: StatusCode) -> Self {
+        *self.status_mut() = status;
+        self
+    }
+    fn with_header(mut self, name: impl IntoHeaderName, value: &'static str) -> Self {
+        self.headers_mut().insert(name, HeaderValue::from_static(value));
         self
     }
 }

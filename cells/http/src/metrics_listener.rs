@@ -4,7 +4,7 @@ use crate::route::Route;
 use crate::{ACCEPT_BACKOFF, HttpResponse, Metrics, page};
 use cluster::host::Host;
 use futures::future::{BoxFuture, FutureExt};
-use hyper::{Method, Request, StatusCode, body::Incoming, header, server::conn::http1, service::service_fn};
+use hyper::{Method, Request, StatusCode, body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
 use std::{convert::Infallible, sync::Arc, time::Duration};
 use tokio::net::{TcpListener, TcpStream};
@@ -60,9 +60,7 @@ async fn respond(
         return Ok(page::refusal(StatusCode::NOT_FOUND, "not_found", None));
     }
     if ![Method::GET, Method::HEAD].contains(request.method()) {
-        let mut answer = page::refusal(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", None);
-        answer.headers_mut().insert(header::ALLOW, header::HeaderValue::from_static("GET"));
-        return Ok(answer);
+        return Ok(page::wrong_method("GET"));
     }
     Ok(match host.blocking(move || metrics()).await {
         Some(text) => page::answer(StatusCode::OK, page::METRICS_TYPE, text),

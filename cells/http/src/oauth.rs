@@ -2,7 +2,7 @@
 
 use crate::request_body::RequestBody;
 use crate::web::cookie::Site;
-use crate::{Gateway, HttpResponse, api, page};
+use crate::{Gateway, HttpResponse, ResponseExt, api, page};
 use actors_access::session_key::{SessionKey, TOKEN_PREFIX};
 use actors_accounts::sessions;
 use actors_api::account;
@@ -66,9 +66,8 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<RequestBody>) 
         if !is_answer || why.error() != "internal_error" {
             return why.finish(error_page(why.error()));
         }
-        let mut answer = page::html("Approval not confirmed", &format!("<p>{UNCONFIRMED}</p>"));
-        *answer.status_mut() = StatusCode::INTERNAL_SERVER_ERROR;
-        why.finish(answer)
+        let answer = page::html("Approval not confirmed", &format!("<p>{UNCONFIRMED}</p>"));
+        why.finish(answer.with_status(StatusCode::INTERNAL_SERVER_ERROR))
     })
 }
 
@@ -126,8 +125,7 @@ fn redirect(url: &str) -> HttpResponse {
     let Ok(location) = HeaderValue::try_from(url) else { return error_page("bad_redirect_uri") };
     let mut answer = page::answer(StatusCode::FOUND, "text/plain; charset=utf-8", "");
     answer.headers_mut().insert(header::LOCATION, location);
-    answer.headers_mut().insert(header::REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
-    answer
+    answer.with_header(header::REFERRER_POLICY, "no-referrer")
 }
 
 /// Builds the error page for an invalid authorization request, which the app's developer must fix.
@@ -139,9 +137,7 @@ fn error_page(code: &str) -> HttpResponse {
         _ => "The request is malformed or cannot be processed right now.",
     };
     let text = format!("<p>{text} No access was granted (<code>{}</code>).</p>", page::escaped(code));
-    let mut answer = page::html("Invalid authorization request", &text);
-    *answer.status_mut() = StatusCode::BAD_REQUEST;
-    answer
+    page::html("Invalid authorization request", &text).with_status(StatusCode::BAD_REQUEST)
 }
 
 /// Explains to the user why their approval failed.
@@ -187,8 +183,6 @@ fn consent_page(question: &AuthorizationRequest, alert: &str, account: &str) -> 
         part("Permissions to act on your behalf:", &question.user_scopes),
         page::escaped(&question.redirect_url),
     );
-    let mut page = page::html(&format!("Allow {name}?"), &text);
     // Under `no-referrer`, a browser would post the form with `Origin: null`.
-    page.headers_mut().insert(header::REFERRER_POLICY, HeaderValue::from_static("same-origin"));
-    page
+    page::html(&format!("Allow {name}?"), &text).with_header(header::REFERRER_POLICY, "same-origin")
 }

@@ -1,6 +1,6 @@
 //! The gateway's own pages, for users, health probes and Prometheus.
 
-use crate::{Gateway, HttpResponse, Phase, full_body};
+use crate::{Gateway, HttpResponse, Phase, ResponseExt, full_body};
 use bytes::Bytes;
 use hyper::{Response, StatusCode, header};
 
@@ -11,11 +11,10 @@ pub(super) const METRICS_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8"
 
 /// Builds a response with a body.
 pub(super) fn answer(status: StatusCode, kind: &'static str, body: impl Into<Bytes>) -> HttpResponse {
-    let mut answer = Response::new(full_body(body));
-    *answer.status_mut() = status;
-    answer.headers_mut().insert(header::CONTENT_TYPE, header::HeaderValue::from_static(kind));
-    answer.headers_mut().insert(header::X_CONTENT_TYPE_OPTIONS, header::HeaderValue::from_static("nosniff"));
-    answer
+    Response::new(full_body(body))
+        .with_status(status)
+        .with_header(header::CONTENT_TYPE, kind)
+        .with_header(header::X_CONTENT_TYPE_OPTIONS, "nosniff")
 }
 
 /// Builds a JSON response.
@@ -32,6 +31,11 @@ pub fn refusal(status: StatusCode, error: &str, retry_after_s: Option<u32>) -> H
     answer
 }
 
+/// Refuses a request whose method is not among the `allowed` ones.
+pub(super) fn wrong_method(allowed: &'static str) -> HttpResponse {
+    refusal(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", None).with_header(header::ALLOW, allowed)
+}
+
 /// Builds a page of text and forms. `title` and `text` are HTML: see [`escaped`].
 pub(super) fn html(title: &str, text: &str) -> HttpResponse {
     let body = format!(
@@ -40,12 +44,10 @@ pub(super) fn html(title: &str, text: &str) -> HttpResponse {
          <style>body{{font:16px/1.5 sans-serif;margin:10vh auto;max-width:40em;padding:0 1em}}</style>\
          <h1>{title}</h1>{text}</html>\n"
     );
-    let mut page = answer(StatusCode::OK, "text/html; charset=utf-8", body);
-    let headers = page.headers_mut();
-    headers.insert(header::CONTENT_SECURITY_POLICY, header::HeaderValue::from_static(POLICY));
-    headers.insert(header::REFERRER_POLICY, header::HeaderValue::from_static("no-referrer"));
-    headers.insert(header::CACHE_CONTROL, header::HeaderValue::from_static("no-store"));
-    page
+    answer(StatusCode::OK, "text/html; charset=utf-8", body)
+        .with_header(header::CONTENT_SECURITY_POLICY, POLICY)
+        .with_header(header::REFERRER_POLICY, "no-referrer")
+        .with_header(header::CACHE_CONTROL, "no-store")
 }
 
 /// Escapes text for use in HTML, including attribute values.

@@ -2,7 +2,7 @@
 //! only shows a button, because mail scanners follow links.
 
 use crate::request_body::RequestBody;
-use crate::{Gateway, HttpResponse, api, page};
+use crate::{Gateway, HttpResponse, ResponseExt, api, page};
 use actors_notifications::unsubscribe;
 use hyper::{Method, Request, StatusCode};
 
@@ -30,17 +30,13 @@ pub(super) async fn serve(gateway: &Gateway, link: &str, request: Request<Reques
             Ok(()) if is_confirmed => page::html("You are unsubscribed", DONE),
             Ok(()) => page::html("Unsubscribe from emails?", QUESTION),
             Err(refusal) if refusal == unsubscribe::INVALID_LINK => {
-                failure(StatusCode::NOT_FOUND, "This link is not valid", INVALID)
+                page::html("This link is not valid", INVALID).with_status(StatusCode::NOT_FOUND)
             }
-            Err(_) => failure(StatusCode::SERVICE_UNAVAILABLE, UNCONFIRMED, UNAVAILABLE),
+            Err(_) => page::html(UNCONFIRMED, UNAVAILABLE).with_status(StatusCode::SERVICE_UNAVAILABLE),
         }
     });
     let answer = Box::pin(answer).await;
-    answer.unwrap_or_else(|why| why.finish(failure(StatusCode::BAD_REQUEST, UNCONFIRMED, UNAVAILABLE)))
-}
-
-fn failure(status: StatusCode, title: &str, text: &str) -> HttpResponse {
-    let mut answer = page::html(title, text);
-    *answer.status_mut() = status;
-    answer
+    answer.unwrap_or_else(|why| {
+        why.finish(page::html(UNCONFIRMED, UNAVAILABLE).with_status(StatusCode::BAD_REQUEST))
+    })
 }

@@ -6,7 +6,7 @@ use crate::http::HttpConnection;
 use crate::movable_stream::MovableStream;
 use crate::route::Route;
 use crate::socket::Socket;
-use crate::{Gateway, HttpResponse, Phase, count_refusal, full_body, page};
+use crate::{Gateway, HttpResponse, Phase, ResponseExt, count_refusal, full_body, page};
 use actors_access::auth;
 use actors_apps::socket_mode;
 use actors_model::login::Login;
@@ -85,11 +85,9 @@ async fn negotiate<B>(
 ) -> Result<(PendingUpgrade, HttpResponse), Box<HttpResponse>> {
     let mut answer: HttpResponse =
         create_response_with_body(request, || full_body(Bytes::new())).map_err(|error| {
-            let mut answer = page::refusal(StatusCode::UPGRADE_REQUIRED, &error.to_string(), None);
-            let headers = answer.headers_mut();
-            headers.insert(header::UPGRADE, header::HeaderValue::from_static("websocket"));
-            headers.insert(header::SEC_WEBSOCKET_VERSION, header::HeaderValue::from_static("13"));
-            Box::new(answer)
+            let answer = page::refusal(StatusCode::UPGRADE_REQUIRED, &error.to_string(), None)
+                .with_header(header::UPGRADE, "websocket");
+            Box::new(answer.with_header(header::SEC_WEBSOCKET_VERSION, "13"))
         })?;
     let node = gateway.node().filter(|_| gateway.phase() == Phase::Ready).ok_or_else(unavailable)?;
     if node.gateway.relocations().refuses_clients(node.context.host.monotonic()) {

@@ -3,7 +3,7 @@
 
 use crate::api::RequestRefusal;
 use crate::request_body::RequestBody;
-use crate::{Closing, Gateway, HttpResponse, count_refusal, multipart, page};
+use crate::{Gateway, HttpResponse, ResponseExt, count_refusal, multipart, page};
 use actors_api::args;
 use actors_context::Context as Actors;
 use actors_files::blobs::BlobError;

@@ -1,7 +1,7 @@
 //! Serves the web client's files from the bundle in the binary, compressed and with validators for caches.
 
 use super::cookie::Site;
-use crate::{Gateway, HttpResponse, page};
+use crate::{Gateway, HttpResponse, ResponseExt, page};
 use bytes::Bytes;
 use cluster::host::Host;
 use flate2::{Compression, write::GzEncoder};
@@ -106,24 +106,18 @@ pub(crate) async fn serve(gateway: &Gateway, name: &str, request: &HeaderMap) ->
     let mut answer = if list(request, header::IF_NONE_MATCH).any(is_known) {
         page::answer(StatusCode::NOT_MODIFIED, kind, "")
     } else if list(request, header::ACCEPT_ENCODING).any(allows_gzip) {
-        let mut answer = page::answer(StatusCode::OK, kind, asset.gzip.clone());
-        answer.headers_mut().insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-        answer
+        page::answer(StatusCode::OK, kind, asset.gzip.clone()).with_header(header::CONTENT_ENCODING, "gzip")
     } else {
         page::answer(StatusCode::OK, kind, asset.plain.clone())
     };
     let headers = answer.headers_mut();
     headers.extend(HeaderValue::try_from(&asset.etag).ok().map(|etag| (header::ETAG, etag)));
     headers.insert(header::CONTENT_SECURITY_POLICY, policy(&Site::of(gateway)));
-    for (name, value) in [
-        (header::CACHE_CONTROL, "no-cache"),
-        (header::VARY, "accept-encoding"),
-        // The address of a page may contain a sign-in link's secret.
-        (header::REFERRER_POLICY, "same-origin"),
-    ] {
-        headers.insert(name, HeaderValue::from_static(value));
-    }
     answer
+        .with_header(header::CACHE_CONTROL, "no-cache")
+        .with_header(header::VARY, "accept-encoding")
+        // The address of a page may contain a sign-in link's secret.
+        .with_header(header::REFERRER_POLICY, "same-origin")
 }
 
 /// Returns the elements of a header that holds a comma-separated list.

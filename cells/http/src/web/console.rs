@@ -1,13 +1,13 @@
 //! The HTTP side of the operator console: the origin check, the cookie and the limits. A [`Console`] does the rest.
 
-use super::cookie::Site;
+use super::cookie::{Site, cookies};
 use crate::request_body::RequestBody;
-use crate::{Gateway, HttpResponse, api, page};
+use crate::{Gateway, HttpResponse, ResponseExt, api, page};
 use cookie::{Cookie, SameSite, time};
 use futures::future::BoxFuture;
 use hyper::{
     Request, StatusCode,
-    header::{self, HeaderMap, HeaderValue},
+    header::{self, HeaderValue},
 };
 use serde_json::{Value, json};
 use std::{net::IpAddr, sync::Arc, time::Duration};
@@ -74,7 +74,8 @@ pub(super) async fn call(
         return refusal(StatusCode::SERVICE_UNAVAILABLE, "service_unavailable", why);
     };
     let name = if site.is_secure { SECURE_COOKIE } else { COOKIE };
-    let key = cookie_value(request.headers(), name).unwrap_or_default();
+    let cookie = cookies(request.headers()).find(|cookie| cookie.name() == name);
+    let key = cookie.map(|cookie| cookie.value().to_owned()).unwrap_or_default();
     let invalid = || refusal(StatusCode::BAD_REQUEST, "invalid_body", "the body must be a small JSON object");
     let body = match api::read(gateway, request.into_body()).await {
         Ok(body) => body,
@@ -99,12 +100,6 @@ pub(super) async fn call(
     }
 }
 
-fn cookie_value(headers: &HeaderMap, name: &str) -> Option<String> {
-    let lines = headers.get_all(header::COOKIE).iter().map(|line| String::from_utf8_lossy(line.as_bytes()));
-    let mut cookies = lines.flat_map(Cookie::split_parse).flatten();
-    Some(cookies.find(|cookie| cookie.name() == name)?.value().to_owned())
-}
-
 fn refusal(status: StatusCode, code: &'static str, why: &str) -> HttpResponse {
     let outcome = if matches!(code, "bad_origin" | "not_signed_in") { code } else { "refused" };
     answer(status, outcome, &json!({ "ok": false, "kind": code, "error": why }))
@@ -112,7 +107,5 @@ fn refusal(status: StatusCode, code: &'static str, why: &str) -> HttpResponse {
 
 fn answer(status: StatusCode, outcome: &'static str, body: &Value) -> HttpResponse {
     metrics::counter!("waggle_console_requests_total", "outcome" => outcome).increment(1);
-    let mut answer = page::json(status, body);
-    answer.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    answer
+    page::json(status, body).with_header(header::CACHE_CONTROL, "no-store")
 }

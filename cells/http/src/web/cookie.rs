@@ -21,6 +21,12 @@ pub(crate) fn wanted_workspace(headers: &HeaderMap) -> &str {
     headers.get("waggle-workspace").and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
+/// Returns a request's cookies. Another program on the same host may have set one that is not ASCII.
+pub(super) fn cookies(headers: &HeaderMap) -> impl Iterator<Item = Cookie<'_>> {
+    let lines = headers.get_all(header::COOKIE).iter().map(|line| String::from_utf8_lossy(line.as_bytes()));
+    lines.flat_map(Cookie::split_parse).flatten()
+}
+
 /// The address under which browsers know this server.
 pub(crate) struct Site {
     /// The origin of `actors.public_url`.
@@ -126,9 +132,6 @@ impl Site {
 
     /// Returns each key with the workspace in its cookie's name. The main cookie has none, and comes first.
     pub(super) fn session_cookies(&self, headers: &HeaderMap) -> Vec<(String, SessionKey)> {
-        // Another program on the same host may have set a cookie that is not ASCII.
-        let lines =
-            headers.get_all(header::COOKIE).iter().map(|line| String::from_utf8_lossy(line.as_bytes()));
         let read = |cookie: Cookie<'_>| {
             let workspace = match cookie.name().strip_prefix(self.cookie_name())? {
                 "" => String::new(),
@@ -136,8 +139,7 @@ impl Site {
             };
             Some((workspace, SessionKey::from_cookie(cookie.value())?))
         };
-        let mut cookies: Vec<_> =
-            lines.flat_map(Cookie::split_parse).flatten().filter_map(read).take(WORKSPACES_MAX).collect();
+        let mut cookies: Vec<_> = cookies(headers).filter_map(read).take(WORKSPACES_MAX).collect();
         cookies.sort_by_key(|(workspace, _)| !workspace.is_empty());
         cookies
     }
