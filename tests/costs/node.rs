@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tempfile::TempDir;
+use tests::harness::{metrics, poll, step};
 
 /// Nothing is pinged or unloaded during the test. The store has no cache, which would count as the sessions' memory.
 const SETTINGS: [&str; 9] = [
@@ -163,20 +164,14 @@ impl CountedNode {
 
     /// Returns the sum of a metric's series that have this label value.
     pub fn metric(&self, name: &str, label: &str) -> f64 {
-        let page = self.setup.1.render();
-        let series = page.lines().filter(|line| line.starts_with(name) && line.contains(label));
-        series.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum()
+        metrics::sum(&self.setup.1.render(), name, &[label]).unwrap_or(0.0)
     }
 
     /// Waits until that sum has reached a value.
     pub fn until_metric(&self, name: &str, label: &str, value: f64) -> Result<()> {
-        let host = self.machine.host();
-        let deadline = host.monotonic() + STOP_TIMEOUT;
-        while self.metric(name, label) < value {
-            ensure!(host.monotonic() < deadline, "{name} of {label} has not reached {value}");
-            self.machine.block_on(async { host.sleep(POLL_INTERVAL).await });
-        }
-        Ok(())
+        let what = format!("{name} of {label} to reach {value}");
+        let has_reached = async || Ok(self.metric(name, label) >= value);
+        self.machine.block_on(step(&what, poll(&what, std::iter::repeat(POLL_INTERVAL), has_reached)))?
     }
 
     /// Returns how often tasks are woken while nothing happens.

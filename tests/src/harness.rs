@@ -2,38 +2,39 @@
 //! clients for them. Processes are killed only by the pid they were started with.
 
 pub mod cassandra;
+pub mod commands;
 pub mod fault_proxy;
 pub mod http;
 pub mod lan;
+pub mod metrics;
 pub mod port;
 pub mod scratch;
+pub mod up;
+pub mod values;
+mod wait;
+pub mod workspace;
 
 use anyhow::{Context, Result, anyhow, bail};
 pub use http::HttpReply;
 pub use scratch::ScratchDir;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::future::Future;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
+pub use wait::{Checked, STEP_MAX, eventually, poll, sleep, step};
 
-/// A test step that takes longer than this counts as hung. The test then fails and names the step.
-pub const STEP_MAX: Duration = Duration::from_secs(60);
-/// How often a condition is polled, such as a process having exited.
+/// How often a process is checked for having stopped.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The number of bytes from the end of a dead process's log that a failure shows.
 const LOG_TAIL_BYTES: usize = 4096;
 
 /// Runs one test step, and fails if it takes longer than [`STEP_MAX`].
 // Tests watch real processes on the real clock, which is used only to detect hangs.
-#[allow(clippy::disallowed_methods)]
-pub async fn step<T>(what: &str, work: impl Future<Output = T>) -> Result<T> {
-    tokio::time::timeout(STEP_MAX, work).await.map_err(|_| anyhow!("hung for {STEP_MAX:?}: {what}"))
-}
 
 /// Returns the path of a workspace binary built by `cargo build`, next to the running test's folder.
 pub fn binary(name: &str) -> Result<PathBuf> {
@@ -99,17 +100,58 @@ pub struct ServeOptions {
     pub program: Option<PathBuf>,
 }
 
+impl ServeOptions {
+    /// Runs a cluster of this many nodes.
+    pub fn up(self, nodes: usize) -> Self {
+        Self { launch: LaunchMode::Up(nodes), ..self }
+    }
+
+    /// Runs this many cells of this many nodes each.
+    pub fn cells(self, cells: usize, nodes: usize) -> Self {
+        self.up(nodes).args(&["--cells", &cells.to_string()])
+    }
+
+    /// Uses an existing data directory.
+    pub fn on(self, data: Arc<ScratchDir>) -> Self {
+        Self { data: Some(data), ..self }
+    }
+
+    /// Adds arguments.
+    pub fn args(mut self, args: &[&str]) -> Self {
+        self.args.extend(args.iter().map(|arg| (*arg).to_owned()));
+        self
+    }
+
+    /// Adds `SECTION.KEY=VALUE` settings.
+    pub fn set(self, settings: &[&str]) -> Self {
+        settings.iter().fold(self, |options, setting| options.args(&["--set", setting]))
+    }
+
+    /// Adds environment variables.
+    pub fn env(mut self, env: &[(&str, &str)]) -> Self {
+        self.env.extend(env.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
+        self
+    }
+
+    /// Makes the other nodes reach this one through a proxy.
+    pub fn behind(self, proxy: &fault_proxy::FaultProxy) -> Self {
+        self.set(&[&format!("cluster.advertise={}", proxy.address())])
+    }
+}
+
 /// A process that is not ready yet. Dropping it kills the process.
 #[derive(Debug)]
 pub struct StartingNode {
     child: Child,
     lines: Lines<BufReader<ChildStdout>>,
+    started_with: Box<ServeOptions>,
     data: Arc<ScratchDir>,
 }
 
 impl StartingNode {
     /// Spawns a node with these options.
     pub fn spawn(serve: ServeOptions) -> Result<Self> {
+        let started_with = Box::new(serve.clone());
         let data = match serve.data {
             Some(data) => data,
             None => Arc::new(ScratchDir::new()?),
@@ -129,7 +171,7 @@ impl StartingNode {
             .spawn()
             .context("starting waggle serve")?;
         let stdout = child.stdout.take().context("its stdout is piped")?;
-        Ok(Self { child, lines: BufReader::new(stdout).lines(), data })
+        Ok(Self { child, lines: BufReader::new(stdout).lines(), started_with, data })
     }
 
     /// Waits until the node reports that it is ready.
@@ -160,7 +202,7 @@ impl StartingNode {
     }
 
     fn node(self, line: &str) -> Result<Node> {
-        let Self { child, data, .. } = self;
+        let Self { child, data, started_with, .. } = self;
         let ready: Value = serde_json::from_str(line).with_context(|| format!("the ready line: {line}"))?;
         let of = |name: &str| {
             let text = ready[name].as_str().map(str::to_owned);
@@ -168,14 +210,20 @@ impl StartingNode {
         };
         let pid = child.id().context("a running process has a pid")?;
         let (base_url, api_url, operator) = (of("base_url")?, of("api_url")?, of("operator")?);
-        Ok(Node { child, pid, base_url, api_url, operator, ready, data })
+        let (frozen, restarted) = Default::default();
+        Ok(Node { frozen, child, restarted, started_with, pid, base_url, api_url, operator, ready, data })
     }
 }
 
-/// A running node. Dropping it kills the process.
+/// A running node, or a whole cluster behind the load balancer of `waggle up`. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Node {
+    frozen: up::Frozen,
     child: Child,
+    /// The nodes of the cluster that the test has started itself.
+    restarted: BTreeMap<String, Node>,
+    /// The options, which restarts use again.
+    pub started_with: Box<ServeOptions>,
     /// Process id.
     pub pid: u32,
     /// `http://127.0.0.1:PORT/`.
@@ -198,7 +246,13 @@ impl Node {
 
     /// Starts a node with these options and waits until it is ready.
     pub async fn serve(serve: ServeOptions) -> Result<Self> {
-        StartingNode::spawn(serve)?.ready().await
+        Box::pin(StartingNode::spawn(serve)?.ready()).await
+    }
+
+    /// Kills the node and starts a new one on the same data. Existing clients must be pointed at the new URL.
+    pub async fn restart(self) -> Result<Self> {
+        let options = self.started_with.clone();
+        Self::serve(options.on(self.kill().await?)).await
     }
 
     /// Kills the process (`SIGKILL`) and waits for it to exit. The data directory is kept.
@@ -236,18 +290,8 @@ impl Node {
     /// Runs `waggle admin …` against this node and returns its output. On failure, the error contains its stderr and
     /// exit code.
     pub async fn admin(&self, args: &[&str]) -> Result<String> {
-        let run = Command::new(binary("waggle")?)
-            .args(["admin", "--node", &self.operator])
-            .args(args)
-            .stdin(Stdio::null())
-            .kill_on_drop(true)
-            .output();
-        let output = step("waggle admin", run).await?.context("running waggle admin")?;
-        if !output.status.success() {
-            let stderr = String::from_utf8_lossy(&output.stderr);
-            bail!("waggle admin {} exited with {}: {}", args.join(" "), output.status, stderr.trim());
-        }
-        Ok(String::from_utf8(output.stdout).context("the output of waggle admin")?.trim().to_owned())
+        let output = commands::waggle_ok(&[&["admin", "--node", &self.operator], args].concat(), &[]).await;
+        output.map_err(|error| anyhow!("waggle admin {} exited with {error}", args.join(" ")))
     }
 
     /// Calls a method of the Web API with a JSON body.
@@ -266,21 +310,23 @@ impl Node {
 
     /// Sends a GET request for a path on the node.
     pub async fn get(&self, path: &str) -> Result<HttpReply> {
-        http::send("GET", &format!("{}{}", self.base_url, path.trim_start_matches('/')), &[], Vec::new())
-            .await
+        http::get(&format!("{}{}", self.base_url, path.trim_start_matches('/'))).await
+    }
+
+    /// Returns the log of all processes on the data directory.
+    pub fn log(&self) -> String {
+        self.data.log_tail(usize::MAX)
+    }
+
+    /// Waits until the log contains this text.
+    pub async fn until_logged(&self, text: &str) -> Result<()> {
+        eventually(&format!("{text:?} in the log"), async || Ok(self.log().contains(text))).await
     }
 }
 
-/// Polls until the condition holds.
-#[allow(clippy::disallowed_methods)] // As in `step`, the real clock is used only to detect hangs.
+/// [`eventually`] for a synchronous condition.
 pub async fn until(what: &str, holds: impl Fn() -> Result<bool>) -> Result<()> {
-    let poll = async {
-        while !holds()? {
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-        Ok(())
-    };
-    step(what, poll).await?
+    eventually(what, || std::future::ready(holds())).await
 }
 
 /// Waits until these processes have exited and been reaped, so their locks are released.

@@ -1,7 +1,6 @@
 //! Accounts, the web client's routes and TLS, tested on real processes with the requests that a browser sends.
 
 mod assets;
-pub(crate) mod browser;
 mod cluster;
 mod consent;
 mod first_screen;

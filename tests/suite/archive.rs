@@ -8,11 +8,8 @@ mod malformed;
 mod report;
 mod views;
 
-use anyhow::{Context, Result, bail};
+use crate::prelude::*;
 use fixtures::{ArchiveFiles, acme, message};
-use serde_json::{Value, json};
-use std::path::Path;
-use tests::harness::{Node, ServeOptions, step};
 
 /// Imports an archive into a workspace and returns the JSON report. An error carries the output of `waggle admin`.
 async fn import(node: &Node, file: &Path, workspace: &str) -> Result<Value> {
@@ -65,7 +62,7 @@ async fn imported_messages_keep_their_timestamps_and_notify_no_one() -> Result<(
     assert_eq!(parent["reactions"], reaction);
     let general =
         node.ok("conversations.info", &ann, json!({ "channel": "C0GENERAL1" })).await?["channel"].clone();
-    assert_eq!((&general["name"], &general["created"]), (&json!("general"), &json!(1_500_000_000)));
+    assert_fields(&general, json!({ "name": "general", "created": 1_500_000_000 }));
     assert_eq!((&general["topic"]["value"], &general["is_member"]), (&json!("soup"), &json!(true)));
 
     // Users can continue the imported threads.
@@ -133,10 +130,7 @@ async fn a_channel_that_is_used_keeps_its_name_and_its_history() -> Result<()> {
     let node = Node::start().await?;
     let file = node.data.path().join("a.zip");
     acme().write(&file)?;
-    let admin = token(&node, "demo", "admin").await?;
-    let listed = node.ok("conversations.list", &admin, json!({})).await?;
-    let own = listed["channels"].as_array().context("channels")?.iter().find(|own| own["name"] == "general");
-    let own = own.context("general")?["id"].clone();
+    let Author { token: admin, channel: own } = Author::in_general(&node, "admin").await?;
     node.ok("chat.postMessage", &admin, json!({ "channel": own, "text": "we are here" })).await?;
     import(&node, &file, "demo").await?;
     let ann = token(&node, "demo", "ann").await?;
@@ -208,21 +202,16 @@ async fn import_resumes_after_the_node_is_killed() -> Result<()> {
     let boss = token(&node, "acme", "boss").await?;
     let file = node.data.path().join("many.zip");
     write_large_archive(&file)?;
-    let begun = async {
-        let args = json!({ "channel": "C0RANDOM01", "oldest": "1", "limit": 500 });
-        loop {
-            let page = node.api("conversations.history", &boss, args.clone()).await?;
-            if page["has_more"] == true {
-                return anyhow::Ok(());
-            }
-        }
-    };
+    let args = json!({ "channel": "C0RANDOM01", "oldest": "1", "limit": 500 });
+    let has_begun =
+        async || Ok(node.api("conversations.history", &boss, args.clone()).await?["has_more"] == true);
+    let begun = poll("the first messages", std::iter::repeat(Duration::ZERO), has_begun);
     tokio::select! {
         begun = step("the first messages", begun) => begun??,
         came = import(&node, &file, "acme") => bail!("the import finished before the node was killed: {came:?}"),
     }
     let data = node.kill().await?;
-    let node = Node::serve(ServeOptions { data: Some(data), ..ServeOptions::default() }).await?;
+    let node = Node::serve(ServeOptions::default().on(data)).await?;
     let (new, known) = counts(&import(&node, &file, "acme").await?, "messages");
     assert!(new > 0 && known >= 500 && new + known == 4514, "{new} new, {known} known");
     let (new, known) = counts(&import(&node, &file, "acme").await?, "messages");

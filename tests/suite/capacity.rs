@@ -1,9 +1,6 @@
 //! `waggle cluster plan`. Run these tests with `WAGGLE_PLANS=write` after a unit cost has changed.
 
-use crate::serve::{text, waggle};
-use anyhow::{Context, Result, ensure};
-use serde_json::Value;
-use std::path::{Path, PathBuf};
+use crate::prelude::*;
 
 /// The worked example of the manual.
 const EXAMPLE: &str = "--connections 5000000 --messages-per-second 75000 --members 20";
@@ -15,7 +12,7 @@ const FIRST_WORDS: &str = "A calculation for";
 async fn plan(flags: &str) -> Result<(Option<i32>, String, String)> {
     let words: Vec<&str> = ["cluster", "plan"].into_iter().chain(flags.split(' ')).collect();
     let output = waggle(&words, &[]).await?;
-    Ok((output.status.code(), text(&output.stdout), text(&output.stderr)))
+    Ok((output.status.code(), utf8(&output.stdout), utf8(&output.stderr)))
 }
 
 async fn json(flags: &str) -> Result<Value> {

@@ -2,16 +2,11 @@
 
 mod migration;
 
-use crate::native::fixture::{self, NodeFixture};
-use crate::serve::{text, waggle};
-use crate::up::{cluster, readiness::until_unready};
-use anyhow::{Result, ensure};
+use crate::prelude::*;
 use rcgen::{CertificateParams, KeyPair};
 use scylla::client::SelfIdentity;
 use scylla::client::session_builder::SessionBuilder;
-use serde_json::{Value, json};
 use tests::harness::cassandra::{Cassandra, new_url, shared_contact};
-use tests::harness::{ScratchDir, ServeOptions, port, step};
 
 /// A statement timeout that a loaded machine does not reach.
 pub(crate) const PATIENT: (&str, &str) = ("WAGGLE_CASSANDRA__TIMEOUT_MS", "20000");
@@ -19,7 +14,7 @@ pub(crate) const PATIENT: (&str, &str) = ("WAGGLE_CASSANDRA__TIMEOUT_MS", "20000
 /// Runs `waggle admin store`. Returns whether it succeeded, its stdout and its stderr.
 async fn store(words: &[&str], url: &str) -> Result<(bool, String, String)> {
     let output = waggle(&[&["admin", "store"], words, &["--store", url]].concat(), &[PATIENT]).await?;
-    Ok((output.status.success(), text(&output.stdout), text(&output.stderr)))
+    Ok((output.status.success(), utf8(&output.stdout), utf8(&output.stderr)))
 }
 
 /// Checks that a node does not start, and that its error contains each of `expected`.
@@ -28,22 +23,19 @@ async fn assert_refused(url: &str, env: &[(&str, &str)], expected: &[&str]) -> R
     let folder = data.path().display().to_string();
     let words = ["serve", "--store", url, "--data", &folder, "--listen", "127.0.0.1:0"];
     let output = waggle(&words, &[&[PATIENT], env].concat()).await?;
-    let error = text(&output.stderr);
+    let error = utf8(&output.stderr);
     ensure!(output.status.code() == Some(1), "{}: {error}", output.status);
     ensure!(expected.iter().all(|part| error.contains(part)), "expected {expected:?} in {error}");
     Ok(())
 }
 
 fn on_database(url: &str, env: &[(&str, &str)]) -> ServeOptions {
-    let mut serve = fixture::serve_options(env);
-    serve.args.extend(["--store".to_owned(), url.to_owned()]);
-    serve
+    serve_options(env).args(&["--store", url])
 }
 
-async fn history(fixture: &NodeFixture, token: &str, channel: &str) -> Result<Vec<String>> {
-    let page = fixture.node.ok("conversations.history", token, json!({ "channel": channel })).await?;
-    let posts =
-        page["messages"].as_array().into_iter().flatten().filter(|message| message["subtype"].is_null());
+async fn history(node: &Node, token: &str, channel: &str) -> Result<Vec<String>> {
+    let page = node.ok("conversations.history", token, json!({ "channel": channel })).await?;
+    let posts = elements(&page["messages"]).filter(|message| message["subtype"].is_null());
     Ok(posts.filter_map(|message| Some(message["text"].as_str()?.to_owned())).collect())
 }
 
@@ -65,13 +57,12 @@ async fn concurrent_migrations_create_a_keyspace_that_outlives_a_nodes_disk() ->
         json!([report["ok"], report["replicas"], report["schema_version"], report["nodes"][0]["commit_log"]]);
     assert_eq!(found, json!([true, 1, 3, "batch"]));
 
-    let first = NodeFixture::open(on_database(&url, &[PATIENT])).await?;
-    assert!(first.node.admin(&["audit", "--all", "--json"]).await?.contains("store.migrate"));
-    let ann = first.person("ann").await?;
-    let channel = first.channel("tea", &[&ann]).await?;
-    first.node.ok("chat.postMessage", &ann.token, json!({ "channel": channel, "text": "kept" })).await?;
-    assert!(!first.node.kill().await?.path().join("store.redb").exists());
-    let second = NodeFixture::reopen(on_database(&url, &[PATIENT])).await?;
+    let first = Node::open(on_database(&url, &[PATIENT])).await?;
+    assert!(first.admin(&["audit", "--all", "--json"]).await?.contains("store.migrate"));
+    let (ann, channel) = first.person_in("ann", "tea").await?;
+    first.ok("chat.postMessage", &ann.token, json!({ "channel": channel, "text": "kept" })).await?;
+    assert!(!first.kill().await?.path().join("store.redb").exists());
+    let second = Node::serve(on_database(&url, &[PATIENT])).await?;
     assert_eq!(history(&second, &ann.token, &channel).await?, ["kept"]);
     Box::pin(assert_copy_counts_the_users(&url)).await
 }
@@ -89,14 +80,14 @@ async fn assert_copy_counts_the_users(url: &str) -> Result<()> {
     let _older = connect(SelfIdentity::new().with_application_name(name).with_client_id("older")).await?;
     let target = ScratchDir::new()?;
     let words = ["admin", "store", "copy", "--from", url, "--to", &target.path().display().to_string()];
-    let error = text(&waggle(&words, &[PATIENT]).await?.stderr);
+    let error = utf8(&waggle(&words, &[PATIENT]).await?.stderr);
     assert!(error.contains("in use by 3 other") && !error.contains("does not list"), "{error}");
     Ok(())
 }
 
 #[tokio::test]
 async fn wrong_settings_are_explained() -> Result<()> {
-    let closed = format!("127.0.0.1:{}", port::stable_port()?);
+    let closed = format!("127.0.0.1:{}", stable_port()?);
     assert_refused(&new_url(&closed), &[], &["cannot reach the database", &closed, "CQL port"]).await?;
     assert_refused(&format!("cassandra://{closed}"), &[], &["names no keyspace"]).await?;
     let login = [("WAGGLE_CASSANDRA__USERNAME", "ann"), ("WAGGLE_CASSANDRA__PASSWORD_FILE", "/missing")];
@@ -136,27 +127,23 @@ fn certificate(folder: &ScratchDir, name: &str) -> Result<String> {
 }
 
 /// Freezes the database, and checks that the node refuses posts as retryable and recovers without a restart.
-async fn ride_out_an_outage(cassandra: &Cassandra, fixture: &NodeFixture) -> Result<()> {
-    let ann = fixture.person("ann").await?;
-    let channel = fixture.channel("tea", &[&ann]).await?;
+async fn ride_out_an_outage(cassandra: &Cassandra, node: &Node) -> Result<()> {
+    let (ann, channel) = node.person_in("ann", "tea").await?;
     let post = async |text: &str| {
-        fixture.node.api("chat.postMessage", &ann.token, json!({ "channel": channel, "text": text })).await
+        node.api("chat.postMessage", &ann.token, json!({ "channel": channel, "text": text })).await
     };
     cassandra.control(&["pause", "1"]).await?;
-    fixture.until_metric("waggle_cassandra_breaker_open", 1.0).await?;
+    node.until_metric("waggle_cassandra_breaker_open", 1.0..).await?;
     let refused = post("during").await?;
     assert_eq!(refused["error"], "service_unavailable", "{refused}");
-    until_unready(&fixture.node.base_url, "store_unreachable").await?;
-    let (code, health) = cluster(&fixture.node, &["health"]).await?;
+    until_unready(&node.base_url, "store_unreachable").await?;
+    let (code, health) = node.cluster(&["health"]).await?;
     assert!(code == Some(1) && health.contains("cannot reach the store"), "{health}");
     cassandra.control(&["resume", "1"]).await?;
-    let recovered = async {
-        while fixture.node.api("auth.test", &ann.token, json!({})).await?["ok"] != true {}
-        anyhow::Ok(())
-    };
-    Box::pin(step("the node to recover", recovered)).await??;
+    let recovered = async || Ok(node.api("auth.test", &ann.token, json!({})).await?["ok"] == true);
+    eventually("the node to recover", recovered).await?;
     assert_eq!(post("after").await?["ok"], true);
-    assert_eq!(history(fixture, &ann.token, &channel).await?, ["after"]);
+    assert_eq!(history(node, &ann.token, &channel).await?, ["after"]);
     Ok(())
 }
 
@@ -197,8 +184,8 @@ async fn tls_passwords_a_periodic_commit_log_and_an_outage() -> Result<()> {
         ("WAGGLE_CASSANDRA__ACCEPT_PERIODIC_COMMIT_LOG", "true"),
         ("WAGGLE_CASSANDRA__TIMEOUT_MS", "5000"),
     ]);
-    let fixture = NodeFixture::open(on_database(&url, &env)).await?;
-    let log = fixture.node.data.log_tail(usize::MAX);
+    let node = Node::open(on_database(&url, &env)).await?;
+    let log = node.log();
     assert!(log.contains("only 1 of the recommended 3 replicas") && log.contains("is periodic"), "{log}");
-    Box::pin(ride_out_an_outage(&cassandra, &fixture)).await
+    Box::pin(ride_out_an_outage(&cassandra, &node)).await
 }

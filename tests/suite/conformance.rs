@@ -3,14 +3,13 @@
 //! `tests/run` installs the runner and names its Python in `WAGGLE_CONFORMANCE_PYTHON`. The cases with messages of many
 //! megabytes run only if `WAGGLE_ALL_CONFORMANCE_CASES` is set.
 
-use crate::core::rig::me;
+use crate::fixtures::local_node::me;
+use crate::prelude::*;
 use actors::node::Node;
 use actors_store::memory::MemoryStore;
 use cells_http::{Gateway, config::Config};
 use cells_machine::{Machine, Threads};
-use serde_json::Value;
 use std::process::{Command, Stdio};
-use std::sync::Arc;
 use tokio::net::TcpListener;
 
 const RUNNER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/conformance/cases.py");

@@ -20,12 +20,13 @@ mod pause_resume;
 mod privacy;
 mod read_costs;
 mod retention;
-pub(crate) mod rig;
 mod store_faults;
 mod store_outage;
 mod ticks;
 mod typing;
 
+use crate::fixtures::local_client::LocalClient;
+use crate::prelude::*;
 use actors_channel::channel::subscribers::GatewaySink;
 use actors_channel::relay_message::RelayMessage;
 use actors_context::Context;
@@ -35,7 +36,6 @@ use proto::v1::client_frame::Frame as Ask;
 use proto::v1::event::Body;
 use proto::v1::server_frame::Frame as Say;
 use proto::v1::{self, Content};
-use rig::{Client, Rig, text_of};
 use tokio::sync::mpsc;
 
 fn post(channel: &str, key: &str, text: &str) -> Ask {
@@ -51,14 +51,14 @@ fn unfollow(channel: &str) -> Ask {
     Ask::Unfollow(v1::Unfollow { channels: vec![channel.into()] })
 }
 
-async fn acked(client: &mut Client, ask: Ask) -> v1::Ack {
+async fn acked(client: &mut LocalClient, ask: Ask) -> v1::Ack {
     match client.request(ask).await {
         Say::Ack(ack) => ack,
         other => panic!("expected an ack, got {other:?}"),
     }
 }
 
-async fn refused(client: &mut Client, ask: Ask) -> String {
+async fn refused(client: &mut LocalClient, ask: Ask) -> String {
     match client.request(ask).await {
         Say::Refused(refused) => refused.code,
         other => panic!("expected a refusal, got {other:?}"),
@@ -67,10 +67,10 @@ async fn refused(client: &mut Client, ask: Ask) -> String {
 
 #[test]
 fn a_post_reaches_every_member_in_the_same_order_and_once() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("team", &["ann", "bob"]).await;
-        let mut ann = rig.connect("ann", &[]).await;
-        let mut bob = rig.connect("bob", &[]).await;
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("team", &["ann", "bob"]).await;
+        let mut ann = node.connect("ann", &[]).await;
+        let mut bob = node.connect("bob", &[]).await;
         for number in 0..20 {
             let client = if number % 2 == 0 { &mut ann } else { &mut bob };
             let ack = acked(client, post(&channel, &format!("k{number}"), &format!("m{number}"))).await;
@@ -87,9 +87,9 @@ fn a_post_reaches_every_member_in_the_same_order_and_once() {
 
 #[test]
 fn a_retry_is_neither_stored_nor_delivered_twice_and_a_reused_key_is_an_error() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("team", &["ann"]).await;
-        let mut ann = rig.connect("ann", &[]).await;
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("team", &["ann"]).await;
+        let mut ann = node.connect("ann", &[]).await;
         let first = acked(&mut ann, post(&channel, "key", "once")).await;
         let again = acked(&mut ann, post(&channel, "key", "once")).await;
         assert_eq!((again.seq, again.us, again.retried), (first.seq, first.us, true));
@@ -101,13 +101,13 @@ fn a_retry_is_neither_stored_nor_delivered_twice_and_a_reused_key_is_an_error() 
 
 #[test]
 fn a_client_resumes_from_its_cursor_and_meets_live_events_without_a_gap() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("team", &["ann", "bob"]).await;
-        let mut ann = rig.connect("ann", &[]).await;
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("team", &["ann", "bob"]).await;
+        let mut ann = node.connect("ann", &[]).await;
         for number in 0..3000 {
             acked(&mut ann, post(&channel, &format!("k{number}"), &format!("m{number}"))).await;
         }
-        let mut bob = rig.connect("bob", &[(&channel, 1)]).await;
+        let mut bob = node.connect("bob", &[(&channel, 1)]).await;
         for number in 3000..3050 {
             acked(&mut ann, post(&channel, &format!("k{number}"), &format!("m{number}"))).await;
         }
@@ -119,13 +119,13 @@ fn a_client_resumes_from_its_cursor_and_meets_live_events_without_a_gap() {
 
 #[test]
 fn a_panic_in_one_channel_touches_no_other_and_loses_nothing() {
-    Rig::run(async |rig| {
-        let sick = rig.channel("sick", &["ann"]).await;
-        let well = rig.channel("well", &["ann"]).await;
-        let mut ann = rig.connect("ann", &[]).await;
+    LocalNode::run(async |node| {
+        let sick = node.channel_of("sick", &["ann"]).await;
+        let well = node.channel_of("well", &["ann"]).await;
+        let mut ann = node.connect("ann", &[]).await;
         for round in 0..5 {
             acked(&mut ann, post(&sick, &format!("s{round}"), "before")).await;
-            rig.panic(&sick);
+            node.panic(&sick);
             let ack = acked(&mut ann, post(&sick, &format!("t{round}"), "after")).await;
             assert_eq!(ack.seq, 3 + 2 * round, "nothing lost, nothing doubled");
             acked(&mut ann, post(&well, &format!("w{round}"), "meanwhile")).await;
@@ -137,10 +137,10 @@ fn a_panic_in_one_channel_touches_no_other_and_loses_nothing() {
 
 #[test]
 fn delivery_stops_at_a_leave_and_starts_at_a_join() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("team", &["ann", "bob"]).await;
-        let mut ann = rig.connect("ann", &[]).await;
-        let mut bob = rig.connect("bob", &[]).await;
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("team", &["ann", "bob"]).await;
+        let mut ann = node.connect("ann", &[]).await;
+        let mut bob = node.connect("bob", &[]).await;
         acked(&mut ann, post(&channel, "k1", "to both")).await;
         let leave = Ask::Leave(v1::Leave { channel: channel.clone(), key: "leave".into() });
         let left = acked(&mut bob, leave).await;
@@ -157,10 +157,10 @@ fn delivery_stops_at_a_leave_and_starts_at_a_join() {
 
 #[test]
 fn edits_reactions_threads_and_deletions_follow_the_rules() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("team", &["ann", "bob"]).await;
-        let mut ann = rig.connect("ann", &[]).await;
-        let mut bob = rig.connect("bob", &[]).await;
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("team", &["ann", "bob"]).await;
+        let mut ann = node.connect("ann", &[]).await;
+        let mut bob = node.connect("bob", &[]).await;
         let parent = acked(&mut ann, post(&channel, "p", "parent")).await;
         let content = Some(Content { text: "reply".into(), ..Content::default() });
         let reply = |key: &str| {
@@ -189,14 +189,14 @@ fn edits_reactions_threads_and_deletions_follow_the_rules() {
         let delete =
             |us: u64| Ask::Delete(v1::Delete { channel: channel.clone(), key: String::new(), target_us: us });
         acked(&mut bob, delete(second.us)).await;
-        let log = rig.log(&channel);
-        let row = rig.store.message(&log, parent.us).await.unwrap().unwrap();
+        let log = node.log(&channel);
+        let row = node.store.message(&log, parent.us).await.unwrap().unwrap();
         assert_eq!((row.reply_count, row.latest_reply_us), (1, first.us));
         assert_eq!(row.content.unwrap().text, "edited");
         acked(&mut ann, delete(parent.us)).await;
-        let stone = rig.store.message(&log, parent.us).await.unwrap().unwrap();
+        let stone = node.store.message(&log, parent.us).await.unwrap().unwrap();
         assert_eq!((stone.kind(), stone.content), (v1::MessageKind::Tombstone, None));
-        let events = rig.store.log(&log, 0, 100).await.unwrap().events;
+        let events = node.store.log(&log, 0, 100).await.unwrap().events;
         let redacted = events.iter().filter(|event| match &event.body {
             Some(Body::Posted(posted)) => posted.content.as_ref().is_some_and(|content| content.redacted),
             Some(Body::Edited(edited)) => edited.content.as_ref().is_some_and(|content| content.redacted),
@@ -208,10 +208,10 @@ fn edits_reactions_threads_and_deletions_follow_the_rules() {
 
 #[test]
 fn a_slow_reader_is_dropped_to_its_cursor_and_misses_nothing() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("team", &["ann", "bob"]).await;
-        let mut ann = rig.connect("ann", &[]).await;
-        let mut bob = rig.connect("bob", &[]).await;
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("team", &["ann", "bob"]).await;
+        let mut ann = node.connect("ann", &[]).await;
+        let mut bob = node.connect("bob", &[]).await;
         bob.stop_reading();
         for number in 0..2000 {
             acked(&mut ann, post(&channel, &format!("k{number}"), "flood")).await;
@@ -226,36 +226,36 @@ fn a_slow_reader_is_dropped_to_its_cursor_and_misses_nothing() {
 
 #[test]
 fn another_workspaces_conversation_does_not_exist() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("team", &["ann"]).await;
-        let outsider = rig.user_of_other_workspace().await;
-        let log = actors_store::LogId::new(outsider.0.clone(), rig.log(&channel).channel);
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("team", &["ann"]).await;
+        let outsider = node.user_of_other_workspace().await;
+        let log = actors_store::LogId::new(outsider.0.clone(), node.log(&channel).channel);
         let verb = Operation::Post {
             content: Content { text: "hello?".into(), ..Content::default() },
             thread_us: 0,
             reply_broadcast: false,
             client_msg_id: String::new(),
         };
-        let refused = rig.context.execute(log, Command::by(&outsider.1, verb)).await.unwrap_err();
+        let refused = node.context.execute(log, Command::by(&outsider.1, verb)).await.unwrap_err();
         assert_eq!(refused, Refusal::Named("channel_not_found"));
-        let _: &Context = &rig.context;
+        let _: &Context = &node.context;
     });
 }
 
 #[test]
 fn subscription_of_a_closed_gateway_is_refused_and_does_not_replace_a_newer_one() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("team", &["ann"]).await;
-        let (log, router) = (rig.log(&channel), &rig.context.router);
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("team", &["ann"]).await;
+        let (log, router) = (node.log(&channel), &node.context.router);
         let (relay, mut received) = mpsc::channel(16);
         let (gone, back) = (GatewaySink::new("g", relay.clone()), GatewaySink::new("g", relay));
         gone.close();
         assert!(router.subscribe(&log, &gone).await.is_err());
-        rig.post_as("ann", &channel, "one").await;
+        node.post_as("ann", &channel, "one").await;
         assert!(received.try_recv().is_err(), "there is no subscriber");
         router.subscribe(&log, &back).await.unwrap();
         assert!(router.subscribe(&log, &gone).await.is_err());
-        rig.post_as("ann", &channel, "two").await;
+        node.post_as("ann", &channel, "two").await;
         assert!(matches!(received.recv().await, Some(RelayMessage::Deliver(_))));
     });
 }

@@ -3,17 +3,8 @@
 mod damage;
 mod full;
 
-use crate::native::fixture::{NodeFixture, TestUser, serve_options};
-use crate::native::raw::RawSocket;
-use crate::up::{cluster, wait_until_healthy};
-use anyhow::{Context, Result, bail, ensure};
-use proto::v1::event::Body;
-use serde_json::{Value, json};
-use std::fs;
-use std::path::PathBuf;
+use crate::prelude::*;
 use std::process::Command;
-use tests::client::{ClientOptions, KeyGenerator};
-use tests::harness::{LaunchMode, Node, ScratchDir, ServeOptions, step};
 
 /// A number of posts, of [`TEXT_BYTES`] each, that is certain to fill the disk.
 const POSTS_MAX: usize = 500;
@@ -39,38 +30,27 @@ pub(crate) fn limit_files(pid: u32, bytes: Option<u64>) -> Result<()> {
 async fn post(raw: &mut RawSocket, channel: &str, text: &str, key: &str) -> Result<Value> {
     let post = json!({ "channel": channel, "key": key, "content": { "text": text } });
     raw.send_json(&json!({ "id": "7", "post": post })).await?;
-    loop {
-        match raw.receive().await? {
-            crate::native::raw::Received::Frame(frame) if frame["re"] == "7" => return Ok(frame),
-            crate::native::raw::Received::Frame(_) => {}
-            other => bail!("no answer: {other:?}"),
-        }
-    }
+    raw.find("an answer", |frame| frame["re"] == "7").await
 }
 
 /// Reads a channel's log from the start on a new connection, and returns the texts of all messages.
-async fn texts(fixture: &NodeFixture, person: &TestUser, channel: &str) -> Result<Vec<String>> {
+async fn texts(node: &Node, person: &TestUser, channel: &str) -> Result<Vec<String>> {
     let cursors = vec![(channel.to_owned(), 0)];
-    let options = ClientOptions { cursors, ..fixture.options(person) };
-    let client = crate::native::fixture::connected(options).await?;
+    let options = ClientOptions { cursors, ..node.options(person) };
+    let client = connected(options).await?;
     let tail = step("a page", client.range(channel, 0, 1)).await??.tail;
     step("the log", client.applied(channel, tail)).await??;
-    let posted = client.events(channel).into_iter().filter_map(|event| match event.body {
-        Some(Body::Posted(posted)) => posted.content.map(|content| content.text),
-        _ => None,
-    });
-    Ok(posted.collect())
+    Ok(client.events(channel).iter().filter_map(text_of).collect())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn full_disk_refuses_posts_but_serves_reads_until_space_is_freed() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let (ada, bob) = (fixture.person("ada").await?, fixture.person("bob").await?);
-    let channel = fixture.channel("general", &[&ada, &bob]).await?;
-    let (patient, mut keys) = (fixture.client(&ada).await?, KeyGenerator::default());
-    let (mut raw, _) = RawSocket::welcomed(&fixture.url(), &bob.token, json!([])).await?;
+    let node = Node::acme(&[]).await?;
+    let (ada, bob, channel) = node.pair_in(["ada", "bob"], "general").await?;
+    let (patient, mut keys) = (node.client(&ada).await?, KeyGenerator::default());
+    let (mut raw, _) = RawSocket::welcomed(&node.url(), &bob.token, json!([])).await?;
     let mut stored = Vec::new();
-    limit_files(fixture.node.pid, Some(fs::metadata(store(&fixture.node.data))?.len()))?;
+    limit_files(node.pid, Some(fs::metadata(store(&node.data))?.len()))?;
     let (text, key, refused) = loop {
         ensure!(stored.len() < POSTS_MAX, "the disk did not become full");
         let (text, key) = (format!("{} {}", stored.len(), "x".repeat(TEXT_BYTES)), keys.make());
@@ -86,15 +66,15 @@ async fn full_disk_refuses_posts_but_serves_reads_until_space_is_freed() -> Resu
     let waiting = tokio::join!(
         async { step("a post that waits for room", patient.post(&channel, "patience", &keys.make())).await },
         async {
-            ensure!(texts(&fixture, &ada, &channel).await? == stored, "all that was acknowledged is read");
+            ensure!(texts(&node, &ada, &channel).await? == stored, "all that was acknowledged is read");
             let page = json!({ "channel": channel, "limit": 1 });
-            let shown = fixture.node.ok("conversations.history", &ada.token, page).await?;
+            let shown = node.ok("conversations.history", &ada.token, page).await?;
             ensure!(shown["messages"][0]["text"].as_str() == stored.last().map(String::as_str), "{shown}");
             let slack = json!({ "channel": channel, "text": text });
-            let slack = fixture.node.api("chat.postMessage", &bob.token, slack).await?;
+            let slack = node.api("chat.postMessage", &bob.token, slack).await?;
             ensure!(slack["error"] == "service_unavailable", "{slack}");
-            ensure!(fixture.node.get("healthz").await?.status == 200, "the node is still healthy");
-            limit_files(fixture.node.pid, None)
+            ensure!(node.get("healthz").await?.status == 200, "the node is still healthy");
+            limit_files(node.pid, None)
         }
     );
     waiting.1?;
@@ -102,42 +82,40 @@ async fn full_disk_refuses_posts_but_serves_reads_until_space_is_freed() -> Resu
     let again = post(&mut raw, &channel, &text, &key).await?;
     assert!(again["ack"]["retried"].is_null() && !again["ack"]["seq"].is_null(), "{again}");
     stored.extend(["patience".to_owned(), text]);
-    let fixture = fixture.restart().await?;
-    assert_eq!(texts(&fixture, &ada, &channel).await?, stored);
+    let node = node.restart().await?;
+    assert_eq!(texts(&node, &ada, &channel).await?, stored);
     Ok(())
 }
 
 #[tokio::test]
 async fn cluster_health_reports_a_full_store_disk_until_space_is_freed() -> Result<()> {
-    let fixture = NodeFixture::open(ServeOptions { launch: LaunchMode::Up(2), ..serve_options(&[]) }).await?;
-    let (ada, store_pid) = (fixture.person("ada").await?, fixture.node.pid_of("store")?);
-    let (channel, mut keys) = (fixture.channel("general", &[&ada]).await?, KeyGenerator::default());
-    let (mut raw, _) = RawSocket::welcomed(&fixture.url(), &ada.token, json!([])).await?;
-    wait_until_healthy(&fixture.node).await?;
-    limit_files(store_pid, Some(fs::metadata(fixture.node.data.path().join("store/store.redb"))?.len()))?;
+    let node = Node::up(2, &[]).await?;
+    let (ada, store_pid) = (node.person("ada").await?, node.pid_of("store")?);
+    let (channel, mut keys) = (node.channel("general", &[&ada]).await?, KeyGenerator::default());
+    let (mut raw, _) = RawSocket::welcomed(&node.url(), &ada.token, json!([])).await?;
+    node.until_healthy().await?;
+    limit_files(store_pid, Some(fs::metadata(node.data.path().join("store/store.redb"))?.len()))?;
     let (text, mut posts) = ("x".repeat(TEXT_BYTES), 0..POSTS_MAX);
     while post(&mut raw, &channel, &text, &keys.make()).await?["refused"]["code"] != "service_unavailable" {
         posts.next().context("the disk did not become full")?;
     }
-    let (code, output) = cluster(&fixture.node, &["health"]).await?;
-    assert!(code == Some(1) && output.contains("the disk of store was full"), "{code:?}: {output}");
+    node.cluster_exits("health", 1, "the disk of store was full").await?;
     limit_files(store_pid, None)?;
-    step("an ack", fixture.client(&ada).await?.post(&channel, "room again", &keys.make())).await??;
-    wait_until_healthy(&fixture.node).await
+    step("an ack", node.client(&ada).await?.post(&channel, "room again", &keys.make())).await??;
+    node.until_healthy().await
 }
 
 #[tokio::test]
 async fn second_process_on_the_same_data_is_refused_and_the_first_continues() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let ada = fixture.person("ada").await?;
-    let channel = fixture.channel("general", &[&ada]).await?;
-    let data = fixture.node.data.clone();
-    let second = Node::serve(ServeOptions { data: Some(data.clone()), ..serve_options(&[]) }).await;
+    let node = Node::acme(&[]).await?;
+    let (ada, channel) = node.person_in("ada", "general").await?;
+    let data = node.data.clone();
+    let second = Node::serve(serve_options(&[]).on(data.clone())).await;
     let why = format!("{:#}", second.err().context("a second process started")?);
     assert!(why.contains(&data.path().display().to_string()), "the error names the directory: {why}");
     assert!(why.contains("another process") || why.contains("in use"), "the error gives the cause: {why}");
-    let client = fixture.client(&ada).await?;
+    let client = node.client(&ada).await?;
     step("an ack", client.post(&channel, "still here", &KeyGenerator::default().make())).await??;
-    assert_eq!(texts(&fixture, &ada, &channel).await?, ["still here"]);
+    assert_eq!(texts(&node, &ada, &channel).await?, ["still here"]);
     Ok(())
 }

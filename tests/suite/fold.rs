@@ -4,14 +4,11 @@
 
 mod history;
 
-use crate::core::rig::{Rig, user_id};
-use actors::dispatch;
-use actors_api::Request;
+use crate::prelude::*;
 use actors_channel::config::Config;
 use actors_context::Context;
 use actors_conversations::read_marks;
 use actors_model::command::{Command, Operation};
-use actors_model::idempotency::Args;
 use actors_model::login::Login;
 use actors_model::scopes::Scopes;
 use actors_store::memory::MemoryStore;
@@ -23,11 +20,9 @@ use history::RandomHistory;
 use proto::ts::{self, Micros};
 use proto::v1::event::Body;
 use proto::v1::{Content, Event, ItemKind, TokenKind};
-use serde_json::{Value, json};
 use simulations::fold::compare::{self, Effort};
 use simulations::fold::{ConversationFold, UserFold, WorkspaceFold};
 use simulations::world::hooked_store::{HookedStore, ReadCounter};
-use tests::harness::ScratchDir;
 
 /// The number of users in a random history. A thread summary can list more than this.
 const USERS: usize = 14;
@@ -35,20 +30,20 @@ const USERS: usize = 14;
 const ROWS_MAX: usize = 24;
 
 fn config() -> Config {
-    Config { channel_rows_max: ROWS_MAX, message_edits_max: 5, channel_recent_max: 50, ..Rig::config() }
+    Config { channel_rows_max: ROWS_MAX, message_edits_max: 5, channel_recent_max: 50, ..LocalNode::config() }
 }
 
 /// Generates a random history of at least `events` events, then compares all views with the fold.
 fn check<S: Store + Claims>(seed: u64, events: usize, open: impl FnOnce(&Host) -> S) {
-    Rig::run_on(config(), open, async |rig| {
+    LocalNode::run_on(config(), open, async |node| {
         println!("seed {seed}");
-        let mut history = RandomHistory::begin(rig, seed, USERS).await;
+        let mut history = RandomHistory::begin(node, seed, USERS).await;
         let log = history.log().clone();
-        while rig.store.head(&log).await.unwrap().is_none_or(|(_, head)| head.tail < events as u64) {
+        while node.store.head(&log).await.unwrap().is_none_or(|(_, head)| head.tail < events as u64) {
             history.burst(24).await;
         }
         let rng = Entropy::from_u64(seed).fork("pages");
-        let events = whole_log(rig, &log, &rng).await;
+        let events = whole_log(node, &log, &rng).await;
         let fold = ConversationFold::of(&events).unwrap();
         assert_contents_sent_or_redacted(&events, &fold, &history);
         assert_history_is_varied(&fold);
@@ -60,9 +55,9 @@ fn check<S: Store + Claims>(seed: u64, events: usize, open: impl FnOnce(&Host) -
         );
         let files = fold.items.0.keys().filter(|(kind, _)| is_file(*kind));
         assert!(dropped.count() > 2 && files.count() > 5, "files were part of the history");
-        compare::conversation(&*rig.store, &log, &fold, &rng, Effort::Exhaustive).await.unwrap();
-        compare_user_logs(rig, &log, &fold, &history).await;
-        compare_workspace(rig).await;
+        compare::conversation(&*node.store, &log, &fold, &rng, Effort::Exhaustive).await.unwrap();
+        compare_user_logs(node, &log, &fold, &history).await;
+        compare_workspace(node).await;
         assert!(
             history.refused.len() > 5,
             "the history includes several kinds of refusal: {:?}",
@@ -71,11 +66,11 @@ fn check<S: Store + Claims>(seed: u64, events: usize, open: impl FnOnce(&Host) -
     });
 }
 
-async fn whole_log(rig: &Rig, log: &LogId, rng: &Entropy) -> Vec<Event> {
+async fn whole_log(node: &LocalNode, log: &LogId, rng: &Entropy) -> Vec<Event> {
     let mut events: Vec<Event> = Vec::new();
     loop {
         let after = events.last().map_or(0, |event| event.seq);
-        let page = rig.store.log(log, after, 1 + rng.below(700) as usize).await.unwrap();
+        let page = node.store.log(log, after, 1 + rng.below(700) as usize).await.unwrap();
         if page.events.is_empty() {
             assert_eq!(page.tail, after);
             return events;
@@ -113,18 +108,23 @@ fn assert_history_is_varied(fold: &ConversationFold) {
 }
 
 /// Waits for the follow-ups to reach the members' user logs, then compares those logs with the fold.
-async fn compare_user_logs(rig: &Rig, log: &LogId, fold: &ConversationFold, history: &RandomHistory<'_>) {
+async fn compare_user_logs(
+    node: &LocalNode,
+    log: &LogId,
+    fold: &ConversationFold,
+    history: &RandomHistory<'_>,
+) {
     let channel = log.channel.conversation().unwrap();
     let rng = Entropy::from_u64(fold.tail());
-    rig.until("every user log has the latest membership", async || {
-        compare::joined(&*rig.store, log, fold).await.is_ok()
+    node.until("every user log has the latest membership", async || {
+        compare::joined(&*node.store, log, fold).await.is_ok()
     })
     .await;
     for user in fold.members.keys() {
         let shown = fold.timeline();
         let us = shown[rng.below(shown.len() as u64) as usize].us;
         let login = Login {
-            workspace: rig.workspace.clone(),
+            workspace: node.workspace.clone(),
             user: user.clone(),
             token_hash: String::new(),
             scopes: Scopes::default_for(TokenKind::User),
@@ -133,24 +133,24 @@ async fn compare_user_logs(rig: &Rig, log: &LogId, fold: &ConversationFold, hist
             batches_presence: false,
             is_guest: false,
         };
-        read_marks::mark(&rig.context, &login, channel, String::new(), us).await.unwrap();
+        read_marks::mark(&node.context, &login, channel, String::new(), us).await.unwrap();
     }
     for user in history.people() {
-        let own = Context::user(&rig.workspace, user);
-        let user_fold = UserFold::of(&whole_log(rig, &own, &rng).await).unwrap();
+        let own = Context::user(&node.workspace, user);
+        let user_fold = UserFold::of(&whole_log(node, &own, &rng).await).unwrap();
         assert_eq!(user_fold.joined.contains_key(channel), fold.moves.contains_key(user), "{user}");
-        compare::user_views(&*rig.store, &rig.workspace, user, &user_fold).await.unwrap();
-        compare::unread(&*rig.store, log, user, fold).await.unwrap();
+        compare::user_views(&*node.store, &node.workspace, user, &user_fold).await.unwrap();
+        compare::unread(&*node.store, log, user, fold).await.unwrap();
     }
 }
 
 /// Compares the workspace's views with its log, and waits until every conversation has its current name.
-async fn compare_workspace(rig: &Rig) {
-    let log = Context::workspace(&rig.workspace);
-    let workspace_fold = WorkspaceFold::of(&whole_log(rig, &log, &Entropy::from_u64(1)).await).unwrap();
-    compare::workspace_views(&*rig.store, &rig.workspace, &workspace_fold).await.unwrap();
-    rig.until("every conversation has its name", async || {
-        compare::names(&*rig.store, &rig.workspace, &workspace_fold).await.is_ok()
+async fn compare_workspace(node: &LocalNode) {
+    let log = Context::workspace(&node.workspace);
+    let workspace_fold = WorkspaceFold::of(&whole_log(node, &log, &Entropy::from_u64(1)).await).unwrap();
+    compare::workspace_views(&*node.store, &node.workspace, &workspace_fold).await.unwrap();
+    node.until("every conversation has its name", async || {
+        compare::names(&*node.store, &node.workspace, &workspace_fold).await.is_ok()
     })
     .await;
 }
@@ -193,41 +193,41 @@ fn a_page_of_the_embedded_store_is_two_reads_also_after_five_thousand_reactions(
 /// Makes 100 users react to one message with 50 emoji each, and counts the reads of a page before and after.
 fn reads_of_a_page<S: Store + Claims>(open: impl FnOnce(&Host) -> S) {
     let counts = ReadCounter::default();
-    Rig::run_on(
-        Rig::config(),
+    LocalNode::run_on(
+        LocalNode::config(),
         |host| HookedStore::new(open(host), counts.clone()),
-        async |rig| {
+        async |node| {
             let members: Vec<String> = (0..100).map(|number| format!("p{number}")).collect();
             let members: Vec<&str> = members.iter().map(String::as_str).collect();
-            rig.create_workspace(&rig.workspace, &members).await;
-            let channel = rig.channel("general", &members).await;
-            let log = rig.log(&channel);
+            node.create_workspace(&node.workspace, &members).await;
+            let channel = node.channel_of("general", &members).await;
+            let log = node.log(&channel);
             let mut posts = Vec::new();
             for number in 0..30 {
-                posts.push(post(rig, &log, "p0", &format!("m{number}"), 0).await);
+                posts.push(post(node, &log, "p0", &format!("m{number}"), 0).await);
             }
             for number in 0..30 {
-                post(rig, &log, "p1", &format!("r{number}"), posts[7]).await;
+                post(node, &log, "p1", &format!("r{number}"), posts[7]).await;
             }
-            let token = token(rig, "p1").await;
+            let token = token(node, "p1").await;
             counts.take();
-            let before = page(rig, &token, &channel, &counts).await;
+            let before = page(node, &token, &channel, &counts).await;
             let emoji: Vec<String> = (0..50).map(|number| format!("emoji{number}")).collect();
             for name in &emoji {
                 let react = members.iter().map(|user| {
                     let verb = Operation::React { target_us: posts[7], name: name.clone() };
-                    rig.context.execute(log.clone(), Command::by(&user_id(user), verb))
+                    node.context.execute(log.clone(), Command::by(&user_id(user), verb))
                 });
                 futures::future::try_join_all(react).await.unwrap();
             }
             counts.take();
-            let after = page(rig, &token, &channel, &counts).await;
+            let after = page(node, &token, &channel, &counts).await;
             assert_eq!(before.as_array().unwrap().len(), after.as_array().unwrap().len());
             let liked = after.as_array().unwrap().iter().find(|m| m["ts"] == ts::format(posts[7])).unwrap();
             let reactions = liked["reactions"].as_array().unwrap();
             assert_eq!(reactions.len(), 50);
             assert!(reactions.iter().all(|reaction| reaction["count"] == 100));
-            let rows = rig
+            let rows = node
                 .store
                 .messages(
                     &log,
@@ -240,38 +240,34 @@ fn reads_of_a_page<S: Store + Claims>(open: impl FnOnce(&Host) -> S) {
     );
 }
 
-async fn post(rig: &Rig, log: &LogId, user: &str, text: &str, thread_us: Micros) -> Micros {
+async fn post(node: &LocalNode, log: &LogId, user: &str, text: &str, thread_us: Micros) -> Micros {
     let verb = Operation::Post {
         content: Content { text: text.into(), ..Content::default() },
         thread_us,
         reply_broadcast: false,
         client_msg_id: String::new(),
     };
-    rig.context.execute(log.clone(), Command::by(&user_id(user), verb)).await.unwrap().us
+    node.context.execute(log.clone(), Command::by(&user_id(user), verb)).await.unwrap().us
 }
 
-async fn token(rig: &Rig, user: &str) -> String {
-    let args = json!({ "workspace": rig.workspace.as_str(), "user": user_id(user).as_str() });
-    let made = actors_admin::run(&rig.context, "token.create", &args).await.unwrap();
+async fn token(node: &LocalNode, user: &str) -> String {
+    let args = json!({ "workspace": node.workspace.as_str(), "user": user_id(user).as_str() });
+    let made = actors_admin::run(&node.context, "token.create", &args).await.unwrap();
     made["token"].as_str().unwrap().to_owned()
 }
 
 /// Fetches a page of history and a page of the thread through the Web API, and asserts how many store reads each takes.
 /// Reads for authorization (token, conversation, membership) are not counted.
-async fn page(rig: &Rig, token: &str, channel: &str, counts: &ReadCounter) -> Value {
+async fn page(node: &LocalNode, token: &str, channel: &str, counts: &ReadCounter) -> Value {
     let mut messages = Value::Null;
-    let thread_ts = rig.store.log(&rig.log(channel), 0, 1000).await.unwrap().events[8].us;
+    let thread_ts = node.store.log(&node.log(channel), 0, 1000).await.unwrap().events[8].us;
     let history = json!({ "channel": channel, "limit": 100 });
     let replies = json!({ "channel": channel, "limit": 100, "ts": ts::format(thread_ts) });
     // `conversations.replies` takes one more read, for the parent message that starts the page.
     for (method, args, most) in [("conversations.replies", replies, 3), ("conversations.history", history, 2)]
     {
         counts.take();
-        let args: Args = args.as_object().unwrap().clone().into_iter().collect();
-        let bearer = Some(token.to_owned());
-        let request = Request { method: method.into(), args, bearer, request_id: "r".into(), key: None };
-        let answer: Value =
-            serde_json::from_slice(&dispatch::call(&rig.context, request).await.body).unwrap();
+        let answer = api_call(&node.context, api_request(method, Some(token), args)).await;
         assert_eq!(answer["ok"], true, "{answer}");
         let ignored = ["token", "user", "conversation", "member", "workspaces"];
         let mut reads = counts.take();

@@ -9,6 +9,8 @@ mod recovery;
 mod serving;
 mod shipping;
 
+use crate::fixtures::machines::PausedMachine;
+use crate::prelude::*;
 use actors::node::Node;
 use actors_admin::AdminError;
 use actors_channel::config::Config;
@@ -18,67 +20,23 @@ use actors_store::bulk::Row;
 use actors_store::memory::MemoryStore;
 use actors_store::{LogId, MessageRange, Store, replica};
 use bytes::Bytes;
-use cluster::host::{Blocking, Entropy, Host, Machine};
+use cluster::host::Host;
 use cluster::node::{BootId, Node as Me, NodeId, RegionId};
 use cluster::ownership::slots::Slot;
-use futures::future::{BoxFuture, ready};
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::v1::MessageKind;
-use serde_json::{Value, json};
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
 const ROUND_TRIP: Duration = Duration::from_millis(100);
-const WALL_CLOCK_START: Duration = Duration::from_secs(1_800_000_000);
 /// A condition is checked this many times, one round trip apart.
-const CHECKS_MAX: u32 = 1200;
+const CHECKS_MAX: usize = 1200;
 
 fn region(name: &str) -> RegionId {
     RegionId::parse(name).unwrap()
-}
-
-struct PausedMachine {
-    started: Instant,
-    /// The machine's tasks end when the sender is dropped.
-    power: watch::Receiver<()>,
-}
-
-#[expect(clippy::disallowed_methods, reason = "this Machine is the source of time and tasks")]
-impl Machine for PausedMachine {
-    fn now_us(&self) -> u64 {
-        (WALL_CLOCK_START + self.monotonic()).as_micros() as u64
-    }
-    fn monotonic(&self) -> Duration {
-        self.started.elapsed()
-    }
-    fn sleep(&self, delay: Duration) -> BoxFuture<'static, ()> {
-        Box::pin(tokio::time::sleep(delay))
-    }
-    fn spawn(&self, _: &'static str, task: BoxFuture<'static, ()>) {
-        let mut power = self.power.clone();
-        drop(tokio::spawn(async move {
-            tokio::select! {
-                biased;
-                _ = power.changed() => {}
-                () = task => {}
-            }
-        }));
-    }
-    fn spawn_on(&self, _: usize, label: &'static str, task: BoxFuture<'static, ()>) {
-        self.spawn(label, task);
-    }
-    fn shards(&self) -> usize {
-        1
-    }
-    fn blocking(&self, work: Blocking) -> BoxFuture<'static, ()> {
-        work();
-        Box::pin(ready(()))
-    }
 }
 
 #[derive(Default)]
@@ -172,15 +130,15 @@ impl World {
         self.kill(name);
         let ((switch, power), boot) = (watch::channel(()), self.boots.fetch_add(1, Ordering::Relaxed) + 1);
         let host =
-            Host::new(Arc::new(PausedMachine { started: self.started, power }), Entropy::from_u64(boot));
+            PausedMachine { started: self.started, power: Some(power), ..PausedMachine::now() }.host(boot);
         let link = Link { from: region(name), host: host.clone(), network: self.network.clone() };
         let mut peering = Peering::new(region(name), self.stores.keys().cloned().collect(), Arc::new(link));
         let public_url = "http://127.0.0.1:8065/".to_owned();
-        let mut config =
-            Box::new(Config { public_url, api_rate_factor: 0, ..crate::core::rig::Rig::config() });
+        let mut config = Box::new(Config { public_url, api_rate_factor: 0, ..LocalNode::config() });
         (self.configure)(&mut config, &mut peering);
         self.network.lock().listeners.insert(region(name), (host.clone(), peering.services.clone()));
-        let me = Me { id: NodeId::parse(name).unwrap(), boot: BootId(boot), ..crate::core::rig::me() };
+        let me =
+            Me { id: NodeId::parse(name).unwrap(), boot: BootId(boot), ..crate::fixtures::local_node::me() };
         let store = Arc::new(self.store(name));
         let node =
             Box::pin(Node::start_peered(host, store.clone(), store, *config, me, None, Some(peering))).await;
@@ -217,19 +175,10 @@ impl World {
         self.stores[&region(name)].clone()
     }
 
-    #[expect(clippy::disallowed_methods, reason = "the test runs on no region's machine")]
-    async fn sleep(&self, delay: Duration) {
-        tokio::time::sleep(delay).await;
-    }
-
     async fn until(&self, what: &str, mut holds: impl AsyncFnMut() -> bool) {
-        for _ in 0..CHECKS_MAX {
-            if Box::pin(holds()).await {
-                return;
-            }
-            self.sleep(ROUND_TRIP).await;
-        }
-        panic!("gave up waiting for {what}; failed jobs: {:#?}", self.failed_jobs());
+        let waited =
+            poll(what, std::iter::repeat_n(ROUND_TRIP, CHECKS_MAX - 1), async || Ok(holds().await)).await;
+        waited.unwrap_or_else(|error| panic!("{error}; failed jobs: {:#?}", self.failed_jobs()));
     }
 
     fn failed_jobs(&self) -> Vec<String> {
@@ -247,12 +196,7 @@ impl World {
     }
 
     async fn api(&self, name: &str, token: &str, method: &str, args: Value) -> Value {
-        let (args, bearer) =
-            (args.as_object().unwrap().clone().into_iter().collect(), Some(token.to_owned()));
-        let request =
-            actors_api::Request { method: method.into(), args, bearer, request_id: "r".into(), key: None };
-        let reply = Box::pin(actors::dispatch::call(&self.context(name), request)).await;
-        serde_json::from_slice(&reply.body).unwrap()
+        api_call(&self.context(name), api_request(method, Some(token), args)).await
     }
 
     async fn team(&self, home: &str, name: &str) -> Team {
@@ -275,13 +219,8 @@ impl World {
     }
 
     async fn try_post(&self, name: &str, team: &Team, text: &str) -> Value {
-        self.api(
-            name,
-            &team.token,
-            "chat.postMessage",
-            json!({ "channel": team.channel.as_str(), "text": text }),
-        )
-        .await
+        let args = json!({ "channel": team.channel.as_str(), "text": text });
+        self.api(name, &team.token, "chat.postMessage", args).await
     }
 
     async fn post(&self, name: &str, team: &Team, text: &str) -> Value {
@@ -334,19 +273,15 @@ impl World {
 
     /// Waits until two regions have the same rows of a workspace.
     async fn assert_same(&self, one: &str, other: &str, workspace: &WorkspaceId) {
-        for checks in 0.. {
-            let (own, theirs) = (self.rows(one, workspace).await, self.rows(other, workspace).await);
-            let Some(log) = own.keys().chain(theirs.keys()).find(|log| own.get(*log) != theirs.get(*log))
-            else {
-                return;
-            };
-            let (own, theirs) = (own.get(log), theirs.get(log));
-            assert!(
-                checks < CHECKS_MAX / 5,
-                "{log:?} differs:\n{own:?}\n{theirs:?}\n{:#?}",
-                self.failed_jobs()
-            );
-            self.sleep(ROUND_TRIP * 5).await;
-        }
+        let mut difference = None;
+        let are_same = async || {
+            let (mut own, mut theirs) = (self.rows(one, workspace).await, self.rows(other, workspace).await);
+            let log = own.keys().chain(theirs.keys()).find(|log| own.get(*log) != theirs.get(*log)).cloned();
+            difference = log.map(|log| (own.remove(&log), theirs.remove(&log), log));
+            Ok(difference.is_none())
+        };
+        let waited =
+            poll("the same rows", std::iter::repeat_n(ROUND_TRIP * 5, CHECKS_MAX / 5), are_same).await;
+        assert!(waited.is_ok(), "a log differs: {difference:?}\n{:#?}", self.failed_jobs());
     }
 }

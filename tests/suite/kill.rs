@@ -16,15 +16,10 @@ mod recorder;
 mod scheduled;
 mod verify;
 
-use crate::native::fixture;
-use crate::native::fixture::NodeFixture;
-use anyhow::{Result, ensure};
+use crate::prelude::*;
 use cluster::host::Entropy;
 use load::Load;
 use recorder::Recorder;
-use std::sync::Arc;
-use std::time::Duration;
-use tests::harness::{Node, ScratchDir, ServeOptions, StartingNode, port, step};
 
 /// The number of kills under load in the short form.
 const KILLS_DEFAULT: usize = 8;
@@ -108,14 +103,14 @@ impl Victim {
 
 /// Returns the output of `work`, or `None` on timeout.
 #[allow(clippy::disallowed_methods, reason = "killing a real process needs real time")]
-pub(crate) async fn within<T>(time: Duration, work: impl Future<Output = T>) -> Option<T> {
+async fn within<T>(time: Duration, work: impl Future<Output = T>) -> Option<T> {
     tokio::time::timeout(time, work).await.ok()
 }
 
 /// Waits for `acks` more acks and then a random delay. Returns whether a post is in flight at that moment.
 async fn wait_for_load(load: &Load, recorder: &Recorder, acks: u64, rng: &Entropy) -> Result<bool> {
     step("acks before the next fault", recorder.wait_for_acks(recorder.acks() + acks)).await??;
-    let _ = within(Duration::from_micros(rng.below(AFTER_ACKS_MAX_US)), std::future::pending::<()>()).await;
+    sleep(Duration::from_micros(rng.below(AFTER_ACKS_MAX_US))).await;
     Ok(load.in_flight() > 0)
 }
 
@@ -147,12 +142,11 @@ async fn kill_under_load(
 async fn killed_node_loses_duplicates_and_moves_nothing() -> Result<()> {
     let plan = KillPlan::read();
     println!("{plan:?}");
-    let serve = ServeOptions { port: port::stable_port()?, ..fixture::serve_options(&[]) };
+    let serve = ServeOptions { port: stable_port()?, ..serve_options(&[]) };
     let rng = Entropy::from_u64(plan.seed);
-    let fixture = NodeFixture::open(serve.clone()).await?;
-    let recorder = Arc::new(Recorder::open(&fixture).await?);
-    let load = Load::start(&fixture, recorder.clone(), &rng).await?;
-    let NodeFixture { node, .. } = fixture;
+    let node = Node::open(serve.clone()).await?;
+    let recorder = Arc::new(Recorder::open(&node).await?);
+    let load = Load::start(&node, recorder.clone(), &rng).await?;
     let mut victim = Victim { serve, rng: rng.fork("kills"), start_us: 0 };
     let data = node.kill().await?;
     let (node, start_us) = timed_start(&victim.serve, data).await?;
@@ -172,6 +166,6 @@ async fn killed_node_loses_duplicates_and_moves_nothing() -> Result<()> {
 #[allow(clippy::disallowed_methods, reason = "startup kills must fall within the real startup time")]
 async fn timed_start(serve: &ServeOptions, data: Arc<ScratchDir>) -> Result<(Node, u64)> {
     let begun = std::time::Instant::now();
-    let node = Node::serve(ServeOptions { data: Some(data), ..serve.clone() }).await?;
+    let node = Node::serve(serve.clone().on(data)).await?;
     Ok((node, u64::try_from(begun.elapsed().as_micros())?))
 }

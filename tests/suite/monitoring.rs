@@ -4,9 +4,8 @@ mod help;
 mod prometheus;
 mod scrape;
 
+use crate::prelude::*;
 use crate::released::repository_path;
-use anyhow::{Context, Result};
-use std::collections::BTreeMap;
 
 const FOLDER: &str = "cells/config/monitoring";
 
@@ -32,7 +31,7 @@ fn dashboard_queries() -> Result<Vec<(String, String)>> {
     let dashboard: serde_json::Value = serde_json::from_str(&shipped("dashboard.json")?)?;
     let mut queries = Vec::new();
     for panel in dashboard["panels"].as_array().context("the dashboard's panels")? {
-        for target in panel["targets"].as_array().into_iter().flatten() {
+        for target in elements(&panel["targets"]) {
             let query = target["expr"].as_str().context("a target's query")?;
             let query = query.replace("$region", ".*").replace("$cell", ".*");
             queries.push((panel["title"].as_str().context("a panel's title")?.to_owned(), query));

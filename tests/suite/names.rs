@@ -1,17 +1,11 @@
 //! Channels, emoji and slash commands can be named in any script, and equal spellings are one name.
 
-use anyhow::Result;
-use serde_json::json;
-use tests::harness::Node;
-
-async fn admin_token(node: &Node) -> Result<String> {
-    node.admin(&["token", "create", "--workspace", "demo", "--user", "admin"]).await
-}
+use crate::prelude::*;
 
 #[tokio::test]
 async fn channel_names_keep_their_combining_marks() -> Result<()> {
     let node = Node::start().await?;
-    let token = admin_token(&node).await?;
+    let token = node.token("admin").await?;
     for (given, stored) in [("ทีมพัฒนา-ข่าว", "ทีมพัฒนา-ข่าว"), ("हिन्दी", "हिन्दी"), ("cafe\u{301}", "caf\u{e9}")]
     {
         let created = node.ok("conversations.create", &token, json!({ "name": given })).await?;
@@ -27,7 +21,7 @@ async fn channel_names_keep_their_combining_marks() -> Result<()> {
 #[tokio::test]
 async fn emoji_and_reactions_have_names_in_any_script() -> Result<()> {
     let node = Node::start().await?;
-    let token = admin_token(&node).await?;
+    let token = node.token("admin").await?;
     let channel =
         node.ok("conversations.create", &token, json!({ "name": "emoji" })).await?["channel"]["id"].take();
     let posted = node.ok("chat.postMessage", &token, json!({ "channel": channel, "text": "hello" })).await?;
@@ -52,10 +46,7 @@ async fn slash_commands_have_names_in_any_script() -> Result<()> {
     let file = node.data.path().join("manifest.json");
     std::fs::write(&file, manifest.to_string())?;
     node.admin(&["app", "create", "--workspace", "demo", "--manifest", &file.display().to_string()]).await?;
-    let listed = node.ok("client.appCommands", &admin_token(&node).await?, json!({})).await?;
-    assert!(
-        listed["commands"].as_array().into_iter().flatten().any(|one| one["name"] == "/점심"),
-        "{listed}"
-    );
+    let listed = node.ok("client.appCommands", &node.token("admin").await?, json!({})).await?;
+    assert!(elements(&listed["commands"]).any(|one| one["name"] == "/점심"), "{listed}");
     Ok(())
 }

@@ -3,10 +3,8 @@
 
 mod activity;
 mod edge;
-pub(crate) mod fixture;
 mod library;
 mod messaging;
-pub(crate) mod raw;
 mod refused;
 mod resume;
 mod slow;

@@ -9,13 +9,8 @@ mod rules;
 pub(crate) mod servers;
 mod time_zones;
 
-use crate::accounts::browser::{Browser, code};
-use crate::native::fixture::{NodeFixture, TestUser, WORKSPACE, serve_options};
-use crate::stored_data::eventually;
-use anyhow::{Context, Result};
-use serde_json::{Value, json};
+use crate::prelude::*;
 use servers::MailServer;
-use tests::harness::{LaunchMode, ServeOptions};
 
 const QUEUED: &str = "waggle_notifications_queued_total";
 const SENT: &str = "waggle_notifications_sent_total";
@@ -35,46 +30,45 @@ fn options(mail: Option<&MailServer>, env: &[(&str, &str)]) -> ServeOptions {
 }
 
 /// A node or cluster, and the user Ann, who writes the messages.
-struct Office {
-    server: NodeFixture,
+struct Team {
+    node: Node,
     ann: TestUser,
 }
 
-impl Office {
+impl Team {
     async fn open(options: ServeOptions) -> Result<Self> {
-        let server = Box::pin(NodeFixture::open(options)).await?;
-        let ann = Box::pin(server.person("ann")).await?;
-        Ok(Self { server, ann })
+        let node = Node::open(options).await?;
+        let ann = node.person("ann").await?;
+        Ok(Self { node, ann })
+    }
+
+    /// Starts a node with a mail server, and creates bob.
+    async fn with_mail(env: &[(&str, &str)]) -> Result<(Self, MailServer, TestUser)> {
+        let mail = MailServer::start().await?;
+        let team = Self::open(options(Some(&mail), env)).await?;
+        let bob = team.person("bob").await?;
+        Ok((team, mail, bob))
     }
 
     /// Kills the node, and starts another one on its data.
     async fn restart(self, options: ServeOptions) -> Result<Self> {
-        let data = Some(self.server.node.kill().await?);
+        let data = Some(self.node.kill().await?);
         let options = ServeOptions { data, launch: LaunchMode::Serve, ..options };
-        Ok(Self { server: Box::pin(NodeFixture::reopen(options)).await?, ann: self.ann })
+        Ok(Self { node: Node::serve(options).await?, ann: self.ann })
     }
 
     /// Creates a user whose address is `NAME@example.org`.
     async fn person(&self, name: &str) -> Result<TestUser> {
-        let (node, email) = (&self.server.node, format!("{name}@example.org"));
-        let id = Box::pin(node.admin(&["user", "create", "--workspace", WORKSPACE, name, "--email", &email]))
-            .await?;
-        let token =
-            Box::pin(node.admin(&["token", "create", "--workspace", WORKSPACE, "--user", &id])).await?;
-        Ok(TestUser { id, token })
+        self.node.person(&format!("{name} --email {name}@example.org")).await
     }
 
     /// Signs a user in as the web client does.
     async fn browser(&self, name: &str) -> Result<Browser> {
-        let link =
-            Box::pin(self.server.node.admin(&["user", "link", "--workspace", WORKSPACE, name])).await?;
-        let mut browser = Browser::at(&self.server.node.base_url);
-        Box::pin(browser.ok("link/confirm", json!({ "code": code(&link) }))).await?;
-        Ok(browser)
+        Browser::signed_in(&self.node, name).await
     }
 
     async fn call(&self, user: &TestUser, method: &str, args: Value) -> Result<Value> {
-        Box::pin(self.server.node.ok(method, &user.token, args)).await
+        self.node.ok(method, &user.token, args).await
     }
 
     /// Creates a private channel of Ann and these users.
@@ -111,13 +105,12 @@ impl Office {
     }
 
     async fn metric(&self, name: &str) -> Result<usize> {
-        Ok(Box::pin(self.server.metric(name)).await? as usize)
+        Ok(self.node.metric(name).await? as usize)
     }
 
     /// Waits until a counter has reached a value.
     async fn until(&self, name: &str, least: usize) -> Result<()> {
-        let what = format!("{name} to reach {least}");
-        Box::pin(eventually(&what, async || Ok(self.metric(name).await? >= least))).await
+        self.node.until_metric(name, least as f64..).await
     }
 }
 

@@ -2,20 +2,21 @@
 
 mod proxy;
 
-use crate::mock_server::{MockServer, Received};
+use crate::fixtures::mock_server::Received;
+use crate::prelude::*;
 use actors_context::http_client::{DeliveryError, OutboundHttpClient, WebhookRequest};
 use cells_machine::{Machine, Threads};
 use cells_outbound::http_client::{Config, HyperHttpClient};
-use std::collections::BTreeSet;
 use tests::harness::STEP_MAX;
 
 /// Redirects `/STATUS/REST` to `/REST`, and `/elsewhere` to a URL that the client may not use.
-fn redirect(request: &Received) -> Option<(u16, String)> {
-    match request.path[1..].split_once('/') {
-        Some((status, rest)) => Some((status.parse().ok()?, format!("/{rest}"))),
-        None if request.path == "/elsewhere" => Some((302, "mailto:app@app.example".to_owned())),
-        None => Some((200, String::new())),
-    }
+fn redirect(request: &Received) -> Option<hyper::Response<String>> {
+    let (status, location) = match request.path[1..].split_once('/') {
+        Some((status, rest)) => (status, format!("/{rest}")),
+        None if request.path == "/elsewhere" => ("302", "mailto:app@app.example".to_owned()),
+        None => ("200", String::new()),
+    };
+    hyper::Response::builder().status(status).header("location", location).body(String::new()).ok()
 }
 
 fn with_app(test: impl AsyncFnOnce(&HyperHttpClient, &MockServer)) {

@@ -1,11 +1,9 @@
 //! The files of the production guide: its node configuration and its systemd units.
 
+use crate::prelude::*;
 use crate::released::repository_path;
-use crate::serve::text;
-use anyhow::{Context, Result};
 use cells_config::{Sources, load};
-use std::{fs, process::Command};
-use tests::harness::ScratchDir;
+use std::process::Command;
 
 #[test]
 fn node_configuration_is_valid() -> Result<()> {
@@ -38,7 +36,7 @@ fn systemd_accepts_the_units() -> Result<()> {
     let output = Command::new("systemd-analyze").arg("verify").args(units).output();
     let output = output.context("starting systemd-analyze: tests/run installs it")?;
     // An unknown or invalid setting is only a warning.
-    let complaints = text(&output.stderr);
+    let complaints = utf8(&output.stderr);
     assert!(output.status.success() && !complaints.contains("waggle"), "{complaints}");
     Ok(())
 }

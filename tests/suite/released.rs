@@ -11,9 +11,7 @@ mod rust_paths;
 mod settings;
 mod simulator;
 
-use anyhow::Result;
-use std::fs;
-use std::path::{Path, PathBuf};
+use crate::prelude::*;
 
 /// Returns the path of a file or directory, given relative to the root of the repository.
 pub(crate) fn repository_path(path: &str) -> PathBuf {

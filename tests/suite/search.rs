@@ -11,34 +11,29 @@ mod recovery;
 mod restores;
 mod servers;
 
-use crate::native::fixture::{NodeFixture, TestUser};
-use crate::stored_data::eventually;
-use anyhow::{Context, Result};
-use serde_json::{Value, json};
+use crate::prelude::*;
 
 /// A node or cluster with two users who share a channel.
-struct SearchFixture {
-    server: NodeFixture,
+struct Team {
+    node: Node,
     ann: TestUser,
     bob: TestUser,
     tea: String,
 }
 
-impl SearchFixture {
-    async fn of(server: NodeFixture) -> Result<Self> {
-        let (ann, bob) = (server.person("ann").await?, server.person("bob").await?);
-        let tea = server.channel("tea", &[&ann, &bob]).await?;
-        Ok(Self { server, ann, bob, tea })
+impl Team {
+    async fn of(node: Node) -> Result<Self> {
+        let (ann, bob, tea) = node.pair_in(["ann", "bob"], "tea").await?;
+        Ok(Self { node, ann, bob, tea })
     }
 
     async fn call(&self, user: &TestUser, method: &str, args: Value) -> Result<Value> {
-        Box::pin(self.server.node.ok(method, &user.token, args)).await
+        self.node.ok(method, &user.token, args).await
     }
 
     /// Posts a message and returns its timestamp.
     async fn post(&self, user: &TestUser, channel: &str, text: &str) -> Result<Value> {
-        Ok(self.call(user, "chat.postMessage", json!({ "channel": channel, "text": text })).await?["ts"]
-            .take())
+        Ok(self.node.post(&user.token, channel, text).await?["ts"].take())
     }
 
     async fn search(&self, query: &str) -> Result<Value> {
@@ -60,8 +55,7 @@ impl SearchFixture {
 
     /// Runs `waggle admin search COMMAND`, and returns each node's status.
     async fn control(&self, command: &str) -> Result<Vec<Value>> {
-        let reply: Value =
-            serde_json::from_str(&self.server.node.admin(&["search", command, "--json"]).await?)?;
+        let reply = self.node.admin_json(&format!("search {command}")).await?;
         reply["nodes"].as_array().cloned().context("nodes")
     }
 
@@ -73,7 +67,7 @@ impl SearchFixture {
             last = self.control("status").await?;
             Ok(last.iter().filter(is_done).count() >= nodes)
         });
-        Box::pin(done).await.with_context(|| format!("expected {messages} messages: {last:?}"))
+        done.await.with_context(|| format!("expected {messages} messages: {last:?}"))
     }
 }
 

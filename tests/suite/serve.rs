@@ -5,29 +5,8 @@ mod http_limits;
 mod lists;
 mod operator;
 
-use anyhow::{Context, Result, bail};
-use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use crate::prelude::*;
 use std::os::unix::fs::PermissionsExt;
-use std::process::{Output, Stdio};
-use tests::harness::{Node, ScratchDir, ServeOptions, binary, step};
-use tokio::process::Command;
-
-/// Runs `waggle` and waits for it to exit.
-pub(crate) async fn waggle(args: &[&str], env: &[(&str, &str)]) -> Result<Output> {
-    let run = Command::new(binary("waggle")?)
-        .args(args)
-        .env_remove("WAGGLE_DATA")
-        .envs(env.iter().copied())
-        .stdin(Stdio::null())
-        .kill_on_drop(true)
-        .output();
-    Ok(step(&format!("waggle {}", args.join(" ")), run).await??)
-}
-
-pub(crate) fn text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
-}
 
 #[tokio::test]
 async fn ready_line_lists_all_endpoints() -> Result<()> {
@@ -36,7 +15,7 @@ async fn ready_line_lists_all_endpoints() -> Result<()> {
     let keys: BTreeSet<&str> = ready.as_object().context("an object")?.keys().map(String::as_str).collect();
     let expected = ["v", "ready", "version", "base_url", "api_url", "operator", "nodes"];
     assert_eq!(keys, BTreeSet::from(expected));
-    assert_eq!((&ready["v"], &ready["ready"]), (&json!(1), &json!(true)));
+    assert_fields(&ready, json!({ "v": 1, "ready": true }));
     let base = ready["base_url"].as_str().context("a URL")?;
     assert!(base.starts_with("http://127.0.0.1:") && base.ends_with('/'), "{base}");
     assert_eq!(ready["api_url"], format!("{base}api/"));
@@ -61,7 +40,7 @@ async fn logs_are_json_lines_and_hold_the_sign_in_link_of_a_new_directory() -> R
     let link = records.iter().find_map(|record| record["link"].as_str()).context("a sign-in link")?;
     assert!(link.starts_with(&format!("{base}signin/")) && link.len() > base.len() + 20, "{link}");
 
-    let again = Node::serve(ServeOptions { data: Some(data.clone()), ..Default::default() }).await?;
+    let again = Node::serve(ServeOptions::default().on(data.clone())).await?;
     assert_eq!(again.stop().await?, 0);
     let log = data.log_tail(1 << 20);
     assert_eq!(log.matches("\"link\"").count(), 1, "a directory is seeded once: {log}");
@@ -75,7 +54,7 @@ async fn a_directory_that_is_not_to_be_seeded_stays_empty() -> Result<()> {
     assert_eq!(node.admin(&["workspace", "list"]).await?, "none");
     assert_eq!(node.stop().await?, 0);
     let seeded = Node::start().await?;
-    let stat: Value = serde_json::from_str(&seeded.admin(&["store", "stat", "--json"]).await?)?;
+    let stat = seeded.admin_json("store stat").await?;
     let counts = (&stat["workspaces"][0]["users"], &stat["workspaces"][0]["conversations"]);
     assert_eq!(stat["workspaces"][0]["name"], "demo");
     assert_eq!(counts, (&json!(1), &json!(2)));
@@ -89,8 +68,8 @@ async fn second_process_on_the_same_directory_is_refused_and_the_first_continues
     let data = data.to_str().context("a path in UTF-8")?;
     let second = waggle(&["serve", "--data", data, "--listen", "127.0.0.1:0"], &[]).await?;
     assert_eq!(second.status.code(), Some(1));
-    assert_eq!(text(&second.stdout), "", "it is never ready");
-    let stderr = text(&second.stderr);
+    assert_eq!(utf8(&second.stdout), "", "it is never ready");
+    let stderr = utf8(&second.stderr);
     assert!(
         stderr.contains(data)
             && stderr.contains(&format!("in use by another waggle process (pid {})", node.pid)),
@@ -105,7 +84,7 @@ async fn second_process_on_the_same_directory_is_refused_and_the_first_continues
 #[tokio::test]
 async fn a_directory_is_free_again_after_a_kill() -> Result<()> {
     let data = Node::start().await?.kill().await?;
-    let node = Node::serve(ServeOptions { data: Some(data), ..Default::default() }).await?;
+    let node = Node::serve(ServeOptions::default().on(data)).await?;
     assert_eq!(node.admin(&["workspace", "list"]).await?.matches("demo").count(), 2, "name and domain");
     assert_eq!(node.stop().await?, 0);
     Ok(())
@@ -121,8 +100,7 @@ async fn both_signals_exit_with_0_and_a_drain_timeout_with_5() -> Result<()> {
         assert!(!std::path::Path::new(&operator).exists(), "the operator socket is removed on exit");
     }
     // A connection with an incomplete request cannot be drained.
-    let env = vec![("WAGGLE_NODE__DRAIN_TIMEOUT_MS".into(), "50".into())];
-    let node = Node::serve(ServeOptions { env, ..Default::default() }).await?;
+    let node = Node::demo(&["node.drain_timeout_ms=50"]).await?;
     let mut asking = http_limits::RawTcp::connect(&node).await?;
     asking.send(b"POST /api/api.test HTTP/1.1\r\nexpect: 100-continue\r\ncontent-length: 5\r\n\r\n").await?;
     asking.read_until(b"100 Continue\r\n\r\n").await?;
@@ -154,10 +132,10 @@ async fn invalid_settings_are_named_and_rejected_before_startup() -> Result<()> 
     ];
     for (args, env, expected) in cases {
         let run = waggle(&[&["serve", "--data", data], args].concat(), env).await?;
-        let stderr = text(&run.stderr);
+        let stderr = utf8(&run.stderr);
         assert_eq!(run.status.code(), Some(1), "{stderr}");
         assert!(stderr.contains(expected), "{stderr:?} does not contain {expected:?}");
-        assert_eq!(text(&run.stdout), "");
+        assert_eq!(utf8(&run.stdout), "");
     }
     assert_eq!(waggle(&["serve", "--nonsense"], &[]).await?.status.code(), Some(2));
     assert_eq!(waggle(&["srve"], &[]).await?.status.code(), Some(2));
@@ -168,7 +146,7 @@ async fn invalid_settings_are_named_and_rejected_before_startup() -> Result<()> 
 async fn config_explain_prints_a_valid_config_file() -> Result<()> {
     let explained = waggle(&["config", "--explain"], &[]).await?;
     assert_eq!(explained.status.code(), Some(0));
-    let settings: toml::Table = toml::from_str(&text(&explained.stdout))?;
+    let settings: toml::Table = toml::from_str(&utf8(&explained.stdout))?;
     let sections: Vec<&str> = settings.keys().map(String::as_str).collect();
     let known = toml::Table::try_from(cells_config::Config::default())?;
     assert_eq!(sections.len(), known.len(), "{sections:?}");
@@ -183,28 +161,13 @@ async fn config_explain_prints_a_valid_config_file() -> Result<()> {
 
 #[tokio::test]
 async fn the_public_url_is_in_every_url_that_is_handed_out() -> Result<()> {
-    let env = vec![("WAGGLE_ACTORS__PUBLIC_URL".into(), "https://chat.example.com/".into())];
-    let data = std::sync::Arc::new(ScratchDir::new()?);
-    let mut child = Command::new(binary("waggle")?)
-        .args(["serve", "--listen", "127.0.0.1:0", "--data"])
-        .arg(data.path())
-        .envs(env.into_iter().collect::<Vec<(String, String)>>())
-        .stdout(Stdio::piped())
-        .stderr(data.log()?)
-        .kill_on_drop(true)
-        .spawn()?;
-    let stdout = child.stdout.take().context("it is piped")?;
-    let mut lines = tokio::io::AsyncBufReadExt::lines(tokio::io::BufReader::new(stdout));
-    let Some(line) = step("the ready line", lines.next_line()).await?? else {
-        bail!("{}", data.log_tail(4096))
-    };
-    let ready: Value = serde_json::from_str(&line)?;
+    let env = [("WAGGLE_ACTORS__PUBLIC_URL", "https://chat.example.com/")];
+    let node = Node::serve(ServeOptions::default().env(&env)).await?;
+    let (ready, data) = (&node.ready, &node.data);
     assert_eq!(ready["base_url"], "https://chat.example.com/");
     assert_eq!(ready["api_url"], "https://chat.example.com/api/");
     assert!(data.log_tail(1 << 16).contains("https://chat.example.com/signin/"));
-    child.start_kill()?;
-    step("a killed node to end", child.wait()).await??;
-    Ok(())
+    node.kill().await.map(drop)
 }
 
 #[tokio::test]

@@ -1,9 +1,8 @@
 //! Settings as people type them.
 
-use anyhow::{Context, Result};
+use crate::prelude::*;
 use cells_config::{Config, Sources, load};
-use std::{env, fs};
-use tests::harness::ScratchDir;
+use std::env;
 use toml::{Table, Value};
 
 /// Each setting with a spelling, and the TOML value that it means.

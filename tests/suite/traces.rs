@@ -1,21 +1,10 @@
 //! The export of traces by OTLP, from real processes to the receiver in `tests/servers/otlp` and to failing ones.
 
-use crate::mock_server::MockServer;
-use crate::native::fixture::{NodeFixture, TestUser, connected, serve_options};
-use crate::serve::{text, waggle};
-use crate::stored_data::eventually;
-use crate::up::{owner, processes};
+use crate::prelude::*;
 use actors::node::trace::TraceParent;
-use anyhow::{Context, Result, ensure};
 use base64::{Engine, prelude::BASE64_STANDARD};
-use serde_json::{Value, json};
-use std::collections::BTreeSet;
-use std::path::Path;
-use std::process::Stdio;
-use tests::client::{ClientOptions, KeyGenerator};
-use tests::harness::{LaunchMode, ScratchDir, ServeOptions, http, port::stable_port, step};
 use tokio::net::TcpListener;
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 
 const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 const CALLER: &str = "00f067aa0ba902b7";
@@ -40,14 +29,10 @@ struct Span {
     attributes: Value,
 }
 
-fn list(value: &Value) -> Vec<Value> {
-    value.as_array().cloned().unwrap_or_default()
-}
-
 /// Returns a list of OTLP attributes as an object.
 fn attributes(pairs: &Value) -> Value {
     let mut object = json!({});
-    for pair in list(pairs) {
+    for pair in elements(pairs) {
         let value = pair["value"].as_object().and_then(|value| value.values().next()).cloned();
         object[pair["key"].as_str().unwrap_or_default()] = value.unwrap_or_default();
     }
@@ -56,15 +41,14 @@ fn attributes(pairs: &Value) -> Value {
 
 impl Span {
     fn parse(resource: &Value, span: &Value) -> Self {
-        let string = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        let hex = |key: &str| hex::encode(BASE64_STANDARD.decode(string(&span[key])).unwrap());
+        let hex = |key: &str| hex::encode(BASE64_STANDARD.decode(text(&span[key])).unwrap());
         Self {
-            node: string(&attributes(&resource["attributes"])["service.instance.id"]),
-            name: string(&span["name"]),
+            node: text(&attributes(&resource["attributes"])["service.instance.id"]),
+            name: text(&span["name"]),
             trace: hex("traceId"),
             id: hex("spanId"),
             parent: hex("parentSpanId"),
-            nanos: ["startTimeUnixNano", "endTimeUnixNano"].map(|key| string(&span[key]).parse().unwrap()),
+            nanos: ["startTimeUnixNano", "endTimeUnixNano"].map(|key| text(&span[key]).parse().unwrap()),
             attributes: attributes(&span["attributes"]),
         }
     }
@@ -73,9 +57,8 @@ impl Span {
 impl Sink {
     async fn start(port: u16) -> Result<Self> {
         let (folder, url) = (ScratchDir::new()?, format!("http://127.0.0.1:{port}"));
-        let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("servers/otlp"));
-        command.args(["run", &port.to_string()]).arg(folder.root().join("traces")).kill_on_drop(true);
-        let mut process = command.stdin(Stdio::null()).stdout(folder.log()?).stderr(folder.log()?).spawn()?;
+        let args = ["run", &port.to_string(), &arg(&folder.root().join("traces"))];
+        let mut process = server_command("otlp", &folder)?.args(args).spawn()?;
         eventually("the OTLP receiver", async || {
             ensure!(process.try_wait()?.is_none(), "the OTLP receiver exited: {}", folder.log_tail(2000));
             Ok(http::send("POST", &format!("{url}/"), &[], Vec::new()).await.is_ok())
@@ -91,9 +74,9 @@ impl Sink {
     fn spans(&self) -> Vec<Span> {
         let mut spans = Vec::new();
         for line in self.text().split_inclusive('\n').filter(|line| line.ends_with('\n')) {
-            for resource in list(&serde_json::from_str::<Value>(line).unwrap()["resourceSpans"]) {
-                let of_node = list(&resource["scopeSpans"][0]["spans"]);
-                spans.extend(of_node.iter().map(|span| Span::parse(&resource["resource"], span)));
+            for resource in elements(&serde_json::from_str::<Value>(line).unwrap()["resourceSpans"]) {
+                let of_node = elements(&resource["scopeSpans"][0]["spans"]);
+                spans.extend(of_node.map(|span| Span::parse(&resource["resource"], span)));
             }
         }
         spans
@@ -102,8 +85,7 @@ impl Sink {
     /// Waits for the trace of a message, and returns its spans with the root first.
     async fn trace_of(&self, ts: &str) -> Result<Vec<Span>> {
         let find = || self.spans().into_iter().find(|span| span.attributes["waggle.ts"] == ts);
-        eventually("a trace", async || Ok(find().is_some())).await?;
-        let root = find().context("the root")?;
+        let root = eventually("a trace", async || Ok(find())).await?;
         let mut spans: Vec<Span> = self.spans().into_iter().filter(|span| span.trace == root.trace).collect();
         spans.sort_by_key(|span| span.id != root.id);
         Ok(spans)
@@ -120,37 +102,32 @@ async fn post(url: &str, author: &TestUser, channel: &str, traceparent: Option<&
     Ok(reply["ts"].as_str().with_context(|| format!("the post returned {reply}"))?.to_owned())
 }
 
-async fn counted(fixture: &NodeFixture, outcome: &str) -> Result<u64> {
-    let (page, label) = (fixture.node.get("metrics").await?.text(), format!("outcome=\"{outcome}\""));
-    let line = page.lines().find(|line| line.starts_with("waggle_traces_total") && line.contains(&label));
-    Ok(line.and_then(|line| line.rsplit(' ').next()).unwrap_or("0").parse()?)
+async fn counted(node: &Node, outcome: &str) -> Result<u64> {
+    Ok(metrics::read(&node.base_url, "waggle_traces_total", &[&format!("outcome=\"{outcome}\"")]).await?
+        as u64)
 }
 
-async fn node_with_channel(env: &[(&str, &str)]) -> Result<(NodeFixture, TestUser, String)> {
-    let fixture = NodeFixture::with(env).await?;
-    let ann = fixture.person("ann").await?;
-    let channel = fixture.channel("tea", &[&ann]).await?;
-    Ok((fixture, ann, channel))
+async fn node_with_channel(env: &[(&str, &str)]) -> Result<(Node, TestUser, String)> {
+    let node = Node::acme(env).await?;
+    let (ann, channel) = node.person_in("ann", "tea").await?;
+    Ok((node, ann, channel))
 }
 
 #[tokio::test]
 async fn sink_gets_one_tree_from_the_callers_span_through_the_append_to_each_gateways_push() -> Result<()> {
     let sink = Sink::start(stable_port()?).await?;
     let options = serve_options(&[(ENDPOINT, sink.url.as_str()), (ONE_IN, "0")]);
-    let fixture = NodeFixture::open(ServeOptions { launch: LaunchMode::Up(3), ..options }).await?;
-    let ann = fixture.person("ann").await?;
-    let channel = fixture.channel("tea", &[&ann]).await?;
-    let mut gateways = processes(&fixture.node)?;
-    gateways.retain(|(name, ..)| name.starts_with("node-"));
+    let node = Node::open(options.up(3)).await?;
+    let (ann, channel) = node.person_in("ann", "tea").await?;
+    let gateways = node.members();
     let mut listeners = Vec::new();
-    for (_, _, url) in gateways.iter().chain(&gateways) {
-        let client =
-            connected(ClientOptions::new(http::socket_url(url, "connect"), ann.token.clone())).await?;
+    for Process { url, .. } in gateways.iter().chain(&gateways) {
+        let client = client_at(url, &ann.token).await?;
         step("the client to subscribe", client.following(1)).await??;
         listeners.push(client);
     }
-    let owner = owner(&fixture.node, "tea").await?;
-    let (entry, _, url) = gateways.iter().find(|(name, ..)| *name != owner).context("another node")?;
+    let owner = node.owner("tea").await?;
+    let Process { name: entry, url, .. } = &node.members_except(&owner)[0];
     let (unsampled, invalid) = (format!("00-{TRACE}-{CALLER}-00"), format!("00-{TRACE}-01"));
     for traceparent in [None, Some(unsampled.as_str()), Some(invalid.as_str())] {
         post(url, &ann, &channel, traceparent).await?;
@@ -168,7 +145,7 @@ async fn sink_gets_one_tree_from_the_callers_span_through_the_append_to_each_gat
         json!([channel, true])
     );
     let mut expected = BTreeSet::from([format!("append on {owner} under post on {entry}")]);
-    for (node, ..) in &gateways {
+    for Process { name: node, .. } in &gateways {
         expected.insert(format!("deliver on {node} under append on {owner}"));
         expected.extend(["enqueue", "push"].map(|name| format!("{name} on {node} under deliver on {node}")));
     }
@@ -184,7 +161,7 @@ async fn sink_gets_one_tree_from_the_callers_span_through_the_append_to_each_gat
     assert!(!sink.text().contains("confidential") && !sink.text().contains(&ann.id));
 
     let through_front = format!("00-{CALLER}{CALLER}-{CALLER}-01");
-    let ts = post(&fixture.node.base_url, &ann, &channel, Some(&through_front)).await?;
+    let ts = post(&node.base_url, &ann, &channel, Some(&through_front)).await?;
     assert_eq!(sink.trace_of(&ts).await?[0].trace, CALLER.repeat(2));
     Ok(())
 }
@@ -193,12 +170,12 @@ async fn sink_gets_one_tree_from_the_callers_span_through_the_append_to_each_gat
 async fn sink_gets_a_share_of_native_posts_once_it_has_started() -> Result<()> {
     let port = stable_port()?;
     let url = format!("http://127.0.0.1:{port}");
-    let (fixture, ann, channel) = node_with_channel(&[(ENDPOINT, url.as_str()), (ONE_IN, "5")]).await?;
-    let (base, sampled) = (&fixture.node.base_url, format!("00-{TRACE}-{CALLER}-01"));
+    let (node, ann, channel) = node_with_channel(&[(ENDPOINT, url.as_str()), (ONE_IN, "5")]).await?;
+    let (base, sampled) = (&node.base_url, format!("00-{TRACE}-{CALLER}-01"));
     post(base, &ann, &channel, Some(&sampled)).await?;
-    eventually("the export to fail", async || Ok(counted(&fixture, "failed").await? == 1)).await?;
+    eventually("the export to fail", async || Ok(counted(&node, "failed").await? == 1)).await?;
 
-    let (sink, client) = (Sink::start(port).await?, fixture.client(&ann).await?);
+    let (sink, client) = (Sink::start(port).await?, node.client(&ann).await?);
     for _ in 0..200 {
         step("an ack", client.post(&channel, "tea?", &KeyGenerator::default().make())).await??;
     }
@@ -217,31 +194,31 @@ async fn a_collector_that_never_responds_delays_no_post_and_the_queues_stay_boun
     let collector = TcpListener::bind("127.0.0.1:0").await?;
     let url = format!("http://{}", collector.local_addr()?);
     let limits = [("WAGGLE_TRACES__PER_SECOND_MAX", "1"), ("WAGGLE_TRACES__TIMEOUT_MS", "3600000")];
-    let (fixture, ann, channel) =
+    let (node, ann, channel) =
         node_with_channel(&[(ENDPOINT, url.as_str()), (ONE_IN, "1"), limits[0], limits[1]]).await?;
-    let base = &fixture.node.base_url;
+    let base = &node.base_url;
     post(base, &ann, &channel, None).await?;
     let _held = step("the exporter to connect", collector.accept()).await??;
     // The exporter now waits for an hour. Every post is acknowledged meanwhile, until both queues have overflowed.
     eventually("both queues to overflow", async || {
         post(base, &ann, &channel, None).await?;
-        Ok(counted(&fixture, "over_limit").await? > 0 && counted(&fixture, "queue_full").await? > 0)
+        Ok(counted(&node, "over_limit").await? > 0 && counted(&node, "queue_full").await? > 0)
     })
     .await?;
-    assert_eq!(counted(&fixture, "exported").await? + counted(&fixture, "failed").await?, 0);
-    assert_eq!(fixture.node.stop().await?, 0, "the pending export does not hold up a shutdown");
+    assert_eq!(counted(&node, "exported").await? + counted(&node, "failed").await?, 0);
+    assert_eq!(node.stop().await?, 0, "the pending export does not hold up a shutdown");
     Ok(())
 }
 
 #[tokio::test]
 async fn headers_are_sent_and_an_overloaded_collector_is_tried_three_times() -> Result<()> {
-    let (collector, folder) = (MockServer::start(|_| Some((503, String::new()))).await?, ScratchDir::new()?);
+    let (collector, folder) = (MockServer::start(|_| MockServer::status(503)).await?, ScratchDir::new()?);
     let (file, url) = (folder.root().join("headers").display().to_string(), format!("{}otlp", collector.url));
     std::fs::write(&file, "X-Api-Key: open sesame\r\n\n")?;
     let env = [(ENDPOINT, url.as_str()), (ONE_IN, "1"), ("WAGGLE_TRACES__HEADERS_FILE", file.as_str())];
-    let (fixture, ann, channel) = node_with_channel(&env).await?;
-    post(&fixture.node.base_url, &ann, &channel, None).await?;
-    eventually("the export to fail", async || Ok(counted(&fixture, "failed").await? == 1)).await?;
+    let (node, ann, channel) = node_with_channel(&env).await?;
+    post(&node.base_url, &ann, &channel, None).await?;
+    eventually("the export to fail", async || Ok(counted(&node, "failed").await? == 1)).await?;
     let requests = collector.take();
     assert_eq!(requests.len(), 3);
     assert!(requests.iter().all(|sent| sent.path == "/otlp" && sent.headers["x-api-key"] == "open sesame"));
@@ -262,7 +239,7 @@ async fn invalid_settings_are_named() -> Result<()> {
     ] {
         let words = ["serve", "--data", data.as_str(), "--listen", "127.0.0.1:0", "--set", setting];
         let output = waggle(&words, &[(ENDPOINT, "http://127.0.0.1:1")]).await?;
-        let printed = text(&output.stderr);
+        let printed = utf8(&output.stderr);
         assert!(
             !output.status.success() && printed.contains(expected) && !printed.contains("hunter2"),
             "{printed}"

@@ -1,12 +1,13 @@
 //! A minimal HTTP client that sends one request per connection, so tests see the server's unmodified response.
 
+use super::values::text;
 use super::{lan, step};
 use anyhow::{Context, Result, bail};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper::Request;
 use hyper_util::rt::TokioIo;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// An HTTP response.
 #[derive(Debug, Clone)]
@@ -41,6 +42,48 @@ pub async fn api(api_url: &str, method: &str, token: &str, args: &Value) -> Resu
     let body = args.to_string().into_bytes();
     let reply = send("POST", &format!("{api_url}{method}"), &headers, body).await?;
     reply.json().with_context(|| format!("{method} returned {}: {:?}", reply.status, reply.text()))
+}
+
+/// Calls a method of the Web API of the node at this URL.
+pub async fn call(base_url: &str, method: &str, token: &str, args: Value) -> Result<Value> {
+    api(&format!("{base_url}api/"), method, token, &args).await
+}
+
+/// Like [`call`], but fails unless the response is `ok`.
+pub async fn ok(base_url: &str, method: &str, token: &str, args: Value) -> Result<Value> {
+    let answer = call(base_url, method, token, args).await?;
+    anyhow::ensure!(answer["ok"] == true, "{method} at {base_url} returned {answer}");
+    Ok(answer)
+}
+
+/// Returns all messages of a channel, newest first.
+pub async fn history(base_url: &str, token: &str, channel: &str) -> Result<Vec<Value>> {
+    let (mut messages, mut args) = (Vec::new(), json!({ "channel": channel, "limit": 999 }));
+    loop {
+        let mut page = ok(base_url, "conversations.history", token, args.clone()).await?;
+        messages.append(page["messages"].as_array_mut().context("messages")?);
+        if page["has_more"] != true {
+            return Ok(messages);
+        }
+        args["cursor"] = page["response_metadata"]["next_cursor"].take();
+    }
+}
+
+/// Returns the texts of a channel's messages that have no subtype, oldest first.
+pub async fn posts(base_url: &str, token: &str, channel: &str) -> Result<Vec<String>> {
+    let all = history(base_url, token, channel).await?;
+    Ok(all.iter().rev().filter(|one| one["subtype"].is_null()).map(|one| text(&one["text"])).collect())
+}
+
+/// Sends a GET request.
+pub async fn get(url: &str) -> Result<HttpReply> {
+    send("GET", url, &[], Vec::new()).await
+}
+
+/// Sends a GET request with a bearer token.
+pub async fn get_as(token: &str, url: &str, headers: &[(&str, &str)]) -> Result<HttpReply> {
+    let bearer = format!("Bearer {token}");
+    send("GET", url, &[headers, &[("authorization", &bearer)]].concat(), Vec::new()).await
 }
 
 /// Returns the WebSocket URL of a path on a node.

@@ -1,10 +1,7 @@
 //! The web client's files, as the binary serves them.
 
-use super::browser::Browser;
-use anyhow::{Context, Result};
+use crate::prelude::*;
 use std::io::Read;
-use std::path::Path;
-use tests::harness::Node;
 
 #[tokio::test]
 async fn the_bundle_is_served_compressed_with_validators_and_a_strict_policy() -> Result<()> {

@@ -1,12 +1,9 @@
 //! Accounts in a cluster: every node serves them, and what works once works once.
 
-use super::browser::{Browser, PASSWORD, code, link, text};
 use super::invitations::acceptance;
 use super::sessions::expect_revoked;
-use anyhow::{Context, Result};
-use futures::future::try_join_all;
-use serde_json::{Value, json};
-use tests::harness::{LaunchMode, Node, ServeOptions, http};
+use crate::fixtures::browser::{PASSWORD, code, link};
+use crate::prelude::*;
 
 /// Sends the same action to all gateways at once, and returns the browsers for which it succeeded.
 async fn race(gateways: &[String], action: &str, body: impl Fn(usize) -> Value) -> Result<Vec<Browser>> {
@@ -25,7 +22,7 @@ async fn race(gateways: &[String], action: &str, body: impl Fn(usize) -> Value) 
 
 #[tokio::test]
 async fn links_and_invitations_work_once_and_sessions_work_on_every_node() -> Result<()> {
-    let node = Node::serve(ServeOptions { launch: LaunchMode::Up(2), ..ServeOptions::default() }).await?;
+    let node = Node::serve(ServeOptions::default().up(2)).await?;
     let nodes = node.ready["nodes"].as_array().context("nodes")?;
     let gateways: Vec<String> = nodes[..2].iter().map(|node| text(&node["base_url"])).collect();
     let first = std::fs::read_to_string(node.data.path().join("node-1/sign-in-link"))?;

@@ -1,9 +1,7 @@
 //! The OAuth consent page, with a browser session and with a posted token.
 
-use super::browser::{Browser, member, text};
-use anyhow::{Context, Result};
-use serde_json::{Value, json};
-use tests::harness::{HttpReply, Node};
+use crate::fixtures::browser::member;
+use crate::prelude::*;
 
 const FORM: (&str, &str) = ("content-type", "application/x-www-form-urlencoded");
 
@@ -52,8 +50,8 @@ async fn a_session_approves_from_the_page_itself_and_a_posted_token_from_anywher
     let approved = ann.send("POST", &path, &own_page, "answer=allow&token=").await?;
     assert_eq!(approver(&node, &app, &approved).await?, session["user"]["id"]);
 
-    let bob = node.admin(&["user", "create", "--workspace", "demo", "bob"]).await?;
-    let token = node.admin(&["token", "create", "--workspace", "demo", "--user", "bob"]).await?;
+    let bob = node.operate("user create bob").await?;
+    let token = node.token("bob").await?;
     for (browser, headers) in [(&stranger, &[FORM][..]), (&ann, &own_page)] {
         let approved = browser.send("POST", &path, headers, &format!("answer=allow&token={token}")).await?;
         assert_eq!(approver(&node, &app, &approved).await?, json!(bob));

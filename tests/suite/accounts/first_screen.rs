@@ -1,10 +1,8 @@
 //! `/web/boot`: the conversations, counts and cursors from which the web client starts.
 
-use super::browser::{Browser, member, text};
-use anyhow::{Context, Result};
+use crate::fixtures::browser::member;
+use crate::prelude::*;
 use proto::v1::event::Body;
-use serde_json::{Value, json};
-use tests::harness::{Node, step};
 
 async fn conversation(browser: &mut Browser, id: &str) -> Result<Value> {
     let boot = browser.ok("boot", json!({})).await?;

@@ -1,9 +1,7 @@
 //! Invitation links.
 
-use super::browser::{Browser, PASSWORD, code, member, text};
-use anyhow::Result;
-use serde_json::{Value, json};
-use tests::harness::Node;
+use crate::fixtures::browser::{PASSWORD, code, member};
+use crate::prelude::*;
 
 pub(super) fn acceptance(invitation: &Value, name: &str) -> Value {
     json!({ "code": code(&text(&invitation["url"])), "name": name, "password": PASSWORD })
@@ -57,7 +55,7 @@ async fn inviters_and_administrators_manage_invitations_and_guests_make_none() -
     let node = Node::start().await?;
     let (mut ann, mut bob) = (member(&node, "ann").await?, member(&node, "bob").await?);
     let mut admin = Browser::signed_in(&node, "admin").await?;
-    node.admin(&["user", "create", "--workspace", "demo", "--guest", "gus"]).await?;
+    node.operate("user create --guest gus").await?;
     let mut guest = Browser::signed_in(&node, "gus").await?;
     assert_eq!(guest.error("invitations/create", json!({})).await?, "403 not_allowed");
     let long = json!({ "note": "x".repeat(201) });
@@ -79,7 +77,7 @@ async fn inviters_and_administrators_manage_invitations_and_guests_make_none() -
     bob.ok("invitation/check", acceptance(&made[2], "")).await?;
     assert_eq!(bob.error("invitation/check", acceptance(&made[0], "")).await?, "400 invalid_invitation");
     assert_eq!(bob.error("invitation/check", acceptance(&made[1], "")).await?, "400 invalid_invitation");
-    node.admin(&["user", "deactivate", "--workspace", "demo", "ann"]).await?;
+    node.operate("user deactivate ann").await?;
     assert_eq!(bob.error("invitation/accept", acceptance(&made[2], "eve")).await?, "400 invalid_invitation");
     Ok(())
 }

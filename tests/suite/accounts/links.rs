@@ -1,11 +1,10 @@
 //! One-time sign-in links, and the link of the first start.
 
-use super::browser::{Browser, code, link};
-use anyhow::{Context, Result};
-use serde_json::json;
+use crate::fixtures::browser::{code, link};
+use crate::prelude::*;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Stdio;
-use tests::harness::{Node, ScratchDir, ServeOptions, binary, step};
+use tests::harness::binary;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
 #[tokio::test]
@@ -18,7 +17,7 @@ async fn the_first_link_signs_in_and_is_offered_until_it_is_used_but_never_logge
     assert!(!node.ready.to_string().contains(code(&first)));
     node.kill().await?;
 
-    let restart = || Node::serve(ServeOptions { data: Some(data.clone()), ..ServeOptions::default() });
+    let restart = || Node::serve(ServeOptions::default().on(data.clone()));
     let node = restart().await?;
     let second = std::fs::read_to_string(&file)?;
     assert!(second.starts_with(&node.base_url), "a restart offers a link at its own address: {second}");
@@ -93,8 +92,8 @@ async fn opening_a_link_does_not_use_it_and_confirming_does() -> Result<()> {
 #[tokio::test]
 async fn invalid_links_and_users_who_cannot_sign_in_are_refused() -> Result<()> {
     let node = Node::start().await?;
-    let ann = node.admin(&["user", "create", "--workspace", "demo", "ann"]).await?;
-    node.admin(&["user", "create", "--workspace", "demo", "--bot", "robo"]).await?;
+    let ann = node.operate("user create ann").await?;
+    node.operate("user create --bot robo").await?;
     let (for_ann, for_admin) = (link(&node, "ann").await?, link(&node, "admin").await?);
     let parts: Vec<&str> = code(&for_admin).split('-').collect();
     let (swapped, cut) = (format!("{}-{ann}-{}", parts[0], parts[2]), &code(&for_admin)[..40]);
@@ -107,7 +106,7 @@ async fn invalid_links_and_users_who_cannot_sign_in_are_refused() -> Result<()> 
             "{code}"
         );
     }
-    node.admin(&["user", "deactivate", "--workspace", "demo", "ann"]).await?;
+    node.operate("user deactivate ann").await?;
     assert_eq!(browser.error("link/confirm", json!({ "code": code(&for_ann) })).await?, "400 invalid_link");
     for (name, reason) in [("robo", "is a bot"), ("ann", "is deactivated"), ("nobody", "there is no user")] {
         let error = link(&node, name).await.err().context("a refusal")?.to_string();

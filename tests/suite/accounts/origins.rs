@@ -1,10 +1,8 @@
 //! Which requests the cookie authenticates: only those of the site's own pages, and only on the routes for it.
 
-use super::browser::{Browser, code, link, member, text};
-use anyhow::{Context, Result};
+use crate::fixtures::browser::{code, link, member};
+use crate::prelude::*;
 use futures::{SinkExt, StreamExt};
-use serde_json::json;
-use tests::harness::{Node, ServeOptions, http, step};
 use tungstenite::client::IntoClientRequest;
 
 /// Returns origins that resemble `SCHEME://HOST` but are not the same.
@@ -67,8 +65,7 @@ async fn cookie_routes_refuse_other_origins() -> Result<()> {
 
 #[tokio::test]
 async fn behind_an_https_proxy_the_cookie_is_secure_and_plain_origins_are_refused() -> Result<()> {
-    let env = vec![("WAGGLE_ACTORS__PUBLIC_URL".to_owned(), "https://chat.example/".to_owned())];
-    let node = Node::serve(ServeOptions { env, ..ServeOptions::default() }).await?;
+    let node = Node::demo(&["actors.public_url=https://chat.example/"]).await?;
     let browser = Browser::at(&text(&node.ready["nodes"][0]["base_url"]));
     let path = format!("web/link/confirm?code={}", code(&link(&node, "admin").await?));
     for origin in similar_origins("https", "chat.example").into_iter().chain(["http://chat.example".into()]) {
@@ -89,7 +86,7 @@ async fn the_api_and_the_socket_ignore_the_cookie() -> Result<()> {
     let reply = browser.send("POST", "api/auth.test", &[("origin", browser.origin())], "").await?;
     assert_eq!(reply.json()?["error"], "not_authed");
 
-    let mut request = http::socket_url(&node.base_url, "connect").into_client_request()?;
+    let mut request = node.url().into_client_request()?;
     let headers = [
         ("cookie", &*browser.cookie),
         ("origin", browser.origin()),

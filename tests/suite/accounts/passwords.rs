@@ -1,13 +1,7 @@
 //! Passwords: signing in, changing one, the limit on guesses, and where hashes must not appear.
 
-use super::browser::{Browser, PASSWORD, code, link, member, text};
-use anyhow::{Context, Result};
-use futures::future::try_join_all;
-use serde_json::{Value, json};
-use std::collections::BTreeSet;
-use std::io::Read;
-use tests::client::{Client, ClientOptions};
-use tests::harness::{Node, http, step};
+use crate::fixtures::browser::{PASSWORD, code, link, member};
+use crate::prelude::*;
 
 fn credentials(name: &str, password: &str) -> Value {
     json!({ "name": name, "password": password })
@@ -16,7 +10,7 @@ fn credentials(name: &str, password: &str) -> Value {
 #[tokio::test]
 async fn a_password_signs_in_and_changing_it_ends_the_other_sessions() -> Result<()> {
     let node = Node::start().await?;
-    node.admin(&["user", "create", "--workspace", "demo", "--email", "Ann@example.org", "ann"]).await?;
+    node.operate("user create --email Ann@example.org ann").await?;
     let mut by_link = Browser::signed_in(&node, "ann").await?;
     assert_eq!(by_link.error("password", json!({ "password": "short" })).await?, "400 password_too_short");
     let long = json!({ "password": "x".repeat(257) });
@@ -67,7 +61,7 @@ async fn failures_and_limits_are_the_same_with_and_without_an_account() -> Resul
     for name in ["ann", "gone"] {
         member(&node, name).await?.ok("password", json!({ "password": PASSWORD })).await?;
     }
-    node.admin(&["user", "deactivate", "--workspace", "demo", "gone"]).await?;
+    node.operate("user deactivate gone").await?;
     let attempt = async |name: &str, password: &str| {
         Browser::at(&node.base_url).post("signin", credentials(name, password)).await
     };
@@ -96,8 +90,7 @@ async fn no_credential_reaches_an_event_stream_an_export_or_the_log() -> Result<
     admin.ok("password", json!({ "password": PASSWORD })).await?;
     let invitation = admin.ok("invitations/create", json!({ "note": "a private note" })).await?;
     let cursors = admin.ok("boot", json!({})).await?["cursors"].clone();
-    let mut options =
-        ClientOptions::new(http::socket_url(&node.base_url, "connect"), text(&session["token"]));
+    let mut options = ClientOptions::new(node.url(), text(&session["token"]));
     options.cursors = [0, 1].map(|at| (text(&cursors[at]["channel"]), 0)).into();
     let replayed = step("connecting", Client::connect(options)).await??;
 
@@ -112,10 +105,10 @@ async fn no_credential_reaches_an_event_stream_an_export_or_the_log() -> Result<
     }
     let export = node.data.root().join("export.zip");
     node.admin(&["export", "--workspace", "demo", &export.display().to_string()]).await?;
-    let mut archive = zip::ZipArchive::new(std::fs::File::open(export)?)?;
-    for at in 0..archive.len() {
-        archive.by_index(at)?.read_to_string(&mut seen)?;
-    }
+    seen += &unpacked(&export)?;
+    // Open sockets would make the node wait out its drain window.
+    live.close();
+    replayed.close();
     let data = node.data.clone();
     assert_eq!(node.stop().await?, 0);
     seen += &data.log_tail(1 << 20);

@@ -1,13 +1,11 @@
 //! Browser sessions: access tokens, the list of sessions, revocation and signing out.
 
-use super::browser::{Browser, member, text};
+use crate::fixtures::browser::member;
+use crate::prelude::*;
 use crate::slack::photos::png;
 use actors_access::session_key::{SessionKey, TOKEN_TTL};
-use anyhow::{Context, Result};
 use proto::close::CloseCode;
-use serde_json::json;
-use tests::client::{Client, ClientError, ClientOptions};
-use tests::harness::{Node, ServeOptions, http, step};
+use tests::client::ClientError;
 
 /// Waits until the server closes a socket because its session was revoked.
 pub(crate) async fn expect_revoked(socket: &Client) -> Result<()> {
@@ -44,7 +42,7 @@ async fn revoking_a_session_ends_its_cookie_tokens_and_sockets_and_no_others() -
     laptop.ok("signout", json!({})).await?;
 
     let socket = bob.socket().await?;
-    node.admin(&["user", "deactivate", "--workspace", "demo", "bob"]).await?;
+    node.operate("user deactivate bob").await?;
     expect_revoked(&socket).await?;
     assert_eq!(bob.error("token", json!({})).await?, "401 not_signed_in");
     Ok(())
@@ -65,7 +63,7 @@ async fn tokens_expire_and_renewing_them_writes_nothing() -> Result<()> {
     let key = SessionKey::from_cookie(value).context(name.to_owned())?;
     let old = key.token(began.context("a time")? - TOKEN_TTL.as_micros() as u64);
     assert_eq!(node.api("auth.test", &old, json!({})).await?["error"], "token_expired");
-    let options = ClientOptions::new(http::socket_url(&node.base_url, "connect"), old);
+    let options = ClientOptions::new(node.url(), old);
     let refused =
         step("a refusal", Client::connect(ClientOptions { token_in_hello: true, ..options })).await?;
     assert!(matches!(refused, Err(ClientError::Closed(close)) if close.code == CloseCode::NotAuthenticated));
@@ -90,10 +88,9 @@ async fn a_user_has_fifty_sessions_at_most() -> Result<()> {
 
 #[tokio::test]
 async fn slacks_rate_tiers_apply_to_tokens_of_programs_but_not_to_sessions() -> Result<()> {
-    let env = vec![("WAGGLE_ACTORS__API_RATE_FACTOR".to_owned(), "1".to_owned())];
-    let node = Node::serve(ServeOptions { env, ..ServeOptions::default() }).await?;
+    let node = Node::demo(&["actors.api_rate_factor=1"]).await?;
     let session = Browser::signed_in(&node, "admin").await?.token().await?;
-    let program = node.admin(&["token", "create", "--workspace", "demo", "--user", "admin"]).await?;
+    let program = node.token("admin").await?;
     let mut limited = [0, 0];
     for _ in 0..60 {
         for (count, token) in limited.iter_mut().zip([&session, &program]) {
@@ -111,14 +108,10 @@ async fn a_session_can_change_its_profile_and_picture() -> Result<()> {
     let mut ann = member(&node, "ann").await?;
     let profile = json!({ "profile": { "real_name": "Ann Lee", "title": "Keeper" } });
     node.ok("users.profile.set", &ann.token().await?, profile).await?;
-    let head = b"--b\r\ncontent-disposition: form-data; name=\"image\"; filename=\"a.png\"\r\n\r\n";
-    let (form, bearer) =
-        ([head, &png()[..], b"\r\n--b--\r\n"].concat(), format!("Bearer {}", ann.token().await?));
-    let headers = [("authorization", bearer.as_str()), ("content-type", "multipart/form-data; boundary=b")];
-    http::send("POST", &format!("{}users.setPhoto", node.api_url), &headers, form).await?;
+    Author { token: ann.token().await?, channel: String::new() }.set_photo(&node, png()).await?;
     let shown = ann.ok("token", json!({})).await?["user"]["profile"].clone();
-    assert_eq!((&shown["real_name"], &shown["title"]), (&json!("Ann Lee"), &json!("Keeper")));
-    let picture = http::send("GET", &text(&shown["image_72"]), &[], Vec::new()).await?;
+    assert_fields(&shown, json!({ "real_name": "Ann Lee", "title": "Keeper" }));
+    let picture = http::get(&text(&shown["image_72"])).await?;
     assert_eq!((picture.status, picture.header("content-type")), (200, Some("image/png")));
     assert_eq!(picture.header("cache-control"), Some("private, max-age=300"));
     Ok(())

@@ -1,14 +1,11 @@
 //! TLS in the node: https and wss, reloading the certificate, and files that cannot be used.
 
-use super::browser::{code, link, text};
-use crate::serve::waggle;
-use anyhow::{Context, Result};
+use crate::fixtures::browser::{code, link};
+use crate::prelude::*;
 use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
-use std::sync::Arc;
-use tests::client::{ClientBuilder, ClientOptions, ConnectError, KeyGenerator};
-use tests::harness::{LaunchMode, Node, ScratchDir, ServeOptions, http, step, until};
+use tests::client::{ClientBuilder, ConnectError};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// A self-signed certificate for 127.0.0.1.
@@ -74,10 +71,6 @@ async fn https(node: &Node, trusted: &Certificate, method_and_path: &str) -> Res
     step(method_and_path, Box::pin(exchange)).await?
 }
 
-async fn logged(node: &Node, message: &str) -> Result<()> {
-    until(message, || Ok(node.data.log_tail(1 << 20).contains(message))).await
-}
-
 #[tokio::test]
 async fn serves_https_and_wss_and_replaces_its_certificate_only_with_a_valid_one() -> Result<()> {
     let (first, second) = (Certificate::valid_until(2200)?, Certificate::valid_until(2201)?);
@@ -94,10 +87,10 @@ async fn serves_https_and_wss_and_replaces_its_certificate_only_with_a_valid_one
     let session: serde_json::Value =
         serde_json::from_str(response.split_once("\r\n\r\n").context("a body")?.1)?;
     assert!(https(&node, &first, "GET /").await?.contains("connect-src 'self' wss:;"));
-    let plain = http::send("GET", &node.base_url.replacen("https", "http", 1), &[], Vec::new()).await?;
+    let plain = http::get(&node.base_url.replacen("https", "http", 1)).await?;
     assert!(plain.status == 400 && plain.text().contains("https://"), "{plain:?}");
 
-    let options = ClientOptions::new(http::socket_url(&node.base_url, "connect"), text(&session["token"]));
+    let options = ClientOptions::new(node.url(), text(&session["token"]));
     let connect = |trusted| Box::pin(ClientBuilder::new(options.clone()).tls(trusted).connect());
     let untrusted = step("a refusal", connect(second.trusted()?)).await?.err();
     assert!(matches!(&untrusted, Some(ConnectError::Unreachable(why)) if why.contains("certificate")));
@@ -110,11 +103,11 @@ async fn serves_https_and_wss_and_replaces_its_certificate_only_with_a_valid_one
         (&expired.pem[..], &expired.key, "has expired"),
     ] {
         install(&node.data, chain, key)?;
-        logged(&node, reason).await?;
+        node.until_logged(reason).await?;
         assert!(https(&node, &first, "GET /readyz").await?.starts_with("HTTP/1.1 200"), "{reason}");
     }
     install(&node.data, &second.pem, &second.key)?;
-    logged(&node, "loaded a new TLS certificate").await?;
+    node.until_logged("loaded a new TLS certificate").await?;
     assert!(https(&node, &second, "GET /readyz").await?.starts_with("HTTP/1.1 200"));
     assert!(https(&node, &second, "GET /metrics").await?.contains(&expiry(2201)));
     assert!(https(&node, &first, "GET /readyz").await.is_err());
@@ -135,10 +128,10 @@ async fn a_local_cluster_serves_https_and_wss_at_its_load_balancer() -> Result<(
     let (data, certificate) = (Arc::new(ScratchDir::new()?), Certificate::valid_until(2200)?);
     let (env, launch) = (install(&data, &certificate.pem, &certificate.key)?, LaunchMode::Up(1));
     let node = Node::serve(ServeOptions { launch, data: Some(data), env, ..ServeOptions::default() }).await?;
-    let token = node.admin(&["token", "create", "--workspace", "demo", "--user", "admin"]).await?;
+    let token = node.token("admin").await?;
     let response = https(&node, &certificate, &format!("GET /api/rtm.connect?token={token}")).await?;
     assert!(response.contains(&http::socket_url(&node.base_url, "rtm/")), "{response}");
-    let options = ClientOptions::new(http::socket_url(&node.base_url, "connect"), token);
+    let options = ClientOptions::new(node.url(), token);
     step("connecting", Box::pin(ClientBuilder::new(options).tls(certificate.trusted()?).connect())).await??;
     Ok(())
 }

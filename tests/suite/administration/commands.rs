@@ -1,29 +1,20 @@
 //! The commands that need a real node: emoji images over HTTP and in backups, and browser sessions. The others are in
 //! `slack::admin_commands`.
 
-use crate::accounts::browser::{Browser, code};
+use crate::fixtures::browser::code;
 use crate::notifications::servers::MailServer;
-use anyhow::{Context, Result};
+use crate::prelude::*;
 use base64::prelude::{BASE64_STANDARD, Engine};
-use serde_json::json;
-use tests::harness::{Node, ServeOptions, until};
 
 /// Images of one pixel.
 const GIF: &str = "R0lGODlhAQABAIAAAAAAAP///yH5BAEAAAAALAAAAAABAAEAAAICRAEAOw==";
 const PNG: &str =
     "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAAAAAA6fptVAAAACklEQVR4nGNgAAAAAgABSK+kcQAAAABJRU5ErkJggg==";
 
-async fn signed_in(node: &Node, name: &str) -> Result<Browser> {
-    let (mut browser, link) =
-        (Browser::at(&node.base_url), node.admin(&["user", "link", "--workspace", "demo", name]).await?);
-    browser.ok("link/confirm", json!({ "code": code(&link) })).await?;
-    Ok(browser)
-}
-
 #[tokio::test]
 async fn an_emojis_image_is_served_saved_and_removed() -> Result<()> {
     let node = Node::start().await?;
-    let mut admin = signed_in(&node, "admin").await?;
+    let mut admin = Browser::signed_in(&node, "admin").await?;
     let [file, backup] =
         ["b.gif", "backup.zip"].map(|name| node.data.root().join(name).display().to_string());
     std::fs::write(&file, BASE64_STANDARD.decode(GIF)?)?;
@@ -63,11 +54,10 @@ async fn an_emojis_image_is_served_saved_and_removed() -> Result<()> {
 #[tokio::test]
 async fn an_administrators_own_token_ends_sessions_and_invites() -> Result<()> {
     let mail = MailServer::start().await?;
-    let settings = [("SMTP_URL", mail.url()), ("FROM", "waggle@example.org".into())];
-    let env = settings.map(|(name, value)| (format!("WAGGLE_NOTIFICATIONS__{name}"), value)).into();
-    let node = Node::serve(ServeOptions { env, ..ServeOptions::default() }).await?;
-    let id = node.admin(&["user", "create", "--workspace", "demo", "ann"]).await?;
-    let (mut admin, mut ann) = (signed_in(&node, "admin").await?, signed_in(&node, "ann").await?);
+    let node = Node::serve(mail.used_by(ServeOptions::default())).await?;
+    let id = node.operate("user create ann").await?;
+    let (mut admin, mut ann) =
+        (Browser::signed_in(&node, "admin").await?, Browser::signed_in(&node, "ann").await?);
     assert_eq!(admin.ok("admin/token.list", json!({ "user": "ann" })).await?["tokens"], json!([]));
     let scope = ["admin.users:read", "admin.users:write"];
     let made = admin.ok("admin/token.create", json!({ "user": "admin", "scope": scope })).await?;
@@ -76,13 +66,13 @@ async fn an_administrators_own_token_ends_sessions_and_invites() -> Result<()> {
     let session = json!({ "session_id": listed["active_sessions"][0]["session_id"] });
     node.ok("admin.users.session.invalidate", token, session).await?;
     assert_eq!(ann.error("token", json!({})).await?, "401 not_signed_in");
-    let mut ann = signed_in(&node, "ann").await?;
+    let mut ann = Browser::signed_in(&node, "ann").await?;
     node.ok("admin.users.session.reset", token, of_ann).await?;
     assert_eq!(ann.error("token", json!({})).await?, "401 not_signed_in");
     let listed = node.ok("admin.users.session.list", token, json!({})).await?;
     assert_eq!(listed["active_sessions"].as_array().map(Vec::len), Some(1));
     node.ok("admin.users.invite", token, json!({ "email": "cy@example.org" })).await?;
-    until("the invitation", || Ok(mail.mails("cy").len() == 1)).await?;
+    eventually("the invitation", async || Ok(mail.mails("cy").len() == 1)).await?;
     let audit = admin.ok("admin/workspace.audit", json!({})).await?.to_string();
     assert!(audit.contains("session.end") && !audit.contains(token), "{audit}");
     Ok(())
@@ -91,15 +81,16 @@ async fn an_administrators_own_token_ends_sessions_and_invites() -> Result<()> {
 #[tokio::test]
 async fn only_an_administrators_browser_grants_an_app_the_admin_scopes() -> Result<()> {
     let node = Node::start().await?;
-    node.admin(&["user", "create", "--workspace", "demo", "ann"]).await?;
-    let (mut admin, ann) = (signed_in(&node, "admin").await?, signed_in(&node, "ann").await?);
+    node.operate("user create ann").await?;
+    let (mut admin, ann) =
+        (Browser::signed_in(&node, "admin").await?, Browser::signed_in(&node, "ann").await?);
     let oauth =
         json!({ "redirect_urls": ["https://app.example/"], "scopes": { "user": ["admin.users:read"] } });
     let manifest = json!({ "display_information": { "name": "census" }, "oauth_config": oauth });
     let app = admin.ok("admin/app.create", json!({ "manifest": manifest })).await?;
     let id = app["environment"]["SLACK_CLIENT_ID"].as_str().context("a client id")?;
     let path = format!("oauth/v2/authorize?client_id={id}&user_scope=admin.users:read");
-    let ordinary = node.admin(&["token", "create", "--workspace", "demo", "--user", "admin"]).await?;
+    let ordinary = node.token("admin").await?;
     let headers = [("content-type", "application/x-www-form-urlencoded"), ("origin", ann.origin())];
     for (browser, token, is_granted) in
         [(&ann, "", false), (&ann, ordinary.trim(), false), (&admin, "", true)]

@@ -4,28 +4,9 @@ mod exports;
 mod imports;
 mod quotas;
 
-use crate::accounts::browser::{Browser, code};
-use anyhow::{Context, Result, ensure};
-use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use crate::fixtures::browser::code;
+use crate::prelude::*;
 use std::io::{Cursor, Read, Write};
-use std::time::Duration;
-use tests::harness::{HttpReply, Node, http, step};
-
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
-}
-
-/// Runs an operator's command in the workspace `demo`.
-async fn operator(node: &Node, line: &str) -> Result<String> {
-    node.admin(&line.split(' ').chain(["--workspace", "demo"]).collect::<Vec<_>>()).await
-}
-
-/// Waits between two looks at a background job.
-#[allow(clippy::disallowed_methods)]
-async fn pause() {
-    tokio::time::sleep(Duration::from_millis(100)).await;
-}
 
 /// A signed-in user.
 struct Person {
@@ -36,13 +17,13 @@ struct Person {
 
 impl Person {
     async fn create(node: &Node, name: &str) -> Result<Self> {
-        operator(node, &format!("user create {name}")).await?;
+        node.operate(&format!("user create {name}")).await?;
         Self::sign_in(node, name).await
     }
 
     async fn sign_in(node: &Node, name: &str) -> Result<Self> {
         let (mut browser, link) =
-            (Browser::at(&node.base_url), operator(node, &format!("user link {name}")).await?);
+            (Browser::at(&node.base_url), node.operate(&format!("user link {name}")).await?);
         let session = browser.ok("link/confirm", json!({ "code": code(&link) })).await?;
         Ok(Self { id: text(&session["user"]["id"]), token: text(&session["token"]), browser })
     }
@@ -56,13 +37,11 @@ impl Person {
     }
 
     async fn api(&self, method: &str, args: Value) -> Result<Value> {
-        http::api(&format!("{}/api/", self.browser.origin()), method, &self.token, &args).await
+        http::call(&self.browser.base_url, method, &self.token, args).await
     }
 
     async fn ok(&self, method: &str, args: Value) -> Result<Value> {
-        let answer = self.api(method, args).await?;
-        ensure!(answer["ok"] == true, "{method}: {answer}");
-        Ok(answer)
+        http::ok(&self.browser.base_url, method, &self.token, args).await
     }
 
     async fn channel(&self, name: &str, is_private: bool) -> Result<String> {
@@ -81,18 +60,13 @@ impl Person {
 
     /// Waits until a job has ended, and returns it.
     async fn ended(&self, id: &Value) -> Result<Value> {
-        let poll = async {
-            loop {
-                let listed = self.run("archives.list", json!({})).await?;
-                let job = listed["archives"].as_array().into_iter().flatten().find(|job| job["id"] == *id);
-                let job = job.context("the job is listed")?;
-                if job["state"] != "queued" && job["state"] != "running" {
-                    return anyhow::Ok(job.clone());
-                }
-                pause().await;
-            }
+        let ended = async || {
+            let listed = self.run("archives.list", json!({})).await?;
+            let job = elements(&listed["archives"]).find(|job| job["id"] == *id);
+            let job = job.context("the job is listed")?;
+            Ok((job["state"] != "queued" && job["state"] != "running").then(|| job.clone()))
         };
-        step("waiting for a job to end", Box::pin(poll)).await?
+        eventually("a job to end", ended).await
     }
 
     /// Runs a job that must succeed.
@@ -140,6 +114,6 @@ fn unzipped(archive: &[u8]) -> Result<BTreeMap<String, String>> {
 
 /// Returns how many objects a job has left out for a reason that contains these words.
 fn skipped(job: &Value, words: &str) -> u64 {
-    let all = job["summary"]["skipped"].as_array().into_iter().flatten();
+    let all = elements(&job["summary"]["skipped"]);
     all.filter(|entry| text(&entry["why"]).contains(words)).filter_map(|entry| entry["count"].as_u64()).sum()
 }

@@ -1,27 +1,17 @@
 //! Roles and settings in a cluster. `slack/roles.rs` tests their rules on one node.
 
-use crate::native::fixture::{NodeFixture, WORKSPACE, serve_options};
-use crate::native::raw::RawSocket;
-use crate::up::{cluster, processes};
-use anyhow::{Context, Result};
-use serde_json::{Value, json};
-use tests::harness::{LaunchMode, ServeOptions, http, send_signal, wait_for_exit};
+use crate::prelude::*;
 
 #[tokio::test]
 async fn roles_and_rules_hold_on_every_node_and_after_a_failover() -> Result<()> {
-    let fixture = NodeFixture::open(ServeOptions { launch: LaunchMode::Up(2), ..serve_options(&[]) }).await?;
-    let admin = async |line: &str| {
-        fixture.node.admin(&line.split(' ').chain(["--workspace", WORKSPACE]).collect::<Vec<_>>()).await
-    };
-    let (ann, bob) = (fixture.person("ann").await?, fixture.person("bob").await?);
-    let (news, tea) = (fixture.channel("news", &[&ann, &bob]).await?, fixture.channel("tea", &[]).await?);
+    let node = Node::up(2, &[]).await?;
+    let (ann, bob) = (node.person("ann").await?, node.person("bob").await?);
+    let (news, tea) = (node.channel("news", &[&ann, &bob]).await?, node.channel("tea", &[]).await?);
     let post = json!({ "channel": news, "text": "a" });
-    let early = fixture.node.ok("chat.postMessage", &bob.token, post.clone()).await?;
-    let mut nodes = processes(&fixture.node)?;
-    nodes.retain(|(name, ..)| name != "store");
+    let early = node.ok("chat.postMessage", &bob.token, post.clone()).await?;
     let mut sockets = Vec::new();
-    for (.., url) in &nodes {
-        sockets.push(RawSocket::welcomed(&http::socket_url(url, "connect"), &bob.token, json!([])).await?.0);
+    for member in node.members() {
+        sockets.push(RawSocket::welcomed(&member.connect_url(), &bob.token, json!([])).await?.0);
     }
     for line in [
         "user role bob owner",
@@ -30,9 +20,13 @@ async fn roles_and_rules_hold_on_every_node_and_after_a_failover() -> Result<()>
         "settings set edit_window never",
         "user role bob guest",
     ] {
-        admin(line).await?;
+        node.operate(line).await?;
     }
-    assert!(admin("user role ann member").await.is_err_and(|error| error.to_string().contains("last_owner")));
+    assert!(
+        node.operate("user role ann member")
+            .await
+            .is_err_and(|error| error.to_string().contains("last_owner"))
+    );
     for socket in &mut sockets {
         while !socket.until("deliver").await?.to_string().contains("WORKSPACE_ROLE_GUEST") {}
         socket.send_json(&json!({ "id": 2, "join": { "channel": tea } })).await?;
@@ -43,14 +37,9 @@ async fn roles_and_rules_hold_on_every_node_and_after_a_failover() -> Result<()>
         assert_eq!(socket.until("refused").await?["code"], "restricted_action_read_only_channel");
     }
 
-    let placed: Value =
-        serde_json::from_str(&cluster(&fixture.node, &["placement", "news", "--json"]).await?.1)?;
-    let owner =
-        nodes.iter().position(|(name, ..)| placed["placement"]["owner"] == **name).context("an owner")?;
-    let (_, pid, _) = nodes.remove(owner);
-    send_signal(pid, libc::SIGKILL)?;
-    wait_for_exit(&[pid]).await?;
-    let api = format!("{}api/", nodes[0].2);
+    let owner = node.owner("news").await?;
+    node.kill_nodes(&[&owner]).await?;
+    let api = format!("{}api/", node.members_except(&owner)[0].url);
     let posted = http::api(&api, "chat.postMessage", &ann.token, &post).await?;
     assert_eq!(posted["ok"], true, "{posted}");
     let refused = http::api(&api, "chat.postMessage", &bob.token, &post).await?;

@@ -6,19 +6,11 @@ mod scim;
 mod sign_in;
 mod tolerance;
 
-use crate::accounts::browser::{Browser, text};
-use anyhow::{Result, ensure};
-use serde_json::{Value, json};
-use tests::harness::{Node, ServeOptions, http};
+use crate::prelude::*;
 
 /// Returns the options of a node that may reach a provider on loopback.
 fn with_private_outbound() -> ServeOptions {
     ServeOptions { env: vec![("WAGGLE_OUTBOUND__PRIVATE".into(), "true".into())], ..ServeOptions::default() }
-}
-
-/// Runs an operator's command in the workspace `demo`.
-async fn run(node: &Node, line: &str) -> Result<String> {
-    node.admin(&line.split(' ').chain(["--workspace", "demo"]).collect::<Vec<_>>()).await
 }
 
 /// Counts the audit entries with a verb, and checks that no entry has an address or a secret.
@@ -28,7 +20,7 @@ async fn audited(owner: &mut Browser, verb: &str) -> Result<usize> {
         !["@", "scim-T", provider::SECRET].iter().any(|secret| log.to_string().contains(secret)),
         "{log}"
     );
-    Ok(log["entries"].as_array().into_iter().flatten().filter(|entry| entry["verb"] == verb).count())
+    Ok(elements(&log["entries"]).filter(|entry| entry["verb"] == verb).count())
 }
 
 /// A SCIM client.
@@ -49,7 +41,7 @@ impl Directory {
         let bearer = format!("Bearer {}", self.token);
         let headers = [("authorization", bearer.as_str()), ("content-type", "application/scim+json")];
         let bytes = if body.is_null() { Vec::new() } else { body.to_string().into_bytes() };
-        let reply = Box::pin(http::send(method, &format!("{}/{path}", self.url), &headers, bytes)).await?;
+        let reply = http::send(method, &format!("{}/{path}", self.url), &headers, bytes).await?;
         ensure!(reply.status == status, "{method} {path} {body} returned {}: {}", reply.status, reply.text());
         Ok(reply.json().unwrap_or_default())
     }

@@ -2,9 +2,7 @@
 
 use super::fixtures::{CHANNEL, INES, OMAR, TS, small, write};
 use super::{counts, history, import, token};
-use anyhow::Result;
-use serde_json::{Value, json};
-use tests::harness::Node;
+use crate::prelude::*;
 
 #[tokio::test]
 async fn users_who_share_an_address_or_a_name_stay_apart() -> Result<()> {

@@ -1,11 +1,8 @@
 //! Builds and reads test archives.
 
-use anyhow::Result;
-use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use crate::prelude::*;
 use std::fs::File;
 use std::io::{Read, Write};
-use std::path::Path;
 use zip::{ZipArchive, ZipWriter, write::SimpleFileOptions};
 
 /// The files of an archive, by name.

@@ -1,15 +1,9 @@
 //! The largest and the deepest messages survive an export and an import.
 
 use super::fixtures::ArchiveFiles;
-use super::{counts, export, import, token};
+use super::{counts, export, import};
+use crate::prelude::*;
 use actors_model::nesting::STORED_DEPTH_MAX;
-use anyhow::{Context, Result};
-use serde_json::{Value, json};
-use std::fs::File;
-use std::path::Path;
-use std::sync::Arc;
-use tests::harness::{Node, ScratchDir, ServeOptions};
-use zip::ZipArchive;
 
 /// The depths of the attachments in `deep_messages.zip`. That data directory was written by the release `427d8617`,
 /// which had no limit. Its user `admin` posted the first three by `chat.postMessage`, and the last by socket.
@@ -39,21 +33,10 @@ async fn round_trip(node: &Node) -> Result<Vec<Value>> {
     Ok(first)
 }
 
-async fn general(node: &Node, token: &str) -> Result<Value> {
-    let all = node.ok("conversations.list", token, json!({})).await?;
-    let general =
-        all["channels"].as_array().into_iter().flatten().find(|channel| channel["name"] == "general");
-    Ok(general.context("#general")?["id"].clone())
-}
-
 #[tokio::test]
 async fn deep_messages_of_the_release_are_read_found_edited_and_exported() -> Result<()> {
-    let data = ScratchDir::new()?;
-    let recorded = Path::new(env!("CARGO_MANIFEST_DIR")).join("golden/deep_messages.zip");
-    ZipArchive::new(File::open(recorded)?)?.extract(data.path())?;
-    let node = Node::serve(ServeOptions { data: Some(Arc::new(data)), ..ServeOptions::default() }).await?;
-    let admin = token(&node, "demo", "admin").await?;
-    let channel = general(&node, &admin).await?;
+    let node = Node::serve(ServeOptions::default().on(golden_data("deep_messages.zip")?)).await?;
+    let Author { token: admin, channel } = Author::in_general(&node, "admin").await?;
     let page = node.ok("conversations.history", &admin, json!({ "channel": channel })).await?;
     let found = node.ok("search.messages", &admin, json!({ "query": "quince", "sort_dir": "asc" })).await?;
     let edit = json!({ "channel": channel, "ts": page["messages"][1]["ts"], "text": "edited" });
@@ -77,11 +60,11 @@ async fn deep_messages_of_the_release_are_read_found_edited_and_exported() -> Re
 #[tokio::test]
 async fn messages_at_every_size_limit_survive_a_round_trip() -> Result<()> {
     let node = Node::start().await?;
-    let admin = token(&node, "demo", "admin").await?;
+    let Author { token: admin, channel } = Author::in_general(&node, "admin").await?;
     // Quotes and control characters grow most when they are escaped.
     let (text, quotes) = ("\u{1}".repeat(40_000), "\"".repeat(65_000));
     let mut post = json!({
-        "channel": general(&node, &admin).await?,
+        "channel": channel,
         "text": text,
         "blocks": [{ "type": "divider", "x": quotes }],
         "attachments": [{ "x": quotes }],

@@ -2,10 +2,7 @@
 
 use super::fixtures::{ArchiveFiles, CHANNEL, INES, OMAR, TS, channel, message, small, write};
 use super::{counts, history, import, token};
-use anyhow::{Context, Result};
-use serde_json::json;
-use std::path::Path;
-use tests::harness::Node;
+use crate::prelude::*;
 
 /// Imports a form of the small archive into a new workspace, and checks that all of it arrives.
 async fn assert_complete(node: &Node, file: &Path, workspace: &str, name: &str) -> Result<()> {
@@ -114,7 +111,7 @@ async fn grid_teams_are_imported_and_their_namesakes_stay_apart() -> Result<()> 
         let info = node
             .ok("conversations.info", &token, json!({ "channel": id, "include_num_members": true }))
             .await?;
-        assert_eq!((&info["channel"]["name"], &info["channel"]["num_members"]), (&json!(name), &json!(1)));
+        assert_fields(&info["channel"], json!({ "name": name, "num_members": 1 }));
     }
     assert_eq!(counts(&import(&node, &file, "demo").await?, "messages"), (0, 3));
     Ok(())

@@ -2,9 +2,7 @@
 
 use super::fixtures::{acme, write};
 use super::{counts, history, import, token};
-use anyhow::Result;
-use serde_json::json;
-use tests::harness::Node;
+use crate::prelude::*;
 
 #[tokio::test]
 async fn rejects_invalid_archives_with_specific_errors() -> Result<()> {

@@ -2,9 +2,8 @@
 
 use super::fixtures::{INES, OMAR, TS, acme, message, small};
 use super::{counts, import};
-use anyhow::Result;
-use serde_json::{Value, json};
-use tests::harness::{Node, binary, step};
+use crate::prelude::*;
+use tests::harness::binary;
 
 #[tokio::test]
 async fn every_entry_is_imported_or_reported() -> Result<()> {

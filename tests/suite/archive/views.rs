@@ -1,28 +1,18 @@
 //! Imported data is consistent between a log and its views despite actor failures, and users can keep working with it.
 
-use crate::core::rig::{Rig, post_op, user_id};
+use crate::prelude::*;
 use actors_channel::config::Config;
 use actors_model::command::Operation;
 use cluster::host::Entropy;
 use proto::refusal::Refusal;
 use proto::ts;
+use proto::v1::Content;
 use proto::v1::event::Body;
-use proto::v1::{Content, Event};
-use serde_json::{Value, json};
 use simulations::fold::ConversationFold;
 use simulations::fold::compare::{self, Effort};
-use tests::harness::step;
 
 const BEGAN_US: u64 = 1_500_000_000_000_000;
 const MESSAGES: usize = 700;
-
-async fn run_admin(rig: &Rig, verb: &str, mut args: Value) -> Value {
-    args["workspace"] = rig.workspace.as_str().into();
-    step(verb, actors_admin::run(&rig.context, verb, &args))
-        .await
-        .unwrap()
-        .unwrap_or_else(|error| panic!("{verb}: {error}"))
-}
 
 /// Generates messages of all kinds with increasing timestamps. A reply may target any of them, including replies and
 /// notices.
@@ -58,45 +48,33 @@ fn archive(rng: &Entropy) -> Vec<Value> {
     messages
 }
 
-async fn events(rig: &Rig, channel: &str) -> Vec<Event> {
-    let mut events: Vec<Event> = Vec::new();
-    loop {
-        let after = events.last().map_or(0, |event| event.seq);
-        let page = rig.store.log(&rig.log(channel), after, 1000).await.unwrap();
-        if page.events.is_empty() {
-            return events;
-        }
-        events.extend(page.events);
-    }
-}
-
 #[test]
 fn import_survives_actor_panics_and_views_match_the_log() {
     // The small cache makes the actor evict and reload rows constantly.
-    let config = Config { channel_rows_max: 24, ..Rig::config() };
-    Rig::run_with(config, async |rig| {
+    let config = Config { channel_rows_max: 24, ..LocalNode::config() };
+    LocalNode::run_with(config, async |node| {
         let rng = Entropy::from_u64(18);
         let messages = archive(&rng);
         let members = [user_id("ann").to_string()];
         let channel_json = json!({ "id": "C0BROUGHT1", "name": "brought", "members": members });
         let args = json!({ "list": "channels", "conversation": channel_json, "first": messages[0]["ts"] });
-        let channel = run_admin(rig, "archive.conversation", args).await["id"].as_str().unwrap().to_owned();
+        let channel = node.operate("archive.conversation", args).await["id"].as_str().unwrap().to_owned();
         let mut at = 0;
         while at < messages.len() {
             // Some messages are imported twice.
             let from = at.saturating_sub(rng.below(9) as usize);
             at = messages.len().min(at + 1 + rng.below(200) as usize);
             let piece = json!({ "channel": channel, "messages": messages[from..at] });
-            let importing = run_admin(rig, "archive.messages", piece);
+            let importing = node.operate("archive.messages", piece);
             let dies = async {
-                rig.wait_for_mailbox(&channel).await;
-                rig.panic(&channel);
+                node.wait_for_mailbox(&channel).await;
+                node.panic(&channel);
             };
             let (result, ()) = futures::join!(importing, dies);
             assert_eq!(result["skipped"], json!({}));
         }
-        run_admin(rig, "archive.reactions", json!({ "channel": channel, "messages": messages })).await;
-        let early = rig.execute_as("ann", channel.as_str(), post_op("is it done?")).await;
+        node.operate("archive.reactions", json!({ "channel": channel, "messages": messages })).await;
+        let early = node.execute_as("ann", channel.as_str(), post_op("is it done?")).await;
         assert_eq!(
             early.err(),
             Some(Refusal::Named("is_archived")),
@@ -108,42 +86,42 @@ fn import_survives_actor_panics_and_views_match_the_log() {
             "topic": { "value": "soup", "creator": user_id("bob").as_str(), "last_set": 1_500_000_001 },
             "pins": [{ "id": messages[5]["ts"], "user": user_id("ann").as_str() }],
         });
-        run_admin(rig, "archive.settle", json!({ "channel": channel, "conversation": settled })).await;
+        node.operate("archive.settle", json!({ "channel": channel, "conversation": settled })).await;
 
-        let imported = ConversationFold::of(&events(rig, &channel).await).unwrap();
+        let imported = ConversationFold::of(&node.events(&node.log(&channel)).await).unwrap();
         let times: Vec<u64> =
             messages.iter().filter_map(|message| ts::parse(message["ts"].as_str()?)).collect();
         assert!(times.iter().all(|us| imported.message(*us).is_some()), "every message keeps its timestamp");
         assert_eq!(imported.times().iter().filter(|us| imported.message(**us).is_some()).count(), MESSAGES);
         assert_eq!((imported.members.len(), imported.row.topic.as_str()), (2, "soup"));
 
-        use_imported_channel(rig, &channel, &times).await;
-        let log = rig.log(&channel);
-        let events = events(rig, &channel).await;
+        use_imported_channel(node, &channel, &times).await;
+        let log = node.log(&channel);
+        let events = node.events(&node.log(&channel)).await;
         let fold = ConversationFold::of(&events).unwrap();
         fold.check_redactions(&events).unwrap();
-        compare::conversation(&*rig.store, &log, &fold, &rng, Effort::Exhaustive).await.unwrap();
+        compare::conversation(&*node.store, &log, &fold, &rng, Effort::Exhaustive).await.unwrap();
         assert_eq!(events.last().map(|event| (event.countable, event.past)), Some((1, false)));
     });
 }
 
 #[test]
 fn export_lists_every_user_who_reacted() {
-    Rig::run(async |rig| {
+    LocalNode::run(async |node| {
         let names: Vec<String> = (0..60).map(|n| format!("U0MANY{n:04}")).collect();
         let users: Vec<Value> = names.iter().map(|id| json!({ "id": id, "name": id })).collect();
-        assert_eq!(run_admin(rig, "archive.users", json!({ "users": users })).await["new"], 60);
+        assert_eq!(node.operate("archive.users", json!({ "users": users })).await["new"], 60);
         let channel_json = json!({ "id": "C0MANY0001", "name": "many", "members": names });
         let args = json!({ "list": "channels", "conversation": channel_json, "first": "1500000000.000001" });
-        let channel = run_admin(rig, "archive.conversation", args).await["id"].clone();
+        let channel = node.operate("archive.conversation", args).await["id"].clone();
         let reactions = json!([{ "name": "tada", "users": names }]);
         let message =
             json!({ "ts": "1500000000.000001", "user": names[0], "text": "hi", "reactions": reactions });
         let piece = json!({ "channel": channel, "messages": [message] });
         for (verb, new) in [("archive.messages", 1), ("archive.reactions", 60)] {
-            assert_eq!(run_admin(rig, verb, piece.clone()).await["new"], new, "{verb}");
+            assert_eq!(node.operate(verb, piece.clone()).await["new"], new, "{verb}");
         }
-        let shown = run_admin(rig, "archive.history", json!({ "channel": channel })).await;
+        let shown = node.operate("archive.history", json!({ "channel": channel })).await;
         let mut named: Vec<Value> = shown["messages"][0]["reactions"][0]["users"].as_array().unwrap().clone();
         named.sort_by_key(Value::to_string);
         assert_eq!(json!(named), json!(names));
@@ -152,20 +130,21 @@ fn export_lists_every_user_who_reacted() {
 
 /// Posts to the imported channel, then edits and deletes imported messages. The usual rules reject some of these
 /// changes.
-async fn use_imported_channel(rig: &Rig, channel: &str, times: &[u64]) {
-    rig.execute_as("ann", channel, post_op("we are here now")).await.unwrap();
+async fn use_imported_channel(node: &LocalNode, channel: &str, times: &[u64]) {
+    node.execute_as("ann", channel, post_op("we are here now")).await.unwrap();
     let (mut edited, mut deleted) = (0, 0);
     for (n, target_us) in times.iter().copied().enumerate().filter(|(n, _)| n % 7 == 0) {
         let content = Content { text: format!("not {n}"), ..Content::default() };
-        edited +=
-            usize::from(rig.execute_as("ann", channel, Operation::Edit { target_us, content }).await.is_ok());
+        edited += usize::from(
+            node.execute_as("ann", channel, Operation::Edit { target_us, content }).await.is_ok(),
+        );
         if n % 2 == 0 {
             deleted +=
-                usize::from(rig.execute_as("bob", channel, Operation::Delete { target_us }).await.is_ok());
+                usize::from(node.execute_as("bob", channel, Operation::Delete { target_us }).await.is_ok());
         }
     }
     assert!(edited > 5 && deleted > 5, "{edited} edited, {deleted} deleted");
-    let log = events(rig, channel).await;
+    let log = node.events(&node.log(channel)).await;
     let joined = log.iter().filter(|event| matches!(event.body, Some(Body::Joined(_)))).count();
     assert_eq!(joined, 1, "imported join notices do not change membership");
 }

@@ -1,11 +1,9 @@
 //! Keyspaces that the releases 427d8617 and 5e51ed64 wrote are migrated while a node serves posts.
 
 use super::{PATIENT, history, on_database, store};
-use crate::native::fixture::NodeFixture;
-use anyhow::{Context, Result};
+use crate::prelude::*;
 use scylla::client::SelfIdentity;
 use scylla::client::session_builder::SessionBuilder;
-use serde_json::{Value, json};
 use std::cell::Cell;
 use tests::harness::cassandra::{new_url, shared_contact};
 
@@ -32,7 +30,7 @@ async fn migrate_recorded(version: u32, name: &str, client_id: &'static str) -> 
     let file =
         std::fs::File::open(format!("{}/golden/schedules/{name}.json.gz", env!("CARGO_MANIFEST_DIR")))?;
     let recorded: Value = serde_json::from_reader(flate2::read::GzDecoder::new(file))?;
-    for cql in recorded["statements"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+    for cql in elements(&recorded["statements"]).filter_map(Value::as_str) {
         Box::pin(session.query_unpaged(cql.replace("KEYSPACE_NAME", keyspace), ())).await?;
     }
     let append = Box::pin(session.prepare(RELEASED_APPEND.replace("KEYSPACE_NAME", keyspace))).await.ok();
@@ -47,11 +45,11 @@ async fn migrate_recorded(version: u32, name: &str, client_id: &'static str) -> 
     let (ok, _, warning) = store(&["check"], &url).await?;
     assert!(ok && warning.contains(&format!("has schema version {version}")), "{warning}");
 
-    let fixture = NodeFixture::open(on_database(&url, &[PATIENT])).await?;
+    let node = Node::open(on_database(&url, &[PATIENT])).await?;
     let tokens = ["token", "list", "--workspace", "team", "--json"];
-    let before = fixture.node.admin(&tokens).await?;
-    Box::pin(migrate_under_load(&fixture, &url)).await?;
-    assert_eq!(fixture.node.admin(&tokens).await?, before);
+    let before = node.admin(&tokens).await?;
+    Box::pin(migrate_under_load(&node, &url)).await?;
+    assert_eq!(node.admin(&tokens).await?, before);
     if let Some(append) = append {
         let refused = Box::pin(session.execute_unpaged(&append, ("T1/0000/00000000/C1",))).await;
         assert!(refused.is_err(), "the release can still append");
@@ -64,8 +62,8 @@ async fn migrate_recorded(version: u32, name: &str, client_id: &'static str) -> 
     Box::pin(session.query_unpaged(undo, ())).await?;
     assert!(store(&["migrate"], &url).await?.1.contains("migrated to version 3"));
     let token = recorded["token"].as_str().context("a token")?;
-    assert_eq!(fixture.node.ok("reminders.list", token, json!({})).await?["reminders"][0]["text"], "tea");
-    fixture.node.stop().await?;
+    assert_eq!(node.ok("reminders.list", token, json!({})).await?["reminders"][0]["text"], "tea");
+    node.stop().await?;
     let found = std::thread::scope(|scope| {
         scope.spawn(|| crate::store_contract::assert_keyspace_indexed(&url)).join()
     });
@@ -74,9 +72,9 @@ async fn migrate_recorded(version: u32, name: &str, client_id: &'static str) -> 
 }
 
 /// Checks that every post succeeds, until the migration is over and the node has begun to use a journal.
-async fn migrate_under_load(fixture: &NodeFixture, url: &str) -> Result<()> {
-    let ann = fixture.person("ann").await?;
-    let (channel, is_migrated) = (fixture.channel("tea", &[&ann]).await?, Cell::new(false));
+async fn migrate_under_load(node: &Node, url: &str) -> Result<()> {
+    let ann = node.person("ann").await?;
+    let (channel, is_migrated) = (node.channel("tea", &[&ann]).await?, Cell::new(false));
     let migrate = async {
         let (ok, report, error) = store(&["migrate"], url).await?;
         assert!(ok && report.contains("migrated to version 3"), "{report}{error}");
@@ -85,14 +83,11 @@ async fn migrate_under_load(fixture: &NodeFixture, url: &str) -> Result<()> {
     };
     let post = async {
         for number in 0..POSTS_MAX {
-            let has_journal = Box::pin(fixture.metric("waggle_cassandra_journals_opened_total")).await? > 0.0;
+            let has_journal = node.metric("waggle_cassandra_journals_opened_total").await? > 0.0;
             let (is_last, text) = (is_migrated.get() && has_journal, number.to_string());
-            fixture
-                .node
-                .ok("chat.postMessage", &ann.token, json!({ "channel": channel, "text": text }))
-                .await?;
+            node.ok("chat.postMessage", &ann.token, json!({ "channel": channel, "text": text })).await?;
             let newest: Vec<_> = (0..=number).rev().take(3).map(|number| number.to_string()).collect();
-            assert!(history(fixture, &ann.token, &channel).await?.starts_with(&newest));
+            assert!(history(node, &ann.token, &channel).await?.starts_with(&newest));
             if is_last {
                 return Ok(());
             }

@@ -2,8 +2,8 @@
 //!
 //! A valid cursor causes no duplicate events, and an invalid cursor causes no missed events.
 
-use super::rig::{Rig, post_op, user_id};
 use super::{follow, unfollow};
+use crate::prelude::*;
 use actors_channel::router::Router;
 use actors_model::command::{Command, Operation};
 use actors_store::memory::MemoryStore;
@@ -16,22 +16,20 @@ use proto::v1::event::Body;
 use proto::v1::server_frame::Frame as Say;
 use proto::v1::{ConversationJoined, Cursor, Event, JoinedRow, SlotRow};
 use simulations::world::hooked_store::{HookedStore, StoreHook};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use tests::harness::step;
 
 #[test]
 fn cursor_beyond_the_tail_is_reset_to_the_tail() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("team", &["ann", "bob"]).await;
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("team", &["ann", "bob"]).await;
         let own = format!("user:{}", user_id("bob"));
         for beyond in [u64::MAX, 1000] {
-            let last = rig.post_as("ann", &channel, "before").await.seq;
-            let mut bob = rig.connect("bob", &[(&channel, beyond), (&own, beyond)]).await;
+            let last = node.post_as("ann", &channel, "before").await.seq;
+            let mut bob = node.connect("bob", &[(&channel, beyond), (&own, beyond)]).await;
             assert_eq!(bob.start_position(&channel), Some(last));
-            let (_, head) = rig.store.head(&rig.log(&own)).await.unwrap().unwrap();
+            let (_, head) = node.store.head(&node.log(&own)).await.unwrap().unwrap();
             assert_eq!(bob.start_position(&own), Some(head.tail));
-            rig.post_as("ann", &channel, "after").await;
+            node.post_as("ann", &channel, "after").await;
             assert_eq!(seqs(&bob.events(&channel, last + 1).await), [last + 1]);
 
             bob.send(unfollow(&channel)).await;
@@ -39,7 +37,7 @@ fn cursor_beyond_the_tail_is_reset_to_the_tail() {
                 panic!("expected the follow request to succeed")
             };
             assert_eq!(following.tails, [Cursor { channel: channel.clone(), seq: last + 1 }]);
-            rig.post_as("ann", &channel, "at last").await;
+            node.post_as("ann", &channel, "at last").await;
             assert_eq!(seqs(&bob.events(&channel, last + 2).await), [last + 1, last + 2]);
         }
     });
@@ -50,19 +48,19 @@ fn seqs(events: &[Event]) -> Vec<u64> {
 }
 
 /// Appends as another owner whose epoch exceeds the log's by `higher`. Returns the new event's `seq`.
-async fn append_as_other_owner(rig: &Rig, channel: &str, higher: u64) -> u64 {
-    append_body_as_other_owner(rig, channel, higher, None, Vec::new()).await
+async fn append_as_other_owner(node: &LocalNode, channel: &str, higher: u64) -> u64 {
+    append_body_as_other_owner(node, channel, higher, None, Vec::new()).await
 }
 
 async fn append_body_as_other_owner(
-    rig: &Rig,
+    node: &LocalNode,
     channel: &str,
     higher: u64,
     body: Option<Body>,
     views: Vec<ViewWrite>,
 ) -> u64 {
-    let log = rig.log(channel);
-    let (bucket, head) = rig.store.head(&log).await.unwrap().unwrap();
+    let log = node.log(channel);
+    let (bucket, head) = node.store.head(&log).await.unwrap().unwrap();
     let (seq, epoch) = (head.tail + 1, head.epoch + higher);
     let append = Append {
         slot: Router::slot(&log),
@@ -75,48 +73,48 @@ async fn append_body_as_other_owner(
         events: vec![Event { seq, us: head.last_us + 1, epoch, body, ..Event::default() }],
         views,
     };
-    assert_eq!(rig.store.append(append).await, Ok(Appended::Applied));
+    assert_eq!(node.store.append(append).await, Ok(Appended::Applied));
     seq
 }
 
 #[test]
 fn log_with_a_higher_epoch_raises_its_slots_epoch() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("team", &["ann"]).await;
-        let before = rig.post_as("ann", &channel, "here").await.seq;
-        let epoch = async || rig.store.head(&rig.log(&channel)).await.unwrap().unwrap().1.epoch;
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("team", &["ann"]).await;
+        let before = node.post_as("ann", &channel, "here").await.seq;
+        let epoch = async || node.store.head(&node.log(&channel)).await.unwrap().unwrap().1.epoch;
         let own = epoch().await;
-        assert_eq!(append_as_other_owner(rig, &channel, 5).await, before + 1);
-        assert_eq!(rig.post_as("ann", &channel, "lifted").await.seq, before + 2);
+        assert_eq!(append_as_other_owner(node, &channel, 5).await, before + 1);
+        assert_eq!(node.post_as("ann", &channel, "lifted").await.seq, before + 2);
         let lifted = epoch().await;
         assert!(lifted >= own + 5, "{own} became {lifted}");
-        assert_eq!(rig.post_as("ann", &channel, "once").await.seq, before + 3);
+        assert_eq!(node.post_as("ann", &channel, "once").await.seq, before + 3);
         assert_eq!(epoch().await, lifted, "the slot's epoch is raised only once");
     });
 }
 
 #[test]
 fn in_memory_decision_is_redone_if_the_log_has_advanced() {
-    Rig::run(async |rig| {
-        let name = rig.channel("team", &["ann", "bob"]).await;
+    LocalNode::run(async |node| {
+        let name = node.channel_of("team", &["ann", "bob"]).await;
         let (bob, channel) = (user_id("bob"), ConversationId::parse(&name).unwrap());
         let own = format!("user:{bob}");
         let row = async || {
-            rig.store.joined(&rig.workspace, &bob, None, 1).await.unwrap().rows.pop().map(|row| row.1)
+            node.store.joined(&node.workspace, &bob, None, 1).await.unwrap().rows.pop().map(|row| row.1)
         };
-        rig.execute_as("bob", &name, Operation::Leave).await.unwrap();
-        rig.until("bob's own log knows of it", async || row().await.is_some_and(|row| row.left)).await;
+        node.execute_as("bob", &name, Operation::Leave).await.unwrap();
+        node.until("bob's own log knows of it", async || row().await.is_some_and(|row| row.left)).await;
         // A previous owner's append commits after the new actor has loaded the log, but before it has written anything.
-        rig.panic(&own);
-        rig.wait_for_mailbox(&own).await;
+        node.panic(&own);
+        node.wait_for_mailbox(&own).await;
         let joined = ConversationJoined { channel: name.clone(), seq: 90, kind: 0 };
         let back = ViewWrite::Joined {
             channel: channel.clone(),
             row: JoinedRow { seq: 90, ..JoinedRow::default() },
         };
-        append_body_as_other_owner(rig, &own, 0, Some(Body::ConversationJoined(joined)), vec![back]).await;
+        append_body_as_other_owner(node, &own, 0, Some(Body::ConversationJoined(joined)), vec![back]).await;
         let left = Command::system(format!("left:{name}:91"), Operation::NoteLeft { channel, seq: 91 });
-        rig.context.execute(rig.log(&own), left).await.unwrap();
+        node.context.execute(node.log(&own), left).await.unwrap();
         let found = row().await.unwrap();
         assert_eq!((found.left, found.seq, found.left_seq), (true, 90, 91));
     });
@@ -135,23 +133,23 @@ impl StoreHook for LogReadCounter {
 #[test]
 fn replay_includes_a_previous_owners_late_append() {
     let log_reads = LogReadCounter::default();
-    Rig::run_with_hook(Rig::config(), &log_reads, async |rig| {
+    LocalNode::run_with_hook(LocalNode::config(), &log_reads, async |node| {
         for (name, behind) in [("level", false), ("behind", true)] {
-            let channel = rig.channel(name, &["ann"]).await;
-            let log = rig.log(&channel);
-            let before = rig.post_as("ann", &channel, "before").await.seq;
-            rig.panic(&channel);
-            rig.wait_for_mailbox(&channel).await;
+            let channel = node.channel_of(name, &["ann"]).await;
+            let log = node.log(&channel);
+            let before = node.post_as("ann", &channel, "before").await.seq;
+            node.panic(&channel);
+            node.wait_for_mailbox(&channel).await;
             let mut after = if behind { 0 } else { before };
             // In the second round, the owner has the first round's event in memory.
             for _ in 0..2 {
-                let late = append_as_other_owner(rig, &channel, 0).await;
-                let read = rig.context.router.read(&log, after, 10);
+                let late = append_as_other_owner(node, &channel, 0).await;
+                let read = node.context.router.read(&log, after, 10);
                 let replay = step("the replay", read).await.unwrap().unwrap();
                 assert_eq!((replay.events.last().unwrap().event.seq, replay.tail), (late, late));
                 after = late;
             }
-            let tail = rig.context.router.read(&log, after, 10).await.unwrap().tail;
+            let tail = node.context.router.read(&log, after, 10).await.unwrap().tail;
             assert_eq!(tail, after, "the owner knows the new tail");
         }
     });
@@ -160,27 +158,27 @@ fn replay_includes_a_previous_owners_late_append() {
 #[test]
 fn caught_up_replay_needs_no_store_read_once_the_owner_has_written() {
     let log_reads = LogReadCounter::default();
-    Rig::run_with_hook(Rig::config(), &log_reads, async |rig| {
-        let channel = rig.channel("team", &["ann"]).await;
-        let (log, ann) = (rig.log(&channel), user_id("ann"));
+    LocalNode::run_with_hook(LocalNode::config(), &log_reads, async |node| {
+        let channel = node.channel_of("team", &["ann"]).await;
+        let (log, ann) = (node.log(&channel), user_id("ann"));
         let has_joined =
-            async || !rig.store.joined(&rig.workspace, &ann, None, 1).await.unwrap().rows.is_empty();
-        rig.until("ann's own log knows of it", has_joined).await;
-        let last = rig.post_as("ann", &channel, "here").await.seq;
+            async || !node.store.joined(&node.workspace, &ann, None, 1).await.unwrap().rows.is_empty();
+        node.until("ann's own log knows of it", has_joined).await;
+        let last = node.post_as("ann", &channel, "here").await.seq;
         let before = log_reads.0.load(Relaxed);
-        let replay = rig.context.router.read(&log, last, 10).await.unwrap();
+        let replay = node.context.router.read(&log, last, 10).await.unwrap();
         assert_eq!((replay.events.len(), replay.tail), (0, last));
         assert_eq!(log_reads.0.load(Relaxed), before);
     });
 }
 
 /// Gives the channel's slot to another node. Returns the new epoch.
-async fn claim_as_other_owner(rig: &Rig, channel: &str) -> u64 {
-    let slot = Router::slot(&rig.log(channel));
-    let rows = rig.claims.read(partition(slot)).await.unwrap();
+async fn claim_as_other_owner(node: &LocalNode, channel: &str) -> u64 {
+    let slot = Router::slot(&node.log(channel));
+    let rows = node.claims.read(partition(slot)).await.unwrap();
     let (_, row) = rows.into_iter().find(|(of, _)| *of == slot).unwrap();
     let to = SlotRow { epoch: row.epoch + 1, node: "n2".into(), boot: 2, cell: row.cell };
-    let taken = rig.claims.claim(vec![Claim { slot, from_epoch: row.epoch, to }]).await;
+    let taken = node.claims.claim(vec![Claim { slot, from_epoch: row.epoch, to }]).await;
     assert_eq!(taken, Ok(vec![ClaimOutcome::Applied]));
     row.epoch + 1
 }
@@ -201,57 +199,49 @@ impl StoreHook for DelayedRecovery {
 #[test]
 fn late_append_before_the_takeovers_first_read_is_delivered() {
     let (store, recovery, mut channel) = (MemoryStore::new(), DelayedRecovery::default(), String::new());
-    Rig::run_on(
-        Rig::config(),
-        |_| store.clone(),
-        async |rig| {
-            channel = rig.channel("team", &["ann"]).await;
-            let ann = user_id("ann");
-            let has_joined =
-                async || !rig.store.joined(&rig.workspace, &ann, None, 1).await.unwrap().rows.is_empty();
-            rig.until("ann's own log knows of it", has_joined).await;
-            claim_as_other_owner(rig, &channel).await;
-        },
-    );
-    Rig::run_on(
-        Rig::config(),
-        |_| HookedStore::new(store, recovery.clone()),
-        async |rig| {
-            let mut ann = rig.connect("ann", &[]).await;
-            let late = append_as_other_owner(rig, &channel, 0).await;
-            assert_eq!(ann.start_position(&channel), Some(late - 1));
-            recovery.0.store(true, Relaxed);
-            assert_eq!(seqs(&ann.events(&channel, late).await), [late]);
-        },
-    );
+    LocalNode::run_over(LocalNode::config(), store.clone(), async |node| {
+        channel = node.channel_of("team", &["ann"]).await;
+        let ann = user_id("ann");
+        let has_joined =
+            async || !node.store.joined(&node.workspace, &ann, None, 1).await.unwrap().rows.is_empty();
+        node.until("ann's own log knows of it", has_joined).await;
+        claim_as_other_owner(node, &channel).await;
+    });
+    LocalNode::run_over(LocalNode::config(), HookedStore::new(store, recovery.clone()), async |node| {
+        let mut ann = node.connect("ann", &[]).await;
+        let late = append_as_other_owner(node, &channel, 0).await;
+        assert_eq!(ann.start_position(&channel), Some(late - 1));
+        recovery.0.store(true, Relaxed);
+        assert_eq!(seqs(&ann.events(&channel, late).await), [late]);
+    });
 }
 
 #[test]
 fn owner_stops_writing_after_its_slot_is_taken_over() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("team", &["ann"]).await;
-        let before = rig.post_as("ann", &channel, "here").await.seq;
-        let epoch = claim_as_other_owner(rig, &channel).await;
-        assert_eq!(append_as_other_owner(rig, &channel, 1).await, before + 1);
-        let refused = rig.execute_as("ann", &channel, post_op("nobody's")).await;
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("team", &["ann"]).await;
+        let before = node.post_as("ann", &channel, "here").await.seq;
+        let epoch = claim_as_other_owner(node, &channel).await;
+        assert_eq!(append_as_other_owner(node, &channel, 1).await, before + 1);
+        let refused = node.execute_as("ann", &channel, post_op("nobody's")).await;
         assert!(matches!(refused, Err(Refusal::Unavailable(_) | Refusal::Unknown)), "{refused:?}");
-        let (_, head) = rig.store.head(&rig.log(&channel)).await.unwrap().unwrap();
+        let (_, head) = node.store.head(&node.log(&channel)).await.unwrap().unwrap();
         assert_eq!((head.tail, head.epoch), (before + 1, epoch));
     });
 }
 
 #[test]
 fn cursor_ahead_of_a_stale_tail_is_accepted_without_duplicates() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("team", &["ann", "bob"]).await;
-        let mut ann = rig.connect("ann", &[]).await;
-        let last = rig.post_as("ann", &channel, "here").await.seq;
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("team", &["ann", "bob"]).await;
+        let mut ann = node.connect("ann", &[]).await;
+        let last = node.post_as("ann", &channel, "here").await.seq;
         ann.events(&channel, last).await;
         // Another node appends an event, and bob receives it there.
-        let seq = append_as_other_owner(rig, &channel, 0).await;
-        let mut bob = rig.connect("bob", &[(&channel, seq)]).await;
+        let seq = append_as_other_owner(node, &channel, 0).await;
+        let mut bob = node.connect("bob", &[(&channel, seq)]).await;
         assert_eq!(bob.start_position(&channel), Some(seq));
-        assert_eq!(rig.post_as("ann", &channel, "there").await.seq, seq + 1);
+        assert_eq!(node.post_as("ann", &channel, "there").await.seq, seq + 1);
         assert_eq!(seqs(&bob.events(&channel, seq + 1).await), [seq + 1]);
         assert_eq!(seqs(&ann.events(&channel, seq + 1).await), [last, seq, seq + 1]);
     });

@@ -1,13 +1,10 @@
 //! Several nodes append to the audit log at once, over a store that loses replies.
 
-use super::rig::Rig;
+use crate::prelude::*;
 use actors_admin::audit::{self, Action, AuditLog, Caller, Outcome};
-use actors_store::{Append, Appended, BUCKET_ROWS, Store, StoreError};
+use actors_store::{Append, BUCKET_ROWS, Store, StoreError};
 use futures::FutureExt;
-use futures::future::{BoxFuture, join_all};
-use serde_json::{Value, json};
 use simulations::world::hooked_store::{ReadCounter, StoreHook};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// Applies every fifth append to the audit log, but reports an unknown outcome.
@@ -15,11 +12,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 struct LostReplies(Arc<AtomicUsize>);
 
 impl StoreHook for LostReplies {
-    fn append(
-        &self,
-        append: &Append,
-        store: &Arc<dyn Store>,
-    ) -> BoxFuture<'static, Option<Result<Appended, StoreError>>> {
+    fn append(&self, append: &Append, store: &Arc<dyn Store>) -> AppendOverride {
         let is_lost = append.log == audit::log_id() && self.0.fetch_add(1, Relaxed).is_multiple_of(5);
         let (append, store) = (append.clone(), store.clone());
         async move {
@@ -52,8 +45,8 @@ fn racing_writers_record_each_action_once_across_a_bucket_boundary() {
     const WRITERS: u64 = 90;
     const ROUNDS: u64 = 25;
     const { assert!(2 * WRITERS * ROUNDS > BUCKET_ROWS) };
-    Rig::run_with_hook(Rig::config(), &LostReplies::default(), async |rig| {
-        let nodes = [(); 3].map(|()| AuditLog::new(rig.context.host.clone(), rig.store.clone()));
+    LocalNode::run_with_hook(LocalNode::config(), &LostReplies::default(), async |node| {
+        let nodes = [(); 3].map(|()| AuditLog::new(node.context.host.clone(), node.store.clone()));
         let write = async |writer: u64| {
             let log = &nodes[writer as usize % nodes.len()];
             for round in 0..ROUNDS {
@@ -62,25 +55,25 @@ fn racing_writers_record_each_action_once_across_a_bucket_boundary() {
             }
         };
         join_all((0..WRITERS).map(write)).await;
-        let entries = entries(&*rig.store).await;
+        let entries = entries(&*node.store).await;
         assert!(entries.iter().all(|entry| entry["outcome"] == "done"));
         let mut numbers: Vec<_> =
             entries.iter().filter_map(|entry| entry["args"]["number"].as_u64()).collect();
         numbers.sort_unstable();
         assert_eq!(numbers, (0..WRITERS * ROUNDS).collect::<Vec<_>>());
-        let (bucket, head) = rig.store.head(&audit::log_id()).await.unwrap().unwrap();
+        let (bucket, head) = node.store.head(&audit::log_id()).await.unwrap().unwrap();
         assert_eq!((bucket, head.tail), (1, 2 * WRITERS * ROUNDS));
     });
 }
 
 #[test]
 fn an_interrupted_action_is_listed_with_an_unknown_outcome() {
-    Rig::run(async |rig| {
-        let log = AuditLog::new(rig.context.host.clone(), rig.store.clone());
+    LocalNode::run(async |node| {
+        let log = AuditLog::new(node.context.host.clone(), node.store.clone());
         log.begin(action(1)).await.unwrap();
         log.record(action(2), Outcome::Done).await.unwrap();
         let outcomes: Vec<_> =
-            entries(&*rig.store).await.iter().map(|entry| entry["outcome"].clone()).collect();
+            entries(&*node.store).await.iter().map(|entry| entry["outcome"].clone()).collect();
         assert_eq!(outcomes, ["done", "unknown"]);
     });
 }
@@ -88,25 +81,25 @@ fn an_interrupted_action_is_listed_with_an_unknown_outcome() {
 #[test]
 fn a_deletion_finds_a_former_name_without_reading_other_workspaces_entries() {
     let reads = ReadCounter::default();
-    Rig::run_with_hook(Rig::config(), &reads, async |rig| {
-        let log = AuditLog::new(rig.context.host.clone(), rig.store.clone());
+    LocalNode::run_with_hook(LocalNode::config(), &reads, async |node| {
+        let log = AuditLog::new(node.context.host.clone(), node.store.clone());
         let of = |verb: &str, args: Value| Action::new(Caller::system("test"), "n1", verb, &args);
         let created = log.begin(of("workspace.create", json!({ "name": "former" }))).await.unwrap();
-        log.finish(created, Outcome::Done, &json!({ "id": rig.workspace.as_str() })).await.unwrap();
+        log.finish(created, Outcome::Done, &json!({ "id": node.workspace.as_str() })).await.unwrap();
         let by_name = of("user.create", json!({ "workspace": "former", "name": "formerly" }));
-        for action in [by_name.clone().in_workspace(rig.workspace.clone()), by_name] {
+        for action in [by_name.clone().in_workspace(node.workspace.clone()), by_name] {
             log.record(action, Outcome::Done).await.unwrap();
         }
         let forget = async || {
             reads.take();
-            Box::pin(actors_audit::forget_workspace(&rig.context, &rig.workspace)).await.unwrap();
+            Box::pin(actors_audit::forget_workspace(&node.context, &node.workspace)).await.unwrap();
             reads.take()["messages"]
         };
         forget().await;
-        let left = entries(&*rig.store).await;
+        let left = entries(&*node.store).await;
         assert!(left.len() == 3 && !json!(left).to_string().contains("former"), "{left:?}");
 
-        let (alone, (other, _)) = (forget().await, rig.user_of_other_workspace().await);
+        let (alone, (other, _)) = (forget().await, node.user_of_other_workspace().await);
         for number in 0..=actors_store::READ_ROWS_MAX as u64 {
             log.record(action(number).in_workspace(other.clone()), Outcome::Done).await.unwrap();
         }

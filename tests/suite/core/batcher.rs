@@ -1,12 +1,11 @@
 //! Batching of store lookups.
 
-use super::rig::Rig;
+use crate::prelude::*;
 use actors_store::batcher::{Batcher, Query};
 use actors_store::{Store, StoreError, StoreFuture};
 use futures::FutureExt;
-use futures::future::{Either, join_all, pending, ready, select};
+use futures::future::{Either, pending, ready, select};
 use std::pin::pin;
-use std::time::Duration;
 
 const DAMAGED: usize = 1001;
 const HANGS: usize = 1002;
@@ -22,14 +21,14 @@ fn read(_: &dyn Store, keys: Vec<usize>) -> StoreFuture<Vec<Option<(usize, usize
     }
 }
 
-fn batcher(rig: &Rig) -> Batcher<usize, (usize, usize)> {
-    Batcher::new(rig.context.host.clone(), rig.store.clone(), Query { read, keys_max: 16, reads_max: 2 })
+fn batcher(node: &LocalNode) -> Batcher<usize, (usize, usize)> {
+    Batcher::new(node.context.host.clone(), node.store.clone(), Query { read, keys_max: 16, reads_max: 2 })
 }
 
 #[test]
 fn concurrent_lookups_get_their_own_results_from_bounded_batches() {
-    Rig::run(async |rig| {
-        let batcher = batcher(rig);
+    LocalNode::run(async |node| {
+        let batcher = batcher(node);
         let found = join_all((0..1000).map(|key| batcher.look_up(key))).await;
         let (keys, among): (Vec<_>, Vec<_>) = found.into_iter().map(|found| found.unwrap().unwrap()).unzip();
         assert_eq!(keys, Vec::from_iter(0..1000));
@@ -40,8 +39,8 @@ fn concurrent_lookups_get_their_own_results_from_bounded_batches() {
 
 #[test]
 fn a_damaged_row_fails_its_key_alone_and_a_refusal_is_passed_on() {
-    Rig::run(async |rig| {
-        let batcher = batcher(rig);
+    LocalNode::run(async |node| {
+        let batcher = batcher(node);
         let keys = (0..500).chain([DAMAGED]).chain(500..1000);
         let mut found = join_all(keys.map(|key| batcher.look_up(key))).await;
         assert_eq!(found.remove(500), Err(StoreError::Damaged("a row".into())));
@@ -52,12 +51,12 @@ fn a_damaged_row_fails_its_key_alone_and_a_refusal_is_passed_on() {
 
 #[test]
 fn hanging_read_does_not_block_later_reads() {
-    Rig::run(async |rig| {
-        let (batcher, host) = (batcher(rig), &rig.context.host);
+    LocalNode::run(async |node| {
+        let (batcher, host) = (batcher(node), &node.context.host);
         // A lookup that arrives before the read starts joins its batch, and hangs too.
         let answered = async || host.timeout(Duration::from_millis(100), batcher.look_up(1)).await.is_ok();
         let (hangs, later) =
-            (pin!(batcher.look_up(HANGS)), pin!(rig.until("a later one is answered", answered)));
+            (pin!(batcher.look_up(HANGS)), pin!(node.until("a later one is answered", answered)));
         assert!(matches!(select(hangs, later).await, Either::Right(_)));
     });
 }

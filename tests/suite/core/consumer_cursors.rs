@@ -1,6 +1,6 @@
 //! Log consumers resume from their slot cursors, and take no deleted text from memory.
 
-use super::rig::{Rig, text_of};
+use crate::prelude::*;
 use actors_channel::consumer::{Batch, Consumer, ConsumerError, Scope, Sink, SinkFuture};
 use actors_model::command::Operation;
 use actors_store::LogId;
@@ -9,8 +9,6 @@ use futures::FutureExt;
 use futures::future::ready;
 use parking_lot::Mutex;
 use simulations::world::hooked_store::ReadCounter;
-use std::collections::BTreeMap;
-use std::sync::Arc;
 
 #[derive(Default)]
 struct State {
@@ -55,19 +53,19 @@ impl Sink for Recorder {
     }
 }
 
-async fn until_idle(rig: &Rig, consumer: &Consumer) {
+async fn until_idle(node: &LocalNode, consumer: &Consumer) {
     let is_idle = async || {
         let status = consumer.status();
         !status.is_sweeping && status.logs_behind == 0
     };
-    rig.until("the consumer to catch up", is_idle).await;
+    node.until("the consumer to catch up", is_idle).await;
 }
 
 /// Starts a consumer, and pauses it when it has caught up.
-async fn catch_up(rig: &Rig, sink: &Arc<Recorder>) -> Consumer {
+async fn catch_up(node: &LocalNode, sink: &Arc<Recorder>) -> Consumer {
     let consumer =
-        Consumer::start("test", Scope::Owned, rig.context.router.clone(), rig.store.clone(), sink.clone());
-    until_idle(rig, &consumer).await;
+        Consumer::start("test", Scope::Owned, node.context.router.clone(), node.store.clone(), sink.clone());
+    until_idle(node, &consumer).await;
     consumer.set_paused(true).await;
     consumer
 }
@@ -75,19 +73,19 @@ async fn catch_up(rig: &Rig, sink: &Arc<Recorder>) -> Consumer {
 #[test]
 fn a_consumer_sweeps_only_without_usable_cursors() {
     let reads = ReadCounter::default();
-    Rig::run_with_hook(Rig::config(), &reads, async |rig| {
+    LocalNode::run_with_hook(LocalNode::config(), &reads, async |node| {
         let (sink, mut channels) = (Arc::new(Recorder::default()), Vec::new());
         for number in 0..20 {
-            channels.push(rig.channel(&format!("c{number}"), &["ann"]).await);
+            channels.push(node.channel_of(&format!("c{number}"), &["ann"]).await);
         }
         sink.0.lock().failures = 1;
-        catch_up(rig, &sink).await;
+        catch_up(node, &sink).await;
         assert_eq!(sink.0.lock().logs.len(), channels.len());
 
         let sweeps_after = async |text: &str| {
-            rig.post_as("ann", &channels[0], text).await;
+            node.post_as("ann", &channels[0], text).await;
             reads.take();
-            catch_up(rig, &sink).await;
+            catch_up(node, &sink).await;
             assert_eq!(std::mem::take(&mut sink.0.lock().texts), [text]);
             reads.take().contains_key("conversations")
         };
@@ -104,14 +102,14 @@ fn a_consumer_sweeps_only_without_usable_cursors() {
 
 #[test]
 fn a_waiting_post_loses_its_text_when_it_is_deleted() {
-    Rig::run(async |rig| {
-        let (channel, sink) = (rig.channel("tea", &["ann"]).await, Arc::new(Recorder::default()));
-        let consumer = catch_up(rig, &sink).await;
-        let target_us = rig.post_as("ann", &channel, "secret").await.us;
-        rig.execute_as("ann", &channel, Operation::Delete { target_us }).await.unwrap();
-        rig.post_as("ann", &channel, "kept").await;
+    LocalNode::run(async |node| {
+        let (channel, sink) = (node.channel_of("tea", &["ann"]).await, Arc::new(Recorder::default()));
+        let consumer = catch_up(node, &sink).await;
+        let target_us = node.post_as("ann", &channel, "secret").await.us;
+        node.execute_as("ann", &channel, Operation::Delete { target_us }).await.unwrap();
+        node.post_as("ann", &channel, "kept").await;
         consumer.set_paused(false).await;
-        until_idle(rig, &consumer).await;
+        until_idle(node, &consumer).await;
         assert_eq!(sink.0.lock().texts, ["", "kept"]);
     });
 }

@@ -1,6 +1,6 @@
 //! A log consumer that has to skip a damaged conversation says so until it has read it.
 
-use super::rig::Rig;
+use crate::prelude::*;
 use actors_model::command::Operation;
 use actors_search::memory::MemoryIndex;
 use actors_search::service::Search;
@@ -9,7 +9,6 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use proto::v1::Content;
 use simulations::world::hooked_store::StoreHook;
-use std::sync::Arc;
 use tokio::sync::watch;
 
 /// Reports damage from the read with this name.
@@ -26,25 +25,25 @@ impl StoreHook for DamagedRead {
 fn the_status_names_the_damage_until_the_conversation_is_indexed() {
     for read in ["log", "message"] {
         let damaged = DamagedRead::default();
-        Rig::run_with_hook(Rig::config(), &damaged, async |rig| {
-            let channel = rig.channel("torn", &["ann"]).await;
-            let target_us = rig.post_as("ann", &channel, "first").await.us;
+        LocalNode::run_with_hook(LocalNode::config(), &damaged, async |node| {
+            let channel = node.channel_of("torn", &["ann"]).await;
+            let target_us = node.post_as("ann", &channel, "first").await.us;
             let content = Content { text: "edited".into(), ..Content::default() };
-            rig.execute_as("ann", &channel, Operation::Edit { target_us, content }).await.unwrap();
+            node.execute_as("ann", &channel, Operation::Edit { target_us, content }).await.unwrap();
             damaged.0.send_replace(read);
-            let search = Search::start(&rig.context, Arc::new(MemoryIndex::new(false)));
+            let search = Search::start(&node.context, Arc::new(MemoryIndex::new(false)));
             let indexing = search.indexing().unwrap();
             let is_idle = async || {
                 let status = indexing.consumer.status();
                 !status.is_sweeping && status.logs_behind == 0
             };
-            rig.until("the conversation is skipped", is_idle).await;
+            node.until("the conversation is skipped", is_idle).await;
             let error = indexing.consumer.status().error.expect(read);
             assert!(error.0.contains(&format!("a {read} row")), "{error}");
 
             damaged.0.send_replace("");
             indexing.consumer.backlog().request_sweep();
-            rig.until("the conversation is indexed", is_idle).await;
+            node.until("the conversation is indexed", is_idle).await;
             assert_eq!((indexing.consumer.status().error, indexing.index.count().await), (None, Ok(1)));
         });
     }

@@ -1,6 +1,6 @@
 //! A deactivated user's timer must not post, even if it fires before its item is stored.
 
-use super::rig::{Rig, user_id};
+use crate::prelude::*;
 use actors_access::deactivation;
 use actors_context::Context;
 use actors_model::command::{Command, Operation};
@@ -9,16 +9,15 @@ use proto::id::ChannelId;
 use proto::v1::item_row::What;
 use proto::v1::{Content, ItemRow, Scheduled};
 use simulations::world::hooked_store::{AppendBlocker, AppendMode};
-use std::time::Duration;
 
 #[test]
 fn a_message_that_is_due_before_it_is_stored_is_cancelled() {
     let held = AppendBlocker::new(|log| matches!(log.channel, ChannelId::User(_)));
-    Rig::run_with_hook(Rig::config(), &held, async |rig| {
-        let (context, channel) = (&rig.context, rig.channel("general", &["ann"]).await);
-        let log = Context::user(&rig.workspace, &user_id("ann"));
-        deactivation::deactivate(context, &rig.workspace, &user_id("ann")).await.unwrap();
-        let tail = rig.tail(&channel).await;
+    LocalNode::run_with_hook(LocalNode::config(), &held, async |node| {
+        let (context, channel) = (&node.context, node.channel_of("general", &["ann"]).await);
+        let log = Context::user(&node.workspace, &user_id("ann"));
+        deactivation::deactivate(context, &node.workspace, &user_id("ann")).await.unwrap();
+        let tail = node.tail(&channel).await;
 
         let content = Some(Content { text: "late".into(), ..Content::default() });
         let (channel_id, post_at_us) = (channel.clone(), context.host.now_us());
@@ -27,14 +26,14 @@ fn a_message_that_is_due_before_it_is_stored_is_cancelled() {
         let keep = Operation::Keep { id: "due".into(), item, when: PutCondition::Absent };
         held.set_mode(AppendMode::Wait);
         let release = async {
-            rig.until("the item is being written", async || held.waiting() > 0).await;
+            node.until("the item is being written", async || held.waiting() > 0).await;
             // The timer is already set. Let it fire before the append ends.
             context.host.sleep(Duration::from_millis(50)).await;
             held.set_mode(AppendMode::Pass);
         };
         tokio::join!(context.execute(log.clone(), Command::system("", keep)), release).0.unwrap();
 
-        rig.until("nothing is due", async || context.store.due(&log).await.unwrap().dues.is_empty()).await;
-        assert_eq!(rig.tail(&channel).await, tail);
+        node.until("nothing is due", async || context.store.due(&log).await.unwrap().dues.is_empty()).await;
+        assert_eq!(node.tail(&channel).await, tail);
     });
 }

@@ -1,6 +1,6 @@
 //! Commands for channels on other nodes: where they are forwarded, and how many may wait for an owner.
 
-use super::rig::post_op;
+use crate::prelude::*;
 use actors_channel::channel::append::Appender;
 use actors_channel::config::Config;
 use actors_channel::ownership::OwnershipCheck;
@@ -29,8 +29,6 @@ use proto::id::{ConversationId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::SlotRow;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
-use std::sync::Arc;
-use tests::harness::step;
 use tokio::sync::oneshot;
 
 /// The limit on commands that wait for an owner, and the number that the test sends beyond it.

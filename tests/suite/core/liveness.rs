@@ -1,7 +1,7 @@
 //! A session that waits for the store does not look frozen to its client.
 
 use super::follow;
-use super::rig::Rig;
+use crate::prelude::*;
 use actors_store::StoreError;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -27,9 +27,9 @@ impl StoreHook for HeldReads {
 #[test]
 fn a_session_sends_empty_beacons_while_it_waits_for_the_store() {
     let (hold, is_held) = watch::channel(false);
-    Rig::run_with_hook(Rig::config(), &HeldReads(is_held), async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
-        let mut ann = rig.connect("ann", &[]).await;
+    LocalNode::run_with_hook(LocalNode::config(), &HeldReads(is_held), async |node| {
+        let channel = node.channel_of("general", &["ann"]).await;
+        let mut ann = node.connect("ann", &[]).await;
         hold.send(true).unwrap();
         ann.send(follow(&channel, 0)).await;
         while ann.empty_beacons == 0 {

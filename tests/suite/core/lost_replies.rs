@@ -1,19 +1,19 @@
 //! Attempts whose reply was lost. If the retry is refused, the command must not be reported as not applied.
 
 use super::post;
-use super::rig::{PanickingReply, Rig, post_op, text_of, user_id};
+use crate::fixtures::local_node::PanickingReply;
+use crate::prelude::*;
 use actors_channel::channel::subscribers::GatewaySink;
 use actors_channel::config::Config;
 use actors_channel::router::Router;
 use actors_model::command::Command;
 use actors_store::{Append, Appended, LogId, Store, StoreError};
 use futures::FutureExt;
-use futures::future::{BoxFuture, Either, join_all, pending, poll_immediate, ready, select};
+use futures::future::{BoxFuture, Either, pending, poll_immediate, ready, select};
 use proto::refusal::Refusal;
 use proto::v1::server_frame::Frame as Say;
 use simulations::world::hooked_store::{AppendBlocker, AppendMode, StoreHook};
 use std::pin::pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use tokio::sync::{mpsc, oneshot};
 
@@ -28,11 +28,7 @@ struct HangingHeads {
 }
 
 impl StoreHook for HangingHeads {
-    fn append(
-        &self,
-        append: &Append,
-        store: &Arc<dyn Store>,
-    ) -> BoxFuture<'static, Option<Result<Appended, StoreError>>> {
+    fn append(&self, append: &Append, store: &Arc<dyn Store>) -> AppendOverride {
         self.held.append(append, store)
     }
     fn delay(&self, name: &'static str) -> Option<BoxFuture<'static, Result<(), StoreError>>> {
@@ -44,22 +40,22 @@ impl StoreHook for HangingHeads {
 fn retry_refused_by_a_full_slot_has_an_unknown_outcome() {
     let held = AppendBlocker::new(|log| log.channel.conversation().is_some());
     let stuck = HangingHeads { held, hangs: Arc::default() };
-    let config = Config { slot_pending_max: SLOT_PENDING_MAX, ..Rig::config() };
-    Rig::run_with_hook(config, &stuck, async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
-        rig.post_as("ann", &channel, "here").await;
-        let (log, router) = (rig.log(&channel), &rig.context.router);
+    let config = Config { slot_pending_max: SLOT_PENDING_MAX, ..LocalNode::config() };
+    LocalNode::run_with_hook(config, &stuck, async |node| {
+        let channel = node.channel_of("general", &["ann"]).await;
+        node.post_as("ann", &channel, "here").await;
+        let (log, router) = (node.log(&channel), &node.context.router);
         stuck.held.set_mode(AppendMode::Wait);
         // The reply to the first command panics, so the reply to the second is lost with the actor.
         let bomb = router.keyed(Command::by(&user_id("ann"), post_op("bomb")));
         router.submit(&log, bomb, Box::new(PanickingReply));
-        let mut posting = pin!(rig.execute_as("ann", &channel, post_op("hello")));
+        let mut posting = pin!(node.execute_as("ann", &channel, post_op("hello")));
         assert!(poll_immediate(posting.as_mut()).await.is_none());
-        rig.wait_for_mailbox(&channel).await;
+        node.wait_for_mailbox(&channel).await;
         stuck.hangs.store(true, Relaxed);
         let (relay, _kept) = mpsc::channel(1);
         let sink = GatewaySink::new("nobody", relay);
-        let neighbours = logs_in_same_slot(rig, &log, SLOT_PENDING_MAX + 2);
+        let neighbours = logs_in_same_slot(node, &log, SLOT_PENDING_MAX + 2);
         let mut subscriptions = pin!(join_all(neighbours.iter().map(|log| router.subscribe(log, &sink))));
         assert!(poll_immediate(subscriptions.as_mut()).await.is_none());
         stuck.held.set_mode(AppendMode::Fail);
@@ -71,8 +67,8 @@ fn retry_refused_by_a_full_slot_has_an_unknown_outcome() {
 }
 
 /// Returns other logs in the same slot.
-fn logs_in_same_slot(rig: &Rig, log: &LogId, count: usize) -> Vec<LogId> {
-    let minted = std::iter::repeat_with(|| rig.log(&rig.context.mint('C')));
+fn logs_in_same_slot(node: &LocalNode, log: &LogId, count: usize) -> Vec<LogId> {
+    let minted = std::iter::repeat_with(|| node.log(&node.context.mint('C')));
     minted.filter(|other| Router::slot(other) == Router::slot(log)).take(count).collect()
 }
 
@@ -104,28 +100,28 @@ impl StoreHook for PanicAfterAppend {
 #[test]
 fn unconfirmed_append_has_an_unknown_outcome_while_the_log_is_unreadable() {
     let torn = PanicAfterAppend::default();
-    Rig::run_with_hook(Rig::config(), &torn, async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
-        rig.post_as("ann", &channel, "here").await;
+    LocalNode::run_with_hook(LocalNode::config(), &torn, async |node| {
+        let channel = node.channel_of("general", &["ann"]).await;
+        node.post_as("ann", &channel, "here").await;
         let hello = || Command::by(&user_id("ann"), post_op("hello")).keyed("k");
         torn.tears.store(true, Relaxed);
-        let refused = rig.context.execute(rig.log(&channel), hello()).await.unwrap_err();
+        let refused = node.context.execute(node.log(&channel), hello()).await.unwrap_err();
         assert_eq!(refused, Refusal::Unknown);
         torn.down.store(false, Relaxed);
-        let found = async || rig.context.execute(rig.log(&channel), hello()).await;
-        rig.until("the log can be read", async || found().await.is_ok()).await;
+        let found = async || node.context.execute(node.log(&channel), hello()).await;
+        node.until("the log can be read", async || found().await.is_ok()).await;
         assert!(found().await.unwrap().retried, "it was applied");
-        let events = rig.store.log(&rig.log(&channel), 0, 100).await.unwrap().events;
+        let events = node.store.log(&node.log(&channel), 0, 100).await.unwrap().events;
         assert_eq!(events.iter().filter_map(text_of).filter(|text| text == "hello").count(), 1);
     });
 }
 
 #[test]
 fn command_lost_in_a_crashed_actors_mailbox_is_resent() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
-        let mut ann = rig.connect("ann", &[]).await;
-        let (log, router) = (rig.log(&channel), &rig.context.router);
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("general", &["ann"]).await;
+        let mut ann = node.connect("ann", &[]).await;
+        let (log, router) = (node.log(&channel), &node.context.router);
         for round in 0..20 {
             // The channel is busy when the fatal command arrives, so the post queued behind it is lost unprocessed.
             for _ in 0..100 {

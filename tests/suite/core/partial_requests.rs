@@ -1,15 +1,11 @@
 //! Requests that stop after their first step, or time out. No surface may then say that nothing was changed.
 
-use super::rig::Rig;
-use crate::serve::{text, waggle};
+use crate::prelude::*;
 use actors_store::{LogId, audit_log};
 use cells_http::{Gateway, config::Config};
 use cells_operator::OperatorService;
 use proto::id::ChannelId;
-use serde_json::{Value, json};
 use simulations::world::hooked_store::{AppendBlocker, AppendMode};
-use std::sync::Arc;
-use tests::harness::{ScratchDir, http};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, UnixListener};
 
@@ -17,24 +13,19 @@ fn is_conversation(log: &LogId) -> bool {
     log.channel.conversation().is_some() && log.workspace.as_str() != audit_log::WORKSPACE
 }
 
-async fn admin(rig: &Rig, verb: &str, mut args: Value) -> Value {
-    args["workspace"] = rig.workspace.as_str().into();
-    Box::pin(actors_admin::run(&rig.context, verb, &args)).await.unwrap()
-}
-
 /// Serves HTTP, and returns the base URL.
-async fn serve_http(rig: &Rig, config: Config) -> String {
-    let gateway = Gateway::new(rig.context.host.clone(), config, Arc::new(String::new));
-    gateway.open(rig.node.clone());
+async fn serve_http(node: &LocalNode, config: Config) -> String {
+    let gateway = Gateway::new(node.context.host.clone(), config, Arc::new(String::new));
+    gateway.open(node.inner.clone());
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/", listener.local_addr().unwrap());
-    rig.context.host.spawn("listener", Box::pin(gateway.listen(listener)));
+    node.context.host.spawn("listener", Box::pin(gateway.listen(listener)));
     url
 }
 
 async fn post(url: &str, body: Value) -> (u16, String) {
     let headers = [("content-type", "application/json")];
-    let reply = Box::pin(http::send("POST", url, &headers, body.to_string().into_bytes())).await.unwrap();
+    let reply = http::send("POST", url, &headers, body.to_string().into_bytes()).await.unwrap();
     (reply.status, reply.text())
 }
 
@@ -43,9 +34,9 @@ fn a_call_is_not_applied_only_if_its_first_step_is_refused() {
     let is_workspace: fn(&LogId) -> bool = |log| matches!(log.channel, ChannelId::Workspace(_));
     for (refused, expected) in [(is_workspace, "service_unavailable"), (is_conversation, "internal_error")] {
         let blocker = AppendBlocker::new(refused);
-        Rig::run_with_hook(Rig::config(), &blocker, async |rig| {
-            let token = admin(rig, "token.create", json!({ "user": "ann" })).await["token"].take();
-            let url = serve_http(rig, Config::default()).await;
+        LocalNode::run_with_hook(LocalNode::config(), &blocker, async |node| {
+            let token = node.operate("token.create", json!({ "user": "ann" })).await["token"].take();
+            let url = serve_http(node, Config::default()).await;
             blocker.set_mode(AppendMode::Fail);
             let url = format!("{url}api/conversations.create?token={}", token.as_str().unwrap());
             let (_, body) = post(&url, json!({ "name": "tea" })).await;
@@ -57,16 +48,16 @@ fn a_call_is_not_applied_only_if_its_first_step_is_refused() {
 #[test]
 fn a_command_that_stops_halfway_says_so() {
     let blocker = AppendBlocker::new(is_conversation);
-    Rig::run_with_hook(Rig::config(), &blocker, async |rig| {
-        let (scratch, host) = (ScratchDir::new().unwrap(), rig.context.host.clone());
+    LocalNode::run_with_hook(LocalNode::config(), &blocker, async |node| {
+        let (scratch, host) = (ScratchDir::new().unwrap(), node.context.host.clone());
         let listener = cells_operator::bind(&scratch.root().join(cells_operator::SOCKET_FILE)).unwrap();
-        let service = OperatorService { node: rig.node.clone(), certificates: None };
+        let service = OperatorService { node: node.inner.clone(), certificates: None };
         host.spawn("operator", Box::pin(cells_operator::serve(listener, host.clone(), service)));
         blocker.set_mode(AppendMode::Fail);
-        let (node, workspace) = (scratch.root().display().to_string(), rig.workspace.as_str());
-        let words = ["admin", "--node", &node, "channel", "create", "tea", "--workspace", workspace];
-        let output = Box::pin(waggle(&words, &[])).await.unwrap();
-        let error = text(&output.stderr);
+        let (folder, workspace) = (scratch.root().display().to_string(), node.workspace.as_str());
+        let words = ["admin", "--node", &folder, "channel", "create", "tea", "--workspace", workspace];
+        let output = waggle(&words, &[]).await.unwrap();
+        let error = utf8(&output.stderr);
         assert!(output.status.code() == Some(3) && error.contains("the request is partly done"), "{error}");
     });
 }
@@ -100,7 +91,7 @@ async fn an_import_leaves_a_conversation_out_only_after_a_final_refusal() -> any
             output = Box::pin(waggle(&words, &[])) => output?,
             ended = refuse_conversations(&listener, refusal) => return ended,
         };
-        let error = text(&output.stderr);
+        let error = utf8(&output.stderr);
         assert!(output.status.code() == Some(code) && error.contains(expected), "{why}: {error}");
     }
     Ok(())
@@ -109,16 +100,16 @@ async fn an_import_leaves_a_conversation_out_only_after_a_final_refusal() -> any
 #[test]
 fn a_webhook_and_an_approval_that_time_out_are_not_called_invalid() {
     let blocker = AppendBlocker::new(|_| true);
-    Rig::run_with_hook(Rig::config(), &blocker, async |rig| {
+    LocalNode::run_with_hook(LocalNode::config(), &blocker, async |node| {
         let manifest = json!({
             "display_information": { "name": "deployer" },
             "oauth_config": { "redirect_urls": ["https://app.example/"], "scopes": { "bot": ["chat:write"] } },
         });
-        let app = admin(rig, "app.create", json!({ "manifest": manifest })).await;
-        admin(rig, "channel.create", json!({ "name": "tea" })).await;
-        let hook = admin(rig, "webhook.create", json!({ "channel": "tea", "user": "deployer" })).await;
-        let token = admin(rig, "token.create", json!({ "user": "ann" })).await["token"].take();
-        let url = serve_http(rig, Config { call_timeout_ms: 50, ..Config::default() }).await;
+        let app = node.operate("app.create", json!({ "manifest": manifest })).await;
+        node.operate("channel.create", json!({ "name": "tea" })).await;
+        let hook = node.operate("webhook.create", json!({ "channel": "tea", "user": "deployer" })).await;
+        let token = node.operate("token.create", json!({ "user": "ann" })).await["token"].take();
+        let url = serve_http(node, Config { call_timeout_ms: 50, ..Config::default() }).await;
         blocker.set_mode(AppendMode::Wait);
 
         let (_, path) = hook["url"].as_str().unwrap().split_once("services/").unwrap();

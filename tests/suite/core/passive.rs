@@ -1,6 +1,6 @@
 //! Passive channels: subscribing without an actor, and finishing the follow-ups that a dead node left behind.
 
-use super::rig::{Rig, user_id};
+use crate::prelude::*;
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_model::command::Operation;
@@ -13,30 +13,30 @@ use simulations::world::hooked_store::{AppendBlocker, AppendMode, HookedStore};
 #[test]
 fn tail_is_known_without_an_actor_once_follow_ups_are_done() {
     let held = AppendBlocker::new(|log| matches!(log.channel, ChannelId::User(_)));
-    Rig::run_with_hook(Rig::config(), &held, async |rig| {
+    LocalNode::run_with_hook(LocalNode::config(), &held, async |node| {
         let settled_tail = async |log: &LogId| {
-            let head = rig.store.heads(vec![log.clone()]).await.unwrap().remove(0).unwrap_or_default();
+            let head = node.store.heads(vec![log.clone()]).await.unwrap().remove(0).unwrap_or_default();
             load::is_settled(log, &head).then_some(head.tail)
         };
-        let channel = rig.channel("team", &["ann"]).await;
-        let (log, own) = (rig.log(&channel), Context::user(&rig.workspace, &user_id("ann")));
+        let channel = node.channel_of("team", &["ann"]).await;
+        let (log, own) = (node.log(&channel), Context::user(&node.workspace, &user_id("ann")));
         let mut last = 0;
         let finished = async || {
-            last = rig.post_as("ann", &channel, "x").await.seq;
+            last = node.post_as("ann", &channel, "x").await.seq;
             settled_tail(&log).await == Some(last)
         };
-        rig.until("the member's user log has the join", finished).await;
+        node.until("the member's user log has the join", finished).await;
         held.set_mode(AppendMode::Wait);
-        let joined = rig.execute_as("bob", &channel, Operation::Join).await.unwrap();
+        let joined = node.execute_as("bob", &channel, Operation::Join).await.unwrap();
         assert_eq!(settled_tail(&log).await, None, "bob's user log does not have the join yet");
         held.set_mode(AppendMode::Pass);
         let is_notified = async || {
-            rig.post_as("ann", &channel, "x").await.seq > joined.seq && settled_tail(&log).await.is_some()
+            node.post_as("ann", &channel, "x").await.seq > joined.seq && settled_tail(&log).await.is_some()
         };
-        rig.until("bob's user log has the join", is_notified).await;
-        let (_, head) = rig.store.head(&own).await.unwrap().unwrap();
+        node.until("bob's user log has the join", is_notified).await;
+        let (_, head) = node.store.head(&own).await.unwrap().unwrap();
         assert_eq!(settled_tail(&own).await, Some(head.tail), "a user log has no follow-ups");
-        assert_eq!(settled_tail(&rig.log("C0000000009")).await, Some(0), "an empty log");
+        assert_eq!(settled_tail(&node.log("C0000000009")).await, Some(0), "an empty log");
     });
 }
 
@@ -45,27 +45,19 @@ fn subscribing_runs_the_follow_ups_that_a_dead_node_left() {
     let (store, held) =
         (MemoryStore::new(), AppendBlocker::new(|log| matches!(log.channel, ChannelId::User(_))));
     let mut channel = String::new();
-    Rig::run_on(
-        Rig::config(),
-        |_| HookedStore::new(store.clone(), held.clone()),
-        async |rig| {
-            channel = rig.channel("team", &["ann"]).await;
-            held.set_mode(AppendMode::Fail);
-            rig.execute_as("ann", &channel, Operation::Leave).await.unwrap();
-        },
-    );
-    Rig::run_on(
-        Rig::config(),
-        |_| store,
-        async |rig| {
-            let _ann = rig.connect("ann", &[(&channel, 0)]).await;
-            let log = Context::user(&rig.workspace, &user_id("ann"));
-            let left = |body: &Body| matches!(body, Body::ConversationLeft(left) if left.channel == channel);
-            let is_notified = async || {
-                let events = rig.store.log(&log, 0, 100).await.unwrap().events;
-                events.iter().any(|event| event.body.as_ref().is_some_and(left))
-            };
-            rig.until("ann's user log has the leave", is_notified).await;
-        },
-    );
+    LocalNode::run_over(LocalNode::config(), HookedStore::new(store.clone(), held.clone()), async |node| {
+        channel = node.channel_of("team", &["ann"]).await;
+        held.set_mode(AppendMode::Fail);
+        node.execute_as("ann", &channel, Operation::Leave).await.unwrap();
+    });
+    LocalNode::run_over(LocalNode::config(), store, async |node| {
+        let _ann = node.connect("ann", &[(&channel, 0)]).await;
+        let log = Context::user(&node.workspace, &user_id("ann"));
+        let left = |body: &Body| matches!(body, Body::ConversationLeft(left) if left.channel == channel);
+        let is_notified = async || {
+            let events = node.store.log(&log, 0, 100).await.unwrap().events;
+            events.iter().any(|event| event.body.as_ref().is_some_and(left))
+        };
+        node.until("ann's user log has the leave", is_notified).await;
+    });
 }

@@ -1,6 +1,6 @@
 //! The store reads that sessions cause when their node resumes from a process pause.
 
-use super::rig::{Rig, user_id};
+use crate::prelude::*;
 use actors_access::auth::check_token_and_user;
 use actors_channel::config::Config;
 use actors_context::Context;
@@ -15,19 +15,19 @@ const SESSIONS: u64 = 400;
 #[test]
 fn sessions_revalidate_logins_in_batches_after_a_pause() {
     let counts = ReadCounter::default();
-    let config = Config { sessions_per_user_max: SESSIONS as usize, ..Rig::config() };
-    Rig::run_with_hook(config, &counts, async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
+    let config = Config { sessions_per_user_max: SESSIONS as usize, ..LocalNode::config() };
+    LocalNode::run_with_hook(config, &counts, async |node| {
+        let channel = node.channel_of("general", &["ann"]).await;
         let issue = Operation::IssueToken { hash: "h".into(), kind: TokenKind::User, scopes: Vec::new() };
-        let own = Context::user(&rig.workspace, &user_id("ann"));
-        rig.context.execute(own, Command::system("", issue)).await.unwrap();
+        let own = Context::user(&node.workspace, &user_id("ann"));
+        node.system(own, issue).await.unwrap();
         let mut clients = Vec::new();
         for _ in 0..SESSIONS {
-            clients.push(rig.welcomed_as(Login { token_hash: "h".into(), ..rig.login("ann") }, &[]).await);
+            clients.push(node.welcomed_as(Login { token_hash: "h".into(), ..node.login("ann") }, &[]).await);
         }
         counts.take();
-        rig.resume_after_pause().await;
-        let seq = rig.post_as("ann", &channel, "awake").await.seq;
+        node.resume_after_pause().await;
+        let seq = node.post_as("ann", &channel, "awake").await.seq;
         for client in &mut clients {
             client.events(&channel, seq).await;
         }
@@ -39,15 +39,15 @@ fn sessions_revalidate_logins_in_batches_after_a_pause() {
 
 #[test]
 fn login_of_a_deactivated_user_is_invalid_regardless_of_the_token() {
-    Rig::run(async |rig| {
-        let logins = ["", "without a row"].map(|hash| Login { token_hash: hash.into(), ..rig.login("ann") });
+    LocalNode::run(async |node| {
+        let logins = ["", "without a row"].map(|hash| Login { token_hash: hash.into(), ..node.login("ann") });
         for (is_over, expected) in [(false, Ok(())), (true, Err(Refusal::Named("token_revoked")))] {
             let fields = vec![("deactivated".to_owned(), is_over.to_string())];
             let change = Command::system("", Operation::ChangeUser { user: user_id("ann"), fields });
-            rig.context.execute(Context::workspace(&rig.workspace), change).await.unwrap();
+            node.context.execute(Context::workspace(&node.workspace), change).await.unwrap();
             for login in &logins {
                 assert_eq!(
-                    check_token_and_user(&rig.context, login).await,
+                    check_token_and_user(&node.context, login).await,
                     expected,
                     "{:?}",
                     login.token_hash

@@ -1,12 +1,12 @@
 //! Event visibility: an event reaches only users who were members at its `seq`, and deleted content reaches no one.
 
-use super::rig::{Rig, user_id};
 use super::{follow, unfollow};
+use crate::prelude::*;
 use actors_channel::config::Config;
 use actors_context::Context;
 use actors_conversations::create_conversation;
 use actors_conversations::create_conversation::NewConversation;
-use actors_model::command::{Command, Operation};
+use actors_model::command::Operation;
 use actors_store::StoreError;
 use futures::FutureExt;
 use futures::future::{BoxFuture, join};
@@ -16,7 +16,6 @@ use proto::v1::event::Body;
 use proto::v1::server_frame::Frame as Say;
 use proto::v1::{Content, ConversationKind, Event, JoinedRow, Ping};
 use simulations::world::hooked_store::{AppendBlocker, AppendMode, StoreHook};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use tokio::sync::watch;
 
@@ -30,14 +29,15 @@ fn content_of(event: &Event) -> Option<Content> {
 
 #[test]
 fn a_deleted_message_is_not_replayed_though_its_channel_is_hot() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("team", &["ann", "bob"]).await;
-        let secret = rig.post_as("ann", &channel, "secret").await;
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("team", &["ann", "bob"]).await;
+        let secret = node.post_as("ann", &channel, "secret").await;
         let content = Content { text: "still secret".into(), ..Content::default() };
-        rig.execute_as("ann", &channel, Operation::Edit { target_us: secret.us, content }).await.unwrap();
-        rig.post_as("ann", &channel, "no secret").await;
-        let gone = rig.execute_as("ann", &channel, Operation::Delete { target_us: secret.us }).await.unwrap();
-        let mut bob = rig.connect("bob", &[(&channel, 1)]).await;
+        node.execute_as("ann", &channel, Operation::Edit { target_us: secret.us, content }).await.unwrap();
+        node.post_as("ann", &channel, "no secret").await;
+        let gone =
+            node.execute_as("ann", &channel, Operation::Delete { target_us: secret.us }).await.unwrap();
+        let mut bob = node.connect("bob", &[(&channel, 1)]).await;
         let events = bob.events(&channel, gone.seq).await;
         let seqs: Vec<u64> = events.iter().map(|event| event.seq).collect();
         assert_eq!(seqs, [2, 3, 4, 5], "redacted events keep their positions");
@@ -50,9 +50,9 @@ fn a_deleted_message_is_not_replayed_though_its_channel_is_hot() {
 
 #[test]
 fn a_hot_channel_replays_no_earlier_version_in_any_event_or_context() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("team", &["ann", "bob"]).await;
-        let target_us = rig.post_as("ann", &channel, "secret").await.us;
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("team", &["ann", "bob"]).await;
+        let target_us = node.post_as("ann", &channel, "secret").await.us;
         let content = |text: &str| Content { text: text.into(), ..Content::default() };
         let edit = |text| Operation::Edit { target_us, content: content(text) };
         let preview = |text| format!(r#"[{{"from_url":"https://a/","text":"{text}"}}]"#);
@@ -71,11 +71,11 @@ fn a_hot_channel_replays_no_earlier_version_in_any_event_or_context() {
             unfurl("secret"),
             unfurl("preview"),
         ] {
-            rig.execute_as("ann", &channel, verb).await.unwrap();
+            node.execute_as("ann", &channel, verb).await.unwrap();
         }
-        let cached = rig.context.router.read(&rig.log(&channel), 1, 100).await.unwrap().events;
+        let cached = node.context.router.read(&node.log(&channel), 1, 100).await.unwrap().events;
         assert!(!format!("{cached:?}").contains("secret"), "{cached:?}");
-        let stored = rig.store.log(&rig.log(&channel), 1, 100).await.unwrap().events;
+        let stored = node.store.log(&node.log(&channel), 1, 100).await.unwrap().events;
         let current = Content { attachments: preview("preview"), ..content("public") };
         let gone = Content { redacted: true, ..Content::default() };
         // The author's last edit remains, because it marks the message as edited.
@@ -89,37 +89,37 @@ fn a_hot_channel_replays_no_earlier_version_in_any_event_or_context() {
 }
 
 /// Waits until bob's user log has a membership row that matches `of`. Returns the log's name and tail.
-async fn wait_for_membership(rig: &Rig, of: impl Fn(&JoinedRow) -> bool) -> (String, u64) {
-    let (bob, own) = (user_id("bob"), Context::user(&rig.workspace, &user_id("bob")));
-    let rows = async || rig.store.joined(&rig.workspace, &bob, None, 10).await.unwrap().rows;
-    rig.until("bob's user log has the membership", async || rows().await.iter().any(|(_, row)| of(row)))
+async fn wait_for_membership(node: &LocalNode, of: impl Fn(&JoinedRow) -> bool) -> (String, u64) {
+    let (bob, own) = (user_id("bob"), Context::user(&node.workspace, &user_id("bob")));
+    let rows = async || node.store.joined(&node.workspace, &bob, None, 10).await.unwrap().rows;
+    node.until("bob's user log has the membership", async || rows().await.iter().any(|(_, row)| of(row)))
         .await;
-    let (_, head) = rig.store.head(&own).await.unwrap().unwrap();
+    let (_, head) = node.store.head(&own).await.unwrap().unwrap();
     (own.channel.to_string(), head.tail)
 }
-async fn wait_for_leave(rig: &Rig) -> (String, u64) {
-    wait_for_membership(rig, |row| row.left).await
+async fn wait_for_leave(node: &LocalNode) -> (String, u64) {
+    wait_for_membership(node, |row| row.left).await
 }
 
 #[test]
 fn former_member_replays_only_their_membership_period() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("team", &["ann"]).await;
-        let fence = rig.channel("fence", &["ann", "bob"]).await;
-        rig.post_as("ann", &channel, "before").await;
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("team", &["ann"]).await;
+        let fence = node.channel_of("fence", &["ann", "bob"]).await;
+        node.post_as("ann", &channel, "before").await;
         let joined =
-            rig.execute_as("ann", &channel, Operation::Invite { user: user_id("bob") }).await.unwrap();
-        rig.post_as("ann", &channel, "with bob").await;
-        let left = rig.execute_as("bob", &channel, Operation::Leave).await.unwrap();
-        rig.post_as("ann", &channel, "after").await;
-        wait_for_leave(rig).await;
-        let mut bob = rig.connect("bob", &[(&channel, 0)]).await;
+            node.execute_as("ann", &channel, Operation::Invite { user: user_id("bob") }).await.unwrap();
+        node.post_as("ann", &channel, "with bob").await;
+        let left = node.execute_as("bob", &channel, Operation::Leave).await.unwrap();
+        node.post_as("ann", &channel, "after").await;
+        wait_for_leave(node).await;
+        let mut bob = node.connect("bob", &[(&channel, 0)]).await;
         let seqs: Vec<u64> = bob.events(&channel, left.seq).await.iter().map(|event| event.seq).collect();
         assert_eq!(seqs, (joined.seq..=left.seq).collect::<Vec<_>>());
-        let mut ann = rig.connect("ann", &[]).await;
-        let secret = rig.post_as("ann", &channel, "long after").await;
+        let mut ann = node.connect("ann", &[]).await;
+        let secret = node.post_as("ann", &channel, "long after").await;
         ann.events(&channel, secret.seq).await;
-        let last = rig.post_as("ann", &fence, "heard later than the other").await;
+        let last = node.post_as("ann", &fence, "heard later than the other").await;
         bob.events(&fence, last.seq).await;
         assert_eq!(bob.received(&channel).last().map(|event| event.seq), Some(left.seq));
     });
@@ -127,18 +127,18 @@ fn former_member_replays_only_their_membership_period() {
 
 #[test]
 fn lagging_user_who_rejoined_gets_both_membership_periods_and_nothing_between() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("team", &["ann", "bob"]).await;
-        let mut bob = rig.connect("bob", &[]).await;
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("team", &["ann", "bob"]).await;
+        let mut bob = node.connect("bob", &[]).await;
         bob.stop_reading();
         for _ in 0..1000 {
-            rig.post_as("ann", &channel, "flood").await;
+            node.post_as("ann", &channel, "flood").await;
         }
-        let left = rig.execute_as("bob", &channel, Operation::Leave).await.unwrap();
-        rig.post_as("ann", &channel, "not for bob").await;
-        let back = rig.execute_as("bob", &channel, Operation::Join).await.unwrap();
-        let last = rig.post_as("ann", &channel, "for bob").await;
-        wait_for_membership(rig, |row| !row.left && row.seq == back.seq).await;
+        let left = node.execute_as("bob", &channel, Operation::Leave).await.unwrap();
+        node.post_as("ann", &channel, "not for bob").await;
+        let back = node.execute_as("bob", &channel, Operation::Join).await.unwrap();
+        let last = node.post_as("ann", &channel, "for bob").await;
+        wait_for_membership(node, |row| !row.left && row.seq == back.seq).await;
         bob.read_again();
         let seqs: Vec<u64> = bob.events(&channel, last.seq).await.iter().map(|event| event.seq).collect();
         assert_eq!(seqs, (2..=left.seq).chain(back.seq..=last.seq).collect::<Vec<_>>());
@@ -148,29 +148,29 @@ fn lagging_user_who_rejoined_gets_both_membership_periods_and_nothing_between() 
 
 #[test]
 fn former_member_who_subscribes_twice_gets_events_once() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("team", &["ann", "bob"]).await;
-        let fence = rig.channel("fence", &["ann", "bob"]).await;
-        let mut bob = rig.connect("bob", &[]).await;
-        let began = rig.post_as("ann", &channel, "heard at once").await.seq;
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("team", &["ann", "bob"]).await;
+        let fence = node.channel_of("fence", &["ann", "bob"]).await;
+        let mut bob = node.connect("bob", &[]).await;
+        let began = node.post_as("ann", &channel, "heard at once").await.seq;
         bob.events(&channel, began).await;
         bob.send(unfollow(&channel)).await;
         bob.request(Ask::Ping(Ping::default())).await;
-        rig.post_as("ann", &channel, "missed").await;
-        let left = rig.execute_as("bob", &channel, Operation::Leave).await.unwrap().seq;
-        wait_for_leave(rig).await;
+        node.post_as("ann", &channel, "missed").await;
+        let left = node.execute_as("bob", &channel, Operation::Leave).await.unwrap().seq;
+        wait_for_leave(node).await;
         bob.request(follow(&channel, began)).await;
         bob.events(&channel, left).await;
         let again = bob.request(follow(&channel, began)).await;
         assert!(matches!(&again, Say::Following(following) if following.tails.is_empty()), "{again:?}");
-        let last = rig.post_as("ann", &fence, "heard later than anything of the other").await;
+        let last = node.post_as("ann", &fence, "heard later than anything of the other").await;
         bob.events(&fence, last.seq).await;
         let seqs: Vec<u64> = bob.received(&channel).iter().map(|event| event.seq).collect();
         assert!(seqs.is_sorted_by(|one, next| one < next), "{seqs:?}");
         // After unsubscribing, the client may request the same events again.
         bob.send(unfollow(&channel)).await;
         bob.request(follow(&channel, began)).await;
-        rig.until("it is shown again", async || {
+        node.until("it is shown again", async || {
             bob.request(Ask::Ping(Ping::default())).await;
             bob.received(&channel).iter().filter(|event| event.seq == left).count() == 2
         })
@@ -180,47 +180,47 @@ fn former_member_who_subscribes_twice_gets_events_once() {
 
 #[test]
 fn a_mention_reaches_members_only() {
-    Rig::run(async |rig| {
+    LocalNode::run(async |node| {
         // An event's follow-ups run in order of user id, so abe would be notified before bob.
-        rig.create_workspace(&rig.workspace, &["abe"]).await;
-        let channel = rig.channel("team", &["ann", "bob"]).await;
+        node.create_workspace(&node.workspace, &["abe"]).await;
+        let channel = node.channel_of("team", &["ann", "bob"]).await;
         let text = format!("<@{}> <@{}>", user_id("abe"), user_id("bob"));
-        let posted = rig.post_as("ann", &channel, &text).await;
-        let log = |name: &str| Context::user(&rig.workspace, &user_id(name));
+        let posted = node.post_as("ann", &channel, &text).await;
+        let log = |name: &str| Context::user(&node.workspace, &user_id(name));
         let is_notified = async |name: &str| {
-            let events = rig.store.log(&log(name), 0, 100).await.unwrap().events;
+            let events = node.store.log(&log(name), 0, 100).await.unwrap().events;
             events.into_iter().any(|event| match event.body {
                 Some(Body::Mentioned(mentioned)) => mentioned.target_us == posted.us,
                 _ => false,
             })
         };
-        rig.until("bob is notified", async || is_notified("bob").await).await;
+        node.until("bob is notified", async || is_notified("bob").await).await;
         assert!(!is_notified("abe").await, "abe is not in the channel");
     });
 }
 
 #[test]
 fn private_conversation_names_are_visible_only_to_members() {
-    Rig::run(async |rig| {
-        let channel = ConversationId::parse(&rig.context.mint('C')).unwrap();
+    LocalNode::run(async |node| {
+        let channel = ConversationId::parse(&node.context.mint('C')).unwrap();
         let plan = NewConversation {
             channel: channel.clone(),
             name: "takeover".into(),
             kind: ConversationKind::Private,
             members: vec![user_id("ann")],
         };
-        create_conversation::open(&rig.context, &rig.workspace, None, plan).await.unwrap();
-        let log = Context::workspace(&rig.workspace);
+        create_conversation::open(&node.context, &node.workspace, None, plan).await.unwrap();
+        let log = Context::workspace(&node.workspace);
         let rename = Operation::RenameConversation { channel: channel.clone(), name: "takeover-2".into() };
-        let renamed = rig.context.execute(log.clone(), Command::system("", rename)).await.unwrap();
-        create_conversation::run_follow_ups(&rig.context, log.clone(), renamed.clone()).await.unwrap();
+        let renamed = node.system(log.clone(), rename).await.unwrap();
+        create_conversation::run_follow_ups(&node.context, log.clone(), renamed.clone()).await.unwrap();
         let own = log.channel.to_string();
-        let mut bob = rig.connect("bob", &[(&own, 0)]).await;
+        let mut bob = node.connect("bob", &[(&own, 0)]).await;
         let events = bob.events(&own, renamed.seq).await;
         assert_eq!(events.len() as u64, renamed.seq - 1, "the log stays dense for everybody");
         let text = format!("{events:?}");
         assert!(!text.contains("takeover") && !text.contains(channel.as_str()), "{text}");
-        let mut ann = rig.connect("ann", &[(channel.as_str(), 0)]).await;
+        let mut ann = node.connect("ann", &[(channel.as_str(), 0)]).await;
         let events = ann.events(channel.as_str(), 2).await;
         assert!(matches!(&events[0].body, Some(Body::Renamed(renamed)) if renamed.name == "takeover-2"));
     });
@@ -229,21 +229,21 @@ fn private_conversation_names_are_visible_only_to_members() {
 #[test]
 fn leave_applies_to_new_connections_before_the_user_log_has_it() {
     let held = AppendBlocker::new(|log| matches!(log.channel, ChannelId::User(_)));
-    Rig::run_with_hook(Rig::config(), &held, async |rig| {
-        let channel = rig.channel("team", &["ann", "bob"]).await;
-        let fence = rig.channel("fence", &["ann", "bob"]).await;
-        rig.connect("bob", &[]).await; // Waits until bob's user log has both joins.
+    LocalNode::run_with_hook(LocalNode::config(), &held, async |node| {
+        let channel = node.channel_of("team", &["ann", "bob"]).await;
+        let fence = node.channel_of("fence", &["ann", "bob"]).await;
+        node.connect("bob", &[]).await; // Waits until bob's user log has both joins.
         held.set_mode(AppendMode::Wait);
-        let left = rig.execute_as("bob", &channel, Operation::Leave).await.unwrap();
-        let mut bob = rig.connect("bob", &[(&channel, left.seq)]).await;
+        let left = node.execute_as("bob", &channel, Operation::Leave).await.unwrap();
+        let mut bob = node.connect("bob", &[(&channel, left.seq)]).await;
         assert!(!bob.follows(&channel), "the member rows take precedence over bob's lagging user log");
         held.set_mode(AppendMode::Pass);
-        let (own, known) = wait_for_leave(rig).await;
+        let (own, known) = wait_for_leave(node).await;
         bob.events(&own, known).await;
-        let mut ann = rig.connect("ann", &[]).await;
-        let secret = rig.post_as("ann", &channel, "not for bob").await;
+        let mut ann = node.connect("ann", &[]).await;
+        let secret = node.post_as("ann", &channel, "not for bob").await;
         ann.events(&channel, secret.seq).await;
-        let last = rig.post_as("ann", &fence, "heard later than the other").await;
+        let last = node.post_as("ann", &fence, "heard later than the other").await;
         bob.events(&fence, last.seq).await;
         assert_eq!(bob.received(&channel), []);
     });
@@ -281,25 +281,25 @@ impl StoreHook for DelayedRead {
 /// received, his starting position and the `seq` of the leave to `judge`.
 fn leave_during_handshake(cursors: &'static [u64], check: impl AsyncFn(&[Event], Option<u64>, u64)) {
     let late = DelayedRead::to("memberships");
-    Rig::run_with_hook(Rig::config(), &late, async |rig| {
-        let channel = rig.channel("team", &["ann", "bob"]).await;
-        let fence = rig.channel("fence", &["ann", "bob"]).await;
-        rig.connect("bob", &[]).await; // Waits until bob's user log has both joins.
+    LocalNode::run_with_hook(LocalNode::config(), &late, async |node| {
+        let channel = node.channel_of("team", &["ann", "bob"]).await;
+        let fence = node.channel_of("fence", &["ann", "bob"]).await;
+        node.connect("bob", &[]).await; // Waits until bob's user log has both joins.
         late.late.send_replace(true);
         let leaves = async {
-            rig.until("the rows are read", async || late.was_read.load(Relaxed)).await;
-            let left = rig.execute_as("bob", &channel, Operation::Leave).await.unwrap();
-            let known = wait_for_leave(rig).await;
+            node.until("the rows are read", async || late.was_read.load(Relaxed)).await;
+            let left = node.execute_as("bob", &channel, Operation::Leave).await.unwrap();
+            let known = wait_for_leave(node).await;
             late.late.send_replace(false);
             (left.seq, known)
         };
         let cursors: Vec<_> = cursors.iter().map(|seq| (channel.as_str(), *seq)).collect();
-        let (mut bob, (left, (own, known))) = join(rig.connect("bob", &cursors), leaves).await;
+        let (mut bob, (left, (own, known))) = join(node.connect("bob", &cursors), leaves).await;
         bob.events(&own, known).await;
         // The session acts on the event before it responds to the next request.
         bob.request(Ask::Ping(Ping::default())).await;
-        rig.post_as("ann", &channel, "not for bob").await;
-        let last = rig.post_as("ann", &fence, "heard later than the other").await;
+        node.post_as("ann", &channel, "not for bob").await;
+        let last = node.post_as("ann", &fence, "heard later than the other").await;
         bob.events(&fence, last.seq).await;
         check(&bob.received(&channel), bob.start_position(&channel), left).await;
     });
@@ -324,26 +324,26 @@ fn leave_is_the_last_event_delivered_for_a_cursor_beyond_the_tail() {
 #[test]
 fn late_join_event_does_not_undo_an_unsubscribe() {
     let late = DelayedRead::to("log");
-    let config = Config { channel_recent_max: 1, ..Rig::config() };
-    Rig::run_with_hook(config, &late, async |rig| {
-        let channel = rig.channel("team", &["ann", "bob"]).await;
-        let fence = rig.channel("fence", &["ann", "bob"]).await;
-        let (own, known) = wait_for_membership(rig, |row| row.seq > 0).await;
+    let config = Config { channel_recent_max: 1, ..LocalNode::config() };
+    LocalNode::run_with_hook(config, &late, async |node| {
+        let channel = node.channel_of("team", &["ann", "bob"]).await;
+        let fence = node.channel_of("fence", &["ann", "bob"]).await;
+        let (own, known) = wait_for_membership(node, |row| row.seq > 0).await;
         late.late.send_replace(true);
-        let mut bob = rig.connect("bob", &[(&own, 0)]).await;
-        rig.until("bob's own log is read", async || late.was_read.load(Relaxed)).await;
+        let mut bob = node.connect("bob", &[(&own, 0)]).await;
+        node.until("bob's own log is read", async || late.was_read.load(Relaxed)).await;
         bob.send(unfollow(&channel)).await;
         bob.request(Ask::Ping(Ping::default())).await;
         late.late.send_replace(false);
         bob.events(&own, known).await;
         bob.request(Ask::Ping(Ping::default())).await;
-        rig.post_as("ann", &channel, "put aside").await;
-        let last = rig.post_as("ann", &fence, "heard later than the other").await;
+        node.post_as("ann", &channel, "put aside").await;
+        let last = node.post_as("ann", &fence, "heard later than the other").await;
         bob.events(&fence, last.seq).await;
         assert_eq!(bob.received(&channel), []);
         // A newer membership is subscribed to again.
-        rig.execute_as("bob", &channel, Operation::Leave).await.unwrap();
-        let back = rig.execute_as("bob", &channel, Operation::Join).await.unwrap();
+        node.execute_as("bob", &channel, Operation::Leave).await.unwrap();
+        let back = node.execute_as("bob", &channel, Operation::Join).await.unwrap();
         assert_eq!(bob.events(&channel, back.seq).await.len(), 1);
     });
 }
@@ -351,26 +351,26 @@ fn late_join_event_does_not_undo_an_unsubscribe() {
 #[test]
 fn unsubscribe_before_the_join_event_prevents_the_subscription() {
     let late = DelayedRead::to("log");
-    let config = Config { channel_recent_max: 1, ..Rig::config() };
-    Rig::run_with_hook(config, &late, async |rig| {
-        let fence = rig.channel("fence", &["ann", "bob"]).await;
-        let channel = rig.channel("team", &["ann"]).await;
-        rig.channel("other", &["ann", "bob"]).await;
-        let heads = async || wait_for_membership(rig, |row| row.seq > 0).await;
-        rig.until("bob's user log has both joins", async || heads().await.1 == 2).await;
+    let config = Config { channel_recent_max: 1, ..LocalNode::config() };
+    LocalNode::run_with_hook(config, &late, async |node| {
+        let fence = node.channel_of("fence", &["ann", "bob"]).await;
+        let channel = node.channel_of("team", &["ann"]).await;
+        node.channel_of("other", &["ann", "bob"]).await;
+        let heads = async || wait_for_membership(node, |row| row.seq > 0).await;
+        node.until("bob's user log has both joins", async || heads().await.1 == 2).await;
         let (own, _) = heads().await;
         late.late.send_replace(true);
-        let mut bob = rig.connect("bob", &[(&own, 0)]).await;
-        rig.until("bob's own log is read", async || late.was_read.load(Relaxed)).await;
-        rig.execute_as("bob", &channel, Operation::Join).await.unwrap();
+        let mut bob = node.connect("bob", &[(&own, 0)]).await;
+        node.until("bob's own log is read", async || late.was_read.load(Relaxed)).await;
+        node.execute_as("bob", &channel, Operation::Join).await.unwrap();
         bob.send(unfollow(&channel)).await;
         bob.request(Ask::Ping(Ping::default())).await;
-        let (own, known) = wait_for_membership(rig, |row| row.seq > 1).await;
+        let (own, known) = wait_for_membership(node, |row| row.seq > 1).await;
         late.late.send_replace(false);
         bob.events(&own, known).await;
         bob.request(Ask::Ping(Ping::default())).await;
-        rig.post_as("ann", &channel, "put aside").await;
-        let last = rig.post_as("ann", &fence, "heard later than the other").await;
+        node.post_as("ann", &channel, "put aside").await;
+        let last = node.post_as("ann", &fence, "heard later than the other").await;
         bob.events(&fence, last.seq).await;
         assert_eq!(bob.received(&channel), []);
     });

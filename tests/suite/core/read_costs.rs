@@ -1,15 +1,13 @@
 //! The statements and rows that requests read from a simulated Cassandra, in virtual time.
 
-use super::rig::{Rig, me, post_op, user_id};
-use actors::node::Node;
+use crate::prelude::*;
 use actors_access::auth;
 use actors_context::Context;
 use actors_context::identity_cache::IDENTITY_TTL;
 use actors_conversations::create_conversation::{self, NewConversation};
-use actors_model::command::{Command, Operation};
+use actors_model::command::Operation;
 use actors_store::{Append, Appended, BatchId, LogId, MessageRange, ViewWrite, message_pages};
 use cells_store_cassandra::statement::Table;
-use futures::future::join_all;
 use proto::id::ConversationId;
 use proto::refusal::Refusal;
 use proto::v1::event::Body;
@@ -18,8 +16,6 @@ use simulations::harness::sim_database::SimDatabase;
 use simulations::world::World;
 use simulations::world::machine::Hardware;
 use simulations::world::trace::TraceLevel;
-use std::sync::Arc;
-use std::time::Duration;
 
 /// The tables that these requests read.
 const TABLES: [Table; 7] = [
@@ -33,7 +29,7 @@ const TABLES: [Table; 7] = [
 ];
 
 struct Site {
-    rig: Rig,
+    node: LocalNode,
     database: SimDatabase,
 }
 
@@ -42,13 +38,10 @@ fn simulate<F: Future<Output = ()> + Send + 'static>(test: impl FnOnce(Site) -> 
         let (machine, database) =
             (world.machine("node", Hardware::default()), SimDatabase::new(&world, "database"));
         let host = world.boot(machine);
-        let store = Arc::new(database.engine(&host, machine));
-        let node =
-            Box::pin(Node::start(host, store.clone(), store.clone(), Rig::config(), me())).await.unwrap();
-        let (context, workspace) = (node.context.clone(), "T0000000001".parse().unwrap());
-        let rig = Rig { context, claims: store.clone(), store, node, workspace };
-        rig.create_workspace(&rig.workspace, &["ann", "bob", "eve"]).await;
-        Box::pin(test(Site { rig, database })).await;
+        let store = database.engine(&host, machine);
+        let node = LocalNode::start(host, store, LocalNode::config()).await;
+        node.create_workspace(&node.workspace, &["ann", "bob", "eve"]).await;
+        Box::pin(test(Site { node, database })).await;
         Ok(())
     });
     assert_eq!(report.violation, None);
@@ -63,43 +56,43 @@ impl Site {
 
     /// Waits until all actors have stopped and all caches are empty.
     async fn idle(&self) {
-        self.rig.context.host.sleep(Duration::from_secs(130)).await;
+        self.node.context.host.sleep(Duration::from_secs(130)).await;
         self.reads();
     }
 
     async fn system(&self, log: LogId, operation: Operation) -> Result<u64, Refusal> {
-        Ok(Box::pin(self.rig.context.execute(log, Command::system("", operation))).await?.seq)
+        Ok(self.node.system(log, operation).await?.seq)
     }
 
     async fn channel(&self, id: &str, name: &str) -> Result<LogId, Refusal> {
         let (channel, members) = (id.parse().unwrap(), vec![user_id("ann"), user_id("bob")]);
         let plan = NewConversation { channel, name: name.into(), kind: ConversationKind::Public, members };
-        Box::pin(create_conversation::open(&self.rig.context, &self.rig.workspace, None, plan)).await?;
-        Ok(self.rig.log(id))
+        Box::pin(create_conversation::open(&self.node.context, &self.node.workspace, None, plan)).await?;
+        Ok(self.node.log(id))
     }
 
     async fn token(&self) -> (String, String) {
-        let (token, hash) = auth::new_token(&self.rig.context, TokenKind::User);
+        let (token, hash) = auth::new_token(&self.node.context, TokenKind::User);
         let issue = Operation::IssueToken {
             hash: hash.clone(),
             kind: TokenKind::User,
             scopes: vec!["rtm:stream".into()],
         };
-        self.system(Context::user(&self.rig.workspace, &user_id("ann")), issue).await.unwrap();
+        self.system(Context::user(&self.node.workspace, &user_id("ann")), issue).await.unwrap();
         (token, hash)
     }
 
     /// Writes rows as another owner would, unknown to the node.
     async fn write_behind_owner(&self, log: &LogId, views: Vec<ViewWrite>) {
         for views in views.chunks(1000) {
-            let (bucket, head) = self.rig.store.head(log).await.unwrap().unwrap();
+            let (bucket, head) = self.node.store.head(log).await.unwrap().unwrap();
             let (tail, epoch, body) = (head.tail, head.epoch, Some(Body::Erased(Erased::default())));
             let events = vec![Event { seq: tail + 1, us: head.last_us + 1, epoch, body, ..Event::default() }];
             let (slot, batch) =
                 (actors_channel::router::Router::slot(log), BatchId(u128::from(tail).to_le_bytes()));
             let (log, views) = (log.clone(), views.to_vec());
             let append = Append { log, slot, bucket, tail, epoch, batch, followed: tail + 1, events, views };
-            assert_eq!(self.rig.store.append(append).await, Ok(Appended::Applied));
+            assert_eq!(self.node.store.append(append).await, Ok(Appended::Applied));
         }
     }
 
@@ -108,7 +101,7 @@ impl Site {
         let log = self.channel(id, &id.to_lowercase()).await.unwrap();
         self.idle().await;
         let channel: ConversationId = id.parse().unwrap();
-        let mut row = self.rig.store.conversation(&log.workspace, &channel).await.unwrap().unwrap();
+        let mut row = self.node.store.conversation(&log.workspace, &channel).await.unwrap().unwrap();
         row.members = members;
         let mut views = vec![ViewWrite::Conversation { channel, row }];
         let row = MemberRow { seq: 1, ..MemberRow::default() };
@@ -120,9 +113,9 @@ impl Site {
     /// Compares a page with the store's, and returns what it cost.
     async fn history(&self, log: &LogId, from_us: u64, limit: usize) -> (usize, usize) {
         let range = MessageRange { from_us, to_us: u64::MAX, newest_first: from_us == 0, limit };
-        let stored = message_pages::read(&*self.rig.store, log, 0, range).await.unwrap();
+        let stored = message_pages::read(&*self.node.store, log, 0, range).await.unwrap();
         self.reads();
-        assert_eq!(self.rig.context.router.read_history(&*self.rig.store, log, range).await, Ok(stored));
+        assert_eq!(self.node.context.router.read_history(&*self.node.store, log, range).await, Ok(stored));
         self.reads()
     }
 }
@@ -138,9 +131,9 @@ fn a_post_to_an_idle_channel_costs_the_same_with_ten_times_the_members() {
         let mut costs = Vec::new();
         for (id, members) in [("C1", 5_000), ("C2", 50_000)] {
             site.large_channel(id, members).await;
-            site.rig.post_as("ann", id, "hello").await;
+            site.node.post_as("ann", id, "hello").await;
             costs.push(site.reads());
-            site.rig.post_as("ann", id, "again").await;
+            site.node.post_as("ann", id, "again").await;
             assert_eq!(site.reads(), (0, 0));
         }
         println!("post: {costs:?}");
@@ -151,35 +144,35 @@ fn a_post_to_an_idle_channel_costs_the_same_with_ten_times_the_members() {
 #[test]
 fn members_that_were_not_loaded_are_checked_counted_and_mentioned() {
     simulate(|site| async move {
-        let (rig, [bob, eve]) = (&site.rig, ["bob", "eve"].map(user_id));
+        let (node, [bob, eve]) = (&site.node, ["bob", "eve"].map(user_id));
         site.large_channel("C1", 1500).await;
         let text = format!("<@{bob}> <@{eve}>");
-        rig.post_as("ann", "C1", "first").await;
-        let posts = join_all([rig.post_as("ann", "C1", &text), rig.post_as("ann", "C1", "next")]).await;
+        node.post_as("ann", "C1", "first").await;
+        let posts = join_all([node.post_as("ann", "C1", &text), node.post_as("ann", "C1", "next")]).await;
         assert!(posts[0].seq < posts[1].seq, "a post overtook one that waited for members");
         site.idle().await;
         for (user, expected) in [(&bob, 1), (&eve, 0)] {
-            let events = rig.store.log(&Context::user(&rig.workspace, user), 0, 100).await.unwrap().events;
+            let events = node.store.log(&Context::user(&node.workspace, user), 0, 100).await.unwrap().events;
             assert_eq!(
                 events.iter().filter(|event| matches!(event.body, Some(Body::Mentioned(_)))).count(),
                 expected
             );
         }
-        assert_eq!(site.system(rig.log("C1"), Operation::Invite { user: filler(1400) }).await, Ok(0));
+        assert_eq!(site.system(node.log("C1"), Operation::Invite { user: filler(1400) }).await, Ok(0));
         for user in [bob, filler(2), filler(1401)] {
-            assert_ne!(site.system(rig.log("C1"), Operation::Kick { user }).await, Ok(0));
+            assert_ne!(site.system(node.log("C1"), Operation::Kick { user }).await, Ok(0));
         }
         for name in ["bob", "eve"] {
             assert_eq!(
-                rig.execute_as(name, "C1", post_op("no")).await.err(),
+                node.execute_as(name, "C1", post_op("no")).await.err(),
                 Some(Refusal::Named("not_in_channel"))
             );
         }
-        rig.execute_as("eve", "C1", Operation::Join).await.unwrap();
-        rig.post_as("eve", "C1", "yes").await;
-        let row = rig.store.conversation(&rig.workspace, &"C1".parse().unwrap()).await.unwrap();
+        node.execute_as("eve", "C1", Operation::Join).await.unwrap();
+        node.post_as("eve", "C1", "yes").await;
+        let row = node.store.conversation(&node.workspace, &"C1".parse().unwrap()).await.unwrap();
         assert_eq!(row.unwrap().members, 1498);
-        let unknown = rig.context.router.degraded_read(&rig.log("C1"), &filler(1402), 0, 9).await;
+        let unknown = node.context.router.degraded_read(&node.log("C1"), &filler(1402), 0, 9).await;
         assert!(matches!(unknown, Err(Refusal::OutOfReach(_))), "{unknown:?}");
     });
 }
@@ -187,16 +180,16 @@ fn members_that_were_not_loaded_are_checked_counted_and_mentioned() {
 #[test]
 fn a_new_direct_conversation_costs_the_same_with_ten_times_the_users() {
     simulate(|site| async move {
-        let (rig, log, mut costs) = (&site.rig, Context::workspace(&site.rig.workspace), Vec::new());
+        let (node, log, mut costs) = (&site.node, Context::workspace(&site.node.workspace), Vec::new());
         for (added, other) in [(0..10_000, "bob"), (10_000..100_000, "eve")] {
             site.idle().await;
             let row = |n| UserRow { name: format!("user{n}"), ..UserRow::default() };
             let users = added.map(|n| ViewWrite::User { user: filler(n), row: row(n) }).collect();
             site.write_behind_owner(&log, users).await;
             site.reads();
-            let (ann, others) = (rig.login("ann"), [user_id(other)]);
+            let (ann, others) = (node.login("ann"), [user_id(other)]);
             assert!(
-                !Box::pin(create_conversation::open_direct(&rig.context, &ann, &others))
+                !Box::pin(create_conversation::open_direct(&node.context, &ann, &others))
                     .await
                     .unwrap()
                     .already
@@ -218,7 +211,7 @@ fn a_new_direct_conversation_costs_the_same_with_ten_times_the_users() {
 #[test]
 fn a_token_is_read_once_by_the_gateway_and_once_by_its_owner() {
     simulate(|site| async move {
-        let (context, (token, hash)) = (&site.rig.context, site.token().await);
+        let (context, (token, hash)) = (&site.node.context, site.token().await);
         site.idle().await;
         // The first lookup finds the user. The second fills the owners' caches, which serve the later ones.
         for (calls, reads) in [(10, 2), (100, 2), (100, 0)] {
@@ -230,10 +223,10 @@ fn a_token_is_read_once_by_the_gateway_and_once_by_its_owner() {
         }
         let change =
             Operation::ChangeUser { user: user_id("ann"), fields: vec![("role".into(), "guest".into())] };
-        site.system(Context::workspace(&site.rig.workspace), change).await.unwrap();
+        site.system(Context::workspace(&site.node.workspace), change).await.unwrap();
         context.host.sleep(Duration::from_millis(1)).await;
         assert!(auth::identify(context, &token).await.unwrap().login.is_guest);
-        let log = Context::user(&site.rig.workspace, &user_id("ann"));
+        let log = Context::user(&site.node.workspace, &user_id("ann"));
         site.system(log, Operation::RevokeToken { hash }).await.unwrap();
         assert_eq!(auth::identify(context, &token).await, Err(auth::REVOKED));
     });
@@ -242,7 +235,7 @@ fn a_token_is_read_once_by_the_gateway_and_once_by_its_owner() {
 #[test]
 fn a_cold_login_reads_one_row_for_each_conversation_and_no_head() {
     simulate(|site| async move {
-        let rig = &site.rig;
+        let node = &site.node;
         for added in [0..2, 2..20] {
             let channels = added.end;
             for number in added {
@@ -250,10 +243,10 @@ fn a_cold_login_reads_one_row_for_each_conversation_and_no_head() {
             }
             let (token, hash) = site.token().await;
             site.idle().await;
-            let login = auth::login_by_token(&rig.context, &token).await.unwrap();
-            let client = Box::pin(rig.welcomed_as(login, &[])).await;
+            let login = auth::login_by_token(&node.context, &token).await.unwrap();
+            let client = Box::pin(node.welcomed_as(login, &[])).await;
             let cost = site.reads();
-            rig.store.login_snapshots(vec![hash]).await.unwrap();
+            node.store.login_snapshots(vec![hash]).await.unwrap();
             println!("login: {cost:?}; a snapshot with tails: {:?}", site.reads());
             assert_eq!(cost, (5 + channels, 4 + 2 * channels));
             assert!((0..channels).all(|number| client.start_position(&format!("C{number}")) == Some(1)));
@@ -265,13 +258,13 @@ fn a_cold_login_reads_one_row_for_each_conversation_and_no_head() {
 fn recent_history_equals_the_store_and_costs_one_head() {
     const HEAD: (usize, usize) = (1, 1);
     simulate(|site| async move {
-        let (rig, log) = (&site.rig, site.channel("C1", "general").await.unwrap());
-        let first_us = rig.post_as("ann", "C1", "first").await.us;
+        let (node, log) = (&site.node, site.channel("C1", "general").await.unwrap());
+        let first_us = node.post_as("ann", "C1", "first").await.us;
         site.idle().await;
         assert_ne!(site.history(&log, 0, 10).await, HEAD);
         let mut last_us = 0;
         for _ in 0..11 {
-            let posts: Vec<_> = (0..100).map(|_| rig.post_as("ann", "C1", "text")).collect();
+            let posts: Vec<_> = (0..100).map(|_| node.post_as("ann", "C1", "text")).collect();
             last_us = join_all(posts).await.iter().map(|done| done.us).max().unwrap();
         }
         for (from_us, limit) in [(0, 10), (0, 100), (0, 999), (last_us, 10)] {
@@ -280,13 +273,13 @@ fn recent_history_equals_the_store_and_costs_one_head() {
         assert_ne!(site.history(&log, first_us, 10).await, HEAD, "the oldest messages were evicted");
         site.system(log.clone(), Operation::Delete { target_us: last_us }).await.unwrap();
         assert_eq!(site.history(&log, 0, 10).await, HEAD);
-        let us = rig.post_as("ann", "C1", "secret").await.us;
+        let us = node.post_as("ann", "C1", "secret").await.us;
         site.write_behind_owner(&log, vec![ViewWrite::MessageGone { bucket: 0, us }]).await;
         println!("history from the store: {:?}", site.history(&log, 0, 100).await);
         assert_eq!(site.history(&log, 0, 100).await, HEAD);
         // Retention drops rows without a view write, and then appends an erasure.
-        rig.store.retain_views(&log, us).await.unwrap();
-        rig.context.execute(log.clone(), actors_model::deletion::erase(Erased::default())).await.unwrap();
+        node.store.retain_views(&log, us).await.unwrap();
+        node.context.execute(log.clone(), actors_model::deletion::erase(Erased::default())).await.unwrap();
         assert_ne!(site.history(&log, 0, 100).await, HEAD);
     });
 }

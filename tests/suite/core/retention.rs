@@ -1,6 +1,6 @@
 //! Retention passes: which setting applies, threads, and imports in progress.
 
-use super::rig::{Rig, post_op};
+use crate::prelude::*;
 use actors_channel::config::Config;
 use actors_model::command::{Command, Operation};
 use actors_retention::Retention;
@@ -8,33 +8,31 @@ use actors_store::MessageRange;
 use actors_store::memory::MemoryStore;
 use proto::id::WorkspaceId;
 use proto::v1::{self, Content, event::Body};
-use serde_json::json;
 use simulations::world::hooked_store::{HookedStore, ReadCounter};
-use std::sync::Arc;
 
-async fn set(rig: &Rig, workspace: &str, period: &str) -> String {
+async fn set(node: &LocalNode, workspace: &str, period: &str) -> String {
     let args = json!({ "workspace": workspace, "period": period });
-    let result = actors_admin::run(&rig.context, "retention.set", &args).await.unwrap();
+    let result = actors_admin::run(&node.context, "retention.set", &args).await.unwrap();
     result["in_force"].as_str().unwrap().to_owned()
 }
 
-async fn messages(rig: &Rig, channel: &str) -> usize {
+async fn messages(node: &LocalNode, channel: &str) -> usize {
     let all = MessageRange { from_us: 0, to_us: u64::MAX, newest_first: false, limit: 1000 };
-    rig.store.messages(&rig.log(channel), all).await.unwrap().len()
+    node.store.messages(&node.log(channel), all).await.unwrap().len()
 }
 
 /// Waits until everything that was written so far is older than a second.
-async fn age(rig: &Rig) {
-    let then = rig.context.host.now_us() + 1_100_000;
-    rig.until("a second passes", async || rig.context.host.now_us() > then).await;
+async fn age(node: &LocalNode) {
+    let then = node.context.host.now_us() + 1_100_000;
+    node.until("a second passes", async || node.context.host.now_us() > then).await;
 }
 
 #[test]
 fn only_the_workspace_with_a_period_loses_messages() {
-    Rig::run_with(Config { retention_hours: 48, ..Rig::config() }, async |rig| {
-        let (own, (other, _)) = (rig.workspace.as_str(), rig.user_of_other_workspace().await);
-        let channel = rig.channel("team", &["ann"]).await;
-        let parent_us = rig.post_as("ann", &channel, "secret").await.us;
+    LocalNode::run_with(Config { retention_hours: 48, ..LocalNode::config() }, async |node| {
+        let (own, (other, _)) = (node.workspace.as_str(), node.user_of_other_workspace().await);
+        let channel = node.channel_of("team", &["ann"]).await;
+        let parent_us = node.post_as("ann", &channel, "secret").await.us;
         let content = Content { text: "secret".into(), ..Content::default() };
         let reply = Operation::Post {
             content,
@@ -44,51 +42,51 @@ fn only_the_workspace_with_a_period_loses_messages() {
         };
         let react = Operation::React { target_us: parent_us, name: "wave".into() };
         for verb in [reply, react.clone(), Operation::Archive] {
-            rig.execute_as("ann", &channel, verb).await.unwrap();
+            node.execute_as("ann", &channel, verb).await.unwrap();
         }
-        age(rig).await;
-        let mut retention = Retention::new(rig.context.clone());
-        set(rig, other.as_str(), "1s").await;
+        age(node).await;
+        let mut retention = Retention::new(node.context.clone());
+        set(node, other.as_str(), "1s").await;
         for (period, in_force) in [("forever", "forever"), ("default", "2d"), ("1h", "1h")] {
-            assert_eq!(set(rig, own, period).await, in_force);
+            assert_eq!(set(node, own, period).await, in_force);
             retention.pass().await;
-            assert_eq!(messages(rig, &channel).await, 3, "{period}");
+            assert_eq!(messages(node, &channel).await, 3, "{period}");
         }
 
-        let log = rig.log(&channel);
-        assert!(format!("{:?}", rig.store.log(&log, 0, 1000).await.unwrap()).contains("secret"));
-        assert_eq!(rig.store.reactions(&log, 0, u64::MAX).await.unwrap().len(), 1);
-        set(rig, own, "1s").await;
+        let log = node.log(&channel);
+        assert!(format!("{:?}", node.store.log(&log, 0, 1000).await.unwrap()).contains("secret"));
+        assert_eq!(node.store.reactions(&log, 0, u64::MAX).await.unwrap().len(), 1);
+        set(node, own, "1s").await;
         retention.pass().await;
-        let tail = rig.tail(&channel).await;
-        assert_eq!(messages(rig, &channel).await, 0);
-        assert_eq!(rig.store.reactions(&log, 0, u64::MAX).await, Ok(Vec::new()));
-        assert!(!format!("{:?}", rig.store.log(&log, 0, 1000).await.unwrap()).contains("secret"));
+        let tail = node.tail(&channel).await;
+        assert_eq!(messages(node, &channel).await, 0);
+        assert_eq!(node.store.reactions(&log, 0, u64::MAX).await, Ok(Vec::new()));
+        assert!(!format!("{:?}", node.store.log(&log, 0, 1000).await.unwrap()).contains("secret"));
         retention.pass().await;
-        assert_eq!(rig.tail(&channel).await, tail, "a pass that finds nothing writes nothing");
-        rig.execute_as("ann", &channel, Operation::Unarchive).await.unwrap();
-        let refusal = rig.execute_as("ann", &channel, react).await.unwrap_err();
+        assert_eq!(node.tail(&channel).await, tail, "a pass that finds nothing writes nothing");
+        node.execute_as("ann", &channel, Operation::Unarchive).await.unwrap();
+        let refusal = node.execute_as("ann", &channel, react).await.unwrap_err();
         assert_eq!(refusal.code(), "message_not_found", "the owner's memory does not bring it back");
     });
 }
 
 #[test]
 fn a_conversation_is_left_alone_while_its_import_advances() {
-    Rig::run(async |rig| {
-        let channel = rig.channel("team", &["ann"]).await;
-        rig.execute_as("ann", &channel, post_op("old")).await.unwrap();
-        age(rig).await;
-        set(rig, rig.workspace.as_str(), "1s").await;
-        let mut retention = Retention::new(rig.context.clone());
+    LocalNode::run(async |node| {
+        let channel = node.channel_of("team", &["ann"]).await;
+        node.execute_as("ann", &channel, post_op("old")).await.unwrap();
+        age(node).await;
+        set(node, node.workspace.as_str(), "1s").await;
+        let mut retention = Retention::new(node.context.clone());
         for user in ["U0000000001", "U0000000002"] {
             let what = Box::new(Body::Joined(v1::Joined { user: user.into(), inviter: String::new() }));
             let import = Command::system("", Operation::Import { at_us: 0, after_us: 0, what });
-            assert!(rig.context.execute(rig.log(&channel), import).await.unwrap().seq > 0);
+            assert!(node.context.execute(node.log(&channel), import).await.unwrap().seq > 0);
             retention.pass().await;
-            assert_eq!(messages(rig, &channel).await, 1);
+            assert_eq!(messages(node, &channel).await, 1);
         }
         retention.pass().await;
-        assert_eq!(messages(rig, &channel).await, 0);
+        assert_eq!(messages(node, &channel).await, 0);
     });
 }
 
@@ -96,16 +94,16 @@ fn a_conversation_is_left_alone_while_its_import_advances() {
 fn a_pass_reads_nothing_for_workspaces_with_nothing_due() {
     let (reads, store) = (ReadCounter::default(), MemoryStore::new());
     let open = |_: &cluster::host::Host| store.clone();
-    Rig::run_on(Rig::config(), open, async |rig| {
+    LocalNode::run_on(LocalNode::config(), open, async |node| {
         // The node's other jobs are not counted.
-        let mut context = rig.context.clone();
+        let mut context = node.context.clone();
         context.store = Arc::new(HookedStore::new(store.clone(), reads.clone()));
         let mut retention = Retention::new(context);
         for numbers in [0..3, 3..30] {
             for number in numbers {
                 let workspace = WorkspaceId::parse(&format!("T1{number:09}")).unwrap();
-                rig.create_workspace(&workspace, &[]).await;
-                set(rig, workspace.as_str(), ["90d", "forever"][number % 2]).await;
+                node.create_workspace(&workspace, &[]).await;
+                set(node, workspace.as_str(), ["90d", "forever"][number % 2]).await;
             }
             retention.pass().await;
             reads.take();

@@ -1,7 +1,7 @@
 //! Slow, refusing and failing stores: no caller waits indefinitely, and no response is false.
 
-use super::rig::{Rig, post_op, text_of, user_id};
 use super::{acked, follow, post, unfollow};
+use crate::prelude::*;
 use actors_channel::config::Config;
 use actors_model::command::Operation;
 use actors_store::{Append, Appended, Store, StoreError};
@@ -13,25 +13,24 @@ use proto::v1::server_frame::Frame as Say;
 use proto::v1::{Content, Head, Ping};
 use simulations::world::hooked_store::{AppendBlocker, AppendMode, StoreHook};
 use std::pin::pin;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
 use tokio::sync::watch;
 
 #[test]
 fn no_op_reply_waits_until_pending_events_are_durable() {
     let held = AppendBlocker::new(|_| true);
-    Rig::run_with_hook(Rig::config(), &held, async |rig| {
-        let channel = rig.channel("team", &["ann"]).await;
-        rig.post_as("ann", &channel, "here").await;
+    LocalNode::run_with_hook(LocalNode::config(), &held, async |node| {
+        let channel = node.channel_of("team", &["ann"]).await;
+        node.post_as("ann", &channel, "here").await;
         held.set_mode(AppendMode::Wait);
         let (mut joins, mut again) = (
-            pin!(rig.execute_as("bob", &channel, Operation::Join)),
-            pin!(rig.execute_as("bob", &channel, Operation::Join)),
+            pin!(node.execute_as("bob", &channel, Operation::Join)),
+            pin!(node.execute_as("bob", &channel, Operation::Join)),
         );
         assert!(poll_immediate(joins.as_mut()).await.is_none());
         assert!(poll_immediate(again.as_mut()).await.is_none());
-        rig.wait_for_mailbox(&channel).await;
+        node.wait_for_mailbox(&channel).await;
         assert!(poll_immediate(again.as_mut()).await.is_none(), "the join is not durable yet");
         held.set_mode(AppendMode::Fail);
         assert!(matches!(joins.await, Err(Refusal::Unavailable(_))));
@@ -46,14 +45,14 @@ fn no_op_reply_waits_until_pending_events_are_durable() {
 #[test]
 fn refusal_waits_for_the_events_it_depends_on() {
     let held = AppendBlocker::new(|_| true);
-    Rig::run_with_hook(Rig::config(), &held, async |rig| {
-        let channel = rig.channel("team", &["ann"]).await;
+    LocalNode::run_with_hook(LocalNode::config(), &held, async |node| {
+        let channel = node.channel_of("team", &["ann"]).await;
         held.set_mode(AppendMode::Wait);
-        let mut leaves = pin!(rig.execute_as("ann", &channel, Operation::Leave));
-        let mut posts = pin!(rig.execute_as("ann", &channel, post_op("hello")));
+        let mut leaves = pin!(node.execute_as("ann", &channel, Operation::Leave));
+        let mut posts = pin!(node.execute_as("ann", &channel, post_op("hello")));
         assert!(poll_immediate(leaves.as_mut()).await.is_none());
         assert!(poll_immediate(posts.as_mut()).await.is_none());
-        rig.wait_for_mailbox(&channel).await;
+        node.wait_for_mailbox(&channel).await;
         assert!(poll_immediate(posts.as_mut()).await.is_none(), "the leave is not durable yet");
         held.set_mode(AppendMode::Fail);
         assert!(matches!(leaves.await, Err(Refusal::Unavailable(_))));
@@ -84,11 +83,7 @@ impl StoreHook for WithheldAppendResults {
         self.messages.fetch_add(usize::from(name == "message"), Relaxed);
         self.logs.fetch_add(usize::from(name == "log"), Relaxed);
     }
-    fn append(
-        &self,
-        append: &Append,
-        store: &Arc<dyn Store>,
-    ) -> BoxFuture<'static, Option<Result<Appended, StoreError>>> {
+    fn append(&self, append: &Append, store: &Arc<dyn Store>) -> AppendOverride {
         let (appends, mut silent) = (store.append(append.clone()), self.silent.subscribe());
         async move {
             let appended = appends.await;
@@ -102,20 +97,20 @@ impl StoreHook for WithheldAppendResults {
 #[test]
 fn row_ahead_of_memory_waits_for_the_pending_append_without_a_second_read() {
     let silent = WithheldAppendResults::new();
-    Rig::run_with_hook(Rig::config(), &silent, async |rig| {
-        let channel = rig.channel("team", &["ann"]).await;
-        let old = rig.post_as("ann", &channel, "old").await;
-        rig.panic(&channel);
-        rig.wait_for_mailbox(&channel).await;
+    LocalNode::run_with_hook(LocalNode::config(), &silent, async |node| {
+        let channel = node.channel_of("team", &["ann"]).await;
+        let old = node.post_as("ann", &channel, "old").await;
+        node.panic(&channel);
+        node.wait_for_mailbox(&channel).await;
         silent.silent.send_replace(true);
-        let mut posts = pin!(rig.execute_as("ann", &channel, post_op("new")));
+        let mut posts = pin!(node.execute_as("ann", &channel, post_op("new")));
         assert!(poll_immediate(posts.as_mut()).await.is_none());
-        rig.until("the append reaches the store", async || rig.tail(&channel).await > old.seq).await;
+        node.until("the append reaches the store", async || node.tail(&channel).await > old.seq).await;
         let react = Operation::React { target_us: old.us, name: "tada".into() };
-        let mut reacts = pin!(rig.execute_as("ann", &channel, react));
+        let mut reacts = pin!(node.execute_as("ann", &channel, react));
         assert!(poll_immediate(reacts.as_mut()).await.is_none());
-        rig.until("the message is read", async || silent.messages.load(Relaxed) == 1).await;
-        rig.wait_for_mailbox(&channel).await;
+        node.until("the message is read", async || silent.messages.load(Relaxed) == 1).await;
+        node.wait_for_mailbox(&channel).await;
         silent.silent.send_replace(false);
         assert_eq!((posts.await.unwrap().seq, reacts.await.unwrap().seq), (old.seq + 1, old.seq + 2));
         assert_eq!(silent.messages.load(Relaxed), 1);
@@ -125,28 +120,32 @@ fn row_ahead_of_memory_waits_for_the_pending_append_without_a_second_read() {
 #[test]
 fn replay_ahead_of_memory_waits_for_the_pending_append() {
     let silent = WithheldAppendResults::new();
-    Rig::run_with_hook(Config { channel_recent_max: 1, ..Rig::config() }, &silent, async |rig| {
-        let channel = rig.channel("team", &["ann"]).await;
-        let old = rig.post_as("ann", &channel, "old").await;
-        let before = silent.logs.load(Relaxed);
-        silent.silent.send_replace(true);
-        let mut posts = pin!(rig.execute_as("ann", &channel, post_op("new")));
-        assert!(poll_immediate(posts.as_mut()).await.is_none());
-        rig.until("the append reaches the store", async || rig.tail(&channel).await > old.seq).await;
-        let log = rig.log(&channel);
-        let mut replays = pin!(rig.context.router.read(&log, 0, 100));
-        assert!(poll_immediate(replays.as_mut()).await.is_none());
-        rig.until("the log is read", async || silent.logs.load(Relaxed) > before).await;
-        rig.wait_for_mailbox(&channel).await;
-        assert!(
-            poll_immediate(replays.as_mut()).await.is_none(),
-            "the replay must not show an event that the owner does not know is durable"
-        );
-        silent.silent.send_replace(false);
-        let (new, replay) = (posts.await.unwrap(), replays.await.unwrap());
-        assert_eq!((replay.events.last().unwrap().event.seq, replay.tail), (new.seq, new.seq));
-        assert_eq!(silent.logs.load(Relaxed), before + 1);
-    });
+    LocalNode::run_with_hook(
+        Config { channel_recent_max: 1, ..LocalNode::config() },
+        &silent,
+        async |node| {
+            let channel = node.channel_of("team", &["ann"]).await;
+            let old = node.post_as("ann", &channel, "old").await;
+            let before = silent.logs.load(Relaxed);
+            silent.silent.send_replace(true);
+            let mut posts = pin!(node.execute_as("ann", &channel, post_op("new")));
+            assert!(poll_immediate(posts.as_mut()).await.is_none());
+            node.until("the append reaches the store", async || node.tail(&channel).await > old.seq).await;
+            let log = node.log(&channel);
+            let mut replays = pin!(node.context.router.read(&log, 0, 100));
+            assert!(poll_immediate(replays.as_mut()).await.is_none());
+            node.until("the log is read", async || silent.logs.load(Relaxed) > before).await;
+            node.wait_for_mailbox(&channel).await;
+            assert!(
+                poll_immediate(replays.as_mut()).await.is_none(),
+                "the replay must not show an event that the owner does not know is durable"
+            );
+            silent.silent.send_replace(false);
+            let (new, replay) = (posts.await.unwrap(), replays.await.unwrap());
+            assert_eq!((replay.events.last().unwrap().event.seq, replay.tail), (new.seq, new.seq));
+            assert_eq!(silent.logs.load(Relaxed), before + 1);
+        },
+    );
 }
 
 /// A store hook that can hold appends and make channel loads fail.
@@ -157,11 +156,7 @@ struct FailingLoads {
 }
 
 impl StoreHook for FailingLoads {
-    fn append(
-        &self,
-        append: &Append,
-        store: &Arc<dyn Store>,
-    ) -> BoxFuture<'static, Option<Result<Appended, StoreError>>> {
+    fn append(&self, append: &Append, store: &Arc<dyn Store>) -> AppendOverride {
         self.held.append(append, store)
     }
     fn breaks(&self, name: &'static str) -> bool {
@@ -172,15 +167,15 @@ impl StoreHook for FailingLoads {
 #[test]
 fn attempt_with_a_lost_reply_is_never_reported_as_not_applied() {
     let sick = FailingLoads { held: AppendBlocker::new(|_| true), down: Arc::default() };
-    Rig::run_with_hook(Rig::config(), &sick, async |rig| {
-        let channel = rig.channel("team", &["ann"]).await;
-        let mut ann = rig.connect("ann", &[]).await;
+    LocalNode::run_with_hook(LocalNode::config(), &sick, async |node| {
+        let channel = node.channel_of("team", &["ann"]).await;
+        let mut ann = node.connect("ann", &[]).await;
         sick.held.set_mode(AppendMode::Wait);
         ann.send(post(&channel, "k", "hello")).await;
-        rig.until("the first attempt is in flight to the store", async || sick.held.waiting() == 1).await;
+        node.until("the first attempt is in flight to the store", async || sick.held.waiting() == 1).await;
         // The first attempt's reply is lost with the actor, and the retry finds a channel that cannot be loaded.
         sick.down.store(true, Relaxed);
-        rig.panic(&channel);
+        node.panic(&channel);
         let Say::Refused(refused) = ann.response().await else {
             panic!("expected a refusal, because the channel cannot be loaded")
         };
@@ -189,7 +184,7 @@ fn attempt_with_a_lost_reply_is_never_reported_as_not_applied() {
         sick.held.set_mode(AppendMode::Pass);
         sick.down.store(false, Relaxed);
         acked(&mut ann, post(&channel, "k", "hello")).await;
-        let events = rig.store.log(&rig.log(&channel), 0, 100).await.unwrap().events;
+        let events = node.store.log(&node.log(&channel), 0, 100).await.unwrap().events;
         let texts: Vec<_> = events.iter().filter_map(text_of).filter(|text| text == "hello").collect();
         assert_eq!(texts.len(), 1, "the retry is deduplicated by its key");
     });
@@ -200,11 +195,7 @@ fn attempt_with_a_lost_reply_is_never_reported_as_not_applied() {
 struct TruncatedLogs(Arc<AtomicBool>);
 
 impl StoreHook for TruncatedLogs {
-    fn append(
-        &self,
-        append: &Append,
-        _store: &Arc<dyn Store>,
-    ) -> BoxFuture<'static, Option<Result<Appended, StoreError>>> {
+    fn append(&self, append: &Append, _store: &Arc<dyn Store>) -> AppendOverride {
         let forgets = self.0.load(Relaxed) && append.log.channel.conversation().is_some();
         let head = Head { tail: 1, epoch: append.epoch, last_us: 1, ..Head::default() };
         ready(forgets.then_some(Ok(Appended::Refused(Some(head))))).boxed()
@@ -214,19 +205,19 @@ impl StoreHook for TruncatedLogs {
 #[test]
 fn log_that_lost_acknowledged_events_is_not_served() {
     let forgets = TruncatedLogs::default();
-    Rig::run_with_hook(Rig::config(), &forgets, async |rig| {
-        let channel = rig.channel("team", &["ann"]).await;
-        let other = rig.channel("other", &["ann"]).await;
-        rig.post_as("ann", &channel, "acknowledged").await;
+    LocalNode::run_with_hook(LocalNode::config(), &forgets, async |node| {
+        let channel = node.channel_of("team", &["ann"]).await;
+        let other = node.channel_of("other", &["ann"]).await;
+        node.post_as("ann", &channel, "acknowledged").await;
         forgets.0.store(true, Relaxed);
-        let refused = rig.execute_as("ann", &channel, post_op("in its place")).await;
+        let refused = node.execute_as("ann", &channel, post_op("in its place")).await;
         assert!(matches!(refused, Err(Refusal::Unavailable(_))), "{refused:?}");
         forgets.0.store(false, Relaxed);
-        let refused = rig.execute_as("ann", &channel, post_op("in its place")).await;
+        let refused = node.execute_as("ann", &channel, post_op("in its place")).await;
         assert!(matches!(refused, Err(Refusal::Unavailable(_))), "{refused:?}");
-        let read = rig.context.router.read(&rig.log(&channel), 0, 10).await;
+        let read = node.context.router.read(&node.log(&channel), 0, 10).await;
         assert!(matches!(read, Err(StoreError::Damaged(_))), "{read:?}");
-        rig.post_as("ann", &other, "elsewhere").await;
+        node.post_as("ann", &other, "elsewhere").await;
     });
 }
 
@@ -248,34 +239,34 @@ fn is_retryable(refusal: &Refusal) -> bool {
 #[test]
 fn panicking_read_fails_only_the_waiting_caller() {
     let breaks = PanicOnce::default();
-    Rig::run_with_hook(Rig::config(), &breaks, async |rig| {
-        let channel = rig.channel("team", &["ann", "bob"]).await;
-        let posted = rig.post_as("ann", &channel, "here").await;
+    LocalNode::run_with_hook(LocalNode::config(), &breaks, async |node| {
+        let channel = node.channel_of("team", &["ann", "bob"]).await;
+        let posted = node.post_as("ann", &channel, "here").await;
         *breaks.0.lock().unwrap() = Some("message");
         // The panic discards the actor's cached rows.
-        rig.panic(&channel);
+        node.panic(&channel);
         let content = Content { text: "edited".into(), ..Content::default() };
         let edit = || Operation::Edit { target_us: posted.us, content: content.clone() };
-        let failed = rig.execute_as("ann", &channel, edit()).await;
+        let failed = node.execute_as("ann", &channel, edit()).await;
         assert!(failed.as_ref().is_err_and(is_retryable), "{failed:?}");
-        assert_eq!(rig.execute_as("ann", &channel, edit()).await.unwrap().seq, posted.seq + 1);
+        assert_eq!(node.execute_as("ann", &channel, edit()).await.unwrap().seq, posted.seq + 1);
     });
 }
 
 #[test]
 fn a_channel_whose_loading_panics_loads_again() {
     let breaks = PanicOnce::default();
-    Rig::run_with_hook(Rig::config(), &breaks, async |rig| {
-        let channel = rig.channel("team", &["ann", "bob"]).await;
-        let posted = rig.post_as("ann", &channel, "here").await;
+    LocalNode::run_with_hook(LocalNode::config(), &breaks, async |node| {
+        let channel = node.channel_of("team", &["ann", "bob"]).await;
+        let posted = node.post_as("ann", &channel, "here").await;
         *breaks.0.lock().unwrap() = Some("waking");
-        rig.panic(&channel);
-        let first = rig.execute_as("ann", &channel, post_op("there")).await;
+        node.panic(&channel);
+        let first = node.execute_as("ann", &channel, post_op("there")).await;
         // Callers that waited for the failed load get a retryable error. A later caller triggers a new load.
         assert!(first.as_ref().err().is_none_or(is_retryable), "{first:?}");
         assert_eq!(*breaks.0.lock().unwrap(), None, "the injected panic was triggered");
         let next = posted.seq + 1 + u64::from(first.is_ok());
-        assert_eq!(rig.post_as("ann", &channel, "there").await.seq, next);
+        assert_eq!(node.post_as("ann", &channel, "there").await.seq, next);
     });
 }
 
@@ -298,16 +289,16 @@ impl StoreHook for DamagedLogs {
 #[test]
 fn unloadable_conversation_does_not_block_other_subscriptions() {
     let rotten = DamagedLogs::default();
-    Rig::run_with_hook(Rig::config(), &rotten, async |rig| {
-        let torn = rig.channel("torn", &["ann", "bob"]).await;
-        let intact = rig.channel("whole", &["ann", "bob"]).await;
+    LocalNode::run_with_hook(LocalNode::config(), &rotten, async |node| {
+        let torn = node.channel_of("torn", &["ann", "bob"]).await;
+        let intact = node.channel_of("whole", &["ann", "bob"]).await;
         // The mention has a follow-up, so subscribing to the channel loads its log.
-        rig.post_as("ann", &torn, &format!("<@{}>", user_id("bob"))).await;
+        node.post_as("ann", &torn, &format!("<@{}>", user_id("bob"))).await;
         rotten.rotten.store(true, Relaxed);
-        rig.panic(&torn);
-        let mut bob = rig.welcomed("bob", &[(&torn, 1), (&intact, 1)]).await;
+        node.panic(&torn);
+        let mut bob = node.welcomed("bob", &[(&torn, 1), (&intact, 1)]).await;
         assert_eq!((bob.follows(&torn), bob.follows(&intact)), (false, true));
-        let posted = rig.post_as("ann", &intact, "heard").await;
+        let posted = node.post_as("ann", &intact, "heard").await;
         bob.events(&intact, posted.seq).await;
     });
 }
@@ -315,26 +306,30 @@ fn unloadable_conversation_does_not_block_other_subscriptions() {
 #[test]
 fn unreadable_history_ends_the_subscription_but_not_the_connection() {
     let rotten = DamagedLogs::default();
-    Rig::run_with_hook(Config { channel_recent_max: 4, ..Rig::config() }, &rotten, async |rig| {
-        let torn = rig.channel("torn", &["ann", "bob"]).await;
-        let intact = rig.channel("whole", &["ann", "bob"]).await;
-        let mut bob = rig.connect("bob", &[]).await;
-        bob.send(unfollow(&torn)).await;
-        for _ in 0..20 {
-            rig.post_as("ann", &torn, "beyond what is kept in memory").await;
-        }
-        rotten.rotten.store(true, Relaxed);
-        let followed = bob.request(follow(&torn, 1)).await;
-        assert!(matches!(followed, Say::Following(_)), "{followed:?}");
-        rig.until("the damaged log is read", async || rotten.found.load(Relaxed) > 0).await;
-        // The error reaches the session a moment later, and the session survives it.
-        for _ in 0..50 {
-            rig.context.host.sleep(Duration::from_millis(1)).await;
-            bob.request(Ask::Ping(Ping::default())).await;
-        }
-        rig.post_as("ann", &torn, "not heard").await;
-        let posted = rig.post_as("ann", &intact, "heard").await;
-        bob.events(&intact, posted.seq).await;
-        assert!(bob.received(&torn).iter().all(|event| event.seq == 1), "{:?}", bob.received(&torn));
-    });
+    LocalNode::run_with_hook(
+        Config { channel_recent_max: 4, ..LocalNode::config() },
+        &rotten,
+        async |node| {
+            let torn = node.channel_of("torn", &["ann", "bob"]).await;
+            let intact = node.channel_of("whole", &["ann", "bob"]).await;
+            let mut bob = node.connect("bob", &[]).await;
+            bob.send(unfollow(&torn)).await;
+            for _ in 0..20 {
+                node.post_as("ann", &torn, "beyond what is kept in memory").await;
+            }
+            rotten.rotten.store(true, Relaxed);
+            let followed = bob.request(follow(&torn, 1)).await;
+            assert!(matches!(followed, Say::Following(_)), "{followed:?}");
+            node.until("the damaged log is read", async || rotten.found.load(Relaxed) > 0).await;
+            // The error reaches the session a moment later, and the session survives it.
+            for _ in 0..50 {
+                node.context.host.sleep(Duration::from_millis(1)).await;
+                bob.request(Ask::Ping(Ping::default())).await;
+            }
+            node.post_as("ann", &torn, "not heard").await;
+            let posted = node.post_as("ann", &intact, "heard").await;
+            bob.events(&intact, posted.seq).await;
+            assert!(bob.received(&torn).iter().all(|event| event.seq == 1), "{:?}", bob.received(&torn));
+        },
+    );
 }

@@ -1,9 +1,10 @@
 //! During a store outage, owners serve reads from memory, and only to members.
 
-use super::rig::{Client, Rig, post_op, user_id};
 use super::{acked, follow, post, refused, unfollow};
+use crate::fixtures::local_client::LocalClient;
+use crate::prelude::*;
 use actors_model::command::Operation;
-use actors_store::{Append, Appended, Store, StoreError};
+use actors_store::{Append, Store, StoreError};
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use proto::refusal::Refusal;
@@ -11,9 +12,7 @@ use proto::v1::client_frame::Frame as Ask;
 use proto::v1::server_frame::Frame as Say;
 use proto::v1::{Page, Range};
 use simulations::world::hooked_store::StoreHook;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::Duration;
 
 /// A store hook that fails every call while the first flag is set. If the second flag is also set, the next append has
 /// an unknown outcome.
@@ -27,11 +26,7 @@ impl StoreOutage {
 }
 
 impl StoreHook for StoreOutage {
-    fn append(
-        &self,
-        _append: &Append,
-        _store: &Arc<dyn Store>,
-    ) -> BoxFuture<'static, Option<Result<Appended, StoreError>>> {
+    fn append(&self, _append: &Append, _store: &Arc<dyn Store>) -> AppendOverride {
         let is_open = self.0.load(Relaxed) && self.1.swap(false, Relaxed);
         let open = is_open.then(|| StoreError::Unknown("the store went down during the request".into()));
         ready(open.or(self.error()).map(Err)).boxed()
@@ -41,7 +36,7 @@ impl StoreHook for StoreOutage {
     }
 }
 
-async fn page(client: &mut Client, channel: &str, after: u64) -> Page {
+async fn page(client: &mut LocalClient, channel: &str, after: u64) -> Page {
     match client.request(Ask::Range(Range { channel: channel.into(), after, limit: 10 })).await {
         Say::Page(page) => page,
         other => panic!("expected a page, got {other:?}"),
@@ -51,13 +46,13 @@ async fn page(client: &mut Client, channel: &str, after: u64) -> Page {
 #[test]
 fn members_read_and_subscribe_from_owner_memory_even_after_failed_posts() {
     let gone = StoreOutage::default();
-    Rig::run_with_hook(Rig::config(), &gone, async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
-        rig.post_as("ann", &channel, "before bob").await;
-        let joined = rig.execute_as("bob", &channel, Operation::Join).await.unwrap().seq;
-        rig.wait_for_join("bob", &channel).await;
-        let last = rig.post_as("ann", &channel, "to both").await.seq;
-        let mut bob = rig.connect("bob", &[]).await;
+    LocalNode::run_with_hook(LocalNode::config(), &gone, async |node| {
+        let channel = node.channel_of("general", &["ann"]).await;
+        node.post_as("ann", &channel, "before bob").await;
+        let joined = node.execute_as("bob", &channel, Operation::Join).await.unwrap().seq;
+        node.wait_for_join("bob", &channel).await;
+        let last = node.post_as("ann", &channel, "to both").await.seq;
+        let mut bob = node.connect("bob", &[]).await;
         gone.0.store(true, Relaxed);
         for key in ["first", "second"] {
             let page = page(&mut bob, &channel, 0).await;
@@ -71,8 +66,8 @@ fn members_read_and_subscribe_from_owner_memory_even_after_failed_posts() {
             assert_eq!(tails, [(channel.clone(), joined)]);
             assert_eq!(refused(&mut bob, post(&channel, key, "refused")).await, "service_unavailable");
         }
-        let log = rig.log(&channel);
-        let by_non_member = rig.context.router.degraded_read(&log, &user_id("eve"), 0, 10).await;
+        let log = node.log(&channel);
+        let by_non_member = node.context.router.degraded_read(&log, &user_id("eve"), 0, 10).await;
         assert_eq!(by_non_member.unwrap_err(), Refusal::Named("not_in_channel"));
         gone.0.store(false, Relaxed);
         let again = acked(&mut bob, post(&channel, "first", "refused")).await;
@@ -83,7 +78,7 @@ fn members_read_and_subscribe_from_owner_memory_even_after_failed_posts() {
 }
 
 /// Retries a command until it is acknowledged, as a client does. Returns its `seq`.
-async fn retry_until_acked(client: &mut Client, say: impl Fn() -> Ask) -> u64 {
+async fn retry_until_acked(client: &mut LocalClient, say: impl Fn() -> Ask) -> u64 {
     loop {
         match client.request(say()).await {
             Say::Ack(ack) => return ack.seq,
@@ -96,20 +91,20 @@ async fn retry_until_acked(client: &mut Client, say: impl Fn() -> Ask) -> u64 {
 #[test]
 fn callers_fail_fast_if_the_store_dies_during_an_append() {
     let gone = StoreOutage::default();
-    Rig::run_with_hook(Rig::config(), &gone, async |rig| {
-        let channel = rig.channel("general", &["ann", "bob"]).await;
-        let last = rig.post_as("ann", &channel, "before").await.seq;
-        let (mut ann, mut bob) = (rig.connect("ann", &[]).await, rig.connect("bob", &[]).await);
+    LocalNode::run_with_hook(LocalNode::config(), &gone, async |node| {
+        let channel = node.channel_of("general", &["ann", "bob"]).await;
+        let last = node.post_as("ann", &channel, "before").await.seq;
+        let (mut ann, mut bob) = (node.connect("ann", &[]).await, node.connect("bob", &[]).await);
         gone.1.store(true, Relaxed);
         gone.0.store(true, Relaxed);
-        let began = rig.context.host.monotonic();
+        let began = node.context.host.monotonic();
         for _ in 0..2 {
             let open = refused(&mut ann, post(&channel, "open", "may be there")).await;
             assert_eq!(open, "internal_error", "the append's outcome is unknown");
             let new = refused(&mut bob, post(&channel, "new", "is not there")).await;
             assert_eq!(new, "service_unavailable");
         }
-        assert!(rig.context.host.monotonic() - began < Duration::from_secs(1));
+        assert!(node.context.host.monotonic() - began < Duration::from_secs(1));
         assert_eq!(page(&mut bob, &channel, last - 1).await.tail, last, "reads still work");
         gone.0.store(false, Relaxed);
         let first = retry_until_acked(&mut ann, || post(&channel, "open", "may be there")).await;
@@ -121,13 +116,13 @@ fn callers_fail_fast_if_the_store_dies_during_an_append() {
 #[test]
 fn events_missing_from_owner_memory_are_refused_not_skipped() {
     let gone = StoreOutage::default();
-    Rig::run_with_hook(Rig::config(), &gone, async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
-        rig.post_as("ann", &channel, "forgotten").await;
-        rig.panic(&channel);
-        rig.wait_for_mailbox(&channel).await;
-        let last = rig.post_as("ann", &channel, "remembered").await.seq;
-        let mut ann = rig.connect("ann", &[]).await;
+    LocalNode::run_with_hook(LocalNode::config(), &gone, async |node| {
+        let channel = node.channel_of("general", &["ann"]).await;
+        node.post_as("ann", &channel, "forgotten").await;
+        node.panic(&channel);
+        node.wait_for_mailbox(&channel).await;
+        let last = node.post_as("ann", &channel, "remembered").await.seq;
+        let mut ann = node.connect("ann", &[]).await;
         gone.0.store(true, Relaxed);
         assert_eq!(page(&mut ann, &channel, last - 1).await.events.len(), 1);
         let range = Ask::Range(Range { channel: channel.clone(), after: 0, limit: 10 });
@@ -141,11 +136,7 @@ fn events_missing_from_owner_memory_are_refused_not_skipped() {
 struct FailingDisk(Arc<AtomicBool>);
 
 impl StoreHook for FailingDisk {
-    fn append(
-        &self,
-        _: &Append,
-        _: &Arc<dyn Store>,
-    ) -> BoxFuture<'static, Option<Result<Appended, StoreError>>> {
+    fn append(&self, _: &Append, _: &Arc<dyn Store>) -> AppendOverride {
         ready(self.0.load(Relaxed).then(|| Err(StoreError::Unavailable("input/output error".into())))).boxed()
     }
 }
@@ -153,21 +144,23 @@ impl StoreHook for FailingDisk {
 #[test]
 fn a_node_whose_writes_all_fail_is_not_ready_until_one_succeeds() {
     let disk = FailingDisk::default();
-    Rig::run_with_hook(Rig::config(), &disk, async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
+    LocalNode::run_with_hook(LocalNode::config(), &disk, async |node| {
+        let channel = node.channel_of("general", &["ann"]).await;
         let post = async || {
-            rig.context.host.sleep(Duration::from_millis(100)).await;
-            rig.execute_as("ann", &channel, post_op("hello")).await
+            node.context.host.sleep(Duration::from_millis(100)).await;
+            node.execute_as("ann", &channel, post_op("hello")).await
         };
         disk.0.store(true, Relaxed);
-        rig.until("the node to be unready", async || post().await.is_err() && rig.node.unready().is_some())
-            .await;
-        let obstacle = rig.node.unready().unwrap();
+        node.until("the node to be unready", async || {
+            post().await.is_err() && node.inner.unready().is_some()
+        })
+        .await;
+        let obstacle = node.inner.unready().unwrap();
         assert!(obstacle.reason() == "writes_fail" && obstacle.cause().contains("input/output error"));
-        let health = Box::pin(rig.node.operate("cluster.health", &serde_json::Value::Null)).await.unwrap();
+        let health = Box::pin(node.inner.operate("cluster.health", &serde_json::Value::Null)).await.unwrap();
         assert_eq!(health["troubles"], serde_json::json!([obstacle.cause()]));
         disk.0.store(false, Relaxed);
-        rig.until("a post", async || post().await.is_ok()).await;
-        assert_eq!(rig.node.unready(), None);
+        node.until("a post", async || post().await.is_ok()).await;
+        assert_eq!(node.inner.unready(), None);
     });
 }

@@ -1,24 +1,23 @@
 //! A session's behaviour on each tick of its shard's timer.
 
-use super::rig::Rig;
+use crate::prelude::*;
 use actors_channel::config::Config;
-use std::time::Duration;
 
 /// Returns a config with a short tick interval.
 fn fast_ticks() -> Config {
-    Config { ping_interval_ms: 10, ..Rig::config() }
+    Config { ping_interval_ms: 10, ..LocalNode::config() }
 }
 
 #[test]
 fn draining_session_is_served_until_its_drain_time() {
-    Rig::run_with(fast_ticks(), async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
+    LocalNode::run_with(fast_ticks(), async |node| {
+        let channel = node.channel_of("general", &["ann"]).await;
         // The first session of each shard is drained immediately. Open enough sessions for some shard to have two.
         let mut turns = Vec::new();
-        for _ in 0..=rig.context.host.shards() {
-            turns.push(rig.connect("ann", &[]).await);
+        for _ in 0..=node.context.host.shards() {
+            turns.push(node.connect("ann", &[]).await);
         }
-        rig.drain(Duration::from_secs(3600)).await;
+        node.drain(Duration::from_secs(3600)).await;
         let mut later = None;
         for mut ann in turns {
             while ann.sent_away.is_none() {
@@ -31,7 +30,7 @@ fn draining_session_is_served_until_its_drain_time() {
         while ann.pings < before + 3 {
             ann.receive().await;
         }
-        let seq = rig.post_as("ann", &channel, "still here").await.seq;
+        let seq = node.post_as("ann", &channel, "still here").await.seq;
         ann.events(&channel, seq).await;
     });
 }

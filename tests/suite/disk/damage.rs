@@ -1,13 +1,7 @@
 //! A damaged store file is rejected with its path and the cause, and is left unmodified.
 
 use super::{store, texts};
-use crate::native::fixture::{NodeFixture, TestUser, serve_options};
-use anyhow::{Context, Result};
-use serde_json::json;
-use std::fs;
-use std::sync::Arc;
-use tests::client::KeyGenerator;
-use tests::harness::{Node, ScratchDir, ServeOptions, step};
+use crate::prelude::*;
 
 const NEEDLE: &str = "needle in the haystack";
 
@@ -21,14 +15,14 @@ struct KilledNodeData {
 
 async fn killed_node_data() -> Result<KilledNodeData> {
     // Without a write-ahead log, every acknowledged message is in the database file.
-    let fixture = NodeFixture::with(&[("WAGGLE_STORAGE__WAL_BYTES", "0")]).await?;
-    let ada = fixture.person("ada").await?;
-    let channels = [fixture.channel("general", &[&ada]).await?, fixture.channel("random", &[&ada]).await?];
-    let (client, mut keys) = (fixture.client(&ada).await?, KeyGenerator::default());
+    let node = Node::acme(&[("WAGGLE_STORAGE__WAL_BYTES", "0")]).await?;
+    let ada = node.person("ada").await?;
+    let channels = [node.channel("general", &[&ada]).await?, node.channel("random", &[&ada]).await?];
+    let (client, mut keys) = (node.client(&ada).await?, KeyGenerator::default());
     for (channel, text) in [(0, "before"), (0, NEEDLE), (0, "after"), (1, "elsewhere")] {
         step("an ack", client.post(&channels[channel], text, &keys.make())).await??;
     }
-    let data = fixture.node.kill().await?;
+    let data = node.kill().await?;
     let bytes = fs::read(store(&data))?;
     Ok(KilledNodeData { data, bytes, ada, channels })
 }
@@ -50,8 +44,7 @@ fn corrupt_needle(bytes: &[u8]) -> Vec<u8> {
 /// Starts a node on these bytes and returns its startup error. Asserts that the file is unchanged.
 async fn refused(left: &KilledNodeData, bytes: &[u8], settings: &[(&str, &str)]) -> Result<String> {
     fs::write(store(&left.data), bytes)?;
-    let started =
-        Node::serve(ServeOptions { data: Some(left.data.clone()), ..serve_options(settings) }).await;
+    let started = Node::serve(serve_options(settings).on(left.data.clone())).await;
     let why = format!("{:#}", started.err().context("it started on a damaged store")?);
     assert!(why.contains(&store(&left.data).display().to_string()), "the error names the file: {why}");
     assert!(fs::read(store(&left.data))? == bytes, "the file was changed");
@@ -88,33 +81,33 @@ async fn damaged_store_is_rejected_with_path_and_cause_and_left_unchanged() -> R
     assert!(why.contains("damaged"), "{why}");
     // With the original bytes restored, the node starts normally.
     fs::write(store(&left.data), intact)?;
-    let fixture = reopened(&left).await?;
-    assert_eq!(texts(&fixture, &left.ada, &left.channels[0]).await?, ["before", NEEDLE, "after"]);
+    let node = reopened(&left).await?;
+    assert_eq!(texts(&node, &left.ada, &left.channels[0]).await?, ["before", NEEDLE, "after"]);
     Ok(())
 }
 
-async fn reopened(left: &KilledNodeData) -> Result<NodeFixture> {
-    let serve = ServeOptions { data: Some(left.data.clone()), ..serve_options(&[]) };
-    NodeFixture::reopen(serve).await
+async fn reopened(left: &KilledNodeData) -> Result<Node> {
+    let serve = serve_options(&[]).on(left.data.clone());
+    Node::serve(serve).await
 }
 
 #[tokio::test]
 async fn damaged_row_fails_on_read_and_other_channels_keep_working() -> Result<()> {
     let left = killed_node_data().await?;
     fs::write(store(&left.data), corrupt_needle(&left.bytes))?;
-    let fixture = reopened(&left).await?;
+    let node = reopened(&left).await?;
     let history = |channel: &str| {
         let args = json!({ "channel": channel });
-        let (node, token) = (&fixture.node, &left.ada.token);
+        let (node, token) = (&node, &left.ada.token);
         async move { node.api("conversations.history", token, args).await }
     };
     let damaged = history(&left.channels[0]).await?;
-    assert_eq!((&damaged["ok"], &damaged["error"]), (&json!(false), &json!("service_unavailable")));
+    assert_fields(&damaged, json!({ "ok": false, "error": "service_unavailable" }));
     let other = history(&left.channels[1]).await?;
     assert_eq!(other["messages"][0]["text"], "elsewhere");
-    let client = fixture.client(&left.ada).await?;
+    let client = node.client(&left.ada).await?;
     let key = KeyGenerator::default().make();
     step("an ack", client.post(&left.channels[1], "goes on", &key)).await??;
-    assert_eq!(texts(&fixture, &left.ada, &left.channels[1]).await?, ["elsewhere", "goes on"]);
+    assert_eq!(texts(&node, &left.ada, &left.channels[1]).await?, ["elsewhere", "goes on"]);
     Ok(())
 }

@@ -1,21 +1,13 @@
 //! A file system that is really full: a small tmpfs with the store, the audit log, the files and the search index.
 
-use crate::accounts::browser::{Browser, code};
-use crate::native::fixture::metric;
-use crate::stored_data::eventually;
-use crate::up::cluster;
-use anyhow::{Context, Result, ensure};
-use serde_json::{Value, json};
-use std::fs::{self, OpenOptions};
+use crate::fixtures::browser::PASSWORD;
+use crate::prelude::*;
+use std::fs::OpenOptions;
 use std::io::{ErrorKind, Write};
-use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::sync::Arc;
-use tests::harness::{Node, ScratchDir, ServeOptions, step};
 use tokio::io::AsyncReadExt;
 use tokio::process::{Child, Command};
 
-const PASSWORD: &str = "correct horse battery";
 /// Mounts the file system, reports that, and waits until the test ends.
 const MOUNT: &str = r#"mount -t tmpfs -o size=48m,mode=700 tmpfs "$0" && echo && exec cat"#;
 /// A number of posts, of [`TEXT_BYTES`] each, that is certain to fill the disk.
@@ -71,16 +63,15 @@ impl SmallDisk {
 /// A member who posts in one channel, and remembers what was acknowledged.
 struct Poster {
     token: String,
-    channel: Value,
+    channel: String,
     /// The timestamps of the messages, oldest first.
     posted: Vec<Value>,
 }
 
 impl Poster {
     async fn new(node: &Node) -> Result<Self> {
-        let token = node.admin(&["token", "create", "--workspace", "demo", "--user", "admin"]).await?;
-        let channel =
-            node.ok("conversations.create", &token, json!({ "name": "work" })).await?["channel"]["id"].take();
+        let Author { token, channel } =
+            Author::in_new_channel(node, &node.token("admin").await?, "work").await?;
         Ok(Self { token, channel, posted: Vec::new() })
     }
 
@@ -97,41 +88,25 @@ impl Poster {
     }
 
     async fn assert_history(&self, node: &Node) -> Result<()> {
-        let (mut shown, mut cursor) = (Vec::new(), json!(""));
-        loop {
-            let args = json!({ "channel": self.channel, "limit": 100, "cursor": cursor });
-            let mut page = node.ok("conversations.history", &self.token, args).await?;
-            let messages = page["messages"].as_array().into_iter().flatten();
-            let posts = messages.filter(|message| message["subtype"].is_null() && message["files"].is_null());
-            shown.extend(posts.map(|message| message["ts"].clone()));
-            if page["has_more"] != true {
-                break;
-            }
-            cursor = page["response_metadata"]["next_cursor"].take();
-        }
-        shown.reverse();
-        assert_eq!(shown, self.posted);
+        let all = http::history(&node.base_url, &self.token, &self.channel).await?;
+        let posts =
+            all.iter().rev().filter(|message| message["subtype"].is_null() && message["files"].is_null());
+        assert_eq!(Vec::from_iter(posts.map(|message| message["ts"].clone())), self.posted);
         Ok(())
     }
 }
 
 /// Waits until the gauge shows this state, and asserts that the other signals agree.
 async fn until_full(node: &Node, is_full: bool) -> Result<()> {
-    let shows = async || Ok((metric(&node.base_url, "waggle_store_full").await? > 0.5) == is_full);
+    let shows =
+        async || Ok((metrics::read(&node.base_url, "waggle_store_full", &[]).await? > 0.5) == is_full);
     eventually("the gauge of the disk", shows).await?;
     let ready = node.get("readyz").await?;
     let expected = if is_full { (503, json!("disk_full")) } else { (200, Value::Null) };
     assert_eq!((ready.status, ready.json()?["reason"].clone()), expected);
-    let (code, health) = cluster(node, &["health"]).await?;
+    let (code, health) = node.cluster(&["health"]).await?;
     ensure!((code == Some(1) && health.contains("disk")) == is_full, "{code:?}: {health}");
     Ok(())
-}
-
-async fn sign_in_by_link(node: &Node) -> Result<Browser> {
-    let link = node.admin(&["user", "link", "--workspace", "demo", "admin"]).await?;
-    let mut browser = Browser::at(&node.base_url);
-    browser.ok("link/confirm", json!({ "code": code(&link) })).await?;
-    Ok(browser)
 }
 
 #[tokio::test]
@@ -139,7 +114,7 @@ async fn a_node_on_a_full_disk_restarts_signs_users_in_and_recovers() -> Result<
     let disk = SmallDisk::new().await?;
     let mut node = disk.serve().await?;
     let mut poster = Poster::new(&node).await?;
-    sign_in_by_link(&node).await?.ok("password", json!({ "password": PASSWORD })).await?;
+    Browser::signed_in(&node, "admin").await?.ok("password", json!({ "password": PASSWORD })).await?;
     let upload = json!({ "content": "x".repeat(100_000), "filename": "a.txt", "channels": poster.channel });
     let file = node.ok("files.upload", &poster.token, upload).await?["file"]["id"].take();
     assert!(poster.post(&node, "needle").await?);
@@ -155,13 +130,13 @@ async fn a_node_on_a_full_disk_restarts_signs_users_in_and_recovers() -> Result<
         assert!(!poster.post(&node, "refused").await?);
         poster.assert_history(&node).await?;
         disk.fill(0)?;
-        sign_in_by_link(&node).await?.ok("boot", json!({})).await?;
+        Browser::signed_in(&node, "admin").await?.ok("boot", json!({})).await?;
         Browser::at(&node.base_url).ok("signin", json!({ "name": "admin", "password": PASSWORD })).await?;
         let found = node.ok("search.messages", &poster.token, json!({ "query": "needle" })).await?;
         assert_eq!(found["messages"]["total"], 1);
     }
     node.ok("files.delete", &poster.token, json!({ "file": file })).await?;
-    node.admin(&["workspace", "retention", "90d", "--workspace", "demo"]).await?;
+    node.operate("workspace retention 90d").await?;
 
     // As after an upgrade from a release that kept no reserve.
     node.kill().await?;

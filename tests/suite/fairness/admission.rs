@@ -1,14 +1,10 @@
 //! Admission on a real node: half-open handshakes, the subscription budget and the storm breaker.
 
-use super::wait_for_zero;
-use crate::native::fixture::{NodeFixture, TestUser};
-use crate::native::raw::{HandshakeResult, JSON, RawSocket, Received};
-use anyhow::{Context, Result, bail};
+use crate::fixtures::raw_socket::{HandshakeResult, JSON, Received};
+use crate::prelude::*;
 use futures::{StreamExt, TryStreamExt, stream};
 use proto::close::{Close, CloseCode};
-use serde_json::json;
-use tests::client::{ClientBuilder, KeyGenerator};
-use tests::harness::step;
+use tests::client::ClientBuilder;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tungstenite::handshake::server::{ErrorResponse, Request, Response};
@@ -32,21 +28,20 @@ async fn half_open(address: &str, number: usize) -> Result<TcpStream> {
 #[tokio::test]
 async fn delivery_and_heartbeats_continue_beside_5000_half_open_handshakes() -> Result<()> {
     cells_machine::raise_open_files();
-    let fixture = NodeFixture::with(&[
+    let node = Node::acme(&[
         ("WAGGLE_GATEWAY__HANDSHAKES_MAX", "8000"),
         ("WAGGLE_GATEWAY__HANDSHAKE_TIMEOUT_MS", "600000"),
         ("WAGGLE_ACTORS__HELLO_TIMEOUT_MS", "600000"),
     ])
     .await?;
-    let (ann, bob) = (fixture.person("ann").await?, fixture.person("bob").await?);
-    let channel = fixture.channel("tea", &[&ann, &bob]).await?;
-    let writer = fixture.client(&ann).await?;
-    let (mut reader, _) = RawSocket::welcomed(&fixture.url(), &bob.token, json!([])).await?;
+    let (ann, bob, channel) = node.pair_in(["ann", "bob"], "tea").await?;
+    let writer = node.client(&ann).await?;
+    let (mut reader, _) = RawSocket::welcomed(&node.url(), &bob.token, json!([])).await?;
     let (mut keys, mut held) = (KeyGenerator::default(), Vec::new());
-    let address = fixture.node.base_url.trim_start_matches("http://").trim_end_matches('/');
+    let address = node.base_url.trim_start_matches("http://").trim_end_matches('/');
     for round in 0..=10 {
         if round == 10 {
-            fixture.until_metric("waggle_handshakes_pending_ratio", HALF_OPEN as f64 / 2.0).await?;
+            node.until_metric("waggle_handshakes_pending_ratio", HALF_OPEN as f64 / 2.0..).await?;
         }
         let numbers = held.len()..HALF_OPEN.min(held.len() + HALF_OPEN / 10);
         let opening = stream::iter(numbers).map(|number| half_open(address, number)).buffered(64);
@@ -58,9 +53,9 @@ async fn delivery_and_heartbeats_continue_beside_5000_half_open_handshakes() -> 
         reader.until("pong").await?;
     }
     assert_eq!(writer.stats().welcomes, 1);
-    RawSocket::welcomed(&fixture.url(), &bob.token, json!([])).await.context("a new client gets in")?;
+    RawSocket::welcomed(&node.url(), &bob.token, json!([])).await.context("a new client gets in")?;
     drop(held);
-    wait_for_zero(&fixture, "waggle_handshakes_pending_ratio").await
+    node.until_metric("waggle_handshakes_pending_ratio", ..=0.0).await
 }
 
 /// Connects until the budget refuses a client, and returns that client's close frame.
@@ -68,7 +63,7 @@ pub(super) async fn exceed_budget(url: &str, user: &TestUser) -> Result<Close> {
     for _ in 0..5 {
         let mut socket = RawSocket::json(url, &user.token).await?;
         socket.send_json(&json!({ "id": "1", "hello": {} })).await?;
-        let Received::Frame(frame) = socket.receive().await? else { bail!("no answer to hello") };
+        let frame = socket.frame().await?;
         if let Some(refused) = frame.get("refused") {
             let Received::Closed(code, reason) = socket.receive().await? else { bail!("no close frame") };
             let close = Close::parse(code, &reason).context("a close code of ours")?;
@@ -84,34 +79,32 @@ pub(super) async fn exceed_budget(url: &str, user: &TestUser) -> Result<Close> {
 
 #[tokio::test]
 async fn a_client_over_budget_learns_when_and_where_and_a_storm_opens_the_breaker() -> Result<()> {
-    let fixture = NodeFixture::with(&[TINY_BUDGET, ("WAGGLE_ACTORS__STORM_CONNECTIONS_PER_S", "15")]).await?;
-    let ann = fixture.person("ann").await?;
-    let channel = fixture.channel("tea", &[&ann]).await?;
-    let connected = fixture.client(&ann).await?;
-    let close = exceed_budget(&fixture.url(), &ann).await?;
-    assert_eq!((close.code, close.address), (CloseCode::TooManyConnections, Some(fixture.url())));
+    let node = Node::acme(&[TINY_BUDGET, ("WAGGLE_ACTORS__STORM_CONNECTIONS_PER_S", "15")]).await?;
+    let (ann, channel) = node.person_in("ann", "tea").await?;
+    let connected = node.client(&ann).await?;
+    let close = exceed_budget(&node.url(), &ann).await?;
+    assert_eq!((close.code, close.address), (CloseCode::TooManyConnections, Some(node.url())));
     assert!(close.delay_ms >= Some(1000));
 
-    let url = fixture.url();
+    let url = node.url();
     let attempts = stream::iter(0..100).map(|_| RawSocket::open(&url, Some(JSON), None)).buffered(100);
     let attempts: Vec<HandshakeResult> = attempts.try_collect().await?;
     assert!(attempts.iter().any(|attempt| matches!(attempt, HandshakeResult::Refused(503, Some(_)))));
-    assert!(fixture.metric("waggle_admission_breaker_trips_total").await? >= 1.0);
+    assert!(node.metric("waggle_admission_breaker_trips_total").await? >= 1.0);
     step("a post", connected.post(&channel, "unaffected", &KeyGenerator::default().make())).await??;
-    wait_for_zero(&fixture, "waggle_admission_breaker_open").await?;
+    node.until_metric("waggle_admission_breaker_open", ..=0.0).await?;
     RawSocket::json(&url, &ann.token).await.map(drop)
 }
 
 #[tokio::test]
 async fn the_client_waits_and_goes_where_a_gateway_over_budget_says() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let ann = fixture.person("ann").await?;
+    let node = Node::acme(&[]).await?;
+    let ann = node.person("ann").await?;
     // This gateway accepts one connection, so the client can succeed only at the address that it names.
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
-    let mut options = fixture.options(&ann);
+    let mut options = node.options(&ann);
     options.url = format!("ws://{}/connect", listener.local_addr()?);
-    let close =
-        Close { code: CloseCode::TooManyConnections, delay_ms: Some(300), address: Some(fixture.url()) };
+    let close = Close { code: CloseCode::TooManyConnections, delay_ms: Some(300), address: Some(node.url()) };
     let refuse = async {
         let (stream, _) = listener.accept().await?;
         let mut socket = Box::pin(tokio_tungstenite::accept_hdr_async(stream, EchoSubprotocol)).await?;

@@ -1,14 +1,7 @@
 //! Shedding and recovery on a real node.
 
-use super::wait_for_zero;
-use crate::native::fixture::NodeFixture;
-use crate::native::raw::{RawSocket, Received};
-use anyhow::{Result, bail};
-use futures::future::try_join_all;
-use serde_json::json;
+use crate::prelude::*;
 use std::cell::Cell;
-use tests::client::KeyGenerator;
-use tests::harness::step;
 
 const SOCKETS: usize = 32;
 const IN_FLIGHT: usize = 32;
@@ -22,7 +15,7 @@ async fn post_until_refused(socket: &mut RawSocket, channel: &str, is_over: &Cel
             socket.send_json(&post).await?;
             waiting += 1;
         }
-        let Received::Frame(frame) = socket.receive().await? else { bail!("the connection ended") };
+        let frame = socket.frame().await?;
         waiting -= usize::from(frame["re"] == "2");
         acked += u64::from(!frame["ack"].is_null());
         if let Some(refused) = frame.get("refused") {
@@ -35,14 +28,13 @@ async fn post_until_refused(socket: &mut RawSocket, channel: &str, is_over: &Cel
 
 #[tokio::test]
 async fn an_overloaded_node_refuses_sends_without_applying_them_and_recovers() -> Result<()> {
-    let fixture = NodeFixture::with(&[("WAGGLE_ACTORS__OVERLOAD_DELAY_MS", "1")]).await?;
-    let ann = fixture.person("ann").await?;
-    let channel = fixture.channel("tea", &[&ann]).await?;
-    let (client, mut keys) = (fixture.client(&ann).await?, KeyGenerator::default());
+    let node = Node::acme(&[("WAGGLE_ACTORS__OVERLOAD_DELAY_MS", "1")]).await?;
+    let (ann, channel) = node.person_in("ann", "tea").await?;
+    let (client, mut keys) = (node.client(&ann).await?, KeyGenerator::default());
     let first = step("a post", client.post(&channel, "before", &keys.make())).await??.seq;
     let mut sockets = Vec::new();
     for _ in 0..SOCKETS {
-        let mut socket = RawSocket::json(&fixture.url(), &ann.token).await?;
+        let mut socket = RawSocket::json(&node.url(), &ann.token).await?;
         socket.send_json(&json!({ "id": "1", "hello": { "manual": true } })).await?;
         socket.until("welcome").await?;
         sockets.push(socket);
@@ -50,8 +42,8 @@ async fn an_overloaded_node_refuses_sends_without_applying_them_and_recovers() -
     let is_over = Cell::new(false);
     let posting = sockets.iter_mut().map(|socket| Box::pin(post_until_refused(socket, &channel, &is_over)));
     let acked: u64 = step("a refusal", try_join_all(posting)).await??.into_iter().sum();
-    assert!(fixture.metric("waggle_shed_total").await? > 0.0);
-    wait_for_zero(&fixture, "waggle_overload_level").await?;
+    assert!(node.metric("waggle_shed_total").await? > 0.0);
+    node.until_metric("waggle_overload_level", ..=0.0).await?;
     let last = step("a post", client.post(&channel, "after", &keys.make())).await??.seq;
     assert_eq!(last - first - 1, acked, "the log has exactly the acknowledged posts");
     Ok(())

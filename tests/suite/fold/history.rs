@@ -1,7 +1,7 @@
 //! Random histories: users send bursts of commands to one channel, whose actor occasionally panics. Some commands are
 //! refused; the accepted ones form the log.
 
-use crate::core::rig::{Rig, user_id};
+use crate::prelude::*;
 use actors_conversations::create_conversation;
 use actors_model::command::{Command, Operation};
 use actors_model::conversation::files::share_id;
@@ -13,7 +13,6 @@ use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{Bookmark, Content, File, ItemKind, ItemRow};
-use std::collections::BTreeMap;
 
 /// The refusals that random commands are expected to cause.
 const EXPECTED_REFUSALS: [&str; 16] = [
@@ -37,7 +36,7 @@ const EXPECTED_REFUSALS: [&str; 16] = [
 const EMOJI: [&str; 5] = ["tada", "eyes", "wave", "+1", "wave::skin-tone-2"];
 
 pub(super) struct RandomHistory<'a> {
-    rig: &'a Rig,
+    node: &'a LocalNode,
     rng: Entropy,
     channel: String,
     log: LogId,
@@ -54,15 +53,15 @@ pub(super) struct RandomHistory<'a> {
 }
 
 impl<'a> RandomHistory<'a> {
-    pub(super) async fn begin(rig: &'a Rig, seed: u64, user_count: usize) -> Self {
+    pub(super) async fn begin(node: &'a LocalNode, seed: u64, user_count: usize) -> Self {
         let names: Vec<String> = (0..user_count).map(|number| format!("p{number}")).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        rig.create_workspace(&rig.workspace, &names).await;
-        let channel = rig.channel("team", &names[..user_count / 2]).await;
+        node.create_workspace(&node.workspace, &names).await;
+        let channel = node.channel_of("team", &names[..user_count / 2]).await;
         Self {
-            rig,
+            node,
             rng: Entropy::from_u64(seed),
-            log: rig.log(&channel),
+            log: node.log(&channel),
             channel,
             users: names.into_iter().map(user_id).collect(),
             known: Vec::new(),
@@ -91,11 +90,11 @@ impl<'a> RandomHistory<'a> {
             commands.push(command.clone());
         }
         if self.rng.chance(1, 12) {
-            self.rig.panic(&self.channel);
+            self.node.panic(&self.channel);
         }
         let results = futures::future::join_all(commands.iter().map(|command| {
             let log = self.log.clone();
-            self.rig.context.execute(log, command.clone())
+            self.node.context.execute(log, command.clone())
         }));
         for (command, result) in commands.iter().zip(results.await) {
             match result {
@@ -130,33 +129,33 @@ impl<'a> RandomHistory<'a> {
 
     async fn rename(&mut self) {
         self.names += 1;
-        let (name, log) = (format!("general-{}", self.names), workspace_log(self.rig));
+        let (name, log) = (format!("general-{}", self.names), workspace_log(self.node));
         let channel = self.log.channel.conversation().expect("a conversation").clone();
         let rename = Command::system("", Operation::RenameConversation { channel, name });
-        let done = self.rig.context.execute(log.clone(), rename).await.unwrap();
-        create_conversation::run_follow_ups(&self.rig.context, log.clone(), done).await.unwrap();
+        let done = self.node.context.execute(log.clone(), rename).await.unwrap();
+        create_conversation::run_follow_ups(&self.node.context, log.clone(), done).await.unwrap();
         let user = user_id("ann");
         let fields = vec![("title".to_owned(), format!("title {}", self.names))];
         let change = Command::by(&user, Operation::ChangeUser { user: user.clone(), fields });
-        self.rig.context.execute(log, change).await.unwrap();
+        self.node.context.execute(log, change).await.unwrap();
     }
 
     fn command(&mut self) -> Command {
         let kind = self.rng.below(100);
         if kind < 2 {
             let verb = if kind == 0 { Operation::Archive } else { Operation::Unarchive };
-            return self.rig.context.router.keyed(Command::system("", verb));
+            return self.node.context.router.keyed(Command::system("", verb));
         }
         if kind < 4 && !self.files.is_empty() {
             let id = self.files[self.rng.below(self.files.len() as u64) as usize].clone();
             let verb = Operation::Drop { kind: ItemKind::SharedFile, id };
-            return self.rig.context.router.keyed(Command::system("", verb));
+            return self.node.context.router.keyed(Command::system("", verb));
         }
         let (target_us, author) = self.target();
         let own = self.rng.chance(3, 4) && (40..64).contains(&kind);
         let sender = if own { author } else { self.person() };
         let command = Command::by(&sender, self.verb(kind, target_us));
-        self.rig.context.router.keyed(command)
+        self.node.context.router.keyed(command)
     }
 
     fn verb(&mut self, kind: u64, target_us: Micros) -> Operation {
@@ -233,6 +232,6 @@ impl<'a> RandomHistory<'a> {
     }
 }
 
-fn workspace_log(rig: &Rig) -> LogId {
-    actors_context::Context::workspace(&rig.workspace)
+fn workspace_log(node: &LocalNode) -> LogId {
+    actors_context::Context::workspace(&node.workspace)
 }

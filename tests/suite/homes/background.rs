@@ -2,6 +2,7 @@
 
 use super::serving::{add_user, fail_over, move_to};
 use super::{Team, World};
+use crate::prelude::*;
 use actors_context::http_client::{DeliveryError, OutboundHttpClient, WebhookRequest, WebhookResponse};
 use actors_deletion::Subject;
 use actors_model::command::{Command, Operation};
@@ -15,9 +16,6 @@ use proto::id::UserId;
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
 use proto::v1::{Event, Heard, HeardLog, ItemRow, Joined, Preference};
-use serde_json::json;
-use std::sync::Arc;
-use std::time::Duration;
 
 /// The emails and app requests that one region has sent.
 #[derive(Default)]
@@ -72,7 +70,7 @@ async fn add_recipients(world: &World, team: &Team) -> (String, String) {
     let args = json!({ "channel": team.channel.as_str(), "users": format!("{guest},{bot}") });
     assert_eq!(world.api("a", &team.token, "conversations.invite", args).await["ok"], true);
     // The app's deliveries begin with its first timer.
-    world.sleep(Duration::from_secs(3)).await;
+    sleep(Duration::from_secs(3)).await;
     (guest, bot)
 }
 
@@ -95,12 +93,12 @@ async fn pending_work_moves_with_the_workspace_and_is_done_once() {
     let args = json!({ "channel": team.channel.as_str(), "text": "punctual", "post_at": post_at });
     assert_eq!(world.api("a", &team.token, "chat.scheduleMessage", args).await["ok"], true);
     world.post("a", &team, &format!("<@{guest}> pending")).await;
-    world.sleep(Duration::from_secs(6)).await;
+    sleep(Duration::from_secs(6)).await;
     assert_eq!(at_b.count(""), (0, 0));
 
     move_to(&world, &team, "a", "b").await;
     world.until("the scheduled message", async || at_b.count("punctual") == (0, 1)).await;
-    world.sleep(Duration::from_secs(35)).await;
+    sleep(Duration::from_secs(35)).await;
     let counts = |sent: &Sent| ["earlier", "pending", "punctual"].map(|text| sent.count(text));
     assert_eq!(counts(&at_a), [(1, 1), (0, 1), (0, 0)]);
     assert_eq!(counts(&at_b), [(0, 0), (1, 0), (0, 1)]);
@@ -144,7 +142,7 @@ async fn a_restarted_home_fires_its_timers_once_the_standby_answers() {
     world.kill("a");
     world.cut("a", "b");
     world.restart("a").await;
-    world.sleep(Duration::from_secs(20)).await;
+    sleep(Duration::from_secs(20)).await;
     let is_posted = async || world.texts("a", &team).await.contains(&"late".to_owned());
     assert!(!is_posted().await);
     world.heal("a", "b");
@@ -165,7 +163,7 @@ async fn retention_and_an_unfinished_erasure_continue_in_the_new_home() {
     Box::pin(actors_deletion::start(&a, &team.id, &subject, vec!["deirdre".to_owned()])).await.unwrap();
     actors_deletion::attach_file_storage(&b);
     world.add_standby("a", &team, "b", "async").await;
-    world.sleep(Duration::from_secs(5)).await;
+    sleep(Duration::from_secs(5)).await;
     let is_expired = async || !world.texts("b", &team).await.contains(&"expired".to_owned());
     assert!(!is_expired().await && actors_deletion::list(&b, None).await.unwrap().is_empty());
 

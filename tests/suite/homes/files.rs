@@ -1,6 +1,7 @@
 //! File content follows a workspace to its standby and its next home, and the list of its logs is complete.
 
 use super::{Team, World};
+use crate::prelude::*;
 use actors_files::blobs::BlobReader;
 use actors_files::download::Download;
 use actors_files::memory::MemoryBlobs;
@@ -11,10 +12,6 @@ use actors_files::{FileLimits, emoji};
 use actors_store::Store;
 use cluster::ownership::slots::Slot;
 use futures::future::BoxFuture;
-use serde_json::{Value, json};
-use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::time::Duration;
 
 const LIMITS: FileLimits = FileLimits { size_max: 1 << 23, upload_ms: 15_000 };
 
@@ -160,7 +157,7 @@ async fn a_move_takes_the_content_along() {
     let id = f.upload(b"minutes").await;
     f.operate("a", "workspace.move", json!({ "to": "b" })).await;
     f.world.until("the old copy is removed", async || kept(&f.a).is_empty()).await;
-    f.world.sleep(Duration::from_millis(4 * LIMITS.upload_ms)).await;
+    sleep(Duration::from_millis(4 * LIMITS.upload_ms)).await;
     assert!(f.has("b", &id, b"minutes").await);
 }
 
@@ -219,7 +216,7 @@ async fn regions_that_share_a_storage_do_not_move_a_workspace() {
     f.world.restart("b").await;
     f.open("b", false);
     f.operate("a", "workspace.move", json!({ "to": "b" })).await;
-    f.world.sleep(Duration::from_secs(30)).await;
+    sleep(Duration::from_secs(30)).await;
     assert!(f.world.failed_jobs().iter().any(|job| job.contains("share a file storage")));
     assert!(f.has("a", &id, b"minutes").await);
 }
@@ -248,7 +245,7 @@ async fn every_log_of_a_workspace_is_listed() {
     f.operate("a", "retention.set", json!({ "period": "1y" })).await;
     f.operate("a", "channel.delete", json!({ "channel": "room1", "confirm": "room1" })).await;
     f.operate("a", "user.erase", json!({ "user": "user1", "confirm": "user1" })).await;
-    f.world.sleep(Duration::from_secs(30)).await;
+    sleep(Duration::from_secs(30)).await;
 
     let (store, mut listed, mut next) =
         (f.world.context("a").store.clone(), BTreeSet::new(), Some(String::new()));

@@ -1,17 +1,14 @@
 //! Gateways of several storing regions, which forward requests to each other over in-memory streams.
 
 use super::{World, region};
+use crate::prelude::*;
 use cells_http::Gateway;
 use cells_http::forwarding::{PeerRegions, RegionStream};
 use cluster::host::Host;
 use cluster::node::{NodeId, RegionId};
 use futures::future::{BoxFuture, join};
 use parking_lot::Mutex;
-use serde_json::{Value, json};
-use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio_util::sync::CancellationToken;
 
@@ -120,7 +117,7 @@ async fn a_home_is_looked_up_once_and_its_loss_makes_no_token_invalid() {
     assert_eq!(world.context("b").store.workspace(&team.id).await.unwrap(), None);
 
     network.cut.cancel();
-    world.sleep(Duration::from_millis(1)).await;
+    sleep(Duration::from_millis(1)).await;
     for _ in 0..2 {
         assert_eq!(network.call("b", "auth.test", &token).await["error"], "service_unavailable");
     }
@@ -153,7 +150,7 @@ async fn posts_in_all_regions_succeed_once_while_the_workspace_moves_and_returns
             let answer = network.call(at, "chat.postMessage", &form).await;
             assert_eq!(answer["ok"], true, "{text}: {answer}");
             posted.lock().push(text);
-            world.sleep(Duration::from_millis(130)).await;
+            sleep(Duration::from_millis(130)).await;
         }
     };
     let moves = async {
@@ -180,7 +177,7 @@ async fn a_restarted_home_opens_no_public_link_until_its_standby_answers() {
     let team = world.team("a", "acme").await;
     world.add_standby("a", &team, "b", "async").await;
     world.cut("a", "b");
-    world.sleep(Duration::from_secs(1)).await;
+    sleep(Duration::from_secs(1)).await;
     world.restart("a").await;
     let (network, link) = (Network::of(&world, &["a", "b"]), format!("GET /files-pub/{}-F1/secret", team.id));
     assert_eq!(network.request("a", &link, "").await["error"], "service_unavailable");
@@ -205,7 +202,7 @@ async fn a_call_that_a_balancer_repeats_waits_for_the_failover_and_takes_effect_
     assert_eq!(call("b", "chat.postMessage").await["error"], "internal_error");
     assert_eq!(call("b", "auth.revoke").await["error"], "service_unavailable");
     let failover = async {
-        world.sleep(Duration::from_secs(15)).await;
+        sleep(Duration::from_secs(15)).await;
         world.operate("b", "region.failover", json!({ "from": "a" })).await
     };
     let (repeated, _) = Box::pin(join(call("b", "chat.postMessage"), failover)).await;

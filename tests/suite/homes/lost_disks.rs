@@ -2,9 +2,8 @@
 
 use super::orders::{home, refusal, shows};
 use super::{Team, World};
+use crate::prelude::*;
 use actors_store::memory::MemoryStore;
-use serde_json::json;
-use std::time::Duration;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -37,7 +36,7 @@ async fn move_to(world: &World, from: &str, to: &str, team: &Team) {
 /// Checks that a home which has lost data serves nothing and erases nothing, and follows the advice of `health`.
 async fn fail_over_as_advised(world: &World, from: &str, to: &str, team: &Team, texts: &[&str]) {
     shows(world, to, team, json!({ "state": "diverged" })).await;
-    world.sleep(20 * SECOND).await;
+    sleep(20 * SECOND).await;
     assert_eq!(world.try_post(from, team, "refused").await["ok"], false);
     assert_eq!(world.texts(to, team).await, texts);
     let advice = format!("`waggle admin region failover --from {from} --workspace {}` in {to}", team.id);
@@ -59,7 +58,7 @@ async fn an_emptied_standby_is_not_promoted_and_is_filled_again() {
     // Only the standby's own calls get through, so it learns the record and the home learns nothing.
     world.network.lock().cuts.insert((super::region("a"), super::region("b")));
     world.restart("a").await;
-    world.sleep(5 * SECOND).await;
+    sleep(5 * SECOND).await;
     world.kill("a");
     assert_eq!(home(&world, "b", &team).await["state"], "copying");
     assert!(troubles(&world, "b").await.contains("the store of b was replaced or restored"));
@@ -82,7 +81,7 @@ async fn a_standby_on_a_snapshot_gets_its_idle_logs_back() {
     let (world, team) = start("sync").await;
     let snapshot = world.store("b").snapshot();
     world.post("a", &team, "two").await;
-    world.sleep(90 * SECOND).await;
+    sleep(90 * SECOND).await;
     restart_on(&world, "b", &snapshot).await;
     world.assert_same("a", "b", &team.id).await;
     shows(&world, "b", &team, json!({ "state": "ready" })).await;
@@ -94,7 +93,7 @@ async fn a_snapshot_that_takes_over_promises_no_zero_loss_and_recovers_the_rest(
     let (world, team) = start("sync").await;
     let snapshot = world.store("b").snapshot();
     world.post("a", &team, "two").await;
-    world.sleep(10 * SECOND).await;
+    sleep(10 * SECOND).await;
     world.kill("a");
     restart_on(&world, "b", &snapshot).await;
     let report = world.operate("b", "region.failover", json!({ "from": "a" })).await;
@@ -133,7 +132,7 @@ async fn a_home_that_bootstraps_a_twin_on_empty_disks_does_not_copy_it_over_the_
     assert_eq!(Box::pin(actors_admin::bootstrap(&world.context("a"))).await.unwrap().unwrap().workspace, id);
     world.heal("a", "b");
     world.until("the report", async || state().await == "diverged").await;
-    world.sleep(60 * SECOND).await;
+    sleep(60 * SECOND).await;
     assert_eq!(world.rows("b", &id).await, before);
 }
 
@@ -147,7 +146,7 @@ async fn a_home_on_a_snapshot_is_noticed_without_a_write_in_any_generation() {
             Box::pin(move_to(&world, "a", "b", &team)).await;
             Box::pin(move_to(&world, "b", "a", &team)).await;
         }
-        world.sleep(5 * SECOND).await;
+        sleep(5 * SECOND).await;
         restart_on(&world, "a", &snapshot).await;
         Box::pin(fail_over_as_advised(&world, "a", "b", &team, &["one", "two"])).await;
     }
@@ -156,7 +155,7 @@ async fn a_home_on_a_snapshot_is_noticed_without_a_write_in_any_generation() {
 #[tokio::test(start_paused = true)]
 async fn a_home_that_has_lost_nothing_or_gets_its_disks_back_needs_no_command() {
     let (world, team) = start("sync").await;
-    world.sleep(5 * SECOND).await;
+    sleep(5 * SECOND).await;
     let disks = world.store("a").snapshot();
     restart_on(&world, "a", &MemoryStore::new()).await;
     shows(&world, "b", &team, json!({ "state": "diverged" })).await;
@@ -177,7 +176,7 @@ async fn only_an_informed_removal_deletes_a_standby_that_is_ahead() {
     let removal = json!({ "workspace": "acme", "remove": true });
     assert!(world.operate("a", "workspace.standby", removal.clone()).await["warnings"].is_null());
     shows(&world, "a", &team, json!({ "state": "diverged" })).await;
-    world.sleep(20 * SECOND).await;
+    sleep(20 * SECOND).await;
     assert_eq!(world.texts("b", &team).await, ["one", "two"]);
     assert!(world.operate("a", "workspace.standby", removal).await["warnings"].is_array());
     shows(&world, "a", &team, json!({ "state": "none" })).await;
@@ -211,7 +210,7 @@ async fn an_override_serves_a_restored_home_and_still_protects_the_standby() {
     let (world, team) = start("async").await;
     let snapshot = world.store("a").snapshot();
     world.post("a", &team, "two").await;
-    world.sleep(5 * SECOND).await;
+    sleep(5 * SECOND).await;
     world.cut("a", "b");
     restart_on(&world, "a", &snapshot).await;
     world.replication("a").renew_store_id("a restore").await.unwrap();

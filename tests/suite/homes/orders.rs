@@ -1,9 +1,8 @@
 //! The operators' commands on storing regions, and the job that carries them out.
 
 use super::{Team, World};
+use crate::prelude::*;
 use actors_store::Store;
-use serde_json::{Value, json};
-use std::time::Duration;
 
 pub(super) async fn home(world: &World, region: &str, team: &Team) -> Value {
     world.operate(region, "workspace.home", json!({ "workspace": team.id.as_str() })).await
@@ -17,7 +16,7 @@ pub(super) async fn shows(world: &World, region: &str, team: &Team, fields: Valu
         if fields.as_object().unwrap().iter().all(|(name, value)| row[name] == *value) {
             return;
         }
-        world.sleep(Duration::from_millis(40)).await;
+        sleep(Duration::from_millis(40)).await;
     }
     panic!("{region} shows {row}, not {fields}; jobs: {:?}", world.context(region).host.jobs());
 }
@@ -139,7 +138,7 @@ async fn a_move_resumes_after_either_region_dies_in_any_step() {
             start_move(&world, "a", "b").await;
             shows(&world, driver, &team, json!({ "step": step })).await;
             world.kill(victim);
-            world.sleep(Duration::from_secs(4)).await;
+            sleep(Duration::from_secs(4)).await;
             world.restart(victim).await;
             shows(&world, "b", &team, json!({ "home": "b", "state": "none", "generation": 1 })).await;
             world.post("b", &team, "two").await;
@@ -200,7 +199,7 @@ async fn a_failover_reports_each_workspace_and_the_old_home_becomes_the_standby(
     world.cut("a", "b");
     world.post("a", &team, "orphan").await;
     world.kill("a");
-    world.sleep(Duration::from_secs(5)).await;
+    sleep(Duration::from_secs(5)).await;
     for dry_run in [true, false] {
         let report = world.operate("b", "region.failover", json!({ "from": "a", "dry_run": dry_run })).await;
         let rows = report["workspaces"].as_array().unwrap();
@@ -268,7 +267,7 @@ async fn deleting_a_workspace_deletes_it_in_a_standby_that_was_cut_off() {
     world.add_standby("a", &team, "b", "async").await;
     world.cut("a", "b");
     world.operate("a", "workspace.delete", json!({ "workspace": "acme", "confirm": "acme" })).await;
-    world.sleep(Duration::from_secs(20)).await;
+    sleep(Duration::from_secs(20)).await;
     world.heal("a", "b");
     let is_done =
         async || world.operate("a", "deletion.list", json!({})).await["deletions"][0]["state"] == "done";

@@ -7,19 +7,17 @@ mod reused_seqs;
 mod revocations;
 
 use super::{Team, World};
-use crate::core::rig::{post_op, user_id};
+use crate::fixtures::local_client::ChannelSocket;
+use crate::prelude::*;
 use actors_context::Context;
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_regions::recovery;
-use actors_session::session::{self, FrameSocket, Incoming, SocketError};
+use actors_session::session::{self, Incoming};
 use actors_store::{LogId, MessageRange};
-use bytes::Bytes;
 use proto::frame::{self, WireForm};
 use proto::id::ConversationId;
 use proto::v1::server_frame::Frame as Say;
 use proto::v1::{self, ConversationKind, Cursor, MessageKind, MessageRow, TokenKind};
-use serde_json::json;
-use std::time::Duration;
 
 async fn run(context: &Context, log: &LogId, command: Command) -> CommandResult {
     Box::pin(context.execute(log.clone(), command)).await.unwrap()
@@ -101,7 +99,7 @@ async fn recover_with_interruptions(world: &World, team: &Team) -> (recovery::Su
         let mut attempt = Box::pin(recovery::recover(&b, &a, &team.id, 0));
         let mut polled = futures::poll!(&mut attempt);
         for _ in 0..interruptions / 8 {
-            world.sleep(Duration::from_millis(10)).await;
+            sleep(Duration::from_millis(10)).await;
             polled = if polled.is_ready() { polled } else { futures::poll!(&mut attempt) };
         }
         if let std::task::Poll::Ready(summary) = polled {
@@ -266,25 +264,6 @@ async fn a_failover_lowers_read_marks_beyond_the_cut_and_reports_lost_membership
     world.until("the check of the cuts", is_checked).await;
 }
 
-/// A client that sends one frame.
-struct Socket(Option<Incoming>, tokio::sync::mpsc::Sender<Say>);
-
-impl FrameSocket for Socket {
-    async fn next(&mut self) -> Option<Result<Incoming, SocketError>> {
-        if self.0.is_none() {
-            self.1.closed().await;
-        }
-        self.0.take().map(Ok)
-    }
-    async fn send(&mut self, frames: &[Bytes]) -> Result<(), SocketError> {
-        for payload in frames.iter().filter_map(frame::binary_payload) {
-            let _ = self.1.try_send(frame::decode_server(&payload, WireForm::Proto).unwrap().frame.unwrap());
-        }
-        Ok(())
-    }
-    async fn close(&mut self, _code: u16, _reason: &str) {}
-}
-
 /// Resumes the team's channel, and describes the frames that the client gets within a second.
 async fn resume(world: &World, region: &str, team: &Team, generation: Option<u32>, seq: u64) -> String {
     let cursors = vec![Cursor { channel: team.channel.to_string(), seq }];
@@ -292,15 +271,15 @@ async fn resume(world: &World, region: &str, team: &Team, generation: Option<u32
         (team.token.clone(), generation.is_some(), generation.unwrap_or(0));
     let hello = v1::Hello { token, cursors, generation, knows_generation, ..v1::Hello::default() };
     let hello = v1::ClientFrame { id: 1, frame: Some(v1::client_frame::Frame::Hello(hello)) };
-    let (sender, mut frames) = tokio::sync::mpsc::channel(64);
-    let socket = Socket(Some(Incoming::Binary(frame::encode_client(&hello, WireForm::Proto).into())), sender);
+    let (socket, to_server, mut frames) = ChannelSocket::new(64);
+    to_server.send(Incoming::Binary(frame::encode_client(&hello, WireForm::Proto).into())).await.unwrap();
     let permit = world.node(region).gateway.try_admit().unwrap();
     world.context(region).host.spawn_on(
         permit.shard(),
         "session",
         session::run(permit, socket, WireForm::Proto, None),
     );
-    world.sleep(Duration::from_secs(1)).await;
+    sleep(Duration::from_secs(1)).await;
     let describe = |frame| match frame {
         Say::Welcome(welcome) => {
             let at = welcome.following.iter().find(|cursor| cursor.channel == team.channel.as_str()).unwrap();
@@ -312,7 +291,11 @@ async fn resume(world: &World, region: &str, team: &Team, generation: Option<u32
         Say::Refused(refused) => refused.code,
         _ => String::new(),
     };
-    std::iter::from_fn(|| frames.try_recv().ok()).map(describe).collect()
+    let payloads =
+        std::iter::from_fn(|| frames.try_recv().ok()).filter_map(|bytes| frame::binary_payload(&bytes));
+    payloads
+        .map(|bytes| describe(frame::decode_server(&bytes, WireForm::Proto).unwrap().frame.unwrap()))
+        .collect()
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,6 +1,7 @@
 //! A node acts for a workspace only in its home: logins, connections, epochs, journals and search.
 
 use super::{Team, World};
+use crate::prelude::*;
 use actors_access::auth;
 use actors_channel::home;
 use actors_channel::router::Router;
@@ -15,9 +16,6 @@ use futures::FutureExt;
 use parking_lot::Mutex;
 use proto::frame::WireForm;
 use proto::v1::{Content, JournalRow};
-use serde_json::json;
-use std::sync::Arc;
-use std::time::Duration;
 
 /// Waits until a region serves the workspace, and nothing is being copied or removed.
 async fn settled_in(world: &World, team: &Team, region: &str) {
@@ -243,7 +241,7 @@ async fn journaled_posts_reach_the_new_home_once_and_in_order() {
     });
     world.cut("a", "b");
     gateway.open_journal(Arc::new(LeftJournal(rows.into()))).await.unwrap();
-    world.sleep(Duration::from_secs(15)).await;
+    sleep(Duration::from_secs(15)).await;
     world.heal("a", "b");
     world.until("the journal is empty", async || gateway.write_behind().unwrap().is_empty()).await;
     expected.extend(["1", "2"].map(str::to_owned));
@@ -269,7 +267,7 @@ async fn a_journaled_post_outlasts_a_store_that_lacks_its_workspace() {
         world.restart("a").await;
         let gateway = world.node("a").gateway;
         gateway.open_journal(Arc::new(LeftJournal(vec![row.clone()]))).await.unwrap();
-        world.sleep(Duration::from_secs(5)).await;
+        sleep(Duration::from_secs(5)).await;
         let health = world.operate("a", "cluster.health", json!({})).await.to_string();
         assert_eq!(health.contains("which the store does not have"), is_kept, "{health}");
         assert_eq!(gateway.write_behind().unwrap().is_empty(), !is_kept);

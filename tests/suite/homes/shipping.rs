@@ -1,12 +1,11 @@
 //! Home records, shipping and copies.
 
 use super::{ROUND_TRIP, Team, World, region};
+use crate::prelude::*;
 use actors_replication::{HomeRecord, Stage};
 use actors_store::replica;
-use futures::future::{join, join_all};
+use futures::future::join;
 use proto::id::WorkspaceId;
-use serde_json::json;
-use std::time::Duration;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -60,7 +59,7 @@ async fn a_copy_of_several_pages_meets_the_writes_that_go_on_and_leaves_other_wo
             let channel = team.channel.as_str();
             let args = json!({ "channel": channel, "ts": ts, "timestamp": ts, "text": "new", "name": "bee" });
             assert_eq!(world.api("a", &team.token, method, args).await["ok"], true, "{method}");
-            world.sleep(ROUND_TRIP / 2).await;
+            sleep(ROUND_TRIP / 2).await;
         }
     };
     join(Box::pin(writes), Box::pin(world.add_standby("a", &team, "b", "async"))).await;
@@ -77,7 +76,7 @@ async fn a_post_waits_for_one_round_trip_in_sync_and_for_none_in_async() {
         world.post("a", &team, "hello").await;
         assert_eq!((world.started.elapsed() - before).as_millis() / ROUND_TRIP.as_millis(), round_trips);
         assert_eq!(world.texts("b", &team).await.len() as u128, round_trips);
-        world.sleep(ROUND_TRIP).await;
+        sleep(ROUND_TRIP).await;
         assert_eq!(world.texts("b", &team).await, ["hello"]);
     }
 }
@@ -93,7 +92,7 @@ async fn a_restarted_home_ships_its_outbox_and_its_prunings_without_a_copy() {
         world.post("a", &team, &format!("post {number}")).await;
     }
     assert!(world.context("a").store.retain_views(&team.log(), cut_us).await.unwrap() > 0);
-    world.sleep(35 * SECOND).await;
+    sleep(35 * SECOND).await;
     let complete_us = world.replication("b").complete_until(&region("a")).await.unwrap().unwrap();
     assert!((cut_us - 2_000_000..=cut_us).contains(&complete_us), "{complete_us} for a cut at {cut_us}");
     world.restart("a").await;
@@ -146,7 +145,7 @@ async fn the_lag_limit_refuses_writes_until_the_standby_has_caught_up() {
     world.cut("a", "b");
     for is_accepted in [true, true, false] {
         assert_eq!(world.try_post("a", &team, "at risk").await["ok"], is_accepted);
-        world.sleep(2 * SECOND).await;
+        sleep(2 * SECOND).await;
     }
     world.post("a", &other, "without a standby").await;
     world.heal("a", "b");
@@ -161,7 +160,7 @@ async fn a_missing_outbox_row_is_repaired_by_a_copy_of_that_log() {
     let pages = calls(&world, "replication.pages");
     world.cut("a", "b");
     world.post("a", &team, "only in the log").await;
-    world.sleep(SECOND).await;
+    sleep(SECOND).await;
     replica::drop_outbox(&world.store("a"), vec![(team.log(), 1000)]).await.unwrap();
     world.heal("a", "b");
     world.assert_same("a", "b", &team.id).await;
@@ -198,7 +197,7 @@ async fn a_home_that_has_lost_events_does_not_overwrite_its_standby() {
     replica::reset(&world.store("a"), &team.log()).await.unwrap();
     let error = world.replication("a").confirm_logs(&team.id, vec![team.log()]).await.unwrap_err();
     assert!(error.to_string().contains("its home lacks"), "{error}");
-    world.sleep(5 * SECOND).await;
+    sleep(5 * SECOND).await;
     assert!(record(&world, "b", &team).await.is_ready());
     assert_eq!(world.texts("b", &team).await, ["only in the standby"]);
     let is_reported =

@@ -12,17 +12,9 @@ use super::large_channel::LargeChannel;
 use super::load::{LANES, Load, SENDERS};
 use super::recorder::Recorder;
 use super::{verify, wait_for_load};
-use crate::native::fixture;
-use crate::native::fixture::{NodeFixture, WORKSPACE};
-use crate::serve::{text, waggle};
-use crate::up::{owner, wait_until_healthy};
-use anyhow::{Context, Result, ensure};
+use crate::prelude::*;
 use cluster::host::Entropy;
-use std::collections::BTreeSet;
-use std::fs;
-use std::sync::Arc;
 use tests::harness::lan::{self, Lan, address};
-use tests::harness::{LaunchMode, Node, ScratchDir, ServeOptions, StartingNode, http, step};
 
 /// Machines are numbered from 1. The store's machine follows those of the nodes.
 const NODES: usize = 6;
@@ -72,7 +64,7 @@ impl NetworkFault {
 /// A cluster configured as an operator would configure it on several machines.
 struct Cluster {
     /// The first node.
-    fixture: NodeFixture,
+    first: Node,
     /// The other nodes, and the store.
     others: Vec<Node>,
     lan: Lan,
@@ -85,9 +77,7 @@ impl Cluster {
         let credentials = data.path().join("credentials").display().to_string();
         let admin = async |words: &[&str]| {
             let words = [&["admin", "cluster"], words, &["--credentials", &credentials]].concat();
-            let made = waggle(&words, &[]).await?;
-            ensure!(made.status.success(), "{}", text(&made.stderr));
-            Ok(())
+            waggle_ok(&words, &[]).await
         };
         admin(&["init"]).await?;
         for machine in 1..=STORE {
@@ -103,7 +93,7 @@ impl Cluster {
             )?;
         }
         let serve = |machine| {
-            let plain = fixture::serve_options(&[PINGS]);
+            let plain = serve_options(&[PINGS]);
             let (launch, data) = (LaunchMode::Again(format!("{}/waggle.toml", name(machine))), data.clone());
             // Makes the nodes stop however the test ends.
             let args = [plain.args, vec!["--stop-with-stdin".into()]].concat();
@@ -115,45 +105,45 @@ impl Cluster {
                 ..plain
             }
         };
-        let store = StartingNode::spawn(serve(STORE))?.ready().await?;
+        let store = Node::serve(serve(STORE)).await?;
         let starting: Vec<_> =
             (2..=NODES).map(|machine| StartingNode::spawn(serve(machine))).collect::<Result<_>>()?;
-        let fixture = NodeFixture::reopen(serve(1)).await?;
+        let first = Node::serve(serve(1)).await?;
         let on_block = if has_cells { vec!["--block", cut_cell::BLOCK] } else { Vec::new() };
-        fixture.node.admin(&[vec!["workspace", "create", WORKSPACE], on_block].concat()).await?;
+        first.admin(&[vec!["workspace", "create", WORKSPACE], on_block].concat()).await?;
         let mut others = Vec::new();
         for node in starting {
             others.push(node.ready().await?);
         }
         others.push(store);
-        Ok(Self { fixture, others, lan })
+        Ok(Self { first, others, lan })
     }
 
     /// Stops the nodes, then the store, and returns the data directory.
     async fn stop(self) -> Result<Arc<ScratchDir>> {
-        let data = self.fixture.node.data.clone();
-        for node in [vec![self.fixture.node], self.others].into_iter().flatten() {
+        let data = self.first.data.clone();
+        for node in [vec![self.first], self.others].into_iter().flatten() {
             ensure!(node.ended().await? == 0, "a node did not drain");
         }
         Ok(data)
     }
 
     fn node(&self, machine: usize) -> &Node {
-        if machine == 1 { &self.fixture.node } else { &self.others[machine - 2] }
+        if machine == 1 { &self.first } else { &self.others[machine - 2] }
     }
 
     /// Returns a channel's owner once all nodes agree on it. A node that was partitioned may still consider itself the
     /// owner, or may not yet reach the store to resolve the channel's name.
     async fn owner(&self, channel: &str) -> Result<usize> {
-        loop {
+        let agreed = async || {
             let mut owners = BTreeSet::new();
             for machine in 1..=NODES {
-                owners.insert(owner(self.node(machine), channel).await.ok());
+                owners.insert(self.node(machine).owner(channel).await.ok());
             }
-            if let (1, Some(Some(one))) = (owners.len(), owners.first()) {
-                return (1..=NODES).find(|machine| name(*machine) == *one).context("a node");
-            }
-        }
+            Ok(owners.pop_first().flatten().filter(|_| owners.is_empty()))
+        };
+        let owner = eventually("all nodes to name the same owner", agreed).await?;
+        (1..=NODES).find(|machine| name(*machine) == owner).context("a node")
     }
 
     /// Injects the fault at a channel's owner, then heals it. Returns whether a post was in flight at the injection.
@@ -164,8 +154,7 @@ impl Cluster {
         recorder: &Recorder,
         rng: &Entropy,
     ) -> Result<bool> {
-        let victim = Box::pin(step("all nodes to name the same owner", self.owner(&load.channels[0])));
-        let victim = victim.await??;
+        let victim = self.owner(&load.channels[0]).await?;
         let well_ones: Vec<usize> = (1..=NODES).filter(|machine| *machine != victim).collect();
         let urls: Vec<String> = well_ones.iter().map(|machine| socket_url(*machine)).collect();
         load.move_to(&urls, &socket_url(victim));
@@ -174,19 +163,15 @@ impl Cluster {
 
         recorder.longest_wait();
         fault.inject(&self.lan, victim).await?;
-        let left = async {
-            for channel in &load.channels {
-                let has_it = |owner: Result<String>| owner.map_or(true, |owner| owner == name(victim));
-                while has_it(owner(self.node(well_ones[0]), channel).await) {}
-            }
-            anyhow::Ok(())
-        };
         let what = format!("the other nodes to own all channels of {} ({fault:?})", name(victim));
-        Box::pin(step(&what, left)).await??;
+        for channel in &load.channels {
+            let owner = async || self.node(well_ones[0]).owner(channel).await;
+            eventually(&what, async || Ok(owner().await.is_ok_and(|owner| owner != name(victim)))).await?;
+        }
         wait_for_fresh_acks(recorder, &format!("an ack for every sender without {}", name(victim))).await?;
         println!("{fault:?} at {}: the longest wait was {:?}", name(victim), recorder.longest_wait());
         NetworkFault::heal(&self.lan, victim).await?;
-        Box::pin(wait_until_healthy(&self.fixture.node)).await?;
+        self.first.until_healthy().await?;
         Ok(in_flight)
     }
 }
@@ -247,10 +232,10 @@ async fn a_cluster_whose_cables_are_pulled_loses_doubles_and_moves_nothing() -> 
     }
     let rng = Entropy::from_u64(super::env_number("WAGGLE_KILL_SEED").unwrap_or(1)).fork("cables");
     let cluster = Box::pin(Cluster::start(false)).await?;
-    Box::pin(wait_until_healthy(&cluster.fixture.node)).await?;
-    let recorder = Arc::new(Recorder::open(&cluster.fixture).await?);
-    let large_channel = LargeChannel::start(&cluster.fixture, &recorder).await?;
-    let load = Load::start(&cluster.fixture, recorder.clone(), &rng).await?;
+    cluster.first.until_healthy().await?;
+    let recorder = Arc::new(Recorder::open(&cluster.first).await?);
+    let large_channel = LargeChannel::start(&cluster.first, &recorder).await?;
+    let load = Load::start(&cluster.first, recorder.clone(), &rng).await?;
     let mut in_flight = 0;
     for fault in NetworkFault::ALL {
         large_channel.move_to(&(1..=NODES).map(socket_url).collect::<Vec<_>>());
@@ -258,7 +243,7 @@ async fn a_cluster_whose_cables_are_pulled_loses_doubles_and_moves_nothing() -> 
         in_flight += usize::from(Box::pin(cluster.inject_and_heal(fault, &load, &recorder, &rng)).await?);
     }
     let summary = large_channel.verify().await?;
-    let readers = verify::collect_deliveries(&cluster.fixture.node, load, &recorder).await?;
+    let readers = verify::collect_deliveries(&cluster.first, load, &recorder).await?;
     let data = cluster.stop().await?;
     let verdict = verify::check_run(&data.path().join(name(STORE)), &recorder, &readers).await?;
     println!(

@@ -5,19 +5,14 @@
 
 use super::load::{LANES, Load, SENDERS};
 use super::recorder::Recorder;
-use super::{verify, within};
+use super::verify;
 use crate::cassandra::PATIENT;
-use crate::up::multi_cell::fixture::{CellsFixture, serve_options};
-use crate::up::owner;
-use anyhow::{Context, Result, bail, ensure};
+use crate::prelude::*;
 use cells_machine::{Machine, Threads};
 use cells_store_cassandra::statement::{Get, Partition, ReadMode, Register, Select, Statements, Table};
 use cells_store_cassandra::{Config, Database};
 use cluster::host::Entropy;
-use std::sync::Arc;
-use std::time::Duration;
 use tests::harness::cassandra::{new_url, shared_contact};
-use tests::harness::step;
 
 const CELLS: [&str; 3] = ["cell-1", "cell-2", "cell-3"];
 /// The number of attempts to stop an owner in the middle of an append.
@@ -27,7 +22,7 @@ const SETTLE_TIME: Duration = Duration::from_millis(700);
 
 /// A cluster under load.
 struct Run {
-    cells: CellsFixture,
+    cells: Node,
     recorder: Arc<Recorder>,
     load: Load,
     config: Config,
@@ -43,13 +38,11 @@ impl Run {
         let replicas = Box::pin(database.check()).await?.replicas;
         ensure!(replicas == contact.split(',').count(), "the keyspace has {replicas} replicas on {contact}");
         drop(database);
-        let mut serve = serve_options(CELLS.len(), 1);
-        serve.args.extend(["--store".to_owned(), config.url.clone()]);
-        serve.env.extend(env.iter().map(|(name, value)| (name.to_string(), value.to_string())));
-        let cells = Box::pin(CellsFixture::open(serve)).await?;
-        ensure!(cells.fixture.node.pid_of("store").is_err(), "there must be no store process");
-        let recorder = Arc::new(Recorder::open(&cells.fixture).await?);
-        let load = Box::pin(Load::start(&cells.fixture, recorder.clone(), &Entropy::from_u64(1))).await?;
+        let serve = serve_options(env).cells(CELLS.len(), 1).args(&["--store", &config.url]);
+        let cells = Node::balanced(serve).await?;
+        ensure!(cells.pid_of("store").is_err(), "there must be no store process");
+        let recorder = Arc::new(Recorder::open(&cells).await?);
+        let load = Box::pin(Load::start(&cells, recorder.clone(), &Entropy::from_u64(1))).await?;
         let run = Self { cells, recorder, load, config, machine };
         run.served("the start").await?;
         Ok(run)
@@ -75,27 +68,22 @@ impl Run {
             let mut owners = Vec::new();
             for channel in &self.load.channels {
                 let log = logs.iter().find(|log| log.ends_with(channel)).context("the channel's log")?;
-                owners.push((log, owner(&self.cells.fixture.node, channel).await?));
+                owners.push((log, self.cells.owner(channel).await?));
             }
             // With all nodes frozen, nothing completes an append while this test looks for one.
-            CELLS.iter().try_for_each(|cell| self.cells.signal(cell, libc::SIGSTOP))?;
-            within(SETTLE_TIME, std::future::pending::<()>()).await;
+            CELLS.iter().try_for_each(|cell| self.cells.signal_cell(cell, libc::SIGSTOP))?;
+            sleep(SETTLE_TIME).await;
             let mut victim = None;
             for (log, owner) in owners {
                 if victim.is_none() && lacks_last_event(&*statements, log).await? {
-                    victim = self
-                        .cells
-                        .members()
-                        .into_iter()
-                        .find(|node| node.name == owner)
-                        .map(|node| node.cell);
+                    victim = Some(self.cells.process(&owner)?.cell);
                 }
             }
             if let Some(cell) = &victim {
-                self.cells.kill(cell).await?;
+                self.cells.kill_cell(cell).await?;
             }
             let mut others = CELLS.iter().filter(|cell| victim.as_deref() != Some(**cell));
-            others.try_for_each(|cell| self.cells.signal(cell, libc::SIGCONT))?;
+            others.try_for_each(|cell| self.cells.signal_cell(cell, libc::SIGCONT))?;
             match victim {
                 Some(cell) => return Ok(cell),
                 None => self.served("a pause of all nodes").await?,
@@ -106,8 +94,8 @@ impl Run {
 
     /// Stops the load and the cluster, and checks the invariants against the database.
     async fn verify(self) -> Result<()> {
-        let readers = verify::collect_deliveries(&self.cells.fixture.node, self.load, &self.recorder).await?;
-        self.cells.stop().await?;
+        let readers = verify::collect_deliveries(&self.cells, self.load, &self.recorder).await?;
+        self.cells.stop_all().await?;
         let store = Box::pin(cells_store_cassandra::connect(&self.machine.host(), &self.config)).await?;
         println!("{:?}", Box::pin(verify::check_store(&store, &self.recorder, &readers)).await?);
         Ok(())
@@ -190,14 +178,14 @@ mod three_replicas {
         let (cassandra, mut run) = start().await?;
         let cell = Box::pin(run.kill_within_an_append()).await?;
         run.served("the kill of an owner within an append").await?;
-        run.cells.restart(&cell).await?;
-        Box::pin(run.cells.until_up()).await?;
-        run.cells.json(&["rebalance"]).await?;
+        run.cells.restart_cell(&cell).await?;
+        run.cells.until_up().await?;
+        run.cells.cluster_json(&["rebalance"]).await?;
         let home = run.cells.home_of(&run.load.channels[0]).await?;
         run.served("its restart").await?;
         let replica = home.trim_start_matches("cell-");
         let kill = ["kill", replica];
-        tokio::try_join!(cassandra.control(&kill), run.cells.kill(&home))?;
+        tokio::try_join!(cassandra.control(&kill), run.cells.kill_cell(&home))?;
         run.served("the kill of a cell and its replica").await?;
         Box::pin(run.verify()).await
     }
@@ -205,16 +193,16 @@ mod three_replicas {
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn killing_everything_loses_nothing() -> Result<()> {
         let (cassandra, mut run) = start().await?;
-        CELLS.iter().try_for_each(|cell| run.cells.signal(cell, libc::SIGSTOP))?;
+        CELLS.iter().try_for_each(|cell| run.cells.signal_cell(cell, libc::SIGSTOP))?;
         for replica in ["1", "2", "3"] {
             cassandra.control(&["kill", replica]).await?;
         }
         for cell in CELLS {
-            run.cells.kill(cell).await?;
+            run.cells.kill_cell(cell).await?;
         }
         restart_replicas(&cassandra).await?;
         let nodes: Vec<String> = run.cells.members().into_iter().map(|node| node.name).collect();
-        run.cells.start_nodes(&nodes).await?;
+        run.cells.restart_nodes(&nodes).await?;
         run.served("the kill and restart of everything").await?;
         Box::pin(run.verify()).await
     }

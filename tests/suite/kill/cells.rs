@@ -11,18 +11,12 @@ use super::load::{LANES, Load, SENDERS};
 use super::operation::LoadOp;
 use super::recorder::Recorder;
 use super::{env_number, verify};
-use crate::native::fixture::{NodeFixture, TestUser};
-use crate::up::multi_cell::fixture::{CellsFixture, total};
+use crate::prelude::*;
 use actors_store::Store;
-use anyhow::{Context, Result, ensure};
 use cluster::host::Entropy;
-use serde_json::json;
 use simulations::oracle::history::AckPosition;
 use std::pin::pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use tests::client::KeyGenerator;
-use tests::harness::{ScratchDir, http, step};
 
 const CELLS: [&str; 3] = ["cell-1", "cell-2", "cell-3"];
 /// The number of bytes from the end of the nodes' log that a failure shows.
@@ -40,15 +34,14 @@ struct Traffic {
 }
 
 impl Traffic {
-    async fn start(fixture: &NodeFixture, holds_edits: bool) -> Result<Self> {
+    async fn start(node: &Node, holds_edits: bool) -> Result<Self> {
         let rng = Entropy::from_u64(env_number("WAGGLE_KILL_SEED").unwrap_or(1)).fork("cells");
-        let recorder = Arc::new(Recorder::open(fixture).await?);
+        let recorder = Arc::new(Recorder::open(node).await?);
         recorder.holds_edits.store(holds_edits, Relaxed);
-        let caller = fixture.person("caller").await?;
-        let api_channel = fixture.channel("calls", &[&caller]).await?;
-        let large_channel = Box::pin(LargeChannel::start(fixture, &recorder)).await?;
-        let load = Box::pin(Load::start(fixture, recorder.clone(), &rng)).await?;
-        let (api_url, data) = (fixture.node.api_url.clone(), fixture.node.data.clone());
+        let (caller, api_channel) = node.person_in("caller", "calls").await?;
+        let large_channel = Box::pin(LargeChannel::start(node, &recorder)).await?;
+        let load = Box::pin(Load::start(node, recorder.clone(), &rng)).await?;
+        let (api_url, data) = (node.api_url.clone(), node.data.clone());
         Ok(Self { recorder, load, large_channel, api_url, caller, api_channel, data })
     }
 
@@ -103,15 +96,15 @@ impl Traffic {
     }
 
     /// Stops the traffic and the cluster, and checks the invariants against the stored data.
-    async fn verify(self, cells: CellsFixture) -> Result<()> {
+    async fn verify(self, cells: Node) -> Result<()> {
         Box::pin(self.verify_on(cells, None)).await
     }
 
     /// Like [`Self::verify`], for a cluster on this database, or else on its store node.
-    async fn verify_on(self, cells: CellsFixture, database: Option<&dyn Store>) -> Result<()> {
+    async fn verify_on(self, cells: Node, database: Option<&dyn Store>) -> Result<()> {
         let subscribers = self.large_channel.verify().await?;
-        let readers = verify::collect_deliveries(&cells.fixture.node, self.load, &self.recorder).await?;
-        let data = cells.stop().await?;
+        let readers = verify::collect_deliveries(&cells, self.load, &self.recorder).await?;
+        let data = cells.stop_all().await?;
         let verdict = match database {
             Some(store) => Box::pin(verify::check_store(store, &self.recorder, &readers)).await?,
             None => verify::check_run(&data.path().join("store"), &self.recorder, &readers).await?,
@@ -121,51 +114,51 @@ impl Traffic {
     }
 }
 
-async fn drain(cells: &CellsFixture, cell: &str) -> Result<()> {
-    cells.json(&["drain", cell]).await?;
+async fn drain(cells: &Node, cell: &str) -> Result<()> {
+    cells.cluster_json(&["drain", cell]).await?;
     cells.until_empty(cell).await
 }
 
-async fn undrain(cells: &CellsFixture, cell: &str) -> Result<()> {
+async fn undrain(cells: &Node, cell: &str) -> Result<()> {
     cells.until_up().await?;
-    cells.json(&["undrain", cell]).await?;
-    cells.until_status(&format!("{cell} to own slots"), |status| total(status, cell, "slots") > 0).await
+    cells.cluster_json(&["undrain", cell]).await?;
+    cells.until_status(&format!("{cell} to own slots"), |status| cell_total(status, cell, "slots") > 0).await
 }
 
 /// Restarts a cell with this build, as the documented upgrade does.
-async fn upgrade_cell(cells: &mut CellsFixture, cell: &str) -> Result<()> {
+async fn upgrade_cell(cells: &mut Node, cell: &str) -> Result<()> {
     drain(cells, cell).await?;
     for member in cells.members_of(cell) {
         cells.stop_node(&member.name).await?;
     }
-    cells.restart(cell).await?;
+    cells.restart_cell(cell).await?;
     undrain(cells, cell).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn draining_freezing_killing_and_upgrading_cells_is_invisible_to_clients() -> Result<()> {
-    let mut cells = Box::pin(CellsFixture::start(3, 2)).await?;
-    let traffic = Box::pin(Traffic::start(&cells.fixture, false)).await?;
+    let mut cells = Node::cells(3, 2).await?;
+    let traffic = Box::pin(Traffic::start(&cells, false)).await?;
     let home = cells.home_of("calls").await?;
     // The freeze comes first, while all clients are still connected through the load balancer.
     let frozen = async {
-        cells.signal(&home, libc::SIGSTOP)?;
+        cells.signal_cell(&home, libc::SIGSTOP)?;
         drain(&cells, &home).await
     };
     traffic.during("drain of a frozen cell", Box::pin(frozen)).await?;
-    cells.signal(&home, libc::SIGCONT)?;
+    cells.signal_cell(&home, libc::SIGCONT)?;
     traffic.during("undrain of a thawed cell", Box::pin(undrain(&cells, &home))).await?;
     traffic.during("drain", Box::pin(drain(&cells, &home))).await?;
     traffic.during("undrain", Box::pin(undrain(&cells, &home))).await?;
     let killed = async {
-        cells.kill(&home).await?;
+        cells.kill_cell(&home).await?;
         cells.until_empty(&home).await
     };
     traffic.during("kill of a cell", Box::pin(killed)).await?;
     let returned = async {
-        cells.restart(&home).await?;
+        cells.restart_cell(&home).await?;
         cells.until_up().await?;
-        cells.json(&["rebalance"]).await.map(drop)
+        cells.cluster_json(&["rebalance"]).await.map(drop)
     };
     traffic.during("return of a cell", Box::pin(returned)).await?;
     // The binary stays the same here. `from_release` starts from a released one.

@@ -1,17 +1,12 @@
 //! A fixture: a channel with many subscribers, in which one user posts periodically.
 
+use super::env_number;
 use super::load::{move_to, spawn};
 use super::operation::LoadOp;
 use super::recorder::Recorder;
-use super::{env_number, within};
-use crate::native::fixture::{NodeFixture, TestUser, connected};
-use anyhow::{Result, ensure};
+use crate::prelude::*;
 use futures::stream::{self, StreamExt, TryStreamExt};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::time::Duration;
-use tests::client::{Client, ClientOptions, KeyGenerator};
-use tests::harness::step;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
@@ -36,7 +31,7 @@ pub(super) struct LargeChannel {
 }
 
 struct Publisher {
-    mouth: Client,
+    sender: Client,
     channel: String,
     recorder: Arc<Recorder>,
     /// The `seq` of the last post.
@@ -55,25 +50,24 @@ pub(super) struct LargeChannelStats {
 
 impl LargeChannel {
     /// Connects the subscribers and starts the publisher.
-    pub(super) async fn start(fixture: &NodeFixture, recorder: &Arc<Recorder>) -> Result<Self> {
+    pub(super) async fn start(node: &Node, recorder: &Arc<Recorder>) -> Result<Self> {
         let sockets = env_number("WAGGLE_SOCKETS").map_or(SOCKETS_DEFAULT, |n: u64| n as usize);
-        let users = stream::iter(0..PEOPLE).map(async |n| fixture.person(&format!("listener{n}")).await);
+        let users = stream::iter(0..PEOPLE).map(async |n| node.person(&format!("listener{n}")).await);
         let users: Vec<TestUser> = users.buffered(MADE_AT_ONCE).try_collect().await?;
-        let speaker = fixture.person("speaker").await?;
+        let speaker = node.person("speaker").await?;
         let all: Vec<&TestUser> = users.iter().chain([&speaker]).collect();
-        let channel = fixture.channel("square", &all).await?;
+        let channel = node.channel("square", &all).await?;
         let listen = |n: usize| {
             let person = &users[n % PEOPLE];
             let cursors = vec![(channel.clone(), 0)];
-            let plain =
-                ClientOptions { cursors, manual: true, keep_events: false, ..fixture.options(person) };
+            let plain = ClientOptions { cursors, manual: true, keep_events: false, ..node.options(person) };
             connected(ClientOptions { backoff_base_ms: BACKOFF_MS, name: format!("listener{n}"), ..plain })
         };
         let listeners = stream::iter(0..sockets).map(listen).buffer_unordered(AT_ONCE).try_collect().await?;
-        let mouth =
-            connected(ClientOptions { backoff_base_ms: BACKOFF_MS, ..fixture.options(&speaker) }).await?;
+        let sender =
+            connected(ClientOptions { backoff_base_ms: BACKOFF_MS, ..node.options(&speaker) }).await?;
         let (tail, is_over) = Default::default();
-        let speaker = Arc::new(Publisher { mouth, channel, recorder: recorder.clone(), tail, is_over });
+        let speaker = Arc::new(Publisher { sender, channel, recorder: recorder.clone(), tail, is_over });
         let ((sender, spoken), mut speaking, speaks) = (oneshot::channel(), JoinSet::new(), speaker.clone());
         spawn(&mut speaking, async move {
             let _ = sender.send(speaks.run().await); // The receiver is gone if the test has already failed.
@@ -126,7 +120,7 @@ impl Publisher {
     async fn run(&self) -> Result<()> {
         while !self.is_over.load(Relaxed) {
             self.post().await?;
-            let _ = within(POST_INTERVAL, std::future::pending::<()>()).await;
+            sleep(POST_INTERVAL).await;
         }
         Ok(())
     }
@@ -134,7 +128,7 @@ impl Publisher {
     /// Posts one message and returns its `seq`.
     async fn post(&self) -> Result<u64> {
         let (word, key) = (LoadOp::post("hear, hear"), KeyGenerator::default().make());
-        let seq = self.recorder.send(&self.mouth, &self.channel, &word, &key).await?.seq;
+        let seq = self.recorder.send(&self.sender, &self.channel, &word, &key).await?.seq;
         self.tail.fetch_max(seq, Relaxed);
         Ok(seq)
     }

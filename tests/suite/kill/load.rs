@@ -3,16 +3,11 @@
 
 use super::operation::LoadOp;
 use super::recorder::Recorder;
-use crate::native::fixture::{NodeFixture, TestUser, connected};
-use anyhow::{Result, ensure};
+use crate::prelude::*;
 use cluster::host::Entropy;
-use futures::future::{join_all, try_join_all};
 use proto::frame::WireForm;
 use proto::v1::Ack;
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use tests::client::{Client, ClientOptions, KeyGenerator};
-use tests::harness::step;
 use tokio::task::JoinSet;
 
 pub(super) const SENDERS: usize = 32;
@@ -36,20 +31,20 @@ pub(super) struct Load {
 
 impl Load {
     /// Creates the channels and users, connects the clients and starts sending.
-    pub(super) async fn start(fixture: &NodeFixture, recorder: Arc<Recorder>, rng: &Entropy) -> Result<Self> {
-        let auditor = fixture.person("auditor").await?;
+    pub(super) async fn start(node: &Node, recorder: Arc<Recorder>, rng: &Entropy) -> Result<Self> {
+        let auditor = node.person("auditor").await?;
         let mut channels = Vec::new();
         for n in 0..CHANNELS {
-            channels.push(fixture.channel(&format!("channel{n}"), &[&auditor]).await?);
+            channels.push(node.channel(&format!("channel{n}"), &[&auditor]).await?);
         }
         let mut readers = Vec::new();
         for (name, form) in [("reader1", WireForm::Proto), ("reader2", WireForm::Json)] {
-            let person = fixture.person(name).await?;
+            let person = node.person(name).await?;
             let options = ClientOptions {
                 form,
                 name: name.into(),
                 backoff_base_ms: BACKOFF_MS,
-                ..fixture.options(&person)
+                ..node.options(&person)
             };
             let client = connected(options).await?;
             let mut keys = KeyGenerator::default();
@@ -63,17 +58,17 @@ impl Load {
         // Create all users first, because that is slow once the first senders load the cluster.
         let mut users = Vec::new();
         for n in 0..SENDERS {
-            users.push(fixture.person(&format!("sender{n}")).await?);
+            users.push(node.person(&format!("sender{n}")).await?);
         }
         for (n, person) in users.iter().enumerate() {
-            load.add(fixture, n, person, &recorder, rng).await?;
+            load.add(node, n, person, &recorder, rng).await?;
         }
         Ok(load)
     }
 
     async fn add(
         &mut self,
-        fixture: &NodeFixture,
+        node: &Node,
         n: usize,
         person: &TestUser,
         recorder: &Arc<Recorder>,
@@ -83,7 +78,7 @@ impl Load {
         let form = if n % 4 == 3 { WireForm::Json } else { WireForm::Proto };
         let backoff_base_ms = BACKOFF_MS;
         let options =
-            ClientOptions { form, name, backoff_base_ms, keep_events: false, ..fixture.options(person) };
+            ClientOptions { form, name, backoff_base_ms, keep_events: false, ..node.options(person) };
         let client = connected(options).await?;
         let channels = [n % CHANNELS, (n + 1 + n / CHANNELS) % CHANNELS].map(|n| self.channels[n].clone());
         for channel in &channels {

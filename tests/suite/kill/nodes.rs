@@ -12,18 +12,11 @@
 use super::large_channel::LargeChannel;
 use super::load::{LANES, Load, SENDERS};
 use super::recorder::Recorder;
-use super::{env_number, verify, wait_for_load, within};
-use crate::native::fixture;
-use crate::native::fixture::NodeFixture;
-use crate::up::owner;
-use anyhow::{Context, Result, ensure};
+use super::{env_number, verify, wait_for_load};
+use crate::prelude::*;
 use cluster::host::Entropy;
-use futures::future::{try_join, try_join_all};
-use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::time::Duration;
+use futures::future::try_join;
 use tests::harness::fault_proxy::{FaultProxy, NetworkConditions};
-use tests::harness::{LaunchMode, Node, ServeOptions, StartingNode, send_signal, step, wait_for_exit};
 
 /// The number of nodes, excluding the store.
 const NODES: usize = 6;
@@ -88,58 +81,30 @@ fn name(number: usize) -> String {
 }
 
 /// The cluster, including its restarted processes.
-struct Cluster<'a> {
-    fixture: &'a NodeFixture,
-    env: Vec<(String, String)>,
-    again: BTreeMap<String, Node>,
+struct Cluster {
+    up: Node,
     /// The proxies in front of the nodes with degraded links.
-    gates: BTreeMap<String, FaultProxy>,
+    proxies: BTreeMap<String, FaultProxy>,
 }
 
-impl<'a> Cluster<'a> {
-    async fn of(fixture: &'a NodeFixture, env: Vec<(String, String)>) -> Result<Self> {
-        let (nodes, mut gates) = (fixture.node.ready["nodes"].as_array().context("nodes")?, BTreeMap::new());
+impl Cluster {
+    async fn of(up: Node) -> Result<Self> {
+        let mut proxies = BTreeMap::new();
         for node_name in DEGRADED_NODES.map(name) {
-            let node = nodes.iter().find(|node| node["node"] == *node_name).context("a node")?;
-            let proxy = FaultProxy::to(node["address"].as_str().context("its address")?).await?;
+            let proxy = FaultProxy::to(&up.process(&node_name)?.address).await?;
             proxy.set(DEGRADED_LINK);
-            gates.insert(node_name, proxy);
+            proxies.insert(node_name, proxy);
         }
-        Ok(Self { fixture, env, again: BTreeMap::new(), gates })
-    }
-    fn pid_of(&self, name: &str) -> Result<u32> {
-        self.again.get(name).map_or_else(|| self.fixture.node.pid_of(name), |node| Ok(node.pid))
-    }
-    /// Ends a process, whether `waggle up` or this test started it.
-    async fn end(&mut self, name: &str, signal: i32) -> Result<()> {
-        let Some(node) = self.again.remove(name) else {
-            let pid = self.fixture.node.pid_of(name)?;
-            send_signal(pid, signal)?;
-            return wait_for_exit(&[pid]).await;
-        };
-        match signal {
-            libc::SIGTERM => {
-                let code = node.stop().await?;
-                ensure!(code == 0, "{name} was stopped and exited with {code}");
-                Ok(())
-            }
-            _ => node.kill().await.map(drop),
-        }
+        Ok(Self { up, proxies })
     }
     /// Restarts the named nodes and waits until they are ready.
     async fn start(&mut self, names: &[String]) -> Result<()> {
-        let started = names.iter().map(|name| {
-            let launch = LaunchMode::Again(format!("{name}/waggle.toml"));
-            let (data, env) = (Some(self.fixture.node.data.clone()), self.env.clone());
-            let advertise = |proxy: &FaultProxy| format!("cluster.advertise={}", proxy.address());
-            let advertise = self.gates.get(name).map(advertise).into_iter();
-            let args = advertise.flat_map(|set| ["--set".to_owned(), set]).collect();
-            StartingNode::spawn(ServeOptions { launch, data, env, args, ..ServeOptions::default() })
+        let options = names.iter().map(|name| match self.proxies.get(name) {
+            Some(proxy) => self.up.again(name).behind(proxy),
+            None => self.up.again(name),
         });
-        let started: Vec<StartingNode> = started.collect::<Result<_>>()?;
-        let ready = try_join_all(started.into_iter().map(StartingNode::ready)).await?;
-        self.again.extend(names.iter().cloned().zip(ready));
-        Ok(())
+        let options = options.collect();
+        self.up.start_nodes(options).await
     }
     /// Injects a fault and recovers from it. For a kill, returns the time until every subscriber had all events,
     /// including one posted after the kill.
@@ -153,12 +118,11 @@ impl<'a> Cluster<'a> {
             let acks = recorder.wait_for_acks(recorder.acks() + ACKS_BETWEEN_MIN);
             step(&format!("acks from the other nodes without {name}"), acks).await?
         };
-        let balancer = &self.fixture.node;
-        let owner = |number: &usize| owner(balancer, &load.channels[number % load.channels.len()]);
+        let channel = |number: &usize| &load.channels[number % load.channels.len()];
         match fault {
             NodeFault::Kill(number) => {
-                let (name, struck) = (owner(number).await?, recorder.now());
-                self.end(&name, libc::SIGKILL).await?;
+                let (name, struck) = (self.up.owner(channel(number)).await?, recorder.now());
+                self.up.kill_processes(vec![self.up.process(&name)?]).await?;
                 let catch_up =
                     async { large_channel.post_and_wait().await.map(|()| recorder.now() - struck) };
                 let recovery = async {
@@ -169,41 +133,28 @@ impl<'a> Cluster<'a> {
             }
             NodeFault::Stop(number) => {
                 let name = name(*number);
-                self.end(&name, libc::SIGTERM).await?;
+                self.up.stop_node(&name).await?;
                 served(&name).await?;
                 self.start(&[name]).await?;
             }
             NodeFault::Freeze(number) => {
-                let name = owner(number).await?;
-                let pid = self.pid_of(&name)?;
-                send_signal(pid, libc::SIGSTOP)?;
+                let name = self.up.owner(channel(number)).await?;
+                self.up.signal_node(&name, libc::SIGSTOP)?;
                 served(&name).await?;
-                let _ = within(frozen, std::future::pending::<()>()).await;
-                send_signal(pid, libc::SIGCONT)?;
+                sleep(frozen).await;
+                self.up.signal_node(&name, libc::SIGCONT)?;
             }
             NodeFault::KillStore => {
-                self.end(STORE, libc::SIGKILL).await?;
+                self.up.kill_processes(vec![self.up.process(STORE)?]).await?;
                 self.start(&[STORE.to_owned()]).await?;
             }
             NodeFault::KillAll => {
                 let all: Vec<String> = (0..NODES).map(name).chain([STORE.to_owned()]).collect();
-                for name in &all {
-                    send_signal(self.pid_of(name)?, libc::SIGKILL)?;
-                }
-                for name in &all {
-                    self.wait_for_exit(name).await?;
-                }
+                self.up.kill_processes(self.up.processes()).await?;
                 self.start(&all).await?;
             }
         }
         Ok(None)
-    }
-    /// Waits for a killed process to exit.
-    async fn wait_for_exit(&mut self, name: &str) -> Result<()> {
-        match self.again.remove(name) {
-            Some(node) => node.kill().await.map(drop),
-            None => wait_for_exit(&[self.fixture.node.pid_of(name)?]).await,
-        }
     }
 }
 
@@ -226,13 +177,11 @@ async fn a_cluster_whose_nodes_are_killed_stopped_and_frozen_loses_doubles_and_m
     let kills = env_number("WAGGLE_KILLS").map_or(KILLS_DEFAULT, |n: u64| n as usize);
     let frozen_max_ms = if kills > KILLS_DEFAULT { FROZEN_LONG_MAX_MS } else { FROZEN_MAX_MS };
     let rng = Entropy::from_u64(env_number("WAGGLE_KILL_SEED").unwrap_or(1)).fork("cluster");
-    let serve = ServeOptions { launch: LaunchMode::Up(NODES), ..fixture::serve_options(&[DRAIN_WINDOW]) };
-    let env = serve.env.clone();
-    let fixture = NodeFixture::open(serve).await?;
-    let recorder = Arc::new(Recorder::open(&fixture).await?);
-    let large_channel = LargeChannel::start(&fixture, &recorder).await?;
-    let load = Load::start(&fixture, recorder.clone(), &rng).await?;
-    let mut cluster = Cluster::of(&fixture, env).await?;
+    let node = Node::up(NODES, &[DRAIN_WINDOW]).await?;
+    let recorder = Arc::new(Recorder::open(&node).await?);
+    let large_channel = LargeChannel::start(&node, &recorder).await?;
+    let load = Load::start(&node, recorder.clone(), &rng).await?;
+    let mut cluster = Cluster::of(node).await?;
     let (mut in_flight, mut waits) = (0, BTreeMap::<_, Vec<Duration>>::new());
     let mut refused = BTreeMap::<&str, u64>::new();
     let faults = NodeFault::all(kills);
@@ -258,12 +207,11 @@ async fn a_cluster_whose_nodes_are_killed_stopped_and_frozen_loses_doubles_and_m
         }
     }
     let summary = large_channel.verify().await?;
-    let readers = verify::collect_deliveries(&fixture.node, load, &recorder).await?;
-    for node in std::mem::take(&mut cluster.again).into_values() {
-        ensure!(node.stop().await? == 0, "a node did not drain");
+    let readers = verify::collect_deliveries(&cluster.up, load, &recorder).await?;
+    for number in 0..NODES {
+        cluster.up.stop_node(&name(number)).await?;
     }
-    let data = fixture.node.data.clone();
-    ensure!(fixture.node.stop().await? == 0, "the cluster did not end cleanly");
+    let data = cluster.up.stop_all().await?;
     let verdict = verify::check_run(&data.path().join(STORE), &recorder, &readers).await?;
     print_waits(&waits);
     println!("{in_flight} of {} faults hit posts in flight\n{verdict:?}\n{summary:?}", faults.len());

@@ -1,12 +1,12 @@
 //! A sender's operation, both as a native protocol command and as a record for the simulator's oracle.
 
+use crate::prelude::*;
 use proto::v1::client_frame::Frame;
 use proto::v1::server_frame::Frame as Answer;
 use proto::v1::{Ack, Content, Post};
 use simulations::oracle::history::Command;
 use simulations::oracle::logs::text_hash;
-use std::time::Duration;
-use tests::client::{Client, ClientError};
+use tests::client::ClientError;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum LoadOp {

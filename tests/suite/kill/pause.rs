@@ -6,13 +6,8 @@
 
 use super::load::{LANES, SENDERS};
 use super::{Load, Recorder, env_number, verify, wait_for_load, within};
-use crate::native::fixture;
-use crate::native::fixture::NodeFixture;
-use anyhow::Result;
+use crate::prelude::*;
 use cluster::host::Entropy;
-use std::sync::Arc;
-use std::time::Duration;
-use tests::harness::step;
 
 /// The number of pauses in the short form.
 const PAUSES_DEFAULT: u64 = 3;
@@ -32,13 +27,13 @@ async fn paused_node_loses_duplicates_and_moves_nothing() -> Result<()> {
     let pauses = env_number("WAGGLE_PAUSES").unwrap_or(PAUSES_DEFAULT);
     let most_ms = if pauses >= PAUSES_LONG { PAUSE_LONG_MAX_MS } else { PAUSE_SHORT_MAX_MS };
     let rng = Entropy::from_u64(env_number("WAGGLE_KILL_SEED").unwrap_or(1)).fork("pauses");
-    let fixture = NodeFixture::open(fixture::serve_options(&[])).await?;
-    let recorder = Arc::new(Recorder::open(&fixture).await?);
-    let load = Load::start(&fixture, recorder.clone(), &rng).await?;
+    let node = Node::acme(&[]).await?;
+    let recorder = Arc::new(Recorder::open(&node).await?);
+    let load = Load::start(&node, recorder.clone(), &rng).await?;
     let (mut in_flight, mut paused_ms) = (0, 0);
     for _ in 0..pauses {
         in_flight += u64::from(wait_for_load(&load, &recorder, ACKS_BETWEEN_MIN, &rng).await?);
-        fixture.node.signal(libc::SIGSTOP)?;
+        node.signal(libc::SIGSTOP)?;
         let before = recorder.acks();
         let pause_ms = PAUSE_MS + rng.below(most_ms - PAUSE_MS + 1);
         let answered =
@@ -46,11 +41,11 @@ async fn paused_node_loses_duplicates_and_moves_nothing() -> Result<()> {
                 .await;
         assert!(answered.is_none(), "acks arrived while the node was paused: {answered:?}");
         paused_ms += pause_ms;
-        fixture.node.signal(libc::SIGCONT)?;
+        node.signal(libc::SIGCONT)?;
     }
     step("acks after the last pause", recorder.wait_for_acks(recorder.acks() + ACKS_BETWEEN_MIN)).await??;
-    let readers = verify::collect_deliveries(&fixture.node, load, &recorder).await?;
-    let verdict = verify::check_run(&fixture.node.kill().await?.path(), &recorder, &readers).await?;
+    let readers = verify::collect_deliveries(&node, load, &recorder).await?;
+    let verdict = verify::check_run(&node.kill().await?.path(), &recorder, &readers).await?;
     println!("{pauses} pauses, {paused_ms} ms in total, {in_flight} with posts in flight\n{verdict:?}");
     assert!(verdict.acks >= (pauses + 1) * ACKS_BETWEEN_MIN);
     assert!(in_flight * 10 >= pauses * 3, "too few pauses hit a post in flight: {in_flight} of {pauses}");

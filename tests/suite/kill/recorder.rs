@@ -2,17 +2,14 @@
 //! checked.
 
 use super::operation::LoadOp;
-use crate::native::fixture::NodeFixture;
-use anyhow::{Context, Result, bail};
+use crate::prelude::*;
 use parking_lot::{Mutex, MutexGuard};
 use proto::id::WorkspaceId;
 use proto::v1::Ack;
 use simulations::oracle::Oracle;
 use simulations::oracle::history::AckPosition;
-use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::time::{Duration, Instant};
-use tests::client::Client;
+use std::time::Instant;
 use tokio::sync::Notify;
 
 #[derive(Debug)]
@@ -38,8 +35,8 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Recorder {
     /// Creates an empty recorder for the fixture's only workspace.
-    pub(super) async fn open(fixture: &NodeFixture) -> Result<Self> {
-        let listed = fixture.node.admin(&["workspace", "list"]).await?;
+    pub(super) async fn open(node: &Node) -> Result<Self> {
+        let listed = node.admin(&["workspace", "list"]).await?;
         let workspace = listed.split_whitespace().find_map(|word| WorkspaceId::parse(word).ok());
         Ok(Self::of(workspace.context("a workspace")?))
     }

@@ -2,22 +2,11 @@
 
 use super::recorder::Recorder;
 use super::verify;
-use crate::native::fixture;
-use crate::native::fixture::{NodeFixture, TestUser, connected};
-use anyhow::{Context, Result};
-use serde_json::json;
-use tests::client::ClientOptions;
-use tests::harness::step;
+use crate::prelude::*;
 
 /// Posts a message to learn the node's time, then schedules another for `ms` milliseconds later.
-async fn schedule(
-    fixture: &NodeFixture,
-    recorder: &Recorder,
-    person: &TestUser,
-    channel: &str,
-    ms: u64,
-) -> Result<()> {
-    let (node, token, text) = (&fixture.node, &person.token, format!("after {ms}"));
+async fn schedule(node: &Node, recorder: &Recorder, person: &TestUser, channel: &str, ms: u64) -> Result<()> {
+    let (token, text) = (&person.token, format!("after {ms}"));
     let posted = node.ok("chat.postMessage", token, json!({ "channel": channel, "text": "now" })).await?;
     let now = posted["ts"].as_str().and_then(proto::ts::parse).context("a ts")?;
     let later = json!({ "channel": channel, "text": text, "post_at": proto::ts::format(now + ms * 1000) });
@@ -30,27 +19,22 @@ async fn schedule(
 
 #[tokio::test]
 async fn messages_that_were_scheduled_before_a_kill_are_posted_once_after_it() -> Result<()> {
-    let fixture = NodeFixture::open(fixture::serve_options(&[])).await?;
-    let recorder = Recorder::open(&fixture).await?;
-    let ann = fixture.person("ann").await?;
-    let channel = fixture.channel("tea", &[&ann]).await?;
+    let node = Node::acme(&[]).await?;
+    let recorder = Recorder::open(&node).await?;
+    let (ann, channel) = node.person_in("ann", "tea").await?;
     // The first message is due roughly while the node is down, and the last after it has restarted.
     for ms in [1000, 2000, 4000] {
-        schedule(&fixture, &recorder, &ann, &channel, ms).await?;
+        schedule(&node, &recorder, &ann, &channel, ms).await?;
     }
-    let fixture = fixture.restart().await?;
-    let client = connected(ClientOptions {
-        backoff_base_ms: 1,
-        ..ClientOptions::new(fixture.url(), ann.token.clone())
-    })
-    .await?;
+    let node = node.restart().await?;
+    let client = node.client(&ann).await?;
     // Eight events: the creation, the join, three posts that fetched the time, and three scheduled messages.
     step("all scheduled messages", client.applied(&channel, 8)).await??;
     // Restart again and schedule one more message. Any duplicate of an earlier message would be posted now.
-    let fixture = fixture.restart().await?;
-    schedule(&fixture, &recorder, &ann, &channel, 1500).await?;
-    client.move_to(fixture.url());
+    let node = node.restart().await?;
+    schedule(&node, &recorder, &ann, &channel, 1500).await?;
+    client.move_to(node.url());
     step("the last scheduled message", client.applied(&channel, 10)).await??;
-    verify::check_run(&fixture.node.kill().await?.path(), &recorder, &[]).await?;
+    verify::check_run(&node.kill().await?.path(), &recorder, &[]).await?;
     Ok(())
 }

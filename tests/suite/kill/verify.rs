@@ -3,9 +3,8 @@
 
 use super::load::Load;
 use super::recorder::Recorder;
-use crate::native::fixture::{connect_url, connected};
+use crate::prelude::*;
 use actors_store::Store;
-use anyhow::{Context, Result, ensure};
 use cells_machine::{Machine, Threads};
 use cells_store_redb::{RedbStore, StorageConfig};
 use cluster::host::Entropy;
@@ -16,9 +15,7 @@ use simulations::invariants::read_your_writes::STALE_MAX;
 use simulations::invariants::{convergence, views};
 use simulations::oracle::{self, Logs};
 use simulations::world::report::Violation;
-use std::path::Path;
-use tests::client::{Client, ClientOptions, RANGE_MAX};
-use tests::harness::{Node, step};
+use tests::client::RANGE_MAX;
 
 /// The page size for listings. It exceeds the number of users and of channels.
 const ROWS_MAX: usize = 1000;
@@ -57,7 +54,7 @@ pub(super) async fn collect_deliveries(
 
 /// Reads every channel page by page as the auditor, who has not read anything yet.
 async fn read_through(node: &Node, load: &Load, recorder: &Recorder) -> Result<()> {
-    let auditor = connected(ClientOptions::new(connect_url(node), load.auditor.token.clone())).await?;
+    let auditor = connected(ClientOptions::new(node.url(), load.auditor.token.clone())).await?;
     for channel in &load.channels {
         let (name, mut after, mut tail) = (recorder.name_of(channel), 0, u64::MAX);
         while after < tail {

@@ -1,9 +1,8 @@
 //! The source, the catalogue of metrics, the rules, the dashboard and the runbook agree with each other.
 
 use super::{catalogue, dashboard_queries, shipped};
+use crate::prelude::*;
 use crate::released::{product_source, repository_path};
-use anyhow::{Context, Result};
-use std::collections::BTreeSet;
 
 /// Returns the name and the macro of every metric that the source records. A name is a literal or a constant.
 fn recorded(source: &str) -> Result<BTreeSet<(String, &'static str)>> {

@@ -1,37 +1,18 @@
 //! What a real node exports, and at which address.
 
 use super::catalogue;
-use crate::native::fixture::{NodeFixture, serve_options};
-use crate::serve::{text, waggle};
-use crate::up::processes;
-use anyhow::{Context, Result};
-use serde_json::{Value, json};
-use tests::client::KeyGenerator;
-use tests::harness::{HttpReply, LaunchMode, Node, ScratchDir, ServeOptions, http, send_signal, step, until};
+use crate::prelude::*;
+use tests::harness::metrics::sum;
 use tokio::net::TcpStream;
-
-async fn get(url: &str) -> Result<HttpReply> {
-    Box::pin(http::send("GET", url, &[], Vec::new())).await
-}
-
-/// Returns the sum of a metric's series that have all of these labels, or `None` if there are none.
-fn value(page: &str, name: &str, labels: &[&str]) -> Option<f64> {
-    let series =
-        page.lines().filter_map(|line| line.strip_prefix(name).filter(|rest| rest.starts_with(['{', ' '])));
-    let matching = series.filter(|rest| labels.iter().all(|label| rest.contains(label)));
-    matching.filter_map(|rest| rest.rsplit(' ').next()?.parse::<f64>().ok()).reduce(|sum, next| sum + next)
-}
 
 #[tokio::test]
 async fn histograms_have_cell_and_region_and_released_series_do_not_change() -> Result<()> {
-    let fixture =
-        NodeFixture::with(&[("WAGGLE_NODE__CELL", "zone-a"), ("WAGGLE_NODE__REGION", "europe")]).await?;
-    let ann = fixture.person("ann").await?;
-    let channel = fixture.channel("tea", &[&ann]).await?;
-    let client = fixture.client(&ann).await?;
+    let node = Node::acme(&[("WAGGLE_NODE__CELL", "zone-a"), ("WAGGLE_NODE__REGION", "europe")]).await?;
+    let (ann, channel) = node.person_in("ann", "tea").await?;
+    let client = node.client(&ann).await?;
     step("a post", client.post(&channel, "hello", &KeyGenerator::default().make())).await??;
-    fixture.until_metric("waggle_message_delivery_duration_seconds_count", 1.0).await?;
-    let page = fixture.node.get("metrics").await?.text();
+    node.until_metric("waggle_message_delivery_duration_seconds_count", 1.0..).await?;
+    let page = node.get("metrics").await?.text();
 
     for gauge in ["waggle_file_queue_depth", "waggle_thumbnail_queue_depth"] {
         assert!(page.lines().any(|line| line.starts_with(gauge)), "{gauge} before any upload: {page}");
@@ -45,17 +26,17 @@ async fn histograms_have_cell_and_region_and_released_series_do_not_change() -> 
         ("waggle_store_commit_duration_seconds", "waggle_store_commit_seconds", "le=\"1\""),
         ("waggle_event_fanout_nodes", "fan_out_ratio", "le=\"128\""),
     ] {
-        assert!(value(&page, &format!("{histogram}_count"), &place) >= Some(1.0), "{histogram} in {page}");
-        assert!(value(&page, &format!("{histogram}_bucket"), &[bucket]).is_some(), "{histogram} in {page}");
-        assert!(value(&page, summary, &["quantile="]).is_some(), "{summary} in {page}");
-        assert_eq!(value(&page, summary, &["cell="]), None, "{summary}");
+        assert!(sum(&page, &format!("{histogram}_count"), &place) >= Some(1.0), "{histogram} in {page}");
+        assert!(sum(&page, &format!("{histogram}_bucket"), &[bucket]).is_some(), "{histogram} in {page}");
+        assert!(sum(&page, summary, &["quantile="]).is_some(), "{summary} in {page}");
+        assert_eq!(sum(&page, summary, &["cell="]), None, "{summary}");
     }
-    assert_eq!(value(&page, "waggle_node_info", &place), Some(1.0));
-    assert_eq!(value(&page, "waggle_slots_owned", &[]), Some(4096.0));
-    assert_eq!(value(&page, "waggle_gateway_ready", &[]), Some(1.0));
-    assert_eq!(value(&page, "waggle_session_commands_total", &["served"]), Some(1.0));
+    assert_eq!(sum(&page, "waggle_node_info", &place), Some(1.0));
+    assert_eq!(sum(&page, "waggle_slots_owned", &[]), Some(4096.0));
+    assert_eq!(sum(&page, "waggle_gateway_ready", &[]), Some(1.0));
+    assert_eq!(sum(&page, "waggle_session_commands_total", &["served"]), Some(1.0));
     assert!(
-        value(&page, "waggle_store_calls_total", &["shard=\"node-1\"", "operation=\"append\""]) >= Some(1.0)
+        sum(&page, "waggle_store_calls_total", &["shard=\"node-1\"", "operation=\"append\""]) >= Some(1.0)
     );
 
     let catalogue = catalogue()?;
@@ -71,12 +52,12 @@ async fn histograms_have_cell_and_region_and_released_series_do_not_change() -> 
 /// Returns the private URLs that this many processes have logged.
 async fn private_urls(node: &Node, count: usize) -> Result<Vec<String>> {
     let urls = || -> Vec<String> {
-        let log = node.data.log_tail(1 << 20);
+        let log = node.log();
         let records = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
         let serving = records.filter(|record| record["message"] == "serving metrics");
         serving.filter_map(|record| record["url"].as_str().map(str::to_owned)).collect()
     };
-    until("the addresses for metrics", || Ok(urls().len() == count)).await?;
+    eventually("the addresses for metrics", async || Ok(urls().len() == count)).await?;
     Ok(urls())
 }
 
@@ -87,24 +68,23 @@ fn private(launch: LaunchMode) -> ServeOptions {
 
 #[tokio::test]
 async fn private_address_serves_only_metrics_and_idle_scrapers_do_not_affect_clients() -> Result<()> {
-    let fixture = NodeFixture::open(private(LaunchMode::Serve)).await?;
-    let url = private_urls(&fixture.node, 1).await?.remove(0);
-    assert_eq!(value(&get(&url).await?.text(), "waggle_node_info", &[]), Some(1.0));
-    assert_eq!(get(&url.replace("metrics", "api/api.test")).await?.status, 404);
+    let node = Node::open(private(LaunchMode::Serve)).await?;
+    let url = private_urls(&node, 1).await?.remove(0);
+    assert_eq!(sum(&http::get(&url).await?.text(), "waggle_node_info", &[]), Some(1.0));
+    assert_eq!(http::get(&url.replace("metrics", "api/api.test")).await?.status, 404);
     assert_eq!(http::send("POST", &url, &[], Vec::new()).await?.status, 405);
     for path in ["metrics", "metrics/", "metrics?a"] {
-        assert_eq!(fixture.node.get(path).await?.status, 404, "{path}");
+        assert_eq!(node.get(path).await?.status, 404, "{path}");
     }
 
     let (address, mut idle) = (url.trim_start_matches("http://").trim_end_matches("/metrics"), Vec::new());
     for _ in 0..40 {
         idle.push(TcpStream::connect(address).await?);
     }
-    let ann = fixture.person("ann").await?;
-    let channel = fixture.channel("tea", &[&ann]).await?;
-    fixture.node.ok("chat.postMessage", &ann.token, json!({ "channel": channel, "text": "hello" })).await?;
+    let (ann, channel) = node.person_in("ann", "tea").await?;
+    node.ok("chat.postMessage", &ann.token, json!({ "channel": channel, "text": "hello" })).await?;
     drop(idle);
-    assert_eq!(get(&url).await?.status, 200);
+    assert_eq!(http::get(&url).await?.status, 200);
 
     let scratch = ScratchDir::new()?;
     let data = scratch.path().display().to_string();
@@ -112,7 +92,7 @@ async fn private_address_serves_only_metrics_and_idle_scrapers_do_not_affect_cli
         let set = format!("gateway.metrics_listen={setting}");
         let output =
             waggle(&["serve", "--listen", "127.0.0.1:0", "--data", &data, "--set", &set], &[]).await?;
-        let error = text(&output.stderr);
+        let error = utf8(&output.stderr);
         assert!(
             !output.status.success() && error.contains(complaint) && error.contains("metrics_listen"),
             "{error}"
@@ -127,20 +107,20 @@ async fn local_cluster_gives_each_process_a_private_address_and_forwards_no_scra
     assert_eq!(node.get("metrics").await?.status, 404);
     let now = std::time::UNIX_EPOCH.elapsed()?.as_secs_f64();
     for url in private_urls(&node, 3).await? {
-        let page = get(&url).await?.text();
+        let page = http::get(&url).await?.text();
         assert_eq!(
-            value(&page, "waggle_http_requests_total", &["route=\"metrics\""]),
+            sum(&page, "waggle_http_requests_total", &["route=\"metrics\""]),
             None,
             "it was forwarded"
         );
         let days = |label: &str| {
-            let expiry = value(&page, "waggle_certificate_expiry_timestamp_seconds", &[label]);
+            let expiry = sum(&page, "waggle_certificate_expiry_timestamp_seconds", &[label]);
             expiry.map(|expiry| ((expiry - now) / 86_400.0).round())
         };
         assert!(days("\"node\"") == Some(365.0) && days("\"authority\"") > Some(365.0), "{page}");
     }
-    for (name, _, url) in processes(&node)? {
-        assert_eq!(get(&format!("{url}metrics")).await?.status, 404, "{name}");
+    for Process { name, url, .. } in node.processes() {
+        assert_eq!(http::get(&format!("{url}metrics")).await?.status, 404, "{name}");
         let file = std::fs::read_to_string(node.data.path().join(&name).join("waggle.toml"))?;
         assert!(file.contains("metrics_listen"), "{name} would expose its metrics after a restart");
     }
@@ -149,21 +129,16 @@ async fn local_cluster_gives_each_process_a_private_address_and_forwards_no_scra
 
 #[tokio::test]
 async fn a_dead_node_counts_as_unhealthy_in_its_cell() -> Result<()> {
-    let node = Node::serve(ServeOptions { launch: LaunchMode::Up(2), ..serve_options(&[]) }).await?;
-    let url = format!("{}metrics", processes(&node)?[0].2);
+    let node = Node::serve(serve_options(&[]).up(2)).await?;
+    let url = format!("{}metrics", node.processes()[0].url);
     for (unhealthy, victim) in [(0.0, Some("node-2")), (1.0, None)] {
-        let scraping = async {
-            loop {
-                let page = get(&url).await?.text();
-                let count = |name: &str| value(&page, name, &["cell=\"cell-1\""]);
-                if (count("waggle_cell_nodes"), count("waggle_cell_nodes_unhealthy"))
-                    == (Some(2.0), Some(unhealthy))
-                {
-                    return anyhow::Ok(());
-                }
-            }
+        let scraping = async || {
+            let page = http::get(&url).await?.text();
+            let count = |name: &str| sum(&page, name, &["cell=\"cell-1\""]);
+            Ok((count("waggle_cell_nodes"), count("waggle_cell_nodes_unhealthy"))
+                == (Some(2.0), Some(unhealthy)))
         };
-        step(&format!("{unhealthy} of 2 nodes to be unhealthy"), scraping).await??;
+        eventually(&format!("{unhealthy} of 2 nodes to be unhealthy"), scraping).await?;
         if let Some(victim) = victim {
             send_signal(node.pid_of(victim)?, libc::SIGKILL)?;
         }

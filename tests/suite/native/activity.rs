@@ -1,13 +1,9 @@
 //! Presence from activity reports, and the limit on a flapping user's changes.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "clients use real time")]
 
-use super::fixture::{NodeFixture, TestUser};
-use anyhow::Result;
+use crate::prelude::*;
 use proto::v1::server_frame::Frame as Say;
-use serde_json::{Value, json};
-use std::time::{Duration, Instant};
-use tests::client::Client;
-use tests::harness::step;
+use std::time::Instant;
 
 /// The default of `actors.idle_away_ms`.
 const IDLE_AWAY: Duration = Duration::from_secs(600);
@@ -25,55 +21,44 @@ async fn states(client: &Client, of: &TestUser) -> Result<Vec<bool>> {
     Ok(client.notices(0, |_| true).await?.iter().filter_map(state).collect())
 }
 
-/// Waits until `holds` does.
-async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
-    let polling = async {
-        while !holds().await? {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-        anyhow::Ok(())
-    };
-    Box::pin(step(what, polling)).await?
-}
-
 async fn shown(client: &Client, of: &TestUser, is_active: bool) -> Result<()> {
     eventually("a presence change", async || Ok(states(client, of).await?.last() == Some(&is_active))).await
 }
 
-async fn own_presence(fixture: &NodeFixture, user: &TestUser) -> Result<Value> {
-    Box::pin(fixture.node.ok("users.getPresence", &user.token, json!({}))).await
+async fn own_presence(node: &Node, user: &TestUser) -> Result<Value> {
+    node.ok("users.getPresence", &user.token, json!({})).await
 }
 
-async fn idle_user_becomes_away(fixture: &NodeFixture, watcher: &Client, user: &TestUser) -> Result<()> {
+async fn idle_user_becomes_away(node: &Node, watcher: &Client, user: &TestUser) -> Result<()> {
     // This connection reports activity from its hello on.
-    let reporting = Client::start(fixture.options(user));
+    let reporting = Client::start(node.options(user));
     reporting.report_activity(IDLE_AWAY);
     reporting.ping("connected").await?;
-    let own = own_presence(fixture, user).await?;
+    let own = own_presence(node, user).await?;
     assert_eq!(
         [&own["presence"], &own["online"], &own["auto_away"]],
         [&json!("away"), &json!(true), &json!(true)]
     );
     assert_eq!(states(watcher, user).await?, [false], "connecting is no activity");
 
-    let silent = fixture.client(user).await?;
+    let silent = node.client(user).await?;
     shown(watcher, user, true).await?;
-    assert_eq!(own_presence(fixture, user).await?["auto_away"], false);
+    assert_eq!(own_presence(node, user).await?["auto_away"], false);
     silent.report_activity(IDLE_AWAY - Duration::from_secs(1));
     shown(watcher, user, false).await?;
 
     reporting.report_activity(Duration::ZERO);
-    eventually("the user's return", async || Ok(own_presence(fixture, user).await?["presence"] == "active"))
+    eventually("the user's return", async || Ok(own_presence(node, user).await?["presence"] == "active"))
         .await
 }
 
-async fn flapping_is_limited(fixture: &NodeFixture, watcher: &Client, user: &TestUser) -> Result<()> {
+async fn flapping_is_limited(node: &Node, watcher: &Client, user: &TestUser) -> Result<()> {
     let started = Instant::now();
     for _ in 0..3 {
-        let connection = fixture.client(user).await?;
-        eventually("active", async || Ok(own_presence(fixture, user).await?["presence"] == "active")).await?;
+        let connection = node.client(user).await?;
+        eventually("active", async || Ok(own_presence(node, user).await?["presence"] == "active")).await?;
         connection.close();
-        eventually("away", async || Ok(own_presence(fixture, user).await?["presence"] == "away")).await?;
+        eventually("away", async || Ok(own_presence(node, user).await?["presence"] == "away")).await?;
     }
     shown(watcher, user, false).await?;
     let changes = states(watcher, user).await?.len() as u64 - 1;
@@ -86,17 +71,17 @@ async fn flapping_is_limited(fixture: &NodeFixture, watcher: &Client, user: &Tes
 
 #[tokio::test]
 async fn watchers_see_idleness_and_few_changes_of_a_flapping_user() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let ann = fixture.person("ann").await?;
-    let (idle, flapping) = (fixture.person("idle").await?, fixture.person("flapping").await?);
-    let (watcher, bystander) = (fixture.client(&ann).await?, fixture.client(&ann).await?);
+    let node = Node::acme(&[]).await?;
+    let ann = node.person("ann").await?;
+    let (idle, flapping) = (node.person("idle").await?, node.person("flapping").await?);
+    let (watcher, bystander) = (node.client(&ann).await?, node.client(&ann).await?);
     watcher.watch(&[&idle.id, &flapping.id]);
     bystander.watch(&[&ann.id]);
     shown(&watcher, &idle, false).await?;
     shown(&watcher, &flapping, false).await?;
     tokio::try_join!(
-        Box::pin(idle_user_becomes_away(&fixture, &watcher, &idle)),
-        Box::pin(flapping_is_limited(&fixture, &watcher, &flapping)),
+        Box::pin(idle_user_becomes_away(&node, &watcher, &idle)),
+        Box::pin(flapping_is_limited(&node, &watcher, &flapping)),
     )?;
     for (user, expected) in [(&ann, &[true][..]), (&idle, &[][..]), (&flapping, &[][..])] {
         assert_eq!(states(&bystander, user).await?, expected, "only watched users are reported");

@@ -1,24 +1,16 @@
 //! Lazy start, pushed profiles and dormancy, as clients of a real node see them.
 
-use super::fixture::{NodeFixture, TestUser, WORKSPACE};
-use super::raw::{RawSocket, Received};
-use anyhow::{Context, Result, bail};
+use crate::prelude::*;
 use proto::v1::DirectoryQuery;
 use proto::v1::event::Body;
-use serde_json::{Value, json};
 use tests::client::ClientBuilder;
-use tests::harness::step;
-
-async fn post(fixture: &NodeFixture, author: &TestUser, channel: &str, text: &str) -> Result<Value> {
-    fixture.node.ok("chat.postMessage", &author.token, json!({ "channel": channel, "text": text })).await
-}
 
 /// Reads up to the next post, and returns the sorted names of the users that were pushed before it.
 async fn pushed_before_post(socket: &mut RawSocket) -> Result<Vec<String>> {
     let mut names = Vec::new();
     loop {
-        let Received::Frame(frame) = socket.receive().await? else { bail!("the connection ended") };
-        let users = frame["profiles"]["users"].as_array().into_iter().flatten();
+        let frame = socket.frame().await?;
+        let users = elements(&frame["profiles"]["users"]);
         names.extend(users.map(|user| user["name"].as_str().unwrap_or_default().to_owned()));
         if frame["deliver"]["events"][0]["posted"].is_object() {
             names.sort();
@@ -29,28 +21,25 @@ async fn pushed_before_post(socket: &mut RawSocket) -> Result<Vec<String>> {
 
 #[tokio::test]
 async fn profiles_precede_a_message_once_and_only_on_request() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let (ann, bob, cy) =
-        (fixture.person("ann").await?, fixture.person("bob").await?, fixture.person("cy").await?);
-    let tea = fixture.channel("tea", &[&ann, &bob]).await?;
+    let node = Node::acme(&[]).await?;
+    let (ann, bob, cy) = (node.person("ann").await?, node.person("bob").await?, node.person("cy").await?);
+    let tea = node.channel("tea", &[&ann, &bob]).await?;
     let open = async |seq: u64, profiles: bool| {
-        let mut socket = RawSocket::json(&fixture.url(), &ann.token).await?;
+        let mut socket = RawSocket::json(&node.url(), &ann.token).await?;
         let hello = json!({ "profiles": profiles, "cursors": [{ "channel": tea, "seq": seq }] });
         socket.send_json(&json!({ "id": "1", "hello": hello })).await?;
         socket.until("welcome").await?;
         anyhow::Ok(socket)
     };
     let (mut asking, mut released) = (Box::pin(open(3, true)).await?, Box::pin(open(3, false)).await?);
-    post(&fixture, &bob, &tea, &format!("<@{}> and <@UNOBODY>", cy.id)).await?;
+    node.post(&bob.token, &tea, &format!("<@{}> and <@UNOBODY>", cy.id)).await?;
     assert_eq!(pushed_before_post(&mut asking).await?, ["bob", "cy"]);
-    let dee = fixture.person("dee").await?;
-    post(&fixture, &bob, &tea, &format!("<@{}> meet <@{}|dee>", cy.id, dee.id)).await?;
+    let dee = node.person("dee").await?;
+    node.post(&bob.token, &tea, &format!("<@{}> meet <@{}|dee>", cy.id, dee.id)).await?;
     assert_eq!(pushed_before_post(&mut asking).await?, ["dee"], "only the user who is new to the connection");
     let mention = json!({ "type": "user", "user_id": ann.id });
     let blocks = json!([{ "type": "rich_text", "elements": [{ "type": "rich_text_section", "elements": [mention] }] }]);
-    fixture
-        .node
-        .ok("chat.postMessage", &bob.token, json!({ "channel": tea, "text": "hi", "blocks": blocks }))
+    node.ok("chat.postMessage", &bob.token, json!({ "channel": tea, "text": "hi", "blocks": blocks }))
         .await?;
     assert_eq!(pushed_before_post(&mut asking).await?, ["ann"]);
     for _ in 0..3 {
@@ -63,19 +52,15 @@ async fn profiles_precede_a_message_once_and_only_on_request() -> Result<()> {
 
 #[tokio::test]
 async fn the_rust_client_starts_lazily_and_keeps_pushed_profiles_current() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let (ann, bob, cy) =
-        (fixture.person("ann").await?, fixture.person("bob").await?, fixture.person("cy").await?);
-    let tea = fixture.channel("tea", &[&ann, &bob]).await?;
-    post(&fixture, &bob, &tea, "<!channel> tea is ready").await?;
+    let node = Node::acme(&[]).await?;
+    let (ann, bob, cy) = (node.person("ann").await?, node.person("bob").await?, node.person("cy").await?);
+    let tea = node.channel("tea", &[&ann, &bob]).await?;
+    node.post(&bob.token, &tea, "<!channel> tea is ready").await?;
     // These do not fit on one page.
     for number in 0..100 {
-        fixture
-            .node
-            .ok("conversations.create", &ann.token, json!({ "name": format!("room{number}") }))
-            .await?;
+        node.ok("conversations.create", &ann.token, json!({ "name": format!("room{number}") })).await?;
     }
-    let connecting = ClientBuilder::new(fixture.options(&ann)).with_profiles().connect();
+    let connecting = ClientBuilder::new(node.options(&ann)).with_profiles().connect();
     let (client, mut events) = step("connecting", connecting).await??;
     client.open(&[&bob.id]).await?;
     let screen = step("the first screen", client.first_screen()).await??;
@@ -89,53 +74,30 @@ async fn the_rust_client_starts_lazily_and_keeps_pushed_profiles_current() -> Re
     assert_eq!(own.map(|own| (own.unread, own.mentions)), Some((1, 1)));
 
     assert_eq!(client.profile(&cy.id), None);
-    post(&fixture, &bob, &tea, &format!("<@{}>", cy.id)).await?;
+    node.post(&bob.token, &tea, &format!("<@{}>", cy.id)).await?;
     while !matches!(step("the post", events.next()).await??.1.body, Some(Body::Posted(_))) {}
     assert_eq!(client.profile(&cy.id).context("a profile")?.name, "cy");
-    fixture
-        .node
-        .ok("users.profile.set", &cy.token, json!({ "profile": { "display_name": "Cyrus" } }))
-        .await?;
+    node.ok("users.profile.set", &cy.token, json!({ "profile": { "display_name": "Cyrus" } })).await?;
     while !matches!(step("the change", events.next()).await??.1.body, Some(Body::UserChanged(_))) {}
     assert_eq!(client.profile(&cy.id).context("a profile")?.display_name, "Cyrus");
     Ok(())
 }
 
-/// Waits until these gauges are all zero.
-async fn until_zero(fixture: &NodeFixture, gauges: &[&str]) -> Result<()> {
-    for gauge in gauges {
-        let zero = async {
-            while Box::pin(fixture.metric(gauge)).await? != 0.0 {
-                pause().await;
-            }
-            anyhow::Ok(())
-        };
-        step(&format!("{gauge} to reach zero"), zero).await??;
-    }
-    Ok(())
-}
-
-#[allow(clippy::disallowed_methods, reason = "the test polls a real process")]
-async fn pause() {
-    tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-}
-
 #[tokio::test]
 async fn a_dormant_workspace_leaves_memory_fires_its_timers_and_wakes() -> Result<()> {
     let settings = [("WAGGLE_ACTORS__DORMANT_AFTER_MS", "300"), ("WAGGLE_ACTORS__CHANNEL_IDLE_MS", "1000")];
-    let fixture = NodeFixture::with(&settings).await?;
-    let ann = fixture.person("ann").await?;
-    let tea = fixture.channel("tea", &[&ann]).await?;
+    let node = Node::acme(&settings).await?;
+    let (ann, tea) = node.person_in("ann", "tea").await?;
     let query = || DirectoryQuery { text: "a".into(), users: 1, ..DirectoryQuery::default() };
-    let client = fixture.client(&ann).await?;
+    let client = node.client(&ann).await?;
     client.query(query()).await?;
-    until_zero(&fixture, &["channel_server_channels_per_host"]).await?;
-    assert!(fixture.metric("waggle_edge_cache_bytes").await? > 0.0, "a silent connection keeps it awake");
+    node.until_metric("channel_server_channels_per_host", 0.0..=0.0).await?;
+    assert!(node.metric("waggle_edge_cache_bytes").await? > 0.0, "a silent connection keeps it awake");
 
     let now_us = client.post(&tea, "now", "").await?.us;
     let post_at = proto::ts::format(now_us + 5_000_000);
     let later = json!({ "channel": tea, "text": "later", "post_at": post_at });
-    fixture.node.ok("chat.scheduleMessage", &ann.token, later).await?;
+    node.ok("chat.scheduleMessage", &ann.token, later).await?;
     client.close();
     let kept = [
         "waggle_workspaces_awake",
@@ -143,37 +105,39 @@ async fn a_dormant_workspace_leaves_memory_fires_its_timers_and_wakes() -> Resul
         "channel_server_channels_per_host",
         "waggle_idle_tails",
     ];
-    until_zero(&fixture, &kept).await?;
-    let loads = fixture.metric("waggle_edge_cache_loads_total").await?;
-    fixture.until_metric("waggle_rings_total", 1.0).await?;
+    for gauge in kept {
+        node.until_metric(gauge, 0.0..=0.0).await?;
+    }
+    let loads = node.metric("waggle_edge_cache_loads_total").await?;
+    node.until_metric("waggle_rings_total", 1.0..).await?;
 
-    let options = tests::client::ClientOptions { cursors: vec![(tea.clone(), 3)], ..fixture.options(&ann) };
-    let client = super::fixture::connected(options).await?;
+    let options = ClientOptions { cursors: vec![(tea.clone(), 3)], ..node.options(&ann) };
+    let client = connected(options).await?;
     step("the scheduled message", client.applied(&tea, 4)).await??;
     assert!(client.events(&tea)[0].us >= now_us + 5_000_000);
     assert_eq!(client.query(query()).await?.users[0].name, "ann");
-    assert_eq!(fixture.metric("waggle_edge_cache_loads_total").await?, loads + 1.0);
-    assert!(fixture.metric("waggle_edge_cache_lookups_total").await? >= 2.0);
-    assert!((0.0..1.0).contains(&fixture.metric("edge_cache_hit_rate").await?), "waking was a miss");
+    assert_eq!(node.metric("waggle_edge_cache_loads_total").await?, loads + 1.0);
+    assert!(node.metric("waggle_edge_cache_lookups_total").await? >= 2.0);
+    assert!((0.0..1.0).contains(&node.metric("edge_cache_hit_rate").await?), "waking was a miss");
     Ok(())
 }
 
 #[tokio::test]
 async fn the_workspace_log_shows_addresses_only_with_their_scope() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let ann = fixture.person("ann").await?;
+    let node = Node::acme(&[]).await?;
+    let ann = node.person("ann").await?;
     let log = format!(
         "ws:{}",
-        fixture.node.ok("auth.test", &ann.token, json!({})).await?["team_id"].as_str().context("a team")?
+        node.ok("auth.test", &ann.token, json!({})).await?["team_id"].as_str().context("a team")?
     );
     for (name, scopes, is_shown) in
         [("bob", "rtm:stream", false), ("cy", "rtm:stream,users:read.email", true)]
     {
         let create = ["token", "create", "--workspace", WORKSPACE, "--user", &ann.id, "--scope", scopes];
-        let token = fixture.node.admin(&create).await?;
-        let (mut socket, _) = RawSocket::welcomed(&fixture.url(), &token, json!([])).await?;
+        let token = node.admin(&create).await?;
+        let (mut socket, _) = RawSocket::welcomed(&node.url(), &token, json!([])).await?;
         let address = format!("{name}@example.com");
-        fixture.node.admin(&["user", "create", "--workspace", WORKSPACE, name, "--email", &address]).await?;
+        node.admin(&["user", "create", "--workspace", WORKSPACE, name, "--email", &address]).await?;
         let mut live = String::new();
         while !live.contains("userAdded") {
             live = socket.until("deliver").await?.to_string();

@@ -1,24 +1,19 @@
 //! The Rust client as programs use it: events that are taken from a bounded queue, and errors at the first attempt.
 
-use super::fixture::NodeFixture;
-use anyhow::{Context, Result};
-use futures::future::try_join_all;
+use crate::prelude::*;
 use proto::v1::event::Body;
 use proto::v1::server_frame::Frame;
 use std::process::Stdio;
-use tests::client::{
-    ClientBuilder, ClientError, ClientOptions, ConnectError, KeyGenerator, QUEUED_EVENTS_MAX,
-};
-use tests::harness::{binary, step, until};
+use tests::client::{ClientBuilder, ClientError, ConnectError, QUEUED_EVENTS_MAX};
+use tests::harness::binary;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 #[tokio::test]
 async fn a_program_that_falls_behind_still_gets_responses_and_every_event_in_order() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let (ann, bob) = (fixture.person("ann").await?, fixture.person("bob").await?);
-    let channel = fixture.channel("tea", &[&ann, &bob]).await?;
-    let (reader, mut events) = step("Ann", ClientBuilder::new(fixture.options(&ann)).connect()).await??;
-    let (writer, _) = step("Bob", ClientBuilder::new(fixture.options(&bob)).connect()).await??;
+    let node = Node::acme(&[]).await?;
+    let (ann, bob, channel) = node.pair_in(["ann", "bob"], "tea").await?;
+    let (reader, mut events) = step("Ann", ClientBuilder::new(node.options(&ann)).connect()).await??;
+    let (writer, _) = step("Bob", ClientBuilder::new(node.options(&bob)).connect()).await??;
     step("the channel", reader.following(1)).await??;
     let first = reader.cursors().get(&channel).context("a cursor")? + 1;
     let mut generator = KeyGenerator::default();
@@ -26,7 +21,7 @@ async fn a_program_that_falls_behind_still_gets_responses_and_every_event_in_ord
     for batch in keys.chunks(500) {
         step("posting", try_join_all(batch.iter().map(|key| writer.post(&channel, "hello", key)))).await??;
     }
-    until("a full queue", || Ok(reader.stats().applied >= QUEUED_EVENTS_MAX as u64)).await?;
+    eventually("a full queue", async || Ok(reader.stats().applied >= QUEUED_EVENTS_MAX as u64)).await?;
     assert!(reader.stats().applied < keys.len() as u64, "the client stopped reading");
 
     let last = step("a post", reader.post(&channel, "still here", &generator.make())).await??.seq;
@@ -44,9 +39,9 @@ async fn a_program_that_falls_behind_still_gets_responses_and_every_event_in_ord
 
 #[tokio::test]
 async fn presence_is_watched_again_after_a_reconnect() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let ann = fixture.person("ann").await?;
-    let (client, _) = step("Ann", ClientBuilder::new(fixture.options(&ann)).connect()).await??;
+    let node = Node::acme(&[]).await?;
+    let ann = node.person("ann").await?;
+    let (client, _) = step("Ann", ClientBuilder::new(node.options(&ann)).connect()).await??;
     client.watch(&[&ann.id]);
     while !matches!(step("presence", client.next_notice()).await??, Frame::Here(_)) {}
     client.disconnect();
@@ -58,13 +53,13 @@ async fn presence_is_watched_again_after_a_reconnect() -> Result<()> {
 
 #[tokio::test]
 async fn a_wrong_url_or_token_is_reported_at_once() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
+    let node = Node::acme(&[]).await?;
     let failure = async |url: &str| {
         let connecting = ClientBuilder::new(ClientOptions::new(url, "xoxp-unknown")).connect();
         step("a failure", connecting).await?.err().context("an error")
     };
-    assert_eq!(failure(&fixture.url()).await?, ConnectError::Refused(ClientError::Handshake(401)));
-    for url in ["", "not a URL", &fixture.node.base_url] {
+    assert_eq!(failure(&node.url()).await?, ConnectError::Refused(ClientError::Handshake(401)));
+    for url in ["", "not a URL", &node.base_url] {
         assert!(matches!(failure(url).await?, ConnectError::Unreachable(_)), "{url}");
     }
     Ok(())
@@ -72,15 +67,14 @@ async fn a_wrong_url_or_token_is_reported_at_once() -> Result<()> {
 
 #[tokio::test]
 async fn the_example_answers_ping() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let (ann, bot) = (fixture.person("ann").await?, fixture.person("robo").await?);
-    let channel = fixture.channel("tea", &[&ann, &bot]).await?;
+    let node = Node::acme(&[]).await?;
+    let (ann, bot, channel) = node.pair_in(["ann", "robo"], "tea").await?;
     let mut example = tokio::process::Command::new(binary("examples/ping_bot")?);
     let mut example =
-        example.args([fixture.url(), bot.token]).stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
+        example.args([node.url(), bot.token]).stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
     let mut lines = BufReader::new(example.stdout.take().context("it is piped")?).lines();
     assert_eq!(step("the example", lines.next_line()).await??, Some(format!("connected as {}", bot.id)));
-    let mut client = fixture.client(&ann).await?;
+    let mut client = node.client(&ann).await?;
     client.post(&channel, "ping", &KeyGenerator::default().make()).await?;
     loop {
         let (_, event) = step("the answer", client.next_event()).await??;

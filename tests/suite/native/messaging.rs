@@ -1,19 +1,16 @@
 //! Two native clients exchange messages through a real server. One uses protobuf and the other JSON, and both see the
 //! same events.
 
-use super::fixture::{NodeFixture, TestUser};
-use anyhow::{Result, ensure};
-use futures::future::try_join_all;
+use crate::prelude::*;
 use proto::frame::WireForm;
 use proto::v1::event::Body;
 use proto::v1::server_frame::Frame as Say;
 use proto::v1::{Content, Event};
-use tests::client::{Client, ClientError, KeyGenerator};
-use tests::harness::step;
+use tests::client::ClientError;
 
 /// Two clients in one channel. Ada uses protobuf and Bob uses JSON.
 pub(super) struct ClientPair {
-    pub(super) fixture: NodeFixture,
+    pub(super) node: Node,
     pub(super) channel: String,
     pub(super) ada: TestUser,
     pub(super) bob: TestUser,
@@ -24,12 +21,11 @@ pub(super) struct ClientPair {
 
 impl ClientPair {
     pub(super) async fn start() -> Result<Self> {
-        let fixture = NodeFixture::start().await?;
-        let (ada, bob) = (fixture.person("ada").await?, fixture.person("bob").await?);
-        let channel = fixture.channel("team", &[&ada, &bob]).await?;
-        let ada_client = fixture.client_in(&ada, WireForm::Proto).await?;
-        let bob_client = fixture.client_in(&bob, WireForm::Json).await?;
-        Ok(Self { fixture, channel, ada, bob, ada_client, bob_client, keys: KeyGenerator::default() })
+        let node = Node::acme(&[]).await?;
+        let (ada, bob, channel) = node.pair_in(["ada", "bob"], "team").await?;
+        let ada_client = node.client_in(&ada, WireForm::Proto).await?;
+        let bob_client = node.client_in(&bob, WireForm::Json).await?;
+        Ok(Self { node, channel, ada, bob, ada_client, bob_client, keys: KeyGenerator::default() })
     }
 
     /// Waits until both clients have a channel's events up to `seq`, checks that they are equal, and returns them.
@@ -126,8 +122,8 @@ async fn replies_edits_reactions_and_deletions_are_seen_by_both_in_the_order_the
 #[tokio::test]
 async fn direct_conversation_is_shared_by_both_users_and_hidden_from_others() -> Result<()> {
     let mut pair = ClientPair::start().await?;
-    let carol = pair.fixture.person("carol").await?;
-    let carol_client = pair.fixture.client(&carol).await?;
+    let carol = pair.node.person("carol").await?;
+    let carol_client = pair.node.client(&carol).await?;
     let exchange = async {
         let by_ada = pair.ada_client.open(&[&pair.bob.id]).await?.channel;
         let by_bob = pair.bob_client.open(&[&pair.ada.id]).await?.channel;
@@ -177,7 +173,7 @@ async fn typing_is_seen_by_others_and_leaves_no_trace() -> Result<()> {
 #[tokio::test]
 async fn a_read_mark_reaches_every_device_of_its_user_and_nobody_else() -> Result<()> {
     let mut pair = ClientPair::start().await?;
-    let phone = pair.fixture.client_in(&pair.ada, WireForm::Json).await?;
+    let phone = pair.node.client_in(&pair.ada, WireForm::Json).await?;
     let own_log = format!("user:{}", pair.ada.id);
     let (one, two) = (pair.keys.make(), pair.keys.make());
     let mark = async {
@@ -236,8 +232,8 @@ async fn each_mark_of_a_rapid_run_is_validated_and_gets_its_own_event() -> Resul
 #[tokio::test]
 async fn member_receives_events_only_between_join_and_leave() -> Result<()> {
     let mut pair = ClientPair::start().await?;
-    let carol = pair.fixture.person("carol").await?;
-    let carol_client = pair.fixture.client(&carol).await?;
+    let carol = pair.node.person("carol").await?;
+    let carol_client = pair.node.client(&carol).await?;
     let mut key = || pair.keys.make();
     let (ada, c) = (&pair.ada_client, &pair.channel);
     let exchange = async {

@@ -1,13 +1,10 @@
 //! Requests that the server rejects: every HTTP status and close code in `docs/reference/native-protocol.md`.
 
-use super::fixture::{NodeFixture, WORKSPACE};
-use super::raw::{HandshakeResult, JSON, PROTO, RawSocket, Received};
-use anyhow::Result;
+use crate::fixtures::raw_socket::{HandshakeResult, JSON, PROTO, Received};
+use crate::prelude::*;
 use proto::close::CloseCode;
 use proto::v1::event::Body;
-use serde_json::{Value, json};
-use tests::client::{Client, ClientError};
-use tests::harness::step;
+use tests::client::ClientError;
 use tungstenite::Message;
 
 async fn status(url: &str, subprotocol: Option<&str>, bearer: Option<&str>) -> Result<u16> {
@@ -23,9 +20,9 @@ fn hello(id: u64) -> Value {
 
 #[tokio::test]
 async fn handshakes_that_cannot_be_taken_are_answered_with_a_status() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let ada = fixture.person("ada").await?;
-    let (url, token) = (fixture.url(), Some(&ada.token[..]));
+    let node = Node::acme(&[]).await?;
+    let ada = node.person("ada").await?;
+    let (url, token) = (node.url(), Some(&ada.token[..]));
     assert_eq!(status(&url, None, token).await?, 400, "no subprotocol");
     assert_eq!(status(&url, Some("mqtt"), token).await?, 400, "unknown subprotocol");
     assert_eq!(status(&url, Some(JSON), Some("xoxp-nobody")).await?, 401, "unknown token");
@@ -41,9 +38,9 @@ async fn handshakes_that_cannot_be_taken_are_answered_with_a_status() -> Result<
 
 #[tokio::test]
 async fn connections_beyond_the_limit_get_a_retry_delay() -> Result<()> {
-    let fixture = NodeFixture::with(&[("WAGGLE_ACTORS__SESSIONS_MAX", "2")]).await?;
-    let ada = fixture.person("ada").await?;
-    let url = fixture.url();
+    let node = Node::acme(&[("WAGGLE_ACTORS__SESSIONS_MAX", "2")]).await?;
+    let ada = node.person("ada").await?;
+    let url = node.url();
     let mut held = Vec::new();
     for _ in 0..2 {
         held.push(RawSocket::welcomed(&url, &ada.token, json!([])).await?);
@@ -56,45 +53,42 @@ async fn connections_beyond_the_limit_get_a_retry_delay() -> Result<()> {
         HandshakeResult::Socket(mut raw) => raw.closed(CloseCode::TooManyConnections).await?,
     }
     drop(held.pop());
-    let again = async {
-        while status(&url, Some(JSON), Some(&ada.token)).await? != 101 {}
-        anyhow::Ok(())
-    };
-    step("a free session permit", again).await?
+    let again = async || Ok(status(&url, Some(JSON), Some(&ada.token)).await? == 101);
+    eventually("a free session permit", again).await
 }
 
 #[tokio::test]
 async fn missing_hello_times_out() -> Result<()> {
-    let fixture = NodeFixture::with(&[("WAGGLE_ACTORS__HELLO_TIMEOUT_MS", "200")]).await?;
-    let ada = fixture.person("ada").await?;
-    RawSocket::json(&fixture.url(), &ada.token).await?.closed(CloseCode::HelloTimeout).await
+    let node = Node::acme(&[("WAGGLE_ACTORS__HELLO_TIMEOUT_MS", "200")]).await?;
+    let ada = node.person("ada").await?;
+    RawSocket::json(&node.url(), &ada.token).await?.closed(CloseCode::HelloTimeout).await
 }
 
 #[tokio::test]
 async fn client_that_ignores_pings_is_closed_as_idle() -> Result<()> {
-    let fixture = NodeFixture::with(&[("WAGGLE_ACTORS__PING_INTERVAL_MS", "100")]).await?;
-    let ada = fixture.person("ada").await?;
-    let (mut raw, _) = RawSocket::welcomed(&fixture.url(), &ada.token, json!([])).await?;
+    let node = Node::acme(&[("WAGGLE_ACTORS__PING_INTERVAL_MS", "100")]).await?;
+    let ada = node.person("ada").await?;
+    let (mut raw, _) = RawSocket::welcomed(&node.url(), &ada.token, json!([])).await?;
     // The client does not read meanwhile, so it answers no ping.
-    fixture.until_metric("waggle_sessions_closed_total", 1.0).await?;
+    node.until_metric("waggle_sessions_closed_total", 1.0..).await?;
     raw.closed(CloseCode::Idle).await
 }
 
 #[tokio::test]
 async fn malformed_frames_close_the_connection_with_bad_frame() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let ada = fixture.person("ada").await?;
+    let node = Node::acme(&[]).await?;
+    let ada = node.person("ada").await?;
     let deep = format!("{}1{}", "[".repeat(100_000), "]".repeat(100_000));
     let twice = r#"{"id":"1","ping":{"note":"a","note":"b"}}"#;
     let two = r#"{"id":"1","ping":{},"typing":{}}"#;
     for text in ["", "no JSON", "[]", "null", "{\"id\":", &deep, twice, two, "{} and more"] {
-        let (mut raw, _) = RawSocket::welcomed(&fixture.url(), &ada.token, json!([])).await?;
+        let (mut raw, _) = RawSocket::welcomed(&node.url(), &ada.token, json!([])).await?;
         raw.send(Message::text(text)).await?;
         raw.closed(CloseCode::BadFrame).await?;
     }
     let truncated = [0x2a, 0x7f, 0x0a];
     for bytes in [&[0xff; 64][..], &truncated] {
-        let mut raw = proto_welcomed(&fixture, &ada.token).await?;
+        let mut raw = proto_welcomed(&node, &ada.token).await?;
         raw.send(Message::binary(bytes.to_vec())).await?;
         raw.closed(CloseCode::BadFrame).await?;
     }
@@ -102,8 +96,8 @@ async fn malformed_frames_close_the_connection_with_bad_frame() -> Result<()> {
 }
 
 /// Opens a protobuf connection and waits for the welcome.
-async fn proto_welcomed(fixture: &NodeFixture, token: &str) -> Result<RawSocket> {
-    let opened = RawSocket::open(&fixture.url(), Some(PROTO), Some(token)).await?;
+async fn proto_welcomed(node: &Node, token: &str) -> Result<RawSocket> {
+    let opened = RawSocket::open(&node.url(), Some(PROTO), Some(token)).await?;
     let HandshakeResult::Socket(mut raw) = opened else { anyhow::bail!("the handshake was refused") };
     let hello = proto::v1::client_frame::Frame::Hello(proto::v1::Hello::default());
     let hello = proto::v1::ClientFrame { id: 1, frame: Some(hello) };
@@ -116,9 +110,9 @@ async fn proto_welcomed(fixture: &NodeFixture, token: &str) -> Result<RawSocket>
 
 #[tokio::test]
 async fn a_frame_above_the_limit_ends_the_connection_and_one_at_the_limit_does_not() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let ada = fixture.person("ada").await?;
-    let (mut raw, welcome) = RawSocket::welcomed(&fixture.url(), &ada.token, json!([])).await?;
+    let node = Node::acme(&[]).await?;
+    let ada = node.person("ada").await?;
+    let (mut raw, welcome) = RawSocket::welcomed(&node.url(), &ada.token, json!([])).await?;
     let limit = usize::try_from(welcome["limits"]["frameBytesMax"].as_u64().expect("a number"))?;
     assert_eq!(limit, proto::frame::FRAME_BYTES_MAX);
     let frame = |bytes: usize| {
@@ -134,26 +128,25 @@ async fn a_frame_above_the_limit_ends_the_connection_and_one_at_the_limit_does_n
 
 #[tokio::test]
 async fn hello_comes_first_and_once() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let ada = fixture.person("ada").await?;
-    let mut raw = RawSocket::json(&fixture.url(), &ada.token).await?;
+    let node = Node::acme(&[]).await?;
+    let ada = node.person("ada").await?;
+    let mut raw = RawSocket::json(&node.url(), &ada.token).await?;
     raw.send_json(&json!({ "id": "1", "ping": {} })).await?;
     raw.closed(CloseCode::ProtocolError).await?;
-    let (mut raw, _) = RawSocket::welcomed(&fixture.url(), &ada.token, json!([])).await?;
+    let (mut raw, _) = RawSocket::welcomed(&node.url(), &ada.token, json!([])).await?;
     raw.send_json(&hello(2)).await?;
     raw.closed(CloseCode::ProtocolError).await
 }
 
 #[tokio::test]
 async fn unauthenticated_hello_is_refused_and_closed() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
+    let node = Node::acme(&[]).await?;
     for (token, code) in [("", "not_authed"), ("xoxp-nobody", "invalid_auth")] {
-        let HandshakeResult::Socket(mut raw) = RawSocket::open(&fixture.url(), Some(JSON), None).await?
-        else {
+        let HandshakeResult::Socket(mut raw) = RawSocket::open(&node.url(), Some(JSON), None).await? else {
             panic!("the handshake needs no token")
         };
         raw.send_json(&json!({ "id": "5", "hello": { "token": token } })).await?;
-        let Received::Frame(frame) = raw.receive().await? else { panic!("a refusal comes before the close") };
+        let frame = raw.frame().await?;
         assert_eq!((&frame["re"], &frame["refused"]["code"]), (&json!("5"), &json!(code)));
         raw.closed(CloseCode::NotAuthenticated).await?;
     }
@@ -162,30 +155,29 @@ async fn unauthenticated_hello_is_refused_and_closed() -> Result<()> {
 
 #[tokio::test]
 async fn token_revoked_between_handshake_and_hello_is_refused() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let ada = fixture.person("ada").await?;
-    let mut raw = RawSocket::json(&fixture.url(), &ada.token).await?;
-    fixture.node.admin(&["token", "revoke", &ada.token]).await?;
+    let node = Node::acme(&[]).await?;
+    let ada = node.person("ada").await?;
+    let mut raw = RawSocket::json(&node.url(), &ada.token).await?;
+    node.admin(&["token", "revoke", &ada.token]).await?;
     raw.send_json(&hello(1)).await?;
-    let Received::Frame(frame) = raw.receive().await? else { panic!("a refusal comes before the close") };
+    let frame = raw.frame().await?;
     assert_eq!((&frame["re"], &frame["refused"]["code"]), (&json!("1"), &json!("token_revoked")), "{frame}");
     raw.closed(CloseCode::NotAuthenticated).await
 }
 
 #[tokio::test]
 async fn a_revoked_token_ends_its_live_sessions_and_opens_no_more() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let (ada, bob) = (fixture.person("ada").await?, fixture.person("bob").await?);
-    let client = fixture.client(&ada).await?;
-    let (mut raw, _) = RawSocket::welcomed(&fixture.url(), &ada.token, json!([])).await?;
-    let other = fixture.client(&bob).await?;
-    let (mut stays, _) =
-        RawSocket::welcomed(&fixture.url(), &fixture.another_token(&ada).await?, json!([])).await?;
-    fixture.node.admin(&["token", "revoke", &ada.token]).await?;
+    let node = Node::acme(&[]).await?;
+    let (ada, bob) = (node.person("ada").await?, node.person("bob").await?);
+    let client = node.client(&ada).await?;
+    let (mut raw, _) = RawSocket::welcomed(&node.url(), &ada.token, json!([])).await?;
+    let other = node.client(&bob).await?;
+    let (mut stays, _) = RawSocket::welcomed(&node.url(), &node.token(&ada.id).await?, json!([])).await?;
+    node.admin(&["token", "revoke", &ada.token]).await?;
     raw.closed(CloseCode::Revoked).await?;
     let ended = step("the client's end", client.ended()).await?;
     assert!(matches!(&ended, ClientError::Closed(close) if close.code == CloseCode::Revoked), "{ended:?}");
-    let again = step("a refusal", Client::connect(fixture.options(&ada))).await?;
+    let again = step("a refusal", Client::connect(node.options(&ada))).await?;
     assert_eq!(again.err(), Some(ClientError::Handshake(401)));
     assert_eq!(step("a pong", other.ping("I stay")).await??, "I stay");
     while stays.until("deliver").await?["events"][0]["tokenRevoked"].is_null() {}
@@ -200,33 +192,32 @@ async fn a_revoked_token_ends_its_live_sessions_and_opens_no_more() -> Result<()
 
 #[tokio::test]
 async fn deactivation_closes_all_sessions_and_a_reactivated_user_needs_a_new_token() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let ada = fixture.person("ada").await?;
-    let (mut first, _) = RawSocket::welcomed(&fixture.url(), &ada.token, json!([])).await?;
-    let (mut second, _) =
-        RawSocket::welcomed(&fixture.url(), &fixture.another_token(&ada).await?, json!([])).await?;
-    fixture.node.admin(&["user", "deactivate", "ada", "--workspace", WORKSPACE]).await?;
+    let node = Node::acme(&[]).await?;
+    let ada = node.person("ada").await?;
+    let (mut first, _) = RawSocket::welcomed(&node.url(), &ada.token, json!([])).await?;
+    let (mut second, _) = RawSocket::welcomed(&node.url(), &node.token(&ada.id).await?, json!([])).await?;
+    node.operate("user deactivate ada").await?;
     first.closed(CloseCode::Revoked).await?;
     second.closed(CloseCode::Revoked).await?;
-    let again = step("a refusal", Client::connect(fixture.options(&ada))).await?;
+    let again = step("a refusal", Client::connect(node.options(&ada))).await?;
     assert_eq!(again.err(), Some(ClientError::Handshake(401)));
-    fixture.node.admin(&["user", "reactivate", "ada", "--workspace", WORKSPACE]).await?;
-    let again = step("a refusal", Client::connect(fixture.options(&ada))).await?;
+    node.operate("user reactivate ada").await?;
+    let again = step("a refusal", Client::connect(node.options(&ada))).await?;
     assert_eq!(again.err(), Some(ClientError::Handshake(401)));
-    let ada = super::fixture::TestUser { token: fixture.another_token(&ada).await?, ..ada };
-    let back = step("a welcome", Client::connect(fixture.options(&ada))).await??;
+    let options = ClientOptions { token: node.token(&ada.id).await?, ..node.options(&ada) };
+    let back = step("a welcome", Client::connect(options)).await??;
     assert_eq!(step("a pong", back.ping("I am back")).await??, "I am back");
     Ok(())
 }
 
 #[tokio::test]
 async fn unknown_frames_are_refused_and_unknown_fields_ignored() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let ada = fixture.person("ada").await?;
-    let (mut raw, _) = RawSocket::welcomed(&fixture.url(), &ada.token, json!([])).await?;
+    let node = Node::acme(&[]).await?;
+    let ada = node.person("ada").await?;
+    let (mut raw, _) = RawSocket::welcomed(&node.url(), &ada.token, json!([])).await?;
     raw.send_json(&json!({ "id": "9", "teleport": { "to": "mars" } })).await?;
     let refused = raw.until("refused").await?;
-    assert_eq!((&refused["code"], &refused["state"]), (&json!("unknown_frame"), &json!("not_applied")));
+    assert_fields(&refused, json!({ "code": "unknown_frame", "state": "not_applied" }));
     raw.send_json(&json!({ "id": "10", "ping": { "note": "still here", "colour": "blue" } })).await?;
     assert_eq!(raw.until("pong").await?, json!({ "note": "still here" }));
     Ok(())
@@ -238,10 +229,9 @@ async fn commands_beyond_the_window_or_the_rate_are_refused_with_a_delay_and_not
     let slow = [("WAGGLE_ACTORS__RATE_PER_S", "20"), ("WAGGLE_ACTORS__RATE_BURST", "60")];
     let narrow = [("WAGGLE_ACTORS__POSTS_IN_FLIGHT_MAX", "1")];
     for settings in [&slow[..], &narrow] {
-        let fixture = NodeFixture::with(settings).await?;
-        let ada = fixture.person("ada").await?;
-        let channel = fixture.channel("general", &[&ada]).await?;
-        let (mut raw, _) = RawSocket::welcomed(&fixture.url(), &ada.token, json!([])).await?;
+        let node = Node::acme(settings).await?;
+        let (ada, channel) = node.person_in("ada", "general").await?;
+        let (mut raw, _) = RawSocket::welcomed(&node.url(), &ada.token, json!([])).await?;
         for n in 1..=POSTS {
             let post = json!({ "channel": channel, "content": { "text": format!("post {n}") } });
             raw.feed(&json!({ "id": n.to_string(), "post": post })).await?;
@@ -249,9 +239,7 @@ async fn commands_beyond_the_window_or_the_rate_are_refused_with_a_delay_and_not
         raw.flush().await?;
         let (mut acks, mut refusals, mut seen) = (0, 0, 0);
         while acks + refusals < POSTS || seen < acks {
-            let Received::Frame(frame) = raw.receive().await? else {
-                panic!("expected the connection to stay open")
-            };
+            let frame = raw.frame().await?;
             acks += usize::from(!frame["ack"].is_null());
             seen += frame["deliver"]["events"].as_array().map_or(0, Vec::len);
             if let Some(refused) = frame["refused"].as_object() {
@@ -262,7 +250,7 @@ async fn commands_beyond_the_window_or_the_rate_are_refused_with_a_delay_and_not
             }
         }
         assert!(acks > 0 && refusals > 0, "{settings:?}: {acks} acks, {refusals} refusals");
-        let page = step("a page", fixture.client(&ada).await?.range(&channel, 0, 500)).await??;
+        let page = step("a page", node.client(&ada).await?.range(&channel, 0, 500)).await??;
         let posted = page.events.iter().filter(|event| matches!(event.body, Some(Body::Posted(_)))).count();
         assert_eq!(posted, acks, "what was refused left no trace");
     }
@@ -271,17 +259,14 @@ async fn commands_beyond_the_window_or_the_rate_are_refused_with_a_delay_and_not
 
 #[tokio::test]
 async fn a_user_with_too_many_connections_is_refused_until_one_closes() -> Result<()> {
-    let fixture = NodeFixture::with(&[("WAGGLE_ACTORS__SESSIONS_PER_USER_MAX", "2")]).await?;
-    let (ada, bo, url) = (fixture.person("ada").await?, fixture.person("bo").await?, fixture.url());
+    let node = Node::acme(&[("WAGGLE_ACTORS__SESSIONS_PER_USER_MAX", "2")]).await?;
+    let (ada, bo, url) = (node.person("ada").await?, node.person("bo").await?, node.url());
     let (mut first, _) = RawSocket::welcomed(&url, &ada.token, json!([])).await?;
     let _second = RawSocket::welcomed(&url, &ada.token, json!([])).await?;
-    let mut third = RawSocket::json(&url, &fixture.another_token(&ada).await?).await?;
+    let mut third = RawSocket::json(&url, &node.token(&ada.id).await?).await?;
     third.send_json(&hello(1)).await?;
     let refused = third.until("refused").await?;
-    assert_eq!(
-        (&refused["code"], &refused["retryAfterMs"]),
-        (&json!("too_many_connections"), &json!(10_000))
-    );
+    assert_fields(&refused, json!({ "code": "too_many_connections", "retryAfterMs": 10_000 }));
     assert!(refused["detail"].as_str().is_some_and(|why| why.contains("2 connections")), "{refused}");
     third.closed(CloseCode::TooManyConnections).await?;
     let _other_user = RawSocket::welcomed(&url, &bo.token, json!([])).await?;
@@ -289,20 +274,15 @@ async fn a_user_with_too_many_connections_is_refused_until_one_closes() -> Resul
     first.send_json(&hello(2)).await?;
     first.closed(CloseCode::ProtocolError).await?;
     drop((first, third));
-    step("the end of the closed sessions", async {
-        while Box::pin(fixture.metric("ws_connections_active")).await? > 2.0 {}
-        anyhow::Ok(())
-    })
-    .await??;
+    node.until_metric("ws_connections_active", ..=2.0).await?;
     RawSocket::welcomed(&url, &ada.token, json!([])).await.map(drop)
 }
 
 #[tokio::test]
 async fn deeply_nested_content_is_refused() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let ada = fixture.person("ada").await?;
-    let channel = fixture.channel("tea", &[&ada]).await?;
-    let (mut socket, _) = RawSocket::welcomed(&fixture.url(), &ada.token, json!([])).await?;
+    let node = Node::acme(&[]).await?;
+    let (ada, channel) = node.person_in("ada", "tea").await?;
+    let (mut socket, _) = RawSocket::welcomed(&node.url(), &ada.token, json!([])).await?;
     let deep = format!("{}{}", "[".repeat(57), "]".repeat(57));
     let cases = [
         ("post", "blocks", "invalid_blocks"),

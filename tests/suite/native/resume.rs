@@ -1,16 +1,11 @@
 //! Resuming after a disconnect, from far behind, and after a restart. A retry finds the result of the first attempt.
 
-use super::fixture::{NodeFixture, connected, serve_options};
 use super::messaging::ClientPair;
-use anyhow::{Result, ensure};
-use futures::future::try_join_all;
+use crate::prelude::*;
 use proto::frame::WireForm;
 use proto::v1::event::Body;
 use proto::v1::server_frame::Frame as Say;
-use std::sync::Arc;
-use std::time::Duration;
-use tests::client::{Client, ClientError, ClientOptions, KeyGenerator};
-use tests::harness::{ScratchDir, step};
+use tests::client::ClientError;
 
 /// The number of events by which the lagging client is behind.
 const LAG_EVENTS: usize = 100_000;
@@ -81,14 +76,13 @@ async fn disconnected_sender_resends_and_each_post_is_stored_once() -> Result<()
 
 #[tokio::test]
 async fn retry_after_a_restart_is_deduplicated_and_other_content_is_refused() -> Result<()> {
-    let ClientPair { fixture, channel, ada, ada_client, bob_client, mut keys, .. } =
-        ClientPair::start().await?;
+    let ClientPair { node, channel, ada, ada_client, bob_client, mut keys, .. } = ClientPair::start().await?;
     let key = keys.make();
     let first = step("an ack", ada_client.post(&channel, "once", &key)).await??;
     let again = step("an ack", ada_client.post(&channel, "once", &key)).await??;
     assert_eq!((again.seq, again.us, again.retried), (first.seq, first.us, true));
-    let fixture = fixture.restart().await?;
-    let client = fixture.client_in(&ada, WireForm::Json).await?;
+    let node = node.restart().await?;
+    let client = node.client_in(&ada, WireForm::Json).await?;
     let again = step("an ack", client.post(&channel, "once", &key)).await??;
     assert_eq!((again.seq, again.us, again.retried), (first.seq, first.us, true));
     let other = step("a refusal", client.post(&channel, "twice", &key)).await?;
@@ -97,7 +91,7 @@ async fn retry_after_a_restart_is_deduplicated_and_other_content_is_refused() ->
     let edit = step("a refusal", client.edit(&channel, first.us, "once", &key)).await?;
     assert!(matches!(&edit, Err(ClientError::Refused(r)) if r.code == "idempotency_key_reused"), "{edit:?}");
     // Keys are scoped to their sender, so Bob's post with the same key is a new post.
-    bob_client.move_to(fixture.url());
+    bob_client.move_to(node.url());
     let bobs = step("an ack", bob_client.post(&channel, "once", &key)).await??;
     assert_eq!((bobs.seq, bobs.retried), (first.seq + 1, false));
     Ok(())
@@ -105,12 +99,12 @@ async fn retry_after_a_restart_is_deduplicated_and_other_content_is_refused() ->
 
 #[tokio::test]
 async fn a_client_resumes_over_a_restart_by_its_cursors() -> Result<()> {
-    let ClientPair { fixture, channel, ada_client, bob_client, mut keys, .. } = ClientPair::start().await?;
+    let ClientPair { node, channel, ada_client, bob_client, mut keys, .. } = ClientPair::start().await?;
     let first = step("an ack", ada_client.post(&channel, "before", &keys.make())).await??;
     step("the first event", bob_client.applied(&channel, first.seq)).await??;
-    let fixture = fixture.restart().await?;
-    ada_client.move_to(fixture.url());
-    bob_client.move_to(fixture.url());
+    let node = node.restart().await?;
+    ada_client.move_to(node.url());
+    bob_client.move_to(node.url());
     let last = step("an ack", ada_client.post(&channel, "after", &keys.make())).await??;
     assert_eq!(last.seq, first.seq + 1);
     step("the last event", bob_client.applied(&channel, last.seq)).await??;
@@ -121,13 +115,13 @@ async fn a_client_resumes_over_a_restart_by_its_cursors() -> Result<()> {
 }
 
 /// Posts `count` messages as fast as the node accepts them, from clients without subscriptions. Returns the last `seq`.
-async fn fill(fixture: &NodeFixture, channel: &str, count: usize) -> Result<u64> {
+async fn fill(node: &Node, channel: &str, count: usize) -> Result<u64> {
     const SENDERS: usize = 4;
     let mut senders = Vec::new();
     for n in 0..SENDERS {
-        let person = fixture.person(&format!("sender{n}")).await?;
-        fixture.join(channel, &person).await?;
-        senders.push(connected(ClientOptions { manual: true, ..fixture.options(&person) }).await?);
+        let person = node.person(&format!("sender{n}")).await?;
+        node.join(channel, &person).await?;
+        senders.push(connected(ClientOptions { manual: true, ..node.options(&person) }).await?);
     }
     let mut tail = 0;
     let mut sent = 0;
@@ -147,14 +141,8 @@ async fn fill(fixture: &NodeFixture, channel: &str, count: usize) -> Result<u64>
 }
 
 /// Resumes a client at `from`, and checks the events that it receives and the number of store reads.
-async fn catch_up(
-    fixture: &NodeFixture,
-    options: ClientOptions,
-    channel: &str,
-    from: u64,
-    tail: u64,
-) -> Result<()> {
-    let (before, returns) = (fixture.metric(READS).await?, fixture.metric(RECONNECTS).await?);
+async fn catch_up(node: &Node, options: ClientOptions, channel: &str, from: u64, tail: u64) -> Result<()> {
+    let (before, returns) = (node.metric(READS).await?, node.metric(RECONNECTS).await?);
     let cursors = vec![(channel.to_owned(), from)];
     let client: Client = connected(ClientOptions { cursors, ..options }).await?;
     let mut next = from;
@@ -166,11 +154,8 @@ async fn catch_up(
     let dense = events.iter().zip(from + 1..).all(|(event, seq)| event.seq == seq);
     ensure!(dense && events.len() as u64 == tail - from, "{} events", events.len());
     ensure!(client.stats().duplicates == 0, "{:?}", client.stats());
-    ensure!(
-        fixture.metric(RECONNECTS).await? == returns + 1.0,
-        "a client with a cursor counts as a reconnect"
-    );
-    let reads = fixture.metric(READS).await? - before;
+    ensure!(node.metric(RECONNECTS).await? == returns + 1.0, "a client with a cursor counts as a reconnect");
+    let reads = node.metric(READS).await? - before;
     let least = (tail - from).div_ceil(READ_EVENTS as u64) as f64;
     println!("{} events by {reads} reads of the store", events.len());
     ensure!(reads <= least + READS_SPARE, "{reads} reads, at least {least} are needed");
@@ -181,45 +166,40 @@ async fn catch_up(
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_resumes_from_100k_events_back_also_after_a_restart_by_bounded_reads() -> Result<()> {
-    let fixture = NodeFixture::open(serve_options(&[])).await?;
-    let reader = fixture.person("reader").await?;
-    let channel = fixture.channel("far", &[&reader]).await?;
-    let client = fixture.client(&reader).await?;
+    let node = Node::acme(&[]).await?;
+    let (reader, channel) = node.person_in("reader", "far").await?;
+    let client = node.client(&reader).await?;
     let from = client.cursors()[&channel];
     client.close();
-    let tail = fill(&fixture, &channel, LAG_EVENTS).await?;
-    catch_up(&fixture, fixture.options(&reader), &channel, from, tail).await?;
-    let fixture = fixture.restart().await?;
-    let json = ClientOptions { form: WireForm::Json, ..fixture.options(&reader) };
-    catch_up(&fixture, json, &channel, from, tail).await
+    let tail = fill(&node, &channel, LAG_EVENTS).await?;
+    catch_up(&node, node.options(&reader), &channel, from, tail).await?;
+    let node = node.restart().await?;
+    let json = ClientOptions { form: WireForm::Json, ..node.options(&reader) };
+    catch_up(&node, json, &channel, from, tail).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn expired_cursor_gets_skip_to_and_history_has_the_rest() -> Result<()> {
     // Retain only the newest two buckets.
-    let fixture = NodeFixture::with(&[("WAGGLE_ACTORS__RESUME_WINDOW_HOURS", "0")]).await?;
-    let reader = fixture.person("reader").await?;
-    let channel = fixture.channel("old", &[&reader]).await?;
-    let client = fixture.client(&reader).await?;
+    let node = Node::acme(&[("WAGGLE_ACTORS__RESUME_WINDOW_HOURS", "0")]).await?;
+    let (reader, channel) = node.person_in("reader", "old").await?;
+    let client = node.client(&reader).await?;
     let from = client.cursors()[&channel];
     client.close();
-    let tail = fill(&fixture, &channel, BUCKETS * BUCKET_EVENTS).await?;
+    let tail = fill(&node, &channel, BUCKETS * BUCKET_EVENTS).await?;
     let asking = connected(ClientOptions {
         manual: true,
         cursors: vec![(channel.clone(), tail)],
-        ..fixture.options(&reader)
+        ..node.options(&reader)
     });
     let asking = asking.await?;
     // The newest two buckets remain. Older ones are dropped one at a time.
     let bucket = BUCKET_EVENTS as u64;
     let retained_from = ((tail - 1) / bucket - 1) * bucket + 1;
-    let dropped = async {
-        while asking.range(&channel, from, 1).await?.events[0].seq < retained_from {}
-        anyhow::Ok(())
-    };
-    step("the oldest rows to be dropped", dropped).await??;
+    let dropped = async || Ok(asking.range(&channel, from, 1).await?.events[0].seq >= retained_from);
+    eventually("the oldest rows to be dropped", dropped).await?;
     let cursors = vec![(channel.clone(), from)];
-    let client = connected(ClientOptions { cursors, ..fixture.options(&reader) }).await?;
+    let client = connected(ClientOptions { cursors, ..node.options(&reader) }).await?;
     step("the tail", client.applied(&channel, tail)).await??;
     let skips = client.notices(1, |notice| matches!(notice, Say::SkipTo(_))).await?;
     let [Say::SkipTo(skip)] = &skips[..] else { panic!("one skip_to: {skips:?}") };
@@ -227,33 +207,33 @@ async fn expired_cursor_gets_skip_to_and_history_has_the_rest() -> Result<()> {
     let seqs: Vec<u64> = client.events(&channel).iter().map(|event| event.seq).collect();
     assert_eq!(seqs, (skip.seq..=tail).collect::<Vec<_>>());
     let page = serde_json::json!({ "channel": channel, "oldest": "0.000001", "limit": 20 });
-    let oldest = fixture.node.ok("conversations.history", &reader.token, page).await?;
+    let oldest = node.ok("conversations.history", &reader.token, page).await?;
     let first_us = client.events(&channel)[0].us;
     let older = |message: &&serde_json::Value| {
         let us = message["ts"].as_str().and_then(proto::ts::parse);
         message["subtype"].is_null() && us.is_some_and(|us| us < first_us)
     };
-    let older = oldest["messages"].as_array().into_iter().flatten().filter(older).count();
+    let older = elements(&oldest["messages"]).filter(older).count();
     assert_eq!(older, 15, "the views keep what the log has dropped: five joins, then posts");
     Ok(())
 }
 
 #[tokio::test]
 async fn clients_find_a_node_that_stops_and_comes_back() -> Result<()> {
-    let ClientPair { fixture, channel, ada, ada_client, mut keys, .. } = ClientPair::start().await?;
+    let ClientPair { node, channel, ada, ada_client, mut keys, .. } = ClientPair::start().await?;
     let first = step("an ack", ada_client.post(&channel, "before", &keys.make())).await??;
-    let data: Arc<ScratchDir> = fixture.node.data.clone();
-    let patient = ClientOptions { backoff_base_ms: 1, ..fixture.options(&ada) };
+    let data: Arc<ScratchDir> = node.data.clone();
+    let patient = ClientOptions { backoff_base_ms: 1, ..node.options(&ada) };
     let drained_client = connected(patient).await?;
-    let stopping = fixture.node.stop();
+    let stopping = node.stop();
     let gone = drained_client.notices(1, |notice| matches!(notice, Say::GoAway(_)));
     let (gone, code) = step("a stop", async { futures::join!(gone, stopping) }).await?;
     let [Say::GoAway(away)] = &gone?[..] else { panic!("one go_away") };
     assert!(Duration::from_millis(away.delay_ms.into()) <= Duration::from_secs(15), "{away:?}");
     assert_eq!(code?, 0);
-    let serve = tests::harness::ServeOptions { data: Some(data), ..serve_options(&[]) };
-    let node = tests::harness::Node::serve(serve).await?;
-    let url = super::fixture::connect_url(&node);
+    let serve = serve_options(&[]).on(data);
+    let node = Node::serve(serve).await?;
+    let url = node.url();
     ada_client.move_to(&url);
     let last = step("an ack", ada_client.post(&channel, "after", &keys.make())).await??;
     assert_eq!(last.seq, first.seq + 1);

@@ -1,13 +1,8 @@
 //! Slow readers: the server drops their queued events, they resume from their cursors, and other clients are not slowed
 //! down.
 
-use super::fixture::{NodeFixture, TestUser};
-use super::raw::{RawSocket, Received};
-use anyhow::{Context, Result, bail};
-use futures::future::try_join_all;
-use serde_json::json;
-use tests::client::KeyGenerator;
-use tests::harness::step;
+use crate::fixtures::raw_socket::Received;
+use crate::prelude::*;
 
 /// The number of posts per round, and the length of each. One round exceeds the kernel's buffers for a socket.
 const ROUND: usize = 400;
@@ -27,11 +22,10 @@ struct StalledReader {
 }
 
 /// Makes Ada post while Bob does not read, until `metric` shows that the server has noticed.
-async fn stall_reader(fixture: &NodeFixture, metric: &str) -> Result<StalledReader> {
-    let (ada, bob) = (fixture.person("ada").await?, fixture.person("bob").await?);
-    let channel = fixture.channel("general", &[&ada, &bob]).await?;
-    let ada = fixture.client(&ada).await?;
-    let (raw, welcome) = RawSocket::welcomed(&fixture.url(), &bob.token, json!([])).await?;
+async fn stall_reader(node: &Node, metric: &str) -> Result<StalledReader> {
+    let (ada, bob, channel) = node.pair_in(["ada", "bob"], "general").await?;
+    let ada = node.client(&ada).await?;
+    let (raw, welcome) = RawSocket::welcomed(&node.url(), &bob.token, json!([])).await?;
     let following = welcome["following"].as_array().context("the list of subscriptions")?;
     let cursor = following.iter().find(|cursor| cursor["channel"] == channel).context("the channel")?;
     let from = cursor["seq"].as_str().unwrap_or_default().parse()?;
@@ -42,7 +36,7 @@ async fn stall_reader(fixture: &NodeFixture, metric: &str) -> Result<StalledRead
         let posts = round.iter().map(|key| ada.post(&channel, &text, key));
         let acks = step("a round of posts", try_join_all(posts)).await??;
         let last = acks.iter().map(|ack| ack.seq).max().unwrap_or_default();
-        if fixture.metric(metric).await? >= 1.0 {
+        if node.metric(metric).await? >= 1.0 {
             // Ada kept reading and was not delayed.
             step("ada's own events", ada.applied(&channel, last)).await??;
             return Ok(StalledReader { bob, raw, channel, from, last });
@@ -60,7 +54,7 @@ async fn read_to(raw: &mut RawSocket, channel: &str, mut from: u64, last: u64) -
             Received::Frame(frame) => {
                 lagging += usize::from(!frame["lagging"].is_null());
                 let deliver = &frame["deliver"];
-                for event in deliver["events"].as_array().into_iter().flatten() {
+                for event in elements(&deliver["events"]) {
                     if deliver["channel"] == channel {
                         let seq: u64 = event["seq"].as_str().unwrap_or_default().parse()?;
                         anyhow::ensure!(seq == from + 1, "{seq} after {from}");
@@ -77,9 +71,9 @@ async fn read_to(raw: &mut RawSocket, channel: &str, mut from: u64, last: u64) -
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_slow_reader_is_told_that_it_lags_and_misses_nothing() -> Result<()> {
     // A long write timeout, so that the slow reader is not disconnected.
-    let fixture = NodeFixture::with(&[("WAGGLE_ACTORS__WRITE_TIMEOUT_MS", "600000")]).await?;
+    let node = Node::acme(&[("WAGGLE_ACTORS__WRITE_TIMEOUT_MS", "600000")]).await?;
     let StalledReader { mut raw, channel, from, last, .. } =
-        stall_reader(&fixture, "waggle_sessions_lagging_total").await?;
+        stall_reader(&node, "waggle_sessions_lagging_total").await?;
     let (seen, lagging) = read_to(&mut raw, &channel, from, last).await?;
     assert_eq!(seen, last);
     assert!(lagging >= 1, "no lagging frame");
@@ -88,9 +82,9 @@ async fn a_slow_reader_is_told_that_it_lags_and_misses_nothing() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stalled_reader_is_closed_as_slow_and_resumes_by_cursor() -> Result<()> {
-    let fixture = NodeFixture::with(&[("WAGGLE_ACTORS__WRITE_TIMEOUT_MS", "100")]).await?;
+    let node = Node::acme(&[("WAGGLE_ACTORS__WRITE_TIMEOUT_MS", "100")]).await?;
     let slow = "waggle_sessions_closed_total{code=\"slow_consumer\"}";
-    let StalledReader { bob, mut raw, channel, from, last } = stall_reader(&fixture, slow).await?;
+    let StalledReader { bob, mut raw, channel, from, last } = stall_reader(&node, slow).await?;
     let (seen, _) = read_to(&mut raw, &channel, from, last).await?;
     assert!(seen < last, "the connection closes before the last event");
     // Such a short timeout can also hit a reader that is waiting for the CPU. It then resumes again from a later
@@ -98,7 +92,7 @@ async fn stalled_reader_is_closed_as_slow_and_resumes_by_cursor() -> Result<()> 
     let mut cursor = seen;
     while cursor < last {
         let cursors = json!([{ "channel": channel, "seq": cursor.to_string() }]);
-        let (mut raw, _) = RawSocket::welcomed(&fixture.url(), &bob.token, cursors).await?;
+        let (mut raw, _) = RawSocket::welcomed(&node.url(), &bob.token, cursors).await?;
         let (to, _) = read_to(&mut raw, &channel, cursor, last).await?;
         assert!(to > cursor, "resumed at {cursor} and received nothing");
         cursor = to;

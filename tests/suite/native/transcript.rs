@@ -3,13 +3,8 @@
 //! The node must send the same frames with the same fields. Ids, times and positions may differ, but each value in the
 //! transcript must map to a single value in the run.
 
-use super::fixture::{NodeFixture, TestUser};
-use super::raw::{RawSocket, Received};
-use anyhow::{Context, Result, bail, ensure};
-use serde_json::Value;
-use std::collections::BTreeMap;
-use tests::client::{Client, KeyGenerator};
-use tests::harness::step;
+use crate::fixtures::raw_socket::Received;
+use crate::prelude::*;
 
 const PROTOCOL: &str = include_str!("../../../docs/reference/native-protocol.md");
 
@@ -161,7 +156,7 @@ async fn compare(raw: &mut RawSocket, expected: &mut Vec<Value>, names: &mut Val
 }
 
 struct TranscriptRun {
-    fixture: NodeFixture,
+    node: Node,
     ada: TestUser,
     bob: Client,
     channel: String,
@@ -170,12 +165,11 @@ struct TranscriptRun {
 
 impl TranscriptRun {
     async fn start() -> Result<Self> {
-        let fixture = NodeFixture::start().await?;
-        let (ada, bob) = (fixture.person("ada").await?, fixture.person("bob").await?);
-        let channel = fixture.channel("general", &[&ada, &bob]).await?;
-        let bob_client = fixture.client(&bob).await?;
+        let node = Node::acme(&[]).await?;
+        let (ada, bob, channel) = node.pair_in(["ada", "bob"], "general").await?;
+        let bob_client = node.client(&bob).await?;
         let mut names = ValueMap::default();
-        let (_, welcome) = RawSocket::welcomed(&fixture.url(), &ada.token, Value::Array(Vec::new())).await?;
+        let (_, welcome) = RawSocket::welcomed(&node.url(), &ada.token, Value::Array(Vec::new())).await?;
         let workspace = welcome["workspace"].as_str().context("a workspace")?.to_owned();
         names.set("id", "C0000000001", channel.clone());
         names.set("id", "U0000000ADA", ada.id.clone());
@@ -183,7 +177,7 @@ impl TranscriptRun {
         names.set("id", "user:U0000000ADA", format!("user:{}", ada.id));
         names.set("id", "ws:T0000000001", format!("ws:{workspace}"));
         names.set("id", "T0000000001", workspace);
-        Ok(Self { fixture, ada, bob: bob_client, channel, names })
+        Ok(Self { node, ada, bob: bob_client, channel, names })
     }
 
     /// Plays the time during the disconnect. Ada's second post is in the log, but she has not read its ack; then Bob
@@ -203,7 +197,7 @@ async fn documented_transcript_matches_a_real_node() -> Result<()> {
     for line in transcript()? {
         match line {
             TranscriptLine::Connect => {
-                raw = Some(RawSocket::json(&play.fixture.url(), &play.ada.token).await?);
+                raw = Some(RawSocket::json(&play.node.url(), &play.ada.token).await?);
             }
             TranscriptLine::Expect(frame) => expected.push(frame),
             TranscriptLine::Send(frame) => {

@@ -1,16 +1,12 @@
 //! Mentions and keywords in every part of a message. The web client's tests read the same cases.
 
 use super::servers::MailServer;
-use super::{Office, QUEUED, mention, options};
-use crate::native::fixture::WORKSPACE;
+use super::{QUEUED, Team, mention, options};
+use crate::prelude::*;
 use actors_model::message_text::{Mentions, MessageText, plain};
 use actors_model::words::keyword::{Keyword, Text};
 use actors_search::document::{Document, tag};
-use anyhow::Result;
 use proto::v1::{Content, MessageKind, MessageRow};
-use serde_json::{Value, json};
-use std::collections::BTreeMap;
-use tests::harness::http;
 
 fn cases(name: &str) -> Vec<Value> {
     let mut all: Value = serde_json::from_str(include_str!("../../golden/message-text.json")).unwrap();
@@ -64,11 +60,11 @@ fn keywords_match_in_any_spelling() {
 #[tokio::test]
 async fn alerts_notify_once_and_are_counted() -> Result<()> {
     let mail = MailServer::start().await?;
-    let office = Office::open(options(Some(&mail), &[])).await?;
-    let (ann, bob, node) = (&office.ann, office.person("bob").await?, &office.server.node);
-    let tea = office.channel("tea", &[&bob]).await?;
-    office.set_prefs(&bob, json!({ "highlight_words": "straße" })).await?;
-    office.snooze(&bob).await?;
+    let team = Team::open(options(Some(&mail), &[])).await?;
+    let (ann, bob, node) = (&team.ann, team.person("bob").await?, &team.node);
+    let tea = team.channel("tea", &[&bob]).await?;
+    team.set_prefs(&bob, json!({ "highlight_words": "straße" })).await?;
+    team.snooze(&bob).await?;
     let section =
         |kind: &str, text: &str| json!([{ "type": "section", "text": { "type": kind, "text": text } }]);
     let (named, mut last) = (mention(&bob, "look"), Value::Null);
@@ -80,25 +76,23 @@ async fn alerts_notify_once_and_are_counted() -> Result<()> {
         json!({ "text": "withdrawn", "attachments": [{ "text": named }] }),
     ] {
         message["channel"] = tea.as_str().into();
-        last = office.call(ann, "chat.postMessage", message).await?["ts"].take();
+        last = team.call(ann, "chat.postMessage", message).await?["ts"].take();
     }
-    let bot = Box::pin(node.admin(&["user", "create", "--workspace", WORKSPACE, "alerts", "--bot"])).await?;
-    office.call(ann, "conversations.invite", json!({ "channel": tea, "users": bot })).await?;
+    let bot = node.operate("user create alerts --bot").await?;
+    team.call(ann, "conversations.invite", json!({ "channel": tea, "users": bot })).await?;
     let hook = ["webhook", "create", "--workspace", WORKSPACE, "--channel", &tea, "--user", "alerts"];
-    let hook = Box::pin(node.admin(&hook)).await?;
+    let hook = node.admin(&hook).await?;
     let alert = json!({ "link_names": true, "attachments": [{ "fields": [{ "title": "On call", "value": "@bob" }] }] });
-    Box::pin(http::send("POST", &hook, &[("content-type", "application/json")], alert.to_string().into()))
-        .await?;
-    office.until(QUEUED, 5).await?;
-    let counts = office.call(&bob, "conversations.counts", json!({ "channels": tea })).await?;
+    http::send("POST", &hook, &[("content-type", "application/json")], alert.to_string().into()).await?;
+    team.until(QUEUED, 5).await?;
+    let counts = team.call(&bob, "conversations.counts", json!({ "channels": tea })).await?;
     assert_eq!(counts["channels"][0]["broadcast"], 1, "{counts}");
-    office
-        .call(
-            ann,
-            "chat.update",
-            json!({ "channel": tea, "ts": last, "text": "withdrawn", "attachments": [] }),
-        )
-        .await?;
-    office.resume(&bob).await?;
+    team.call(
+        ann,
+        "chat.update",
+        json!({ "channel": tea, "ts": last, "text": "withdrawn", "attachments": [] }),
+    )
+    .await?;
+    team.resume(&bob).await?;
     mail.expect("bob", &["@bob look", "all", "@channel", "keyword", "STRASSE", "On call", "@bob"]).await
 }

@@ -1,14 +1,9 @@
 //! The mail server and the push service. Dropping one kills its process.
 
-use crate::stored_data::eventually;
-use anyhow::{Context, Result, ensure};
-use serde_json::{Value, json};
-use std::fs;
-use std::path::Path;
+use crate::prelude::*;
 use std::process::Stdio;
-use tests::harness::{ScratchDir, http, step};
 use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 
 struct Server {
     _process: Child,
@@ -19,12 +14,8 @@ struct Server {
 impl Server {
     async fn start(name: &str) -> Result<Self> {
         let folder = ScratchDir::new()?;
-        fs::create_dir_all(folder.path())?;
-        let mut command =
-            Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("servers/{name}/run")));
-        command.arg(folder.path()).kill_on_drop(true);
-        let mut process =
-            command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(folder.log()?).spawn()?;
+        let mut command = server_command(&format!("{name}/run"), &folder)?;
+        let mut process = command.arg(folder.path()).stdout(Stdio::piped()).spawn()?;
         let mut lines = BufReader::new(process.stdout.take().context("its output")?).lines();
         let port = step(name, lines.next_line()).await??.with_context(|| folder.log_tail(2000))?;
         Ok(Self { _process: process, port, folder })
@@ -40,6 +31,14 @@ impl MailServer {
 
     pub(crate) fn url(&self) -> String {
         format!("smtp://127.0.0.1:{}", self.0.port)
+    }
+
+    /// Adds the settings that make a node send its email here.
+    pub(crate) fn used_by(&self, options: ServeOptions) -> ServeOptions {
+        options.set(&[
+            &format!("notifications.smtp_url={}", self.url()),
+            "notifications.from=waggle@example.org",
+        ])
     }
 
     /// Makes the server refuse every recipient with this reply, or accept them again.
@@ -71,7 +70,7 @@ impl MailServer {
     pub(super) async fn expect(&self, name: &str, expected: &[&str]) -> Result<()> {
         let what = format!("{name} to be mailed {expected:?}");
         let arrived = eventually(&what, async || Ok(self.quotes(name).len() >= expected.len()));
-        Box::pin(arrived).await.with_context(|| format!("received {:?}", self.quotes(name)))?;
+        arrived.await.with_context(|| format!("received {:?}", self.quotes(name)))?;
         let mut expected = expected.to_vec();
         expected.sort_unstable();
         assert_eq!(self.quotes(name), expected, "{name}");
@@ -89,7 +88,7 @@ impl PushService {
     async fn post(&self, path: &str, body: Value) -> Result<Value> {
         let (url, headers) =
             (format!("http://127.0.0.1:{}/{path}", self.0.port), [("content-type", "application/json")]);
-        let reply = Box::pin(http::send("POST", &url, &headers, body.to_string().into_bytes())).await?;
+        let reply = http::send("POST", &url, &headers, body.to_string().into_bytes()).await?;
         ensure!(reply.status == 200, "{path}: {}", reply.text());
         Ok(reply.json().unwrap_or_default()["data"].clone())
     }

@@ -1,14 +1,8 @@
 //! A user's time zone, and the reminders, schedules and emails that follow it.
 
-use super::servers::MailServer;
-use super::{Office, options};
-use crate::stored_data::eventually;
+use super::{Team, options};
+use crate::prelude::*;
 use actors_model::time_zone::Zone;
-use anyhow::{Context, Result};
-use serde_json::{Value, json};
-use std::fs::{self, File};
-use std::sync::Arc;
-use tests::harness::{Node, ScratchDir, ServeOptions, http};
 
 fn clock(zone: &str, seconds: &Value) -> String {
     Zone::named(zone).unwrap().local(seconds.as_u64().unwrap() * 1_000_000).strftime("%H:%M").to_string()
@@ -35,23 +29,21 @@ fn offsets_and_labels_follow_the_season() {
 #[tokio::test]
 async fn reminders_schedules_and_emails_follow_the_zone() -> Result<()> {
     let (east, west) = ("Asia/Kathmandu", "America/Lima");
-    let mail = MailServer::start().await?;
-    let office = Office::open(options(Some(&mail), &[])).await?;
-    let bob = office.person("bob").await?;
-    let tea = office.channel("tea", &[&bob]).await?;
-    assert_eq!(office.set_prefs(&bob, json!({ "tz": "asia/kathmandu" })).await?["prefs"]["tz"], east);
+    let (team, mail, bob) = Team::with_mail(&[]).await?;
+    let tea = team.channel("tea", &[&bob]).await?;
+    assert_eq!(team.set_prefs(&bob, json!({ "tz": "asia/kathmandu" })).await?["prefs"]["tz"], east);
     for invalid in [json!("Mars/Olympus"), json!("Etc/Unknown"), json!("+02:00"), json!(7)] {
         for part in ["prefs", "profile"] {
             let (method, args) =
                 (format!("users.{part}.set"), json!({ part: { "tz": invalid, "title": "x" } }));
-            let reply = Box::pin(http::api(&office.server.node.api_url, &method, &bob.token, &args)).await?;
+            let reply = http::api(&team.node.api_url, &method, &bob.token, &args).await?;
             assert_eq!(reply["error"], format!("invalid_{part}"));
         }
     }
-    let user = office.call(&office.ann, "users.info", json!({ "user": bob.id })).await?["user"].take();
+    let user = team.call(&team.ann, "users.info", json!({ "user": bob.id })).await?["user"].take();
     assert_eq!(json!([user["tz"], user["tz_offset"], user["profile"]["title"]]), json!([east, 20_700, ""]));
 
-    let ts = office.say(&bob.id, "hello").await?;
+    let ts = team.say(&bob.id, "hello").await?;
     mail.expect("bob", &["hello"]).await?;
     let sent = clock(east, &ts.as_str().context("a ts")?[..10].parse::<Value>()?);
     assert!(mail.mails("bob")[0]["text"].to_string().contains(&format!("{sent} +0545")));
@@ -61,48 +53,45 @@ async fn reminders_schedules_and_emails_follow_the_zone() -> Result<()> {
         json!({ "text": "stand up", "time": "every weekday", "channel": tea }),
         json!({ "text": "pay", "time": "every month" }),
     ] {
-        office.call(&bob, "reminders.add", args).await?;
+        team.call(&bob, "reminders.add", args).await?;
     }
-    office.set_prefs(&bob, json!({ "dnd_enabled": true })).await?;
-    office.call(&bob, "users.profile.set", json!({ "name": "tz", "value": west })).await?;
-    let office = Box::pin(office.restart(options(None, &[]))).await?;
-    let all = office.call(&bob, "reminders.list", json!({})).await?["reminders"].take();
+    team.set_prefs(&bob, json!({ "dnd_enabled": true })).await?;
+    team.call(&bob, "users.profile.set", json!({ "name": "tz", "value": west })).await?;
+    let team = Box::pin(team.restart(options(None, &[]))).await?;
+    let all = team.call(&bob, "reminders.list", json!({})).await?["reminders"].take();
     assert_eq!(all[0]["text"], "call Ann");
     for (at, zone) in [east, east, west].into_iter().enumerate() {
         assert_eq!(clock(zone, &all[at]["time"]), "09:00", "only a personal series moves: {all}");
     }
-    let seen = office.call(&office.ann, "dnd.teamInfo", json!({ "users": bob.id })).await?;
+    let seen = team.call(&team.ann, "dnd.teamInfo", json!({ "users": bob.id })).await?;
     assert_eq!(clock(west, &seen["users"][&bob.id]["next_dnd_start_ts"]), "22:00");
 
     // A move to the east passes the pending occurrence, which is then sent once.
     let daily = json!({ "text": "tea", "time": 3600, "recurrence": { "frequency": "daily" } });
-    let daily = office.call(&bob, "reminders.add", daily).await?["reminder"].take();
-    office.set_prefs(&bob, json!({ "tz": east })).await?;
+    let daily = team.call(&bob, "reminders.add", daily).await?["reminder"].take();
+    team.set_prefs(&bob, json!({ "tz": east })).await?;
     let next = daily["time"].as_u64().context("a time")? + 86_400 - 20_700 - 18_000;
     let own =
-        office.call(&bob, "conversations.open", json!({ "users": bob.id })).await?["channel"]["id"].take();
-    Box::pin(eventually("one reminder, and its next time", async || {
-        let info = office.call(&bob, "reminders.info", json!({ "reminder": daily["id"] })).await?;
-        let history = office.call(&bob, "conversations.history", json!({ "channel": own })).await?;
-        let messages = history["messages"].as_array().into_iter().flatten();
+        team.call(&bob, "conversations.open", json!({ "users": bob.id })).await?["channel"]["id"].take();
+    eventually("one reminder, and its next time", async || {
+        let info = team.call(&bob, "reminders.info", json!({ "reminder": daily["id"] })).await?;
+        let history = team.call(&bob, "conversations.history", json!({ "channel": own })).await?;
+        let messages = elements(&history["messages"]);
         Ok(info["reminder"]["time"] == next
             && messages.filter(|one| one["text"] == "Reminder: tea").count() == 1)
-    }))
+    })
     .await
 }
 
 #[tokio::test]
 async fn reminders_and_offsets_from_before_time_zones_keep_their_times() -> Result<()> {
-    let data = ScratchDir::new()?;
-    let archive = File::open(concat!(env!("CARGO_MANIFEST_DIR"), "/golden/schedules/data.zip"))?;
-    zip::ZipArchive::new(archive)?.extract(data.path())?;
+    let data = golden_data("schedules/data.zip")?;
     let recorded: Value = serde_json::from_slice(&fs::read(data.path().join("recorded.json"))?)?;
-    let node =
-        Box::pin(Node::serve(ServeOptions { data: Some(Arc::new(data)), ..ServeOptions::default() })).await?;
+    let node = Node::serve(ServeOptions::default().on(data)).await?;
     let token = recorded["token"].as_str().context("a token")?;
     let call = |method, args| Box::pin(node.ok(method, token, args));
     let due = async || anyhow::Ok(call("reminders.list", json!({})).await?["reminders"][0]["time"].take());
-    Box::pin(eventually("the reminder to recur", async || Ok(due().await? != recorded["time"]))).await?;
+    eventually("the reminder to recur", async || Ok(due().await? != recorded["time"])).await?;
     for (prefs, start) in [
         (json!({}), "20:00"),
         (json!({ "tz": "Asia/Tokyo" }), "13:00"),

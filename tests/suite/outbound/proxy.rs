@@ -2,20 +2,17 @@
 //!
 //! One server on loopback plays the proxy and every service behind it, and connects to nothing.
 
-use crate::accounts::browser::{member, text};
+use crate::fixtures::browser::member;
+use crate::prelude::*;
 use actors_context::http_client::{OutboundHttpClient, WebhookRequest};
-use anyhow::{Context, Result};
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use cells_machine::{Machine, Threads};
 use cells_outbound::http_client::{Config, HyperHttpClient};
 use parking_lot::Mutex;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use rustls::{ServerConfig, pki_types::PrivatePkcs8KeyDer};
-use serde_json::{Value, json};
-use std::{fs, path::PathBuf, sync::Arc};
-use tests::harness::{Node, STEP_MAX, ScratchDir, ServeOptions, until};
+use tests::harness::STEP_MAX;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
-use tokio::{net::TcpListener, task::JoinSet};
 use tokio_rustls::TlsAcceptor;
 
 const USER: &str = "OFFICE\\waggle";
@@ -66,7 +63,7 @@ struct Server {
     address: String,
     log: Log,
     folder: ScratchDir,
-    _tasks: JoinSet<()>,
+    _listener: MockServer,
 }
 
 impl Server {
@@ -87,16 +84,12 @@ impl Server {
                     vec![own.der().clone()],
                     PrivatePkcs8KeyDer::from(key.serialize_der()).into(),
                 )?;
-        let (listener, tls) = (TcpListener::bind("127.0.0.1:0").await?, TlsAcceptor::from(Arc::new(config)));
-        let (address, log, mut tasks) = (listener.local_addr()?.to_string(), Log::default(), JoinSet::new());
+        let (tls, log) = (TlsAcceptor::from(Arc::new(config)), Log::default());
         let shared = log.clone();
-        tasks.spawn(async move {
-            let mut connections = JoinSet::new();
-            while let Ok((stream, _)) = listener.accept().await {
-                connections.spawn(serve(Box::new(stream), tls.clone(), shared.clone()));
-            }
-        });
-        Ok(Self { address, log, folder, _tasks: tasks })
+        let listener =
+            MockServer::accepting(move |stream, _, _| serve(Box::new(stream), tls.clone(), shared.clone()))
+                .await?;
+        Ok(Self { address: listener.origin().replace("http://", ""), log, folder, _listener: listener })
     }
 
     fn settings(&self) -> cells_network::Config {
@@ -126,8 +119,7 @@ impl Server {
                      traces.sample_one_in=1 outbound.private=true previews.private=true \
                      notifications.push_delay_ms=0 notifications.push_contact=it@example.org";
         let all = settings.iter().map(String::as_str).chain(fixed.split_whitespace());
-        let args = all.map(|setting| format!("--set={setting}")).collect();
-        Node::serve(ServeOptions { args, ..ServeOptions::default() }).await
+        Node::demo(&Vec::from_iter(all)).await
     }
 
     fn requests(&self, path: &str) -> Vec<String> {
@@ -146,11 +138,10 @@ async fn use_every_service(server: &Server, node: &Node, layers: &str) -> Result
     let message = json!({ "channel": to, "text": format!("{url}/page") });
     let posted = node.ok("chat.postMessage", &ann.token().await?, message).await?;
     ann.ok("previews/list", json!({ "channel": posted["channel"], "ts": posted["ts"] })).await?;
-    let sso =
-        format!("sso set --workspace demo --issuer {url}/sso --client-id a --client-secret b --label Work");
-    node.admin(&sso.split(' ').collect::<Vec<_>>()).await.expect_err("the provider is unavailable");
+    let sso = format!("sso set --issuer {url}/sso --client-id a --client-secret b --label Work");
+    node.operate(&sso).await.expect_err("the provider is unavailable");
     for path in ["/bucket", "/opensearch", "/v1/traces", "/page", "/sso", "/push"] {
-        until(path, || Ok(!server.requests(path).is_empty())).await?;
+        eventually(path, async || Ok(!server.requests(path).is_empty())).await?;
     }
     for request in server.log.lock().iter() {
         let rest = request.strip_prefix(layers);
@@ -172,13 +163,13 @@ async fn exempt_services_are_reached_directly_and_a_refused_push_keeps_its_token
     let server = Server::start().await?;
     let node = Box::pin(server.node("127.0.0.0/8")).await?;
     Box::pin(use_every_service(&server, &node, "tls ")).await?;
-    until("a second push", || Ok(server.requests("/push").len() > 1)).await?;
+    eventually("a second push", async || Ok(server.requests("/push").len() > 1)).await?;
     let token = |head: &String| Some(head.split_once("vapid t=")?.1.split_once(',')?.0.to_owned());
     let tokens: Vec<String> = server.requests("/push").iter().filter_map(token).collect();
     assert_eq!(tokens[0], tokens[1]);
     let claims = BASE64_URL_SAFE_NO_PAD.decode(tokens[0].split('.').nth(1).context("claims")?)?;
     assert_eq!(text(&serde_json::from_slice::<Value>(&claims)?["sub"]), "mailto:it@example.org");
-    until("the reason in the log", || Ok(node.data.log_tail(1 << 16).contains("BadJwtToken"))).await
+    node.until_logged("BadJwtToken").await
 }
 
 type Change = fn(&mut cells_network::Config);

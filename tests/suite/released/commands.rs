@@ -3,9 +3,9 @@
 //! An old name may be a hidden alias, so these tests use each name instead of looking for it in the help text.
 
 use super::{product_source, recorded_lines};
-use anyhow::{Context, Result};
+use crate::prelude::*;
 use std::process::Stdio;
-use tests::harness::{binary, step};
+use tests::harness::binary;
 use tokio::process::Command;
 
 /// Runs a command line of space-separated words. Returns its error output if it fails.

@@ -1,12 +1,7 @@
 //! A data directory written by the released binary opens with all of its contents.
 
 use super::fixture_path;
-use anyhow::{Context, Result};
-use serde_json::{Value, json};
-use std::fs::{self, File};
-use std::sync::Arc;
-use tests::harness::{Node, ScratchDir, ServeOptions, http, step};
-use zip::ZipArchive;
+use crate::prelude::*;
 
 /// A node that runs on a copy of the released data directory.
 struct Upgraded {
@@ -17,9 +12,8 @@ struct Upgraded {
 
 impl Upgraded {
     async fn start() -> Result<Self> {
-        let data = ScratchDir::new()?;
-        ZipArchive::new(File::open(fixture_path("data.zip"))?)?.extract(data.path())?;
-        Self::start_on(Arc::new(data)).await
+        let data = golden_data("released/data.zip")?;
+        Self::start_on(data).await
     }
 
     async fn start_on(data: Arc<ScratchDir>) -> Result<Self> {
@@ -106,24 +100,21 @@ async fn reads_return_what_the_released_binary_returned() -> Result<()> {
 
 #[tokio::test]
 async fn text_from_before_an_edit_leaves_the_file() -> Result<()> {
-    let data = ScratchDir::new()?;
-    ZipArchive::new(File::open(fixture_path("data.zip"))?)?.extract(data.path())?;
+    let data = golden_data("released/data.zip")?;
     let store = data.path().join("store.redb");
     let has = |text: &str| Ok::<_, anyhow::Error>(String::from_utf8_lossy(&fs::read(&store)?).contains(text));
     assert!(has("A tpyo")?);
-    let _upgraded = Upgraded::start_on(Arc::new(data)).await?;
-    crate::stored_data::eventually("the rewrite", async || Ok(!has("A tpyo")? && has("A typo")?)).await
+    let _upgraded = Upgraded::start_on(data).await?;
+    eventually("the rewrite", async || Ok(!has("A tpyo")? && has("A typo")?)).await
 }
 
 #[tokio::test]
 async fn uploaded_files_are_served_unchanged() -> Result<()> {
     let upgraded = Upgraded::start().await?;
-    let bearer = format!("Bearer {}", upgraded.token("bob")?);
-    let headers = [("authorization", bearer.as_str())];
     for download in array(&upgraded.recorded["downloads"])? {
         let url = upgraded.url(&download["path"])?;
         let expected: Vec<u8> = serde_json::from_value(download["bytes"].clone())?;
-        let reply = http::send("GET", &url, &headers, Vec::new()).await?;
+        let reply = http::get_as(upgraded.token("bob")?, &url, &[]).await?;
         assert_eq!((reply.status, reply.body.to_vec()), (200, expected), "{url}");
     }
     Ok(())
@@ -135,15 +126,11 @@ async fn overdue_timers_fire() -> Result<()> {
     let upgraded = Upgraded::start().await?;
     let overdue = &upgraded.recorded["overdue"];
     let (user, expected) = (string(&overdue["user"])?, array(&overdue["texts"])?);
-    let polling = async {
-        loop {
-            let texts = upgraded.texts(user, &overdue["channel"]).await?;
-            if texts.len() >= expected.len() {
-                return anyhow::Ok(texts);
-            }
-        }
+    let polling = async || {
+        let texts = upgraded.texts(user, &overdue["channel"]).await?;
+        Ok((texts.len() >= expected.len()).then_some(texts))
     };
-    let mut texts = step("overdue timers to fire", Box::pin(polling)).await??;
+    let mut texts = eventually("overdue timers to fire", polling).await?;
     texts.sort_by(|a, b| a.as_str().cmp(&b.as_str()));
     assert_eq!(&texts, expected);
     Ok(())

@@ -1,9 +1,7 @@
 //! Released Web API methods and HTTP routes.
 
 use super::recorded_lines;
-use anyhow::{Result, bail};
-use serde_json::json;
-use tests::harness::{Node, http};
+use crate::prelude::*;
 
 #[tokio::test]
 async fn released_api_methods_exist() -> Result<()> {

@@ -1,14 +1,12 @@
 //! Released metric names, types and labels.
 
 use super::{product_source, recorded_lines};
-use anyhow::{Result, bail};
-use serde_json::json;
-use tests::harness::Node;
+use crate::prelude::*;
 
 #[tokio::test]
 async fn common_released_metrics_are_exported_with_their_types_and_labels() -> Result<()> {
     let node = Node::start().await?;
-    let token = node.admin(&["token", "create", "--workspace", "demo", "--user", "admin"]).await?;
+    let token = node.token("admin").await?;
     node.ok("chat.postMessage", &token, json!({ "channel": "general", "text": "hello" })).await?;
     let scrape = node.get("/metrics").await?.text();
     assert!(scrape.contains("# HELP waggle_api_calls_total "), "API calls have no description in:\n{scrape}");

@@ -1,10 +1,7 @@
 //! Released configuration keys. A node refuses to start with an unknown key, so starting proves that all resolve.
 
 use super::fixture_path;
-use anyhow::{Context, Result};
-use std::fs;
-use std::sync::Arc;
-use tests::harness::{Node, ScratchDir, ServeOptions};
+use crate::prelude::*;
 use toml::{Table, Value};
 
 /// Returns each released `section.key` with its default, except that the node gets this directory and a free port.

@@ -1,9 +1,8 @@
 //! Renamed simulator options: both names select the same run, text shows the current name, and JSON the released one.
 
-use anyhow::{Result, ensure};
-use serde_json::Value;
+use crate::prelude::*;
 use std::process::Stdio;
-use tests::harness::{ScratchDir, binary, step};
+use tests::harness::binary;
 use tokio::process::Command;
 
 /// The options of a run that takes a fraction of a second.

@@ -1,8 +1,7 @@
 //! Runs every operator command, with the arguments in `commands.txt`.
 
 use super::installation::Running;
-use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use crate::prelude::*;
 
 pub(super) async fn run_all(node: &Running, token: &str) {
     let posted = node.api("chat.postMessage", token, json!({ "channel": "tea", "text": "hello" })).await;

@@ -1,5 +1,7 @@
 //! A store, an index and files that outlive their nodes. The nodes run on a paused clock, and their reads are counted.
 
+use crate::fixtures::machines::PausedMachine;
+use crate::prelude::*;
 use actors::node::Node;
 use actors_channel::config::Config;
 use actors_files::FileLimits;
@@ -7,21 +9,14 @@ use actors_files::memory::MemoryBlobs;
 use actors_notifications::{Notifier, Settings};
 use actors_search::memory::MemoryIndex;
 use actors_store::memory::MemoryStore;
-use actors_store::{Append, Appended, Store, StoreError};
-use cluster::host::{Blocking, Entropy, Host, Machine};
+use actors_store::{Append, Store};
 use cluster::node::{BootId, Node as Me, NodeId};
-use futures::future::{BoxFuture, ready};
+use futures::future::ready;
 use parking_lot::Mutex;
-use serde_json::Value;
 use simulations::world::hooked_store::{HookedStore, StoreHook};
-use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::time::Duration;
-use tokio::time::Instant;
 
 pub(super) const MINUTE: Duration = Duration::from_secs(60);
-/// The wall clock when the first node starts, and the time from each start to the next.
-const FIRST_START: Duration = Duration::from_secs(1_800_000_000);
+/// The time on the wall clock from each start to the next.
 const START_INTERVAL: Duration = Duration::from_secs(3600);
 /// The work that follows a step within this time counts towards it.
 const SETTLING: Duration = Duration::from_secs(5);
@@ -41,11 +36,7 @@ impl StoreHook for Counter {
     fn rows(&self, name: &'static str, rows: usize) {
         self.0.lock().entry(name).or_default().1 += rows;
     }
-    fn append(
-        &self,
-        append: &Append,
-        _: &Arc<dyn Store>,
-    ) -> BoxFuture<'static, Option<Result<Appended, StoreError>>> {
+    fn append(&self, append: &Append, _: &Arc<dyn Store>) -> AppendOverride {
         self.read("append");
         self.rows("append", append.events.len());
         Box::pin(ready(None))
@@ -54,45 +45,6 @@ impl StoreHook for Counter {
     fn is_shared(&self) -> bool {
         true
     }
-}
-
-struct PausedMachine {
-    started: Instant,
-    wall_clock: Duration,
-}
-
-#[expect(clippy::disallowed_methods, reason = "this Machine is the source of time and tasks")]
-impl Machine for PausedMachine {
-    fn now_us(&self) -> u64 {
-        (self.wall_clock + self.monotonic()).as_micros() as u64
-    }
-    fn monotonic(&self) -> Duration {
-        self.started.elapsed()
-    }
-    fn sleep(&self, delay: Duration) -> BoxFuture<'static, ()> {
-        Box::pin(tokio::time::sleep(delay))
-    }
-    fn spawn(&self, _: &'static str, task: BoxFuture<'static, ()>) {
-        drop(tokio::spawn(task));
-    }
-    fn spawn_on(&self, _: usize, label: &'static str, task: BoxFuture<'static, ()>) {
-        self.spawn(label, task);
-    }
-    fn shards(&self) -> usize {
-        1
-    }
-    fn blocking(&self, work: Blocking) -> BoxFuture<'static, ()> {
-        work();
-        Box::pin(ready(()))
-    }
-}
-
-/// Returns a host on the current runtime's paused clock.
-pub(crate) fn paused_host(earlier_starts: u32) -> Host {
-    #[expect(clippy::disallowed_methods, reason = "the paused clock starts here")]
-    let machine =
-        PausedMachine { started: Instant::now(), wall_clock: FIRST_START + START_INTERVAL * earlier_starts };
-    Host::new(Arc::new(machine), Entropy::from_u64((earlier_starts + 1).into()))
 }
 
 #[derive(Default)]
@@ -112,15 +64,17 @@ impl Installation {
     }
 
     async fn start(&mut self, name: &str) -> Running {
-        let host = paused_host(self.starts);
+        let mut machine = PausedMachine::now();
+        machine.wall_clock += START_INTERVAL * self.starts;
         self.starts += 1;
+        let host = machine.host(self.starts.into());
         let me = Me {
             id: NodeId::parse(name).unwrap(),
             boot: BootId(self.starts.into()),
-            ..crate::core::rig::me()
+            ..crate::fixtures::local_node::me()
         };
         let public_url = "http://127.0.0.1:8065/".to_owned();
-        let config = Config { public_url, api_rate_factor: 0, ..crate::core::rig::Rig::config() };
+        let config = Config { public_url, api_rate_factor: 0, ..LocalNode::config() };
         let counter = Counter::default();
         let store = Arc::new(HookedStore::new(self.store.clone(), counter.clone()));
         let node = Node::start(host, store.clone(), store, config, me).await.unwrap();
@@ -165,12 +119,7 @@ impl Running {
     }
 
     pub(super) async fn api(&self, method: &str, token: &str, args: Value) -> Value {
-        let (args, bearer) =
-            (args.as_object().unwrap().clone().into_iter().collect(), Some(token.to_owned()));
-        let request =
-            actors_api::Request { method: method.into(), args, bearer, request_id: "r".into(), key: None };
-        let reply = Box::pin(actors::dispatch::call(&self.node.context, request)).await;
-        let reply: Value = serde_json::from_slice(&reply.body).unwrap();
+        let reply = api_call(&self.node.context, api_request(method, Some(token), args)).await;
         assert_eq!(reply["ok"], true, "{method}: {reply}");
         reply
     }

@@ -1,17 +1,13 @@
 //! Text as people write it: other scripts, word forms and technical terms. Every engine must find the same.
 
-use super::SearchFixture;
-use crate::native::fixture::{NodeFixture, WORKSPACE, serve_options};
-use crate::stored_data::eventually;
+use super::Team;
+use crate::prelude::*;
 use actors_search::condition::Condition;
 use actors_search::document::Document;
 use actors_search::highlight::highlight;
 use actors_search::query::{Query, Term};
 use actors_search::words::language::Language;
-use anyhow::Result;
 use proto::id::ConversationId;
-use serde_json::json;
-use tests::harness::{LaunchMode, ServeOptions};
 
 /// A query, a text that it finds with the match in brackets, and a text that it does not find.
 type Case = (&'static str, &'static str, &'static str);
@@ -101,67 +97,66 @@ fn queries_match_and_mark_what_people_mean() {
 }
 
 /// Runs the cases on the recent events and on the index, which has this many messages so far.
-pub(super) async fn check_cases(fixture: &SearchFixture, indexed: usize) -> Result<()> {
-    let channel = fixture.server.channel("cases", &[&fixture.ann]).await?;
-    fixture.control("pause").await?;
+pub(super) async fn check_cases(team: &Team, indexed: usize) -> Result<()> {
+    let channel = team.node.channel("cases", &[&team.ann]).await?;
+    team.control("pause").await?;
     let mut expected = Vec::new();
     for (_, marked, other) in CASES {
-        expected.push(fixture.post(&fixture.ann, &channel, &unmarked(marked)).await?);
-        fixture.post(&fixture.ann, &channel, other).await?;
+        expected.push(team.post(&team.ann, &channel, &unmarked(marked)).await?);
+        team.post(&team.ann, &channel, other).await?;
     }
     for _ in 0..2 {
         for ((query, ..), ts) in CASES.iter().zip(&expected) {
-            let found = fixture.search(&format!("in:cases {query}")).await?["messages"].take();
+            let found = team.search(&format!("in:cases {query}")).await?["messages"].take();
             assert_eq!((&found["total"], &found["matches"][0]["ts"]), (&json!(1), ts), "{query}");
         }
-        fixture.control("resume").await?;
-        fixture.until_indexed(1, indexed + 2 * CASES.len()).await?;
+        team.control("resume").await?;
+        team.until_indexed(1, indexed + 2 * CASES.len()).await?;
     }
     Ok(())
 }
 
 #[tokio::test]
 async fn the_index_and_the_recent_events_agree() -> Result<()> {
-    check_cases(&SearchFixture::of(NodeFixture::start().await?).await?, 0).await
+    check_cases(&Team::of(Node::acme(&[]).await?).await?, 0).await
 }
 
 /// Changes the language of a cluster of two nodes back and forth, and returns the cluster.
-pub(super) async fn check_change_of_language(env: &[(&str, &str)]) -> Result<SearchFixture> {
-    let options = ServeOptions { launch: LaunchMode::Up(2), ..serve_options(env) };
-    let fixture = SearchFixture::of(NodeFixture::open(options).await?).await?;
-    let SearchFixture { server, ann, tea, .. } = &fixture;
-    let set = async |name: &str| {
-        server.node.admin(&["settings", "set", "language", name, "--workspace", WORKSPACE]).await
-    };
-    let shown = server.node.admin(&["settings", "show", "--workspace", WORKSPACE]).await?;
+pub(super) async fn check_change_of_language(env: &[(&str, &str)]) -> Result<Team> {
+    let options = serve_options(env).up(2);
+    let team = Team::of(Node::open(options).await?).await?;
+    let Team { node, ann, tea, .. } = &team;
+    let set =
+        async |name: &str| node.admin(&["settings", "set", "language", name, "--workspace", WORKSPACE]).await;
+    let shown = node.operate("settings show").await?;
     assert!(shown.contains(" german") && shown.lines().all(|line| line.len() <= 80), "{shown}");
     assert!(set("klingon").await.expect_err("no stemmer").to_string().contains("german"));
-    fixture.post(ann, tea, "Häuser deployed").await?;
-    let ts = fixture.post(ann, tea, "Häusern deploys").await?;
-    fixture.call(ann, "chat.delete", json!({ "channel": tea, "ts": ts })).await?;
+    team.post(ann, tea, "Häuser deployed").await?;
+    let ts = team.post(ann, tea, "Häusern deploys").await?;
+    team.call(ann, "chat.delete", json!({ "channel": tea, "ts": ts })).await?;
     for (language, expected) in [("de", [1, 0]), ("english", [0, 1])] {
         let counts =
-            async || anyhow::Ok([fixture.found("haus").await?.len(), fixture.found("deploy").await?.len()]);
-        fixture.until_indexed(2, 1).await?;
-        fixture.control("pause").await?;
+            async || anyhow::Ok([team.found("haus").await?.len(), team.found("deploy").await?.len()]);
+        team.until_indexed(2, 1).await?;
+        team.control("pause").await?;
         set(language).await?;
         eventually("the nodes to learn of the change without a search", async || {
-            Ok(fixture.control("status").await?.iter().any(|node| node["conversations_behind"] != 0))
+            Ok(team.control("status").await?.iter().any(|node| node["conversations_behind"] != 0))
         })
         .await?;
         assert_eq!(counts().await?, expected, "before indexing in {language}");
-        fixture.control("resume").await?;
-        fixture.until_indexed(2, 1).await?;
-        fixture.control("pause").await?;
+        team.control("resume").await?;
+        team.until_indexed(2, 1).await?;
+        team.control("pause").await?;
         assert_eq!(counts().await?, expected, "after indexing in {language}");
-        let nodes = fixture.control("status").await?;
+        let nodes = team.control("status").await?;
         assert!(
             nodes.iter().all(|node| node["conversations_behind"] == 0),
             "the index has answered: {nodes:?}"
         );
-        fixture.control("resume").await?;
+        team.control("resume").await?;
     }
-    Ok(fixture)
+    Ok(team)
 }
 
 #[tokio::test]

@@ -1,20 +1,14 @@
 //! When the embedded index commits, and what a kill before that leaves.
 
-use super::SearchFixture;
+use super::Team;
 use super::contract::{change, channel, check, found, phrase, workspace};
 use super::recovery::restart;
-use crate::native::fixture::NodeFixture;
-use crate::stored_data::eventually;
+use crate::prelude::*;
 use actors_search::index::{Index, Order};
 use actors_store::LogId;
-use anyhow::Result;
 use cells_machine::{Machine, Threads};
 use cells_search::embedded::EmbeddedIndex;
 use cluster::host::Host;
-use serde_json::{Value, json};
-use std::fs;
-use std::path::PathBuf;
-use std::time::Duration;
 
 /// A delay that no test outlasts.
 const NEVER: Duration = Duration::from_secs(36_000);
@@ -132,24 +126,22 @@ fn a_failed_commit_keeps_its_writes_unless_the_index_is_lost() {
 
 #[tokio::test]
 async fn a_kill_before_the_commit_loses_neither_a_post_nor_a_deletion() -> Result<()> {
-    let mut fixture = SearchFixture::of(NodeFixture::with(&[]).await?).await?;
-    let ts = fixture.post(&fixture.ann, &fixture.tea, "note 0").await?;
-    fixture.until_indexed(1, 1).await?;
+    let mut team = Team::of(Node::acme(&[]).await?).await?;
+    let ts = team.post(&team.ann, &team.tea, "note 0").await?;
+    team.until_indexed(1, 1).await?;
     let consumed = async || {
         let series =
             |source| format!("waggle_consumer_events_total{{consumer=\"search\",source=\"{source}\"}}");
-        anyhow::Ok(
-            fixture.server.metric(&series("store")).await? + fixture.server.metric(&series("memory")).await?,
-        )
+        anyhow::Ok(team.node.metric(&series("store")).await? + team.node.metric(&series("memory")).await?)
     };
     let before = Box::pin(consumed()).await?;
-    fixture.call(&fixture.ann, "chat.delete", json!({ "channel": fixture.tea, "ts": ts })).await?;
+    team.call(&team.ann, "chat.delete", json!({ "channel": team.tea, "ts": ts })).await?;
     for text in ["note 1", "note 2"] {
-        fixture.post(&fixture.ann, &fixture.tea, text).await?;
+        team.post(&team.ann, &team.tea, text).await?;
     }
     eventually("the index to get the events", async || Ok(Box::pin(consumed()).await? >= before + 3.0))
         .await?;
-    fixture = Box::pin(restart(fixture, &[], |same| same)).await?;
-    assert_eq!(fixture.found("note").await?, ["note 1", "note 2"]);
-    fixture.until_indexed(1, 2).await
+    team = Box::pin(restart(team, &[], |same| same)).await?;
+    assert_eq!(team.found("note").await?, ["note 1", "note 2"]);
+    team.until_indexed(1, 2).await
 }

@@ -1,19 +1,13 @@
 //! Kafka's codecs, TLS and logins, and the status of a consumer that cannot advance. The test in `servers` runs these
 //! checks on its broker.
 
-use super::SearchFixture;
+use super::Team;
 use super::recovery::restart;
-use crate::native::fixture::NodeFixture;
-use crate::stored_data::eventually;
-use anyhow::{Context, Result};
+use crate::prelude::*;
 use rdkafka::ClientConfig;
 use rdkafka::admin::{AdminClient, AdminOptions, AlterConfig, ResourceSpecifier};
 use rdkafka::consumer::{BaseConsumer, Consumer};
-use serde_json::Value;
-use std::fs;
 use std::os::unix::fs::FileExt;
-use std::path::PathBuf;
-use std::time::Duration;
 
 const PASSWORD: &str = "correct-horse";
 const WRONG_PASSWORD: &str = "battery-staple";
@@ -82,9 +76,9 @@ impl Broker {
         settings
     }
 
-    async fn node(&self, more: &[(&'static str, &str)]) -> Result<SearchFixture> {
+    async fn node(&self, more: &[(&'static str, &str)]) -> Result<Team> {
         let settings = self.settings(&[more, &[("WAGGLE_EVENTS__PARTITIONS", "1")]].concat());
-        Box::pin(SearchFixture::of(Box::pin(NodeFixture::with(&env(&settings))).await?)).await
+        Team::of(Node::acme(&env(&settings)).await?).await
     }
 
     fn client(&self) -> ClientConfig {
@@ -117,23 +111,23 @@ impl Broker {
     async fn every_codec_is_read_and_damage_is_reported(&self) -> Result<()> {
         // This node finds the broker's certificate among the system's.
         let system = [(CA_FILE, ""), ("WAGGLE_EVENTS__TLS", "true"), ("SSL_CERT_FILE", &self.file("ca.pem"))];
-        let fixture = self.node(&[&system[..], &[(TOPIC, "codecs"), (MECHANISM, "PLAIN")]].concat()).await?;
-        fixture.until_indexed(1, 0).await?;
+        let team = self.node(&[&system[..], &[(TOPIC, "codecs"), (MECHANISM, "PLAIN")]].concat()).await?;
+        team.until_indexed(1, 0).await?;
         let (admin, mut posted): (AdminClient<_>, _) = (self.client().create()?, 0);
         let from_broker = "waggle_consumer_events_total{consumer=\"search\",source=\"broker\"}";
-        let before = fixture.server.metric(from_broker).await?;
+        let before = team.node.metric(from_broker).await?;
         for codec in CODECS {
             let change = AlterConfig::new(ResourceSpecifier::Topic("codecs")).set("compression.type", codec);
             assert!(admin.alter_configs([&change], &AdminOptions::new()).await?[0].is_ok(), "{codec}");
             eventually(codec, async || {
-                fixture.post(&fixture.ann, &fixture.tea, codec).await?;
+                team.post(&team.ann, &team.tea, codec).await?;
                 posted += 1;
-                fixture.server.until_metric(from_broker, before + posted as f64).await?;
+                team.node.until_metric(from_broker, before + posted as f64..).await?;
                 Ok(self.last_batch("codecs")?.2 == codec)
             })
             .await?;
         }
-        fixture.until_indexed(1, posted).await?;
+        team.until_indexed(1, posted).await?;
 
         // A new node has a new group, which reads the topic from its start.
         let (path, batch, _) = self.last_batch("codecs")?;
@@ -143,7 +137,7 @@ impl Broker {
         let lag = "waggle_consumer_lag_seconds{consumer=\"search\"}";
         eventually("the lag to grow", async || {
             assert_eq!(stuck.control("status").await?[0]["state"], "retrying");
-            Ok(stuck.server.metric(lag).await? >= 3.0)
+            Ok(stuck.node.metric(lag).await? >= 3.0)
         })
         .await
     }
@@ -151,36 +145,28 @@ impl Broker {
     async fn the_store_has_the_cursors_that_the_topic_lacks(&self) -> Result<()> {
         // Under a new name, the node need not wait until its group has dropped the killed member.
         let settings = |name: &str| self.settings(&[(TOPIC, "resumed"), ("WAGGLE_NODE__NAME", name)]);
-        let mut fixture = self.node(&[(TOPIC, "resumed")]).await?;
+        let mut team = self.node(&[(TOPIC, "resumed")]).await?;
         // With this many conversations, the check at the next start stores its cursors at once.
         for number in 0..32 {
-            fixture
-                .call(
-                    &fixture.ann,
-                    "conversations.create",
-                    serde_json::json!({ "name": format!("c{number}") }),
-                )
+            team.call(&team.ann, "conversations.create", serde_json::json!({ "name": format!("c{number}") }))
                 .await?;
         }
-        let published = async |fixture: &SearchFixture| {
+        let published = async |team: &Team| {
             let series =
                 |source| format!("waggle_consumer_events_total{{consumer=\"kafka\",source=\"{source}\"}}");
-            anyhow::Ok(
-                fixture.server.metric(&series("store")).await?
-                    + fixture.server.metric(&series("memory")).await?,
-            )
+            anyhow::Ok(team.node.metric(&series("store")).await? + team.node.metric(&series("memory")).await?)
         };
-        fixture.until_indexed(1, 0).await?;
-        fixture = Box::pin(restart(fixture, &env(&settings("node-2")), |same| same)).await?;
-        fixture.until_indexed(1, 0).await?;
-        assert_eq!(published(&fixture).await?, 0.0, "the topic has the cursors");
+        team.until_indexed(1, 0).await?;
+        team = Box::pin(restart(team, &env(&settings("node-2")), |same| same)).await?;
+        team.until_indexed(1, 0).await?;
+        assert_eq!(published(&team).await?, 0.0, "the topic has the cursors");
 
         let admin: AdminClient<_> = self.client().create()?;
         assert!(admin.delete_topics(&["resumed-cursors"], &AdminOptions::new()).await?[0].is_ok());
-        fixture = Box::pin(restart(fixture, &env(&settings("node-3")), |same| same)).await?;
-        fixture.post(&fixture.ann, &fixture.tea, "hello").await?;
-        fixture.until_indexed(1, 1).await?;
-        assert_eq!(published(&fixture).await?, 1.0, "the store has the cursors");
+        team = Box::pin(restart(team, &env(&settings("node-3")), |same| same)).await?;
+        team.post(&team.ann, &team.tea, "hello").await?;
+        team.until_indexed(1, 1).await?;
+        assert_eq!(published(&team).await?, 1.0, "the store has the cursors");
         Ok(())
     }
 
@@ -197,11 +183,11 @@ impl Broker {
             Ok(other.assignment()?.count() > 0)
         })
         .await?;
-        let fixture = self.node(&[(TOPIC, "groups"), (MECHANISM, "SCRAM-SHA-256")]).await?;
-        fixture.post(&fixture.ann, &fixture.tea, "hello").await?;
-        until_retrying(&fixture, "Inconsistent group protocol").await?;
+        let team = self.node(&[(TOPIC, "groups"), (MECHANISM, "SCRAM-SHA-256")]).await?;
+        team.post(&team.ann, &team.tea, "hello").await?;
+        until_retrying(&team, "Inconsistent group protocol").await?;
         drop(other);
-        fixture.until_indexed(1, 1).await
+        team.until_indexed(1, 1).await
     }
 
     async fn a_refused_connection_is_explained(&self) -> Result<()> {
@@ -209,9 +195,8 @@ impl Broker {
             ("WAGGLE_EVENTS__PASSWORD_FILE", "wrong-password", "invalid credentials"),
             (CA_FILE, "client.pem", "certificate verify failed"),
         ] {
-            let fixture = self.node(&[(setting, &self.file(file)), ("WAGGLE_LOG__FILTER", "debug")]).await?;
-            let shown = until_retrying(&fixture, reason).await?.to_string()
-                + &fixture.server.node.data.log_tail(1 << 24);
+            let team = self.node(&[(setting, &self.file(file)), ("WAGGLE_LOG__FILTER", "debug")]).await?;
+            let shown = until_retrying(&team, reason).await?.to_string() + &team.node.log();
             assert!(!shown.contains(PASSWORD) && !shown.contains(WRONG_PASSWORD));
         }
         Ok(())
@@ -219,13 +204,13 @@ impl Broker {
 }
 
 /// Waits until the status names this reason, and returns it. Until then, the status must never be `current`.
-async fn until_retrying(fixture: &SearchFixture, reason: &str) -> Result<Value> {
+async fn until_retrying(team: &Team, reason: &str) -> Result<Value> {
     let mut status = Value::Null;
     let named = eventually(reason, async || {
-        status = fixture.control("status").await?.remove(0);
+        status = team.control("status").await?.remove(0);
         assert_ne!(status["state"], "current");
         Ok(status["state"] == "retrying" && status["error"].to_string().contains(reason))
     });
-    Box::pin(named).await.with_context(|| status.to_string())?;
+    named.await.with_context(|| status.to_string())?;
     Ok(status)
 }

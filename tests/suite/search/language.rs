@@ -1,9 +1,7 @@
 //! Slack's query language. Each query must find the same messages in the index, in the logs and in the views.
 
-use super::{SearchFixture, texts};
-use crate::native::fixture::NodeFixture;
-use anyhow::{Context, Result};
-use serde_json::{Value, json};
+use super::{Team, texts};
+use crate::prelude::*;
 
 /// The number of messages that [`populate`] leaves.
 pub(super) const MESSAGES: usize = 14;
@@ -52,53 +50,50 @@ const CASES: [(&str, &str); 40] = [
     ("green during:2020-02", ""),
 ];
 
-pub(super) async fn populate(fixture: &SearchFixture) -> Result<()> {
-    let SearchFixture { ann, bob, tea, .. } = fixture;
+pub(super) async fn populate(team: &Team) -> Result<()> {
+    let Team { ann, bob, tea, .. } = team;
     let change = async |method: &str, ts: &Value, mut args: Value| {
         (args["channel"], args["ts"], args["timestamp"]) = (json!(tea), ts.clone(), ts.clone());
-        fixture.call(ann, method, args).await
+        team.call(ann, method, args).await
     };
-    fixture.call(bob, "users.profile.set", json!({ "profile": { "real_name": "Robert Frost" } })).await?;
-    change("pins.add", &fixture.post(ann, tea, "m1 green tea").await?, json!({})).await?;
-    let second = fixture.post(bob, tea, "m2 tea, green").await?;
+    team.call(bob, "users.profile.set", json!({ "profile": { "real_name": "Robert Frost" } })).await?;
+    change("pins.add", &team.post(ann, tea, "m1 green tea").await?, json!({})).await?;
+    let second = team.post(bob, tea, "m2 tea, green").await?;
     for (method, name) in [("reactions.add", "tada"), ("reactions.add", "eyes"), ("reactions.remove", "eyes")]
     {
         change(method, &second, json!({ "name": name })).await?;
     }
-    let third = fixture.post(ann, tea, "m3 Crème brûlée 我去北京了 東京に行く ฉันกินข้าวแล้ว").await?;
+    let third = team.post(ann, tea, "m3 Crème brûlée 我去北京了 東京に行く ฉันกินข้าวแล้ว").await?;
     change("stars.add", &third, json!({})).await?;
-    change("chat.update", &fixture.post(ann, tea, "m4 draft").await?, json!({ "text": "m4 revised" }))
-        .await?;
-    change("chat.delete", &fixture.post(ann, tea, "regret").await?, json!({})).await?;
+    change("chat.update", &team.post(ann, tea, "m4 draft").await?, json!({ "text": "m4 revised" })).await?;
+    change("chat.delete", &team.post(ann, tea, "regret").await?, json!({})).await?;
     let blocks = json!([{ "type": "section", "text": { "type": "mrkdwn", "text": "*Approve* it" } }]);
     let attachments = json!([{ "fields": [{ "title": "Region", "value": "west" }] }]);
     let rich = json!({ "channel": tea, "text": "m5", "blocks": blocks, "attachments": attachments });
-    fixture.call(ann, "chat.postMessage", rich).await?;
-    fixture.post(bob, tea, &format!("m6 hello <@{}>", ann.id)).await?;
+    team.call(ann, "chat.postMessage", rich).await?;
+    team.post(bob, tea, &format!("m6 hello <@{}>", ann.id)).await?;
     for (parent, replier, reply) in [("t1", bob, "t2"), ("t3", ann, "t4 https://tea.example")] {
-        let parent = fixture.post(ann, tea, parent).await?;
-        fixture
-            .call(replier, "chat.postMessage", json!({ "channel": tea, "text": reply, "thread_ts": parent }))
+        let parent = team.post(ann, tea, parent).await?;
+        team.call(replier, "chat.postMessage", json!({ "channel": tea, "text": reply, "thread_ts": parent }))
             .await?;
     }
-    let direct = fixture.call(bob, "conversations.open", json!({ "users": ann.id })).await?;
+    let direct = team.call(bob, "conversations.open", json!({ "users": ann.id })).await?;
     let direct = direct["channel"]["id"].as_str().context("an id")?;
-    fixture.post(bob, direct, "dm1 green").await?;
-    fixture.post(ann, direct, "dm2").await?;
+    team.post(bob, direct, "dm1 green").await?;
+    team.post(ann, direct, "dm2").await?;
     for (name, is_private, text) in
         [("hidden", true, "private secret green"), ("lobby", false, "public lobby")]
     {
-        let made = fixture
-            .call(bob, "conversations.create", json!({ "name": name, "is_private": is_private }))
-            .await?;
-        fixture.post(bob, made["channel"]["id"].as_str().context("an id")?, text).await?;
+        let made =
+            team.call(bob, "conversations.create", json!({ "name": name, "is_private": is_private })).await?;
+        team.post(bob, made["channel"]["id"].as_str().context("an id")?, text).await?;
     }
     Ok(())
 }
 
-pub(super) async fn check_cases(fixture: &SearchFixture) -> Result<()> {
+pub(super) async fn check_cases(team: &Team) -> Result<()> {
     for (query, expected) in CASES {
-        let found = fixture.found(&query.replace("BOB", &fixture.bob.id)).await?;
+        let found = team.found(&query.replace("BOB", &team.bob.id)).await?;
         let labels: Vec<&str> = found.iter().filter_map(|text| text.split(' ').next()).collect();
         assert_eq!(labels.join(" "), expected, "{query}");
     }
@@ -107,47 +102,45 @@ pub(super) async fn check_cases(fixture: &SearchFixture) -> Result<()> {
 
 #[tokio::test]
 async fn queries_find_the_same_before_and_after_indexing() -> Result<()> {
-    let fixture = SearchFixture::of(NodeFixture::start().await?).await?;
-    fixture.control("pause").await?;
-    Box::pin(populate(&fixture)).await?;
-    check_cases(&fixture).await?;
-    assert_eq!(fixture.control("status").await?[0]["messages"], 0);
-    fixture.control("resume").await?;
-    fixture.until_indexed(1, MESSAGES).await?;
-    check_cases(&fixture).await
+    let team = Team::of(Node::acme(&[]).await?).await?;
+    team.control("pause").await?;
+    Box::pin(populate(&team)).await?;
+    check_cases(&team).await?;
+    assert_eq!(team.control("status").await?[0]["messages"], 0);
+    team.control("resume").await?;
+    team.until_indexed(1, MESSAGES).await?;
+    check_cases(&team).await
 }
 
 #[tokio::test]
 async fn queries_find_the_same_without_an_index() -> Result<()> {
-    let fixture = SearchFixture::of(NodeFixture::with(&[("WAGGLE_SEARCH__ENABLED", "false")]).await?).await?;
-    Box::pin(populate(&fixture)).await?;
-    check_cases(&fixture).await
+    let team = Team::of(Node::acme(&[("WAGGLE_SEARCH__ENABLED", "false")]).await?).await?;
+    Box::pin(populate(&team)).await?;
+    check_cases(&team).await
 }
 
 #[tokio::test]
 async fn results_follow_changes_that_the_index_lacks() -> Result<()> {
-    let fixture = SearchFixture::of(NodeFixture::start().await?).await?;
-    let SearchFixture { ann, bob, tea, .. } = &fixture;
-    let made =
-        fixture.call(bob, "conversations.create", json!({ "name": "plans", "is_private": true })).await?;
+    let team = Team::of(Node::acme(&[]).await?).await?;
+    let Team { ann, bob, tea, .. } = &team;
+    let made = team.call(bob, "conversations.create", json!({ "name": "plans", "is_private": true })).await?;
     let plans = made["channel"]["id"].as_str().context("an id")?;
-    fixture.call(bob, "conversations.invite", json!({ "channel": plans, "users": ann.id })).await?;
-    let (edited, deleted) =
-        (fixture.post(ann, tea, "note 1").await?, fixture.post(ann, tea, "note 2").await?);
-    fixture.post(ann, tea, "note 3").await?;
-    fixture.post(bob, plans, "note 4").await?;
-    fixture.until_indexed(1, 4).await?;
-    fixture.control("pause").await?;
-    assert_eq!(fixture.found("note").await?.len(), 4);
-    fixture.call(ann, "chat.update", json!({ "channel": tea, "ts": edited, "text": "memo" })).await?;
-    fixture.call(ann, "chat.delete", json!({ "channel": tea, "ts": deleted })).await?;
-    fixture.post(ann, tea, "note 5").await?;
-    fixture.call(bob, "conversations.kick", json!({ "channel": plans, "user": ann.id })).await?;
-    assert_eq!(fixture.found("note").await?, ["note 3", "note 5"]);
-    assert_eq!(fixture.found("note in:plans").await?, [""; 0]);
+    team.call(bob, "conversations.invite", json!({ "channel": plans, "users": ann.id })).await?;
+    let (edited, deleted) = (team.post(ann, tea, "note 1").await?, team.post(ann, tea, "note 2").await?);
+    team.post(ann, tea, "note 3").await?;
+    team.post(bob, plans, "note 4").await?;
+    team.until_indexed(1, 4).await?;
+    team.control("pause").await?;
+    assert_eq!(team.found("note").await?.len(), 4);
+    team.call(ann, "chat.update", json!({ "channel": tea, "ts": edited, "text": "memo" })).await?;
+    team.call(ann, "chat.delete", json!({ "channel": tea, "ts": deleted })).await?;
+    team.post(ann, tea, "note 5").await?;
+    team.call(bob, "conversations.kick", json!({ "channel": plans, "user": ann.id })).await?;
+    assert_eq!(team.found("note").await?, ["note 3", "note 5"]);
+    assert_eq!(team.found("note in:plans").await?, [""; 0]);
 
     let second_page = json!({ "query": "NOTE", "count": 1, "page": 2, "highlight": true });
-    let page = fixture.call(ann, "search.messages", second_page).await?;
+    let page = team.call(ann, "search.messages", second_page).await?;
     assert_eq!(
         (texts(&page)?, &page["messages"]["paging"]["pages"]),
         (vec!["\u{e000}note\u{e001} 3".into()], &json!(2))
@@ -157,16 +150,15 @@ async fn results_follow_changes_that_the_index_lacks() -> Result<()> {
 
 #[tokio::test]
 async fn bad_queries_get_an_explanation() -> Result<()> {
-    let fixture = SearchFixture::of(NodeFixture::start().await?).await?;
+    let team = Team::of(Node::acme(&[]).await?).await?;
     for (query, error) in [("tea ".repeat(10_000), "query_too_long"), ("before:soon".into(), "invalid_query")]
     {
-        let reply =
-            fixture.server.node.api("search.messages", &fixture.ann.token, json!({ "query": query })).await?;
+        let reply = team.node.api("search.messages", &team.ann.token, json!({ "query": query })).await?;
         assert_eq!(reply["error"], error);
         assert!(reply["response_metadata"]["messages"][0].is_string(), "{reply}");
     }
     for query in ["from:nobody", "in:#nowhere"] {
-        assert_eq!(fixture.search(query).await?["warning"], "query_not_understood");
+        assert_eq!(team.search(query).await?["warning"], "query_not_understood");
     }
     Ok(())
 }

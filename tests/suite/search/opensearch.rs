@@ -2,14 +2,11 @@
 
 use super::analysis;
 use super::contract::change;
-use crate::stored_data::eventually;
+use crate::prelude::*;
 use actors_search::condition::Condition;
 use actors_search::index::{Index, Order, Request};
 use actors_store::LogId;
-use anyhow::Result;
 use cells_search::opensearch::OpenSearchIndex;
-use serde_json::json;
-use tests::harness::http;
 
 /// The server accepts requests of 256 KiB.
 pub(super) async fn large_batches_are_split(url: &str) -> Result<()> {

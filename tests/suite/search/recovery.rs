@@ -1,14 +1,7 @@
 //! Indexing catches up after an upgrade, damage to the index, and the loss of a node.
 
-use super::{SearchFixture, texts};
-use crate::native::fixture::{NodeFixture, serve_options};
-use crate::stored_data::eventually;
-use anyhow::Result;
-use serde_json::{Value, json};
-use std::collections::BTreeSet;
-use std::fs;
-use tests::client::KeyGenerator;
-use tests::harness::{LaunchMode, ServeOptions, http, send_signal, step, wait_for_exit};
+use super::{Team, texts};
+use crate::prelude::*;
 
 const INDEXED_EVENTS: &str = "waggle_consumer_events_total{consumer=\"search\",source=\"store\"}";
 
@@ -16,31 +9,27 @@ const INDEXED_EVENTS: &str = "waggle_consumer_events_total{consumer=\"search\",s
 type Damage = fn(Vec<u8>) -> Vec<u8>;
 
 /// Kills the node, lets `between` change its index's files, and starts it again with these settings.
-pub(super) async fn restart(
-    fixture: SearchFixture,
-    env: &[(&str, &str)],
-    between: Damage,
-) -> Result<SearchFixture> {
-    let data = fixture.server.node.kill().await?;
+pub(super) async fn restart(team: Team, env: &[(&str, &str)], between: Damage) -> Result<Team> {
+    let data = team.node.kill().await?;
     for file in fs::read_dir(data.path().join("search/2")).into_iter().flatten() {
         let path = file?.path();
         if path.extension().is_some_and(|extension| extension == "idx") {
             fs::write(&path, between(fs::read(&path)?))?;
         }
     }
-    let server = NodeFixture::reopen(ServeOptions { data: Some(data), ..serve_options(env) }).await?;
-    Ok(SearchFixture { server, ann: fixture.ann, bob: fixture.bob, tea: fixture.tea })
+    let node = Node::serve(serve_options(env).on(data)).await?;
+    Ok(Team { node, ann: team.ann, bob: team.bob, tea: team.tea })
 }
 
 #[tokio::test]
 async fn old_data_is_indexed_and_a_damaged_index_is_rebuilt() -> Result<()> {
     let short_scan = ("WAGGLE_ACTORS__SEARCH_SCAN_MAX", "10");
-    let server = NodeFixture::with(&[short_scan, ("WAGGLE_SEARCH__ENABLED", "false")]).await?;
-    let mut fixture = SearchFixture::of(server).await?;
+    let node = Node::acme(&[short_scan, ("WAGGLE_SEARCH__ENABLED", "false")]).await?;
+    let mut team = Team::of(node).await?;
     for number in 0..30 {
-        fixture.post(&fixture.ann, &fixture.tea, &format!("note {number}")).await?;
+        team.post(&team.ann, &team.tea, &format!("note {number}")).await?;
     }
-    let reply = fixture.search("note").await?;
+    let reply = team.search("note").await?;
     assert_eq!((&reply["messages"]["partial"], &reply["warning"]), (&json!(true), &json!("partial_results")));
     assert_eq!(texts(&reply)?.len(), 10);
 
@@ -48,42 +37,42 @@ async fn old_data_is_indexed_and_a_damaged_index_is_rebuilt() -> Result<()> {
     let damages: [(Damage, f64); 4] =
         [(|same| same, 0.0), (|same| same, 0.0), (flip, 1.0), (|_| Vec::new(), 1.0)];
     for (round, (damage, resets)) in damages.into_iter().enumerate() {
-        fixture = Box::pin(restart(fixture, &[short_scan], damage)).await?;
-        fixture.until_indexed(1, 30).await?;
-        assert_eq!(fixture.found("note 0").await?, ["note 0"]);
-        assert_eq!(fixture.server.metric("waggle_search_index_resets_total").await?, resets, "round {round}");
-        let events = fixture.server.metric(INDEXED_EVENTS).await?;
+        team = Box::pin(restart(team, &[short_scan], damage)).await?;
+        team.until_indexed(1, 30).await?;
+        assert_eq!(team.found("note 0").await?, ["note 0"]);
+        assert_eq!(team.node.metric("waggle_search_index_resets_total").await?, resets, "round {round}");
+        let events = team.node.metric(INDEXED_EVENTS).await?;
         assert_eq!(events == 0.0, round == 1, "only an intact index continues at its cursors");
     }
-    fixture.control("reindex").await?;
-    fixture.until_indexed(1, 30).await
+    team.control("reindex").await?;
+    team.until_indexed(1, 30).await
 }
 
 #[tokio::test]
 async fn a_killed_node_finds_unindexed_posts_without_a_sweep() -> Result<()> {
     let swept = "waggle_consumer_swept_slots_total{consumer=\"search\"}";
-    let mut fixture = SearchFixture::of(NodeFixture::with(&[]).await?).await?;
+    let mut team = Team::of(Node::acme(&[]).await?).await?;
     let mut posted = 0;
     eventually("both consumers to take a post from memory", async || {
-        fixture.post(&fixture.ann, &fixture.tea, "early").await?;
+        team.post(&team.ann, &team.tea, "early").await?;
         posted += 1;
-        fixture.until_indexed(1, posted).await?;
+        team.until_indexed(1, posted).await?;
         let series = |name| format!("waggle_consumer_events_total{{consumer=\"{name}\",source=\"memory\"}}");
-        Ok(fixture.server.metric(&series("search")).await? > 0.0
-            && fixture.server.metric(&series("notifications")).await? > 0.0)
+        Ok(team.node.metric(&series("search")).await? > 0.0
+            && team.node.metric(&series("notifications")).await? > 0.0)
     })
     .await?;
     // A slot is swept once after its first append, which the audit of a command or a background job may make.
     for _ in 0..5 {
-        fixture.control("resume").await?;
-        fixture.until_indexed(1, posted).await?;
-        fixture.control("pause").await?;
-        fixture.post(&fixture.ann, &fixture.tea, "late").await?;
+        team.control("resume").await?;
+        team.until_indexed(1, posted).await?;
+        team.control("pause").await?;
+        team.post(&team.ann, &team.tea, "late").await?;
         posted += 1;
-        fixture = Box::pin(restart(fixture, &[], |same| same)).await?;
-        fixture.until_indexed(1, posted).await?;
-        assert_eq!(fixture.server.metric(INDEXED_EVENTS).await?, 1.0);
-        if fixture.server.metric(swept).await? == 0.0 {
+        team = Box::pin(restart(team, &[], |same| same)).await?;
+        team.until_indexed(1, posted).await?;
+        assert_eq!(team.node.metric(INDEXED_EVENTS).await?, 1.0);
+        if team.node.metric(swept).await? == 0.0 {
             return Ok(());
         }
     }
@@ -92,7 +81,7 @@ async fn a_killed_node_finds_unindexed_posts_without_a_sweep() -> Result<()> {
 
 /// A cluster of three nodes in whose channels messages are posted and deleted.
 pub(super) struct Load {
-    pub(super) fixture: SearchFixture,
+    pub(super) team: Team,
     channels: Vec<String>,
     keys: KeyGenerator,
     posted: usize,
@@ -102,29 +91,19 @@ pub(super) struct Load {
 
 impl Load {
     pub(super) async fn start(env: &[(&str, &str)]) -> Result<Self> {
-        let server =
-            NodeFixture::open(ServeOptions { launch: LaunchMode::Up(3), ..serve_options(env) }).await?;
-        let (fixture, mut channels) = (SearchFixture::of(server).await?, Vec::new());
+        let node = Node::up(3, env).await?;
+        let (team, mut channels) = (Team::of(node).await?, Vec::new());
         for number in 0..8 {
-            channels.push(fixture.server.channel(&format!("c{number}"), &[&fixture.ann]).await?);
+            channels.push(team.node.channel(&format!("c{number}"), &[&team.ann]).await?);
         }
-        Ok(Self { fixture, channels, keys: KeyGenerator::default(), posted: 0, kept: BTreeSet::new() })
+        Ok(Self { team, channels, keys: KeyGenerator::default(), posted: 0, kept: BTreeSet::new() })
     }
 
     /// Repeats a call whose outcome may be unknown, as a client does.
     async fn until_done(&self, method: &str, args: Value) -> Result<Value> {
-        let (url, token) = (&self.fixture.server.node.api_url, &self.fixture.ann.token);
-        let retries = async {
-            loop {
-                match http::api(url, method, token, &args).await {
-                    Ok(reply) if reply["ok"] == true || reply["error"] == "message_not_found" => {
-                        return reply;
-                    }
-                    _ => {}
-                }
-            }
-        };
-        Box::pin(step(method, retries)).await
+        let (url, token) = (&self.team.node.api_url, &self.team.ann.token);
+        let is_done = |reply: &Value| reply["ok"] == true || reply["error"] == "message_not_found";
+        eventually(method, async || Ok(http::api(url, method, token, &args).await.ok().filter(is_done))).await
     }
 
     /// Posts messages, and deletes every fifth.
@@ -145,20 +124,18 @@ impl Load {
 
     /// Kills a node other than the one that operators' commands go to.
     pub(super) async fn kill_a_node(&self) -> Result<()> {
-        let node = &self.fixture.server.node;
-        let status: Value = serde_json::from_str(&crate::up::cluster(node, &["status", "--json"]).await?.1)?;
-        let pid = node.pid_of(if status["asked"] == "node-3" { "node-2" } else { "node-3" })?;
-        send_signal(pid, libc::SIGKILL)?;
-        wait_for_exit(&[pid]).await
+        let node = &self.team.node;
+        let status = node.cluster_json(&["status"]).await?;
+        node.kill_nodes(&[if status["asked"] == "node-3" { "node-2" } else { "node-3" }]).await
     }
 
     /// Checks that the two remaining nodes find each kept message once, and no other.
     pub(super) async fn check(self) -> Result<()> {
-        self.fixture.until_indexed(2, self.kept.len()).await?;
+        self.team.until_indexed(2, self.kept.len()).await?;
         let mut found = Vec::new();
         for page in 1..=self.kept.len() / 100 + 1 {
             let args = json!({ "query": "note", "count": 100, "page": page });
-            let reply = self.fixture.call(&self.fixture.ann, "search.messages", args).await?;
+            let reply = self.team.call(&self.team.ann, "search.messages", args).await?;
             assert_eq!(reply["messages"]["total"], self.kept.len());
             found.extend(texts(&reply)?);
         }

@@ -2,15 +2,10 @@
 
 use super::recovery::Load;
 use super::restores::Setup;
-use super::{SearchFixture, analysis, contract, kafka, language, opensearch};
-use crate::native::fixture::NodeFixture;
-use crate::stored_data::eventually;
-use anyhow::{Result, ensure};
+use super::{Team, analysis, contract, kafka, language, opensearch};
+use crate::prelude::*;
 use cells_search::opensearch::OpenSearchIndex;
-use std::path::Path;
-use std::process::Stdio;
-use tests::harness::{LaunchMode, ScratchDir, http, port::stable_port};
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 
 /// A Java server. Dropping it kills the process.
 struct Server {
@@ -40,11 +35,9 @@ impl Server {
 
     /// Starts the server on its data, without waiting for it.
     fn start(&mut self) -> Result<()> {
-        let mut command =
-            Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("servers").join(self.name).join("run"));
-        command.arg(self.folder.path()).args(self.ports.map(|port| port.to_string())).kill_on_drop(true);
+        let mut command = server_command(&format!("{}/run", self.name), &self.folder)?;
         self.process =
-            Some(command.stdin(Stdio::null()).stdout(self.folder.log()?).stderr(self.folder.log()?).spawn()?);
+            Some(command.arg(self.folder.path()).args(self.ports.map(|port| port.to_string())).spawn()?);
         Ok(())
     }
 
@@ -57,7 +50,7 @@ impl Server {
         eventually("OpenSearch", async || {
             let exit = self.process.as_mut().expect("the server was started").try_wait()?;
             ensure!(exit.is_none(), "OpenSearch exited: {}", self.folder.log_tail(2000));
-            Ok(http::send("GET", &health, &[], Vec::new()).await.is_ok_and(|reply| reply.status == 200))
+            Ok(http::get(&health).await.is_ok_and(|reply| reply.status == 200))
         })
         .await
     }
@@ -67,31 +60,31 @@ impl Server {
 async fn opensearch_meets_the_contract_and_survives_outages() -> Result<()> {
     let mut search = Server::new("opensearch")?;
     let url = search.url();
-    let fixture = SearchFixture::of(NodeFixture::with(&[("WAGGLE_SEARCH__URL", &url)]).await?).await?;
+    let team = Team::of(Node::acme(&[("WAGGLE_SEARCH__URL", &url)]).await?).await?;
     // The server is not running yet, so searches read the store.
-    Box::pin(language::populate(&fixture)).await?;
-    language::check_cases(&fixture).await?;
-    let status = fixture.control("status").await?.remove(0);
+    Box::pin(language::populate(&team)).await?;
+    language::check_cases(&team).await?;
+    let status = team.control("status").await?.remove(0);
     assert!(status["state"] == "retrying" && status["error"].to_string().contains(&url), "{status}");
-    assert_eq!(fixture.server.metric("waggle_service_breaker_open{service=\"opensearch\"}").await?, 1.0);
-    let error = fixture.control("reindex").await.expect_err("reindex cannot empty the index").to_string();
+    assert_eq!(team.node.metric("waggle_service_breaker_open{service=\"opensearch\"}").await?, 1.0);
+    let error = team.control("reindex").await.expect_err("reindex cannot empty the index").to_string();
     assert!(error.contains("search reindex failed on node-1") && error.contains(&url), "{error}");
-    let audit = fixture.server.node.admin(&["audit"]).await?;
+    let audit = team.node.admin(&["audit"]).await?;
     assert!(audit.lines().any(|line| line.contains("search.reindex") && line.contains("unknown")), "{audit}");
 
     search.start()?;
     search.until_healthy().await?;
-    fixture.until_indexed(1, language::MESSAGES).await?;
-    let from_store = async || fixture.server.metric("waggle_searches_total{source=\"store\"}").await;
+    team.until_indexed(1, language::MESSAGES).await?;
+    let from_store = async || team.node.metric("waggle_searches_total{source=\"store\"}").await;
     let before = from_store().await?;
-    language::check_cases(&fixture).await?;
+    language::check_cases(&team).await?;
     assert!(before > 0.0 && from_store().await? == before, "the index answers once it is up");
 
     assert_eq!(http::send("DELETE", &format!("{url}/waggle-2"), &[], Vec::new()).await?.status, 200);
-    language::check_cases(&fixture).await?;
-    fixture.until_indexed(1, language::MESSAGES).await?;
+    language::check_cases(&team).await?;
+    team.until_indexed(1, language::MESSAGES).await?;
 
-    Box::pin(analysis::check_cases(&fixture, language::MESSAGES)).await?;
+    Box::pin(analysis::check_cases(&team, language::MESSAGES)).await?;
     Box::pin(opensearch::the_previous_format_is_replaced(&url)).await?;
 
     let env = [("WAGGLE_SEARCH__URL", url.as_str()), ("WAGGLE_SEARCH__INDEX", "restored")];
@@ -110,13 +103,9 @@ async fn opensearch_meets_the_contract_and_survives_outages() -> Result<()> {
 async fn until_events_come_from_kafka(load: &mut Load) -> Result<()> {
     let from_kafka = async |load: &Load| {
         let mut total = 0.0;
-        for node in load.fixture.server.node.ready["nodes"].as_array().into_iter().flatten() {
-            let url = format!("{}metrics", node["base_url"].as_str().unwrap_or_default());
-            let page =
-                http::send("GET", &url, &[], Vec::new()).await.map(|page| page.text()).unwrap_or_default();
-            let series =
-                page.lines().filter(|line| line.contains("\"search\"") && line.contains("\"broker\""));
-            total += series.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum::<f64>();
+        for url in load.team.node.member_urls() {
+            let events = metrics::read(&url, "waggle_consumer_events_total", &["\"search\"", "\"broker\""]);
+            total += events.await.unwrap_or(0.0);
         }
         total
     };

@@ -1,10 +1,7 @@
 //! `waggle admin cluster`: the certificates with which nodes authenticate each other. These commands need no running
 //! node.
 
-use super::{text, waggle};
-use anyhow::{Context, Result};
-use serde_json::{Value, json};
-use tests::harness::ScratchDir;
+use crate::prelude::*;
 
 #[tokio::test]
 async fn creates_ca_and_node_certificates_without_overwriting() -> Result<()> {
@@ -17,12 +14,12 @@ async fn creates_ca_and_node_certificates_without_overwriting() -> Result<()> {
     };
     let early = cluster(&["cert", "node-1"]).await?;
     assert_eq!(early.status.code(), Some(1));
-    assert!(text(&early.stderr).contains("authority.key: No such file"), "{}", text(&early.stderr));
+    assert!(utf8(&early.stderr).contains("authority.key: No such file"), "{}", utf8(&early.stderr));
 
     let init = cluster(&["init"]).await?;
-    assert_eq!(text(&init.stdout), format!("{folder}/authority.pem\n"), "{}", text(&init.stderr));
+    assert_eq!(utf8(&init.stdout), format!("{folder}/authority.pem\n"), "{}", utf8(&init.stderr));
     let cert = cluster(&["cert", "node-1"]).await?;
-    assert_eq!(text(&cert.stdout), format!("{folder}/node-1.pem\n"), "{}", text(&cert.stderr));
+    assert_eq!(utf8(&cert.stdout), format!("{folder}/node-1.pem\n"), "{}", utf8(&cert.stderr));
     let json = cluster(&["cert", "node-2", "--role", "store", "--json"]).await?;
     let made: Value = serde_json::from_slice(&json.stdout)?;
     assert_eq!(made["roles"], json!(["store"]));
@@ -31,10 +28,10 @@ async fn creates_ca_and_node_certificates_without_overwriting() -> Result<()> {
     for again in [&["init"][..], &["cert", "node-1"]] {
         let refused = cluster(again).await?;
         assert_eq!(refused.status.code(), Some(1));
-        assert!(text(&refused.stderr).contains("File exists"), "{}", text(&refused.stderr));
+        assert!(utf8(&refused.stderr).contains("File exists"), "{}", utf8(&refused.stderr));
     }
     let unknown = cluster(&["cert", "node-3", "--role", "boss"]).await?;
-    assert_eq!(unknown.status.code(), Some(2), "{}", text(&unknown.stderr));
+    assert_eq!(unknown.status.code(), Some(2), "{}", utf8(&unknown.stderr));
     let unnamed = cluster(&["cert", "node 3"]).await?;
     assert_eq!(unnamed.status.code(), Some(1));
     Ok(())

@@ -1,9 +1,7 @@
 //! Bad input to a real node's HTTP listener. Each case hits a named limit, gets a clear response and is counted in a
 //! metric. Other clients are unaffected.
 
-use anyhow::{Context, Result};
-use serde_json::json;
-use tests::harness::{Node, ServeOptions, http, step};
+use crate::prelude::*;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -42,8 +40,7 @@ async fn node(settings: &[(&str, &str)]) -> Result<Node> {
 /// Returns a metric's value. `name` includes the labels, as they appear in `/metrics`.
 async fn metric(node: &Node, name: &str) -> Result<f64> {
     let text = node.get("/metrics").await?.text();
-    let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-    Ok(line.with_context(|| format!("{name} is not in\n{text}"))?.parse()?)
+    metrics::sum(&text, name, &[]).with_context(|| format!("{name} is not in\n{text}"))
 }
 
 #[tokio::test]

@@ -1,10 +1,8 @@
 //! `waggle admin user list`, `channel list` and `token list`.
 
-use anyhow::{Context, Result};
+use crate::prelude::*;
 use cells_operator::Request;
 use cells_operator::client::send_request;
-use serde_json::{Value, json};
-use tests::harness::Node;
 
 /// More users than one response holds.
 const MANY_USERS: usize = 260;

@@ -1,10 +1,8 @@
 //! `waggle admin` and the operator socket that it uses.
 
-use super::{text, waggle};
-use anyhow::{Context, Result};
-use serde_json::{Value, json};
+use crate::prelude::*;
 use std::process::Stdio;
-use tests::harness::{Node, ScratchDir, binary, step};
+use tests::harness::binary;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::process::Command;
@@ -56,10 +54,10 @@ async fn exit_codes_distinguish_refusal_usage_error_and_unreachable_node() -> Re
     let found = waggle(&["admin", "workspace", "create", "acme"], &env).await?;
     assert_eq!(found.status.code(), Some(0), "the socket in $WAGGLE_DATA is the default");
     let twice = waggle(&["admin", "workspace", "create", "acme"], &env).await?;
-    assert_eq!((twice.status.code(), text(&twice.stderr)), (Some(1), "waggle: refused: name_taken\n".into()));
+    assert_eq!((twice.status.code(), utf8(&twice.stderr)), (Some(1), "waggle: refused: name_taken\n".into()));
     let unknown = waggle(&["admin", "user", "create", "--workspace", "nowhere", "x"], &env).await?;
     assert_eq!(unknown.status.code(), Some(1));
-    assert_eq!(text(&unknown.stderr), "waggle: there is no workspace \"nowhere\"\n");
+    assert_eq!(utf8(&unknown.stderr), "waggle: there is no workspace \"nowhere\"\n");
     let person = ["admin", "token", "create", "--workspace", "demo", "--user", "admin", "--kind", "bot"];
     assert_eq!(waggle(&person, &env).await?.status.code(), Some(2));
     assert_eq!(waggle(&["admin", "workspace"], &env).await?.status.code(), Some(2));
@@ -68,8 +66,8 @@ async fn exit_codes_distinguish_refusal_usage_error_and_unreachable_node() -> Re
     let path = nowhere.path();
     let no_node =
         waggle(&["admin", "store", "stat"], &[("WAGGLE_DATA", path.to_str().context("UTF-8")?)]).await?;
-    assert_eq!((no_node.status.code(), text(&no_node.stdout)), (Some(4), String::new()));
-    assert!(text(&no_node.stderr).contains("cannot connect to a node at"), "{}", text(&no_node.stderr));
+    assert_eq!((no_node.status.code(), utf8(&no_node.stdout)), (Some(4), String::new()));
+    assert!(utf8(&no_node.stderr).contains("cannot connect to a node at"), "{}", utf8(&no_node.stderr));
     let data = node.kill().await?;
     let socket = data.path().join("operator.sock");
     assert!(socket.exists(), "a killed process leaves its socket");
@@ -94,17 +92,17 @@ async fn outcome_is_unknown_if_the_node_dies_before_responding() -> Result<()> {
     let (request, output) = step("an answer", async { tokio::join!(dies, waggle(&words, &[])) }).await?;
     request?;
     let output = output?;
-    assert_eq!((output.status.code(), text(&output.stdout)), (Some(3), String::new()));
-    assert!(text(&output.stderr).contains("may or may not have taken effect"), "{}", text(&output.stderr));
+    assert_eq!((output.status.code(), utf8(&output.stdout)), (Some(3), String::new()));
+    assert!(utf8(&output.stderr).contains("may or may not have taken effect"), "{}", utf8(&output.stderr));
     Ok(())
 }
 
 #[tokio::test]
 async fn the_version_is_the_second_word_and_a_checkout_adds_its_commit() -> Result<()> {
     let version = concat!("waggle ", env!("CARGO_PKG_VERSION"));
-    assert_eq!(text(&waggle(&["-V"], &[]).await?.stdout).trim(), version);
+    assert_eq!(utf8(&waggle(&["-V"], &[]).await?.stdout).trim(), version);
     let output = waggle(&["--version"], &[]).await?;
-    let line = text(&output.stdout);
+    let line = utf8(&output.stdout);
     let rest = line.trim().strip_prefix(version).context("the version comes first")?;
     if crate::released::repository_path(".git").exists() {
         let commit = rest.strip_prefix(" (").and_then(|rest| rest.strip_suffix(')')).context("a commit")?;
@@ -119,7 +117,7 @@ async fn completions_of_every_shell_know_the_verbs_and_flags() -> Result<()> {
         let script = waggle(&["completions", shell], &[]).await?;
         assert_eq!(script.status.code(), Some(0), "{shell}");
         for word in ["cluster", "placement", "trace", "json"] {
-            assert!(text(&script.stdout).contains(word), "the {shell} completions lack {word}");
+            assert!(utf8(&script.stdout).contains(word), "the {shell} completions lack {word}");
         }
     }
     assert_eq!(waggle(&["completions", "csh"], &[]).await?.status.code(), Some(2));

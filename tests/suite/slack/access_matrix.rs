@@ -5,16 +5,14 @@ mod probes;
 mod scene;
 mod sockets;
 
-use super::fixture::{SlackFixture, body};
+use crate::prelude::*;
 use actors::methods::METHODS;
 use actors_api::method::MethodHandler;
 use actors_channel::config::Config;
 use actors_slack::rtm::{self, RtmRequest};
 use probes::Probes;
 use scene::{Scene, Visibility};
-use serde_json::json;
 use simulations::surfaces::table::{ACTORS, Row, Table};
-use std::collections::BTreeSet;
 
 /// Each secret of a scene, and the audience that may know it.
 const SECRETS: [(&str, &str); 4] =
@@ -24,7 +22,7 @@ const SECRETS: [(&str, &str); 4] =
 async fn check_row(probes: &Probes<'_>, table: &Table, row: &Row, visibility: Visibility) -> Vec<String> {
     let includes =
         |audience: &str, actor: &str| table.includes(audience, actor, visibility == Visibility::Public);
-    let mut scene = Box::pin(Scene::new(probes.fixture, visibility)).await;
+    let mut scene = Box::pin(Scene::new(probes.node, visibility)).await;
     let (mut actors, mut faults) = (ACTORS, Vec::new());
     // The refusals come first, while no follow-up of an allowed change is in flight.
     actors.sort_by_key(|actor| includes(&row.allowed, actor));
@@ -61,9 +59,9 @@ async fn check_row(probes: &Probes<'_>, table: &Table, row: &Row, visibility: Vi
 }
 
 fn check_table(visibility: Visibility) {
-    let config = Config { api_rate_factor: 0, ..SlackFixture::config() };
-    SlackFixture::with(config, async |fixture| {
-        let (table, probes, mut faults) = (Table::read(), Probes::new(fixture), Vec::new());
+    let config = Config { api_rate_factor: 0, ..LocalNode::api_config() };
+    LocalNode::acme_with(config, async |node| {
+        let (table, probes, mut faults) = (Table::read(), Probes::new(node), Vec::new());
         for row in
             table.rows.iter().filter(|row| visibility == Visibility::Private || row.depends_on_the_channel())
         {
@@ -117,12 +115,12 @@ fn every_method_and_frame_has_a_row() {
 
 #[test]
 fn every_method_refuses_an_invalid_token_and_a_missing_scope() {
-    SlackFixture::run(async |fixture| {
-        let (ann, gone) = (fixture.person("ann").await, fixture.person("gone").await);
+    LocalNode::acme(async |node| {
+        let [ann, gone] = node.people(["ann", "gone"]).await;
         let (powerless, revoked) =
-            (fixture.scoped(&ann, &["nothing:useful"]).await, fixture.scoped(&ann, &[]).await);
-        fixture.ok(&revoked, "auth.revoke", json!({})).await;
-        fixture.admin("user.deactivate", json!({ "workspace": "acme", "user": "gone" })).await;
+            (node.scoped(&ann, &["nothing:useful"]).await, node.scoped(&ann, &[]).await);
+        node.ok(&revoked, "auth.revoke", json!({})).await;
+        node.operate("user.deactivate", json!({ "user": "gone" })).await;
         let random = format!("xoxp-{}", "0".repeat(48));
         for method in METHODS.iter().filter(|method| matches!(method.run, MethodHandler::Known(_))) {
             let mut cases = vec![
@@ -136,7 +134,7 @@ fn every_method_refuses_an_invalid_token_and_a_missing_scope() {
             );
             for (token, error) in cases {
                 assert_eq!(
-                    body(&fixture.call(method.name, token, json!({})).await)["error"],
+                    body(&node.call(method.name, token, json!({})).await)["error"],
                     error,
                     "{}",
                     method.name

@@ -1,32 +1,32 @@
 //! Operator commands: bootstrapping the first workspace, lookup by name or id, and error messages.
 
-use super::fixture::{SlackFixture, SlackUser};
-use serde_json::{Value, json};
+use crate::prelude::*;
+use actors_store::memory::MemoryStore;
 
-async fn refused(fixture: &SlackFixture, verb: &str, args: Value) -> String {
-    actors_admin::run(&fixture.context, verb, &args).await.expect_err(verb).to_string()
+async fn refused(node: &LocalNode, verb: &str, args: Value) -> String {
+    actors_admin::run(&node.context, verb, &args).await.expect_err(verb).to_string()
 }
 
 #[test]
 fn empty_store_is_seeded_once_and_an_interrupted_bootstrap_resumes() {
-    SlackFixture::bare(async |fixture| {
+    LocalNode::bare(MemoryStore::new(), LocalNode::api_config(), async |node| {
         // The state left by a start that was killed after its first step.
-        fixture.admin("workspace.create", json!({ "name": "demo" })).await;
-        let made = actors_admin::bootstrap(&fixture.context)
+        node.admin("workspace.create", json!({ "name": "demo" })).await;
+        let made = actors_admin::bootstrap(&node.context)
             .await
             .unwrap()
             .expect("bootstrap resumes the unfinished setup");
         let ticket = made.sign_in_ticket.expect("a sign-in ticket");
         assert_eq!(
-            fixture.context.tickets.redeem(&ticket).await.map(|login| login.user),
+            node.context.tickets.redeem(&ticket).await.map(|login| login.user),
             Some(made.admin.clone())
         );
-        assert_eq!(fixture.context.tickets.redeem(&ticket).await, None, "a ticket can be redeemed only once");
-        assert_eq!(actors_admin::bootstrap(&fixture.context).await, Ok(None));
-        let token = fixture.token("demo", "admin", json!({})).await;
+        assert_eq!(node.context.tickets.redeem(&ticket).await, None, "a ticket can be redeemed only once");
+        assert_eq!(actors_admin::bootstrap(&node.context).await, Ok(None));
+        let token = node.token("demo", "admin", json!({})).await;
         let (id, workspace) = (made.admin.to_string(), made.workspace.to_string());
         let person = SlackUser { id, token, workspace };
-        let page = fixture.ok(&person, "conversations.list", json!({})).await;
+        let page = node.ok(&person, "conversations.list", json!({})).await;
         let mut channels: Vec<(&str, bool)> = page["channels"]
             .as_array()
             .unwrap()
@@ -35,43 +35,37 @@ fn empty_store_is_seeded_once_and_an_interrupted_bootstrap_resumes() {
             .collect();
         channels.sort_unstable();
         assert_eq!(channels, [("general", true), ("random", true)]);
-        let user = fixture.ok(&person, "users.info", json!({ "user": person.id })).await["user"].clone();
-        assert_eq!((&user["name"], &user["is_admin"]), (&json!("admin"), &json!(true)));
+        let user = node.ok(&person, "users.info", json!({ "user": person.id })).await["user"].clone();
+        assert_fields(&user, json!({ "name": "admin", "is_admin": true }));
     });
-    SlackFixture::run(async |fixture| {
-        assert_eq!(actors_admin::bootstrap(&fixture.context).await, Ok(None), "there is a workspace already");
+    LocalNode::acme(async |node| {
+        assert_eq!(actors_admin::bootstrap(&node.context).await, Ok(None), "there is a workspace already");
     });
 }
 
 #[test]
 fn names_and_ids_are_interchangeable() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
+    LocalNode::acme(async |node| {
+        let ann = node.person("ann").await;
         let made = json!({ "workspace": "acme", "name": "hidden", "private": true });
-        let channel = fixture.admin("channel.create", made).await["id"].clone();
+        let channel = node.admin("channel.create", made).await["id"].clone();
         for (channel, joined) in
             [(channel.clone(), true), (json!("hidden"), false), (json!("#hidden"), false)]
         {
             let args = json!({ "workspace": "acme", "channel": channel, "user": "ann" });
-            assert_eq!(fixture.admin("channel.join", args).await["joined"], joined, "{channel}");
+            assert_eq!(node.admin("channel.join", args).await["joined"], joined, "{channel}");
         }
-        let info = fixture.ok(&ann, "conversations.info", json!({ "channel": channel })).await;
-        assert_eq!(
-            (&info["channel"]["is_private"], &info["channel"]["is_member"]),
-            (&json!(true), &json!(true))
-        );
-        let stat = fixture.admin("store.stat", json!({})).await["workspaces"][0].clone();
-        assert_eq!(
-            (&stat["name"], &stat["users"], &stat["conversations"]),
-            (&json!("acme"), &json!(1), &json!(1))
-        );
+        let info = node.ok(&ann, "conversations.info", json!({ "channel": channel })).await;
+        assert_fields(&info["channel"], json!({ "is_private": true, "is_member": true }));
+        let stat = node.admin("store.stat", json!({})).await["workspaces"][0].clone();
+        assert_fields(&stat, json!({ "name": "acme", "users": 1, "conversations": 1 }));
     });
 }
 
 #[test]
 fn failed_commands_return_readable_errors() {
-    SlackFixture::run(async |fixture| {
-        fixture.person("ann").await;
+    LocalNode::acme(async |node| {
+        node.person("ann").await;
         let cases = [
             ("workspace.create", json!({}), "name is missing"),
             ("workspace.create", json!({ "name": 7 }), "name must be a string, not 7"),
@@ -118,7 +112,7 @@ fn failed_commands_return_readable_errors() {
             ("coffee.make", json!({}), "there is no admin verb \"coffee.make\""),
         ];
         for (verb, args, sentence) in cases {
-            assert_eq!(refused(fixture, verb, args.clone()).await, sentence, "{verb} {args}");
+            assert_eq!(refused(node, verb, args.clone()).await, sentence, "{verb} {args}");
         }
     });
 }

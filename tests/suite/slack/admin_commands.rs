@@ -4,13 +4,11 @@ mod apps;
 mod outsiders;
 mod scene;
 
-use super::fixture::{SlackFixture, SlackUser};
+use crate::prelude::*;
 use actors::methods::METHODS;
 use actors_access::auth;
 use actors_admin::administrator;
 use actors_slack::failure::Failure;
-use serde_json::{Value, json};
-use std::collections::BTreeSet;
 
 /// Returns the scopes of the `admin.*` methods.
 pub(super) fn admin_scopes() -> Vec<&'static str> {
@@ -24,19 +22,19 @@ fn text(value: &Value) -> String {
 
 /// A user who runs commands.
 struct Caller<'a> {
-    fixture: &'a SlackFixture,
+    node: &'a LocalNode,
     user: SlackUser,
 }
 
 impl<'a> Caller<'a> {
     /// Creates a user who is named after their role.
-    async fn new(fixture: &'a SlackFixture, workspace: &str, role: &str) -> Self {
-        Self { fixture, user: fixture.member(workspace, role, json!({ "role": role })).await }
+    async fn new(node: &'a LocalNode, workspace: &str, role: &str) -> Self {
+        Self { node, user: node.member(workspace, role, json!({ "role": role })).await }
     }
 
     async fn run(&self, verb: &str, args: Value) -> Result<Value, Failure> {
-        let me = auth::identify(&self.fixture.context, &self.user.token).await.unwrap();
-        Box::pin(administrator::run(&self.fixture.context, &me, verb, args)).await
+        let me = auth::identify(&self.node.context, &self.user.token).await.unwrap();
+        Box::pin(administrator::run(&self.node.context, &me, verb, args)).await
     }
 
     async fn ok(&self, verb: &str, args: Value) -> Value {
@@ -65,17 +63,17 @@ impl<'a> Caller<'a> {
     }
 }
 
-async fn private_channel(fixture: &SlackFixture, creator: &SlackUser, name: &str) -> String {
+async fn private_channel(node: &LocalNode, creator: &SlackUser, name: &str) -> String {
     let args = json!({ "name": name, "is_private": true });
-    text(&fixture.ok(creator, "conversations.create", args).await["channel"]["id"])
+    text(&node.ok(creator, "conversations.create", args).await["channel"]["id"])
 }
 
 #[test]
 fn an_administrator_manages_people_but_no_owner_and_gets_no_token_of_theirs() {
-    SlackFixture::run(async |fixture| {
+    LocalNode::acme(async |node| {
         let (owner, admin) =
-            (Caller::new(fixture, "acme", "owner").await, Caller::new(fixture, "acme", "admin").await);
-        let ann = fixture.person("ann").await;
+            (Caller::new(node, "acme", "owner").await, Caller::new(node, "acme", "admin").await);
+        let ann = node.person("ann").await;
         admin.ok("user.create", json!({ "name": "robo", "bot": true })).await;
         admin.ok("user.rename", json!({ "user": "ann", "real_name": "Ann Örn", "handle": "anna" })).await;
         assert_eq!(admin.names("user.list", json!({ "limit": 1 })).await, ["admin", "anna", "owner", "robo"]);
@@ -90,15 +88,15 @@ fn an_administrator_manages_people_but_no_owner_and_gets_no_token_of_theirs() {
         admin.refused("user.create", json!({ "name": "x", "bot": true, "role": "owner" }), "has none").await;
         owner.refused("token.create", json!({ "user": ann.id }), "only for yourself").await;
         owner.refused("user.link", json!({ "user": ann.id }), "not_found").await;
-        assert_eq!(fixture.error(&owner.user, "admin.users.list", json!({})).await, "missing_scope");
+        node.refuses(&owner.user, "admin.users.list", json!({}), "missing_scope").await;
 
         admin.ok("user.deactivate", json!({ "user": ann.id })).await;
         assert_eq!(admin.names("user.list", json!({ "state": "deactivated" })).await, ["anna"]);
         admin.ok("user.reactivate", json!({ "user": ann.id })).await;
-        assert_eq!(fixture.error(&ann, "auth.test", json!({})).await, "token_revoked");
+        node.refuses(&ann, "auth.test", json!({}), "token_revoked").await;
         assert_eq!(admin.names("token.list", json!({})).await, ["admin", "owner"]);
         for _ in 0..300 {
-            fixture.token("acme", "robo", json!({})).await;
+            node.token("acme", "robo", json!({})).await;
         }
         assert_eq!(admin.names("token.list", json!({ "user": "robo" })).await.len(), 300);
 
@@ -110,11 +108,10 @@ fn an_administrator_manages_people_but_no_owner_and_gets_no_token_of_theirs() {
 
 #[test]
 fn an_administrator_manages_public_channels_and_only_their_own_private_ones() {
-    SlackFixture::run(async |fixture| {
-        let (admin, ann) = (Caller::new(fixture, "acme", "owner").await, fixture.person("ann").await);
-        let (tea, hidden) =
-            (fixture.channel(&ann, "tea").await, private_channel(fixture, &ann, "hidden").await);
-        let robo = fixture.bot("robo").await;
+    LocalNode::acme(async |node| {
+        let (admin, ann) = (Caller::new(node, "acme", "owner").await, node.person("ann").await);
+        let (tea, hidden) = (node.channel(&ann, "tea").await, private_channel(node, &ann, "hidden").await);
+        let robo = node.bot("robo").await;
         admin.ok("channel.create", json!({ "name": "own", "private": true })).await;
         admin.ok("channel.create", json!({ "name": "general" })).await;
         assert_eq!(admin.names("channel.list", json!({ "limit": 1 })).await, ["general", "own", "tea"]);
@@ -135,17 +132,12 @@ fn an_administrator_manages_public_channels_and_only_their_own_private_ones() {
         admin.ok("channel.join", json!({ "channel": tea, "user": "robo" })).await;
         admin.ok("channel.kick", json!({ "channel": tea, "user": "ann" })).await;
         assert_eq!(admin.names("channel.members", json!({ "channel": tea })).await, ["robo"]);
-        fixture.ok(&robo, "conversations.history", json!({ "channel": tea })).await;
+        node.ok(&robo, "conversations.history", json!({ "channel": tea })).await;
 
-        fixture
-            .admin("webhook.create", json!({ "workspace": "acme", "channel": hidden, "user": "robo" }))
-            .await;
+        node.operate("webhook.create", json!({ "channel": hidden, "user": "robo" })).await;
         let hook = admin.ok("webhook.create", json!({ "channel": tea, "user": "robo" })).await;
         let poster = SlackUser { token: text(&hook["token"]), ..robo };
-        assert_eq!(
-            fixture.error(&poster, "conversations.history", json!({ "channel": hidden })).await,
-            "missing_scope"
-        );
+        node.refuses(&poster, "conversations.history", json!({ "channel": hidden }), "missing_scope").await;
         let proof = json!({ "user": "robo", "current_token": poster.token });
         admin.refused("token.create", proof, "lacks the scope").await;
         let lists = [admin.ok("webhook.list", json!({})).await, admin.ok("token.list", json!({})).await];
@@ -158,9 +150,9 @@ fn an_administrator_manages_public_channels_and_only_their_own_private_ones() {
 
 #[test]
 fn an_administrator_edits_user_groups() {
-    SlackFixture::run(async |fixture| {
-        let (admin, ann) = (Caller::new(fixture, "acme", "admin").await, fixture.person("ann").await);
-        let hidden = private_channel(fixture, &ann, "hidden").await;
+    LocalNode::acme(async |node| {
+        let (admin, ann) = (Caller::new(node, "acme", "admin").await, node.person("ann").await);
+        let hidden = private_channel(node, &ann, "hidden").await;
         let made =
             admin.ok("usergroup.create", json!({ "name": "Ops", "handle": "ops", "description": "x" })).await;
         admin
@@ -171,7 +163,7 @@ fn an_administrator_edits_user_groups() {
             .await;
         admin.ok("usergroup.add", json!({ "usergroup": "ops", "user": ["ann", "admin", ann.id] })).await;
         admin.ok("usergroup.remove", json!({ "usergroup": "Ops", "user": ["admin"] })).await;
-        let listed = fixture.ok(&ann, "usergroups.users.list", json!({ "usergroup": made["id"] })).await;
+        let listed = node.ok(&ann, "usergroups.users.list", json!({ "usergroup": made["id"] })).await;
         assert_eq!(listed["users"], json!([ann.id]));
         admin
             .ok("usergroup.change", json!({ "usergroup": made["id"], "description": "", "disabled": true }))

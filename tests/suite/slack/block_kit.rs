@@ -1,10 +1,9 @@
 //! What Waggle adds to a message on arrival: ids, fallback text, links and warnings.
 
 use super::apps::{app, manifest_named, next_envelope};
-use super::fixture::{SlackFixture, SlackUser, body};
+use crate::prelude::*;
 use actors::dispatch;
 use actors_api::Request;
-use serde_json::{Value, json};
 
 fn section(text: &str) -> Value {
     json!({ "type": "section", "text": { "type": "mrkdwn", "text": text } })
@@ -17,33 +16,28 @@ fn buttons() -> Value {
 }
 
 /// Calls a method twice under one idempotency key. Returns the response, which must be the same both times.
-pub(super) async fn call_twice(fixture: &SlackFixture, user: &SlackUser, method: &str, args: Value) -> Value {
-    let request = Request {
-        method: method.to_owned(),
-        args: args.as_object().unwrap().clone().into_iter().collect(),
-        bearer: Some(user.token.clone()),
-        request_id: "r".to_owned(),
-        key: Some(fixture.context.mint('K')),
-    };
-    let first = body(&dispatch::call(&fixture.context, request.clone()).await);
+pub(super) async fn call_twice(node: &LocalNode, user: &SlackUser, method: &str, args: Value) -> Value {
+    let request =
+        Request { key: Some(node.context.mint('K')), ..api_request(method, Some(&user.token), args) };
+    let first = body(&dispatch::call(&node.context, request.clone()).await);
     assert_eq!(first["ok"], true, "{method}: {first}");
-    assert_eq!(body(&dispatch::call(&fixture.context, request).await), first);
+    assert_eq!(body(&dispatch::call(&node.context, request).await), first);
     first
 }
 
 #[test]
 fn a_button_without_ids_can_be_pressed_in_messages_attachments_and_views() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let (bot, token) = app(fixture, manifest_named("poll")).await;
-        let mut socket = fixture.app(&token).await;
+    LocalNode::acme(async |node| {
+        let ann = node.person("ann").await;
+        let (bot, token) = app(node, manifest_named("poll")).await;
+        let mut socket = node.app(&token).await;
         let post =
             json!({ "channel": ann.id, "blocks": buttons(), "attachments": [{ "blocks": buttons() }] });
-        let posted = fixture.ok(&bot, "chat.postMessage", post).await;
+        let posted = node.ok(&bot, "chat.postMessage", post).await;
         let message =
             json!({ "type": "message", "channel_id": posted["channel"], "message_ts": posted["ts"] });
         let home = json!({ "user_id": ann.id, "view": { "type": "home", "blocks": buttons() } });
-        let view = fixture.ok(&bot, "views.publish", home).await["view"].clone();
+        let view = node.ok(&bot, "views.publish", home).await["view"].clone();
         let (block, attached) =
             (&posted["message"]["blocks"][0], &posted["message"]["attachments"][0]["blocks"][0]);
         assert_ne!(block["block_id"], attached["block_id"]);
@@ -51,7 +45,7 @@ fn a_button_without_ids_can_be_pressed_in_messages_attachments_and_views() {
         for (container, block) in [(&message, block), (&message, attached), (&in_view, &view["blocks"][0])] {
             let action =
                 json!({ "block_id": block["block_id"], "action_id": block["elements"][1]["action_id"] });
-            fixture.ok(&ann, "blocks.actions", json!({ "container": container, "actions": [action] })).await;
+            node.ok(&ann, "blocks.actions", json!({ "container": container, "actions": [action] })).await;
             let pressed = next_envelope(&mut socket, |payload| payload["type"] == "block_actions").await;
             assert_eq!(pressed["payload"]["actions"][0]["value"], "no");
         }
@@ -60,25 +54,24 @@ fn a_button_without_ids_can_be_pressed_in_messages_attachments_and_views() {
 
 #[test]
 fn a_retried_post_with_generated_ids_takes_effect_once() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let post = json!({ "channel": fixture.channel(&ann, "tea").await, "blocks": buttons() });
-        call_twice(fixture, &ann, "chat.postMessage", post.clone()).await;
+    LocalNode::acme(async |node| {
+        let ann = node.person("ann").await;
+        let post = json!({ "channel": node.channel(&ann, "tea").await, "blocks": buttons() });
+        call_twice(node, &ann, "chat.postMessage", post.clone()).await;
         let mut keyed = post;
         keyed["client_msg_id"] = "once".into();
-        let first = fixture.ok(&ann, "chat.postMessage", keyed.clone()).await;
-        assert_eq!(fixture.ok(&ann, "chat.postMessage", keyed).await, first);
+        let first = node.ok(&ann, "chat.postMessage", keyed.clone()).await;
+        assert_eq!(node.ok(&ann, "chat.postMessage", keyed).await, first);
     });
 }
 
 #[test]
 fn current_types_pass_and_unknown_ones_pass_with_a_warning() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let tea = fixture.channel(&ann, "tea").await;
+    LocalNode::acme(async |node| {
+        let (ann, tea) = node.person_in("ann", "tea").await;
         let post = async |name: &str, list: Value| {
             let args = json!({ "channel": tea, name: list });
-            body(&fixture.call("chat.postMessage", Some(&ann.token), args).await)
+            body(&node.call("chat.postMessage", Some(&ann.token), args).await)
         };
         let current = json!([
             { "type": "data_table", "caption": "Stock", "rows": [[{ "type": "raw_text", "text": "green" }]] },
@@ -104,41 +97,38 @@ fn current_types_pass_and_unknown_ones_pass_with_a_warning() {
 
 #[test]
 fn fallback_text_follows_the_blocks_until_the_author_writes_a_text() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let tea = fixture.channel(&ann, "tea").await;
+    LocalNode::acme(async |node| {
+        let (ann, tea) = node.person_in("ann", "tea").await;
         let posted =
-            fixture.ok(&ann, "chat.postMessage", json!({ "channel": tea, "blocks": [section("one")] })).await;
+            node.ok(&ann, "chat.postMessage", json!({ "channel": tea, "blocks": [section("one")] })).await;
         assert_eq!(posted["message"]["text"], "one");
         for (text, block, expected) in [("", "two", "two"), ("mine", "three", "mine"), ("", "four", "mine")] {
             let update =
                 json!({ "channel": tea, "ts": posted["ts"], "text": text, "blocks": [section(block)] });
-            assert_eq!(fixture.ok(&ann, "chat.update", update).await["text"], expected);
+            assert_eq!(node.ok(&ann, "chat.update", update).await["text"], expected);
         }
     });
 }
 
 #[test]
 fn bare_urls_are_linked_wherever_markup_arrives() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let tea = fixture.channel(&ann, "tea").await;
+    LocalNode::acme(async |node| {
+        let (ann, tea) = node.person_in("ann", "tea").await;
         let (bare, linked) = ("see https://tea.example/a.", "see <https://tea.example/a>.");
         let mut verbatim = section(bare);
         verbatim["text"]["verbatim"] = true.into();
         let post = json!({ "channel": tea, "text": bare, "blocks": [section(bare), verbatim] });
-        let message = fixture.ok(&ann, "chat.postMessage", post).await["message"].clone();
+        let message = node.ok(&ann, "chat.postMessage", post).await["message"].clone();
         let texts =
             ["/text", "/blocks/0/text/text", "/blocks/1/text/text"].map(|at| message.pointer(at).unwrap());
         assert_eq!(texts, [linked, linked, bare]);
-        fixture.ok(&ann, "chat.postMessage", json!({ "channel": tea, "markdown_text": bare })).await;
-        fixture
-            .ok(&ann, "files.upload", json!({ "channels": tea, "content": "x", "initial_comment": bare }))
+        node.ok(&ann, "chat.postMessage", json!({ "channel": tea, "markdown_text": bare })).await;
+        node.ok(&ann, "files.upload", json!({ "channels": tea, "content": "x", "initial_comment": bare }))
             .await;
-        let mut rtm = fixture.rtm(&ann).await;
+        let mut rtm = node.rtm(&ann).await;
         let id = rtm.request(json!({ "type": "message", "channel": tea, "text": bare })).await;
         rtm.find(|frame| frame["reply_to"] == id).await;
-        let history = fixture.ok(&ann, "conversations.history", json!({ "channel": tea, "limit": 3 })).await;
+        let history = node.ok(&ann, "conversations.history", json!({ "channel": tea, "limit": 3 })).await;
         assert_eq!([0, 1, 2].map(|at| &history["messages"][at]["text"]), [linked; 3]);
     });
 }

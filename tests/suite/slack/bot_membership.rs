@@ -1,27 +1,25 @@
 //! A bot reads the content of a public channel only while it is a member. Users need not be members.
 
-use super::fixture::{SlackFixture, body};
-use serde_json::json;
+use crate::prelude::*;
 
 /// Appears in all content of the channel.
 const SECRET: &str = "xyzzy";
 
 #[test]
 fn bot_reads_messages_pins_bookmarks_and_files_only_as_a_member() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob, bot) =
-            (fixture.person("ann").await, fixture.person("bob").await, fixture.bot("helper").await);
-        let channel = fixture.channel(&ann, "tea").await;
-        let ts = fixture.post(&ann, &channel, SECRET).await;
+    LocalNode::acme(async |node| {
+        let (ann, bob, bot) = (node.person("ann").await, node.person("bob").await, node.bot("helper").await);
+        let channel = node.channel(&ann, "tea").await;
+        let ts = node.post(&ann, &channel, SECRET).await;
         let upload = json!({ "content": SECRET, "filename": SECRET, "channels": channel });
-        let file = fixture.ok(&ann, "files.upload", upload).await["file"]["id"].clone();
+        let file = node.ok(&ann, "files.upload", upload).await["file"]["id"].clone();
         let args =
             json!({ "channel": channel, "channel_id": channel, "timestamp": ts, "ts": ts, "file": file });
         let message = json!({ "channel": channel, "timestamp": ts });
-        fixture.ok(&ann, "pins.add", message.clone()).await;
+        node.ok(&ann, "pins.add", message.clone()).await;
         let link =
             json!({ "channel_id": channel, "title": SECRET, "type": "link", "link": "https://a.example/" });
-        fixture.ok(&ann, "bookmarks.add", link).await;
+        node.ok(&ann, "bookmarks.add", link).await;
         let reads = [
             ("conversations.history", "not_in_channel"),
             ("conversations.replies", "not_in_channel"),
@@ -31,19 +29,19 @@ fn bot_reads_messages_pins_bookmarks_and_files_only_as_a_member() {
             ("files.list", "not_in_channel"),
             ("files.info", "file_not_found"),
         ];
-        fixture.ok(&bot, "conversations.join", json!({ "channel": channel })).await;
-        fixture.ok(&bot, "stars.add", message.clone()).await;
+        node.ok(&bot, "conversations.join", json!({ "channel": channel })).await;
+        node.ok(&bot, "stars.add", message.clone()).await;
         for (method, _) in reads {
             for reader in [&bob, &bot] {
-                let response = body(&fixture.call(method, Some(&reader.token), args.clone()).await);
+                let response = body(&node.call(method, Some(&reader.token), args.clone()).await);
                 assert!(response.to_string().contains(SECRET), "{method}: {response}");
             }
         }
-        fixture.ok(&bot, "conversations.leave", json!({ "channel": channel })).await;
+        node.ok(&bot, "conversations.leave", json!({ "channel": channel })).await;
         for (method, error) in reads {
-            assert_eq!(fixture.error(&bot, method, args.clone()).await, error, "{method}");
+            assert_eq!(node.error(&bot, method, args.clone()).await, error, "{method}");
         }
-        assert_eq!(fixture.ok(&bot, "stars.list", json!({})).await["items"], json!([]));
-        assert_eq!(fixture.error(&bot, "stars.add", message).await, "not_in_channel");
+        assert_eq!(node.ok(&bot, "stars.list", json!({})).await["items"], json!([]));
+        node.refuses(&bot, "stars.add", message, "not_in_channel").await;
     });
 }

@@ -1,6 +1,6 @@
 //! Stored credentials keep their format, and a damaged one is an error.
 
-use super::fixture::SlackFixture;
+use crate::prelude::*;
 use actors_access::auth::hash;
 use actors_access::session_key::SessionKey;
 use actors_accounts::credentials::Credentials;
@@ -9,7 +9,6 @@ use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_notifications::account as mail;
 use proto::v1::{Credential, UserRow};
-use serde_json::{Value, json};
 
 const DAMAGED: &str = "service_unavailable";
 
@@ -36,8 +35,8 @@ async fn request_with(context: &Context, cookie: &mut String, action: &str, args
 
 #[test]
 fn a_second_factor_keeps_its_format_and_damage_is_not_a_wrong_code() {
-    SlackFixture::run(async |fixture| {
-        let (context, ann) = (&fixture.context, fixture.person("ann").await);
+    LocalNode::acme(async |node| {
+        let (context, ann) = (&node.context, node.person("ann").await);
         let (workspace, user) = (ann.workspace.parse().unwrap(), ann.id.parse().unwrap());
         let own = Credentials::new(context, Context::user(&workspace, &user), "");
         let data = async |id: &str| own.get(id).await.unwrap().unwrap().credential.data;
@@ -73,8 +72,8 @@ fn a_second_factor_keeps_its_format_and_damage_is_not_a_wrong_code() {
 
 #[test]
 fn damaged_links_invitations_and_sign_on_settings_admit_nobody() {
-    SlackFixture::run(async |fixture| {
-        let (context, ann) = (&fixture.context, fixture.person("ann").await);
+    LocalNode::acme(async |node| {
+        let (context, ann) = (&node.context, node.person("ann").await);
         let (workspace, user) = (ann.workspace.parse().unwrap(), ann.id.parse().unwrap());
         let own = Credentials::new(context, Context::user(&workspace, &user), "");
         let shared = Credentials::new(context, Context::workspace(&workspace), "");
@@ -98,8 +97,8 @@ fn damaged_links_invitations_and_sign_on_settings_admit_nobody() {
 
 #[test]
 fn a_damaged_password_is_an_error_only_for_its_owner_who_can_replace_it() {
-    SlackFixture::run(async |fixture| {
-        let (context, ann) = (&fixture.context, fixture.person("ann").await);
+    LocalNode::acme(async |node| {
+        let (context, ann) = (&node.context, node.person("ann").await);
         let (workspace, user) = (ann.workspace.parse().unwrap(), ann.id.parse().unwrap());
         let own = Credentials::new(context, Context::user(&workspace, &user), "");
         let (mut by_link, mut by_password) = (String::new(), String::new());
@@ -125,8 +124,8 @@ fn a_damaged_password_is_an_error_only_for_its_owner_who_can_replace_it() {
 
 #[test]
 fn an_address_keeps_its_format_and_a_damaged_one_is_an_error_until_it_is_replaced() {
-    SlackFixture::run(async |fixture| {
-        let (context, ann) = (&fixture.context, fixture.person("ann").await);
+    LocalNode::acme(async |node| {
+        let (context, ann) = (&node.context, node.person("ann").await);
         let (workspace, user) = (ann.workspace.parse().unwrap(), ann.id.parse().unwrap());
         let own = Credentials::new(context, Context::user(&workspace, &user), "");
         let data = async || own.get("email").await.unwrap().unwrap().credential.data;
@@ -151,8 +150,8 @@ fn an_address_keeps_its_format_and_a_damaged_one_is_an_error_until_it_is_replace
 
 #[test]
 fn a_damaged_link_to_an_identity_is_not_a_missing_one() {
-    SlackFixture::run(async |fixture| {
-        let (context, ann) = (&fixture.context, fixture.person("ann").await);
+    LocalNode::acme(async |node| {
+        let (context, ann) = (&node.context, node.person("ann").await);
         let (workspace, user) = (ann.workspace.parse().unwrap(), ann.id.parse().unwrap());
         let shared = Credentials::new(context, Context::workspace(&workspace), "");
         let unlink = async || actors_sso::identities::unlink(context, &workspace, &user).await;

@@ -1,10 +1,9 @@
 //! Covers the errors that Slack documents for its methods (`golden/slack-errors.json`). Each error code must either
 //! appear in the server's source or be listed here with the reason why it cannot occur.
 
+use crate::prelude::*;
 use crate::tidy::tree::{File, Tree};
 use actors::methods::METHODS;
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
 const ERRORS: &str = include_str!("../../golden/slack-errors.json");
 

@@ -2,8 +2,8 @@
 //! on both transports, in every workspace and in replays.
 
 use super::apps::{app, next_envelope};
-use super::fixture::{SlackFixture, SlackUser, body};
 use super::http_apps::capture_requests;
+use crate::prelude::*;
 use actors_apps::event_filter::EventFilter;
 use actors_apps::event_scopes::event_types;
 use actors_apps::oauth::AuthorizationRequest;
@@ -11,10 +11,6 @@ use actors_model::idempotency::Args;
 use actors_model::login::Login;
 use actors_store::LogId;
 use proto::id::{ChannelId, UserId, WorkspaceId};
-use serde_json::{Value, json};
-use std::collections::BTreeSet;
-use std::time::Duration;
-use tests::harness::step;
 
 /// The events that each scope allows. A suffix names the kind of conversation where the scope depends on it.
 const EVENTS_BY_SCOPE: &[(&str, &str)] = &[
@@ -69,45 +65,37 @@ fn manifest(scopes: &[&str]) -> Value {
     })
 }
 
-async fn change_app(fixture: &SlackFixture, manifest: Value) -> Value {
-    fixture
-        .admin("app.change", json!({ "workspace": "acme", "user": "deployer", "manifest": manifest }))
-        .await
+async fn change_app(node: &LocalNode, manifest: Value) -> Value {
+    node.operate("app.change", json!({ "user": "deployer", "manifest": manifest })).await
 }
 
 /// Calls a method and asserts that it succeeds.
-async fn act(fixture: &SlackFixture, user: &SlackUser, method: &str, args: Value) -> Value {
-    let response = body(&fixture.call(method, Some(&user.token), args).await);
+async fn act(node: &LocalNode, user: &SlackUser, method: &str, args: Value) -> Value {
+    let response = body(&node.call(method, Some(&user.token), args).await);
     assert_eq!(response["ok"], true, "{method}: {response}");
     response
 }
 
-async fn channel_with(
-    fixture: &SlackFixture,
-    owner: &SlackUser,
-    bot: &str,
-    name: &str,
-    private: bool,
-) -> String {
+async fn channel_with(node: &LocalNode, owner: &SlackUser, bot: &str, name: &str, private: bool) -> String {
     let created =
-        act(fixture, owner, "conversations.create", json!({ "name": name, "is_private": private })).await;
+        act(node, owner, "conversations.create", json!({ "name": name, "is_private": private })).await;
     let channel = created["channel"]["id"].as_str().unwrap().to_owned();
-    act(fixture, owner, "conversations.invite", json!({ "channel": channel, "users": bot })).await;
+    act(node, owner, "conversations.invite", json!({ "channel": channel, "users": bot })).await;
     channel
 }
 
 /// Posts a message that mentions the bot, and then reacts to it. The reaction is the last event of the conversation.
-async fn mention_and_react(fixture: &SlackFixture, user: &SlackUser, bot: &str, channel: &str) {
-    let ts = fixture.post(user, channel, &format!("<@{bot}> see https://wiki.example/plan")).await;
-    act(fixture, user, "reactions.add", json!({ "channel": channel, "timestamp": ts, "name": "eyes" })).await;
+async fn mention_and_react(node: &LocalNode, user: &SlackUser, bot: &str, channel: &str) {
+    let ts = node.post(user, channel, &format!("<@{bot}> see https://wiki.example/plan")).await;
+    act(node, user, "reactions.add", json!({ "channel": channel, "timestamp": ts, "name": "eyes" })).await;
 }
 
 /// Replays the bot's log, the workspace log and these conversations from their start. Returns the app's events.
-async fn replay(fixture: &SlackFixture, workspace: &str, bot: &str, conversations: &[String]) -> Vec<Value> {
+async fn replay(node: &LocalNode, workspace: &str, bot: &str, conversations: &[String]) -> Vec<Value> {
     let (workspace, bot): (WorkspaceId, UserId) = (workspace.parse().unwrap(), bot.parse().unwrap());
-    let store = &fixture.context.store;
+    let store = &node.context.store;
     let login = Login::of_bot(&workspace, &bot, &store.user(&workspace, &bot).await.unwrap().unwrap());
-    let mut filter = EventFilter::open(fixture.context.clone(), login).await.unwrap();
+    let mut filter = EventFilter::open(node.context.clone(), login).await.unwrap();
     let mut logs = vec![LogId::of_user(&workspace, &bot), LogId::of_workspace(&workspace)];
     logs.extend(conversations.iter().map(|id| LogId::new(workspace.clone(), ChannelId::parse(id).unwrap())));
     let mut events = Vec::new();
@@ -131,72 +119,69 @@ fn types(events: &[Value]) -> BTreeSet<&str> {
 }
 
 /// Causes every event that concerns a conversation. Returns a public, a private, a direct and a multi-party one.
-async fn cause_conversation_events(fixture: &SlackFixture, ann: &SlackUser, bot: &SlackUser) -> Vec<String> {
+async fn cause_conversation_events(node: &LocalNode, ann: &SlackUser, bot: &SlackUser) -> Vec<String> {
     let mut all = vec![
-        channel_with(fixture, ann, &bot.id, "public", false).await,
-        channel_with(fixture, ann, &bot.id, "private", true).await,
+        channel_with(node, ann, &bot.id, "public", false).await,
+        channel_with(node, ann, &bot.id, "private", true).await,
     ];
-    for users in [json!(bot.id), json!([bot.id, fixture.person("bob").await.id])] {
-        let opened = act(fixture, ann, "conversations.open", json!({ "users": users })).await;
+    for users in [json!(bot.id), json!([bot.id, node.person("bob").await.id])] {
+        let opened = act(node, ann, "conversations.open", json!({ "users": users })).await;
         all.push(opened["channel"]["id"].as_str().unwrap().to_owned());
     }
     for channel in &all {
-        mention_and_react(fixture, ann, &bot.id, channel).await;
-        act(fixture, ann, "chat.postEphemeral", json!({ "channel": channel, "user": bot.id, "text": "x" }))
+        mention_and_react(node, ann, &bot.id, channel).await;
+        act(node, ann, "chat.postEphemeral", json!({ "channel": channel, "user": bot.id, "text": "x" }))
             .await;
     }
-    act(fixture, ann, "apps.home.dispatchOpenEvent", json!({ "id": all[2] })).await;
+    act(node, ann, "apps.home.dispatchOpenEvent", json!({ "id": all[2] })).await;
     for method in ["conversations.close", "conversations.open"] {
-        act(fixture, bot, method, json!({ "channel": all[2] })).await;
+        act(node, bot, method, json!({ "channel": all[2] })).await;
     }
-    let item =
-        json!({ "channel": all[0], "timestamp": fixture.post(ann, &all[0], "x").await, "name": "tea" });
+    let item = json!({ "channel": all[0], "timestamp": node.post(ann, &all[0], "x").await, "name": "tea" });
     for method in
         ["pins.add", "pins.remove", "reactions.add", "reactions.remove", "stars.add", "stars.remove"]
     {
-        act(fixture, bot, method, item.clone()).await;
+        act(node, bot, method, item.clone()).await;
     }
     let upload = json!({ "content": "x", "filename": "x.txt", "channels": all[0] });
-    let file = act(fixture, bot, "files.upload", upload.clone()).await["file"]["id"].clone();
+    let file = act(node, bot, "files.upload", upload.clone()).await["file"]["id"].clone();
     for method in ["files.sharedPublicURL", "files.revokePublicURL", "files.delete"] {
-        act(fixture, bot, method, json!({ "file": file })).await;
+        act(node, bot, method, json!({ "file": file })).await;
     }
     for _ in 0..2 {
-        act(fixture, ann, "files.upload", upload.clone()).await;
+        act(node, ann, "files.upload", upload.clone()).await;
     }
-    let history = act(fixture, ann, "conversations.history", json!({ "channel": all[0] })).await;
-    act(fixture, ann, "chat.delete", json!({ "channel": all[0], "ts": history["messages"][0]["ts"] })).await;
+    let history = act(node, ann, "conversations.history", json!({ "channel": all[0] })).await;
+    act(node, ann, "chat.delete", json!({ "channel": all[0], "ts": history["messages"][0]["ts"] })).await;
     for (channel, name) in all.iter().zip(["public-2", "private-2"]) {
         for method in ["conversations.rename", "conversations.archive", "conversations.unarchive"] {
-            act(fixture, ann, method, json!({ "channel": channel, "name": name })).await;
+            act(node, ann, method, json!({ "channel": channel, "name": name })).await;
         }
-        act(fixture, ann, "conversations.kick", json!({ "channel": channel, "user": bot.id })).await;
+        act(node, ann, "conversations.kick", json!({ "channel": channel, "user": bot.id })).await;
     }
     all
 }
 
-async fn cause_workspace_events(fixture: &SlackFixture, ann: &SlackUser, bot: &SlackUser) {
-    act(fixture, bot, "dnd.setSnooze", json!({ "num_minutes": 60 })).await;
-    act(fixture, ann, "users.profile.set", json!({ "profile": { "status_text": "away" } })).await;
+async fn cause_workspace_events(node: &LocalNode, ann: &SlackUser, bot: &SlackUser) {
+    act(node, bot, "dnd.setSnooze", json!({ "num_minutes": 60 })).await;
+    act(node, ann, "users.profile.set", json!({ "profile": { "status_text": "away" } })).await;
     let emoji = json!({ "workspace": "acme", "name": "tea", "url": "https://tea.example/tea.png" });
-    fixture.admin("emoji.add", emoji).await;
-    act(fixture, ann, "conversations.create", json!({ "name": "brief" })).await;
-    fixture
-        .admin("channel.delete", json!({ "workspace": "acme", "channel": "brief", "confirm": "brief" }))
-        .await;
+    node.admin("emoji.add", emoji).await;
+    act(node, ann, "conversations.create", json!({ "name": "brief" })).await;
+    node.operate("channel.delete", json!({ "channel": "brief", "confirm": "brief" })).await;
     let group =
-        act(fixture, ann, "usergroups.create", json!({ "name": "Robots" })).await["usergroup"]["id"].clone();
+        act(node, ann, "usergroups.create", json!({ "name": "Robots" })).await["usergroup"]["id"].clone();
     for user in [bot, ann] {
-        act(fixture, ann, "usergroups.users.update", json!({ "usergroup": group, "users": user.id })).await;
+        act(node, ann, "usergroups.users.update", json!({ "usergroup": group, "users": user.id })).await;
     }
 }
 
 #[test]
 fn each_scope_allows_exactly_its_events() {
-    SlackFixture::run(async |fixture| {
-        let (ann, (bot, _)) = (fixture.person("ann").await, app(fixture, manifest(&[])).await);
-        let conversations = cause_conversation_events(fixture, &ann, &bot).await;
-        cause_workspace_events(fixture, &ann, &bot).await;
+    LocalNode::acme(async |node| {
+        let (ann, (bot, _)) = (node.person("ann").await, app(node, manifest(&[])).await);
+        let conversations = cause_conversation_events(node, &ann, &bot).await;
+        cause_workspace_events(node, &ann, &bot).await;
         let name = |event: &Value| match event["type"].as_str().unwrap() {
             name @ ("message" | "member_joined_channel" | "member_left_channel") => {
                 let index = conversations.iter().position(|id| event["channel"] == *id).unwrap();
@@ -205,7 +190,7 @@ fn each_scope_allows_exactly_its_events() {
             name => name.to_owned(),
         };
         let received = async || -> BTreeSet<String> {
-            replay(fixture, &ann.workspace, &bot.id, &conversations).await.iter().map(name).collect()
+            replay(node, &ann.workspace, &bot.id, &conversations).await.iter().map(name).collect()
         };
         let expected = |names: &str| -> BTreeSet<String> {
             names.split_whitespace().chain([UNSCOPED]).map(str::to_owned).collect()
@@ -216,14 +201,14 @@ fn each_scope_allows_exactly_its_events() {
         // Some events are follow-ups, which are appended after the call returns.
         let follow_ups = async {
             while received().await != all {
-                fixture.context.host.sleep(Duration::from_millis(10)).await;
+                node.context.host.sleep(Duration::from_millis(10)).await;
             }
         };
         let _ = step("all events", Box::pin(follow_ups)).await; // the assertion names any missing event
         assert_eq!(received().await, all, "the default scopes allow all events");
         // Each replay also passes the app's earlier settings, which must not take effect again.
         for (scope, names) in EVENTS_BY_SCOPE {
-            change_app(fixture, manifest(&["commands", scope])).await;
+            change_app(node, manifest(&["commands", scope])).await;
             assert_eq!(received().await, expected(names), "{scope}");
         }
     });
@@ -231,31 +216,31 @@ fn each_scope_allows_exactly_its_events() {
 
 #[test]
 fn socket_mode_withholds_missed_and_live_events_after_scopes_are_removed() {
-    SlackFixture::run(async |fixture| {
-        let (ann, (bot, token)) = (fixture.person("ann").await, app(fixture, manifest(&[])).await);
-        let channel = channel_with(fixture, &ann, &bot.id, "plans", true).await;
-        mention_and_react(fixture, &ann, &bot.id, &channel).await;
-        change_app(fixture, manifest(&["chat:write", "commands", "reactions:read"])).await;
-        let mut socket = fixture.app(&token).await;
+    LocalNode::acme(async |node| {
+        let (ann, (bot, token)) = (node.person("ann").await, app(node, manifest(&[])).await);
+        let channel = channel_with(node, &ann, &bot.id, "plans", true).await;
+        mention_and_react(node, &ann, &bot.id, &channel).await;
+        change_app(node, manifest(&["chat:write", "commands", "reactions:read"])).await;
+        let mut socket = node.app(&token).await;
         for _ in ["missed", "live"] {
             let envelope = next_envelope(&mut socket, |_| true).await;
             assert_eq!(envelope["payload"]["event"]["type"], "reaction_added");
-            mention_and_react(fixture, &ann, &bot.id, &channel).await;
+            mention_and_react(node, &ann, &bot.id, &channel).await;
         }
     });
 }
 
 #[test]
 fn http_delivery_withholds_events_without_their_scope() {
-    SlackFixture::run(async |fixture| {
-        let (ann, mut requests) = (fixture.person("ann").await, capture_requests(fixture));
+    LocalNode::acme(async |node| {
+        let (ann, mut requests) = (node.person("ann").await, capture_requests(node));
         let mut manifest = manifest(&["chat:write", "commands", "reactions:read"]);
         manifest["settings"] =
             json!({ "event_subscriptions": { "request_url": "http://app.example/events" } });
-        let (bot, _) = app(fixture, manifest).await;
+        let (bot, _) = app(node, manifest).await;
         for (name, private) in [("public", false), ("private", true)] {
-            let channel = channel_with(fixture, &ann, &bot.id, name, private).await;
-            mention_and_react(fixture, &ann, &bot.id, &channel).await;
+            let channel = channel_with(node, &ann, &bot.id, name, private).await;
+            mention_and_react(node, &ann, &bot.id, &channel).await;
             let request = step("a request", requests.recv()).await.unwrap().unwrap();
             let payload: Value = serde_json::from_slice(&request.body).unwrap();
             assert_eq!(payload["event"]["type"], "reaction_added");
@@ -265,40 +250,39 @@ fn http_delivery_withholds_events_without_their_scope() {
 
 #[test]
 fn another_workspace_sends_only_the_events_whose_scopes_it_granted() {
-    SlackFixture::run(async |fixture| {
-        let (bot, token) = app(fixture, manifest(&["groups:history", "pins:read", "reactions:read"])).await;
-        let client_id =
-            fixture.admin("app.list", json!({ "workspace": "acme" })).await["apps"][0]["client_id"].clone();
-        fixture.admin("workspace.create", json!({ "name": "other" })).await;
-        let boss = fixture.member("other", "boss", json!({ "admin": true })).await;
+    LocalNode::acme(async |node| {
+        let (bot, token) = app(node, manifest(&["groups:history", "pins:read", "reactions:read"])).await;
+        let client_id = node.operate("app.list", json!({})).await["apps"][0]["client_id"].clone();
+        node.admin("workspace.create", json!({ "name": "other" })).await;
+        let boss = node.member("other", "boss", json!({ "admin": true })).await;
         let grant = async |scope: &str| {
             let args = json!({ "client_id": client_id, "scope": scope, "token": boss.token });
             let args: Args = args.as_object().unwrap().clone().into_iter().collect();
-            let request = AuthorizationRequest::read(&fixture.context, &args).await.unwrap();
-            request.allow(&fixture.context, &args).await.unwrap();
+            let request = AuthorizationRequest::read(&node.context, &args).await.unwrap();
+            request.allow(&node.context, &args).await.unwrap();
         };
         grant("reactions:read").await;
-        let channel = channel_with(fixture, &boss, &bot.id, "plans", true).await;
-        let mut socket = fixture.app(&token).await;
-        mention_and_react(fixture, &boss, &bot.id, &channel).await;
+        let channel = channel_with(node, &boss, &bot.id, "plans", true).await;
+        let mut socket = node.app(&token).await;
+        mention_and_react(node, &boss, &bot.id, &channel).await;
         let payload = next_envelope(&mut socket, |_| true).await["payload"].clone();
         assert_eq!(
             (&payload["team_id"], &payload["event"]["type"]),
             (&json!(boss.workspace), &json!("reaction_added"))
         );
         grant("groups:history").await;
-        let events = replay(fixture, &boss.workspace, &bot.id, &[channel]).await;
+        let events = replay(node, &boss.workspace, &bot.id, &[channel]).await;
         assert_eq!(types(&events), ["message", "reaction_added"].into(), "grants add up");
     });
 }
 
 #[test]
 fn user_events_contain_email_addresses_only_with_their_scope() {
-    SlackFixture::run(async |fixture| {
-        let (ann, (bot, _)) = (fixture.person("ann").await, app(fixture, manifest(&[])).await);
+    LocalNode::acme(async |node| {
+        let (ann, (bot, _)) = (node.person("ann").await, app(node, manifest(&[])).await);
         for (scope, has_email) in [("commands", false), ("users:read.email", true)] {
-            change_app(fixture, manifest(&["users:read", scope])).await;
-            let events = replay(fixture, &ann.workspace, &bot.id, &[]).await;
+            change_app(node, manifest(&["users:read", scope])).await;
+            let events = replay(node, &ann.workspace, &bot.id, &[]).await;
             assert_eq!(types(&events), ["team_join"].into());
             assert_eq!(json!(events).to_string().contains("ann@example.org"), has_email, "{scope}");
         }
@@ -307,29 +291,29 @@ fn user_events_contain_email_addresses_only_with_their_scope() {
 
 #[test]
 fn app_with_the_released_default_scopes_still_receives_mentions() {
-    SlackFixture::run(async |fixture| {
+    LocalNode::acme(async |node| {
         let scopes: Vec<&str> = RELEASED_DEFAULT.split(' ').collect();
-        let (ann, (bot, _)) = (fixture.person("ann").await, app(fixture, manifest(&scopes)).await);
-        let channels = [channel_with(fixture, &ann, &bot.id, "tea", false).await];
-        mention_and_react(fixture, &ann, &bot.id, &channels[0]).await;
-        assert!(types(&replay(fixture, &ann.workspace, &bot.id, &channels).await).contains("app_mention"));
-        change_app(fixture, manifest(&scopes[1..])).await;
-        assert!(!types(&replay(fixture, &ann.workspace, &bot.id, &channels).await).contains("app_mention"));
+        let (ann, (bot, _)) = (node.person("ann").await, app(node, manifest(&scopes)).await);
+        let channels = [channel_with(node, &ann, &bot.id, "tea", false).await];
+        mention_and_react(node, &ann, &bot.id, &channels[0]).await;
+        assert!(types(&replay(node, &ann.workspace, &bot.id, &channels).await).contains("app_mention"));
+        change_app(node, manifest(&scopes[1..])).await;
+        assert!(!types(&replay(node, &ann.workspace, &bot.id, &channels).await).contains("app_mention"));
     });
 }
 
 #[test]
 fn operator_is_warned_of_subscriptions_without_their_scope() {
-    SlackFixture::run(async |fixture| {
+    LocalNode::acme(async |node| {
         let mut manifest = manifest(&["channels:history", "groups:read"]);
         let events =
             ["app_home_opened", "app_mention", "member_joined_channel", "message.channels", "message.im"];
         manifest["settings"] = json!({ "event_subscriptions": { "bot_events": events } });
-        let created = fixture.admin("app.create", json!({ "workspace": "acme", "manifest": manifest })).await;
-        fixture.admin("workspace.create", json!({ "name": "other" })).await;
+        let created = node.operate("app.create", json!({ "manifest": manifest })).await;
+        node.admin("workspace.create", json!({ "name": "other" })).await;
         let install = json!({ "workspace": "other", "client_id": created["environment"]["SLACK_CLIENT_ID"] });
-        let installed = fixture.admin("app.install", install).await;
-        for result in [created, installed, change_app(fixture, manifest).await] {
+        let installed = node.admin("app.install", install).await;
+        for result in [created, installed, change_app(node, manifest).await] {
             let warnings = result["warnings"].as_array().unwrap();
             assert_eq!(warnings.len(), 2, "{warnings:?}");
             for (warning, scope) in warnings.iter().zip(["app_mentions:read", "im:history"]) {

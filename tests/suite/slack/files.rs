@@ -1,111 +1,101 @@
 //! In-process tests of files: upload, sharing, search, listing, deletion and access control.
 
-use super::fixture::{SlackFixture, SlackUser, body};
+use crate::prelude::*;
 use actors_files::download::Download;
 use actors_files::sweep::sweep;
 use actors_files::upload::{FileUpload, FileUploadError};
 use actors_slack::failure::Failure;
-use serde_json::{Value, json};
 
 /// A green image of 8 by 4 pixels.
 pub(super) const PNG: &str = "89504e470d0a1a0a0000000d49484452000000080000000408020000003cafe9a7000000114944\
                               415478da63506870c08a18a827010074af1c01cf8491400000000049454e44ae426082";
 
 /// Uploads bytes to an upload URL.
-async fn upload_to(
-    fixture: &SlackFixture,
-    url: &str,
-    bytes: impl AsRef<[u8]>,
-) -> Result<u64, FileUploadError> {
+async fn upload_to(node: &LocalNode, url: &str, bytes: impl AsRef<[u8]>) -> Result<u64, FileUploadError> {
     let address = url.strip_prefix("http://127.0.0.1:8065/upload/v1/").expect("an upload URL of this node");
-    let mut intake = FileUpload::from_url(&fixture.context, address).await?;
+    let mut intake = FileUpload::from_url(&node.context, address).await?;
     intake.write(bytes.as_ref().to_vec().into()).await?;
     Ok(intake.finish().await?.1)
 }
 
 /// Requests an upload URL and uploads the bytes. Returns the file's id.
-async fn upload_file(fixture: &SlackFixture, person: &SlackUser, name: &str, bytes: &str) -> String {
+async fn upload_file(node: &LocalNode, person: &SlackUser, name: &str, bytes: &str) -> String {
     let args = json!({ "filename": name, "length": bytes.len() });
-    let upload = fixture.ok(person, "files.getUploadURLExternal", args).await;
-    assert_eq!(
-        upload_to(fixture, upload["upload_url"].as_str().unwrap(), bytes).await,
-        Ok(bytes.len() as u64)
-    );
+    let upload = node.ok(person, "files.getUploadURLExternal", args).await;
+    assert_eq!(upload_to(node, upload["upload_url"].as_str().unwrap(), bytes).await, Ok(bytes.len() as u64));
     upload["file_id"].as_str().unwrap().to_owned()
 }
 
 /// Uploads a file and shares it in a conversation.
-async fn upload_and_share(fixture: &SlackFixture, person: &SlackUser, name: &str, channel: &str) -> String {
-    let id = upload_file(fixture, person, name, "some bytes").await;
+async fn upload_and_share(node: &LocalNode, person: &SlackUser, name: &str, channel: &str) -> String {
+    let id = upload_file(node, person, name, "some bytes").await;
     let args = json!({ "files": [{ "id": id }], "channel_id": channel });
-    fixture.ok(person, "files.completeUploadExternal", args).await;
+    node.ok(person, "files.completeUploadExternal", args).await;
     id
 }
 
 /// Downloads a file as the given user. Returns its bytes or the error code.
 pub(super) async fn download_as(
-    fixture: &SlackFixture,
+    node: &LocalNode,
     person: &SlackUser,
     url: &Value,
 ) -> Result<Vec<u8>, String> {
     let address = url.as_str().unwrap().split_once("/files-pri/").expect("a file URL").1;
-    let opened = Download::open(&fixture.context, &person.token, address).await;
+    let opened = Download::open(&node.context, &person.token, address).await;
     let file = opened.map_err(|failure: Failure| failure.code.into_owned())?;
     Ok(file.read(0..file.size).await.unwrap().read_to_end().await.unwrap())
 }
 
-async fn listed(fixture: &SlackFixture, person: &SlackUser, args: Value) -> Vec<String> {
-    let answer = fixture.ok(person, "files.list", args).await;
+async fn listed(node: &LocalNode, person: &SlackUser, args: Value) -> Vec<String> {
+    let answer = node.ok(person, "files.list", args).await;
     let files = answer["files"].as_array().unwrap();
     files.iter().map(|file| file["name"].as_str().unwrap().to_owned()).collect()
 }
 
 #[test]
 fn browser_media_are_served_with_their_types() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
+    LocalNode::acme(async |node| {
+        let ann = node.person("ann").await;
         for (name, kind) in [("a.webm", "video/webm"), ("a.opus", "audio/ogg"), ("a.flac", "audio/flac")] {
-            let id = upload_file(fixture, &ann, name, "\u{1a}\0\0\u{1}").await;
-            fixture.ok(&ann, "files.completeUploadExternal", json!({ "files": [{ "id": id }] })).await;
+            let id = upload_file(node, &ann, name, "\u{1a}\0\0\u{1}").await;
+            node.ok(&ann, "files.completeUploadExternal", json!({ "files": [{ "id": id }] })).await;
             let address = format!("{}-{id}/{name}", ann.workspace);
-            assert_eq!(Download::open(&fixture.context, &ann.token, &address).await.unwrap().mimetype, kind);
+            assert_eq!(Download::open(&node.context, &ann.token, &address).await.unwrap().mimetype, kind);
         }
     });
 }
 
 #[test]
 fn uploaded_files_are_shared_in_a_thread_once_despite_retries() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let c = fixture.channel(&ann, "tea").await;
-        fixture.ok(&bob, "conversations.join", json!({ "channel": c })).await;
-        let parent = fixture.post(&ann, &c, "which one?").await;
+    LocalNode::acme(async |node| {
+        let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
+        let parent = node.post(&ann, &c, "which one?").await;
         let (first, second) = (
-            upload_file(fixture, &ann, "a.txt", "green\ntea").await,
-            upload_file(fixture, &ann, "b.bin", "\0").await,
+            upload_file(node, &ann, "a.txt", "green\ntea").await,
+            upload_file(node, &ann, "b.bin", "\0").await,
         );
-        let mut rtm = fixture.rtm(&bob).await;
+        let mut rtm = node.rtm(&bob).await;
         let files = json!([{ "id": first, "title": "Green" }, { "id": second }]);
         let args = json!({
             "files": files.to_string(), "channel_id": c, "thread_ts": parent, "initial_comment": "these",
         });
-        let done = fixture.ok(&ann, "files.completeUploadExternal", args.clone()).await;
+        let done = node.ok(&ann, "files.completeUploadExternal", args.clone()).await;
         let frame = rtm.until("message").await;
-        assert_eq!((&frame["subtype"], &frame["thread_ts"]), (&json!("file_share"), &json!(parent)));
+        assert_fields(&frame, json!({ "subtype": "file_share", "thread_ts": parent }));
         assert_eq!(rtm.until("file_shared").await["file_id"], first);
         let share = &done["files"][0]["shares"]["public"][&c][0];
-        assert_eq!((&share["ts"], &share["thread_ts"]), (&frame["ts"], &json!(parent)));
+        assert_fields(share, json!({ "ts": frame["ts"], "thread_ts": parent }));
         assert_eq!(
             (&done["files"][0]["title"], &done["files"][1]["title"]),
             (&json!("Green"), &json!("b.bin"))
         );
 
-        let again = fixture.ok(&ann, "files.completeUploadExternal", args).await;
+        let again = node.ok(&ann, "files.completeUploadExternal", args).await;
         assert_eq!(
             again["files"][0]["shares"], done["files"][0]["shares"],
             "a retry does not share the files again"
         );
-        let thread = fixture.ok(&bob, "conversations.replies", json!({ "channel": c, "ts": parent })).await;
+        let thread = node.ok(&bob, "conversations.replies", json!({ "channel": c, "ts": parent })).await;
         let messages = thread["messages"].as_array().unwrap();
         assert_eq!(
             (messages.len(), &messages[1]["text"], &messages[1]["upload"]),
@@ -122,74 +112,65 @@ fn uploaded_files_are_shared_in_a_thread_once_despite_retries() {
             (&json!(2), &json!(null)),
             "messages do not include file contents"
         );
-        assert_eq!(download_as(fixture, &bob, &shown[0]["url_private"]).await, Ok(b"green\ntea".to_vec()));
+        assert_eq!(download_as(node, &bob, &shown[0]["url_private"]).await, Ok(b"green\ntea".to_vec()));
         assert_eq!(
-            download_as(fixture, &bob, &shown[0]["url_private_download"]).await,
+            download_as(node, &bob, &shown[0]["url_private_download"]).await,
             Ok(b"green\ntea".to_vec())
         );
-        let info = fixture.ok(&bob, "files.info", json!({ "file": first })).await;
+        let info = node.ok(&bob, "files.info", json!({ "file": first })).await;
         assert_eq!((&info["content"], &info["file"]["user"]), (&json!("green\ntea"), &json!(ann.id)));
-        assert_eq!(
-            (&info["file"]["preview"], &info["file"]["lines_more"]),
-            (&json!("green\ntea"), &json!(0))
-        );
-        assert_eq!(fixture.incomplete_upload_blobs(), [""; 0]);
+        assert_fields(&info["file"], json!({ "preview": "green\ntea", "lines_more": 0 }));
+        assert_eq!(node.incomplete_upload_blobs(), [""; 0]);
     });
 }
 
 #[test]
 fn file_access_lasts_only_while_the_user_can_see_a_share() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob, eve) =
-            (fixture.person("ann").await, fixture.person("bob").await, fixture.person("eve").await);
+    LocalNode::acme(async |node| {
+        let [ann, bob, eve] = node.people(["ann", "bob", "eve"]).await;
         let made = json!({ "name": "secret", "is_private": true });
-        let c = fixture.ok(&ann, "conversations.create", made).await["channel"]["id"]
-            .as_str()
-            .unwrap()
-            .to_owned();
-        fixture.ok(&ann, "conversations.invite", json!({ "channel": c, "users": bob.id })).await;
-        let own = upload_file(fixture, &ann, "own.txt", "mine").await;
-        let done =
-            fixture.ok(&ann, "files.completeUploadExternal", json!({ "files": [{ "id": own }] })).await;
+        let c =
+            node.ok(&ann, "conversations.create", made).await["channel"]["id"].as_str().unwrap().to_owned();
+        node.ok(&ann, "conversations.invite", json!({ "channel": c, "users": bob.id })).await;
+        let own = upload_file(node, &ann, "own.txt", "mine").await;
+        let done = node.ok(&ann, "files.completeUploadExternal", json!({ "files": [{ "id": own }] })).await;
         let own_url = done["files"][0]["url_private"].clone();
-        let id = upload_and_share(fixture, &ann, "plan.txt", &c).await;
-        let info = fixture.ok(&bob, "files.info", json!({ "file": id })).await;
-        assert_eq!((&info["file"]["groups"], &info["file"]["is_public"]), (&json!([c]), &json!(false)));
+        let id = upload_and_share(node, &ann, "plan.txt", &c).await;
+        let info = node.ok(&bob, "files.info", json!({ "file": id })).await;
+        assert_fields(&info["file"], json!({ "groups": [c], "is_public": false }));
         let url = info["file"]["url_private"].clone();
-        assert_eq!(download_as(fixture, &bob, &url).await, Ok(b"some bytes".to_vec()));
-        assert_eq!(download_as(fixture, &ann, &own_url).await, Ok(b"mine".to_vec()));
+        assert_eq!(download_as(node, &bob, &url).await, Ok(b"some bytes".to_vec()));
+        assert_eq!(download_as(node, &ann, &own_url).await, Ok(b"mine".to_vec()));
         for (who, url) in [(&eve, &url), (&eve, &own_url), (&bob, &own_url)] {
-            assert_eq!(download_as(fixture, who, url).await, Err("file_not_found".into()));
+            assert_eq!(download_as(node, who, url).await, Err("file_not_found".into()));
         }
-        assert_eq!(fixture.error(&eve, "files.info", json!({ "file": id })).await, "file_not_found");
-        fixture.ok(&ann, "conversations.kick", json!({ "channel": c, "user": bob.id })).await;
-        assert_eq!(download_as(fixture, &bob, &url).await, Err("file_not_found".into()), "removed");
+        node.refuses(&eve, "files.info", json!({ "file": id }), "file_not_found").await;
+        node.ok(&ann, "conversations.kick", json!({ "channel": c, "user": bob.id })).await;
+        assert_eq!(download_as(node, &bob, &url).await, Err("file_not_found".into()), "removed");
         let outsider = {
-            fixture.admin("workspace.create", json!({ "name": "other" })).await;
-            fixture.member("other", "ann", json!({})).await
+            node.admin("workspace.create", json!({ "name": "other" })).await;
+            node.member("other", "ann", json!({})).await
         };
-        assert_eq!(download_as(fixture, &outsider, &url).await, Err("file_not_found".into()));
+        assert_eq!(download_as(node, &outsider, &url).await, Err("file_not_found".into()));
         let unknown_user = SlackUser { token: "xoxb-nobody".into(), ..ann.clone() };
-        assert_eq!(download_as(fixture, &unknown_user, &url).await, Err("invalid_auth".into()));
-        let modest = fixture.scoped(&ann, &["files:write"]).await;
-        assert_eq!(download_as(fixture, &modest, &url).await, Err("missing_scope".into()));
+        assert_eq!(download_as(node, &unknown_user, &url).await, Err("invalid_auth".into()));
+        let modest = node.scoped(&ann, &["files:write"]).await;
+        assert_eq!(download_as(node, &modest, &url).await, Err("missing_scope".into()));
     });
 }
 
 #[test]
 fn deleted_file_leaves_a_tombstone_in_its_message() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let c = fixture.channel(&ann, "tea").await;
-        fixture.ok(&bob, "conversations.join", json!({ "channel": c })).await;
+    LocalNode::acme(async |node| {
+        let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
         let (id, other) = (
-            upload_and_share(fixture, &ann, "a.txt", &c).await,
-            upload_and_share(fixture, &ann, "b.txt", &c).await,
+            upload_and_share(node, &ann, "a.txt", &c).await,
+            upload_and_share(node, &ann, "b.txt", &c).await,
         );
-        let url = fixture.ok(&bob, "files.info", json!({ "file": id })).await["file"]["url_private"].clone();
-        assert_eq!(fixture.error(&bob, "files.delete", json!({ "file": id })).await, "cant_delete_file");
-        let mut rtm = fixture.rtm(&bob).await;
-        fixture.ok(&ann, "files.delete", json!({ "file": id })).await;
+        let url = node.ok(&bob, "files.info", json!({ "file": id })).await["file"]["url_private"].clone();
+        node.refuses(&bob, "files.delete", json!({ "file": id }), "cant_delete_file").await;
+        let mut rtm = node.rtm(&bob).await;
+        node.ok(&ann, "files.delete", json!({ "file": id })).await;
         let changed = rtm.until("message").await;
         let tombstone = json!([{ "id": id, "mode": "tombstone" }]);
         assert_eq!(
@@ -197,78 +178,67 @@ fn deleted_file_leaves_a_tombstone_in_its_message() {
             (&json!("message_changed"), &tombstone)
         );
         assert_eq!(rtm.until("file_deleted").await["file_id"], id);
-        let page = fixture.ok(&bob, "conversations.history", json!({ "channel": c, "limit": 2 })).await;
+        let page = node.ok(&bob, "conversations.history", json!({ "channel": c, "limit": 2 })).await;
         assert_eq!(page["messages"][1]["files"], tombstone);
-        assert_eq!(download_as(fixture, &ann, &url).await, Err("file_not_found".into()));
-        assert_eq!(fixture.error(&ann, "files.delete", json!({ "file": id })).await, "file_not_found");
-        assert_eq!(listed(fixture, &bob, json!({ "channel": c })).await, ["b.txt"]);
+        assert_eq!(download_as(node, &ann, &url).await, Err("file_not_found".into()));
+        node.refuses(&ann, "files.delete", json!({ "file": id }), "file_not_found").await;
+        assert_eq!(listed(node, &bob, json!({ "channel": c })).await, ["b.txt"]);
 
         // Deleting a message removes its file from the conversation, but the owner keeps the file.
         let ts = page["messages"][0]["ts"].clone();
-        fixture.ok(&ann, "chat.update", json!({ "channel": c, "ts": ts, "text": "look" })).await;
-        let page = fixture.ok(&bob, "conversations.history", json!({ "channel": c, "limit": 1 })).await;
+        node.ok(&ann, "chat.update", json!({ "channel": c, "ts": ts, "text": "look" })).await;
+        let page = node.ok(&bob, "conversations.history", json!({ "channel": c, "limit": 1 })).await;
         assert_eq!(page["messages"][0]["files"][0]["id"], other, "an edit keeps the file");
-        fixture.ok(&ann, "chat.delete", json!({ "channel": c, "ts": ts })).await;
-        assert_eq!(fixture.error(&bob, "files.info", json!({ "file": other })).await, "file_not_found");
-        assert_eq!(listed(fixture, &ann, json!({})).await, ["b.txt"]);
-        assert!(
-            fixture.blobs.names().iter().all(|name| name.contains(&other)),
-            "{:?}",
-            fixture.blobs.names()
-        );
+        node.ok(&ann, "chat.delete", json!({ "channel": c, "ts": ts })).await;
+        node.refuses(&bob, "files.info", json!({ "file": other }), "file_not_found").await;
+        assert_eq!(listed(node, &ann, json!({})).await, ["b.txt"]);
+        assert!(node.blobs.names().iter().all(|name| name.contains(&other)), "{:?}", node.blobs.names());
     });
 }
 
 #[test]
 fn files_are_listed_newest_first_by_page_number_and_by_cursor() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let (c, d) = (fixture.channel(&ann, "tea").await, fixture.channel(&bob, "own").await);
+    LocalNode::acme(async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
+        let (c, d) = (node.channel(&ann, "tea").await, node.channel(&bob, "own").await);
         for (who, name, channel) in
             [(&ann, "1.txt", &c), (&ann, "2.py", &c), (&bob, "3.txt", &d), (&ann, "4.txt", &c)]
         {
-            let id = upload_and_share(fixture, who, name, channel).await;
-            fixture.wait_past_creation(&id).await;
+            let id = upload_and_share(node, who, name, channel).await;
+            node.wait_past_creation(&id).await;
         }
-        assert_eq!(listed(fixture, &ann, json!({})).await, ["4.txt", "2.py", "1.txt"]);
+        assert_eq!(listed(node, &ann, json!({})).await, ["4.txt", "2.py", "1.txt"]);
         assert_eq!(
-            listed(fixture, &bob, json!({ "channel": c })).await,
+            listed(node, &bob, json!({ "channel": c })).await,
             ["4.txt", "2.py", "1.txt"],
             "it is public"
         );
         assert_eq!(
-            listed(fixture, &bob, json!({ "user": ann.id })).await,
+            listed(node, &bob, json!({ "user": ann.id })).await,
             [""; 0],
             "bob is not a member of the channel"
         );
-        assert_eq!(listed(fixture, &ann, json!({ "count": 2, "page": 2 })).await, ["1.txt"]);
-        assert_eq!(listed(fixture, &ann, json!({ "types": "images,zips" })).await, [""; 0]);
-        assert_eq!(fixture.error(&ann, "files.list", json!({ "types": "secrets" })).await, "unknown_type");
-        let (mut names, mut cursor) = (Vec::new(), json!(""));
-        loop {
-            let page = fixture.ok(&ann, "files.list", json!({ "limit": 1, "cursor": cursor })).await;
-            names.extend(page["files"].as_array().unwrap().iter().map(|file| file["name"].clone()));
-            cursor = page["response_metadata"]["next_cursor"].clone();
-            if cursor == "" {
-                break;
-            }
-        }
+        assert_eq!(listed(node, &ann, json!({ "count": 2, "page": 2 })).await, ["1.txt"]);
+        assert_eq!(listed(node, &ann, json!({ "types": "images,zips" })).await, [""; 0]);
+        node.refuses(&ann, "files.list", json!({ "types": "secrets" }), "unknown_type").await;
+        let args = json!({ "limit": 1, "cursor": "" });
+        let names = column(&node.list(&ann, "files.list", args, "files").await, "name");
         assert_eq!(names, ["4.txt", "2.py", "1.txt"]);
     });
 }
 
 #[test]
 fn only_valid_images_get_thumbnails() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
+    LocalNode::acme(async |node| {
+        let ann = node.person("ann").await;
         let contents: Vec<u8> = hex::decode(PNG).unwrap();
         for (bytes, is_image) in [(&contents[..], true), (&contents[..40], false)] {
             let args = json!({ "filename": "a.png", "length": bytes.len() });
-            let upload = fixture.ok(&ann, "files.getUploadURLExternal", args).await;
-            upload_to(fixture, upload["upload_url"].as_str().unwrap(), bytes).await.unwrap();
+            let upload = node.ok(&ann, "files.getUploadURLExternal", args).await;
+            upload_to(node, upload["upload_url"].as_str().unwrap(), bytes).await.unwrap();
             let complete = json!({ "files": [{ "id": upload["file_id"] }] });
-            fixture.ok(&ann, "files.completeUploadExternal", complete).await;
-            let info = fixture.ok(&ann, "files.info", json!({ "file": upload["file_id"] })).await;
+            node.ok(&ann, "files.completeUploadExternal", complete).await;
+            let info = node.ok(&ann, "files.info", json!({ "file": upload["file_id"] })).await;
             let file = &info["file"];
             assert_eq!(
                 (&file["mimetype"], file["original_w"].as_u64()),
@@ -279,7 +249,7 @@ fn only_valid_images_get_thumbnails() {
                 (is_image.then_some(4), is_image)
             );
             if is_image {
-                let copy = download_as(fixture, &ann, &file["thumb_64"]).await.unwrap();
+                let copy = download_as(node, &ann, &file["thumb_64"]).await.unwrap();
                 assert!(copy.starts_with(b"\x89PNG") && copy != contents);
             }
         }
@@ -288,107 +258,89 @@ fn only_valid_images_get_thumbnails() {
 
 #[test]
 fn upload_url_accepts_one_file_within_the_size_limit() {
-    SlackFixture::run(async |fixture| {
-        let (ann, eve) = (fixture.person("ann").await, fixture.person("eve").await);
+    LocalNode::acme(async |node| {
+        let [ann, eve] = node.people(["ann", "eve"]).await;
         let request_upload = async |length: usize| {
-            fixture
-                .call(
-                    "files.getUploadURLExternal",
-                    Some(&ann.token),
-                    json!({ "filename": "a", "length": length }),
-                )
-                .await
+            node.call(
+                "files.getUploadURLExternal",
+                Some(&ann.token),
+                json!({ "filename": "a", "length": length }),
+            )
+            .await
         };
-        let max = fixture.context.files.store().unwrap().limits.size_max;
+        let max = node.context.files.store().unwrap().limits.size_max;
         assert_eq!(body(&request_upload(max as usize + 1).await)["error"], "file_upload_size_restricted");
         assert_eq!(body(&request_upload(0).await)["error"], "file_upload_size_zero");
         let upload = body(&request_upload(4).await);
         let (url, id) = (upload["upload_url"].as_str().unwrap(), &upload["file_id"]);
         let complete = json!({ "files": [{ "id": id }] });
+        node.refuses(&ann, "files.completeUploadExternal", complete.clone(), "file_not_found").await;
         assert_eq!(
-            fixture.error(&ann, "files.completeUploadExternal", complete.clone()).await,
-            "file_not_found"
-        );
-        assert_eq!(
-            upload_to(fixture, url, &"x".repeat(max as usize + 1)).await,
+            upload_to(node, url, &"x".repeat(max as usize + 1)).await,
             Err(FileUploadError::TooLarge(max))
         );
         assert_eq!(
-            upload_to(fixture, &format!("{url}0"), "text").await,
+            upload_to(node, &format!("{url}0"), "text").await,
             Err(FileUploadError::Unknown),
             "a wrong secret"
         );
+        assert_eq!(upload_to(node, url, "text").await, Ok(4), "the failed attempts did not use up the URL");
         assert_eq!(
-            upload_to(fixture, url, "text").await,
-            Ok(4),
-            "the failed attempts did not use up the URL"
-        );
-        assert_eq!(
-            upload_to(fixture, url, "evil").await,
+            upload_to(node, url, "evil").await,
             Err(FileUploadError::Unknown),
             "the URL works only once"
         );
-        assert_eq!(
-            fixture.error(&eve, "files.completeUploadExternal", complete.clone()).await,
-            "file_not_found"
-        );
-        let done = fixture.ok(&ann, "files.completeUploadExternal", complete).await;
-        assert_eq!(download_as(fixture, &ann, &done["files"][0]["url_private"]).await, Ok(b"text".to_vec()));
+        node.refuses(&eve, "files.completeUploadExternal", complete.clone(), "file_not_found").await;
+        let done = node.ok(&ann, "files.completeUploadExternal", complete).await;
+        assert_eq!(download_as(node, &ann, &done["files"][0]["url_private"]).await, Ok(b"text".to_vec()));
     });
 }
 
 #[test]
 fn text_uploads_in_one_call_and_is_discarded_if_sharing_fails() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let c = fixture.channel(&ann, "tea").await;
+    LocalNode::acme(async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
+        let c = node.channel(&ann, "tea").await;
         let text = "print(1)";
         let upload = |channel: &str| json!({ "content": text, "filetype": "python", "channels": channel });
-        let file = fixture.ok(&ann, "files.upload", upload(&c)).await["file"].clone();
-        assert_eq!((&file["pretty_type"], &file["channels"]), (&json!("Python"), &json!([c])));
-        assert_eq!(fixture.error(&bob, "files.upload", upload(&c)).await, "not_in_channel");
-        assert_eq!(fixture.error(&ann, "files.upload", json!({ "channels": c })).await, "no_file_data");
-        assert_eq!(listed(fixture, &bob, json!({})).await, [""; 0]);
+        let file = node.ok(&ann, "files.upload", upload(&c)).await["file"].clone();
+        assert_fields(&file, json!({ "pretty_type": "Python", "channels": [c] }));
+        node.refuses(&bob, "files.upload", upload(&c), "not_in_channel").await;
+        node.refuses(&ann, "files.upload", json!({ "channels": c }), "no_file_data").await;
+        assert_eq!(listed(node, &bob, json!({})).await, [""; 0]);
     });
 }
 
 #[test]
 fn abandoned_uploads_are_swept_after_they_expire() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let c = fixture.channel(&ann, "tea").await;
-        let kept = upload_and_share(fixture, &ann, "kept.txt", &c).await;
-        upload_file(fixture, &ann, "given up.txt", "text").await;
-        let mut store = fixture.context.files.store().unwrap().clone();
-        assert_eq!(
-            fixture.incomplete_upload_blobs().len(),
-            3,
-            "the upload request, its receipt and its bytes"
-        );
-        assert_eq!(sweep(&fixture.context, &store).await.unwrap(), 0, "it may still be completed");
+    LocalNode::acme(async |node| {
+        let (ann, c) = node.person_in("ann", "tea").await;
+        let kept = upload_and_share(node, &ann, "kept.txt", &c).await;
+        upload_file(node, &ann, "given up.txt", "text").await;
+        let mut store = node.context.files.store().unwrap().clone();
+        assert_eq!(node.incomplete_upload_blobs().len(), 3, "the upload request, its receipt and its bytes");
+        assert_eq!(sweep(&node.context, &store).await.unwrap(), 0, "it may still be completed");
         store.limits.upload_ms = 0;
-        fixture.wait_past_creation(&kept).await;
-        assert_eq!(sweep(&fixture.context, &store).await.unwrap(), 1);
-        assert_eq!(fixture.incomplete_upload_blobs(), [""; 0]);
-        fixture.ok(&ann, "files.info", json!({ "file": kept })).await;
-        assert_eq!(fixture.blobs.names().len(), 1);
+        node.wait_past_creation(&kept).await;
+        assert_eq!(sweep(&node.context, &store).await.unwrap(), 1);
+        assert_eq!(node.incomplete_upload_blobs(), [""; 0]);
+        node.ok(&ann, "files.info", json!({ "file": kept })).await;
+        assert_eq!(node.blobs.names().len(), 1);
     });
 }
 
 #[test]
 fn public_url_works_until_the_owner_revokes_it() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let c = fixture.channel(&ann, "tea").await;
-        fixture.ok(&bob, "conversations.join", json!({ "channel": c })).await;
-        let file = json!({ "file": upload_and_share(fixture, &ann, "menu.txt", &c).await });
-        assert_eq!(fixture.error(&bob, "files.sharedPublicURL", file.clone()).await, "not_allowed");
-        let mut rtm = fixture.rtm(&ann).await;
-        let open = fixture.ok(&ann, "files.sharedPublicURL", file.clone()).await["file"].clone();
+    LocalNode::acme(async |node| {
+        let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
+        let file = json!({ "file": upload_and_share(node, &ann, "menu.txt", &c).await });
+        node.refuses(&bob, "files.sharedPublicURL", file.clone(), "not_allowed").await;
+        let mut rtm = node.rtm(&ann).await;
+        let open = node.ok(&ann, "files.sharedPublicURL", file.clone()).await["file"].clone();
         assert_eq!(open["public_url_shared"], true);
         assert_eq!(rtm.until("file_public").await["file_id"], file["file"]);
         let address = open["permalink_public"].as_str().unwrap().split_once("/files-pub/").unwrap().1;
-        let opened = async |address: &str| match Download::open_public(&fixture.context, address).await {
+        let opened = async |address: &str| match Download::open_public(&node.context, address).await {
             Ok(file) => file.name,
             Err(failure) => failure.code.into_owned(),
         };
@@ -396,8 +348,8 @@ fn public_url_works_until_the_owner_revokes_it() {
         for wrong in [&address[..address.len() - 1], address.split('/').next().unwrap(), "T1-F1/x", "x", ""] {
             assert_eq!(opened(wrong).await, "file_not_found", "{wrong}");
         }
-        assert_eq!(fixture.error(&ann, "files.sharedPublicURL", file.clone()).await, "already_public");
-        let closed = fixture.ok(&ann, "files.revokePublicURL", file).await["file"].clone();
+        node.refuses(&ann, "files.sharedPublicURL", file.clone(), "already_public").await;
+        let closed = node.ok(&ann, "files.revokePublicURL", file).await["file"].clone();
         assert_eq!(
             (&closed["public_url_shared"], opened(address).await.as_str()),
             (&json!(false), "file_not_found")
@@ -407,24 +359,24 @@ fn public_url_works_until_the_owner_revokes_it() {
 
 #[test]
 fn search_finds_only_files_that_the_caller_can_access() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let (tea, hidden) = (fixture.channel(&ann, "tea").await, fixture.channel(&ann, "hidden").await);
-        fixture.ok(&bob, "conversations.join", json!({ "channel": tea })).await;
+    LocalNode::acme(async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
+        let (tea, hidden) = (node.channel(&ann, "tea").await, node.channel(&ann, "hidden").await);
+        node.ok(&bob, "conversations.join", json!({ "channel": tea })).await;
         for (name, channel) in [("menu.txt", &tea), ("menu-2.txt", &hidden), ("map.txt", &tea)] {
-            let id = upload_and_share(fixture, &ann, name, channel).await;
-            fixture.wait_past_creation(&id).await;
+            let id = upload_and_share(node, &ann, name, channel).await;
+            node.wait_past_creation(&id).await;
         }
-        fixture.post(&ann, &tea, "the menu is out").await;
+        node.post(&ann, &tea, "the menu is out").await;
         let found = async |person: &SlackUser, query: &str| {
-            let all = fixture.ok(person, "search.files", json!({ "query": query })).await["files"].clone();
+            let all = node.ok(person, "search.files", json!({ "query": query })).await["files"].clone();
             let names = all["matches"].as_array().unwrap().iter().map(|file| file["name"].clone());
             names.collect::<Vec<_>>()
         };
         assert_eq!(found(&ann, "MENU").await, ["menu-2.txt", "menu.txt"]);
         assert_eq!(found(&bob, "menu").await, ["menu.txt"]);
         assert_eq!(found(&ann, "menu in:#hidden").await, ["menu-2.txt"]);
-        let all = fixture.ok(&bob, "search.all", json!({ "query": "menu" })).await;
+        let all = node.ok(&bob, "search.all", json!({ "query": "menu" })).await;
         assert_eq!((&all["messages"]["total"], &all["files"]["total"]), (&json!(2), &json!(1)));
     });
 }

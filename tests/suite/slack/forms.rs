@@ -3,30 +3,25 @@
 use super::apps::next_envelope;
 use super::block_actions::{deploy, deployer};
 use super::files::download_as;
-use super::fixture::{SlackFixture, SlackUser};
+use crate::prelude::*;
 use actors_apps::response;
-use serde_json::{Value, json};
 
 #[test]
 fn an_app_reads_the_submitters_own_files_and_no_others() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob, other) =
-            (fixture.person("ann").await, fixture.person("bob").await, fixture.bot("other").await);
-        let (bot, tea, mut socket) = deployer(fixture, &ann).await;
+    LocalNode::acme(async |node| {
+        let (ann, bob, other) = (node.person("ann").await, node.person("bob").await, node.bot("other").await);
+        let (bot, tea, mut socket) = deployer(node, &ann).await;
         let label = json!({ "type": "plain_text", "text": "x" });
         let input = json!({ "type": "file_input", "action_id": "a", "filetypes": ["txt"], "max_files": 1 });
         let view = json!({ "type": "modal", "title": label, "blocks": [
             { "type": "input", "block_id": "f", "label": label, "element": input },
             { "type": "input", "block_id": "r", "label": label, "element": { "type": "rich_text_input" } },
         ] });
-        let open = json!({ "trigger_id": deploy(fixture, &ann, &tea, &mut socket).await["trigger_id"], "view": view });
-        let id =
-            super::fixture::body(&fixture.call("views.open", Some(&bot.token), open).await)["view"]["id"]
-                .take();
+        let open =
+            json!({ "trigger_id": deploy(node, &ann, &tea, &mut socket).await["trigger_id"], "view": view });
+        let id = body(&node.call("views.open", Some(&bot.token), open).await)["view"]["id"].take();
         let upload = async |user: &SlackUser, name: &str| {
-            let made =
-                Box::pin(fixture.ok(user, "files.upload", json!({ "content": "tea", "filename": name })))
-                    .await;
+            let made = node.ok(user, "files.upload", json!({ "content": "tea", "filename": name })).await;
             json!({ "id": made["file"]["id"], "url_private": "https://elsewhere.example/" })
         };
         let (own, rich) = (upload(&ann, "a.txt").await, json!({ "type": "rich_text", "elements": [] }));
@@ -40,27 +35,27 @@ fn an_app_reads_the_submitters_own_files_and_no_others() {
             (json!([upload(&ann, "a.csv").await]), "invalid_file_type"),
             (json!([own, own]), "too_many_files"),
         ] {
-            assert_eq!(fixture.error(&ann, "views.submit", with(files)).await, code);
+            assert_eq!(node.error(&ann, "views.submit", with(files)).await, code);
         }
-        assert_eq!(fixture.error(&bot, "files.info", json!({ "file": own["id"] })).await, "file_not_found");
-        fixture.ok(&ann, "views.submit", with(json!([own]))).await;
+        node.refuses(&bot, "files.info", json!({ "file": own["id"] }), "file_not_found").await;
+        node.ok(&ann, "views.submit", with(json!([own]))).await;
         let sent = next_envelope(&mut socket, |payload| payload["type"] == "view_submission").await;
         let values = &sent["payload"]["view"]["state"]["values"];
         assert_eq!(values["r"]["a"]["rich_text_value"], rich);
         let url = &values["f"]["a"]["files"][0]["url_private"];
-        assert_eq!(download_as(fixture, &bot, url).await.unwrap(), b"tea");
-        assert_eq!(download_as(fixture, &other, url).await.unwrap_err(), "file_not_found");
-        fixture.ok(&ann, "files.delete", json!({ "file": own["id"] })).await;
-        assert_eq!(download_as(fixture, &bot, url).await.unwrap_err(), "file_not_found");
+        assert_eq!(download_as(node, &bot, url).await.unwrap(), b"tea");
+        assert_eq!(download_as(node, &other, url).await.unwrap_err(), "file_not_found");
+        node.ok(&ann, "files.delete", json!({ "file": own["id"] })).await;
+        assert_eq!(download_as(node, &bot, url).await.unwrap_err(), "file_not_found");
     });
 }
 
 #[test]
 fn legacy_buttons_and_menus_reach_the_app_whose_response_replaces_the_message() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let (bot, tea, mut socket) = deployer(fixture, &ann).await;
-        fixture.ok(&ann, "conversations.invite", json!({ "channel": tea, "users": bot.id })).await;
+    LocalNode::acme(async |node| {
+        let ann = node.person("ann").await;
+        let (bot, tea, mut socket) = deployer(node, &ann).await;
+        node.ok(&ann, "conversations.invite", json!({ "channel": tea, "users": bot.id })).await;
         let attachments = json!([{ "callback_id": "order", "actions": [
             { "type": "button", "name": "tea", "text": "Green", "value": "green" },
             { "type": "button", "name": "tea", "text": "Black", "value": "black" },
@@ -68,15 +63,15 @@ fn legacy_buttons_and_menus_reach_the_app_whose_response_replaces_the_message() 
             { "type": "select", "name": "shop", "data_source": "external" },
         ] }]);
         let post = json!({ "channel": tea, "text": "Which?", "attachments": attachments });
-        let ts = fixture.ok(&bot, "chat.postMessage", post).await["ts"].take();
+        let ts = node.ok(&bot, "chat.postMessage", post).await["ts"].take();
         let container = json!({ "channel_id": tea, "message_ts": ts });
         let input =
             |name, value| json!({ "container": container, "attachment_id": 1, "name": name, "value": value });
         for forged in [input("tea", "white"), input("size", "barrel")] {
-            assert_eq!(fixture.error(&ann, "chat.attachmentAction", forged).await, "action_not_found");
+            node.refuses(&ann, "chat.attachmentAction", forged, "action_not_found").await;
         }
         let mut act = async |input| {
-            Box::pin(fixture.ok(&ann, "chat.attachmentAction", input)).await;
+            node.ok(&ann, "chat.attachmentAction", input).await;
             next_envelope(&mut socket, |payload| payload["type"] == "interactive_message").await["payload"]
                 .take()
         };
@@ -90,22 +85,19 @@ fn legacy_buttons_and_menus_reach_the_app_whose_response_replaces_the_message() 
 
         let options = json!([{ "text": "Corner", "value": "1" }]);
         let answer = async {
-            let mut frame = Value::Null;
-            while frame["payload"]["value"] != "Co" {
-                frame = socket.next_unchecked().await.unwrap();
-            }
+            let frame = socket.find_unchecked(|frame| frame["payload"]["value"] == "Co").await;
             socket
                 .send(&json!({ "envelope_id": frame["envelope_id"], "payload": { "options": options } }))
                 .await;
         };
         let (offered, ()) =
-            futures::join!(fixture.ok(&ann, "chat.attachmentSuggestion", input("shop", "Co")), answer);
+            futures::join!(node.ok(&ann, "chat.attachmentSuggestion", input("shop", "Co")), answer);
         assert_eq!(offered["options"], options);
 
         let (_, path) = sent["response_url"].as_str().unwrap().split_once("/respond/").unwrap();
-        Box::pin(response::call(&fixture.context, path, [("text".to_owned(), "Black".into())].into())).await;
+        Box::pin(response::call(&node.context, path, [("text".to_owned(), "Black".into())].into())).await;
         let message =
-            fixture.ok(&ann, "conversations.history", json!({ "channel": tea })).await["messages"][0].take();
+            node.ok(&ann, "conversations.history", json!({ "channel": tea })).await["messages"][0].take();
         assert_eq!(
             json!([message["ts"], message["text"], message["attachments"]]),
             json!([ts, "Black", null])

@@ -1,35 +1,33 @@
 //! Pagination of history and of threads.
 
-use super::fixture::{SlackFixture, SlackUser};
-use serde_json::{Value, json};
+use crate::prelude::*;
 
 fn texts(page: &Value) -> Vec<&str> {
     page["messages"].as_array().unwrap().iter().map(|message| message["text"].as_str().unwrap()).collect()
 }
 
-async fn posts(fixture: &SlackFixture, person: &SlackUser, channel: &str, count: usize) -> Vec<String> {
+async fn posts(node: &LocalNode, person: &SlackUser, channel: &str, count: usize) -> Vec<String> {
     let mut all = Vec::new();
     for number in 0..count {
-        all.push(fixture.post(person, channel, &format!("m{number}")).await);
+        all.push(node.post(person, channel, &format!("m{number}")).await);
     }
     all
 }
 
 #[test]
 fn pages_cover_the_whole_history_despite_concurrent_posts() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let channel = fixture.channel(&ann, "tea").await;
-        posts(fixture, &ann, &channel, 10).await;
+    LocalNode::acme(async |node| {
+        let (ann, channel) = node.person_in("ann", "tea").await;
+        posts(node, &ann, &channel, 10).await;
         let mut all: Vec<String> = Vec::new();
         let mut cursor = String::new();
         let mut pages = 0;
         loop {
             let args = json!({ "channel": channel, "limit": 3, "cursor": cursor });
-            let page = fixture.ok(&ann, "conversations.history", args).await;
+            let page = node.ok(&ann, "conversations.history", args).await;
             all.extend(texts(&page).iter().map(|text| (*text).to_owned()));
             pages += 1;
-            fixture.post(&ann, &channel, "meanwhile").await;
+            node.post(&ann, &channel, "meanwhile").await;
             cursor = page["response_metadata"]["next_cursor"].as_str().unwrap_or_default().to_owned();
             assert_eq!(page["has_more"], !cursor.is_empty());
             if cursor.is_empty() {
@@ -43,33 +41,31 @@ fn pages_cover_the_whole_history_despite_concurrent_posts() {
 
 #[test]
 fn cursor_from_another_channel_is_only_a_timestamp() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let tea = fixture.channel(&bob, "tea").await;
-        posts(fixture, &bob, &tea, 2).await;
+    LocalNode::acme(async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
+        let tea = node.channel(&bob, "tea").await;
+        posts(node, &bob, &tea, 2).await;
         let hidden = json!({ "name": "hidden", "is_private": true });
-        let hidden = fixture.ok(&ann, "conversations.create", hidden).await["channel"]["id"].clone();
-        posts(fixture, &ann, hidden.as_str().unwrap(), 3).await;
-        let page = fixture.ok(&ann, "conversations.history", json!({ "channel": hidden, "limit": 1 })).await;
+        let hidden = node.ok(&ann, "conversations.create", hidden).await["channel"]["id"].clone();
+        posts(node, &ann, hidden.as_str().unwrap(), 3).await;
+        let page = node.ok(&ann, "conversations.history", json!({ "channel": hidden, "limit": 1 })).await;
         let cursor = &page["response_metadata"]["next_cursor"];
-        let page =
-            fixture.ok(&bob, "conversations.history", json!({ "channel": tea, "cursor": cursor })).await;
+        let page = node.ok(&bob, "conversations.history", json!({ "channel": tea, "cursor": cursor })).await;
         assert_eq!(texts(&page)[..2], ["m1", "m0"], "the messages are from the requested channel");
         let args = json!({ "channel": hidden, "cursor": cursor });
-        assert_eq!(fixture.error(&bob, "conversations.history", args).await, "channel_not_found");
+        node.refuses(&bob, "conversations.history", args, "channel_not_found").await;
     });
 }
 
 #[test]
 fn oldest_and_latest_are_exclusive_by_default() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let channel = fixture.channel(&ann, "tea").await;
-        let ts = posts(fixture, &ann, &channel, 6).await;
+    LocalNode::acme(async |node| {
+        let (ann, channel) = node.person_in("ann", "tea").await;
+        let ts = posts(node, &ann, &channel, 6).await;
         let page = async |more: Value| {
             let mut args = json!({ "channel": channel });
             args.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-            let page = fixture.ok(&ann, "conversations.history", args).await;
+            let page = node.ok(&ann, "conversations.history", args).await;
             (texts(&page).join(" "), page["has_more"] == true)
         };
         let between = json!({ "oldest": ts[1], "latest": ts[4] });
@@ -88,15 +84,14 @@ fn oldest_and_latest_are_exclusive_by_default() {
 
 #[test]
 fn pages_cover_all_messages_since_oldest() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let channel = fixture.channel(&ann, "tea").await;
-        let ts = posts(fixture, &ann, &channel, 8).await;
+    LocalNode::acme(async |node| {
+        let (ann, channel) = node.person_in("ann", "tea").await;
+        let ts = posts(node, &ann, &channel, 8).await;
         let mut all: Vec<String> = Vec::new();
         let mut cursor = String::new();
         loop {
             let args = json!({ "channel": channel, "oldest": ts[0], "limit": 3, "cursor": cursor });
-            let page = fixture.ok(&ann, "conversations.history", args).await;
+            let page = node.ok(&ann, "conversations.history", args).await;
             all.extend(texts(&page).iter().map(|text| (*text).to_owned()));
             cursor = page["response_metadata"]["next_cursor"].as_str().unwrap_or_default().to_owned();
             if cursor.is_empty() {
@@ -110,11 +105,9 @@ fn pages_cover_all_messages_since_oldest() {
 
 #[test]
 fn a_thread_is_a_parent_and_its_replies() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let channel = fixture.channel(&ann, "tea").await;
-        fixture.ok(&bob, "conversations.join", json!({ "channel": channel })).await;
-        let parent = fixture.post(&ann, &channel, "root").await;
+    LocalNode::acme(async |node| {
+        let (ann, bob, channel) = node.pair_in(["ann", "bob"], "tea").await;
+        let parent = node.post(&ann, &channel, "root").await;
         let mut replies = Vec::new();
         for number in 0..5 {
             let to = replies.last().unwrap_or(&parent);
@@ -122,47 +115,45 @@ fn a_thread_is_a_parent_and_its_replies() {
             let args = json!({
                 "channel": channel, "text": format!("r{number}"), "thread_ts": to, "reply_broadcast": broadcast,
             });
-            let answer = fixture.ok(&bob, "chat.postMessage", args).await;
+            let answer = node.ok(&bob, "chat.postMessage", args).await;
             assert_eq!(answer["message"]["thread_ts"], *parent, "a reply to a reply joins its thread");
             replies.push(answer["ts"].as_str().unwrap().to_owned());
         }
-        let history =
-            fixture.ok(&ann, "conversations.history", json!({ "channel": channel, "limit": 2 })).await;
+        let history = node.ok(&ann, "conversations.history", json!({ "channel": channel, "limit": 2 })).await;
         assert_eq!(texts(&history), ["r4", "root"], "replies stay in their thread unless broadcast");
         assert_eq!(history["messages"][0]["subtype"], "thread_broadcast");
         let root = &history["messages"][1];
-        assert_eq!((&root["thread_ts"], &root["reply_count"]), (&root["ts"], &json!(5)));
+        assert_fields(root, json!({ "thread_ts": root["ts"], "reply_count": 5 }));
         assert_eq!(root["reply_users"], json!([bob.id]));
         assert_eq!(root["latest_reply"], *replies[4]);
         let args = json!({ "channel": channel, "ts": parent });
-        let thread = fixture.ok(&ann, "conversations.replies", args).await;
+        let thread = node.ok(&ann, "conversations.replies", args).await;
         assert_eq!(texts(&thread), ["root", "r0", "r1", "r2", "r3", "r4"]);
         assert_eq!(thread["messages"][1]["parent_user_id"], *ann.id);
         let args = json!({ "channel": channel, "ts": replies[2], "limit": 2 });
-        let page = fixture.ok(&ann, "conversations.replies", args).await;
+        let page = node.ok(&ann, "conversations.replies", args).await;
         assert_eq!((texts(&page), &page["has_more"]), (vec!["root", "r0", "r1"], &json!(true)));
         let cursor = &page["response_metadata"]["next_cursor"];
         let args = json!({ "channel": channel, "ts": parent, "limit": 3, "cursor": cursor });
-        let page = fixture.ok(&ann, "conversations.replies", args).await;
+        let page = node.ok(&ann, "conversations.replies", args).await;
         assert_eq!((texts(&page), &page["has_more"]), (vec!["root", "r2", "r3", "r4"], &json!(false)));
-        let alone = json!({ "channel": channel, "ts": fixture.post(&ann, &channel, "alone").await });
-        assert_eq!(texts(&fixture.ok(&ann, "conversations.replies", alone).await), ["alone"]);
+        let alone = json!({ "channel": channel, "ts": node.post(&ann, &channel, "alone").await });
+        assert_eq!(texts(&node.ok(&ann, "conversations.replies", alone).await), ["alone"]);
         let nothing = json!({ "channel": channel, "ts": "1.000001" });
-        assert_eq!(fixture.error(&ann, "conversations.replies", nothing).await, "thread_not_found");
+        node.refuses(&ann, "conversations.replies", nothing, "thread_not_found").await;
     });
 }
 
 #[test]
 fn deleted_parent_becomes_a_tombstone_and_keeps_its_replies() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let channel = fixture.channel(&ann, "tea").await;
-        let parent = fixture.post(&ann, &channel, "secret").await;
+    LocalNode::acme(async |node| {
+        let (ann, channel) = node.person_in("ann", "tea").await;
+        let parent = node.post(&ann, &channel, "secret").await;
         let reply = json!({ "channel": channel, "text": "re", "thread_ts": parent });
-        fixture.ok(&ann, "chat.postMessage", reply).await;
-        fixture.ok(&ann, "chat.delete", json!({ "channel": channel, "ts": parent })).await;
+        node.ok(&ann, "chat.postMessage", reply).await;
+        node.ok(&ann, "chat.delete", json!({ "channel": channel, "ts": parent })).await;
         let thread =
-            fixture.ok(&ann, "conversations.replies", json!({ "channel": channel, "ts": parent })).await;
+            node.ok(&ann, "conversations.replies", json!({ "channel": channel, "ts": parent })).await;
         assert_eq!(thread["messages"][0]["subtype"], "tombstone");
         assert_eq!(thread["messages"][1]["text"], "re");
         assert!(!thread.to_string().contains("secret"));

@@ -2,16 +2,13 @@
 //! does not accept an interaction.
 
 use super::apps::app;
-use super::fixture::{SlackFixture, SlackUser};
+use crate::prelude::*;
 use actors_apps::outbox::PENDING_MAX;
 use actors_context::http_client::{DeliveryError, OutboundHttpClient, WebhookRequest, WebhookResponse};
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
-use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
-use tests::harness::{step, until};
 use tokio::sync::mpsc;
 
 /// A fake HTTP client that stands in for all apps. The URL's last path segment selects the response.
@@ -34,9 +31,9 @@ impl OutboundHttpClient for FakeApps {
 }
 
 /// Installs the fake HTTP client, and returns a receiver for all later requests.
-pub(super) fn capture_requests(fixture: &SlackFixture) -> mpsc::Receiver<WebhookRequest> {
+pub(super) fn capture_requests(node: &LocalNode) -> mpsc::Receiver<WebhookRequest> {
     let (letters, posted) = mpsc::channel(100);
-    fixture.context.courier.set(Arc::new(FakeApps(letters)));
+    node.context.courier.set(Arc::new(FakeApps(letters)));
     posted
 }
 
@@ -45,23 +42,23 @@ fn header<'a>(letter: &'a WebhookRequest, name: &str) -> &'a str {
 }
 
 /// Creates a channel and invites the app's bot.
-async fn channel_with_bot(fixture: &SlackFixture, ann: &SlackUser, bot: &SlackUser) -> String {
-    let tea = fixture.channel(ann, "tea").await;
-    fixture.ok(ann, "conversations.invite", json!({ "channel": tea, "users": bot.id })).await;
+async fn channel_with_bot(node: &LocalNode, ann: &SlackUser, bot: &SlackUser) -> String {
+    let tea = node.channel(ann, "tea").await;
+    node.ok(ann, "conversations.invite", json!({ "channel": tea, "users": bot.id })).await;
     tea
 }
 
 #[test]
 fn failed_event_is_retried_with_retry_headers() {
-    SlackFixture::run(async |fixture| {
-        let (ann, mut posted) = (fixture.person("ann").await, capture_requests(fixture));
+    LocalNode::acme(async |node| {
+        let (ann, mut posted) = (node.person("ann").await, capture_requests(node));
         let events = json!({ "request_url": "http://app.example/late", "bot_events": ["app_mention"] });
         let manifest = json!({
             "display_information": { "name": "deployer" }, "settings": { "event_subscriptions": events },
         });
-        let (bot, _) = app(fixture, manifest).await;
-        let tea = channel_with_bot(fixture, &ann, &bot).await;
-        fixture.post(&ann, &tea, &format!("<@{}> hi", bot.id)).await;
+        let (bot, _) = app(node, manifest).await;
+        let tea = channel_with_bot(node, &ann, &bot).await;
+        node.post(&ann, &tea, &format!("<@{}> hi", bot.id)).await;
         let mut bodies = Vec::new();
         for (number, reason) in [("", ""), ("1", "http_timeout")] {
             let letter = step("a post", posted.recv()).await.unwrap().unwrap();
@@ -75,25 +72,25 @@ fn failed_event_is_retried_with_retry_headers() {
 
 #[test]
 fn slash_command_is_sent_once_to_its_url_and_the_user_sees_the_result() {
-    SlackFixture::run(async |fixture| {
-        let (ann, mut posted) = (fixture.person("ann").await, capture_requests(fixture));
+    LocalNode::acme(async |node| {
+        let (ann, mut posted) = (node.person("ann").await, capture_requests(node));
         let url = |name: &str| format!("http://app.example/{name}");
         let command = |name: &str| json!({ "command": format!("/{name}"), "url": url(name) });
         let manifest = json!({
             "display_information": { "name": "deployer" },
             "features": { "slash_commands": [command("fine"), command("late"), command("gone")] },
         });
-        let (bot, _) = app(fixture, manifest).await;
-        let tea = channel_with_bot(fixture, &ann, &bot).await;
-        let mut socket = fixture.rtm(&ann).await;
+        let (bot, _) = app(node, manifest).await;
+        let tea = channel_with_bot(node, &ann, &bot).await;
+        let mut socket = node.rtm(&ann).await;
         for (name, expected) in [
             ("late", "/late failed with the error \"operation_timeout\". The app may have run it anyway."),
             ("gone", "/gone failed with the error \"dispatch_failed\". The app may have run it anyway."),
             ("fine", "OK"),
         ] {
-            fixture.ok(&ann, "chat.command", json!({ "channel": tea, "command": format!("/{name}") })).await;
+            node.ok(&ann, "chat.command", json!({ "channel": tea, "command": format!("/{name}") })).await;
             let received = socket.until("message").await;
-            assert_eq!((&received["text"], &received["is_ephemeral"]), (&json!(expected), &json!(true)));
+            assert_fields(&received, json!({ "text": expected, "is_ephemeral": true }));
         }
         let mut urls = Vec::new();
         while let Ok(letter) = posted.try_recv() {
@@ -130,9 +127,9 @@ impl OutboundHttpClient for HalfBrokenApp {
 
 #[test]
 fn commands_work_while_the_events_url_fails_and_no_event_is_lost() {
-    SlackFixture::run(async |fixture| {
-        let (ann, server) = (fixture.person("ann").await, Arc::new(HalfBrokenApp::default()));
-        fixture.context.courier.set(server.clone());
+    LocalNode::acme(async |node| {
+        let (ann, server) = (node.person("ann").await, Arc::new(HalfBrokenApp::default()));
+        node.context.courier.set(server.clone());
         let events =
             json!({ "request_url": "http://app.example/events", "bot_events": ["message.channels"] });
         let manifest = json!({
@@ -140,22 +137,24 @@ fn commands_work_while_the_events_url_fails_and_no_event_is_lost() {
             "features": { "slash_commands": [{ "command": "/go", "url": "http://app.example/command" }] },
             "settings": { "event_subscriptions": events },
         });
-        let (bot, _) = app(fixture, manifest).await;
-        let tea = channel_with_bot(fixture, &ann, &bot).await;
+        let (bot, _) = app(node, manifest).await;
+        let tea = channel_with_bot(node, &ann, &bot).await;
         let run_command = async || {
-            let mut rtm = fixture.rtm(&ann).await;
-            fixture.ok(&ann, "chat.command", json!({ "channel": tea, "command": "/go" })).await;
+            let mut rtm = node.rtm(&ann).await;
+            node.ok(&ann, "chat.command", json!({ "channel": tea, "command": "/go" })).await;
             assert_eq!(rtm.find(|frame| frame["is_ephemeral"] == true).await["text"], "done");
         };
         run_command().await;
         // More events than the dispatcher holds.
         let texts: BTreeSet<String> = (0..PENDING_MAX + 100).map(|number| format!("m{number}")).collect();
         for text in &texts {
-            fixture.post(&ann, &tea, text).await;
+            node.post(&ann, &tea, text).await;
         }
         run_command().await;
         server.is_repaired.store(true, Relaxed);
-        until("every event", || Ok(server.texts.lock().unwrap().is_superset(&texts))).await.unwrap();
+        eventually("every event", async || Ok(server.texts.lock().unwrap().is_superset(&texts)))
+            .await
+            .unwrap();
         run_command().await;
         assert_eq!(server.commands.load(Relaxed), 3, "no command was sent twice");
     });

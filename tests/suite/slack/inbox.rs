@@ -4,17 +4,14 @@ mod costs;
 mod read_state;
 mod workday;
 
-use super::fixture::{SlackFixture, SlackUser};
-use crate::stored_data::eventually;
+use crate::prelude::*;
 use actors_model::user_log::reference::{Reference, Role};
 use actors_notifications::inbox::references::References;
 use actors_notifications::{Notifier, Settings};
-use serde_json::{Value, json};
-use std::time::Duration;
 
 /// A private channel on a node that has neither email nor push. Ann writes, and Bob reads.
 struct Team<'a> {
-    fixture: &'a SlackFixture,
+    node: &'a LocalNode,
     ann: SlackUser,
     bob: SlackUser,
     cat: SlackUser,
@@ -24,17 +21,14 @@ struct Team<'a> {
 }
 
 impl<'a> Team<'a> {
-    async fn new(fixture: &'a SlackFixture) -> Self {
+    async fn new(node: &'a LocalNode) -> Self {
         let settings =
             Settings { mailer: None, mail_delay: Duration::ZERO, pusher: None, push_delay: Duration::ZERO };
-        Notifier::start(&fixture.context, settings, true);
-        let (ann, bob, cat) =
-            (fixture.person("ann").await, fixture.person("bob").await, fixture.person("cat").await);
-        let made =
-            fixture.ok(&cat, "conversations.create", json!({ "name": "tea", "is_private": true })).await;
-        let tea = made["channel"]["id"].as_str().unwrap().to_owned();
-        let marker = fixture.post(&cat, &tea, "<!channel> before the others joined").await.into();
-        let team = Self { fixture, ann, bob, cat, tea, marker };
+        Notifier::start(&node.context, settings, true);
+        let [ann, bob, cat] = node.people(["ann", "bob", "cat"]).await;
+        let tea = node.private_channel(&cat, "tea").await;
+        let marker = node.post(&cat, &tea, "<!channel> before the others joined").await.into();
+        let team = Self { node, ann, bob, cat, tea, marker };
         team.invite(&team.ann).await;
         team.invite(&team.bob).await;
         team
@@ -43,7 +37,7 @@ impl<'a> Team<'a> {
     /// Calls a method on the channel.
     async fn call(&self, user: &SlackUser, method: &str, mut args: Value) -> Value {
         args["channel"] = self.tea.as_str().into();
-        Box::pin(self.fixture.ok(user, method, args)).await
+        self.node.ok(user, method, args).await
     }
 
     async fn invite(&self, user: &SlackUser) {
@@ -76,7 +70,7 @@ impl<'a> Team<'a> {
 
     async fn stored(&self, user: &SlackUser, role: Role) -> Vec<Reference> {
         let (workspace, user) = (user.workspace.parse().unwrap(), user.id.parse().unwrap());
-        References::read(&self.fixture.context, &workspace, &user).await.unwrap().newest(role)
+        References::read(&self.node.context, &workspace, &user).await.unwrap().newest(role)
     }
 
     /// Waits for the consumer. Once a second batch has an effect, the first one is complete.
@@ -86,7 +80,8 @@ impl<'a> Team<'a> {
             for method in ["reactions.add", "reactions.remove"] {
                 self.call(&self.ann, method, json!({ "timestamp": self.marker, "name": "eyes" })).await;
             }
-            eventually("the consumer", async || Ok(self.stored(&self.cat, Role::Reaction).await != before))
+            let has_passed = async || Ok(self.stored(&self.cat, Role::Reaction).await != before);
+            poll("the consumer", std::iter::repeat_n(Duration::from_millis(50), 1200), has_passed)
                 .await
                 .unwrap();
         }
@@ -94,15 +89,8 @@ impl<'a> Team<'a> {
 
     /// Reads one of Bob's lists in pages of two, and returns these fields of each entry.
     async fn list(&self, method: &str, name: &str, fields: fn(&Value) -> Value) -> Value {
-        let (mut all, mut args) = (Vec::new(), json!({ "limit": 2 }));
-        loop {
-            let page = self.call(&self.bob, method, args.clone()).await;
-            all.extend(page[name].as_array().unwrap().iter().map(fields));
-            args["cursor"] = page["response_metadata"]["next_cursor"].clone();
-            if args["cursor"] == "" {
-                return all.into();
-            }
-        }
+        let args = json!({ "channel": self.tea, "limit": 2 });
+        elements(&self.node.list(&self.bob, method, args, name).await).map(fields).collect()
     }
 
     async fn threads(&self) -> Value {
@@ -116,15 +104,15 @@ impl<'a> Team<'a> {
 
     /// Returns the numbers of a user's unread threads and activity items.
     async fn badges(&self, user: &SlackUser) -> [usize; 2] {
-        let counts = self.fixture.ok(user, "inbox.counts", json!({})).await;
+        let counts = self.node.ok(user, "inbox.counts", json!({})).await;
         ["threads", "activity"].map(|name| counts[name].as_array().unwrap().len())
     }
 }
 
 #[test]
 fn threads_are_followed_read_and_left() {
-    SlackFixture::run(async |fixture| {
-        let team = Team::new(fixture).await;
+    LocalNode::acme(async |node| {
+        let team = Team::new(node).await;
         let Team { ann, bob, .. } = &team;
         let (own, named) = (team.reply(bob, &Value::Null, "own").await, team.say("for @bob").await);
         let (joined, late, chosen) =
@@ -158,7 +146,7 @@ fn threads_are_followed_read_and_left() {
         team.delete(&again).await;
         assert_eq!(team.badges(bob).await, [1, 1]);
 
-        let narrow = fixture.scoped(bob, &["channels:history"]).await;
+        let narrow = node.scoped(bob, &["channels:history"]).await;
         assert_eq!(team.badges(&narrow).await, [0, 0]);
         assert_eq!(team.call(&narrow, "subscriptions.thread.list", json!({})).await["threads"], json!([]));
         assert_eq!(team.call(&narrow, "activity.list", json!({})).await["items"], json!([]));
@@ -176,8 +164,8 @@ fn threads_are_followed_read_and_left() {
 
 #[test]
 fn activity_shows_what_still_concerns_the_user() {
-    SlackFixture::run(async |fixture| {
-        let team = Team::new(fixture).await;
+    LocalNode::acme(async |node| {
+        let team = Team::new(node).await;
         let Team { ann, bob, .. } = &team;
         team.call(bob, "users.prefs.set", json!({ "name": "highlight_words", "value": "oolong" })).await;
         let own = team.reply(bob, &Value::Null, "<!channel> @bob oolong").await;
@@ -202,7 +190,7 @@ fn activity_shows_what_still_concerns_the_user() {
         assert_eq!((team.activity().await, team.badges(bob).await), (all, [0, 4]));
         let filtered = team.call(bob, "activity.list", json!({ "types": "keyword" })).await;
         assert_eq!(filtered["items"][0]["message"]["text"], "Oolong!");
-        assert_eq!(fixture.error(bob, "activity.list", json!({ "types": "news" })).await, "invalid_types");
+        node.refuses(bob, "activity.list", json!({ "types": "news" }), "invalid_types").await;
         team.call(bob, "activity.mark", json!({ "ts": keyword })).await;
         assert_eq!(team.badges(bob).await, [0, 2]);
         team.call(bob, "users.prefs.set", json!({ "name": "muted_channels", "value": team.tea })).await;
@@ -219,7 +207,7 @@ fn activity_shows_what_still_concerns_the_user() {
             &bob.workspace.parse().unwrap(),
             &team.tea.parse().unwrap(),
         );
-        fixture.context.store.retain_views(&log, fixture.context.host.now_us()).await.unwrap();
+        node.context.store.retain_views(&log, node.context.host.now_us()).await.unwrap();
         assert_eq!(team.activity().await, json!([]), "the messages have expired");
     });
 }

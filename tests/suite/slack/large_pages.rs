@@ -1,15 +1,14 @@
 //! Lists of large entries come in shorter pages, whose cursors lead to every entry once and in order.
 
-use super::fixture::{SlackFixture, SlackUser, body};
+use crate::prelude::*;
 use actors_channel::config::Config;
-use serde_json::{Value, json};
 
 /// The size of a large message. Two are more than a page of history, and seven more than any other page.
 const LARGE_BYTES: usize = 600_000;
 const MESSAGES: usize = 9;
 
 fn config() -> Config {
-    Config { json_bytes_max: 2 * LARGE_BYTES, text_chars_max: 130_000, ..SlackFixture::config() }
+    Config { json_bytes_max: 2 * LARGE_BYTES, text_chars_max: 130_000, ..LocalNode::api_config() }
 }
 
 fn attachments() -> Value {
@@ -18,14 +17,14 @@ fn attachments() -> Value {
 
 /// Follows a method's cursors. Returns the entries at `list`, a JSON pointer, and the number of pages.
 async fn read_all(
-    fixture: &SlackFixture,
+    node: &LocalNode,
     user: &SlackUser,
     (method, list): (&str, &str),
     mut args: Value,
 ) -> (Vec<Value>, usize) {
     let mut entries = Vec::new();
     for pages in 1..=2 * MESSAGES {
-        let page = body(&fixture.call(method, Some(&user.token), args.clone()).await);
+        let page = body(&node.call(method, Some(&user.token), args.clone()).await);
         entries.extend(page.pointer(list).and_then(Value::as_array).expect(method).iter().cloned());
         match page["response_metadata"]["next_cursor"].as_str() {
             None | Some("") => return (entries, pages),
@@ -39,24 +38,21 @@ async fn read_all(
     panic!("{method} does not end");
 }
 
-async fn post_large(fixture: &SlackFixture, user: &SlackUser, channel: &str, thread: Option<&str>) -> Value {
+async fn post_large(node: &LocalNode, user: &SlackUser, channel: &str, thread: Option<&str>) -> Value {
     let args =
         json!({ "channel": channel, "text": "large", "attachments": attachments(), "thread_ts": thread });
-    fixture.ok(user, "chat.postMessage", args).await["ts"].clone()
+    node.ok(user, "chat.postMessage", args).await["ts"].clone()
 }
 
 #[test]
 fn every_list_of_messages_is_shortened_and_continues() {
-    SlackFixture::with(config(), async |fixture| {
-        let ann = fixture.person("ann").await;
-        let channel = fixture.channel(&ann, "tea").await;
+    LocalNode::acme_with(config(), async |node| {
+        let (ann, channel) = node.person_in("ann", "tea").await;
         let mut newest_first = Vec::new();
         for _ in 0..MESSAGES {
-            let ts = post_large(fixture, &ann, &channel, None).await;
+            let ts = post_large(node, &ann, &channel, None).await;
             for method in ["pins.add", "stars.add", "reactions.add"] {
-                fixture
-                    .ok(&ann, method, json!({ "channel": channel, "timestamp": ts, "name": "tada" }))
-                    .await;
+                node.ok(&ann, method, json!({ "channel": channel, "timestamp": ts, "name": "tada" })).await;
             }
             newest_first.insert(0, ts);
         }
@@ -70,18 +66,17 @@ fn every_list_of_messages_is_shortened_and_continues() {
             (("search.all", "/messages/matches"), json!({ "query": "large", "cursor": "*" }), 2),
         ];
         for (method, args, expected_pages) in cases {
-            let (entries, pages) = read_all(fixture, &ann, method, args).await;
+            let (entries, pages) = read_all(node, &ann, method, args).await;
             let messages = entries.iter().map(|entry| entry.get("message").unwrap_or(entry));
             let whole = messages.filter(|message| message["attachments"] == attachments());
             let times: Vec<Value> = whole.map(|message| message["ts"].clone()).collect();
             assert_eq!((&times, pages), (&newest_first, expected_pages), "{method:?}");
         }
         let first_page = json!({ "query": "large", "count": MESSAGES - 1 });
-        let (found, pages) =
-            read_all(fixture, &ann, ("search.messages", "/messages/matches"), first_page).await;
+        let (found, pages) = read_all(node, &ann, ("search.messages", "/messages/matches"), first_page).await;
         assert_eq!((found.len(), pages), (MESSAGES - 1, 2), "a cursor stays within its numbered page");
         let forwards = json!({ "channel": channel, "oldest": "1" });
-        let (entries, _) = read_all(fixture, &ann, ("conversations.history", "/messages"), forwards).await;
+        let (entries, _) = read_all(node, &ann, ("conversations.history", "/messages"), forwards).await;
         let large = entries.iter().filter(|message| message["text"] == "large");
         assert!(large.map(|message| &message["ts"]).eq(newest_first.iter().rev()));
     });
@@ -89,27 +84,26 @@ fn every_list_of_messages_is_shortened_and_continues() {
 
 #[test]
 fn every_page_of_a_thread_has_the_parent_and_a_reply() {
-    SlackFixture::with(config(), async |fixture| {
-        let ann = fixture.person("ann").await;
-        let channel = fixture.channel(&ann, "tea").await;
-        let (parent, mut expected) = (post_large(fixture, &ann, &channel, None).await, Vec::new());
+    LocalNode::acme_with(config(), async |node| {
+        let (ann, channel) = node.person_in("ann", "tea").await;
+        let (parent, mut expected) = (post_large(node, &ann, &channel, None).await, Vec::new());
         for _ in 0..3 {
-            expected.extend([parent.clone(), post_large(fixture, &ann, &channel, parent.as_str()).await]);
+            expected.extend([parent.clone(), post_large(node, &ann, &channel, parent.as_str()).await]);
         }
         let args = json!({ "channel": channel, "ts": parent });
-        let (entries, _) = read_all(fixture, &ann, ("conversations.replies", "/messages"), args).await;
+        let (entries, _) = read_all(node, &ann, ("conversations.replies", "/messages"), args).await;
         assert_eq!(Vec::from_iter(entries.iter().map(|message| message["ts"].clone())), expected);
     });
 }
 
 #[test]
 fn rtm_start_omits_latest_messages_beyond_its_limit() {
-    SlackFixture::with(config(), async |fixture| {
-        let ann = fixture.person("ann").await;
+    LocalNode::acme_with(config(), async |node| {
+        let ann = node.person("ann").await;
         for number in 0..MESSAGES {
-            post_large(fixture, &ann, &fixture.channel(&ann, &format!("c{number}")).await, None).await;
+            post_large(node, &ann, &node.channel(&ann, &format!("c{number}")).await, None).await;
         }
-        let start = body(&fixture.call("rtm.start", Some(&ann.token), json!({})).await);
+        let start = body(&node.call("rtm.start", Some(&ann.token), json!({})).await);
         let channels = start["channels"].as_array().unwrap();
         let whole = channels.iter().filter(|channel| channel["latest"]["attachments"] == attachments());
         assert_eq!((whole.count(), &start["warning"]), (7, &json!("latest_omitted")));
@@ -119,11 +113,10 @@ fn rtm_start_omits_latest_messages_beyond_its_limit() {
 
 #[test]
 fn lists_of_large_items_are_shortened_and_continue() {
-    SlackFixture::with(config(), async |fixture| {
-        let ann = fixture.person("ann").await;
-        let channel = fixture.channel(&ann, "tea").await;
+    LocalNode::acme_with(config(), async |node| {
+        let (ann, channel) = node.person_in("ann", "tea").await;
         let texts = Vec::from_iter((0..72).map(|number| format!("{number} {}", "x".repeat(60_000))));
-        let now_s = fixture.context.host.now_us() / 1_000_000;
+        let now_s = node.context.host.now_us() / 1_000_000;
         for (number, text) in (1..).zip(&texts) {
             let time = now_s + 3600 * number;
             let args = json!({
@@ -131,15 +124,14 @@ fn lists_of_large_items_are_shortened_and_continue() {
                 "name": format!("g{number}"), "title": "t", "type": "link", "link": "https://example.org",
             });
             for method in ["reminders.add", "bookmarks.add", "usergroups.create"] {
-                fixture.ok(&ann, method, args.clone()).await;
+                node.ok(&ann, method, args.clone()).await;
             }
-            fixture
-                .ok(
-                    &ann,
-                    "chat.scheduleMessage",
-                    json!({ "channel": channel, "text": text, "post_at": time }),
-                )
-                .await;
+            node.ok(
+                &ann,
+                "chat.scheduleMessage",
+                json!({ "channel": channel, "text": text, "post_at": time }),
+            )
+            .await;
         }
         let cases = [
             (("reminders.list", "/reminders"), "text"),
@@ -148,7 +140,7 @@ fn lists_of_large_items_are_shortened_and_continue() {
             (("chat.scheduledMessages.list", "/scheduled_messages"), "text"),
         ];
         for (method, field) in cases {
-            let (entries, pages) = read_all(fixture, &ann, method, json!({ "channel_id": channel })).await;
+            let (entries, pages) = read_all(node, &ann, method, json!({ "channel_id": channel })).await;
             let mut listed = Vec::from_iter(entries.iter().filter_map(|entry| entry[field].as_str()));
             // User groups are listed by id.
             if field == "description" {
@@ -161,14 +153,14 @@ fn lists_of_large_items_are_shortened_and_continue() {
 
 #[test]
 fn settings_cannot_grow_beyond_a_mebibyte_but_can_shrink() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
+    LocalNode::acme(async |node| {
+        let ann = node.person("ann").await;
         let large = json!(["x".repeat(60_000)]);
         let prefs: Value = (0..17).map(|number| (format!("p{number}"), large.clone())).collect();
-        fixture.ok(&ann, "users.prefs.set", json!({ "prefs": prefs })).await;
+        node.ok(&ann, "users.prefs.set", json!({ "prefs": prefs })).await;
         let more = json!({ "name": "more", "value": large });
-        assert_eq!(fixture.error(&ann, "users.prefs.set", more.clone()).await, "limit_reached");
-        fixture.ok(&ann, "users.prefs.set", json!({ "name": "p0", "value": "" })).await;
-        assert!(fixture.ok(&ann, "users.prefs.set", more).await["prefs"]["more"] == large);
+        node.refuses(&ann, "users.prefs.set", more.clone(), "limit_reached").await;
+        node.ok(&ann, "users.prefs.set", json!({ "name": "p0", "value": "" })).await;
+        assert!(node.ok(&ann, "users.prefs.set", more).await["prefs"]["more"] == large);
     });
 }

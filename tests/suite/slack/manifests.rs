@@ -1,9 +1,6 @@
 //! App manifests and configuration files, as editors, libraries and web pages produce them.
 
-use crate::serve::{text, waggle};
-use anyhow::Result;
-use serde_json::json;
-use tests::harness::{Node, ScratchDir, ServeOptions};
+use crate::prelude::*;
 
 const YAML: &str = "display_information:
   name: Cheers
@@ -100,6 +97,6 @@ async fn a_configuration_file_means_the_same_however_it_was_saved() -> Result<()
     let data = scratch.path().display().to_string();
     let output =
         waggle(&["serve", "--config", &path, "--data", &data, "--listen", "127.0.0.1:0"], &[]).await?;
-    assert!(text(&output.stderr).contains("line 2 contains a no-break space"), "{output:?}");
+    assert!(utf8(&output.stderr).contains("line 2 contains a no-break space"), "{output:?}");
     Ok(())
 }

@@ -1,48 +1,46 @@
 //! Posting, updating and deleting messages, reactions and search.
 
-use super::fixture::{SlackFixture, body};
+use crate::prelude::*;
 use actors_channel::config::Config;
-use serde_json::{Value, json};
 
 #[test]
 fn a_post_answers_with_the_message_as_it_is_stored() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let channel = fixture.channel(&ann, "tea").await;
+    LocalNode::acme(async |node| {
+        let (ann, channel) = node.person_in("ann", "tea").await;
         let message = json!({ "channel": channel, "text": "a &amp; b <@U1>", "client_msg_id": "c-1" });
-        let answer = fixture.ok(&ann, "chat.postMessage", message.clone()).await;
+        let answer = node.ok(&ann, "chat.postMessage", message.clone()).await;
         assert_eq!(answer["channel"], *channel);
         assert_eq!(answer["message"]["ts"], answer["ts"]);
         assert_eq!(answer["message"]["text"], "a &amp; b <@U1>");
         assert_eq!(answer["message"]["user"], *ann.id);
         assert_eq!(answer["message"].get("bot_id"), None);
-        let again = fixture.ok(&ann, "chat.postMessage", message).await;
+        let again = node.ok(&ann, "chat.postMessage", message).await;
         assert_eq!(again["ts"], answer["ts"], "a retry under the same client_msg_id");
         assert_eq!(again["message"], answer["message"]);
         let other = json!({ "channel": channel, "text": "other", "client_msg_id": "c-1" });
-        assert_eq!(fixture.error(&ann, "chat.postMessage", other).await, "idempotency_key_reused");
-        let history = fixture.ok(&ann, "conversations.history", json!({ "channel": channel })).await;
+        node.refuses(&ann, "chat.postMessage", other, "idempotency_key_reused").await;
+        let history = node.ok(&ann, "conversations.history", json!({ "channel": channel })).await;
         assert_eq!(history["messages"].as_array().unwrap().len(), 1);
     });
 }
 
 #[test]
 fn bot_post_identifies_the_bot_and_may_override_its_name() {
-    SlackFixture::run(async |fixture| {
-        let bot = fixture.bot("helper").await;
-        let channel = fixture.channel(&bot, "tea").await;
-        let plain = fixture.ok(&bot, "chat.postMessage", json!({ "channel": channel, "text": "hi" })).await;
-        let identity = fixture.ok(&bot, "auth.test", json!({})).await;
+    LocalNode::acme(async |node| {
+        let bot = node.bot("helper").await;
+        let channel = node.channel(&bot, "tea").await;
+        let plain = node.ok(&bot, "chat.postMessage", json!({ "channel": channel, "text": "hi" })).await;
+        let identity = node.ok(&bot, "auth.test", json!({})).await;
         assert!(identity["bot_id"].as_str().is_some_and(|id| id.starts_with('B')), "{identity}");
         assert_eq!(plain["message"]["bot_id"], identity["bot_id"]);
         assert_eq!(plain["message"]["bot_profile"]["name"], "helper");
         assert_eq!(plain["message"].get("subtype"), None);
         let args = json!({ "channel": channel, "text": "ho", "username": "Santa", "icon_emoji": ":santa:" });
-        let disguised = fixture.ok(&bot, "chat.postMessage", args.clone()).await;
+        let disguised = node.ok(&bot, "chat.postMessage", args.clone()).await;
         assert_eq!(disguised["message"]["subtype"], "bot_message");
         assert_eq!(disguised["message"]["username"], "Santa");
-        let modest = fixture.scoped(&bot, &["chat:write"]).await;
-        let ignored = fixture.ok(&modest, "chat.postMessage", args).await["message"].clone();
+        let modest = node.scoped(&bot, &["chat:write"]).await;
+        let ignored = node.ok(&modest, "chat.postMessage", args).await["message"].clone();
         assert_eq!(ignored["text"], "ho");
         assert_eq!(["subtype", "username", "icons"].map(|name| ignored.get(name)), [None; 3]);
     });
@@ -50,9 +48,8 @@ fn bot_post_identifies_the_bot_and_may_override_its_name() {
 
 #[test]
 fn blocks_and_attachments_come_back_as_they_were_sent() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let channel = fixture.channel(&ann, "tea").await;
+    LocalNode::acme(async |node| {
+        let (ann, channel) = node.person_in("ann", "tea").await;
         let blocks =
             json!([{ "type": "section", "block_id": "b", "text": { "type": "mrkdwn", "text": "*b*" } }]);
         let attachments = json!([{ "fallback": "f", "color": "good" }]);
@@ -60,8 +57,8 @@ fn blocks_and_attachments_come_back_as_they_were_sent() {
             json!({ "channel": channel, "blocks": blocks, "attachments": attachments }),
             json!({ "channel": channel, "blocks": blocks.to_string(), "attachments": attachments.to_string() }),
         ] {
-            let message = fixture.ok(&ann, "chat.postMessage", args).await["message"].clone();
-            assert_eq!((&message["blocks"], &message["attachments"]), (&blocks, &attachments));
+            let message = node.ok(&ann, "chat.postMessage", args).await["message"].clone();
+            assert_fields(&message, json!({ "blocks": blocks, "attachments": attachments }));
             assert_eq!(message["text"], "*b*");
         }
     });
@@ -69,38 +66,36 @@ fn blocks_and_attachments_come_back_as_they_were_sent() {
 
 #[test]
 fn invalid_blocks_are_refused_with_a_json_pointer() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let channel = fixture.channel(&ann, "tea").await;
+    LocalNode::acme(async |node| {
+        let (ann, channel) = node.person_in("ann", "tea").await;
         let args = json!({ "channel": channel, "blocks": [{ "type": "divider" }, { "type": "header" }] });
-        let answer = body(&fixture.call("chat.postMessage", Some(&ann.token), args).await);
+        let answer = body(&node.call("chat.postMessage", Some(&ann.token), args).await);
         let fault = "missing required field: text [json-pointer:/blocks/1/text]";
-        assert_eq!((&answer["error"], &answer["errors"]), (&json!("invalid_blocks"), &json!([fault])));
+        assert_fields(&answer, json!({ "error": "invalid_blocks", "errors": [fault] }));
         assert_eq!(answer["response_metadata"]["messages"], json!([format!("[ERROR] {fault}")]));
     });
 }
 
 #[test]
 fn rejects_too_many_blocks() {
-    let config = Config { json_bytes_max: 1 << 20, ..SlackFixture::config() };
-    SlackFixture::with(config, async |fixture| {
-        let ann = fixture.person("ann").await;
-        let c = fixture.channel(&ann, "tea").await;
+    let config = Config { json_bytes_max: 1 << 20, ..LocalNode::api_config() };
+    LocalNode::acme_with(config, async |node| {
+        let (ann, c) = node.person_in("ann", "tea").await;
         let blocks = vec![json!({ "type": "divider" }); 10_000];
         let post = json!({ "channel": c, "blocks": blocks });
-        assert_eq!(fixture.error(&ann, "chat.postMessage", post).await, "invalid_blocks");
+        node.refuses(&ann, "chat.postMessage", post, "invalid_blocks").await;
     });
 }
 
 #[test]
 fn names_become_links_only_on_request() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let channel = fixture.channel(&ann, "tea").await;
+    LocalNode::acme(async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
+        let channel = node.channel(&ann, "tea").await;
         let hidden =
-            fixture.ok(&bob, "conversations.create", json!({ "name": "plot", "is_private": true })).await;
+            node.ok(&bob, "conversations.create", json!({ "name": "plot", "is_private": true })).await;
         assert_eq!(hidden["ok"], true);
-        let made = fixture.ok(&ann, "usergroups.create", json!({ "name": "Crew", "handle": "crew" })).await;
+        let made = node.ok(&ann, "usergroups.create", json!({ "name": "Crew", "handle": "crew" })).await;
         let crew = made["usergroup"]["id"].as_str().unwrap();
         let text = "@Bob @eve @crew @here: #tea, not #plot; http://x.org.";
         let named =
@@ -113,43 +108,41 @@ fn names_become_links_only_on_request() {
         ] {
             let mut args = json!({ "channel": channel, "text": text });
             args.as_object_mut().unwrap().extend(how.as_object().unwrap().clone());
-            assert_eq!(fixture.ok(&ann, "chat.postMessage", args).await["message"]["text"], message, "{how}");
+            assert_eq!(node.ok(&ann, "chat.postMessage", args).await["message"]["text"], message, "{how}");
         }
         let both = json!({ "channel": channel, "text": "x", "markdown_text": "x" });
-        assert_eq!(fixture.error(&ann, "chat.postMessage", both).await, "markdown_text_conflict");
+        node.refuses(&ann, "chat.postMessage", both, "markdown_text_conflict").await;
         let marked = json!({ "channel": channel, "markdown_text": "**x**" });
-        assert_eq!(fixture.ok(&ann, "chat.postMessage", marked).await["message"]["text"], "*x*");
+        assert_eq!(node.ok(&ann, "chat.postMessage", marked).await["message"]["text"], "*x*");
     });
 }
 
 #[test]
 fn update_changes_only_given_fields_and_delete_removes_the_message() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let channel = fixture.channel(&ann, "tea").await;
-        fixture.ok(&bob, "conversations.join", json!({ "channel": channel })).await;
+    LocalNode::acme(async |node| {
+        let (ann, bob, channel) = node.pair_in(["ann", "bob"], "tea").await;
         let blocks = json!([{ "type": "divider", "block_id": "b" }]);
         let args = json!({ "channel": channel, "text": "one", "blocks": blocks });
-        let ts = fixture.ok(&ann, "chat.postMessage", args).await["ts"].clone();
+        let ts = node.ok(&ann, "chat.postMessage", args).await["ts"].clone();
         let edit = json!({ "channel": channel, "ts": ts, "text": "two" });
-        let answer = fixture.ok(&ann, "chat.update", edit.clone()).await;
-        assert_eq!((&answer["text"], &answer["ts"]), (&json!("two"), &ts));
+        let answer = node.ok(&ann, "chat.update", edit.clone()).await;
+        assert_fields(&answer, json!({ "text": "two", "ts": ts }));
         assert_eq!(answer["message"]["edited"]["user"], *ann.id);
         assert_eq!(answer["message"].get("blocks"), None, "new text removes the old blocks");
         let only_blocks = json!({ "channel": channel, "ts": ts, "blocks": blocks });
-        let answer = fixture.ok(&ann, "chat.update", only_blocks).await;
+        let answer = node.ok(&ann, "chat.update", only_blocks).await;
         assert_eq!(answer["message"]["blocks"][0]["type"], "divider");
         assert_eq!(answer["text"], "two", "omitted text is kept");
         let bare = json!({ "channel": channel, "ts": ts, "text": "three", "blocks": [] });
-        assert_eq!(fixture.ok(&ann, "chat.update", bare).await["message"].get("blocks"), None);
-        assert_eq!(fixture.error(&bob, "chat.update", edit.clone()).await, "cant_update_message");
+        assert_eq!(node.ok(&ann, "chat.update", bare).await["message"].get("blocks"), None);
+        node.refuses(&bob, "chat.update", edit.clone(), "cant_update_message").await;
         let gone = json!({ "channel": channel, "ts": ts });
-        assert_eq!(fixture.error(&bob, "chat.delete", gone.clone()).await, "cant_delete_message");
-        let answer = fixture.ok(&ann, "chat.delete", gone.clone()).await;
-        assert_eq!((&answer["channel"], &answer["ts"]), (&json!(channel), &ts));
-        assert_eq!(fixture.error(&ann, "chat.delete", gone).await, "message_not_found");
-        assert_eq!(fixture.error(&ann, "chat.update", edit).await, "message_not_found");
-        let history = fixture.ok(&ann, "conversations.history", json!({ "channel": channel })).await;
+        node.refuses(&bob, "chat.delete", gone.clone(), "cant_delete_message").await;
+        let answer = node.ok(&ann, "chat.delete", gone.clone()).await;
+        assert_fields(&answer, json!({ "channel": channel, "ts": ts }));
+        node.refuses(&ann, "chat.delete", gone, "message_not_found").await;
+        node.refuses(&ann, "chat.update", edit, "message_not_found").await;
+        let history = node.ok(&ann, "conversations.history", json!({ "channel": channel })).await;
         let texts: Vec<_> = history["messages"].as_array().unwrap().iter().map(|m| &m["subtype"]).collect();
         assert_eq!(texts, ["channel_join"], "only bob's join notice remains");
     });
@@ -157,67 +150,65 @@ fn update_changes_only_given_fields_and_delete_removes_the_message() {
 
 #[test]
 fn reactions_are_counted_once_per_user_and_taken_back() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let channel = fixture.channel(&ann, "tea").await;
-        fixture.ok(&bob, "conversations.join", json!({ "channel": channel })).await;
-        let ts = fixture.post(&ann, &channel, "hi").await;
+    LocalNode::acme(async |node| {
+        let (ann, bob, channel) = node.pair_in(["ann", "bob"], "tea").await;
+        let ts = node.post(&ann, &channel, "hi").await;
         let wave = |name: &str| json!({ "channel": channel, "timestamp": ts, "name": name });
-        fixture.ok(&ann, "reactions.add", wave("wave")).await;
-        fixture.ok(&bob, "reactions.add", wave(":wave:")).await;
-        fixture.ok(&bob, "reactions.add", wave("thumbsup::skin-tone-2")).await;
-        assert_eq!(fixture.error(&bob, "reactions.add", wave("wave")).await, "already_reacted");
-        let got = fixture.ok(&ann, "reactions.get", json!({ "channel": channel, "timestamp": ts })).await;
+        node.ok(&ann, "reactions.add", wave("wave")).await;
+        node.ok(&bob, "reactions.add", wave(":wave:")).await;
+        node.ok(&bob, "reactions.add", wave("thumbsup::skin-tone-2")).await;
+        node.refuses(&bob, "reactions.add", wave("wave"), "already_reacted").await;
+        let got = node.ok(&ann, "reactions.get", json!({ "channel": channel, "timestamp": ts })).await;
         let expected = json!([
             { "name": "thumbsup::skin-tone-2", "users": [bob.id], "count": 1 },
             { "name": "wave", "users": [ann.id, bob.id], "count": 2 },
         ]);
         assert_eq!((&got["type"], &got["message"]["reactions"]), (&json!("message"), &expected));
-        fixture.ok(&bob, "reactions.remove", wave("wave")).await;
-        assert_eq!(fixture.error(&bob, "reactions.remove", wave("wave")).await, "no_reaction");
-        let history = fixture.ok(&ann, "conversations.history", json!({ "channel": channel })).await;
+        node.ok(&bob, "reactions.remove", wave("wave")).await;
+        node.refuses(&bob, "reactions.remove", wave("wave"), "no_reaction").await;
+        let history = node.ok(&ann, "conversations.history", json!({ "channel": channel })).await;
         assert_eq!(history["messages"][0]["reactions"][1]["users"], json!([ann.id]));
     });
 }
 
 #[test]
 fn distinct_reactions_per_message_are_limited() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let c = fixture.channel(&ann, "tea").await;
-        let ts = fixture.post(&ann, &c, "vote").await;
+    LocalNode::acme(async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
+        let c = node.channel(&ann, "tea").await;
+        let ts = node.post(&ann, &c, "vote").await;
         let of = |name: &str| json!({ "channel": c, "timestamp": ts, "name": name });
         for number in 0..50 {
-            fixture.ok(&ann, "reactions.add", of(&format!("n{number}"))).await;
+            node.ok(&ann, "reactions.add", of(&format!("n{number}"))).await;
         }
-        assert_eq!(fixture.error(&ann, "reactions.add", of("more")).await, "too_many_emoji");
-        fixture.ok(&ann, "reactions.remove", of("n1")).await;
-        assert_eq!(fixture.error(&ann, "reactions.add", of("more")).await, "too_many_emoji");
-        fixture.ok(&ann, "reactions.add", of("n1")).await;
-        fixture.ok(&ann, "conversations.invite", json!({ "channel": c, "users": bob.id })).await;
-        fixture.ok(&bob, "reactions.add", of("n2")).await;
+        node.refuses(&ann, "reactions.add", of("more"), "too_many_emoji").await;
+        node.ok(&ann, "reactions.remove", of("n1")).await;
+        node.refuses(&ann, "reactions.add", of("more"), "too_many_emoji").await;
+        node.ok(&ann, "reactions.add", of("n1")).await;
+        node.ok(&ann, "conversations.invite", json!({ "channel": c, "users": bob.id })).await;
+        node.ok(&bob, "reactions.add", of("n2")).await;
     });
 }
 
 #[test]
 fn a_message_may_go_to_an_id_a_name_or_a_user() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let channel = fixture.channel(&ann, "tea").await;
+    LocalNode::acme(async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
+        let channel = node.channel(&ann, "tea").await;
         for name in [channel.as_str(), "#tea", "tea"] {
-            let answer = fixture.ok(&ann, "chat.postMessage", json!({ "channel": name, "text": "x" })).await;
+            let answer = node.ok(&ann, "chat.postMessage", json!({ "channel": name, "text": "x" })).await;
             assert_eq!(answer["channel"], *channel, "{name}");
         }
-        let direct = fixture.ok(&ann, "chat.postMessage", json!({ "channel": bob.id, "text": "psst" })).await;
+        let direct = node.ok(&ann, "chat.postMessage", json!({ "channel": bob.id, "text": "psst" })).await;
         let im = direct["channel"].as_str().unwrap();
         assert!(im.starts_with('D'), "{im}");
-        let back = fixture.ok(&bob, "chat.postMessage", json!({ "channel": ann.id, "text": "yes?" })).await;
+        let back = node.ok(&bob, "chat.postMessage", json!({ "channel": ann.id, "text": "yes?" })).await;
         assert_eq!(back["channel"], im, "the same conversation from both ends");
-        let history = fixture.ok(&bob, "conversations.history", json!({ "channel": im })).await;
+        let history = node.ok(&bob, "conversations.history", json!({ "channel": im })).await;
         assert_eq!(history["messages"].as_array().unwrap().len(), 2);
         for nowhere in ["#nowhere", "nowhere", "", "#", "U0000000000"] {
             let error =
-                fixture.error(&ann, "chat.postMessage", json!({ "channel": nowhere, "text": "x" })).await;
+                node.error(&ann, "chat.postMessage", json!({ "channel": nowhere, "text": "x" })).await;
             let expected = if nowhere.is_empty() { "invalid_arguments" } else { "channel_not_found" };
             assert_eq!(error, expected, "{nowhere:?}");
         }
@@ -226,17 +217,16 @@ fn a_message_may_go_to_an_id_a_name_or_a_user() {
 
 #[test]
 fn a_permalink_names_the_message_and_its_thread() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let channel = fixture.channel(&ann, "tea").await;
-        let ts = fixture.post(&ann, &channel, "root").await;
+    LocalNode::acme(async |node| {
+        let (ann, channel) = node.person_in("ann", "tea").await;
+        let ts = node.post(&ann, &channel, "root").await;
         let reply = json!({ "channel": channel, "text": "re", "thread_ts": ts });
-        let reply = fixture.ok(&ann, "chat.postMessage", reply).await["ts"].as_str().unwrap().to_owned();
+        let reply = node.ok(&ann, "chat.postMessage", reply).await["ts"].as_str().unwrap().to_owned();
         let link = async |ts: &str| {
             let args = json!({ "channel": channel, "message_ts": ts });
-            fixture.ok(&ann, "chat.getPermalink", args).await["permalink"].as_str().unwrap().to_owned()
+            node.ok(&ann, "chat.getPermalink", args).await["permalink"].as_str().unwrap().to_owned()
         };
-        let link_prefix = format!("{}archives/{channel}/p", super::fixture::URL);
+        let link_prefix = format!("{}archives/{channel}/p", crate::fixtures::local_api::URL);
         assert_eq!(link(&ts).await, format!("{link_prefix}{}", ts.replace('.', "")));
         let expected = format!("{link_prefix}{}?thread_ts={ts}&cid={channel}", reply.replace('.', ""));
         assert_eq!(link(&reply).await, expected);
@@ -245,58 +235,49 @@ fn a_permalink_names_the_message_and_its_thread() {
 
 #[test]
 fn ephemeral_message_is_visible_only_to_its_recipient() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let c = fixture.channel(&ann, "tea").await;
+    LocalNode::acme(async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
+        let c = node.channel(&ann, "tea").await;
         let ephemeral = |user: &str| json!({ "channel": c, "user": user, "text": "psst" });
-        assert_eq!(
-            fixture.error(&ann, "chat.postEphemeral", ephemeral(&bob.id)).await,
-            "user_not_in_channel"
-        );
-        fixture.ok(&bob, "conversations.join", json!({ "channel": c })).await;
-        let (mut hers, mut his) = (fixture.rtm(&ann).await, fixture.rtm(&bob).await);
-        let ts = fixture.ok(&ann, "chat.postEphemeral", ephemeral(&bob.id)).await["message_ts"].clone();
+        node.refuses(&ann, "chat.postEphemeral", ephemeral(&bob.id), "user_not_in_channel").await;
+        node.ok(&bob, "conversations.join", json!({ "channel": c })).await;
+        let (mut hers, mut his) = (node.rtm(&ann).await, node.rtm(&bob).await);
+        let ts = node.ok(&ann, "chat.postEphemeral", ephemeral(&bob.id)).await["message_ts"].clone();
         let received = his.find(|frame| frame["text"] == "psst").await;
-        assert_eq!(
-            (&received["ts"], &received["channel"], &received["user"]),
-            (&ts, &json!(c), &json!(ann.id))
-        );
-        fixture.post(&ann, &c, "aloud").await;
+        assert_fields(&received, json!({ "ts": ts, "channel": c, "user": ann.id }));
+        node.post(&ann, &c, "aloud").await;
         let next = hers.find(|frame| frame["type"] == "message" && frame["subtype"].is_null()).await;
         assert_eq!(next["text"], "aloud");
-        let shown = fixture.ok(&bob, "conversations.history", json!({ "channel": c })).await;
+        let shown = node.ok(&bob, "conversations.history", json!({ "channel": c })).await;
         assert!(!shown.to_string().contains("psst"));
     });
 }
 
 #[test]
 fn me_message_has_its_subtype() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let c = fixture.channel(&ann, "tea").await;
-        fixture.ok(&ann, "chat.meMessage", json!({ "channel": c, "text": "drinks" })).await;
-        let shown = fixture.ok(&ann, "conversations.history", json!({ "channel": c })).await;
+    LocalNode::acme(async |node| {
+        let (ann, c) = node.person_in("ann", "tea").await;
+        node.ok(&ann, "chat.meMessage", json!({ "channel": c, "text": "drinks" })).await;
+        let shown = node.ok(&ann, "conversations.history", json!({ "channel": c })).await;
         let last = &shown["messages"][0];
-        assert_eq!((&last["subtype"], &last["text"]), (&json!("me_message"), &json!("drinks")));
+        assert_fields(last, json!({ "subtype": "me_message", "text": "drinks" }));
     });
 }
 
 #[test]
 fn a_search_finds_what_the_caller_may_read_by_pages() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let tea = fixture.channel(&ann, "tea").await;
-        let created =
-            fixture.ok(&bob, "conversations.create", json!({ "name": "secret", "is_private": true })).await;
-        let secret = created["channel"]["id"].as_str().unwrap().to_owned();
+    LocalNode::acme(async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
+        let tea = node.channel(&ann, "tea").await;
+        let secret = node.private_channel(&bob, "secret").await;
         for text in ["green tea", "black tea", "coffee"] {
-            fixture.post(&ann, &tea, text).await;
+            node.post(&ann, &tea, text).await;
         }
-        fixture.post(&bob, &secret, "secret tea").await;
+        node.post(&bob, &secret, "secret tea").await;
         let found = async |query: &str, more: Value| {
             let mut args = json!({ "query": query });
             args.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-            let answer = fixture.ok(&ann, "search.messages", args).await["messages"].clone();
+            let answer = node.ok(&ann, "search.messages", args).await["messages"].clone();
             let matches = answer["matches"].as_array().unwrap().clone();
             let texts: Vec<String> = matches.iter().map(|m| m["text"].as_str().unwrap().to_owned()).collect();
             (answer["total"].clone(), texts)
@@ -306,15 +287,15 @@ fn a_search_finds_what_the_caller_may_read_by_pages() {
         let second = json!({ "count": 1, "page": 2, "sort_dir": "asc" });
         assert_eq!(found("tea", second).await, (json!(2), vec!["black tea".into()]));
         let hidden =
-            fixture.call("search.messages", Some(&ann.token), json!({ "query": "tea in:secret" })).await;
-        let hidden = super::fixture::body(&hidden);
+            node.call("search.messages", Some(&ann.token), json!({ "query": "tea in:secret" })).await;
+        let hidden = body(&hidden);
         assert_eq!(
             (&hidden["messages"]["total"], &hidden["warning"]),
             (&json!(0), &json!("query_not_understood"))
         );
-        let ts = fixture.post(&ann, &tea, "which one?").await;
+        let ts = node.post(&ann, &tea, "which one?").await;
         let reply = json!({ "channel": tea, "text": "R & D: https://tea.example", "thread_ts": ts });
-        fixture.ok(&ann, "chat.postMessage", reply).await;
+        node.ok(&ann, "chat.postMessage", reply).await;
         for query in ["\"r & d\"", "has:link", "is:thread -which", "r after:2020"] {
             assert!(found(query, json!({})).await.1[0].starts_with("R &amp; D"), "{query}");
         }

@@ -1,13 +1,13 @@
 //! Checks that `docs/reference/web-api.md` matches the server's methods. `WAGGLE_TABLE=write` regenerates it.
 
 use super::tour::{TOUR, declared, substitute};
+use crate::prelude::*;
 use actors::methods::{METHODS, TABLE};
 use actors_api::args::Entry;
 use actors_api::method::Method;
 use actors_context::rate_limits::Tier;
-use serde_json::{Map, Value, json};
-use std::path::Path;
-use std::{env, fs};
+use serde_json::Map;
+use std::env;
 
 /// The columns that come from the server. The SDK tests (`tests/sdk`) generate the client columns.
 const NAMES: [&str; 4] = ["method", "required arguments", "scopes (any one)", "calls per minute"];

@@ -1,12 +1,11 @@
 //! Every entry of JSON refuses deep nesting and says why, and JSON at the limit comes back unchanged.
 
 use super::apps::{app, manifest_named, next_envelope};
-use super::fixture::{SlackFixture, body};
+use crate::prelude::*;
 use actors_api::webhook;
 use actors_apps::response;
 use actors_model::idempotency::Args;
 use actors_model::nesting::DEPTH_MAX;
-use serde_json::{Value, json};
 
 fn nested(depth: usize) -> Value {
     (0..depth).fold(json!(1), |inner, _| json!([inner]))
@@ -19,17 +18,16 @@ fn attachments(depth: usize) -> Value {
 
 #[test]
 fn every_entry_refuses_deep_json() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let channel = fixture.channel(&ann, "tea").await;
+    LocalNode::acme(async |node| {
+        let (ann, channel) = node.person_in("ann", "tea").await;
         let mut manifest = manifest_named("deep");
         manifest["features"] =
             json!({ "slash_commands": [{ "command": "/deep" }], "unfurl_domains": ["example.org"] });
-        let (bot, token) = app(fixture, manifest).await;
-        let mut socket = fixture.app(&token).await;
-        fixture.ok(&ann, "conversations.invite", json!({ "channel": channel, "users": bot.id })).await;
-        let ts = fixture.post(&bot, &channel, "https://example.org/a").await;
-        fixture.ok(&ann, "chat.command", json!({ "channel": channel, "command": "/deep" })).await;
+        let (bot, token) = app(node, manifest).await;
+        let mut socket = node.app(&token).await;
+        node.ok(&ann, "conversations.invite", json!({ "channel": channel, "users": bot.id })).await;
+        let ts = node.post(&bot, &channel, "https://example.org/a").await;
+        node.ok(&ann, "chat.command", json!({ "channel": channel, "command": "/deep" })).await;
         let command =
             next_envelope(&mut socket, |payload| payload["command"] == "/deep").await["payload"].clone();
 
@@ -71,35 +69,33 @@ fn every_entry_refuses_deep_json() {
         for (method, mut args, code) in cases {
             (args["channel"], args["ts"], args["text"]) = (json!(channel), json!(ts), json!("t"));
             let is_of_user = ["views.submit", "blocks.actions", "users.prefs.set"].contains(&method);
-            let answer = body(
-                &fixture.call(method, Some(if is_of_user { &ann.token } else { &bot.token }), args).await,
-            );
+            let answer =
+                body(&node.call(method, Some(if is_of_user { &ann.token } else { &bot.token }), args).await);
             let why = answer["errors"][0].as_str().unwrap_or_default();
             assert!(answer["error"] == code && why.contains("no more than 56 levels"), "{method}: {answer}");
         }
 
         let args = Args::from([("attachments".to_owned(), list)]);
         let (_, path) = command["response_url"].as_str().unwrap().split_once("/respond/").unwrap();
-        assert_eq!(response::call(&fixture.context, path, args.clone()).await.body, b"invalid_attachments");
+        assert_eq!(response::call(&node.context, path, args.clone()).await.body, b"invalid_attachments");
         let hook = json!({ "workspace": "acme", "channel": channel, "user": bot.id });
-        let hook = fixture.admin("webhook.create", hook).await;
+        let hook = node.admin("webhook.create", hook).await;
         let (_, path) = hook["url"].as_str().unwrap().split_once("/services/").unwrap();
-        assert_eq!(webhook::call(&fixture.context, path, args).await.body, b"invalid_attachments");
+        assert_eq!(webhook::call(&node.context, path, args).await.body, b"invalid_attachments");
     });
 }
 
 #[test]
 fn json_at_the_limit_reaches_history_rtm_and_apps_unchanged() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let channel = fixture.channel(&ann, "tea").await;
-        let (bot, token) = app(fixture, manifest_named("deep")).await;
-        fixture.ok(&ann, "conversations.invite", json!({ "channel": channel, "users": bot.id })).await;
-        let (mut socket, mut rtm) = (fixture.app(&token).await, fixture.rtm(&ann).await);
+    LocalNode::acme(async |node| {
+        let (ann, channel) = node.person_in("ann", "tea").await;
+        let (bot, token) = app(node, manifest_named("deep")).await;
+        node.ok(&ann, "conversations.invite", json!({ "channel": channel, "users": bot.id })).await;
+        let (mut socket, mut rtm) = (node.app(&token).await, node.rtm(&ann).await);
         let list = attachments(DEPTH_MAX);
         let args = json!({ "channel": channel, "text": "deep", "attachments": list });
-        let posted = fixture.ok(&ann, "chat.postMessage", args).await;
-        let page = fixture.ok(&ann, "conversations.history", json!({ "channel": channel })).await;
+        let posted = node.ok(&ann, "chat.postMessage", args).await;
+        let page = node.ok(&ann, "conversations.history", json!({ "channel": channel })).await;
         let envelope = next_envelope(&mut socket, |payload| payload["event"]["text"] == "deep").await;
         let frame = rtm.find(|frame| frame["text"] == "deep").await;
         for message in [&posted["message"], &page["messages"][0], &envelope["payload"]["event"], &frame] {

@@ -1,10 +1,9 @@
 //! OAuth: authorization requests, redirects, and the exchange of codes for tokens.
 
 use super::apps::next_envelope;
-use super::fixture::{SlackFixture, SlackUser, body};
+use crate::prelude::*;
 use actors_apps::oauth::AuthorizationRequest;
 use actors_model::idempotency::Args;
-use serde_json::{Value, json};
 
 const REDIRECT_URL: &str = "https://deploy.example/done";
 
@@ -14,14 +13,14 @@ fn args(value: Value) -> Args {
 
 /// An app with OAuth settings, and its credentials.
 struct OauthApp<'a> {
-    fixture: &'a SlackFixture,
+    node: &'a LocalNode,
     id: String,
     secret: String,
     bot: String,
 }
 
 impl OauthApp<'_> {
-    async fn new(fixture: &SlackFixture) -> OauthApp<'_> {
+    async fn new(node: &LocalNode) -> OauthApp<'_> {
         let manifest = json!({
             "display_information": { "name": "deployer" },
             "features": { "slash_commands": [{ "command": "/deploy" }] },
@@ -30,16 +29,16 @@ impl OauthApp<'_> {
                 "scopes": { "bot": ["chat:write", "incoming-webhook"], "user": ["search:read"] },
             },
         });
-        let made = fixture.admin("app.create", json!({ "workspace": "acme", "manifest": manifest })).await;
+        let made = node.operate("app.create", json!({ "manifest": manifest })).await;
         let text = |value: &Value| value.as_str().unwrap().to_owned();
         let (id, secret) =
             (&made["environment"]["SLACK_CLIENT_ID"], &made["environment"]["SLACK_CLIENT_SECRET"]);
-        OauthApp { fixture, id: text(id), secret: text(secret), bot: text(&made["user"]) }
+        OauthApp { node, id: text(id), secret: text(secret), bot: text(&made["user"]) }
     }
     async fn authorization_request(&self, question: Value) -> Result<AuthorizationRequest, String> {
         let mut question = args(question);
         question.entry("client_id".into()).or_insert(self.id.clone().into());
-        AuthorizationRequest::read(&self.fixture.context, &question)
+        AuthorizationRequest::read(&self.node.context, &question)
             .await
             .map_err(|failure| failure.code.into_owned())
     }
@@ -47,13 +46,13 @@ impl OauthApp<'_> {
     async fn approve(&self, question: Value, by: &SlackUser, channel: &str) -> Result<String, String> {
         let question = self.authorization_request(question).await?;
         let answer = args(json!({ "token": by.token, "channel": channel }));
-        question.allow(&self.fixture.context, &answer).await.map_err(|failure| failure.code.into_owned())
+        question.allow(&self.node.context, &answer).await.map_err(|failure| failure.code.into_owned())
     }
     async fn exchange_code(&self, more: Value) -> Value {
         let mut request = json!({ "client_id": self.id, "client_secret": self.secret });
         request.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-        let answer = body(&self.fixture.call("oauth.v2.access", None, request).await);
-        let wrong = self.fixture.oracle.reply("oauth.v2.access", &answer);
+        let answer = body(&self.node.call("oauth.v2.access", None, request).await);
+        let wrong = super::oracle::SHAPES.reply("oauth.v2.access", &answer);
         assert!(wrong.is_empty(), "{wrong:#?} in {answer:#}");
         answer
     }
@@ -69,9 +68,9 @@ fn code(url: &str) -> String {
 
 #[test]
 fn approval_redirects_with_a_single_use_code() {
-    SlackFixture::run(async |fixture| {
-        let (ann, oauth_app) = (fixture.person("ann").await, OauthApp::new(fixture).await);
-        let tea = fixture.channel(&ann, "tea").await;
+    LocalNode::acme(async |node| {
+        let (ann, oauth_app) = (node.person("ann").await, OauthApp::new(node).await);
+        let tea = node.channel(&ann, "tea").await;
         let question = json!({
             "scope": "chat:write,incoming-webhook", "user_scope": "search:read",
             "redirect_uri": REDIRECT_URL, "state": "a b",
@@ -83,7 +82,7 @@ fn approval_redirects_with_a_single_use_code() {
         wrong = json!({ "code": code.replace('.', ""), "grant_type": "refresh_token" });
         assert_eq!(oauth_app.exchange_code(wrong).await["error"], "invalid_grant_type");
         let got = oauth_app.exchange_code(json!({ "code": code, "redirect_uri": REDIRECT_URL })).await;
-        assert_eq!((&got["ok"], &got["scope"]), (&json!(true), &json!("chat:write,incoming-webhook")));
+        assert_fields(&got, json!({ "ok": true, "scope": "chat:write,incoming-webhook" }));
         assert_eq!((&got["bot_user_id"], &got["authed_user"]["id"]), (&json!(oauth_app.bot), &json!(ann.id)));
         assert_eq!(
             oauth_app.exchange_code(json!({ "code": code })).await["error"],
@@ -93,14 +92,14 @@ fn approval_redirects_with_a_single_use_code() {
         let with = |token: &Value| SlackUser { token: token.as_str().unwrap().to_owned(), ..ann.clone() };
         let (bot, own) = (with(&got["access_token"]), with(&got["authed_user"]["access_token"]));
         let message = json!({ "channel": tea, "text": "hi" });
-        fixture.ok(&bot, "chat.postMessage", message.clone()).await;
-        assert_eq!(fixture.error(&own, "chat.postMessage", message).await, "missing_scope");
-        assert_eq!(fixture.ok(&own, "auth.test", json!({})).await["user_id"], ann.id);
+        node.ok(&bot, "chat.postMessage", message.clone()).await;
+        node.refuses(&own, "chat.postMessage", message, "missing_scope").await;
+        assert_eq!(node.ok(&own, "auth.test", json!({})).await["user_id"], ann.id);
         // A token that was granted through OAuth cannot approve further requests.
         let more = oauth_app.approve(json!({ "user_scope": "search:read" }), &own, "").await;
         assert_eq!(more, Err("not_allowed_token_type".to_owned()));
         let webhook = &got["incoming_webhook"];
-        assert_eq!((&webhook["channel"], &webhook["channel_id"]), (&json!("#tea"), &json!(tea)));
+        assert_fields(webhook, json!({ "channel": "#tea", "channel_id": tea }));
         assert!(
             webhook["url"].as_str().unwrap().starts_with("http://127.0.0.1:8065/services/T"),
             "{webhook}"
@@ -112,8 +111,8 @@ fn approval_redirects_with_a_single_use_code() {
 
 #[test]
 fn invalid_authorization_request_does_not_redirect() {
-    SlackFixture::run(async |fixture| {
-        let oauth_app = OauthApp::new(fixture).await;
+    LocalNode::acme(async |node| {
+        let oauth_app = OauthApp::new(node).await;
         for (question, error) in [
             (json!({ "client_id": "nobody", "scope": "chat:write" }), "invalid_client_id"),
             (json!({ "client_id": "T0000000000.U0000000000", "scope": "chat:write" }), "invalid_client_id"),
@@ -132,13 +131,13 @@ fn invalid_authorization_request_does_not_redirect() {
                 "{question}"
             );
         }
-        let bot = fixture.bot("robo").await;
+        let bot = node.bot("robo").await;
         let question = json!({ "scope": "chat:write" });
         let unknown_user = SlackUser { token: "xoxp-1".into(), ..bot.clone() };
         for (by, error) in [(&bot, "not_allowed_token_type"), (&unknown_user, "invalid_auth")] {
             assert_eq!(oauth_app.approve(question.clone(), by, "").await, Err(error.to_owned()));
         }
-        let ann = fixture.person("ann").await;
+        let ann = node.person("ann").await;
         let with_channel = json!({ "scope": "incoming-webhook" });
         assert_eq!(
             oauth_app.approve(with_channel, &ann, "nowhere").await,
@@ -149,66 +148,65 @@ fn invalid_authorization_request_does_not_redirect() {
 
 #[test]
 fn operator_installs_an_app_in_another_workspace() {
-    SlackFixture::run(async |fixture| {
-        let oauth_app = OauthApp::new(fixture).await;
-        let listed = fixture.admin("app.list", json!({ "workspace": "acme" })).await;
+    LocalNode::acme(async |node| {
+        let oauth_app = OauthApp::new(node).await;
+        let listed = node.operate("app.list", json!({})).await;
         assert_eq!(listed["apps"][0]["client_id"], *oauth_app.id);
-        fixture.admin("workspace.create", json!({ "name": "other" })).await;
+        node.admin("workspace.create", json!({ "name": "other" })).await;
         let install = json!({ "client_id": oauth_app.id, "workspace": "other" });
-        let put = fixture.admin("app.install", install).await;
+        let put = node.admin("app.install", install).await;
         let token = put["environment"]["SLACK_BOT_TOKEN"].as_str().unwrap().to_owned();
-        let eve = fixture.member("other", "eve", json!({})).await;
-        let is = fixture.ok(&SlackUser { token, ..eve.clone() }, "auth.test", json!({})).await;
-        assert_eq!((&is["team"], &is["user_id"]), (&json!("other"), &json!(oauth_app.bot)));
-        let commands = fixture.ok(&eve, "client.appCommands", json!({})).await["commands"].clone();
+        let eve = node.member("other", "eve", json!({})).await;
+        let is = node.ok(&SlackUser { token, ..eve.clone() }, "auth.test", json!({})).await;
+        assert_fields(&is, json!({ "team": "other", "user_id": oauth_app.bot }));
+        let commands = node.ok(&eve, "client.appCommands", json!({})).await["commands"].clone();
         assert_eq!(commands[0]["name"], "/deploy");
     });
 }
 
 #[test]
 fn admin_installs_an_app_in_another_workspace_with_the_same_ids() {
-    SlackFixture::run(async |fixture| {
-        let oauth_app = OauthApp::new(fixture).await;
-        fixture.admin("workspace.create", json!({ "name": "other" })).await;
-        let eve = fixture.member("other", "eve", json!({})).await;
-        let boss = fixture.member("other", "boss", json!({ "admin": true })).await;
+    LocalNode::acme(async |node| {
+        let oauth_app = OauthApp::new(node).await;
+        node.admin("workspace.create", json!({ "name": "other" })).await;
+        let eve = node.member("other", "eve", json!({})).await;
+        let boss = node.member("other", "boss", json!({ "admin": true })).await;
         let question = json!({ "scope": "chat:write", "state": "a b" });
         assert_eq!(oauth_app.approve(question.clone(), &eve, "").await, Err("not_admin".to_owned()));
         let sent = oauth_app.approve(question.clone(), &boss, "").await.unwrap();
         let got = oauth_app.exchange_code(json!({ "code": code(&sent) })).await;
         assert_eq!((&got["team"]["name"], &got["bot_user_id"]), (&json!("other"), &json!(oauth_app.bot)));
         let bot = SlackUser { token: got["access_token"].as_str().unwrap().to_owned(), ..boss.clone() };
-        let is = fixture.ok(&bot, "auth.test", json!({})).await;
-        assert_eq!((&is["team"], &is["app_id"]), (&json!("other"), &got["app_id"]));
+        let is = node.ok(&bot, "auth.test", json!({})).await;
+        assert_fields(&is, json!({ "team": "other", "app_id": got["app_id"] }));
         oauth_app.approve(question, &eve, "").await.expect("the app is now installed");
-        let tea = fixture.channel(&eve, "tea").await;
+        let tea = node.channel(&eve, "tea").await;
         let deployed = |payload: &Value| payload["command"] == "/deploy";
         // The app's connection covers every workspace in which it is installed.
-        let token = fixture.token("acme", &oauth_app.bot, json!({ "kind": "app" })).await;
-        let mut socket = fixture.app(&SlackUser { token, ..boss.clone() }).await;
-        fixture.ok(&eve, "chat.command", json!({ "channel": tea, "command": "/deploy" })).await;
+        let token = node.token("acme", &oauth_app.bot, json!({ "kind": "app" })).await;
+        let mut socket = node.app(&SlackUser { token, ..boss.clone() }).await;
+        node.ok(&eve, "chat.command", json!({ "channel": tea, "command": "/deploy" })).await;
         let interaction = next_envelope(&mut socket, deployed).await["payload"].clone();
-        assert_eq!((&interaction["team_domain"], &interaction["user_id"]), (&json!("other"), &json!(eve.id)));
-        let ann = fixture.person("ann").await;
-        let own = fixture.channel(&ann, "tea").await;
-        fixture.ok(&ann, "chat.command", json!({ "channel": own, "command": "/deploy" })).await;
+        assert_fields(&interaction, json!({ "team_domain": "other", "user_id": eve.id }));
+        let (ann, own) = node.person_in("ann", "tea").await;
+        node.ok(&ann, "chat.command", json!({ "channel": own, "command": "/deploy" })).await;
         assert_eq!(
             next_envelope(&mut socket, deployed).await["payload"]["team_domain"],
             "acme",
             "the first command is not delivered twice"
         );
-        fixture.admin("user.deactivate", json!({ "workspace": "other", "user": oauth_app.bot })).await;
-        fixture.ok(&ann, "chat.command", json!({ "channel": own, "command": "/deploy" })).await;
+        node.admin("user.deactivate", json!({ "workspace": "other", "user": oauth_app.bot })).await;
+        node.ok(&ann, "chat.command", json!({ "channel": own, "command": "/deploy" })).await;
         assert_eq!(next_envelope(&mut socket, deployed).await["payload"]["team_domain"], "acme");
-        let listed = fixture.admin("app.list", json!({ "workspace": "other" })).await;
+        let listed = node.admin("app.list", json!({ "workspace": "other" })).await;
         assert_eq!((&listed["apps"][0]["name"], &listed["apps"][1]), (&json!("deployer"), &Value::Null));
     });
 }
 
 #[test]
 fn scopes_may_be_separated_by_spaces() {
-    SlackFixture::run(async |fixture| {
-        let app = OauthApp::new(fixture).await;
+    LocalNode::acme(async |node| {
+        let app = OauthApp::new(node).await;
         for scope in ["chat:write incoming-webhook", "chat:write, incoming-webhook"] {
             let request = json!({ "scope": scope, "user_scope": " search:read " });
             let request = app.authorization_request(request).await.unwrap();

@@ -3,8 +3,9 @@
 //!
 //! Waggle may not use other names or types. It may omit fields, except those that Slack always includes.
 
-use serde_json::{Map, Value};
-use std::collections::BTreeMap;
+use crate::prelude::*;
+use serde_json::Map;
+use std::sync::LazyLock;
 
 type Shape = BTreeMap<String, String>;
 
@@ -207,7 +208,10 @@ struct ObjectClass {
     fields: Shape,
 }
 
-pub(super) struct ShapeOracle {
+/// The shapes, which are parsed once for all tests.
+pub(crate) static SHAPES: LazyLock<ShapeOracle> = LazyLock::new(ShapeOracle::load);
+
+pub(crate) struct ShapeOracle {
     shapes: BTreeMap<String, Shape>,
     classes: Vec<ObjectClass>,
 }
@@ -235,7 +239,7 @@ impl ShapeOracle {
     }
 
     /// Returns the problems with a method's response, one per line.
-    pub(super) fn reply(&self, method: &str, reply: &Value) -> Vec<String> {
+    pub(crate) fn reply(&self, method: &str, reply: &Value) -> Vec<String> {
         if UNSAMPLED.contains(&method) {
             return Vec::new();
         }
@@ -243,7 +247,7 @@ impl ShapeOracle {
     }
 
     /// Returns the problems with an RTM frame, one per line.
-    pub(super) fn frame(&self, frame: &Value) -> Vec<String> {
+    pub(crate) fn frame(&self, frame: &Value) -> Vec<String> {
         let Some(kind) = frame["type"].as_str().filter(|kind| !UNSAMPLED_FRAMES.contains(kind)) else {
             return Vec::new();
         };

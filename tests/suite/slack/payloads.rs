@@ -1,20 +1,18 @@
 //! Requests as scripts, older HTTP libraries and browsers send them, to webhooks and to the Web API.
 
-use super::wire::HttpFixture;
-use anyhow::Result;
-use serde_json::{Value, json};
-use tests::harness::http;
+use super::wire::HttpBot;
+use crate::prelude::*;
 
 const FORM: &str = "application/x-www-form-urlencoded";
 const MULTIPART: &str = "multipart/form-data; boundary=B";
 
 /// Creates a webhook and returns its path.
-async fn webhook(wire: &HttpFixture) -> Result<String> {
+async fn webhook(wire: &HttpBot) -> Result<String> {
     let create = ["webhook", "create", "--workspace", "demo", "--channel", "general", "--user", "helper"];
     Ok(wire.node.admin(&create).await?.replacen(&wire.node.base_url, "", 1))
 }
 
-async fn newest_text(wire: &HttpFixture) -> Result<Value> {
+async fn newest_text(wire: &HttpBot) -> Result<Value> {
     let args = json!({ "channel": wire.channel, "limit": 1 });
     Ok(wire.node.ok("conversations.history", &wire.token, args).await?["messages"][0]["text"].take())
 }
@@ -27,7 +25,7 @@ fn multipart(headers: &str, content: &[u8], ending: &str) -> Vec<u8> {
 
 #[tokio::test]
 async fn a_webhook_reads_its_body_under_any_content_type() -> Result<()> {
-    let wire = HttpFixture::start().await?;
+    let wire = HttpBot::start().await?;
     let path = webhook(&wire).await?;
     let utf16: Vec<u8> = "\u{feff}{\"text\":\"Größe\"}".encode_utf16().flat_map(u16::to_le_bytes).collect();
     let part = multipart("name=\"payload\"", b"{\"text\":\"a part\"}", "\r\n--B--\r\n");
@@ -62,7 +60,7 @@ async fn a_webhook_reads_its_body_under_any_content_type() -> Result<()> {
 
 #[tokio::test]
 async fn a_webhook_url_ends_in_an_alphanumeric_token_that_can_be_revoked() -> Result<()> {
-    let wire = HttpFixture::start().await?;
+    let wire = HttpBot::start().await?;
     let path = webhook(&wire).await?;
     let token = path.rsplit('/').next().unwrap_or_default();
     assert!(token.len() == 24 && token.chars().all(|c| c.is_ascii_alphanumeric()), "{token}");
@@ -74,7 +72,7 @@ async fn a_webhook_url_ends_in_an_alphanumeric_token_that_can_be_revoked() -> Re
 
 #[tokio::test]
 async fn the_web_api_decodes_the_declared_charset() -> Result<()> {
-    let wire = HttpFixture::start().await?;
+    let wire = HttpBot::start().await?;
     let path = format!("api/chat.postMessage?channel={}", wire.channel);
     let latin1 = |kind: &str| format!("{kind}; charset=ISO-8859-1");
     let part = multipart("name=\"text\"", b"\xe4", "\r\n--B--");
@@ -96,7 +94,7 @@ async fn the_web_api_decodes_the_declared_charset() -> Result<()> {
 
 #[tokio::test]
 async fn multipart_bodies_need_complete_parts_but_no_closing_dashes() -> Result<()> {
-    let wire = HttpFixture::start().await?;
+    let wire = HttpBot::start().await?;
     let post = format!("api/chat.postMessage?channel={}", wire.channel);
     for (ending, is_complete) in
         [("\r\n--B", true), ("\r\n--B\r\n", true), ("\r\n--B \r\n\r\n", true), ("\r\n", false), ("", false)]
@@ -123,7 +121,7 @@ async fn multipart_bodies_need_complete_parts_but_no_closing_dashes() -> Result<
 
 #[tokio::test]
 async fn browsers_may_call_with_a_token_but_not_with_a_cookie() -> Result<()> {
-    let wire = HttpFixture::start().await?;
+    let wire = HttpBot::start().await?;
     let send = async |method: &str, path: &str, header: (&str, &str)| {
         let headers = [("origin", "https://app.example"), header];
         http::send(method, &format!("{}{path}", wire.node.base_url), &headers, Vec::new()).await

@@ -1,20 +1,19 @@
 //! Presence: `users.getPresence`, `users.setPresence` and RTM presence subscriptions.
 
-use super::fixture::{SlackFixture, SlackSocket, SlackUser};
-use serde_json::{Value, json};
+use crate::prelude::*;
 
 /// Returns the next presence change of this user, skipping those of other users.
-async fn next_presence(rtm: &mut SlackSocket<'_>, of: &SlackUser) -> Value {
+async fn next_presence(rtm: &mut SlackSocket, of: &SlackUser) -> Value {
     let about = |frame: &Value| frame["type"] == "presence_change" && frame["user"] == of.id.as_str();
     rtm.find(about).await["presence"].clone()
 }
 
-async fn presence(fixture: &SlackFixture, asker: &SlackUser, of: &SlackUser) -> Value {
-    fixture.ok(asker, "users.getPresence", json!({ "user": of.id })).await["presence"].clone()
+async fn presence(node: &LocalNode, asker: &SlackUser, of: &SlackUser) -> Value {
+    node.ok(asker, "users.getPresence", json!({ "user": of.id })).await["presence"].clone()
 }
 
 /// Waits until each of these users has been reported with this presence.
-async fn wait_for_presence(rtm: &mut SlackSocket<'_>, all: &[&SlackUser], presence: &str) {
+async fn wait_for_presence(rtm: &mut SlackSocket, all: &[&SlackUser], presence: &str) {
     let mut open: Vec<&str> = all.iter().map(|person| person.id.as_str()).collect();
     while !open.is_empty() {
         let frame = rtm.until("presence_change").await;
@@ -24,38 +23,37 @@ async fn wait_for_presence(rtm: &mut SlackSocket<'_>, all: &[&SlackUser], presen
 
 #[test]
 fn users_and_bots_are_active_while_they_have_a_connection() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob, robo) =
-            (fixture.person("ann").await, fixture.person("bob").await, fixture.bot("robo").await);
-        let mut socket = fixture.rtm(&ann).await;
+    LocalNode::acme(async |node| {
+        let (ann, bob, robo) = (node.person("ann").await, node.person("bob").await, node.bot("robo").await);
+        let mut socket = node.rtm(&ann).await;
         socket.send(&json!({ "type": "presence_sub", "ids": [bob.id, robo.id] })).await;
         wait_for_presence(&mut socket, &[&bob, &robo], "away").await;
-        assert_eq!(presence(fixture, &ann, &bob).await, "away");
-        let (one, bot) = (fixture.rtm(&bob).await, fixture.rtm(&robo).await);
+        assert_eq!(presence(node, &ann, &bob).await, "away");
+        let (one, bot) = (node.rtm(&bob).await, node.rtm(&robo).await);
         wait_for_presence(&mut socket, &[&bob, &robo], "active").await;
-        assert_eq!(presence(fixture, &ann, &bob).await, "active");
-        let other = fixture.rtm(&bob).await;
+        assert_eq!(presence(node, &ann, &bob).await, "active");
+        let other = node.rtm(&bob).await;
         drop((one, bot));
         wait_for_presence(&mut socket, &[&robo], "away").await;
-        assert_eq!(presence(fixture, &ann, &bob).await, "active", "there is a connection left");
+        assert_eq!(presence(node, &ann, &bob).await, "active", "there is a connection left");
         drop(other);
         assert_eq!(next_presence(&mut socket, &bob).await, "away", "the next change is to away");
-        assert_eq!(presence(fixture, &ann, &bob).await, "away");
+        assert_eq!(presence(node, &ann, &bob).await, "away");
     });
 }
 
 #[test]
 fn manual_away_lasts_until_reset_and_only_the_user_sees_details() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let (mut socket, mut own) = (fixture.rtm(&ann).await, fixture.rtm(&bob).await);
+    LocalNode::acme(async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
+        let (mut socket, mut own) = (node.rtm(&ann).await, node.rtm(&bob).await);
         socket.send(&json!({ "type": "presence_sub", "ids": [bob.id] })).await;
         assert_eq!(next_presence(&mut socket, &bob).await, "active");
         let mut reported = "active";
         for (requested, is) in [("away", "away"), ("away", "away"), ("auto", "active"), ("active", "active")]
         {
-            fixture.ok(&bob, "users.setPresence", json!({ "presence": requested })).await;
-            let answer = fixture.ok(&bob, "users.getPresence", json!({})).await;
+            node.ok(&bob, "users.setPresence", json!({ "presence": requested })).await;
+            let answer = node.ok(&bob, "users.getPresence", json!({})).await;
             let known = (&answer["presence"], &answer["online"], &answer["manual_away"]);
             assert_eq!(known, (&json!(is), &json!(true), &json!(is == "away")), "after {requested}");
             // A session skips a state that changes again before it is read.
@@ -65,14 +63,11 @@ fn manual_away_lasts_until_reset_and_only_the_user_sees_details() {
         }
         let received = [own.until("manual_presence_change").await, own.until("manual_presence_change").await];
         assert_eq!(received.map(|frame| frame["presence"].clone()), ["away", "active"]);
-        assert_eq!(presence(fixture, &ann, &bob).await, "active");
-        assert_eq!(
-            fixture.error(&bob, "users.setPresence", json!({ "presence": "asleep" })).await,
-            "invalid_presence"
-        );
-        let unknown_user = fixture.error(&bob, "users.getPresence", json!({ "user": "U0000000000" })).await;
+        assert_eq!(presence(node, &ann, &bob).await, "active");
+        node.refuses(&bob, "users.setPresence", json!({ "presence": "asleep" }), "invalid_presence").await;
+        let unknown_user = node.error(&bob, "users.getPresence", json!({ "user": "U0000000000" })).await;
         assert_eq!(unknown_user, "user_not_found");
-        let others = fixture.ok(&ann, "users.getPresence", json!({ "user": bob.id })).await;
+        let others = node.ok(&ann, "users.getPresence", json!({ "user": bob.id })).await;
         assert_eq!(
             others,
             json!({ "ok": true, "presence": "active" }),
@@ -83,17 +78,16 @@ fn manual_away_lasts_until_reset_and_only_the_user_sees_details() {
 
 #[test]
 fn presence_sub_replaces_the_list_and_presence_query_responds_once() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob, eve) =
-            (fixture.person("ann").await, fixture.person("bob").await, fixture.person("eve").await);
-        let mut socket = fixture.rtm(&ann).await;
+    LocalNode::acme(async |node| {
+        let [ann, bob, eve] = node.people(["ann", "bob", "eve"]).await;
+        let mut socket = node.rtm(&ann).await;
         socket.send(&json!({ "type": "presence_sub", "ids": [bob.id] })).await;
         assert_eq!(next_presence(&mut socket, &bob).await, "away");
         socket.send(&json!({ "type": "presence_query", "ids": [eve.id] })).await;
         assert_eq!(next_presence(&mut socket, &eve).await, "away");
         socket.send(&json!({ "type": "presence_sub", "ids": [ann.id, "no id"] })).await;
         assert_eq!(next_presence(&mut socket, &ann).await, "active", "one may watch oneself");
-        let (_bob, _eve) = (fixture.rtm(&bob).await, fixture.rtm(&eve).await);
+        let (_bob, _eve) = (node.rtm(&bob).await, node.rtm(&eve).await);
         let many: Vec<String> = (0..1001).map(|number| format!("U{number}")).collect();
         let id = socket.request(json!({ "type": "presence_sub", "ids": many })).await;
         let refused = socket.next().await;
@@ -106,9 +100,9 @@ fn presence_sub_replaces_the_list_and_presence_query_responds_once() {
 
 #[test]
 fn batch_aware_clients_get_batched_presence_frames() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let mut socket = fixture.rtm_with(&ann, json!({ "batch_presence_aware": "1" })).await;
+    LocalNode::acme(async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
+        let mut socket = node.rtm_with(&ann, json!({ "batch_presence_aware": "1" })).await;
         socket.send(&json!({ "type": "presence_query", "ids": [bob.id] })).await;
         let received = socket.until("presence_change").await;
         assert_eq!(received, json!({ "type": "presence_change", "users": [bob.id], "presence": "away" }));

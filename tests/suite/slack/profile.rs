@@ -1,27 +1,25 @@
 //! User profiles: setting one field or several, their appearance in user objects, and change events.
 
-use super::fixture::SlackFixture;
-use serde_json::{Value, json};
+use crate::prelude::*;
 
 #[test]
 fn profile_changes_by_field_and_is_broadcast() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let mut socket = fixture.rtm(&bob).await;
+    LocalNode::acme(async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
+        let mut socket = node.rtm(&bob).await;
         let one = json!({ "name": "title", "value": "Captain" });
-        let answer = fixture.ok(&ann, "users.profile.set", one).await;
+        let answer = node.ok(&ann, "users.profile.set", one).await;
         assert_eq!((&answer["username"], &answer["profile"]["title"]), (&json!("ann"), &json!("Captain")));
         let many = json!({ "real_name": "Ann Lee", "display_name": "annie", "phone": "555", "pronouns": "she",
             "status_text": "at sea", "status_emoji": ":boat:", "status_expiration": 4_000_000_000_u64,
             "image_24": "no field of ours", "fields": {} });
         // SDKs send the profile as a JSON string in a form field.
-        fixture.ok(&ann, "users.profile.set", json!({ "profile": many.to_string() })).await;
+        node.ok(&ann, "users.profile.set", json!({ "profile": many.to_string() })).await;
         let received = [socket.until("user_change").await, socket.until("user_change").await];
         let [second, time] = ["cache_ts", "event_ts"].map(|name| received[1][name].to_string());
         assert_eq!(time.trim_matches('"').split_once('.').map(|(second, _)| second), Some(second.as_str()));
-        let shown = fixture.ok(&bob, "users.info", json!({ "user": ann.id })).await["user"].clone();
-        let profile =
-            fixture.ok(&bob, "users.profile.get", json!({ "user": ann.id })).await["profile"].clone();
+        let shown = node.ok(&bob, "users.info", json!({ "user": ann.id })).await["user"].clone();
+        let profile = node.ok(&bob, "users.profile.get", json!({ "user": ann.id })).await["profile"].clone();
         for seen in [&received[1]["user"]["profile"], &shown["profile"], &profile] {
             for name in [
                 "real_name",
@@ -42,19 +40,19 @@ fn profile_changes_by_field_and_is_broadcast() {
             );
         }
         assert_eq!(shown["real_name"], "Ann Lee");
-        fixture.ok(&ann, "users.profile.set", json!({ "name": "status_text", "value": "" })).await;
-        fixture.ok(&ann, "users.profile.set", json!({ "name": "status_emoji", "value": "" })).await;
-        let over = fixture.ok(&ann, "users.profile.get", json!({})).await["profile"].clone();
-        assert_eq!((&over["status_text"], &over["status_expiration"]), (&json!(""), &json!(0)));
+        node.ok(&ann, "users.profile.set", json!({ "name": "status_text", "value": "" })).await;
+        node.ok(&ann, "users.profile.set", json!({ "name": "status_emoji", "value": "" })).await;
+        let over = node.ok(&ann, "users.profile.get", json!({})).await["profile"].clone();
+        assert_fields(&over, json!({ "status_text": "", "status_expiration": 0 }));
     });
 }
 
 #[test]
 fn expired_status_is_not_shown() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
+    LocalNode::acme(async |node| {
+        let ann = node.person("ann").await;
         let past = json!({ "status_text": "at lunch", "status_emoji": ":pizza:", "status_expiration": 1 });
-        let answer = fixture.ok(&ann, "users.profile.set", json!({ "profile": past })).await;
+        let answer = node.ok(&ann, "users.profile.set", json!({ "profile": past })).await;
         let status = ["status_text", "status_emoji"].map(|name| answer["profile"][name].clone());
         assert_eq!(status, ["", ""]);
     });
@@ -62,9 +60,9 @@ fn expired_status_is_not_shown() {
 
 #[test]
 fn only_admins_change_other_profiles_and_emails() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let boss = fixture.member("acme", "boss", json!({ "admin": true })).await;
+    LocalNode::acme(async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
+        let boss = node.member("acme", "boss", json!({ "admin": true })).await;
         let title = |of: &str| json!({ "user": of, "name": "title", "value": "x" });
         let address = |value: &str| json!({ "name": "email", "value": value });
         let cases: [(Value, &str); 7] = [
@@ -80,17 +78,14 @@ fn only_admins_change_other_profiles_and_emails() {
             ),
         ];
         for (args, error) in cases {
-            assert_eq!(fixture.error(&ann, "users.profile.set", args.clone()).await, error, "{args}");
+            assert_eq!(node.error(&ann, "users.profile.set", args.clone()).await, error, "{args}");
         }
-        fixture.ok(&ann, "users.profile.set", address("ann@example.org")).await;
-        let set = fixture.ok(&boss, "users.profile.set", title(&bob.id)).await;
+        node.ok(&ann, "users.profile.set", address("ann@example.org")).await;
+        let set = node.ok(&boss, "users.profile.set", title(&bob.id)).await;
         assert_eq!((&set["username"], &set["profile"]["title"]), (&json!("bob"), &json!("x")));
-        assert_eq!(
-            fixture.error(&boss, "users.profile.set", address("bob@example.org")).await,
-            "email_taken"
-        );
-        fixture.ok(&boss, "users.profile.set", address("chief@example.org")).await;
-        let found = fixture.ok(&ann, "users.lookupByEmail", json!({ "email": "chief@example.org" })).await;
+        node.refuses(&boss, "users.profile.set", address("bob@example.org"), "email_taken").await;
+        node.ok(&boss, "users.profile.set", address("chief@example.org")).await;
+        let found = node.ok(&ann, "users.lookupByEmail", json!({ "email": "chief@example.org" })).await;
         assert_eq!(found["user"]["id"], boss.id.as_str());
     });
 }

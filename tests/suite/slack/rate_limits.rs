@@ -1,21 +1,20 @@
 //! API rate limits. These tests use Slack's own rates, without the multiplier that relaxes them by default.
 
-use super::fixture::{SlackFixture, SlackUser, body};
+use crate::prelude::*;
 use actors_api::webhook;
 use actors_channel::config::Config;
-use serde_json::{Value, json};
 
 /// Runs a test with Slack's rates and capacity for `api_rates_max` counters.
-fn run(api_rates_max: usize, test: impl AsyncFnOnce(&SlackFixture)) {
-    let config = Config { api_rate_factor: 1, api_rates_max, ..SlackFixture::config() };
-    SlackFixture::with(config, async |fixture| {
-        test(fixture).await;
+fn run(api_rates_max: usize, test: impl AsyncFnOnce(&LocalNode)) {
+    let config = Config { api_rate_factor: 1, api_rates_max, ..LocalNode::api_config() };
+    LocalNode::acme_with(config, async |node| {
+        test(node).await;
     });
 }
 
 /// Calls a method. Returns the `Retry-After` delay in seconds, or `None` if the call succeeded.
-async fn retry_after(fixture: &SlackFixture, person: &SlackUser, method: &str, args: Value) -> Option<u64> {
-    let response = fixture.call(method, Some(&person.token), args).await;
+async fn retry_after(node: &LocalNode, person: &SlackUser, method: &str, args: Value) -> Option<u64> {
+    let response = node.call(method, Some(&person.token), args).await;
     let answer = body(&response);
     if answer["ok"] == true {
         return None;
@@ -27,63 +26,59 @@ async fn retry_after(fixture: &SlackFixture, person: &SlackUser, method: &str, a
 
 #[test]
 fn limits_apply_per_app_and_method_and_set_retry_after() {
-    run(1000, async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        assert_eq!(retry_after(fixture, &ann, "rtm.connect", json!({})).await, None);
-        let waits = retry_after(fixture, &ann, "rtm.connect", json!({})).await.expect("one a minute");
+    run(1000, async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
+        assert_eq!(retry_after(node, &ann, "rtm.connect", json!({})).await, None);
+        let waits = retry_after(node, &ann, "rtm.connect", json!({})).await.expect("one a minute");
         assert!((50..=60).contains(&waits), "{waits}");
-        assert_eq!(retry_after(fixture, &ann, "users.list", json!({})).await, None, "another method");
-        assert_eq!(retry_after(fixture, &bob, "rtm.connect", json!({})).await, None, "another app");
+        assert_eq!(retry_after(node, &ann, "users.list", json!({})).await, None, "another method");
+        assert_eq!(retry_after(node, &bob, "rtm.connect", json!({})).await, None, "another app");
     });
 }
 
 /// Posts until a post is refused. Asserts that one minute's allowance passed, plus what was refilled meanwhile.
-async fn exhaust_limit(fixture: &SlackFixture, mut post: impl AsyncFnMut() -> bool) {
-    let (begun, mut passed) = (fixture.context.host.monotonic(), 0);
+async fn exhaust_limit(node: &LocalNode, mut post: impl AsyncFnMut() -> bool) {
+    let (begun, mut passed) = (node.context.host.monotonic(), 0);
     while post().await {
         passed += 1;
     }
-    let most = 61 + (fixture.context.host.monotonic() - begun).as_secs();
+    let most = 61 + (node.context.host.monotonic() - begun).as_secs();
     assert!((60..=most).contains(&passed), "{passed} of at most {most}");
 }
 
 #[test]
 fn posts_are_counted_by_conversation_also_those_of_webhooks() {
-    run(1000, async |fixture| {
-        let robo = fixture.bot("robo").await;
-        let (tea, coffee) = (fixture.channel(&robo, "tea").await, fixture.channel(&robo, "coffee").await);
+    run(1000, async |node| {
+        let robo = node.bot("robo").await;
+        let (tea, coffee) = (node.channel(&robo, "tea").await, node.channel(&robo, "coffee").await);
         let post = |channel: &str| json!({ "channel": channel, "text": "x" });
-        exhaust_limit(fixture, async || {
-            retry_after(fixture, &robo, "chat.postMessage", post(&tea)).await.is_none()
+        exhaust_limit(node, async || {
+            retry_after(node, &robo, "chat.postMessage", post(&tea)).await.is_none()
         })
         .await;
-        assert_eq!(retry_after(fixture, &robo, "chat.postMessage", post(&coffee)).await, None);
+        assert_eq!(retry_after(node, &robo, "chat.postMessage", post(&coffee)).await, None);
         let made = json!({ "workspace": "acme", "channel": "coffee", "user": "robo" });
-        let address = fixture.admin("webhook.create", made).await["url"].as_str().unwrap().to_owned();
+        let address = node.admin("webhook.create", made).await["url"].as_str().unwrap().to_owned();
         let path = address.split_once("services/").unwrap().1;
         let hook = async || {
             let args = [("text".to_owned(), json!("x"))].into_iter().collect();
-            let answer = webhook::call(&fixture.context, path, args).await;
+            let answer = webhook::call(&node.context, path, args).await;
             assert!(matches!(answer.status, 200 | 429), "{answer:?}");
             answer.status == 200
         };
-        exhaust_limit(fixture, hook).await;
+        exhaust_limit(node, hook).await;
     });
 }
 
 #[test]
 fn least_recently_used_counter_is_evicted_first() {
-    run(4, async |fixture| {
-        let ann = fixture.person("ann").await;
-        assert_eq!(retry_after(fixture, &ann, "rtm.connect", json!({})).await, None);
-        assert!(retry_after(fixture, &ann, "rtm.connect", json!({})).await.is_some());
+    run(4, async |node| {
+        let ann = node.person("ann").await;
+        assert_eq!(retry_after(node, &ann, "rtm.connect", json!({})).await, None);
+        assert!(retry_after(node, &ann, "rtm.connect", json!({})).await.is_some());
         for method in ["users.list", "team.info", "emoji.list", "auth.test"] {
-            assert_eq!(retry_after(fixture, &ann, method, json!({})).await, None);
+            assert_eq!(retry_after(node, &ann, method, json!({})).await, None);
         }
-        assert_eq!(
-            retry_after(fixture, &ann, "rtm.connect", json!({})).await,
-            None,
-            "the counter was evicted"
-        );
+        assert_eq!(retry_after(node, &ann, "rtm.connect", json!({})).await, None, "the counter was evicted");
     });
 }

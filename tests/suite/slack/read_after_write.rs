@@ -1,14 +1,12 @@
 //! Calls whose write succeeds but whose response cannot be built. The error must never claim that the call was not
 //! applied.
 
-use super::fixture::SlackFixture;
+use crate::prelude::*;
 use actors_store::StoreError;
-use actors_store::memory::MemoryStore;
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
-use serde_json::json;
-use simulations::world::hooked_store::{HookedStore, StoreHook};
-use std::sync::{Arc, Mutex};
+use simulations::world::hooked_store::StoreHook;
+use std::sync::Mutex;
 
 /// A store hook that fails one kind of read.
 #[derive(Clone, Default)]
@@ -30,17 +28,16 @@ impl StoreHook for FailingRead {
 #[test]
 fn applied_call_whose_response_fails_is_not_reported_as_not_applied() {
     let mute = FailingRead::default();
-    SlackFixture::over(HookedStore::new(MemoryStore::new(), mute.clone()), async |fixture| {
-        fixture.admin("workspace.create", json!({ "name": "acme" })).await;
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let channel = fixture.channel(&ann, "tea").await;
+    LocalNode::acme_with_hook(&mute, async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
+        let channel = node.channel(&ann, "tea").await;
         mute.to("conversation");
         let join = json!({ "channel": channel });
-        assert_eq!(fixture.error(&bob, "conversations.join", join.clone()).await, "internal_error");
-        let info = fixture.error(&ann, "conversations.info", join.clone()).await;
+        node.refuses(&bob, "conversations.join", join.clone(), "internal_error").await;
+        let info = node.error(&ann, "conversations.info", join.clone()).await;
         assert_eq!(info, "service_unavailable", "a read-only call has no outcome to be unsure of");
 
         mute.to("");
-        assert_eq!(fixture.ok(&bob, "conversations.join", join).await["warning"], "already_in_channel");
+        assert_eq!(node.ok(&bob, "conversations.join", join).await["warning"], "already_in_channel");
     });
 }

@@ -1,11 +1,10 @@
 //! Invalid input, invalid tokens and access to other users' data. Each case has a specific error code.
 
-use super::fixture::{SlackFixture, SlackUser, body};
+use crate::prelude::*;
 use actors::methods::METHODS;
 use actors_access::auth;
 use actors_api::method::MethodHandler;
 use proto::refusal::Refusal;
-use serde_json::{Value, json};
 
 /// A method, its arguments and the expected Slack error code.
 type Case = (&'static str, Value, &'static str);
@@ -111,18 +110,18 @@ fn bad_others(c: &str, ts: &str) -> Vec<Case> {
 
 #[test]
 fn bad_arguments_get_slacks_error_codes() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let bob = fixture.person("bob").await;
-        let c = fixture.channel(&ann, "tea").await;
-        let ts = fixture.post(&ann, &c, "hi").await;
+    LocalNode::acme(async |node| {
+        let ann = node.person("ann").await;
+        let bob = node.person("bob").await;
+        let c = node.channel(&ann, "tea").await;
+        let ts = node.post(&ann, &c, "hi").await;
         let im =
-            fixture.ok(&ann, "conversations.open", json!({ "users": bob.id })).await["channel"]["id"].clone();
+            node.ok(&ann, "conversations.open", json!({ "users": bob.id })).await["channel"]["id"].clone();
         let (said, held) = (bad_messages(&c, &ts), bad_conversations(&c, &im, &ann.id));
         for (method, args, error) in [said, held, bad_others(&c, &ts)].concat() {
-            assert_eq!(fixture.error(&ann, method, args.clone()).await, error, "{method} {args}");
+            assert_eq!(node.error(&ann, method, args.clone()).await, error, "{method} {args}");
         }
-        let unknown = body(&fixture.call("no.such", None, json!({})).await);
+        let unknown = body(&node.call("no.such", None, json!({})).await);
         assert_eq!(unknown, json!({ "ok": false, "error": "unknown_method", "req_method": "no.such" }));
     });
 }
@@ -142,17 +141,16 @@ fn authenticated() -> impl Iterator<Item = &'static str> {
 
 #[test]
 fn every_method_requires_a_valid_token() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let c = fixture.channel(&ann, "tea").await;
-        let ts = fixture.post(&ann, &c, "hi").await;
-        let app = fixture.token("acme", &ann.id, json!({ "kind": "app" })).await;
-        let revoked = fixture.scoped(&ann, &[]).await;
-        fixture.ok(&revoked, "auth.revoke", json!({})).await;
+    LocalNode::acme(async |node| {
+        let (ann, c) = node.person_in("ann", "tea").await;
+        let ts = node.post(&ann, &c, "hi").await;
+        let app = node.token("acme", &ann.id, json!({ "kind": "app" })).await;
+        let revoked = node.scoped(&ann, &[]).await;
+        node.ok(&revoked, "auth.revoke", json!({})).await;
         let args = args_for_all_methods(&c, &ts, &ann.id);
         for method in authenticated() {
             let said = async |token: Option<&str>| {
-                body(&fixture.call(method, token, args.clone()).await)["error"].as_str().map(str::to_owned)
+                body(&node.call(method, token, args.clone()).await)["error"].as_str().map(str::to_owned)
             };
             assert_eq!(said(None).await.as_deref(), Some("not_authed"), "{method}");
             let random = format!("xoxb-{}", "0".repeat(48));
@@ -170,46 +168,38 @@ fn every_method_requires_a_valid_token() {
 
 #[test]
 fn every_method_requires_its_scope_and_names_it_in_the_error() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let c = fixture.channel(&ann, "tea").await;
-        let ts = fixture.post(&ann, &c, "hi").await;
-        let powerless = fixture.scoped(&ann, &["nothing:useful"]).await;
+    LocalNode::acme(async |node| {
+        let (ann, c) = node.person_in("ann", "tea").await;
+        let ts = node.post(&ann, &c, "hi").await;
+        let powerless = node.scoped(&ann, &["nothing:useful"]).await;
         for method in METHODS.iter().filter(|method| !method.scopes.is_empty()) {
-            let response = fixture
-                .call(method.name, Some(&powerless.token), args_for_all_methods(&c, &ts, &ann.id))
-                .await;
+            let response =
+                node.call(method.name, Some(&powerless.token), args_for_all_methods(&c, &ts, &ann.id)).await;
             let answer = body(&response);
             assert_eq!(answer["error"], "missing_scope", "{}: {answer}", method.name);
-            assert_eq!(
-                (&answer["needed"], &answer["provided"]),
-                (&json!(method.scopes[0]), &json!("nothing:useful"))
-            );
+            assert_fields(&answer, json!({ "needed": method.scopes[0], "provided": "nothing:useful" }));
             let header =
                 |name| response.headers.iter().find(|(have, _)| *have == name).map(|(_, v)| v.clone());
             assert_eq!(header("X-OAuth-Scopes").as_deref(), Some("nothing:useful"));
             assert_eq!(header("X-Accepted-OAuth-Scopes"), Some(method.scopes.join(",")));
         }
         let private = json!({ "name": "hidden", "is_private": true });
-        let private = fixture.ok(&ann, "conversations.create", private).await["channel"]["id"].clone();
-        let half = fixture.scoped(&ann, &["channels:history", "channels:read"]).await;
-        fixture.ok(&half, "conversations.history", json!({ "channel": c })).await;
+        let private = node.ok(&ann, "conversations.create", private).await["channel"]["id"].clone();
+        let half = node.scoped(&ann, &["channels:history", "channels:read"]).await;
+        node.ok(&half, "conversations.history", json!({ "channel": c })).await;
         for method in ["conversations.history", "conversations.info"] {
             assert_eq!(
-                fixture.error(&half, method, json!({ "channel": private })).await,
+                node.error(&half, method, json!({ "channel": private })).await,
                 "missing_scope",
                 "{method}"
             );
         }
-        assert_eq!(
-            fixture.error(&half, "conversations.list", json!({ "types": "im" })).await,
-            "missing_scope"
-        );
+        node.refuses(&half, "conversations.list", json!({ "types": "im" }), "missing_scope").await;
     });
 }
 
 /// Asserts that no method that takes a conversation reveals it to a user who may not see it.
-async fn assert_conversation_hidden(fixture: &SlackFixture, outsider: &SlackUser, channel: &str, ts: &str) {
+async fn assert_conversation_hidden(node: &LocalNode, outsider: &SlackUser, channel: &str, ts: &str) {
     let args = args_for_all_methods(channel, ts, &outsider.id);
     for method in METHODS.iter().filter(|method| {
         method.required.contains(&"channel")
@@ -219,10 +209,10 @@ async fn assert_conversation_hidden(fixture: &SlackFixture, outsider: &SlackUser
         if method.name == "conversations.invite" {
             // Inviting oneself is refused before anything is looked up.
             let name = format!("friend-{channel}-{ts}");
-            let friend = fixture.admin("user.create", json!({ "workspace": "acme", "name": name })).await;
+            let friend = node.operate("user.create", json!({ "name": name })).await;
             args["users"] = friend["id"].clone();
         }
-        let error = fixture.error(outsider, method.name, args).await;
+        let error = node.error(outsider, method.name, args).await;
         // These methods first check their arguments or the caller's own data.
         let own_first = [
             ("conversations.invite", "user_not_found"),
@@ -233,74 +223,71 @@ async fn assert_conversation_hidden(fixture: &SlackFixture, outsider: &SlackUser
         let own_first = own_first.contains(&(method.name, error.as_str()));
         assert!(error == "channel_not_found" || own_first, "{}: {error}", method.name);
     }
-    let error = fixture.error(outsider, "conversations.open", json!({ "channel": channel })).await;
+    let error = node.error(outsider, "conversations.open", json!({ "channel": channel })).await;
     assert_eq!(error, "channel_not_found");
 }
 
 #[test]
 fn another_workspaces_things_do_not_exist() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let c = fixture.channel(&ann, "tea").await;
-        let ts = fixture.post(&ann, &c, "hi").await;
-        fixture.admin("workspace.create", json!({ "name": "other" })).await;
-        let eve = fixture.member("other", "eve", json!({})).await;
-        assert_conversation_hidden(fixture, &eve, &c, &ts).await;
-        assert_eq!(fixture.error(&eve, "users.info", json!({ "user": ann.id })).await, "user_not_found");
-        assert_eq!(
-            fixture.error(&eve, "conversations.open", json!({ "users": ann.id })).await,
-            "user_not_found"
-        );
-        assert_eq!(
-            fixture.error(&eve, "chat.postMessage", json!({ "channel": ann.id, "text": "x" })).await,
-            "channel_not_found"
-        );
-        assert_eq!(
-            fixture.error(&eve, "chat.postMessage", json!({ "channel": "#tea", "text": "x" })).await,
-            "channel_not_found"
-        );
-        assert_eq!(
-            fixture.error(&eve, "users.conversations", json!({ "user": ann.id })).await,
-            "user_not_found"
-        );
-        let listed = fixture.ok(&eve, "conversations.list", json!({})).await;
+    LocalNode::acme(async |node| {
+        let (ann, c) = node.person_in("ann", "tea").await;
+        let ts = node.post(&ann, &c, "hi").await;
+        node.admin("workspace.create", json!({ "name": "other" })).await;
+        let eve = node.member("other", "eve", json!({})).await;
+        assert_conversation_hidden(node, &eve, &c, &ts).await;
+        node.refuses(&eve, "users.info", json!({ "user": ann.id }), "user_not_found").await;
+        node.refuses(&eve, "conversations.open", json!({ "users": ann.id }), "user_not_found").await;
+        node.refuses(
+            &eve,
+            "chat.postMessage",
+            json!({ "channel": ann.id, "text": "x" }),
+            "channel_not_found",
+        )
+        .await;
+        node.refuses(
+            &eve,
+            "chat.postMessage",
+            json!({ "channel": "#tea", "text": "x" }),
+            "channel_not_found",
+        )
+        .await;
+        node.refuses(&eve, "users.conversations", json!({ "user": ann.id }), "user_not_found").await;
+        let listed = node.ok(&eve, "conversations.list", json!({})).await;
         assert_eq!(listed["channels"], json!([]));
-        let users = fixture.ok(&eve, "users.list", json!({})).await;
+        let users = node.ok(&eve, "users.list", json!({})).await;
         assert_eq!(users["members"].as_array().unwrap().len(), 1);
-        let same_name = fixture.channel(&eve, "tea").await;
+        let same_name = node.channel(&eve, "tea").await;
         assert_ne!(same_name, c, "names are unique only within a workspace");
     });
 }
 
 #[test]
 fn private_channels_and_direct_conversations_do_not_exist_for_others() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob, eve) =
-            (fixture.person("ann").await, fixture.person("bob").await, fixture.person("eve").await);
+    LocalNode::acme(async |node| {
+        let [ann, bob, eve] = node.people(["ann", "bob", "eve"]).await;
         let private = json!({ "name": "hidden", "is_private": true });
-        let private = fixture.ok(&ann, "conversations.create", private).await["channel"]["id"].clone();
+        let private = node.ok(&ann, "conversations.create", private).await["channel"]["id"].clone();
         let im =
-            fixture.ok(&ann, "conversations.open", json!({ "users": bob.id })).await["channel"]["id"].clone();
+            node.ok(&ann, "conversations.open", json!({ "users": bob.id })).await["channel"]["id"].clone();
         for closed in [private, im] {
             let closed = closed.as_str().unwrap();
-            let ts = fixture.post(&ann, closed, "secret").await;
-            assert_conversation_hidden(fixture, &eve, closed, &ts).await;
-            assert_conversation_hidden(fixture, &eve, closed, "1.000001").await;
+            let ts = node.post(&ann, closed, "secret").await;
+            assert_conversation_hidden(node, &eve, closed, &ts).await;
+            assert_conversation_hidden(node, &eve, closed, "1.000001").await;
         }
-        let error =
-            fixture.error(&eve, "chat.postMessage", json!({ "channel": "#hidden", "text": "x" })).await;
+        let error = node.error(&eve, "chat.postMessage", json!({ "channel": "#hidden", "text": "x" })).await;
         assert_eq!(error, "channel_not_found");
     });
 }
 
 #[test]
 fn narrowly_scoped_token_cannot_open_a_socket() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let half = fixture.scoped(&ann, &["chat:write"]).await;
-        let app = fixture.token("acme", &ann.id, json!({ "kind": "app" })).await;
+    LocalNode::acme(async |node| {
+        let ann = node.person("ann").await;
+        let half = node.scoped(&ann, &["chat:write"]).await;
+        let app = node.token("acme", &ann.id, json!({ "kind": "app" })).await;
         let login =
-            async |token: &str| auth::login_by_token(&fixture.context, token).await.map(|login| login.user);
+            async |token: &str| auth::login_by_token(&node.context, token).await.map(|login| login.user);
         assert_eq!(login(&ann.token).await.map(|user| user.to_string()), Ok(ann.id.clone()));
         for token in [&half.token, &app] {
             assert_eq!(login(token).await, Err(Refusal::Named("missing_scope")));

@@ -1,17 +1,16 @@
 //! `replace_original` and `delete_original` in an app's responses, and `chat.update` of a message with buttons.
 
 use super::apps::{app, manifest_named, next_envelope};
-use super::fixture::{SlackFixture, SlackSocket, SlackUser};
+use crate::prelude::*;
 use actors_apps::response;
-use serde_json::{Value, json};
 
 /// An app with a slash command, and a user who is in a channel with its bot.
 struct Scene<'a> {
-    fixture: &'a SlackFixture,
+    node: &'a LocalNode,
     ann: SlackUser,
     bot: SlackUser,
     channel: String,
-    socket: SlackSocket<'a>,
+    socket: SlackSocket,
 }
 
 fn button() -> Value {
@@ -21,15 +20,15 @@ fn button() -> Value {
 }
 
 impl<'a> Scene<'a> {
-    async fn new(fixture: &'a SlackFixture) -> Self {
-        let ann = fixture.person("ann").await;
+    async fn new(node: &'a LocalNode) -> Self {
+        let ann = node.person("ann").await;
         let mut manifest = manifest_named("deployer");
         manifest["features"] = json!({ "slash_commands": [{ "command": "/deploy" }] });
         manifest["oauth_config"] = json!({ "scopes": { "bot": ["chat:write", "commands"] } });
-        let (bot, token) = app(fixture, manifest).await;
-        let channel = fixture.channel(&ann, "tea").await;
-        fixture.ok(&ann, "conversations.invite", json!({ "channel": channel, "users": bot.id })).await;
-        Self { fixture, ann, bot, channel, socket: fixture.app(&token).await }
+        let (bot, token) = app(node, manifest).await;
+        let channel = node.channel(&ann, "tea").await;
+        node.ok(&ann, "conversations.invite", json!({ "channel": channel, "users": bot.id })).await;
+        Self { node, ann, bot, channel, socket: node.app(&token).await }
     }
 
     /// Posts a message with this field. Returns the arguments with which the user presses its button.
@@ -37,7 +36,7 @@ impl<'a> Scene<'a> {
         let message = json!({ "channel": self.channel, "user": self.ann.id, "text": "ship?", field: value });
         let (method, ts) =
             if is_ephemeral { ("chat.postEphemeral", "message_ts") } else { ("chat.postMessage", "ts") };
-        let ts = self.fixture.ok(&self.bot, method, message).await[ts].clone();
+        let ts = self.node.ok(&self.bot, method, message).await[ts].clone();
         let container = json!({
             "type": "message", "channel_id": self.channel, "message_ts": ts, "is_ephemeral": is_ephemeral,
         });
@@ -46,20 +45,20 @@ impl<'a> Scene<'a> {
 
     /// Starts an interaction as the user. Returns the path of its response URL.
     async fn interact(&mut self, method: &str, args: &Value) -> String {
-        self.fixture.ok(&self.ann, method, args.clone()).await;
+        self.node.ok(&self.ann, method, args.clone()).await;
         let envelope = next_envelope(&mut self.socket, |payload| payload["response_url"].is_string()).await;
         envelope["payload"]["response_url"].as_str().unwrap().split_once("/respond/").unwrap().1.to_owned()
     }
 
     async fn respond(&self, path: &str, message: Value) -> String {
         let args = message.as_object().unwrap().clone().into_iter().collect();
-        String::from_utf8(response::call(&self.fixture.context, path, args).await.body).unwrap()
+        String::from_utf8(response::call(&self.node.context, path, args).await.body).unwrap()
     }
 
     /// Returns the texts of the bot's messages, newest first.
     async fn texts(&self) -> Vec<Value> {
         let history =
-            self.fixture.ok(&self.ann, "conversations.history", json!({ "channel": self.channel })).await;
+            self.node.ok(&self.ann, "conversations.history", json!({ "channel": self.channel })).await;
         let by_bot =
             history["messages"].as_array().unwrap().iter().filter(|message| message["bot_id"].is_string());
         by_bot.map(|message| message["text"].clone()).collect()
@@ -68,20 +67,20 @@ impl<'a> Scene<'a> {
 
 #[test]
 fn text_only_update_removes_blocks_and_keeps_attachments() {
-    SlackFixture::run(async |fixture| {
-        let scene = Scene::new(fixture).await;
+    LocalNode::acme(async |node| {
+        let scene = Scene::new(node).await;
         for (field, text) in [("text", "approved"), ("markdown_text", "approved too")] {
             let press = scene.post("blocks", button(), false).await;
             let update =
                 json!({ "channel": scene.channel, "ts": press["container"]["message_ts"], field: text });
-            fixture.ok(&scene.bot, "chat.update", update).await;
-            assert_eq!(fixture.error(&scene.ann, "blocks.actions", press).await, "action_not_found");
+            node.ok(&scene.bot, "chat.update", update).await;
+            node.refuses(&scene.ann, "blocks.actions", press, "action_not_found").await;
         }
         let press = scene.post("attachments", json!([{ "text": "log" }]), false).await;
         let update =
             json!({ "channel": scene.channel, "ts": press["container"]["message_ts"], "text": "done" });
         assert_eq!(
-            fixture.ok(&scene.bot, "chat.update", update).await["message"]["attachments"][0]["text"],
+            node.ok(&scene.bot, "chat.update", update).await["message"]["attachments"][0]["text"],
             "log"
         );
     });
@@ -89,8 +88,8 @@ fn text_only_update_removes_blocks_and_keeps_attachments() {
 
 #[test]
 fn replace_original_removes_buttons_from_blocks_and_attachments() {
-    SlackFixture::run(async |fixture| {
-        let mut scene = Scene::new(fixture).await;
+    LocalNode::acme(async |node| {
+        let mut scene = Scene::new(node).await;
         for (field, value) in [("blocks", button()), ("attachments", json!([{ "blocks": button() }]))] {
             let press = scene.post(field, value, false).await;
             let path = scene.interact("blocks.actions", &press).await;
@@ -98,7 +97,7 @@ fn replace_original_removes_buttons_from_blocks_and_attachments() {
                 scene.respond(&path, json!({ "replace_original": true, "text": "approved" })).await,
                 "ok"
             );
-            assert_eq!(fixture.error(&scene.ann, "blocks.actions", press).await, "action_not_found");
+            node.refuses(&scene.ann, "blocks.actions", press, "action_not_found").await;
         }
         assert_eq!(scene.texts().await, ["approved", "approved"]);
     });
@@ -106,9 +105,9 @@ fn replace_original_removes_buttons_from_blocks_and_attachments() {
 
 #[test]
 fn button_of_a_replaced_or_deleted_ephemeral_message_stops_working() {
-    SlackFixture::run(async |fixture| {
-        let mut scene = Scene::new(fixture).await;
-        let mut rtm = fixture.rtm(&scene.ann).await;
+    LocalNode::acme(async |node| {
+        let mut scene = Scene::new(node).await;
+        let mut rtm = node.rtm(&scene.ann).await;
         for flag in ["replace_original", "delete_original"] {
             let press = scene.post("blocks", button(), true).await;
             let path = scene.interact("blocks.actions", &press).await;
@@ -116,15 +115,15 @@ fn button_of_a_replaced_or_deleted_ephemeral_message_stops_working() {
             let path = scene.interact("blocks.actions", &press).await;
             assert_eq!(scene.respond(&path, json!({ flag: true, "text": flag })).await, "ok");
             assert_eq!(rtm.find(|frame| frame["text"] == flag).await["is_ephemeral"], true);
-            assert_eq!(fixture.error(&scene.ann, "blocks.actions", press).await, "message_not_found");
+            node.refuses(&scene.ann, "blocks.actions", press, "message_not_found").await;
         }
     });
 }
 
 #[test]
 fn delete_original_posts_the_accompanying_message() {
-    SlackFixture::run(async |fixture| {
-        let mut scene = Scene::new(fixture).await;
+    LocalNode::acme(async |node| {
+        let mut scene = Scene::new(node).await;
         let press = scene.post("blocks", button(), false).await;
         let path = scene.interact("blocks.actions", &press).await;
         assert_eq!(
@@ -147,9 +146,9 @@ fn delete_original_posts_the_accompanying_message() {
 
 #[test]
 fn response_to_a_slash_command_is_a_new_message_whatever_its_flags() {
-    SlackFixture::run(async |fixture| {
-        let mut scene = Scene::new(fixture).await;
-        let mut rtm = fixture.rtm(&scene.ann).await;
+    LocalNode::acme(async |node| {
+        let mut scene = Scene::new(node).await;
+        let mut rtm = node.rtm(&scene.ann).await;
         let command = json!({ "channel": scene.channel, "command": "/deploy" });
         let path = scene.interact("chat.command", &command).await;
         assert_eq!(scene.respond(&path, json!({ "replace_original": true, "text": "private" })).await, "ok");

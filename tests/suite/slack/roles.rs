@@ -6,15 +6,14 @@ mod privacy;
 mod search;
 mod settings;
 
-use super::fixture::{SlackFixture, SlackSocket, SlackUser, body};
+use crate::prelude::*;
 use actors_access::{auth, deactivation};
 use actors_admin::administrator;
 use proto::refusal::Refusal;
-use serde_json::{Value, json};
 
 /// One user of each role, who are all in the public channel `tea`.
 struct Team<'a> {
-    fixture: &'a SlackFixture,
+    node: &'a LocalNode,
     owner: SlackUser,
     admin: SlackUser,
     member: SlackUser,
@@ -28,24 +27,13 @@ fn code(response: &Value) -> String {
     response["error"].as_str().unwrap_or("ok").to_owned()
 }
 
-/// Sends a native frame and returns its reply.
-async fn request(socket: &mut SlackSocket<'_>, frame: Value) -> Value {
-    let id = socket.request(frame).await.to_string();
-    loop {
-        let reply = socket.next_unchecked().await.expect("still open");
-        if reply["re"] == *id {
-            return reply;
-        }
-    }
-}
-
 /// Sends a native frame and returns the code of its refusal, or `ok`.
-async fn frame(socket: &mut SlackSocket<'_>, frame: Value) -> String {
-    request(socket, frame).await["refused"]["code"].as_str().unwrap_or("ok").to_owned()
+async fn frame(socket: &mut SlackSocket, frame: Value) -> String {
+    socket.call(frame).await["refused"]["code"].as_str().unwrap_or("ok").to_owned()
 }
 
 /// Returns all frames up to the first that contains this text.
-async fn until(socket: &mut SlackSocket<'_>, text: &str) -> String {
+async fn until(socket: &mut SlackSocket, text: &str) -> String {
     let mut received = String::new();
     while !received.contains(text) {
         received += &socket.next_unchecked().await.expect("still open").to_string();
@@ -55,25 +43,23 @@ async fn until(socket: &mut SlackSocket<'_>, text: &str) -> String {
 
 impl Team<'_> {
     fn test(test: impl AsyncFnOnce(&Team<'_>)) {
-        let config = actors_channel::config::Config { api_rate_factor: 0, ..SlackFixture::config() };
-        SlackFixture::with(config, async |fixture| {
-            let owner = fixture.member("acme", "owner", json!({ "admin": true })).await;
-            let guest = fixture.member("acme", "guest", json!({ "guest": true })).await;
-            let (admin, member) = (fixture.person("admin").await, fixture.person("member").await);
-            fixture
-                .admin("user.role", json!({ "workspace": "acme", "user": "admin", "role": "admin" }))
-                .await;
-            let (bot, tea) = (fixture.bot("bot").await, fixture.channel(&owner, "tea").await);
+        let config = actors_channel::config::Config { api_rate_factor: 0, ..LocalNode::api_config() };
+        LocalNode::acme_with(config, async |node| {
+            let owner = node.member("acme", "owner", json!({ "admin": true })).await;
+            let guest = node.member("acme", "guest", json!({ "guest": true })).await;
+            let [admin, member] = node.people(["admin", "member"]).await;
+            node.operate("user.role", json!({ "user": "admin", "role": "admin" })).await;
+            let (bot, tea) = (node.bot("bot").await, node.channel(&owner, "tea").await);
             let users = [&admin, &member, &guest, &bot].map(|user| user.id.as_str()).join(",");
-            fixture.ok(&owner, "conversations.invite", json!({ "channel": tea, "users": users })).await;
-            Box::pin(test(&Team { fixture, owner, admin, member, guest, bot, tea })).await;
+            node.ok(&owner, "conversations.invite", json!({ "channel": tea, "users": users })).await;
+            Box::pin(test(&Team { node, owner, admin, member, guest, bot, tea })).await;
         });
     }
 
     /// Runs a command as the administration pages do.
     async fn run(&self, user: &SlackUser, verb: &str, args: Value) -> Value {
-        let me = auth::identify(&self.fixture.context, &user.token).await.unwrap();
-        let result = Box::pin(administrator::run(&self.fixture.context, &me, verb, args)).await;
+        let me = auth::identify(&self.node.context, &user.token).await.unwrap();
+        let result = Box::pin(administrator::run(&self.node.context, &me, verb, args)).await;
         result.unwrap_or_else(|failure| json!({ "error": failure.code }))
     }
 
@@ -82,7 +68,7 @@ impl Team<'_> {
     }
 
     async fn method(&self, user: &SlackUser, method: &str, args: Value) -> String {
-        code(&body(&Box::pin(self.fixture.call(method, Some(&user.token), args)).await))
+        code(&body(&self.node.call(method, Some(&user.token), args).await))
     }
 
     async fn assign(&self, by: &SlackUser, user: &SlackUser, role: &str) -> String {
@@ -100,8 +86,8 @@ impl Team<'_> {
         );
     }
 
-    async fn socket(&self, user: &SlackUser) -> SlackSocket<'_> {
-        let mut socket = self.fixture.native();
+    async fn socket(&self, user: &SlackUser) -> SlackSocket {
+        let mut socket = self.node.native();
         assert_eq!(frame(&mut socket, json!({ "hello": { "token": user.token } })).await, "ok");
         socket
     }
@@ -117,7 +103,7 @@ impl Team<'_> {
 #[test]
 fn only_owners_make_and_change_owners_and_the_last_one_stays() {
     Team::test(async |team| {
-        let Team { fixture, owner, admin, member, guest, bot, .. } = team;
+        let Team { node, owner, admin, member, guest, bot, .. } = team;
         for (by, user, role, expected) in [
             (member, member, "admin", "not_admin"),
             (admin, admin, "owner", "not_owner"),
@@ -135,7 +121,7 @@ fn only_owners_make_and_change_owners_and_the_last_one_stays() {
         team.method(admin, "users.profile.set", json!({ "profile": { "role": "guest" } })).await;
         assert_eq!(team.role(admin).await, "admin", "a role is no profile field");
 
-        fixture.admin("user.deactivate", json!({ "workspace": "acme", "user": "guest" })).await;
+        node.operate("user.deactivate", json!({ "user": "guest" })).await;
         assert_eq!(
             team.command(owner, "workspace.transfer", json!({ "to": "guest" })).await,
             "user_disabled"
@@ -143,11 +129,11 @@ fn only_owners_make_and_change_owners_and_the_last_one_stays() {
         assert_eq!(team.command(admin, "workspace.transfer", json!({ "to": "member" })).await, "not_owner");
         assert_eq!(team.command(owner, "workspace.transfer", json!({ "to": "member" })).await, "ok");
         for (user, is_owner) in [(owner, false), (member, true)] {
-            let shown = fixture.ok(admin, "users.info", json!({ "user": user.id })).await["user"].take();
+            let shown = node.ok(admin, "users.info", json!({ "user": user.id })).await["user"].take();
             assert_eq!(json!([shown["is_admin"], shown["is_owner"]]), json!([true, is_owner]));
         }
         let args = json!({ "workspace": "acme", "user": "member" });
-        let refused = actors_admin::run(&fixture.context, "user.deactivate", &args).await;
+        let refused = actors_admin::run(&node.context, "user.deactivate", &args).await;
         assert_eq!(refused, Err(Refusal::Named("last_owner").into()));
     });
 }
@@ -156,22 +142,20 @@ fn only_owners_make_and_change_owners_and_the_last_one_stays() {
 fn only_an_operator_deactivates_a_last_owner_whose_role_was_never_assigned() {
     Team::test(async |team| {
         let (workspace, user) = (team.owner.workspace.parse().unwrap(), team.owner.id.parse().unwrap());
-        let refused = Box::pin(deactivation::deactivate(&team.fixture.context, &workspace, &user)).await;
+        let refused = Box::pin(deactivation::deactivate(&team.node.context, &workspace, &user)).await;
         assert_eq!(refused, Err(Refusal::Named("last_owner")));
-        team.fixture.admin("user.deactivate", json!({ "workspace": "acme", "user": "owner" })).await;
+        team.node.operate("user.deactivate", json!({ "user": "owner" })).await;
     });
 }
 
 #[test]
 fn of_two_concurrent_demotions_of_owners_one_succeeds() {
     Team::test(async |team| {
-        let (context, one, other) = (&team.fixture.context, &team.owner, &team.admin);
+        let (context, one, other) = (&team.node.context, &team.owner, &team.admin);
         for (targets, refusal) in [([other, one], "not_admin"), ([one, other], "last_owner")] {
             let mut demotions = Vec::new();
             for (by, target) in [one, other].into_iter().zip(targets) {
-                team.fixture
-                    .admin("user.role", json!({ "workspace": "acme", "user": by.id, "role": "owner" }))
-                    .await;
+                team.node.operate("user.role", json!({ "user": by.id, "role": "owner" })).await;
                 // Both callers are owners when they are authenticated.
                 let me = auth::identify(context, &by.token).await.unwrap();
                 let args = json!({ "user": target.id, "role": "member" });
@@ -189,16 +173,16 @@ fn of_two_concurrent_demotions_of_owners_one_succeeds() {
 #[test]
 fn a_demotion_to_guest_reaches_open_sockets_cached_logins_and_tickets() {
     Team::test(async |team| {
-        let Team { fixture, owner, member, .. } = team;
-        let (mut open, cached) = (team.socket(member).await, fixture.scoped(member, &[]).await);
-        assert!(!auth::login_by_token(&fixture.context, &cached.token).await.unwrap().is_guest);
-        let ticket = fixture.ok(member, "rtm.connect", json!({})).await;
+        let Team { node, owner, member, .. } = team;
+        let (mut open, cached) = (team.socket(member).await, node.scoped(member, &[]).await);
+        assert!(!auth::login_by_token(&node.context, &cached.token).await.unwrap().is_guest);
+        let ticket = node.ok(member, "rtm.connect", json!({})).await;
         assert_eq!(team.assign(owner, member, "guest").await, "ok");
         let (mut resumed, mut rtm) =
-            (team.socket(&cached).await, fixture.rtm_at(ticket["url"].as_str().unwrap()).await);
+            (team.socket(&cached).await, node.rtm_at(ticket["url"].as_str().unwrap()).await);
         let mut unrestricted = team.socket(&team.admin).await;
-        let plans = fixture.channel(owner, "plans").await;
-        fixture.person("latecomer").await;
+        let plans = node.channel(owner, "plans").await;
+        node.person("latecomer").await;
         let received = until(&mut unrestricted, "latecomer").await;
         assert!(received.contains("plans") && received.contains("latecomer@"), "{received}");
         for socket in [&mut open, &mut resumed, &mut rtm] {
@@ -209,29 +193,29 @@ fn a_demotion_to_guest_reaches_open_sockets_cached_logins_and_tickets() {
             (json!({ "join": { "channel": plans } }), json!({ "query": { "names": ["#plans"] } }));
         for socket in [&mut open, &mut resumed] {
             assert_eq!(frame(socket, join.clone()).await, "user_is_restricted");
-            assert!(!request(socket, query.clone()).await.to_string().contains("plans"));
+            assert!(!socket.call(query.clone()).await.to_string().contains("plans"));
         }
         assert_eq!(team.assign(owner, member, "member").await, "ok");
         until(&mut open, "WORKSPACE_ROLE_MEMBER").await;
         assert_eq!(frame(&mut open, join).await, "ok");
-        assert!(request(&mut open, query).await.to_string().contains("plans"));
+        assert!(open.call(query).await.to_string().contains("plans"));
     });
 }
 
 #[test]
 fn an_import_keeps_the_roles_of_new_users_and_changes_no_administrator() {
     Team::test(async |team| {
-        let fixture = team.fixture;
-        let users = fixture.ok(&team.owner, "users.list", json!({})).await["members"].take();
-        fixture.admin("workspace.create", json!({ "name": "copy" })).await;
-        fixture.admin("archive.users", json!({ "workspace": "copy", "users": users })).await;
+        let node = team.node;
+        let users = node.ok(&team.owner, "users.list", json!({})).await["members"].take();
+        node.admin("workspace.create", json!({ "name": "copy" })).await;
+        node.admin("archive.users", json!({ "workspace": "copy", "users": users })).await;
         for role in ["owner", "admin", "member", "guest", "bot"] {
-            let listed = fixture.admin("user.list", json!({ "workspace": "copy", "role": role })).await;
+            let listed = node.admin("user.list", json!({ "workspace": "copy", "role": role })).await;
             let found = listed["users"].as_array().unwrap().iter().find(|user| user["name"] == role);
             assert_eq!(found.unwrap()["role"], role.replace("owner", "admin"), "{listed}");
         }
         let users = json!([{ "id": team.owner.id, "name": "owner", "deleted": true, "is_restricted": true }]);
-        fixture.admin("archive.users", json!({ "workspace": "acme", "users": users })).await;
+        node.operate("archive.users", json!({ "users": users })).await;
         assert_eq!(team.role(&team.owner).await, "owner");
     });
 }

@@ -1,51 +1,44 @@
 //! RTM connections: the events that a bot receives, and the frames that it may send.
 
-use super::fixture::SlackFixture;
-use actors_store::memory::MemoryStore;
-use serde_json::json;
-use simulations::world::hooked_store::{AppendBlocker, AppendMode, HookedStore};
+use crate::prelude::*;
+use simulations::world::hooked_store::{AppendBlocker, AppendMode};
 
 #[test]
 fn bot_receives_messages_and_replies() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bot) = (fixture.person("ann").await, fixture.bot("helper").await);
-        let channel = fixture.channel(&ann, "tea").await;
-        fixture.ok(&bot, "conversations.join", json!({ "channel": channel })).await;
-        let mut socket = fixture.rtm(&bot).await;
-        let mut ann_socket = fixture.rtm(&ann).await;
-        let ts = fixture.post(&ann, &channel, "hello?").await;
+    LocalNode::acme(async |node| {
+        let (ann, bot) = (node.person("ann").await, node.bot("helper").await);
+        let channel = node.channel(&ann, "tea").await;
+        node.ok(&bot, "conversations.join", json!({ "channel": channel })).await;
+        let mut socket = node.rtm(&bot).await;
+        let mut ann_socket = node.rtm(&ann).await;
+        let ts = node.post(&ann, &channel, "hello?").await;
         let received = socket.until("message").await;
-        assert_eq!(
-            (&received["text"], &received["user"], &received["ts"]),
-            (&json!("hello?"), &json!(ann.id), &json!(ts))
-        );
+        assert_fields(&received, json!({ "text": "hello?", "user": ann.id, "ts": ts }));
         let id = socket.request(json!({ "type": "message", "channel": channel, "text": "hello!" })).await;
         let ack = socket.find(|frame| frame["reply_to"] == id).await;
-        assert_eq!((&ack["ok"], &ack["text"]), (&json!(true), &json!("hello!")));
+        assert_fields(&ack, json!({ "ok": true, "text": "hello!" }));
         let received = ann_socket.find(|frame| frame["text"] == "hello!").await;
-        assert_eq!((&received["user"], &received["ts"]), (&json!(bot.id), &ack["ts"]));
+        assert_fields(&received, json!({ "user": bot.id, "ts": ack["ts"] }));
         assert!(received["bot_id"].is_string(), "a bot's RTM message carries its bot_id: {received}");
         let reply = json!({ "type": "message", "channel": channel, "text": "in thread", "thread_ts": ts });
         let id = socket.request(reply).await;
         socket.find(|frame| frame["reply_to"] == id && frame["ok"] == true).await;
         let news = ann_socket.find(|frame| frame["subtype"] == "message_replied").await;
-        assert_eq!((&news["message"]["ts"], &news["message"]["reply_count"]), (&json!(ts), &json!(1)));
+        assert_fields(&news["message"], json!({ "ts": ts, "reply_count": 1 }));
     });
 }
 
 #[test]
 fn every_message_change_sends_an_event() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let channel = fixture.channel(&ann, "tea").await;
-        fixture.ok(&bob, "conversations.join", json!({ "channel": channel })).await;
-        let mut socket = fixture.rtm(&bob).await;
-        let ts = fixture.post(&ann, &channel, "one").await;
-        fixture.ok(&ann, "chat.update", json!({ "channel": channel, "ts": ts, "text": "two" })).await;
+    LocalNode::acme(async |node| {
+        let (ann, bob, channel) = node.pair_in(["ann", "bob"], "tea").await;
+        let mut socket = node.rtm(&bob).await;
+        let ts = node.post(&ann, &channel, "one").await;
+        node.ok(&ann, "chat.update", json!({ "channel": channel, "ts": ts, "text": "two" })).await;
         let wave = json!({ "channel": channel, "timestamp": ts, "name": "wave" });
-        fixture.ok(&bob, "reactions.add", wave.clone()).await;
-        fixture.ok(&bob, "reactions.remove", wave).await;
-        fixture.ok(&ann, "chat.delete", json!({ "channel": channel, "ts": ts })).await;
+        node.ok(&bob, "reactions.add", wave.clone()).await;
+        node.ok(&bob, "reactions.remove", wave).await;
+        node.ok(&ann, "chat.delete", json!({ "channel": channel, "ts": ts })).await;
         let changed = socket.find(|frame| frame["subtype"] == "message_changed").await;
         assert_eq!(
             (&changed["message"]["text"], &changed["previous_message"]["text"]),
@@ -66,53 +59,47 @@ fn every_message_change_sends_an_event() {
 
 #[test]
 fn existing_connections_receive_new_conversations() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let mut socket = fixture.rtm(&bob).await;
-        let channel = fixture.channel(&ann, "tea").await;
+    LocalNode::acme(async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
+        let mut socket = node.rtm(&bob).await;
+        let channel = node.channel(&ann, "tea").await;
         let created = socket.until("channel_created").await;
-        assert_eq!(
-            (&created["channel"]["id"], &created["channel"]["name"]),
-            (&json!(channel), &json!("tea"))
-        );
-        fixture.ok(&ann, "conversations.invite", json!({ "channel": channel, "users": bob.id })).await;
+        assert_fields(&created["channel"], json!({ "id": channel, "name": "tea" }));
+        node.ok(&ann, "conversations.invite", json!({ "channel": channel, "users": bob.id })).await;
         let joined = socket.until("channel_joined").await;
-        assert_eq!(
-            (&joined["channel"]["id"], &joined["channel"]["is_member"]),
-            (&json!(channel), &json!(true))
-        );
-        fixture.post(&ann, &channel, "welcome").await;
+        assert_fields(&joined["channel"], json!({ "id": channel, "is_member": true }));
+        node.post(&ann, &channel, "welcome").await;
         socket.find(|frame| frame["text"] == "welcome").await;
-        let direct = fixture.ok(&ann, "chat.postMessage", json!({ "channel": bob.id, "text": "psst" })).await;
+        let direct = node.ok(&ann, "chat.postMessage", json!({ "channel": bob.id, "text": "psst" })).await;
         let im = socket.until("im_created").await;
         assert_eq!((&im["channel"]["id"], &im["user"]), (&direct["channel"], &json!(ann.id)));
         socket.find(|frame| frame["text"] == "psst").await;
         let private = json!({ "name": "hidden", "is_private": true });
-        let private = fixture.ok(&ann, "conversations.create", private).await["channel"]["id"].clone();
-        fixture.ok(&ann, "conversations.invite", json!({ "channel": private, "users": bob.id })).await;
+        let private = node.ok(&ann, "conversations.create", private).await["channel"]["id"].clone();
+        node.ok(&ann, "conversations.invite", json!({ "channel": private, "users": bob.id })).await;
         let next = socket.next().await;
         assert_eq!(
             (&next["type"], &next["channel"]["id"]),
             (&json!("group_joined"), &private),
             "a private channel is not announced before the invitation"
         );
-        fixture.ok(&bob, "conversations.leave", json!({ "channel": channel })).await;
+        node.ok(&bob, "conversations.leave", json!({ "channel": channel })).await;
         let left = socket.until("channel_left").await;
         assert_eq!(left["channel"], *channel);
-        let marked = fixture.post(&ann, im["channel"]["id"].as_str().unwrap(), "read me").await;
-        fixture.ok(&bob, "conversations.mark", json!({ "channel": im["channel"]["id"], "ts": marked })).await;
+        let marked = node.post(&ann, im["channel"]["id"].as_str().unwrap(), "read me").await;
+        node.ok(&bob, "conversations.mark", json!({ "channel": im["channel"]["id"], "ts": marked })).await;
         let mark = socket.until("im_marked").await;
-        assert_eq!((&mark["ts"], &mark["unread_count"]), (&json!(marked), &json!(0)));
+        assert_fields(&mark, json!({ "ts": marked, "unread_count": 0 }));
     });
 }
 
 #[test]
 fn invalid_messages_get_an_error_code_and_text() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let foreign = fixture.channel(&bob, "tea").await;
-        let own = fixture.channel(&ann, "own").await;
-        let mut rtm = fixture.rtm(&ann).await;
+    LocalNode::acme(async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
+        let foreign = node.channel(&bob, "tea").await;
+        let own = node.channel(&ann, "own").await;
+        let mut rtm = node.rtm(&ann).await;
         let cases = [
             (json!({ "type": "message", "channel": own }), "message text is missing"),
             (json!({ "type": "message", "channel": own, "text": "" }), "message text is missing"),
@@ -142,9 +129,9 @@ fn invalid_messages_get_an_error_code_and_text() {
 
 #[test]
 fn oversized_frame_closes_the_connection_with_an_error() {
-    SlackFixture::run(async |fixture| {
-        let ann = fixture.person("ann").await;
-        let mut rtm = fixture.rtm(&ann).await;
+    LocalNode::acme(async |node| {
+        let ann = node.person("ann").await;
+        let mut rtm = node.rtm(&ann).await;
         rtm.send(&json!({ "type": "ping", "note": "x".repeat(16 * 1024) })).await;
         assert_eq!(rtm.next().await["error"]["msg"], "frame is longer than 16384 bytes");
         assert_eq!(rtm.next_unchecked().await, None);
@@ -153,15 +140,13 @@ fn oversized_frame_closes_the_connection_with_an_error() {
 
 #[test]
 fn typing_is_sent_only_to_other_users() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let channel = fixture.channel(&ann, "tea").await;
-        fixture.ok(&bob, "conversations.join", json!({ "channel": channel })).await;
-        let (mut one, mut other) = (fixture.rtm(&ann).await, fixture.rtm(&bob).await);
+    LocalNode::acme(async |node| {
+        let (ann, bob, channel) = node.pair_in(["ann", "bob"], "tea").await;
+        let (mut one, mut other) = (node.rtm(&ann).await, node.rtm(&bob).await);
         one.send(&json!({ "id": 9, "type": "typing", "channel": channel })).await;
         let typed = other.until("user_typing").await;
-        assert_eq!((&typed["user"], &typed["channel"]), (&json!(ann.id), &json!(channel)));
-        fixture.post(&ann, &channel, "done").await;
+        assert_fields(&typed, json!({ "user": ann.id, "channel": channel }));
+        node.post(&ann, &channel, "done").await;
         let next = one.next().await;
         assert_eq!(next["text"], "done", "the typing user gets no typing event: {next}");
     });
@@ -170,11 +155,10 @@ fn typing_is_sent_only_to_other_users() {
 #[test]
 fn own_messages_reach_other_devices_but_are_not_echoed() {
     let held = AppendBlocker::new(|log| log.channel.conversation().is_some());
-    SlackFixture::over(HookedStore::new(MemoryStore::new(), held.clone()), async |fixture| {
-        fixture.admin("workspace.create", json!({ "name": "acme" })).await;
-        let ann = fixture.person("ann").await;
-        let (channel, quiet) = (fixture.channel(&ann, "tea").await, fixture.channel(&ann, "coffee").await);
-        let (mut one, mut other) = (fixture.rtm(&ann).await, fixture.rtm(&ann).await);
+    LocalNode::acme_with_hook(&held, async |node| {
+        let ann = node.person("ann").await;
+        let (channel, quiet) = (node.channel(&ann, "tea").await, node.channel(&ann, "coffee").await);
+        let (mut one, mut other) = (node.rtm(&ann).await, node.rtm(&ann).await);
         let say_in =
             |channel: &str, text: &str| json!({ "type": "message", "channel": channel, "text": text });
         let say = |text: &str| say_in(&channel, text);
@@ -185,7 +169,7 @@ fn own_messages_reach_other_devices_but_are_not_echoed() {
         // This message is refused while the others are in flight to another channel, and must not affect them.
         let long = one.request(say_in(&quiet, &"x".repeat(1001))).await;
         let refused = one.next().await;
-        assert_eq!((&refused["reply_to"], &refused["ok"]), (&json!(long), &json!(false)), "{refused}");
+        assert_fields(&refused, json!({ "reply_to": long, "ok": false }));
         held.set_mode(AppendMode::Pass);
         let mut acked = Vec::new();
         while acked.len() < 3 {
@@ -194,7 +178,7 @@ fn own_messages_reach_other_devices_but_are_not_echoed() {
             acked.extend((next["ok"] == true).then(|| next["text"].clone()));
         }
         assert_eq!(acked, ["1", "2", "3"]);
-        fixture.post(&ann, &channel, "done").await;
+        node.post(&ann, &channel, "done").await;
         assert_eq!(one.until("message").await["text"], "done");
         for text in ["1", "2", "3", "done"] {
             assert_eq!(other.until("message").await["text"], text);
@@ -205,11 +189,9 @@ fn own_messages_reach_other_devices_but_are_not_echoed() {
 #[test]
 fn queued_message_is_posted_after_its_sender_disconnects() {
     let held = AppendBlocker::new(|log| log.channel.conversation().is_some());
-    SlackFixture::over(HookedStore::new(MemoryStore::new(), held.clone()), async |fixture| {
-        fixture.admin("workspace.create", json!({ "name": "acme" })).await;
-        let ann = fixture.person("ann").await;
-        let channel = fixture.channel(&ann, "tea").await;
-        let (mut script, mut socket) = (fixture.rtm(&ann).await, fixture.rtm(&ann).await);
+    LocalNode::acme_with_hook(&held, async |node| {
+        let (ann, channel) = node.person_in("ann", "tea").await;
+        let (mut script, mut socket) = (node.rtm(&ann).await, node.rtm(&ann).await);
         held.set_mode(AppendMode::Wait);
         // The second message is too long, but is refused only once the first is durable. Until then the third is out of
         // order.

@@ -1,7 +1,6 @@
 //! `rtm.start`: the workspace snapshot that older clients load.
 
-use super::fixture::{SlackFixture, SlackUser};
-use serde_json::{Value, json};
+use crate::prelude::*;
 
 /// Returns the entry with this id from one of the snapshot's lists.
 fn find_in_list(state: &Value, list: &str, id: &Value) -> Value {
@@ -10,26 +9,25 @@ fn find_in_list(state: &Value, list: &str, id: &Value) -> Value {
 }
 
 /// Calls a method that creates a conversation, and returns the conversation's id.
-async fn created_conversation(fixture: &SlackFixture, who: &SlackUser, method: &str, args: Value) -> Value {
-    fixture.ok(who, method, args).await["channel"]["id"].clone()
+async fn created_conversation(node: &LocalNode, who: &SlackUser, method: &str, args: Value) -> Value {
+    node.ok(who, method, args).await["channel"]["id"].clone()
 }
 
 #[test]
 fn returns_everything_that_the_caller_can_see() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob, robo) =
-            (fixture.person("ann").await, fixture.person("bob").await, fixture.bot("robo").await);
-        let tea = json!(fixture.channel(&ann, "tea").await);
+    LocalNode::acme(async |node| {
+        let (ann, bob, robo) = (node.person("ann").await, node.person("bob").await, node.bot("robo").await);
+        let tea = json!(node.channel(&ann, "tea").await);
         let hidden = json!({ "name": "hidden", "is_private": true });
-        let hidden = created_conversation(fixture, &ann, "conversations.create", hidden).await;
+        let hidden = created_conversation(node, &ann, "conversations.create", hidden).await;
         let direct =
-            created_conversation(fixture, &ann, "conversations.open", json!({ "users": robo.id })).await;
+            created_conversation(node, &ann, "conversations.open", json!({ "users": robo.id })).await;
         let all = json!({ "users": [bob.id, robo.id] });
-        let several = created_conversation(fixture, &ann, "conversations.open", all).await;
-        let group = fixture.ok(&ann, "usergroups.create", json!({ "name": "Sippers" })).await;
+        let several = created_conversation(node, &ann, "conversations.open", all).await;
+        let group = node.ok(&ann, "usergroups.create", json!({ "name": "Sippers" })).await;
         let group = group["usergroup"]["id"].clone();
-        fixture.ok(&ann, "usergroups.users.update", json!({ "usergroup": group, "users": ann.id })).await;
-        let state = fixture.ok(&ann, "rtm.start", json!({})).await;
+        node.ok(&ann, "usergroups.users.update", json!({ "usergroup": group, "users": ann.id })).await;
+        let state = node.ok(&ann, "rtm.start", json!({})).await;
         let listed = [("channels", &tea), ("groups", &hidden), ("ims", &direct), ("mpims", &several)];
         for (list, id) in listed {
             assert_eq!(find_in_list(&state, list, id)["id"], *id);
@@ -41,7 +39,7 @@ fn returns_everything_that_the_caller_can_see() {
         for name in ["url", "team", "dnd", "cache_ts", "cache_version", "latest_event_ts"] {
             assert!(!state[name].is_null(), "{name}");
         }
-        let others = fixture.ok(&robo, "rtm.start", json!({})).await;
+        let others = node.ok(&robo, "rtm.start", json!({})).await;
         assert_eq!((&others["groups"], &others["self"]["id"]), (&json!([]), &json!(robo.id)));
         assert_eq!(find_in_list(&others, "channels", &tea)["is_member"], false);
         assert_eq!(
@@ -54,21 +52,21 @@ fn returns_everything_that_the_caller_can_see() {
 
 #[test]
 fn returns_members_latest_message_and_unread_count() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let tea = fixture.channel(&ann, "tea").await;
-        fixture.ok(&ann, "conversations.invite", json!({ "channel": tea, "users": bob.id })).await;
-        let read = fixture.post(&ann, &tea, "one").await;
-        fixture.ok(&bob, "conversations.mark", json!({ "channel": tea, "ts": read })).await;
-        fixture.post(&ann, &tea, "two").await;
-        let last = fixture.post(&ann, &tea, "three").await;
+    LocalNode::acme(async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
+        let tea = node.channel(&ann, "tea").await;
+        node.ok(&ann, "conversations.invite", json!({ "channel": tea, "users": bob.id })).await;
+        let read = node.post(&ann, &tea, "one").await;
+        node.ok(&bob, "conversations.mark", json!({ "channel": tea, "ts": read })).await;
+        node.post(&ann, &tea, "two").await;
+        let last = node.post(&ann, &tea, "three").await;
         let snapshot = async |args: Value| {
-            let state = fixture.ok(&bob, "rtm.start", args).await;
+            let state = node.ok(&bob, "rtm.start", args).await;
             find_in_list(&state, "channels", &json!(tea))
         };
         let state = snapshot(json!({})).await;
-        assert_eq!((&state["last_read"], &state["unread_count"]), (&json!(read), &json!(2)));
-        assert_eq!((&state["latest"]["ts"], &state["latest"]["text"]), (&json!(last), &json!("three")));
+        assert_fields(&state, json!({ "last_read": read, "unread_count": 2 }));
+        assert_fields(&state["latest"], json!({ "ts": last, "text": "three" }));
         assert_eq!(state["members"].as_array().map(Vec::len), Some(2));
         assert_eq!(snapshot(json!({ "simple_latest": true })).await["latest"], last);
         let brief = snapshot(json!({ "no_latest": 1, "no_unreads": 1 })).await;

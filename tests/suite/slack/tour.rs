@@ -5,15 +5,14 @@
 //! documents must appear at least once.
 
 use super::admin_commands::admin_scopes;
-use super::fixture::{SlackFixture, SlackUser, body};
+use crate::prelude::*;
 use actors::dispatch;
 use actors::methods::{METHODS, TABLE};
 use actors_api::args::Entry;
 use actors_api::{Request, args};
 use actors_files::upload::FileUpload;
 use actors_model::idempotency::Args;
-use serde_json::{Map, Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use serde_json::Map;
 
 pub(super) const TOUR: &str = include_str!("../../golden/tour.json");
 const REPLIES: &str = include_str!("../../golden/slack-replies.json");
@@ -59,7 +58,7 @@ const DIFFERENT_ON_RETRY: &[&str] = &[
 
 /// The state of a tour: its users, and the values captured so far by name.
 struct Tour<'a> {
-    fixture: &'a SlackFixture,
+    node: &'a LocalNode,
     shape: ArgEncoding,
     users: BTreeMap<&'static str, SlackUser>,
     known: Map<String, Value>,
@@ -69,28 +68,28 @@ struct Tour<'a> {
 }
 
 impl Tour<'_> {
-    async fn new(fixture: &SlackFixture, shape: ArgEncoding) -> Tour<'_> {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
+    async fn new(node: &LocalNode, shape: ArgEncoding) -> Tour<'_> {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
         let features = json!({ "unfurl_domains": ["tea.example"] });
         let manifest = json!({ "display_information": { "name": "robo" }, "features": features });
-        let made = fixture.admin("app.create", json!({ "workspace": "acme", "manifest": manifest })).await;
+        let made = node.operate("app.create", json!({ "manifest": manifest })).await;
         let with = |name: &str| {
             let token = made["environment"][name].as_str().unwrap().to_owned();
             SlackUser { token, ..ann.clone() }
         };
         let (robo, app) = (with("SLACK_BOT_TOKEN"), with("SLACK_APP_TOKEN"));
         let emoji = json!({ "workspace": "acme", "name": "tea", "url": "https://tea.example/tea.png" });
-        fixture.admin("emoji.add", emoji).await;
+        node.admin("emoji.add", emoji).await;
         let calls =
             json!({ "workspace": "acme", "setting": "call_url", "value": "https://meet.example/{room}" });
-        fixture.admin("settings.set", calls).await;
-        let soon = fixture.context.host.now_us() / 1_000_000 + 3600;
+        node.admin("settings.set", calls).await;
+        let soon = node.context.host.now_us() / 1_000_000 + 3600;
         let known = json!({ "soon": soon, "app_token": app.token });
-        let olga = fixture.member("acme", "olga", json!({ "role": "owner" })).await;
-        let olga = fixture.scoped(&olga, &admin_scopes()).await;
+        let olga = node.member("acme", "olga", json!({ "role": "owner" })).await;
+        let olga = node.scoped(&olga, &admin_scopes()).await;
         let users = [("olga", olga), ("ann", ann), ("bob", bob), ("robo", robo), ("program", app)].into();
         let known = known.as_object().unwrap().clone();
-        Tour { fixture, shape, users, known, seen_fields: BTreeMap::new(), others: BTreeSet::new() }
+        Tour { node, shape, users, known, seen_fields: BTreeMap::new(), others: BTreeSet::new() }
     }
 
     async fn step(&mut self, step: &Value) {
@@ -98,7 +97,7 @@ impl Tour<'_> {
         let (given, expected) = (substitute(&self.known, &step[2]), &step[3]);
         if method == "PUT" {
             let address = given.as_str().unwrap().split_once("/upload/v1/").unwrap().1;
-            let mut intake = FileUpload::from_url(&self.fixture.context, address).await.unwrap();
+            let mut intake = FileUpload::from_url(&self.node.context, address).await.unwrap();
             intake.write(expected.as_str().unwrap().to_owned().into()).await.unwrap();
             intake.finish().await.unwrap();
             return;
@@ -113,16 +112,16 @@ impl Tour<'_> {
             );
         }
         let is_twice = matches!(self.shape, ArgEncoding::Twice);
-        let key = is_twice.then(|| self.fixture.context.mint('K'));
+        let key = is_twice.then(|| self.node.context.mint('K'));
         let request = Request { method: method.to_owned(), args, bearer, request_id: "r".to_owned(), key };
-        let answer = body(&dispatch::call(&self.fixture.context, request.clone()).await);
+        let answer = body(&dispatch::call(&self.node.context, request.clone()).await);
         if is_twice {
-            let again = body(&dispatch::call(&self.fixture.context, request).await);
+            let again = body(&dispatch::call(&self.node.context, request).await);
             if again != answer {
                 self.others.insert(method.to_owned());
             }
         }
-        let wrong = self.fixture.oracle.reply(method, &answer);
+        let wrong = super::oracle::SHAPES.reply(method, &answer);
         assert!(wrong.is_empty(), "{method}: {wrong:#?} in {answer:#}");
         let fields = answer.as_object().unwrap().keys().cloned();
         self.seen_fields.entry(method.to_owned()).or_default().extend(fields);
@@ -193,8 +192,8 @@ pub(super) fn declared(entries: &[Entry]) -> BTreeMap<&'static str, &'static str
 }
 
 fn run_tour(shape: ArgEncoding) {
-    SlackFixture::run(async |fixture| {
-        let mut tour = Tour::new(fixture, shape).await;
+    LocalNode::acme(async |node| {
+        let mut tour = Tour::new(node, shape).await;
         let steps: Vec<Value> = serde_json::from_str(TOUR).unwrap();
         for step in &steps {
             tour.step(step).await;

@@ -1,59 +1,22 @@
 //! File uploads and downloads over real HTTP: each upload style that clients use, rejected uploads, and the state after
 //! a crash.
 
-use anyhow::{Context, Result};
-use serde_json::{Value, json};
-use tests::harness::{HttpReply, LaunchMode, Node, ServeOptions, http, until};
+use crate::prelude::*;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
 const MULTIPART: &str = "multipart/form-data; boundary=xyz";
 
-/// A node, with a user in #general.
-struct UploadFixture {
-    node: Node,
-    token: String,
-    channel: String,
+/// Starts a node, and returns its administrator in #general.
+async fn start(settings: &[&str]) -> Result<(Node, Author)> {
+    let node = Node::demo(settings).await?;
+    let admin = Author::in_general(&node, "admin").await?;
+    Ok((node, admin))
 }
 
-impl UploadFixture {
-    async fn start(args: &[&str]) -> Result<Self> {
-        let args = args.iter().map(|arg| (*arg).to_owned()).collect();
-        Self::at(Node::serve(ServeOptions { args, ..ServeOptions::default() }).await?).await
-    }
-    async fn at(node: Node) -> Result<Self> {
-        let token = node.admin(&["token", "create", "--workspace", "demo", "--user", "admin"]).await?;
-        let all = node.ok("conversations.list", &token, json!({})).await?;
-        let general = all["channels"].as_array().into_iter().flatten().find(|c| c["name"] == "general");
-        let channel = general.and_then(|general| general["id"].as_str()).context("#general")?.to_owned();
-        Ok(Self { node, token, channel })
-    }
-    /// Requests an upload URL. Returns the URL and the file's id.
-    async fn request_upload(&self, name: &str, length: usize) -> Result<(String, String)> {
-        let args = json!({ "filename": name, "length": length });
-        let response = self.node.ok("files.getUploadURLExternal", &self.token, args).await?;
-        let text =
-            |name: &str| response[name].as_str().map(str::to_owned).context("an upload URL and a file id");
-        Ok((text("upload_url")?, text("file_id")?))
-    }
-    async fn complete(&self, id: &str) -> Result<Value> {
-        let args = json!({ "files": [{ "id": id }], "channel_id": self.channel });
-        Ok(self.node.ok("files.completeUploadExternal", &self.token, args).await?["files"][0].clone())
-    }
-    async fn get(&self, url: &Value, headers: &[(&str, &str)]) -> Result<HttpReply> {
-        get(url, &self.token, headers).await
-    }
-}
-
+/// Requests a file at exactly the URL that the API has returned.
 async fn get(url: &Value, token: &str, headers: &[(&str, &str)]) -> Result<HttpReply> {
-    let bearer = format!("Bearer {token}");
-    let headers: Vec<_> = headers.iter().copied().chain([("authorization", bearer.as_str())]).collect();
-    http::send("GET", url.as_str().context("a URL")?, &headers, Vec::new()).await
-}
-
-/// Returns test data in which no two chunks are equal. Tests request more than one read or write holds.
-fn bytes(count: usize) -> Vec<u8> {
-    (0..count).map(|n| (n ^ (n >> 8) ^ (n >> 16)) as u8).collect()
+    http::get_as(token, &string(url)?, headers).await
 }
 
 fn parts(disposition: &str, bytes: &[u8]) -> Vec<u8> {
@@ -64,8 +27,8 @@ fn parts(disposition: &str, bytes: &[u8]) -> Vec<u8> {
 
 #[tokio::test]
 async fn every_upload_encoding_round_trips() -> Result<()> {
-    let desk = UploadFixture::start(&[]).await?;
-    let contents = bytes(3_000_000);
+    let (node, admin) = start(&[]).await?;
+    let contents = sample_bytes(3_000_000);
     let cases = [
         ("application/x-www-form-urlencoded", contents.clone()),
         ("application/octet-stream", contents.clone()),
@@ -74,12 +37,12 @@ async fn every_upload_encoding_round_trips() -> Result<()> {
         (MULTIPART, parts("name=\"file\"; filename=\"a.bin\"", &contents)),
     ];
     for (kind, body) in cases {
-        let (url, id) = desk.request_upload("a \u{fc}.bin", contents.len()).await?;
+        let (url, id) = admin.reserve(&node, "a \u{fc}.bin", contents.len()).await?;
         let reply = http::send("POST", &url, &[("content-type", kind)], body).await?;
         assert_eq!((reply.status, reply.text()), (200, format!("OK - {}", contents.len())), "{kind}");
-        let file = desk.complete(&id).await?;
-        assert_eq!((&file["size"], &file["name"]), (&json!(contents.len()), &json!("a \u{fc}.bin")));
-        let reply = desk.get(&file["url_private_download"], &[]).await?;
+        let file = admin.complete(&node, &id).await?;
+        assert_fields(&file, json!({ "size": contents.len(), "name": "a \u{fc}.bin" }));
+        let reply = get(&file["url_private_download"], &admin.token, &[]).await?;
         assert!(reply.status == 200 && reply.body == contents, "{kind}: {} bytes", reply.body.len());
     }
     Ok(())
@@ -87,11 +50,11 @@ async fn every_upload_encoding_round_trips() -> Result<()> {
 
 #[tokio::test]
 async fn downloads_are_sandboxed_attachments_and_support_ranges() -> Result<()> {
-    let desk = UploadFixture::start(&[]).await?;
-    let (url, id) = desk.request_upload("evil.html", 18).await?;
+    let (node, admin) = start(&[]).await?;
+    let (url, id) = admin.reserve(&node, "evil.html", 18).await?;
     http::send("POST", &url, &[], b"<script>1</script>".to_vec()).await?;
-    let file = desk.complete(&id).await?;
-    let reply = desk.get(&file["url_private"], &[]).await?;
+    let file = admin.complete(&node, &id).await?;
+    let reply = get(&file["url_private"], &admin.token, &[]).await?;
     let expected = [
         ("content-type", "text/plain"),
         ("content-disposition", "attachment; filename*=UTF-8''evil.html"),
@@ -101,31 +64,31 @@ async fn downloads_are_sandboxed_attachments_and_support_ranges() -> Result<()> 
     for (name, value) in expected {
         assert_eq!(reply.header(name), Some(value));
     }
-    let part = desk.get(&file["url_private"], &[("range", "bytes=1-6")]).await?;
+    let part = get(&file["url_private"], &admin.token, &[("range", "bytes=1-6")]).await?;
     assert_eq!((part.status, part.text().as_str()), (206, "script"));
     assert_eq!(part.header("content-range"), Some("bytes 1-6/18"));
-    assert_eq!(desk.get(&file["url_private"], &[("range", "bytes=18-")]).await?.status, 416);
+    assert_eq!(get(&file["url_private"], &admin.token, &[("range", "bytes=18-")]).await?.status, 416);
     assert_eq!(get(&file["url_private"], "xoxp-nobody", &[]).await?.status, 401);
     let url = file["url_private"].as_str().context("a URL")?;
-    assert_eq!(http::send("GET", url, &[], Vec::new()).await?.status, 401, "no token");
-    desk.node.ok("files.delete", &desk.token, json!({ "file": id })).await?;
-    assert_eq!(desk.get(&file["url_private"], &[]).await?.status, 404);
+    assert_eq!(http::get(url).await?.status, 401, "no token");
+    node.ok("files.delete", &admin.token, json!({ "file": id })).await?;
+    assert_eq!(get(&file["url_private"], &admin.token, &[]).await?.status, 404);
     Ok(())
 }
 
 #[tokio::test]
 async fn rejects_oversized_and_repeated_uploads() -> Result<()> {
-    let desk = UploadFixture::start(&["--set", "files.size_max=1000000"]).await?;
-    let (url, _) = desk.request_upload("a.bin", 1_000_000).await?;
+    let (node, admin) = start(&["files.size_max=1000000"]).await?;
+    let (url, _) = admin.reserve(&node, "a.bin", 1_000_000).await?;
     for large in [1_000_001, 3_000_000] {
-        let reply = http::send("POST", &url, &[], bytes(large)).await?;
+        let reply = http::send("POST", &url, &[], sample_bytes(large)).await?;
         assert_eq!(reply.status, 413);
         assert_eq!(reply.text(), "the file is larger than 1000000 bytes (files.size_max)\n");
     }
     let no_file = http::send("POST", &url, &[("content-type", MULTIPART)], b"--xyz--\r\n".to_vec()).await?;
     assert_eq!(no_file.status, 400, "{}", no_file.text());
-    assert_eq!(http::send("POST", &url, &[], bytes(1_000_000)).await?.status, 200);
-    let retry = http::send("POST", &url, &[], bytes(1_000_000)).await?;
+    assert_eq!(http::send("POST", &url, &[], sample_bytes(1_000_000)).await?.status, 200);
+    let retry = http::send("POST", &url, &[], sample_bytes(1_000_000)).await?;
     assert_eq!(
         (retry.status, retry.text().as_ref()),
         (200, "OK - 1000000"),
@@ -133,7 +96,7 @@ async fn rejects_oversized_and_repeated_uploads() -> Result<()> {
     );
     let again = http::send("POST", &url, &[], vec![0; 1_000_000]).await?;
     assert_eq!(again.status, 404, "{}", again.text());
-    let uploads = desk.node.data.path().join("files/new");
+    let uploads = node.data.path().join("files/new");
     let left = std::fs::read_dir(uploads)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
     let left = left.collect::<Result<Vec<_>>>()?;
     assert_eq!(left.len(), 3, "refused uploads leave no files: {left:?}");
@@ -142,34 +105,34 @@ async fn rejects_oversized_and_repeated_uploads() -> Result<()> {
 
 #[tokio::test]
 async fn an_upload_must_have_its_declared_length() -> Result<()> {
-    let desk = UploadFixture::start(&[]).await?;
+    let (node, admin) = start(&[]).await?;
     let text = "Grüße 👋";
-    let (url, id) = desk.request_upload("a.txt", text.len()).await?;
+    let (url, id) = admin.reserve(&node, "a.txt", text.len()).await?;
     for (size, status) in [(text.len() + 1, 413), (200_000, 413), (text.len() - 1, 400), (0, 400)] {
-        let multipart = parts("name=\"file\"; filename=\"a.txt\"", &bytes(size));
-        for (kind, body) in [("text/plain", bytes(size)), (MULTIPART, multipart)] {
+        let multipart = parts("name=\"file\"; filename=\"a.txt\"", &sample_bytes(size));
+        for (kind, body) in [("text/plain", sample_bytes(size)), (MULTIPART, multipart)] {
             let reply = http::send("POST", &url, &[("content-type", kind)], body).await?;
             assert_eq!(reply.status, status, "{size} bytes of {kind}");
             assert!(reply.text().contains("the declared length of 12 bytes"), "{}", reply.text());
         }
     }
     assert_eq!(http::send("POST", &url, &[], text.into()).await?.status, 200);
-    assert_eq!(desk.get(&desk.complete(&id).await?["url_private"], &[]).await?.text(), text);
-    let uploads = desk.node.data.path().join("files/new");
-    until("an empty folder", || Ok(std::fs::read_dir(&uploads)?.next().is_none())).await
+    assert_eq!(get(&admin.complete(&node, &id).await?["url_private"], &admin.token, &[]).await?.text(), text);
+    let uploads = node.data.path().join("files/new");
+    eventually("an empty folder", async || Ok(std::fs::read_dir(&uploads)?.next().is_none())).await
 }
 
 #[tokio::test]
 async fn an_upload_that_stops_half_way_leaves_nothing_and_can_be_tried_again() -> Result<()> {
-    let desk = UploadFixture::start(&[]).await?;
-    let contents = bytes(3_000_000);
+    let (node, admin) = start(&[]).await?;
+    let contents = sample_bytes(3_000_000);
     for kind in ["application/octet-stream", MULTIPART] {
         let body = if kind == MULTIPART {
             parts("name=\"file\"; filename=\"a.bin\"", &contents)
         } else {
             contents.clone()
         };
-        let (url, id) = desk.request_upload("a.bin", contents.len()).await?;
+        let (url, id) = admin.reserve(&node, "a.bin", contents.len()).await?;
         let (authority, path) = url.trim_start_matches("http://").split_once('/').context("a URL")?;
         let head = format!(
             "POST /{path} HTTP/1.1\r\nhost: {authority}\r\ncontent-type: {kind}\r\ncontent-length: {}\r\n\r\n",
@@ -178,37 +141,37 @@ async fn an_upload_that_stops_half_way_leaves_nothing_and_can_be_tried_again() -
         let mut stream = TcpStream::connect(authority).await?;
         stream.write_all(&[head.as_bytes(), &body[..1_000_000]].concat()).await?;
         drop(stream);
-        let args = json!({ "files": [{ "id": id }], "channel_id": desk.channel });
-        let early = desk.node.api("files.completeUploadExternal", &desk.token, args).await?;
+        let args = json!({ "files": [{ "id": id }], "channel_id": admin.channel });
+        let early = node.api("files.completeUploadExternal", &admin.token, args).await?;
         assert_eq!(early["error"], "file_not_found", "{kind}: {early}");
         let reply = http::send("POST", &url, &[("content-type", kind)], body).await?;
         assert_eq!((reply.status, reply.text()), (200, format!("OK - {}", contents.len())), "{kind}");
-        let file = desk.complete(&id).await?;
-        assert!(desk.get(&file["url_private"], &[]).await?.body == contents, "{kind}");
+        let file = admin.complete(&node, &id).await?;
+        assert!(get(&file["url_private"], &admin.token, &[]).await?.body == contents, "{kind}");
     }
     // The partial data of the first attempts is removed once the node notices that their connections have closed.
-    let uploads = desk.node.data.path().join("files/new");
-    until("an empty folder", || Ok(std::fs::read_dir(&uploads)?.next().is_none())).await
+    let uploads = node.data.path().join("files/new");
+    eventually("an empty folder", async || Ok(std::fs::read_dir(&uploads)?.next().is_none())).await
 }
 
 #[tokio::test]
 async fn older_clients_upload_in_one_call_with_their_token_before_the_file() -> Result<()> {
-    let desk = UploadFixture::start(&["--set", "gateway.body_bytes_max=100000"]).await?;
+    let (node, admin) = start(&["gateway.body_bytes_max=100000"]).await?;
     let field = |name: &str, value: &str| {
         format!("--xyz\r\nContent-Disposition: form-data; name=\"{name}\"\r\n\r\n{value}\r\n").into_bytes()
     };
-    let contents = bytes(2_000_000);
+    let contents = sample_bytes(2_000_000);
     let body = |token: &str| {
         let fields = [field("token", token), field("channels", "#general"), field("initial_comment", "look")];
         [fields.concat(), parts("name=\"file\"; filename=\"a.bin\"", &contents)].concat()
     };
-    let upload = format!("{}files.upload", desk.node.api_url);
+    let upload = format!("{}files.upload", node.api_url);
     let reply =
-        http::send("POST", &upload, &[("content-type", MULTIPART)], body(&desk.token)).await?.json()?;
+        http::send("POST", &upload, &[("content-type", MULTIPART)], body(&admin.token)).await?.json()?;
     assert_eq!(reply["ok"], true, "{reply}");
-    assert!(desk.get(&reply["file"]["url_private"], &[]).await?.body == contents);
-    let history = json!({ "channel": desk.channel, "limit": 1 });
-    let page = desk.node.ok("conversations.history", &desk.token, history).await?;
+    assert!(get(&reply["file"]["url_private"], &admin.token, &[]).await?.body == contents);
+    let history = json!({ "channel": admin.channel, "limit": 1 });
+    let page = node.ok("conversations.history", &admin.token, history).await?;
     let message = &page["messages"][0];
     assert_eq!((&message["text"], &message["files"][0]["name"]), (&json!("look"), &json!("a.bin")));
     let unknown_user =
@@ -219,38 +182,39 @@ async fn older_clients_upload_in_one_call_with_their_token_before_the_file() -> 
 
 #[tokio::test]
 async fn acknowledged_uploads_survive_a_kill() -> Result<()> {
-    let desk = UploadFixture::start(&[]).await?;
-    let contents = bytes(1_500_000);
-    let (url, id) = desk.request_upload("a.bin", contents.len()).await?;
+    let (node, admin) = start(&[]).await?;
+    let contents = sample_bytes(1_500_000);
+    let (url, id) = admin.reserve(&node, "a.bin", contents.len()).await?;
     http::send("POST", &url, &[], contents.clone()).await?;
-    desk.complete(&id).await?;
-    let (url, later) = desk.request_upload("b.bin", contents.len()).await?;
+    admin.complete(&node, &id).await?;
+    let (url, later) = admin.reserve(&node, "b.bin", contents.len()).await?;
     http::send("POST", &url, &[], contents.clone()).await?;
-    let data = desk.node.kill().await?;
-    let node = Node::serve(ServeOptions { data: Some(data), ..ServeOptions::default() }).await?;
-    let desk = UploadFixture { node, ..desk };
-    let file = desk.node.ok("files.info", &desk.token, json!({ "file": id })).await?["file"].clone();
-    assert!(desk.get(&file["url_private"], &[]).await?.body == contents);
-    let file = desk.complete(&later).await?;
-    assert!(desk.get(&file["url_private"], &[]).await?.body == contents, "completed after the crash");
+    let data = node.kill().await?;
+    let node = Node::serve(ServeOptions::default().on(data)).await?;
+    let file = node.ok("files.info", &admin.token, json!({ "file": id })).await?["file"].clone();
+    assert!(get(&file["url_private"], &admin.token, &[]).await?.body == contents);
+    let file = admin.complete(&node, &later).await?;
+    assert!(
+        get(&file["url_private"], &admin.token, &[]).await?.body == contents,
+        "completed after the crash"
+    );
     Ok(())
 }
 
 #[tokio::test]
 async fn every_node_of_a_cluster_has_every_file() -> Result<()> {
-    let up = ServeOptions { launch: LaunchMode::Up(2), ..ServeOptions::default() };
-    let desk = UploadFixture::at(Node::serve(up).await?).await?;
-    let nodes = desk.node.ready["nodes"].as_array().context("nodes")?;
-    let urls: Vec<&str> = nodes.iter().take(2).filter_map(|node| node["base_url"].as_str()).collect();
-    let (url, id) = desk.request_upload("a.bin", 10).await?;
-    let path = url.strip_prefix(&desk.node.base_url).context("the cluster's URL")?;
-    let reply = http::send("POST", &format!("{}{path}", urls[0]), &[], bytes(10)).await?;
+    let node = Node::serve(ServeOptions::default().up(2)).await?;
+    let admin = Author::in_general(&node, "admin").await?;
+    let urls = node.member_urls();
+    let (url, id) = admin.reserve(&node, "a.bin", 10).await?;
+    let path = url.strip_prefix(&node.base_url).context("the cluster's URL")?;
+    let reply = http::send("POST", &format!("{}{path}", urls[0]), &[], sample_bytes(10)).await?;
     assert_eq!(reply.status, 200, "{}", reply.text());
-    let file = desk.complete(&id).await?;
+    let file = admin.complete(&node, &id).await?;
     let url = file["url_private"].as_str().context("a URL")?;
-    let path = url.strip_prefix(&desk.node.base_url).context("the cluster's URL")?;
+    let path = url.strip_prefix(&node.base_url).context("the cluster's URL")?;
     for at in urls {
-        assert_eq!(desk.get(&json!(format!("{at}{path}")), &[]).await?.body, bytes(10));
+        assert_eq!(get(&json!(format!("{at}{path}")), &admin.token, &[]).await?.body, sample_bytes(10));
     }
     Ok(())
 }

@@ -1,36 +1,26 @@
 //! The Web API over real HTTP: the request encodings that old and new clients use, and the errors for malformed
 //! requests.
 
-use super::oracle::ShapeOracle;
-use anyhow::Result;
-use futures::StreamExt;
-use serde_json::{Value, json};
-use tests::harness::{HttpReply, Node, http, step};
-use tokio_tungstenite::connect_async;
-use tungstenite::Message;
+use super::oracle::SHAPES;
+use crate::prelude::*;
 
 const FORM: &str = "application/x-www-form-urlencoded";
 const JSON: &str = "application/json";
 const MULTIPART: &str = "multipart/form-data; boundary=xyz";
 
 /// A node, with a bot in #general of the workspace "demo" and helpers that call the API as that bot.
-pub(super) struct HttpFixture {
+pub(super) struct HttpBot {
     pub(super) node: Node,
     pub(super) token: String,
     pub(super) channel: String,
 }
 
-impl HttpFixture {
+impl HttpBot {
     pub(super) async fn start() -> Result<Self> {
         let node = Node::start().await?;
-        let bot = node.admin(&["user", "create", "--workspace", "demo", "helper", "--bot"]).await?;
-        let token = node.admin(&["token", "create", "--workspace", "demo", "--user", &bot]).await?;
-        let join = ["channel", "join", "--workspace", "demo", "--channel", "general", "--user", "helper"];
-        node.admin(&join).await?;
-        let answer = node.ok("conversations.list", &token, json!({})).await?;
-        let channels = answer["channels"].as_array().into_iter().flatten();
-        let general = channels.into_iter().find(|channel| channel["name"] == "general");
-        let channel = general.and_then(|channel| channel["id"].as_str()).unwrap_or_default().to_owned();
+        node.operate("user create helper --bot").await?;
+        node.operate("channel join --channel general --user helper").await?;
+        let Author { token, channel } = Author::in_general(&node, "helper").await?;
         Ok(Self { node, token, channel })
     }
     pub(super) async fn send(
@@ -53,7 +43,7 @@ impl HttpFixture {
 
 #[tokio::test]
 async fn accepts_every_request_encoding() -> Result<()> {
-    let wire = HttpFixture::start().await?;
+    let wire = HttpBot::start().await?;
     let c = wire.channel.as_str();
     let form = format!("channel={c}&text=one%20%26%20two");
     let object = json!({ "channel": c, "text": "one & two" }).to_string();
@@ -86,7 +76,7 @@ async fn accepts_every_request_encoding() -> Result<()> {
 
 #[tokio::test]
 async fn accepts_the_token_in_header_form_query_or_json() -> Result<()> {
-    let wire = HttpFixture::start().await?;
+    let wire = HttpBot::start().await?;
     let token = &wire.token;
     let query = format!("api/auth.test?token={token}");
     let in_form = format!("token={token}");
@@ -107,7 +97,7 @@ async fn accepts_the_token_in_header_form_query_or_json() -> Result<()> {
 
 #[tokio::test]
 async fn serves_requests_for_slacks_hostnames() -> Result<()> {
-    let wire = HttpFixture::start().await?;
+    let wire = HttpBot::start().await?;
     let get = async |host: &str, path: &str| {
         let url = format!("{}{path}", wire.node.base_url);
         http::send("GET", &url, &[("host", host)], Vec::new()).await
@@ -116,8 +106,7 @@ async fn serves_requests_for_slacks_hostnames() -> Result<()> {
     for host in ["slack.com", "www.slack.com", "demo.slack.com", "demo.enterprise.slack.com:443"] {
         assert_eq!(get(host, &query).await?.json()?["user"], "helper", "{host}");
     }
-    let webhook = ["webhook", "create", "--workspace", "demo", "--channel", "general", "--user", "helper"];
-    let address = wire.node.admin(&webhook).await?;
+    let address = wire.node.operate("webhook create --channel general --user helper").await?;
     let path = address.strip_prefix(&wire.node.base_url).unwrap_or_default();
     let headers = [("host", "hooks.slack.com"), ("content-type", JSON)];
     let url = format!("{}{path}", wire.node.base_url);
@@ -127,7 +116,7 @@ async fn serves_requests_for_slacks_hostnames() -> Result<()> {
 
 #[tokio::test]
 async fn unparsable_requests_get_status_200_and_an_error_code() -> Result<()> {
-    let wire = HttpFixture::start().await?;
+    let wire = HttpBot::start().await?;
     let deep = format!("{{\"blocks\":{}", "[".repeat(200_000));
     let cases: [(&str, Option<&str>, &[u8], &str); 10] = [
         ("auth.test", Some(JSON), b"{", "invalid_json"),
@@ -152,19 +141,18 @@ async fn unparsable_requests_get_status_200_and_an_error_code() -> Result<()> {
 
 #[tokio::test]
 async fn answers_carry_slacks_headers_and_look_like_slacks() -> Result<()> {
-    let wire = HttpFixture::start().await?;
+    let wire = HttpBot::start().await?;
     let reply = wire.send("POST", "api/conversations.list", Some(JSON), b"{}").await?;
     assert_eq!(reply.header("content-type"), Some("application/json; charset=utf-8"));
     assert!(reply.header("x-slack-req-id").is_some_and(|id| !id.is_empty()));
     assert!(reply.header("x-oauth-scopes").is_some_and(|scopes| scopes.contains("chat:write")));
     let accepted = "channels:read,groups:read,im:read,mpim:read";
     assert_eq!(reply.header("x-accepted-oauth-scopes"), Some(accepted));
-    let oracle = ShapeOracle::load();
     for method in
         ["conversations.list", "users.list", "auth.test", "team.info", "rtm.connect", "users.conversations"]
     {
         let answer = wire.node.ok(method, &wire.token, json!({})).await?;
-        assert_eq!(oracle.reply(method, &answer), Vec::<String>::new(), "{method}: {answer:#}");
+        assert_eq!(SHAPES.reply(method, &answer), Vec::<String>::new(), "{method}: {answer:#}");
     }
     let identity = wire.node.ok("auth.test", &wire.token, json!({})).await?;
     assert_eq!(identity["url"], *wire.node.base_url, "clients build other URLs from this one");
@@ -174,45 +162,34 @@ async fn answers_carry_slacks_headers_and_look_like_slacks() -> Result<()> {
     Ok(())
 }
 
-/// Connects to a WebSocket and returns its first text frame.
-async fn first_text(url: &str) -> Result<Value> {
-    let (mut socket, _) = step("an RTM handshake", connect_async(url)).await??;
-    while let Some(message) = step("an RTM frame", socket.next()).await? {
-        if let Message::Text(text) = message? {
-            return Ok(serde_json::from_str(&text)?);
-        }
-    }
-    anyhow::bail!("the socket closed without sending a text frame")
-}
-
 #[tokio::test]
 async fn rtm_url_works_once_then_reports_expiry() -> Result<()> {
-    let wire = HttpFixture::start().await?;
+    let wire = HttpBot::start().await?;
     let rtm = wire.node.ok("rtm.connect", &wire.token, json!({})).await?;
     let url = format!("{}?", rtm["url"].as_str().unwrap_or_default());
     assert_eq!(
-        first_text(&url).await?,
+        RawSocket::slack(&url).await?.1,
         json!({ "type": "hello" }),
         "the URL works with a trailing question mark"
     );
     let expired = json!({ "type": "error", "error": { "code": 1, "msg": "Socket URL has expired" } });
-    assert_eq!(first_text(&url).await?, expired);
+    assert_eq!(RawSocket::slack(&url).await?.1, expired);
     let unknown_url = http::socket_url(&wire.node.base_url, "rtm/0123456789abcdef");
-    assert_eq!(first_text(&unknown_url).await?, expired);
+    assert_eq!(RawSocket::slack(&unknown_url).await?.1, expired);
     Ok(())
 }
 
 #[tokio::test]
 async fn acknowledged_posts_survive_a_clean_stop() -> Result<()> {
-    let wire = HttpFixture::start().await?;
+    let wire = HttpBot::start().await?;
     let say = json!({ "channel": wire.channel, "text": "kept" });
     let ts = wire.node.ok("chat.postMessage", &wire.token, say).await?["ts"].clone();
     let data = wire.node.data.clone();
     assert_eq!(wire.node.stop().await?, 0, "a clean stop");
-    let serve = tests::harness::ServeOptions { data: Some(data), ..Default::default() };
+    let serve = ServeOptions::default().on(data);
     let node = Node::serve(serve).await?;
     let page =
         node.ok("conversations.history", &wire.token, json!({ "channel": wire.channel, "limit": 1 })).await?;
-    assert_eq!((&page["messages"][0]["ts"], &page["messages"][0]["text"]), (&ts, &json!("kept")));
+    assert_fields(&page["messages"][0], json!({ "ts": ts, "text": "kept" }));
     Ok(())
 }

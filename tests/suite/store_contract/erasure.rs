@@ -3,14 +3,13 @@
 use super::builders::{LogBuilder, row, text};
 use super::{Engine, TempFolder, config, with_machine};
 use crate::inline::InlineRuntime;
-use crate::stored_data::eventually;
+use crate::prelude::*;
 use actors_store::{Append, INLINE_BODY_MAX, Store, ViewWrite};
 use cells_store_redb::{RedbStore, StorageConfig};
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
 use proto::v1::{Edited, File, ItemDropped, ItemKept, ItemKind, ItemRow, KeptFile, MessageRow};
 use simulations::world::disk::SimDisk;
-use std::fs;
 use std::os::unix::fs::MetadataExt;
 
 fn redaction(seqs: &[u64]) -> ViewWrite {

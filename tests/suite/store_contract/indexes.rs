@@ -3,6 +3,7 @@
 use super::builders::{LogBuilder, slot, workspace};
 use super::{Engine, InProcessTransport, config};
 use crate::inline::InlineRuntime;
+use crate::prelude::*;
 use actors_store::memory::MemoryStore;
 use actors_store::remote::{RemoteStore, StoreTransport, TransportError};
 use actors_store::row_keys::home_slot;
@@ -16,9 +17,7 @@ use futures::future::BoxFuture;
 use prost::Message;
 use proto::v1::{Due, DueRow, StoreCall, TokenRow, WorkspaceRow, store_call::Call};
 use simulations::world::disk::{POWER_LOSS_MODES, SimDisk};
-use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Cursor, Read};
-use std::sync::Arc;
 
 /// Reads a list in pages. `read` gets the last row so far.
 async fn paged<K: Clone, V: Clone>(

@@ -1,19 +1,15 @@
 //! `waggle admin backup` and `waggle admin restore`.
 
-use super::installation::{Installation, bytes, list, string};
-use super::{assert_refused, eventually, options, scratch, text, waggle};
-use anyhow::{Context, Result};
-use serde_json::json;
+use super::installation::Installation;
+use super::{assert_refused, options, scratch, start};
+use crate::prelude::*;
 use std::cell::Cell;
-use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
-use tests::harness::{LaunchMode, Node, ServeOptions};
 use tokio::io::AsyncReadExt;
 use tokio::net::UnixStream;
 
 async fn restore(file: &Path, data: &Path, more: &[&str]) -> Result<String> {
-    waggle(&[&["admin", "restore", &text(file), "--data", &text(data)], more].concat(), &[]).await
+    waggle_ok(&[&["admin", "restore", &arg(file), "--data", &arg(data)], more].concat(), &[]).await
 }
 
 #[tokio::test]
@@ -26,7 +22,7 @@ async fn a_restored_installation_gives_the_same_answers_and_takes_posts() -> Res
         installation.add_files(&node).await?;
         let (answers, file) = (installation.answers(&node).await?, first.root().join("backup.zip"));
         assert!(answers.keys().filter(|question| question.starts_with("content")).count() >= 4);
-        node.admin(&["backup", &text(&file)]).await?;
+        node.admin(&["backup", &arg(&file)]).await?;
         assert_eq!(fs::metadata(&file)?.permissions().mode() & 0o777, 0o600);
         node.stop().await?;
 
@@ -44,8 +40,7 @@ async fn a_restored_installation_gives_the_same_answers_and_takes_posts() -> Res
 async fn a_backup_under_load_is_one_moment_with_all_of_its_files() -> Result<()> {
     let first = scratch()?;
     // Each upload has a blob of its own, so that blobs disappear during the backups.
-    let node = Node::serve(options(&first, &["files.deduplicate=false"])).await?;
-    let installation = Installation::new(&node).await?;
+    let (node, installation) = start(&first, &["files.deduplicate=false"]).await?;
     let (acknowledged, uploads, is_done) = (Cell::new(0), Cell::new(0), Cell::new(false));
     let posting = async {
         while !is_done.get() {
@@ -57,7 +52,7 @@ async fn a_backup_under_load_is_one_moment_with_all_of_its_files() -> Result<()>
     let replacing_files = async {
         let mut previous = None;
         while !is_done.get() {
-            let file = installation.upload(&node, "a.bin", bytes(700_000)).await?;
+            let file = installation.upload(&node, "a.bin", sample_bytes(700_000)).await?;
             if let Some(id) = previous.replace(file["id"].clone()) {
                 node.ok("files.delete", &installation.token, json!({ "file": id })).await?;
             }
@@ -70,7 +65,7 @@ async fn a_backup_under_load_is_one_moment_with_all_of_its_files() -> Result<()>
         let mut backups = Vec::new();
         for number in 0..3 {
             let (before, file) = (acknowledged.get(), first.root().join(format!("{number}.zip")));
-            let summary = node.admin(&["--json", "backup", &text(&file)]).await?;
+            let summary = node.admin(&["--json", "backup", &arg(&file)]).await?;
             assert!(summary.contains(r#""warnings":[]"#), "{summary}");
             backups.push((before, file));
         }
@@ -87,11 +82,11 @@ async fn a_backup_under_load_is_one_moment_with_all_of_its_files() -> Result<()>
             history.iter().rev().filter_map(|m| m["text"].as_str()?.parse().ok()).collect();
         assert_eq!(numbers, (0..before.max(numbers.len() as u64)).collect::<Vec<_>>());
         let files = node.ok("files.list", &installation.token, json!({})).await?;
-        for file in list(&files["files"]) {
-            assert!(installation.download(&node, &file["url_private"]).await? == bytes(700_000));
+        for file in elements(&files["files"]) {
+            assert!(installation.download(&node, &file["url_private"]).await? == sample_bytes(700_000));
         }
         let stored = fs::read_dir(data.path().join("files/kept"))?.count();
-        assert!(stored > 0 && stored == list(&files["files"]).count(), "{stored} stored: {files}");
+        assert!(stored > 0 && stored == elements(&files["files"]).count(), "{stored} stored: {files}");
     }
     Ok(())
 }
@@ -108,22 +103,21 @@ async fn frame(stream: &mut UnixStream) -> Result<(u8, Vec<u8>)> {
 #[tokio::test]
 async fn a_file_that_is_deleted_while_it_is_saved_leaves_the_backup() -> Result<()> {
     let (first, second) = (scratch()?, scratch()?);
-    let node = Node::serve(options(&first, &[])).await?;
-    let installation = Installation::new(&node).await?;
+    let (node, installation) = start(&first, &[]).await?;
     // Newer files are sent first.
-    let large = installation.upload(&node, "large.bin", bytes(4_000_000)).await?;
-    let sent = installation.upload(&node, "sent.bin", bytes(10)).await?;
+    let large = installation.upload(&node, "large.bin", sample_bytes(4_000_000)).await?;
+    let sent = installation.upload(&node, "sent.bin", sample_bytes(10)).await?;
     let mut stream = UnixStream::connect(first.path().join("backup.sock")).await?;
     let (mut frames, id) = (Vec::<(u8, Vec<u8>)>::new(), string(&large["id"])?);
     while !frames.last().is_some_and(|(_, name)| String::from_utf8_lossy(name).contains(&id)) {
         frames.push(frame(&mut stream).await?);
     }
     let file = first.root().join("backup.zip");
-    assert_refused(node.admin(&["backup", &text(&file)]).await, &["another backup is running"]);
+    assert_refused(node.admin(&["backup", &arg(&file)]).await, &["another backup is running"]);
     for file in [&large, &sent] {
         node.ok("files.delete", &installation.token, json!({ "file": file["id"] })).await?;
     }
-    let new = installation.upload(&node, "new.bin", bytes(20)).await?;
+    let new = installation.upload(&node, "new.bin", sample_bytes(20)).await?;
     while frames.last().is_some_and(|(tag, _)| *tag != b'.') {
         frames.push(frame(&mut stream).await?);
     }
@@ -134,12 +128,12 @@ async fn a_file_that_is_deleted_while_it_is_saved_leaves_the_backup() -> Result<
         [&[*tag][..], &(payload.len() as u32).to_be_bytes(), payload].concat()
     };
     let all: Vec<u8> = frames.iter().flat_map(encoded).collect();
-    let (folder, name) = (text(first.root()), text(&file));
+    let (folder, name) = (arg(first.root()), arg(&file));
     let save = async |bytes: &[u8]| {
         let sending =
             async { tokio::io::AsyncWriteExt::write_all(&mut replay.accept().await?.0, bytes).await };
         let args = ["admin", "--node", &folder, "backup", &name];
-        tokio::join!(sending, waggle(&args, &[])).1
+        tokio::join!(sending, waggle_ok(&args, &[])).1
     };
     assert_refused(save(&all[..all.len() / 2]).await, &["no backup was saved", "the node stopped sending"]);
     let is_backup = |entry: &fs::DirEntry| entry.file_name().to_string_lossy().starts_with("backup.zip");
@@ -148,8 +142,8 @@ async fn a_file_that_is_deleted_while_it_is_saved_leaves_the_backup() -> Result<
     restore(&file, &second.path(), &[]).await?;
     let node = Node::serve(options(&second, &[])).await?;
     let files = node.ok("files.list", &installation.token, json!({})).await?;
-    assert_eq!(list(&files["files"]).map(|file| &file["id"]).collect::<Vec<_>>(), [&new["id"]]);
-    assert_eq!(installation.download(&node, &new["url_private"]).await?, bytes(20));
+    assert_eq!(elements(&files["files"]).map(|file| &file["id"]).collect::<Vec<_>>(), [&new["id"]]);
+    assert_eq!(installation.download(&node, &new["url_private"]).await?, sample_bytes(20));
     assert_eq!(fs::read_dir(second.path().join("files/kept"))?.count(), 1);
     Ok(())
 }
@@ -158,9 +152,9 @@ async fn a_file_that_is_deleted_while_it_is_saved_leaves_the_backup() -> Result<
 async fn a_damaged_backup_is_refused_before_anything_is_written() -> Result<()> {
     let (first, second) = (scratch()?, scratch()?);
     let node = Node::serve(options(&first, &[])).await?;
-    Installation::new(&node).await?.upload(&node, "a.bin", bytes(20_000)).await?;
+    Installation::new(&node).await?.upload(&node, "a.bin", sample_bytes(20_000)).await?;
     let (file, bad) = (first.root().join("backup.zip"), first.root().join("bad.zip"));
-    node.admin(&["backup", &text(&file)]).await?;
+    node.admin(&["backup", &arg(&file)]).await?;
     let good = fs::read(&file)?;
     let flipped = |entry: &str| -> Result<Vec<u8>> {
         let name =
@@ -181,7 +175,7 @@ async fn a_damaged_backup_is_refused_before_anything_is_written() -> Result<()> 
             );
         }
     }
-    node.admin(&["export", &text(&bad), "--workspace", "demo"]).await?;
+    node.admin(&["export", &arg(&bad), "--workspace", "demo"]).await?;
     assert_refused(restore(&bad, &second.path(), &[]).await, &["Slack export", "waggle admin import"]);
     assert!(restore(&file, &second.path(), &["--dry-run"]).await?.starts_with("verified"));
     assert!(fs::read_dir(second.path()).into_iter().flatten().next().is_none(), "nothing was written");
@@ -192,24 +186,24 @@ async fn a_damaged_backup_is_refused_before_anything_is_written() -> Result<()> 
 async fn neither_command_overwrites_anything() -> Result<()> {
     let (first, second) = (scratch()?, scratch()?);
     let node = Node::serve(options(&first, &[])).await?;
-    Installation::new(&node).await?.upload(&node, "a.bin", bytes(1000)).await?;
+    Installation::new(&node).await?.upload(&node, "a.bin", sample_bytes(1000)).await?;
     let (file, other) = (first.root().join("backup.zip"), first.root().join("other.zip"));
-    node.admin(&["backup", &text(&file)]).await?;
+    node.admin(&["backup", &arg(&file)]).await?;
     let saved = fs::read(&file)?;
-    assert_refused(node.admin(&["backup", &text(&file)]).await, &["already exists", "another name"]);
+    assert_refused(node.admin(&["backup", &arg(&file)]).await, &["already exists", "another name"]);
     assert!(fs::read(&file)? == saved);
     assert_refused(restore(&file, &first.path(), &[]).await, &["in use by another waggle process"]);
 
     let content =
         fs::read_dir(first.path().join("files/kept"))?.next().context("a file")??.path().join("whole");
     fs::write(&content, [7; 1000])?;
-    let same_folder = format!("files.folder={}", text(&first.path().join("files")));
+    let same_folder = format!("files.folder={}", arg(&first.path().join("files")));
     assert_refused(restore(&file, &second.path(), &["--set", &same_folder]).await, &["with other content"]);
     assert!(fs::read(&content)? == [7; 1000] && !second.path().join("store.redb").exists());
 
     fs::remove_file(&content)?;
     let operator = node.operator.clone();
-    node.admin(&["backup", &text(&other)]).await?;
+    node.admin(&["backup", &arg(&other)]).await?;
     let summary = restore(&other, &second.path(), &["--dry-run", "--json"]).await?;
     assert!(summary.contains("1 stored files are missing"), "{summary}");
 
@@ -217,9 +211,9 @@ async fn neither_command_overwrites_anything() -> Result<()> {
     let store = fs::read(first.path().join("store.redb"))?;
     assert_refused(restore(&file, &first.path(), &[]).await, &["not empty", "Move the directory"]);
     assert!(fs::read(first.path().join("store.redb"))? == store);
-    let unsaved = text(&first.root().join("unsaved.zip"));
+    let unsaved = arg(&first.root().join("unsaved.zip"));
     assert_refused(
-        waggle(&["admin", "--node", &operator, "backup", &unsaved], &[]).await,
+        waggle_ok(&["admin", "--node", &operator, "backup", &unsaved], &[]).await,
         &["status: 4", "Start the node"],
     );
     Ok(())

@@ -3,16 +3,14 @@
 use super::copies::{assert_same_tables, copy, copy_partly};
 use super::installation::Installation;
 use super::retention::{OFTEN, assert_expires};
-use super::{assert_refused, eventually, options, scratch, text, waggle};
+use super::{assert_refused, options, scratch, start};
+use crate::prelude::*;
 use actors_store::bulk::{BulkStore, fingerprint};
 use actors_store::{BUCKET_ROWS, Store};
-use anyhow::{Context, Result};
 use cells_machine::{Machine, Threads};
 use cells_store_cassandra::Config;
 use cells_store_redb::RedbBulk;
 use cells_store_redb::dump::OfflineStore;
-use serde_json::json;
-use tests::harness::Node;
 use tests::harness::cassandra::{new_url, shared_contact};
 
 /// A statement timeout that a loaded machine does not reach.
@@ -24,9 +22,8 @@ fn an_installation_moves_to_cassandra_and_back() -> Result<()> {
     machine.block_on(Box::pin(async {
         let (first, url) = (scratch()?, new_url(&shared_contact()));
         let (from, files) =
-            (text(&first.path()), format!("files.folder={}", text(&first.path().join("files"))));
-        let node = Node::serve(options(&first, &[])).await?;
-        let installation = Installation::new(&node).await?;
+            (arg(&first.path()), format!("files.folder={}", arg(&first.path().join("files"))));
+        let (node, installation) = start(&first, &[]).await?;
         installation.populate(&node).await?;
         installation.add_files(&node).await?;
         // Three buckets, of which the first has lost its events, and a thread and a reaction that span them.
@@ -39,7 +36,7 @@ fn an_installation_moves_to_cassandra_and_back() -> Result<()> {
         let answers = installation.answers(&node).await?;
         node.stop().await?;
 
-        waggle(&["admin", "store", "migrate", "--store", &url, "--set", PATIENT], &[]).await?;
+        waggle_ok(&["admin", "store", "migrate", "--store", &url, "--set", PATIENT], &[]).await?;
         let config = Config { url: url.clone(), timeout_ms: 20_000, ..Config::default() };
         let keyspace = Box::pin(cells_store_cassandra::connect(&machine.host(), &config)).await?;
         let source = RedbBulk::new(machine.host(), OfflineStore::open(&first.path().join("store.redb"))?);
@@ -58,9 +55,9 @@ fn an_installation_moves_to_cassandra_and_back() -> Result<()> {
         assert_eq!(keyspace.log(long, 0, 1).await?.first, BUCKET_ROWS + 1);
 
         let (second, third) = (scratch()?, scratch()?);
-        assert_refused(copy(&url, &text(&second.path())).await, &["in use by", "Stop all nodes"]);
+        assert_refused(copy(&url, &arg(&second.path())).await, &["in use by", "Stop all nodes"]);
         drop(keyspace);
-        copy_when_unused(&url, &text(&second.path())).await?;
+        copy_when_unused(&url, &arg(&second.path())).await?;
         assert_same_tables(&first.path(), &second.path())?;
 
         let node = on_keyspace(&url)?.await?;
@@ -76,10 +73,10 @@ fn an_installation_moves_to_cassandra_and_back() -> Result<()> {
             changed[&format!("history {old}")].contains("reply_count")
                 && !changed[&format!("history {old}")].contains("eyes")
         );
-        assert_refused(copy(&url, &text(&third.path())).await, &["in use", "Stop all nodes"]);
+        assert_refused(copy(&url, &arg(&third.path())).await, &["in use", "Stop all nodes"]);
         node.stop().await?;
 
-        copy_when_unused(&url, &text(&third.path())).await?;
+        copy_when_unused(&url, &arg(&third.path())).await?;
         let node = Node::serve(options(&third, &[&files])).await?;
         installation.assert_answers(&node, &changed).await?;
         installation.assert_audited(&node, &["store.migrate", "store.copy"]).await?;
@@ -99,7 +96,7 @@ async fn copy_when_unused(url: &str, to: &str) -> Result<()> {
 #[tokio::test]
 async fn retention_works_on_cassandra() -> Result<()> {
     let (url, data) = (new_url(&shared_contact()), scratch()?);
-    assert_refused(copy(&url, &text(&data.path())).await, &["holds no data"]);
+    assert_refused(copy(&url, &arg(&data.path())).await, &["holds no data"]);
     let node = Node::serve(options(&data, &[&format!("cassandra.url={url}"), OFTEN, PATIENT])).await?;
     Box::pin(assert_expires(&node, &Installation::new(&node).await?)).await
 }

@@ -1,23 +1,17 @@
 //! `waggle admin store copy` between data directories. `cassandra.rs` has the copies that need a database.
 
-use super::installation::Installation;
-use super::{assert_refused, options, scratch, text, waggle};
+use super::{assert_refused, options, scratch, start};
+use crate::prelude::*;
 use actors_store::bulk::{BulkStore, Part, Row};
-use anyhow::{Context, Result};
 use cells_machine::{Machine, Threads};
 use cells_store_redb::RedbBulk;
 use cells_store_redb::dump::OfflineStore;
 use redb::{ReadableDatabase, ReadableTable, TableDefinition, TableHandle};
-use serde_json::Value;
-use std::collections::BTreeMap;
-use std::fs;
-use std::path::Path;
-use tests::harness::Node;
 
 type Rows = Vec<(Vec<u8>, Vec<u8>)>;
 
 pub(super) async fn copy(from: &str, to: &str) -> Result<Value> {
-    let output = waggle(&["admin", "--json", "store", "copy", "--from", from, "--to", to], &[]).await?;
+    let output = waggle_ok(&["admin", "--json", "store", "copy", "--from", from, "--to", to], &[]).await?;
     Ok(serde_json::from_str(&output)?)
 }
 
@@ -71,9 +65,8 @@ fn an_interrupted_copy_resumes_and_yields_the_same_tables() -> Result<()> {
     let machine = Machine::start(Threads::default())?;
     machine.block_on(Box::pin(async {
         let (first, second) = (scratch()?, scratch()?);
-        let (from, to) = (text(&first.path()), text(&second.path()));
-        let node = Node::serve(options(&first, &[])).await?;
-        let installation = Installation::new(&node).await?;
+        let (from, to) = (arg(&first.path()), arg(&second.path()));
+        let (node, installation) = start(&first, &[]).await?;
         installation.populate(&node).await?;
         installation.import(&node, 600).await?;
         let answers = installation.answers(&node).await?;
@@ -110,7 +103,7 @@ fn an_interrupted_copy_resumes_and_yields_the_same_tables() -> Result<()> {
 #[tokio::test]
 async fn a_damaged_or_missing_source_creates_no_target() -> Result<()> {
     let (first, second) = (scratch()?, scratch()?);
-    let (from, to) = (text(&first.path()), text(&second.path()));
+    let (from, to) = (arg(&first.path()), arg(&second.path()));
     assert_refused(copy(&from, &to).await, &["has no store.redb"]);
     let refusal =
         format!("{:#}", copy("cassandra://ann:hunter2@127.0.0.1/chat", &to).await.expect_err("a bad URL"));

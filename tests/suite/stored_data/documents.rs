@@ -1,27 +1,13 @@
 //! Builds documents for tests of the file pipeline, and reads its state from a node.
 
-use super::installation::{Installation, list, string};
-use anyhow::Result;
+use super::installation::Installation;
+use crate::prelude::*;
 use flate2::{Compression, write::ZlibEncoder};
-use serde_json::json;
-use std::io::{Cursor, Write};
-use std::path::Path;
-use tests::harness::Node;
-use zip::{ZipWriter, write::SimpleFileOptions};
+use std::io::Write;
 
 /// Returns a file that `tests/golden/files/make.py` has made.
 pub(super) fn sample(name: &str) -> Result<Vec<u8>> {
     Ok(std::fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("golden/files").join(name))?)
-}
-
-/// Returns a ZIP archive with these entries.
-pub(super) fn zip(entries: &[(&str, &[u8])]) -> Result<Vec<u8>> {
-    let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
-    for (name, bytes) in entries {
-        zip.start_file(*name, SimpleFileOptions::default())?;
-        zip.write_all(bytes)?;
-    }
-    Ok(zip.finish()?.into_inner())
 }
 
 /// Returns a PDF file whose page has this content stream, compressed `layers` times.
@@ -58,19 +44,15 @@ pub(super) fn stored_contents(data: &Path) -> usize {
 
 /// Waits until a node has finished the jobs that it has started.
 pub(super) async fn until_processed(node: &Node) -> Result<()> {
-    super::eventually("the file jobs", async || Ok(metric(node, "waggle_file_jobs").await? == 0.0)).await
-}
-
-pub(super) async fn metric(node: &Node, name: &str) -> Result<f64> {
-    crate::native::fixture::metric(&node.base_url, name).await
+    node.until_metric("waggle_file_jobs", 0.0..=0.0).await
 }
 
 impl Installation {
     /// Returns the sorted names of the files that a query finds, and of the files in the messages that it finds.
     pub(super) async fn find_files(&self, node: &Node, query: &str) -> Result<[Vec<String>; 2]> {
         let found = node.ok("search.all", &self.token, json!({ "query": query })).await?;
-        let shown = list(&found["messages"]["matches"]).flat_map(|message| list(&message["files"]));
-        let files = list(&found["files"]["matches"]).map(|file| string(&file["name"]));
+        let shown = elements(&found["messages"]["matches"]).flat_map(|message| elements(&message["files"]));
+        let files = elements(&found["files"]["matches"]).map(|file| string(&file["name"]));
         let mut names: [Vec<String>; 2] = [
             files.collect::<Result<_>>()?,
             shown.map(|file| file["name"].as_str().unwrap_or("").into()).collect(),

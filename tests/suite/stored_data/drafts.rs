@@ -1,12 +1,9 @@
 //! Drafts are private, bounded and durable, one of several concurrent saves wins, and old text leaves the disk.
 
 use super::erasure::{SECRET, files_with_secrets};
-use super::{eventually, options};
-use crate::accounts::browser::{Browser, member, text};
-use anyhow::Result;
-use futures::future::try_join_all;
-use serde_json::{Value, json};
-use tests::harness::{LaunchMode, Node, ServeOptions, step};
+use super::options;
+use crate::fixtures::browser::member;
+use crate::prelude::*;
 
 async fn save(browser: &Browser, id: &str, version: &Value, content: &str) -> Result<Value> {
     let body = json!({ "id": id, "version": version, "content": content, "saves": ["a:1"] });
@@ -38,8 +35,8 @@ async fn drafts_are_private_and_durable_and_their_old_text_is_erased() -> Result
     )
     .await?;
 
-    node.admin(&["channel", "delete", "gone", "--workspace", "demo", "--confirm", "gone"]).await?;
-    node.admin(&["user", "erase", "bob", "--workspace", "demo", "--confirm", "bob"]).await?;
+    node.operate("channel delete gone --confirm gone").await?;
+    node.operate("user erase bob --confirm bob").await?;
     eventually("the deletions", async || {
         Ok(!node.admin(&["workspace", "deletions"]).await?.contains("running"))
     })
@@ -54,7 +51,7 @@ async fn drafts_are_private_and_durable_and_their_old_text_is_erased() -> Result
 
 #[tokio::test]
 async fn one_concurrent_save_wins_and_only_empty_drafts_make_room() -> Result<()> {
-    let node = Node::serve(ServeOptions { launch: LaunchMode::Up(2), ..ServeOptions::default() }).await?;
+    let node = Node::serve(ServeOptions::default().up(2)).await?;
     let (mut ann, new) = (member(&node, "ann").await?, json!(0));
     let racing = (0..6).map(async |at| {
         let browser = ann.moved_to(&text(&node.ready["nodes"][at % 2]["base_url"]));

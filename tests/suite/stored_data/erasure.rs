@@ -1,16 +1,9 @@
 //! Edited and deleted content leaves the logs, new backups and exports at once, and the disk within the interval.
 
-use super::installation::{Installation, string};
-use super::{eventually, options, scratch, text};
-use crate::native::fixture::{connect_url, connected};
-use anyhow::Result;
+use super::installation::Installation;
+use super::{options, scratch, start};
+use crate::prelude::*;
 use proto::v1::event::Body;
-use serde_json::json;
-use std::fs::{self, File};
-use std::io::Read;
-use std::path::{Path, PathBuf};
-use tests::client::{ClientOptions, KeyGenerator};
-use tests::harness::{Node, step};
 
 /// Every text that must disappear has this in it.
 pub(super) const SECRET: &str = "zqsecret";
@@ -21,20 +14,10 @@ fn has_secret(bytes: &[u8]) -> bool {
 
 /// Returns the files below a folder that hold a secret. A file that disappears meanwhile holds none.
 pub(super) fn files_with_secrets(folder: &Path) -> Vec<PathBuf> {
-    let paths = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
-    let search = |path: PathBuf| match path.is_dir() {
-        true => files_with_secrets(&path),
-        false => Vec::from_iter(fs::read(&path).is_ok_and(|bytes| has_secret(&bytes)).then_some(path)),
-    };
-    paths.flat_map(search).collect()
-}
-
-fn unpacked(zip: &Path) -> Result<Vec<u8>> {
-    let (mut archive, mut bytes) = (zip::ZipArchive::new(File::open(zip)?)?, Vec::new());
-    for index in 0..archive.len() {
-        archive.by_index(index)?.read_to_end(&mut bytes)?;
-    }
-    Ok(bytes)
+    files_below(folder)
+        .into_iter()
+        .filter(|path| fs::read(path).is_ok_and(|bytes| has_secret(&bytes)))
+        .collect()
 }
 
 /// Returns whether the search index has a segment with deleted entries, whose words are then still in its files. The
@@ -76,8 +59,7 @@ async fn write_and_erase(node: &Node, installation: &Installation) -> Result<()>
 /// Asserts that the logs have no secret, and that a client which replays the channel ends with these texts.
 async fn assert_logs(node: &Node, installation: &Installation, expected: &[&str]) -> Result<()> {
     let cursors = vec![(installation.channel.clone(), 0)];
-    let options =
-        ClientOptions { cursors, ..ClientOptions::new(connect_url(node), installation.token.clone()) };
+    let options = ClientOptions { cursors, ..ClientOptions::new(node.url(), installation.token.clone()) };
     let client = connected(options).await?;
     let own = step("the user's log", client.range(&format!("user:{}", client.user()), 0, 100)).await??;
     let page = step("the channel's log", client.range(&installation.channel, 0, 100)).await??;
@@ -109,9 +91,8 @@ async fn assert_logs(node: &Node, installation: &Installation, expected: &[&str]
 #[tokio::test]
 async fn erased_content_leaves_the_logs_the_backups_and_the_disk() -> Result<()> {
     let data = scratch()?;
-    let node = Node::serve(options(&data, &["storage.reserve_bytes=0"])).await?;
-    let installation = Installation::new(&node).await?;
-    let client = connected(ClientOptions::new(connect_url(&node), installation.token.clone())).await?;
+    let (node, installation) = start(&data, &["storage.reserve_bytes=0"]).await?;
+    let client = connected(ClientOptions::new(node.url(), installation.token.clone())).await?;
     let key = KeyGenerator::default().make();
     let first = step("a post", client.post(&installation.channel, SECRET, &key)).await??;
     installation
@@ -122,9 +103,9 @@ async fn erased_content_leaves_the_logs_the_backups_and_the_disk() -> Result<()>
     assert_logs(&node, &installation, &expected).await?;
     for command in [&["backup"][..], &["export", "--workspace", "demo", "--all"]] {
         let file = data.root().join(format!("{}.zip", command[0]));
-        node.admin(&[command, &[&text(&file)]].concat()).await?;
-        let bytes = unpacked(&file)?;
-        assert!(!has_secret(&bytes) && String::from_utf8_lossy(&bytes).contains("parent"), "{command:?}");
+        node.admin(&[command, &[&arg(&file)]].concat()).await?;
+        let saved = unpacked(&file)?;
+        assert!(!saved.contains(SECRET) && saved.contains("parent"), "{command:?}");
     }
     let wal = data.path().join("store.redb.wal");
     eventually("the write-ahead log to be wiped", async || Ok(!has_secret(&fs::read(&wal)?))).await?;
@@ -139,7 +120,7 @@ async fn erased_content_leaves_the_logs_the_backups_and_the_disk() -> Result<()>
     assert!(cleared.is_ok(), "{:?}", files_with_secrets(&data.path()));
     eventually("the index to be rewritten", async || Ok(!index_has_deleted_words(&node)?)).await?;
     assert_logs(&node, &installation, &expected).await?;
-    let client = connected(ClientOptions::new(connect_url(&node), installation.token.clone())).await?;
+    let client = connected(ClientOptions::new(node.url(), installation.token.clone())).await?;
     let again = step("a retry", client.post(&installation.channel, SECRET, &key)).await??;
     assert!(again.retried && again.us == first.us, "{again:?}");
     let found = node.ok("search.messages", &installation.token, json!({ "query": "keyed" })).await?;

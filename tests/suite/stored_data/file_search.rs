@@ -1,11 +1,9 @@
 //! `search.files` among many files, and what it takes from a file's message.
 
-use super::documents::{metric, until_processed};
-use super::installation::{Installation, list, string};
-use super::{eventually, options, scratch};
-use anyhow::Result;
-use serde_json::{Value, json};
-use tests::harness::{Node, http};
+use super::documents::until_processed;
+use super::installation::Installation;
+use super::{scratch, start};
+use crate::prelude::*;
 
 /// Shares files, given by name and content, in one message.
 async fn share(
@@ -29,14 +27,13 @@ async fn search(node: &Node, token: &str, args: Value) -> Result<(String, u64)> 
     let found = node.ok("search.files", token, args).await?["files"].take();
     assert_eq!(found["partial"], Value::Null);
     let names: Vec<String> =
-        list(&found["matches"]).map(|file| string(&file["name"])).collect::<Result<_>>()?;
+        elements(&found["matches"]).map(|file| string(&file["name"])).collect::<Result<_>>()?;
     Ok((names.join(" "), found["total"].as_u64().unwrap_or_default()))
 }
 
 #[tokio::test]
 async fn the_oldest_of_more_than_a_thousand_files_is_found_with_few_reads() -> Result<()> {
-    let node = Node::serve(options(&scratch()?, &["files.deduplicate=false"])).await?;
-    let installation = Installation::new(&node).await?;
+    let (node, installation) = start(&scratch()?, &["files.deduplicate=false"]).await?;
     let token = &installation.token;
     node.ok("files.upload", token, json!({ "filename": "own", "content": "quince" })).await?;
     share(&installation, &node, &[("report first".into(), "quince")], "").await?;
@@ -56,19 +53,17 @@ async fn the_oldest_of_more_than_a_thousand_files_is_found_with_few_reads() -> R
         assert!(found.0 == names && total.contains(&found.1), "{args}: {found:?}");
     }
     eventually("a search that the index answers", async || {
-        let before = metric(&node, "waggle_store_calls_total").await?;
+        let before = node.metric("waggle_store_calls_total").await?;
         search(&node, token, json!({ "query": "quince" })).await?;
-        Ok((1.0..60.0).contains(&(metric(&node, "waggle_store_calls_total").await? - before)))
+        Ok((1.0..60.0).contains(&(node.metric("waggle_store_calls_total").await? - before)))
     })
     .await
 }
 
 #[tokio::test]
 async fn a_file_matches_by_its_own_words_while_the_caller_may_see_it() -> Result<()> {
-    let node = Node::serve(options(&scratch()?, &[])).await?;
-    let installation = Installation::new(&node).await?;
-    node.admin(&["user", "create", "eve", "--workspace", "demo"]).await?;
-    let eve = node.admin(&["token", "create", "--workspace", "demo", "--user", "eve"]).await?;
+    let (node, installation) = start(&scratch()?, &[]).await?;
+    let eve = node.person("eve").await?.token;
     node.ok("conversations.join", &eve, json!({ "channel": installation.channel })).await?;
     share(&installation, &node, &[("one".into(), "apple pear"), ("two".into(), "apple plum")], "").await?;
     let shared = share(&installation, &node, &[("three".into(), "cherry fig")], "plum fig").await?;

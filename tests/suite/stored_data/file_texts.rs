@@ -1,11 +1,9 @@
 //! Search in the text of files, and files that are built to exhaust their reader.
 
-use super::documents::{metric, pdf, sample, until_processed, zip};
-use super::installation::{Installation, string};
-use super::{options, scratch};
-use anyhow::Result;
-use serde_json::json;
-use tests::harness::Node;
+use super::documents::{pdf, sample, until_processed};
+use super::installation::Installation;
+use super::{options, scratch, start};
+use crate::prelude::*;
 
 /// Returns documents in each format, with a query that finds only that one.
 fn samples() -> Result<Vec<(&'static str, Vec<u8>, &'static str)>> {
@@ -24,16 +22,16 @@ fn samples() -> Result<Vec<(&'static str, Vec<u8>, &'static str)>> {
     let long = format!("{} midway {} beyond", "filler ".repeat(20_000), "filler ".repeat(20_000));
     Ok(vec![
         ("a.pdf", pdf(page, 1)?, "\"quarterly forecast resume\""),
-        ("a.docx", zip(&[("word/document.xml", word)])?, "\"unbroken r d budget\""),
+        ("a.docx", zip_of(&[("word/document.xml", word)])?, "\"unbroken r d budget\""),
         (
             "a.xlsx",
-            zip(&[("xl/worksheets/sheet1.xml", sheet), ("xl/sharedStrings.xml", strings)])?,
+            zip_of(&[("xl/worksheets/sheet1.xml", sheet), ("xl/sharedStrings.xml", strings)])?,
             "south 4711",
         ),
-        ("a.pptx", zip(&[("ppt/slides/slide1.xml", b"<a:p><a:t>roadmap</a:t></a:p>")])?, "roadm*"),
-        ("a.odt", zip(&[("content.xml", b"<text:p>open<text:s/>minutes</text:p>")])?, "minutes"),
-        ("notes.odt", zip(&[("content.xml", notes)])?, "walnut aside quince almond"),
-        ("notes.docx", zip(&[("word/document.xml", marked)])?, "hazel"),
+        ("a.pptx", zip_of(&[("ppt/slides/slide1.xml", b"<a:p><a:t>roadmap</a:t></a:p>")])?, "roadm*"),
+        ("a.odt", zip_of(&[("content.xml", b"<text:p>open<text:s/>minutes</text:p>")])?, "minutes"),
+        ("notes.odt", zip_of(&[("content.xml", notes)])?, "walnut aside quince almond"),
+        ("notes.docx", zip_of(&[("word/document.xml", marked)])?, "hazel"),
         ("utf16.ps1", utf16, "koln"),
         ("latin.csv", b"caf\xe9;cr\xe8me".to_vec(), "creme"),
         ("build", b"\x1b[31mtimeout\x1b[0m in step 3".to_vec(), "timeout"),
@@ -64,8 +62,7 @@ async fn files_are_found_by_their_text_until_they_are_deleted() -> Result<()> {
         installation.assert_found(&node, query, &[]).await?;
     }
     assert_eq!(installation.find_files(&node, "confidential").await?, [vec!["own.txt"], vec![]]);
-    node.admin(&["user", "create", "eve", "--workspace", "demo"]).await?;
-    let eve = node.admin(&["token", "create", "--workspace", "demo", "--user", "eve"]).await?;
+    let eve = node.person("eve").await?.token;
     assert_eq!(node.ok("search.files", &eve, json!({ "query": "confidential" })).await?["files"]["total"], 0);
 
     installation.call(&node, "files.delete", json!({ "file": files[0]["id"] })).await?;
@@ -81,8 +78,7 @@ async fn files_are_found_by_their_text_until_they_are_deleted() -> Result<()> {
 
 #[tokio::test]
 async fn previews_are_decoded_and_downloads_are_not() -> Result<()> {
-    let node = Node::serve(options(&scratch()?, &[])).await?;
-    let installation = Installation::new(&node).await?;
+    let (node, installation) = start(&scratch()?, &[]).await?;
     let content = b"-- \x1b[1mGr\xf6\xdfe\x1b[0m der Tabelle\r\nSELECT 1;".to_vec();
     let (file, text) =
         (installation.upload(&node, "text", content.clone()).await?, "-- Größe der Tabelle\nSELECT 1;");
@@ -98,8 +94,7 @@ async fn previews_are_decoded_and_downloads_are_not() -> Result<()> {
 #[tokio::test]
 async fn bombs_and_damaged_files_are_stored_without_text_or_thumbnails() -> Result<()> {
     let data = scratch()?;
-    let node = Node::serve(options(&data, &[])).await?;
-    let installation = Installation::new(&node).await?;
+    let (node, installation) = start(&data, &[]).await?;
     // The header claims 4 billion pixels.
     let mut image = crate::slack::photos::png();
     image[16..24].copy_from_slice(&[0, 0, 0xff, 0xff, 0, 0, 0xff, 0xff]);
@@ -110,8 +105,11 @@ async fn bombs_and_damaged_files_are_stored_without_text_or_thumbnails() -> Resu
         ("greedy.pdf", pdf(&b"0 ".repeat(8 << 20), 2)?),
         ("cut.pdf", b"%PDF-1.4\n1 0 obj".to_vec()),
         ("cut.docx", b"PK\x03\x04\0".to_vec()),
-        ("inflating.docx", zip(&[("word/document.xml", &[&b"<p a='"[..], &vec![b'a'; 40 << 20]].concat())])?),
-        ("entities.odt", zip(&[("content.xml", entities)])?),
+        (
+            "inflating.docx",
+            zip_of(&[("word/document.xml", &[&b"<p a='"[..], &vec![b'a'; 40 << 20]].concat())])?,
+        ),
+        ("entities.odt", zip_of(&[("content.xml", entities)])?),
         ("huge.png", image),
     ];
     for (name, content) in bombs {
@@ -121,7 +119,7 @@ async fn bombs_and_damaged_files_are_stored_without_text_or_thumbnails() -> Resu
     }
     installation.upload(&node, "after.pdf", pdf(b"BT /F1 9 Tf (survivor) Tj ET", 1)?).await?;
     until_processed(&node).await?;
-    assert_eq!(metric(&node, "waggle_file_texts_total{result=\"unreadable\"}").await?, 5.0);
+    assert_eq!(node.metric("waggle_file_texts_total{result=\"unreadable\"}").await?, 5.0);
     assert!(node.get("metrics").await?.text().contains("\nwaggle_thumbnail_queue_depth 0"));
     installation.assert_found(&node, "laugh", &[]).await?;
     installation.assert_found(&node, "survivor", &["after.pdf"]).await

@@ -2,10 +2,8 @@
 
 use super::documents::{sample, until_processed};
 use super::installation::Installation;
-use super::{options, scratch, text};
-use anyhow::{Context, Result};
-use serde_json::{Value, json};
-use tests::harness::{Node, ServeOptions, http, until};
+use super::{options, scratch, start};
+use crate::prelude::*;
 
 /// Uploads an image, and returns it as its message shows it in the end.
 async fn shown(installation: &Installation, node: &Node, content: Vec<u8>) -> Result<Value> {
@@ -32,8 +30,7 @@ async fn assert_upright(installation: &Installation, node: &Node, url: &Value, n
 }
 
 async fn assert_thumbnails_and_photos(names: &[&str]) -> Result<()> {
-    let node = Node::serve(options(&scratch()?, &[])).await?;
-    let installation = Installation::new(&node).await?;
+    let (node, installation) = start(&scratch()?, &[]).await?;
     for name in names {
         let content = sample(name)?;
         let file = shown(&installation, &node, content.clone()).await?;
@@ -70,14 +67,14 @@ async fn converted_formats_are_turned_once() -> Result<()> {
 #[tokio::test]
 async fn converters_are_reported_missing_and_found_without_a_restart() -> Result<()> {
     let (data, folder) = (scratch()?, tempfile::tempdir()?);
-    let env = ["PATH", "TMPDIR"].map(|name| (name.to_owned(), text(folder.path()))).to_vec();
+    let env = ["PATH", "TMPDIR"].map(|name| (name.to_owned(), arg(folder.path()))).to_vec();
     let node = Node::serve(ServeOptions { env, ..options(&data, &[]) }).await?;
     let installation = Installation::new(&node).await?;
     let file = shown(&installation, &node, sample("upright.avif")?).await?;
     assert!(file["thumb_64"].is_null());
     assert_eq!(installation.download(&node, &file["url_private"]).await?, sample("upright.avif")?);
     let advises = |line: &str| line.contains("cannot convert an image") && line.contains("libheif-examples");
-    until("the warning", || Ok(data.log_tail(1 << 16).lines().any(advises))).await?;
+    eventually("the warning", async || Ok(data.log_tail(1 << 16).lines().any(advises))).await?;
 
     let path = std::env::var_os("PATH").unwrap_or_default();
     let program =

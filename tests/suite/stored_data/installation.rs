@@ -1,13 +1,7 @@
 //! An installation with every kind of data, and the answers by which two installations are compared.
 
-use super::text;
-use anyhow::{Context, Result, ensure};
-use bytes::Bytes;
-use serde_json::{Value, json};
-use std::collections::BTreeMap;
-use std::fs;
+use crate::prelude::*;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use tests::harness::{HttpReply, Node, http};
 
 /// The time of the first imported message, in 2020.
 const IMPORT_START: u64 = 1_577_836_800;
@@ -17,23 +11,16 @@ const FAR_SECONDS: u64 = 30 * 86_400;
 /// A user and a channel of the demo workspace. It works with any node that has their data.
 #[derive(Clone)]
 pub(super) struct Installation {
-    pub(super) token: String,
-    pub(super) channel: String,
+    pub(super) author: Author,
     /// A revoked token.
     revoked: String,
 }
 
-/// Returns test data in which no two chunks are equal.
-pub(super) fn bytes(count: usize) -> Vec<u8> {
-    (0..count).map(|n| (n ^ (n >> 8) ^ (n >> 16)) as u8).collect()
-}
-
-pub(super) fn string(value: &Value) -> Result<String> {
-    value.as_str().map(str::to_owned).with_context(|| format!("{value} is not a string"))
-}
-
-pub(super) fn list(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
+impl std::ops::Deref for Installation {
+    type Target = Author;
+    fn deref(&self) -> &Author {
+        &self.author
+    }
 }
 
 /// Returns an answer's text without the ports of its URLs, which differ between nodes.
@@ -44,53 +31,9 @@ fn without_hosts(answer: &Value) -> String {
 
 impl Installation {
     pub(super) async fn new(node: &Node) -> Result<Self> {
-        let create = ["token", "create", "--workspace", "demo", "--user", "admin"];
-        let (token, revoked) = (node.admin(&create).await?, node.admin(&create).await?);
+        let (token, revoked) = (node.token("admin").await?, node.token("admin").await?);
         node.admin(&["token", "revoke", &revoked]).await?;
-        let channel = node.ok("conversations.create", &token, json!({ "name": "work" })).await?;
-        Ok(Self { token, revoked, channel: string(&channel["channel"]["id"])? })
-    }
-
-    /// Calls a method in the channel.
-    pub(super) async fn call(&self, node: &Node, method: &str, mut args: Value) -> Result<Value> {
-        args["channel"] = args.get("channel").cloned().unwrap_or_else(|| self.channel.as_str().into());
-        node.ok(method, &self.token, args).await
-    }
-
-    /// Posts a message and returns its timestamp.
-    pub(super) async fn post(&self, node: &Node, args: Value) -> Result<String> {
-        string(&self.call(node, "chat.postMessage", args).await?["ts"])
-    }
-
-    /// Requests an upload URL. Returns the URL and the file's id.
-    pub(super) async fn reserve(&self, node: &Node, name: &str, length: usize) -> Result<(String, String)> {
-        let args = json!({ "filename": name, "length": length });
-        let reserved = node.ok("files.getUploadURLExternal", &self.token, args).await?;
-        Ok((string(&reserved["upload_url"])?, string(&reserved["file_id"])?))
-    }
-
-    /// Uploads a file and shares it in the channel.
-    pub(super) async fn upload(&self, node: &Node, name: &str, content: Vec<u8>) -> Result<Value> {
-        let (url, id) = self.reserve(node, name, content.len()).await?;
-        let reply = http::send("POST", &url, &[], content).await?;
-        ensure!(reply.status == 200, "the upload failed: {}", reply.text());
-        let args = json!({ "files": [{ "id": id }], "channel_id": self.channel });
-        Ok(node.ok("files.completeUploadExternal", &self.token, args).await?["files"][0].clone())
-    }
-
-    /// Gets a file's URL from this node, whichever node the URL names.
-    pub(super) async fn get(&self, node: &Node, url: &Value, headers: &[(&str, &str)]) -> Result<HttpReply> {
-        let url = string(url)?;
-        let path = &url[url.find("files-p").context("a file's URL")?..];
-        let bearer = format!("Bearer {}", self.token);
-        let headers = [headers, &[("authorization", &bearer)]].concat();
-        http::send("GET", &format!("{}{path}", node.base_url), &headers, Vec::new()).await
-    }
-
-    pub(super) async fn download(&self, node: &Node, url: &Value) -> Result<Bytes> {
-        let reply = self.get(node, url, &[]).await?;
-        ensure!(reply.status == 200, "{url} returned {}", reply.status);
-        Ok(reply.body)
+        Ok(Self { author: Author::in_new_channel(node, &token, "work").await?, revoked })
     }
 
     /// Imports the channel `history` with this many messages from 2020, and returns its id.
@@ -109,9 +52,8 @@ impl Installation {
             ("history/2020-01-01.json", (0..messages).map(message).collect()),
         ];
         files.iter().try_for_each(|(name, value)| fs::write(folder.join(name), value.to_string()))?;
-        node.admin(&["import", &text(&folder), "--workspace", "demo"]).await?;
-        node.admin(&["channel", "join", "--workspace", "demo", "--channel", "history", "--user", "admin"])
-            .await
+        node.admin(&["import", &arg(&folder), "--workspace", "demo"]).await?;
+        node.operate("channel join --channel history --user admin").await
     }
 
     /// Adds threads, reactions, edits, deletions, long texts, items, timers and a second workspace.
@@ -141,7 +83,7 @@ impl Installation {
             self.call(node, method, args).await?;
         }
         node.ok("reminders.add", &self.token, json!({ "text": "remember", "time": later })).await?;
-        node.admin(&["emoji", "add", "hi", "--workspace", "demo", "--alias-for", "wave"]).await?;
+        node.operate("emoji add hi --alias-for wave").await?;
         node.admin(&["workspace", "create", "other"]).await?;
         node.admin(&["user", "create", "zoe", "--workspace", "other"]).await?;
         node.admin(&["workspace", "retention", "90d", "--workspace", "other"]).await.map(drop)
@@ -149,33 +91,14 @@ impl Installation {
 
     /// Adds a large file, a snippet, an image, a profile photo and a deleted file.
     pub(super) async fn add_files(&self, node: &Node) -> Result<()> {
-        self.upload(node, "large.bin", bytes(6_000_000)).await?;
+        self.upload(node, "large.bin", sample_bytes(6_000_000)).await?;
         self.upload(node, "note.txt", b"a note\n".to_vec()).await?;
         let png = crate::slack::photos::png();
         self.upload(node, "image.png", png.clone()).await?;
-        let head = b"--x\r\nContent-Disposition: form-data; name=\"image\"; filename=\"a.png\"\r\n\r\n";
-        let bearer = format!("Bearer {}", self.token);
-        let headers = [("content-type", "multipart/form-data; boundary=x"), ("authorization", &bearer)];
-        let body = [head, &png[..], b"\r\n--x--\r\n"].concat();
-        let set =
-            http::send("POST", &format!("{}users.setPhoto", node.api_url), &headers, body).await?.json()?;
+        let set = self.set_photo(node, png).await?;
         ensure!(set["ok"] == true, "{set}");
-        let gone = self.upload(node, "gone.bin", bytes(100)).await?;
+        let gone = self.upload(node, "gone.bin", sample_bytes(100)).await?;
         node.ok("files.delete", &self.token, json!({ "file": gone["id"] })).await.map(drop)
-    }
-
-    /// Returns a channel's whole history, newest first.
-    pub(super) async fn history(&self, node: &Node, channel: &str) -> Result<Vec<Value>> {
-        let (mut messages, mut cursor) = (Vec::new(), json!(""));
-        loop {
-            let args = json!({ "channel": channel, "limit": 999, "cursor": cursor });
-            let page = self.call(node, "conversations.history", args).await?;
-            messages.extend(list(&page["messages"]).cloned());
-            cursor = page["response_metadata"]["next_cursor"].clone();
-            if page["has_more"] != true {
-                return Ok(messages);
-            }
-        }
     }
 
     /// Returns everything that the user and an operator can read, by question. Hosts in URLs are removed.
@@ -186,7 +109,7 @@ impl Installation {
             answer["cache_ts"] = Value::Null;
             all.insert(method.to_owned(), answer);
         }
-        for channel in list(&all["conversations.list"]["channels"].clone()) {
+        for channel in elements(&all["conversations.list"]["channels"].clone()) {
             let id = string(&channel["id"])?;
             let history = self.history(node, &id).await?;
             for parent in history.iter().filter(|message| message["reply_count"].is_number()) {
@@ -204,8 +127,8 @@ impl Installation {
             }
         }
         let files =
-            list(&all["files.list"]["files"]).flat_map(|file| [&file["url_private"], &file["thumb_64"]]);
-        let photos = list(&all["users.list"]["members"]).map(|user| &user["profile"]["image_72"]);
+            elements(&all["files.list"]["files"]).flat_map(|file| [&file["url_private"], &file["thumb_64"]]);
+        let photos = elements(&all["users.list"]["members"]).map(|user| &user["profile"]["image_72"]);
         let is_stored = |url: &&Value| url.as_str().is_some_and(|url| url.contains("/files-p"));
         for (at, url) in files.chain(photos).filter(is_stored).cloned().enumerate().collect::<Vec<_>>() {
             let mut hasher = DefaultHasher::new();
@@ -215,7 +138,7 @@ impl Installation {
         all.insert("revoked".into(), node.api("auth.test", &self.revoked, json!({})).await?);
         for command in ["store stat", "token list --workspace demo", "workspace retention --workspace other"]
         {
-            all.insert(command.into(), node.admin(&command.split(' ').collect::<Vec<_>>()).await?.into());
+            all.insert(command.into(), node.admin_line(command).await?.into());
         }
         Ok(all.into_iter().map(|(question, answer)| (question, without_hosts(&answer))).collect())
     }
@@ -244,7 +167,7 @@ impl Installation {
     pub(super) async fn assert_writable(&self, node: &Node, text: &str) -> Result<()> {
         let ts = self.post(node, json!({ "text": text })).await?;
         let history = self.history(node, &self.channel).await?;
-        assert_eq!((&history[0]["ts"], &history[0]["text"]), (&json!(ts), &json!(text)));
+        assert_fields(&history[0], json!({ "ts": ts, "text": text }));
         let parent = history.iter().find(|message| message["text"] == "parent").context("the parent")?;
         self.post(node, json!({ "text": text, "thread_ts": parent["ts"] })).await?;
         let thread = self.call(node, "conversations.replies", json!({ "ts": parent["ts"] })).await?;

@@ -3,13 +3,9 @@
 //! `tests/golden/restored/record.py` made both. The directory's slots belong to the cluster's nodes, and its search
 //! index hides a message that was deleted after the backup.
 
-use super::installation::{list, string};
-use super::{eventually, options, scratch, text, waggle};
-use anyhow::Result;
-use serde_json::{Value, json};
-use std::fs::{self, File};
-use std::path::Path;
-use tests::harness::Node;
+use super::{options, scratch};
+use crate::prelude::*;
+use std::fs::File;
 use zip::ZipArchive;
 
 #[tokio::test]
@@ -27,7 +23,7 @@ async fn a_released_search_index_is_replaced_and_searches_are_right_meanwhile() 
     };
     eventually("the new index to be complete", async || {
         assert_eq!(total().await?, 1);
-        let status: Value = serde_json::from_str(&node.admin(&["search", "status", "--json"]).await?)?;
+        let status = node.admin_json("search status").await?;
         Ok(status["nodes"][0]["messages"] == 8)
     })
     .await?;
@@ -42,12 +38,12 @@ async fn a_released_backup_and_a_released_restore_take_posts_and_find_everything
     let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("golden/restored/cluster.zip");
     ZipArchive::new(File::open(fixture)?)?.extract(by_release.root())?;
     let members: Value = serde_json::from_slice(&fs::read(by_release.root().join("members.json"))?)?;
-    assert!(list(&members).next().is_some(), "{members}");
-    let backup = text(&by_release.root().join("backup.zip"));
-    waggle(&["admin", "restore", &backup, "--data", &text(&by_this_build.path())], &[]).await?;
+    assert!(elements(&members).next().is_some(), "{members}");
+    let backup = arg(&by_release.root().join("backup.zip"));
+    waggle_ok(&["admin", "restore", &backup, "--data", &arg(&by_this_build.path())], &[]).await?;
     for data in [by_release, by_this_build] {
         let node = Node::serve(options(&data, &[])).await?;
-        for member in list(&members) {
+        for member in elements(&members) {
             let post = json!({ "channel": member["channel"], "text": "note after" });
             node.ok("chat.postMessage", &string(&member["token"])?, post).await?;
         }
@@ -55,11 +51,11 @@ async fn a_released_backup_and_a_released_restore_take_posts_and_find_everything
             Ok(node.admin(&["search", "status", "--json"]).await?.contains("\"current\""))
         })
         .await?;
-        for member in list(&members) {
+        for member in elements(&members) {
             let query = json!({ "query": "note", "sort_dir": "asc" });
             let found = node.ok("search.messages", &string(&member["token"])?, query).await?;
             let texts: Vec<&Value> =
-                list(&found["messages"]["matches"]).map(|found| &found["text"]).collect();
+                elements(&found["messages"]["matches"]).map(|found| &found["text"]).collect();
             assert_eq!(json!(texts), json!(["note kept", "note deleted later", "note after"]));
         }
     }

@@ -1,15 +1,9 @@
 //! Every shape of installation, restored or copied into every other. CI runs a few pairs, and the nightly run all.
 
-use super::installation::{Installation, bytes, list, string};
-use super::{eventually, options, scratch, text, waggle};
-use crate::up::readiness::readiness;
-use crate::up::{cluster, processes, wait_until_healthy};
-use anyhow::{Context, Result};
-use serde_json::{Value, json};
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use super::installation::Installation;
+use super::{options, scratch};
+use crate::prelude::*;
 use tests::harness::cassandra::{new_url, shared_contact};
-use tests::harness::{LaunchMode, Node, ScratchDir, ServeOptions};
 
 /// A statement timeout that a loaded machine does not reach.
 const PATIENT: &str = "cassandra.timeout_ms=20000";
@@ -48,16 +42,11 @@ impl Site {
             Shape::Cassandra(nodes) => (nodes, Some(new_url(&shared_contact()))),
         };
         let data = scratch()?;
-        Ok(Self {
-            nodes,
-            keyspace,
-            files: format!("files.folder={}", text(&data.root().join("files"))),
-            data,
-        })
+        Ok(Self { nodes, keyspace, files: format!("files.folder={}", arg(&data.root().join("files"))), data })
     }
 
     fn store(&self) -> String {
-        self.keyspace.clone().unwrap_or_else(|| text(&self.data.path()))
+        self.keyspace.clone().unwrap_or_else(|| arg(&self.data.path()))
     }
 
     async fn start(&self) -> Result<Node> {
@@ -79,7 +68,7 @@ impl Site {
         let is_for_up = self.keyspace.is_none() && self.nodes != Nodes::Standalone;
         let flags: Vec<&str> =
             ["--set", &self.files].into_iter().chain(is_for_up.then_some("--up")).collect();
-        waggle(&[&["admin"], words, &flags].concat(), &[]).await
+        waggle_ok(&[&["admin"], words, &flags].concat(), &[]).await
     }
 }
 
@@ -94,7 +83,7 @@ struct Source {
 }
 
 async fn identity(node: &Node) -> Result<Value> {
-    Ok(serde_json::from_str::<Value>(&cluster(node, &["status", "--json"]).await?.1)?["store"].take())
+    Ok(node.cluster_json(&["status"]).await?["store"].take())
 }
 
 /// Posts a message, and schedules another this many seconds after it.
@@ -112,7 +101,7 @@ impl Source {
         let node = site.start().await?;
         let installation = Installation::new(&node).await?;
         installation.populate(&node).await?;
-        installation.upload(&node, "before.bin", bytes(1000)).await?;
+        installation.upload(&node, "before.bin", sample_bytes(1000)).await?;
         let mut members = Vec::new();
         for name in (0..WORKSPACES).map(|number| format!("team{number}")) {
             node.admin(&["workspace", "create", &name]).await?;
@@ -123,8 +112,8 @@ impl Source {
         }
         if site.nodes == Nodes::ThreeCells {
             // Every target has a cell of this name, and some have no other.
-            wait_until_healthy(&node).await?;
-            let (code, printed) = cluster(&node, &["drain", "cell-1"]).await?;
+            node.until_healthy().await?;
+            let (code, printed) = node.cluster(&["drain", "cell-1"]).await?;
             assert_eq!(code, Some(0), "{printed}");
         }
         let (mut answers, identity) = (installation.answers(&node).await?, identity(&node).await?);
@@ -134,7 +123,7 @@ impl Source {
             post_and_schedule(&node, member, "before", DUE_SECONDS).await?;
         }
         if site.keyspace.is_none() {
-            node.admin(&["backup", &text(&site.data.root().join("backup.zip"))]).await?;
+            node.admin(&["backup", &arg(&site.data.root().join("backup.zip"))]).await?;
         }
         node.stop().await?;
         Ok(Self { site, installation, members, answers, identity })
@@ -142,12 +131,12 @@ impl Source {
 
     /// Restores the backup. A keyspace is filled from a directory that has been restored first.
     async fn restore(&self, shape: Shape) -> Result<Site> {
-        let (target, backup) = (Site::new(shape)?, text(&self.site.data.root().join("backup.zip")));
+        let (target, backup) = (Site::new(shape)?, arg(&self.site.data.root().join("backup.zip")));
         let directory =
             if target.keyspace.is_some() { target.data.root().join("between") } else { target.data.path() };
-        target.fill(&["restore", &backup, "--data", &text(&directory)]).await?;
+        target.fill(&["restore", &backup, "--data", &arg(&directory)]).await?;
         if let Some(url) = &target.keyspace {
-            target.fill(&["store", "copy", "--from", &text(&directory), "--to", url]).await?;
+            target.fill(&["store", "copy", "--from", &arg(&directory), "--to", url]).await?;
         }
         Ok(target)
     }
@@ -176,14 +165,15 @@ impl Source {
         answers.remove("store stat");
         assert_eq!(answers, self.answers);
         self.installation.assert_writable(&node, "written afterwards").await?;
-        let file = self.installation.upload(&node, "after.bin", bytes(2000)).await?;
-        assert!(self.installation.download(&node, &file["url_private"]).await? == bytes(2000));
+        let file = self.installation.upload(&node, "after.bin", sample_bytes(2000)).await?;
+        assert!(self.installation.download(&node, &file["url_private"]).await? == sample_bytes(2000));
         for (token, _) in &self.members {
             let mut texts = Vec::new();
             eventually("both timers to fire", async || {
                 let query = json!({ "query": "in:#work -joined" });
                 let found = node.ok("search.messages", token, query).await?;
-                texts = list(&found["messages"]["matches"]).map(|found| found["text"].to_string()).collect();
+                texts =
+                    elements(&found["messages"]["matches"]).map(|found| found["text"].to_string()).collect();
                 Ok(texts.len() >= 4)
             })
             .await?;
@@ -194,12 +184,12 @@ impl Source {
             );
         }
         eventually("every index to be current", async || {
-            let status: Value = serde_json::from_str(&node.admin(&["search", "status", "--json"]).await?)?;
-            Ok(list(&status["nodes"]).all(|node| node["state"] == "current" && node["messages"] != 0))
+            let status = node.admin_json("search status").await?;
+            Ok(elements(&status["nodes"]).all(|node| node["state"] == "current" && node["messages"] != 0))
         })
         .await?;
-        wait_until_healthy(&node).await?;
-        for (name, _, url) in processes(&node)? {
+        node.until_healthy().await?;
+        for Process { name, url, .. } in node.processes() {
             assert_eq!(readiness(&url).await?["ready"], true, "{name}");
         }
         let own = identity(&node).await?;
@@ -224,17 +214,13 @@ async fn three_cells_are_restored_to_one_node_and_copied_to_one_cell() -> Result
 mod cassandra {
     use super::*;
     use crate::stored_data::assert_refused;
-    use tests::harness::{send_signal, wait_for_exit};
 
     #[tokio::test]
     async fn three_cells_are_copied_to_one_cell_that_no_node_on_the_old_keyspace_joins() -> Result<()> {
         let source = Box::pin(Source::create(Shape::Cassandra(Nodes::ThreeCells))).await?;
         let target = source.copy(Shape::Cassandra(Nodes::OneCell)).await?;
-        let node = Box::pin(source.check(&target)).await?;
-
-        let pid = node.pid_of("node-2")?;
-        send_signal(pid, libc::SIGTERM)?;
-        wait_for_exit(&[pid]).await?;
+        let mut node = Box::pin(source.check(&target)).await?;
+        node.stop_node("node-2").await?;
         let launch = LaunchMode::Again("node-2/waggle.toml".to_owned());
         let old = options(&target.data, &[&format!("cassandra.url={}", source.site.store())]);
         let (ours, theirs) = (string(&source.identity)?, string(&identity(&node).await?)?);

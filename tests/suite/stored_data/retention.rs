@@ -1,13 +1,9 @@
 //! Retention as an operator sets it and users see it.
 
-use super::documents::metric;
-use super::installation::{Installation, bytes, list};
+use super::installation::Installation;
 use super::scans::clamd;
-use super::{assert_refused, eventually, options, scratch, text, waggle};
-use anyhow::Result;
-use serde_json::json;
-use tests::client::{Client, ClientOptions};
-use tests::harness::{LaunchMode, Node, ServeOptions, http, port::stable_port};
+use super::{assert_refused, options, scratch, start};
+use crate::prelude::*;
 
 pub(super) const OFTEN: &str = "actors.retention_interval_ms=200";
 
@@ -21,8 +17,8 @@ pub(super) async fn assert_expires(node: &Node, installation: &Installation) -> 
     installation
         .post(node, json!({ "channel": old, "text": "recent reply", "thread_ts": parent["ts"] }))
         .await?;
-    let file = installation.upload(node, "a.bin", bytes(100)).await?;
-    let shown = node.admin(&["workspace", "retention", "--workspace", "demo"]).await?;
+    let file = installation.upload(node, "a.bin", sample_bytes(100)).await?;
+    let shown = node.operate("workspace retention").await?;
     assert!(shown.contains(r#""in_force":"forever""#), "{shown}");
     assert_refused(set("6m").await, &["status: 2", "nothing was changed"]);
     assert_eq!(installation.history(node, &old).await?.len(), 252);
@@ -42,13 +38,13 @@ pub(super) async fn assert_expires(node: &Node, installation: &Installation) -> 
             installation.history(node, &old).await?,
             installation.history(node, &installation.channel).await?,
         ];
-        Ok(list(&files["files"]).count() == 0 && messages.concat().is_empty())
+        Ok(elements(&files["files"]).count() == 0 && messages.concat().is_empty())
     })
     .await?;
-    let stored = || Ok(std::fs::read_dir(node.data.path().join("files/kept"))?.count() == 0);
-    tests::harness::until("the file's content is removed", stored).await?;
+    let stored = async || Ok(std::fs::read_dir(node.data.path().join("files/kept"))?.count() == 0);
+    eventually("the file's content is removed", stored).await?;
 
-    let mut client = ClientOptions::new(http::socket_url(&node.base_url, "connect"), &installation.token);
+    let mut client = ClientOptions::new(node.url(), &installation.token);
     (client.cursors, client.keep_events) = (vec![(old.clone(), 0)], true);
     let client = Client::connect(client).await?;
     client.applied(&old, 500).await?;
@@ -72,14 +68,13 @@ async fn a_period_removes_old_messages_and_files_on_a_node_and_in_a_cluster() ->
 #[tokio::test]
 async fn a_new_default_period_reaches_existing_and_new_workspaces() -> Result<()> {
     let data = scratch()?;
-    let node = Node::serve(options(&data, &[OFTEN])).await?;
-    let installation = Installation::new(&node).await?;
+    let (node, installation) = start(&data, &[OFTEN]).await?;
     let old = installation.import(&node, 5).await?;
     // The expiry shows that a pass has run under the earlier default.
     let audit = ["audit", "--workspace", "demo"];
-    node.admin(&["workspace", "audit-retention", "1s", "--workspace", "demo"]).await?;
+    node.operate("workspace audit-retention 1s").await?;
     eventually("audit entries expire", async || Ok(node.admin(&audit).await?.trim() == "none")).await?;
-    node.admin(&["workspace", "audit-retention", "forever", "--workspace", "demo"]).await?;
+    node.operate("workspace audit-retention forever").await?;
     assert_eq!(installation.history(&node, &old).await?.len(), 6);
     node.stop().await?;
 
@@ -87,9 +82,9 @@ async fn a_new_default_period_reaches_existing_and_new_workspaces() -> Result<()
     eventually("old messages expire", async || Ok(installation.history(&node, &old).await?.len() == 1))
         .await?;
     node.admin(&["workspace", "create", "later"]).await?;
-    node.admin(&["import", &text(&data.root().join("export")), "--workspace", "later"]).await?;
+    node.admin(&["import", &arg(&data.root().join("export")), "--workspace", "later"]).await?;
     let deleted = "waggle_retention_deleted_total{kind=\"message\"}";
-    eventually("imported messages expire", async || Ok(metric(&node, deleted).await? == 10.0)).await
+    eventually("imported messages expire", async || Ok(node.metric(deleted).await? == 10.0)).await
 }
 
 /// `tests/golden/jobs/record.py` describes the backup.
@@ -97,13 +92,13 @@ async fn a_new_default_period_reaches_existing_and_new_workspaces() -> Result<()
 async fn a_released_backup_keeps_its_period_its_file_job_and_its_audit_entries() -> Result<()> {
     let (data, scanner, port) = (scratch()?, scratch()?, stable_port()?);
     let backup = concat!(env!("CARGO_MANIFEST_DIR"), "/golden/jobs/backup.zip");
-    waggle(&["admin", "restore", backup, "--data", &text(&data.path())], &[]).await?;
+    waggle_ok(&["admin", "restore", backup, "--data", &arg(&data.path())], &[]).await?;
     let _clamd = clamd(&scanner, port, "yes").await?;
     let node = Node::serve(options(&data, &[OFTEN, &format!("files.scanner=127.0.0.1:{port}")])).await?;
     let token = node.admin(&["token", "create", "--user", "ada", "--workspace", "lasting"]).await?;
     eventually("the message expires and the file is scanned", async || {
         let files = node.ok("files.list", token.trim(), json!({})).await?;
-        let deleted = metric(&node, "waggle_retention_deleted_total{kind=\"message\"}").await?;
+        let deleted = node.metric("waggle_retention_deleted_total{kind=\"message\"}").await?;
         Ok(deleted == 1.0 && files["files"][0]["scan_status"] == "clean")
     })
     .await?;

@@ -1,17 +1,11 @@
 //! Files on a real S3 server, which each test starts on loopback with `tests/servers/s3`.
 
-use super::documents::metric;
-use super::installation::{Installation, bytes};
-use super::{assert_refused, eventually, options, scratch, text, waggle};
-use anyhow::{Context, Result, ensure};
-use serde_json::json;
-use std::path::{Path, PathBuf};
-use std::process::Stdio;
-use std::sync::Arc;
-use tests::harness::{LaunchMode, Node, ScratchDir, ServeOptions, http, port::stable_port, until};
+use super::installation::Installation;
+use super::{assert_refused, options, scratch};
+use crate::prelude::*;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 
 const STORE: &str = "files.store=s3://files/waggle";
 /// More than two parts of a multipart upload.
@@ -21,6 +15,7 @@ const LARGE_BYTES: usize = 11 * 1024 * 1024;
 struct Server {
     process: Child,
     port: u16,
+    endpoint: String,
     folder: Arc<ScratchDir>,
 }
 
@@ -30,34 +25,31 @@ impl Server {
     }
 
     async fn start_at(folder: Arc<ScratchDir>, port: u16) -> Result<Self> {
-        let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("servers/s3"));
-        command.args(["run", &text(&folder.path()), &port.to_string(), "files"]).kill_on_drop(true);
-        let mut process = command.stdin(Stdio::null()).stdout(folder.log()?).stderr(folder.log()?).spawn()?;
+        let args = ["run", &arg(&folder.path()), &port.to_string(), "files"];
+        let mut process = server_command("s3", &folder)?.args(args).spawn()?;
         let health = format!("http://127.0.0.1:{port}/minio/health/cluster");
         eventually("the S3 server", async || {
             ensure!(process.try_wait()?.is_none(), "the S3 server exited: {}", folder.log_tail(2000));
-            Ok(http::send("GET", &health, &[], Vec::new()).await.is_ok_and(|reply| reply.status == 200))
+            Ok(http::get(&health).await.is_ok_and(|reply| reply.status == 200))
         })
         .await?;
-        Ok(Self { process, port, folder })
+        Ok(Self { process, port, endpoint: format!("http://127.0.0.1:{port}"), folder })
     }
 
     /// Returns the variables for this server. They replace any that the test inherited.
-    fn variables(&self) -> Vec<(String, String)> {
-        let endpoint = format!("http://127.0.0.1:{}", self.port);
-        let variables = [
-            ("AWS_ENDPOINT_URL_S3", endpoint.as_str()),
+    fn variables(&self) -> [(&str, &str); 6] {
+        [
+            ("AWS_ENDPOINT_URL_S3", &self.endpoint),
             ("AWS_REGION", "us-east-1"),
             ("AWS_ACCESS_KEY_ID", "waggle-test"),
             ("AWS_SECRET_ACCESS_KEY", "waggle-test-secret"),
             ("AWS_SESSION_TOKEN", ""),
             ("NO_PROXY", "127.0.0.1"),
-        ];
-        variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
+        ]
     }
 
     fn options(&self, data: &Arc<ScratchDir>, settings: &[&str]) -> ServeOptions {
-        ServeOptions { env: self.variables(), ..options(data, &[&[STORE], settings].concat()) }
+        options(data, &[&[STORE], settings].concat()).env(&self.variables())
     }
 
     /// Counts the files with this name below a folder of the server. An object has one `xl.meta`.
@@ -73,16 +65,14 @@ impl Server {
 #[tokio::test]
 async fn a_cluster_shares_its_files_through_the_bucket() -> Result<()> {
     let (server, data) = (Server::start().await?, scratch()?);
-    let cluster =
-        Node::serve(ServeOptions { launch: LaunchMode::Up(2), ..server.options(&data, &[]) }).await?;
-    let (installation, content) = (Installation::new(&cluster).await?, bytes(LARGE_BYTES));
+    let cluster = Node::serve(server.options(&data, &[]).up(2)).await?;
+    let (installation, content) = (Installation::new(&cluster).await?, sample_bytes(LARGE_BYTES));
     let file = installation.upload(&cluster, "large.bin", content.clone()).await?;
     let path =
         file["url_private"].as_str().and_then(|url| url.strip_prefix(&cluster.base_url)).context("a URL")?;
-    let bearer = format!("Bearer {}", installation.token);
     for node in 0..2 {
         let url = format!("{}{path}", cluster.ready["nodes"][node]["base_url"].as_str().context("a node")?);
-        assert!(http::send("GET", &url, &[("authorization", &bearer)], Vec::new()).await?.body == content);
+        assert!(http::get_as(&installation.token, &url, &[]).await?.body == content);
     }
     let part =
         installation.get(&cluster, &file["url_private"], &[("range", "bytes=5242000-5243000")]).await?;
@@ -98,8 +88,9 @@ async fn a_cluster_shares_its_files_through_the_bucket() -> Result<()> {
     // Only a listing finds an unfinished upload.
     installation.reserve(&cluster, "unfinished.bin", 1).await?;
     assert_eq!(server.count("files", "xl.meta"), 1);
-    cluster.admin(&["workspace", "delete", "--workspace", "demo", "--confirm", "demo"]).await?;
-    until("the workspace's blobs are removed", || Ok(server.count("files", "xl.meta") == 0)).await?;
+    cluster.operate("workspace delete --confirm demo").await?;
+    eventually("the workspace's blobs are removed", async || Ok(server.count("files", "xl.meta") == 0))
+        .await?;
     assert_eq!(cluster.stop().await?, 0);
     Ok(())
 }
@@ -113,20 +104,20 @@ async fn uploads_stream_and_an_outage_costs_only_files() -> Result<()> {
     let (host, path) = url.trim_start_matches("http://").split_once('/').context("a URL")?;
     let mut stream = TcpStream::connect(host).await?;
     let head = format!("POST /{path} HTTP/1.1\r\nHost: {host}\r\nContent-Length: {LARGE_BYTES}\r\n\r\n");
-    stream.write_all(&[head.as_bytes(), &bytes(LARGE_BYTES / 2)].concat()).await?;
+    stream.write_all(&[head.as_bytes(), &sample_bytes(LARGE_BYTES / 2)].concat()).await?;
     let parts = || server.count(".minio.sys/multipart", "part.1");
-    until("the first part arrives before the last byte was sent", || Ok(parts() == 1)).await?;
+    eventually("the first part arrives before the last byte was sent", async || Ok(parts() == 1)).await?;
     drop(stream);
-    until("the parts of the abandoned upload are discarded", || Ok(parts() == 0)).await?;
-    assert_eq!(http::send("POST", &url, &[], bytes(10)).await?.status, 400, "the length was declared");
+    eventually("the parts of the abandoned upload are discarded", async || Ok(parts() == 0)).await?;
+    assert_eq!(http::send("POST", &url, &[], sample_bytes(10)).await?.status, 400, "the length was declared");
     let (url, _) = installation.reserve(&node, "a.bin", 10).await?;
-    assert_eq!(http::send("POST", &url, &[], bytes(10)).await?.status, 200);
+    assert_eq!(http::send("POST", &url, &[], sample_bytes(10)).await?.status, 200);
     assert_eq!(
         http::send("POST", &url, &[], b"other text".to_vec()).await?.status,
         404,
         "a URL takes one file"
     );
-    let file = installation.upload(&node, "kept.bin", bytes(1000)).await?;
+    let file = installation.upload(&node, "kept.bin", sample_bytes(1000)).await?;
     node.stop().await?;
 
     server.process.kill().await?;
@@ -136,17 +127,17 @@ async fn uploads_stream_and_an_outage_costs_only_files() -> Result<()> {
     assert!(installation.get(&node, &file["url_private"], &[]).await?.status >= 500);
     assert!(data.log_tail(20_000).contains("Check files.s3_endpoint"));
     let is_open =
-        async || anyhow::Ok(metric(&node, "waggle_service_breaker_open{service=\"s3\"}").await? == 1.0);
+        async || anyhow::Ok(node.metric("waggle_service_breaker_open{service=\"s3\"}").await? == 1.0);
     let get = async || anyhow::Ok(installation.get(&node, &file["url_private"], &[]).await?.status);
     eventually("the breaker opens", async || Ok(get().await? >= 500 && is_open().await?)).await?;
     let socket = node.operator.as_str();
     let is_failing =
         |line: &str| line.starts_with("file sweep") && line.contains("failing on node-1: file storage");
-    let status = async || waggle(&["cluster", "status", "--node", socket], &[]).await;
+    let status = async || waggle_ok(&["cluster", "status", "--node", socket], &[]).await;
     eventually("the sweep's failure", async || Ok(status().await?.lines().any(is_failing))).await?;
     let _server = Server::start_at(server.folder.clone(), server.port).await?;
     eventually("the breaker closes", async || Ok(get().await? == 200 && !is_open().await?)).await?;
-    assert_eq!(installation.download(&node, &file["url_private"]).await?, bytes(1000));
+    assert_eq!(installation.download(&node, &file["url_private"]).await?, sample_bytes(1000));
     Ok(())
 }
 
@@ -167,8 +158,7 @@ async fn a_wrong_bucket_or_key_stops_the_start_and_names_the_remedy() -> Result<
         assert_refused(Node::serve(server.options(&data, settings)).await, parts);
         assert!(!data.log_tail(20_000).contains("mistyped") && !data.path().join("store.redb").exists());
     }
-    let up =
-        ServeOptions { launch: LaunchMode::Up(1), ..server.options(&data, &["files.store=s3://missing"]) };
+    let up = server.options(&data, &["files.store=s3://missing"]).up(1);
     assert_refused(Node::serve(up).await, &["the bucket does not exist"]);
     assert_eq!(server.count("files", "xl.meta"), 0);
     Ok(())
@@ -185,11 +175,12 @@ async fn a_backup_moves_files_from_a_folder_to_a_bucket_and_back() -> Result<()>
     // The second restore finds its files in the bucket already.
     for is_in_bucket in [true, true, false] {
         let data = scratch()?;
-        let (file, folder) = (text(&data.root().join("backup.zip")), text(&data.path()));
+        let (file, folder) = (arg(&data.root().join("backup.zip")), arg(&data.path()));
         node.admin(&["backup", &file]).await?;
         node.kill().await?;
         let store = if is_in_bucket { STORE } else { "files.store=" };
-        waggle(&["admin", "restore", &file, "--data", &folder, "--set", store], &server.variables()).await?;
+        waggle_ok(&["admin", "restore", &file, "--data", &folder, "--set", store], &server.variables())
+            .await?;
         assert_eq!(data.path().join("files").exists(), !is_in_bucket);
         node = Node::serve(server.options(&data, &[store])).await?;
         installation.assert_answers(&node, &answers).await?;

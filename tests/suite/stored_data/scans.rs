@@ -1,18 +1,14 @@
 //! Virus scans with a real ClamAV daemon.
 
-use super::documents::{metric, until_processed, zip};
-use super::installation::{Installation, bytes, list, string};
-use super::{eventually, options, scratch, text};
+use super::documents::until_processed;
+use super::installation::Installation;
+use super::{options, scratch, start};
+use crate::prelude::*;
 use crate::slack::photos::png;
 use actors_files::BlobNames;
 use actors_files::cdn::Cdn;
-use anyhow::{Context, Result};
-use serde_json::{Value, json};
-use std::io::Read;
-use std::path::Path;
-use tests::harness::{Node, ScratchDir, http, port::stable_port, send_signal};
 use tokio::net::TcpStream;
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 
@@ -23,7 +19,7 @@ fn eicar() -> Vec<u8> {
 
 /// Returns a ZIP archive whose headers say that its entry is encrypted.
 fn encrypted_zip() -> Result<Vec<u8>> {
-    let mut archive = zip(&[("secret", &bytes(100))])?;
+    let mut archive = zip_of(&[("secret", &sample_bytes(100))])?;
     let directory =
         archive.windows(4).rposition(|part| part == b"PK\x01\x02").context("a central directory")?;
     archive[6] |= 1;
@@ -33,26 +29,11 @@ fn encrypted_zip() -> Result<Vec<u8>> {
 
 /// Starts the daemon, which runs until it is dropped.
 pub(super) async fn clamd(folder: &ScratchDir, port: u16, alert_encrypted: &str) -> Result<Child> {
-    let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/servers/clamav"));
-    command
-        .args(["run", &text(folder.root()), &port.to_string()])
-        .env("CLAMD_ALERT_ENCRYPTED", alert_encrypted)
-        .stdout(folder.log()?)
-        .stderr(folder.log()?);
-    let child = command.kill_on_drop(true).spawn()?;
+    let args = ["run", &arg(folder.root()), &port.to_string()];
+    let child =
+        server_command("clamav", folder)?.args(args).env("CLAMD_ALERT_ENCRYPTED", alert_encrypted).spawn()?;
     eventually("clamd", async || Ok(TcpStream::connect(("127.0.0.1", port)).await.is_ok())).await?;
     Ok(child)
-}
-
-/// Asserts that no entry of a ZIP archive contains the test file.
-fn assert_harmless(archive: &Path) -> Result<()> {
-    let mut archive = ::zip::ZipArchive::new(std::fs::File::open(archive)?)?;
-    for entry in 0..archive.len() {
-        let mut content = Vec::new();
-        archive.by_index(entry)?.read_to_end(&mut content)?;
-        assert!(!content.windows(14).any(|part| part == b"EICAR-STANDARD"), "entry {entry}");
-    }
-    Ok(())
 }
 
 /// Makes a file public, and returns every URL that could serve it. Two of them are signed as a gateway would.
@@ -79,7 +60,7 @@ async fn assert_withheld(
         let reply = installation.get(node, url, &[]).await?;
         assert!(statuses.contains(&reply.status), "{url}: {} {}", reply.status, reply.text());
     }
-    for file in list(&node.ok("files.list", &installation.token, json!({})).await?["files"]) {
+    for file in elements(&node.ok("files.list", &installation.token, json!({})).await?["files"]) {
         let info = installation.call(node, "files.info", json!({ "file": file["id"] })).await?;
         assert!(!info.to_string().contains("EICAR"), "{info}");
     }
@@ -90,7 +71,7 @@ async fn assert_withheld(
 async fn statuses(installation: &Installation, node: &Node) -> Result<Vec<Value>> {
     let history = installation.history(node, &installation.channel).await?;
     assert!(history.iter().all(|message| message["edited"].is_null()), "{history:?}");
-    let files = history.iter().rev().flat_map(|message| list(&message["files"]));
+    let files = history.iter().rev().flat_map(|message| elements(&message["files"]));
     Ok(files.map(|file| file["scan_status"].clone()).collect())
 }
 
@@ -106,8 +87,7 @@ async fn notices(installation: &Installation, node: &Node) -> Result<Vec<String>
 #[tokio::test]
 async fn eicar_is_never_served_even_if_the_node_is_killed_during_its_scan() -> Result<()> {
     let (data, folder, port) = (scratch()?, scratch()?, stable_port()?);
-    let node = Node::serve(options(&data, &[])).await?;
-    let installation = Installation::new(&node).await?;
+    let (node, installation) = start(&data, &[]).await?;
     let old = installation.upload(&node, "old.txt", b"from before".to_vec()).await?;
     node.kill().await?;
 
@@ -120,15 +100,17 @@ async fn eicar_is_never_served_even_if_the_node_is_killed_during_its_scan() -> R
     send_signal(daemon.id().context("a pid")?, libc::SIGSTOP)?;
     let mut infected = Vec::new();
     let image = [png(), eicar()].concat();
-    for (name, content) in [("<!here>.txt", eicar()), ("a.png", image), ("a.zip", zip(&[("a", &eicar())])?)] {
+    for (name, content) in
+        [("<!here>.txt", eicar()), ("a.png", image), ("a.zip", zip_of(&[("a", &eicar())])?)]
+    {
         let file = installation.upload(&node, name, content).await?;
-        assert_eq!((&file["scan_status"], &file["thumb_64"]), (&json!("pending"), &Value::Null));
+        assert_fields(&file, json!({ "scan_status": "pending", "thumb_64": null }));
         infected.extend(Box::pin(routes(&installation, &node, &file)).await?);
     }
     let clean = installation.upload(&node, "clean.png", png()).await?;
     installation.upload(&node, "clean.txt", b"harmless words".to_vec()).await?;
     let slow = "waggle_file_queue_depth{queue=\"slow_scan\"}";
-    eventually("the slow queue", async || Ok(metric(&node, slow).await? == 4.0)).await?;
+    eventually("the slow queue", async || Ok(node.metric(slow).await? == 4.0)).await?;
     Box::pin(assert_withheld(&installation, &node, &infected, &[409])).await?;
     assert_eq!(installation.get(&node, &clean["url_private"], &[]).await?.status, 409);
     assert_eq!(installation.get(&node, &old["url_private"], &[]).await?.status, 302);
@@ -153,43 +135,35 @@ async fn eicar_is_never_served_even_if_the_node_is_killed_during_its_scan() -> R
     let notice = |name| format!("Your file `{name}` was quarantined, because {why}. Nobody can download it.");
     assert_eq!(notices(&installation, &node).await?, ["&lt;!here&gt;.txt", "a.png", "a.zip"].map(notice));
     let [export, backup] = ["export.zip", "backup.zip"].map(|name| data.root().join(name));
-    node.admin(&["export", &text(&export), "--workspace", "demo", "--all"]).await?;
-    node.admin(&["backup", &text(&backup)]).await?;
-    assert_harmless(&export).and(assert_harmless(&backup))
-}
-
-async fn set_photo(installation: &Installation, node: &Node, image: Vec<u8>) -> Result<Value> {
-    let head = b"--x\r\nContent-Disposition: form-data; name=\"image\"; filename=\"a.png\"\r\n\r\n";
-    let bearer = format!("Bearer {}", installation.token);
-    let headers = [("content-type", "multipart/form-data; boundary=x"), ("authorization", &bearer)];
-    let body = [head, &image[..], b"\r\n--x--\r\n"].concat();
-    http::send("POST", &format!("{}users.setPhoto", node.api_url), &headers, body).await?.json()
+    node.admin(&["export", &arg(&export), "--workspace", "demo", "--all"]).await?;
+    node.admin(&["backup", &arg(&backup)]).await?;
+    assert!(!unpacked(&export)?.contains("EICAR-STANDARD") && !unpacked(&backup)?.contains("EICAR-STANDARD"));
+    Ok(())
 }
 
 #[tokio::test]
 async fn nothing_passes_a_scanner_that_is_down_or_cannot_scan_it() -> Result<()> {
     let (data, folder) = (scratch()?, scratch()?);
-    let scanner = format!("files.scanner={}/clamd.sock", text(folder.root()));
-    let node = Node::serve(options(&data, &[&scanner])).await?;
-    let installation = Installation::new(&node).await?;
-    let bomb = zip(&[("zeros", &[vec![0; 20 << 20], eicar()].concat())])?;
+    let scanner = format!("files.scanner={}/clamd.sock", arg(folder.root()));
+    let (node, installation) = start(&data, &[&scanner]).await?;
+    let bomb = zip_of(&[("zeros", &[vec![0; 20 << 20], eicar()].concat())])?;
     let names: Vec<String> = (0..30).map(|number| format!("entry number {number}")).collect();
-    let many = zip(&names.iter().map(|name| (name.as_str(), name.as_bytes())).collect::<Vec<_>>())?;
+    let many = zip_of(&names.iter().map(|name| (name.as_str(), name.as_bytes())).collect::<Vec<_>>())?;
     let mut files = Vec::new();
     for (name, content) in [
-        ("a.bin", bytes(1000)),
-        ("large.bin", bytes(3 << 20)),
+        ("a.bin", sample_bytes(1000)),
+        ("large.bin", sample_bytes(3 << 20)),
         ("bomb.zip", bomb),
         ("many.zip", many),
-        ("nested.zip", zip(&[("inner.zip", &encrypted_zip()?)])?),
+        ("nested.zip", zip_of(&[("inner.zip", &encrypted_zip()?)])?),
     ] {
         files.push(installation.upload(&node, name, content).await?["url_private"].take());
     }
     let failed = "waggle_file_scans_total{result=\"failed\"}";
-    eventually("failed scans", async || Ok(metric(&node, failed).await? >= 6.0)).await?;
-    assert_eq!(metric(&node, "waggle_service_breaker_open{service=\"clamd\"}").await?, 1.0);
+    eventually("failed scans", async || Ok(node.metric(failed).await? >= 6.0)).await?;
+    assert_eq!(node.metric("waggle_service_breaker_open{service=\"clamd\"}").await?, 1.0);
     Box::pin(assert_withheld(&installation, &node, &files, &[409])).await?;
-    assert_eq!(set_photo(&installation, &node, png()).await?["error"], "service_unavailable");
+    assert_eq!(installation.set_photo(&node, png()).await?["error"], "service_unavailable");
 
     let mut daemon = clamd(&folder, stable_port()?, "yes").await?;
     until_processed(&node).await?;
@@ -197,18 +171,17 @@ async fn nothing_passes_a_scanner_that_is_down_or_cannot_scan_it() -> Result<()>
         statuses(&installation, &node).await?,
         ["clean", "unscannable", "unscannable", "unscannable", "unscannable"]
     );
-    assert_eq!(installation.download(&node, &files[0]).await?, bytes(1000));
+    assert_eq!(installation.download(&node, &files[0]).await?, sample_bytes(1000));
     Box::pin(assert_withheld(&installation, &node, &files[1..], &[403])).await?;
     assert_eq!(notices(&installation, &node).await?.len(), 4);
-    assert_eq!(set_photo(&installation, &node, [png(), eicar()].concat()).await?["error"], "bad_image");
-    assert_eq!(set_photo(&installation, &node, png()).await?["ok"], true);
+    assert_eq!(installation.set_photo(&node, [png(), eicar()].concat()).await?["error"], "bad_image");
+    assert_eq!(installation.set_photo(&node, png()).await?["ok"], true);
 
     daemon.kill().await?;
     let _careless = clamd(&folder, stable_port()?, "no").await?;
     installation.upload(&node, "encrypted.zip", encrypted_zip()?).await?;
-    installation.upload(&node, "plain.zip", zip(&[("plain", &bytes(100))])?).await?;
+    installation.upload(&node, "plain.zip", zip_of(&[("plain", &sample_bytes(100))])?).await?;
     let results = async || Ok(statuses(&installation, &node).await?[5..] == ["unscannable", "clean"]);
     eventually("the results of a daemon that ignores encryption", results).await?;
-    tests::harness::until("advice", || Ok(data.log_tail(20_000).contains("AlertEncrypted yes"))).await?;
-    Ok(())
+    node.until_logged("AlertEncrypted yes").await
 }

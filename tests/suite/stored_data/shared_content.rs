@@ -2,15 +2,11 @@
 
 use super::copies::copy;
 use super::documents::{stored_contents, until_processed};
-use super::installation::{Installation, bytes, list, string};
-use super::{assert_refused, eventually, options, scratch, text, waggle};
+use super::installation::Installation;
+use super::{assert_refused, options, scratch, start};
+use crate::prelude::*;
 use actors_files::BlobNames;
 use actors_files::cdn::Cdn;
-use anyhow::{Context, Result};
-use futures::future::try_join_all;
-use serde_json::{Value, json};
-use std::fs;
-use tests::harness::{Node, http};
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 
@@ -35,14 +31,14 @@ async fn content_is_stored_once_per_workspace_until_its_last_file_is_deleted() -
     assert_eq!(stored_contents(&first.path()), 2, "workspaces share nothing");
     node.ok("files.delete", &zoe, json!({ "file": foreign["file"]["id"] })).await?;
     until_processed(&node).await?;
-    let backup = text(&first.root().join("backup.zip"));
+    let backup = arg(&first.root().join("backup.zip"));
     node.admin(&["backup", &backup]).await?;
     node.stop().await?;
 
     // The references and texts survive a restore and a copy of the store.
-    waggle(&["admin", "restore", &backup, "--data", &text(&restored.path())], &[]).await?;
-    copy(&text(&restored.path()), &text(&copied.path())).await?;
-    let folder = format!("files.folder={}", text(&restored.path().join("files")));
+    waggle_ok(&["admin", "restore", &backup, "--data", &arg(&restored.path())], &[]).await?;
+    copy(&arg(&restored.path()), &arg(&copied.path())).await?;
+    let folder = format!("files.folder={}", arg(&restored.path().join("files")));
     let node = Node::serve(options(&copied, &[&folder, "actors.retention_interval_ms=100"])).await?;
     installation.assert_found(&node, "same", &["a.txt", "b.txt", "c.txt"]).await?;
     let last = installation.upload(&node, "last.txt", content.clone()).await?;
@@ -52,25 +48,24 @@ async fn content_is_stored_once_per_workspace_until_its_last_file_is_deleted() -
     }
     assert_eq!(installation.download(&node, &last["url_private"]).await?, content);
     assert_eq!(stored_contents(&restored.path()), 1);
-    node.admin(&["workspace", "retention", "1s", "--workspace", "demo"]).await?;
+    node.operate("workspace retention 1s").await?;
     eventually("retention", async || Ok(fs::read_dir(restored.path().join("files/kept"))?.count() == 0)).await
 }
 
 #[tokio::test]
 async fn concurrent_uploads_and_deletions_of_one_content_lose_nothing() -> Result<()> {
     let data = scratch()?;
-    let node = Node::serve(options(&data, &[])).await?;
-    let installation = Installation::new(&node).await?;
+    let (node, installation) = start(&data, &[]).await?;
     let churn = async || {
         for _ in 0..8 {
-            let file = installation.upload(&node, "a.bin", bytes(1000)).await?;
-            assert_eq!(installation.download(&node, &file["url_private"]).await?, bytes(1000));
+            let file = installation.upload(&node, "a.bin", sample_bytes(1000)).await?;
+            assert_eq!(installation.download(&node, &file["url_private"]).await?, sample_bytes(1000));
             delete(&installation, &node, &file).await?;
         }
         anyhow::Ok(())
     };
     try_join_all([churn(), churn(), churn()].map(Box::pin)).await?;
-    assert_eq!(list(&node.ok("files.list", &installation.token, json!({})).await?["files"]).count(), 0);
+    assert_eq!(elements(&node.ok("files.list", &installation.token, json!({})).await?["files"]).count(), 0);
     assert_eq!(stored_contents(&data.path()), 0);
     Ok(())
 }
@@ -79,28 +74,27 @@ async fn concurrent_uploads_and_deletions_of_one_content_lose_nothing() -> Resul
 async fn downloads_are_redirected_to_signed_urls_that_a_cdn_may_cache() -> Result<()> {
     let (data, secret) = (scratch()?, format!("files.cdn_secret={SECRET}"));
     let cdn = "files.cdn_url=https://cdn.invalid/";
-    let (folder, listen) = (text(&data.path()), "127.0.0.1:0");
-    let unsigned = waggle(&["serve", "--data", &folder, "--listen", listen, "--set", cdn], &[]).await;
+    let (folder, listen) = (arg(&data.path()), "127.0.0.1:0");
+    let unsigned = waggle_ok(&["serve", "--data", &folder, "--listen", listen, "--set", cdn], &[]).await;
     assert_refused(unsigned, &["files.cdn_secret"]);
-    let node = Node::serve(options(&data, &[cdn, &secret, "files.cdn_url_seconds=604800"])).await?;
-    let installation = Installation::new(&node).await?;
-    let file = installation.upload(&node, "a.bin", bytes(1000)).await?;
+    let (node, installation) = start(&data, &[cdn, &secret, "files.cdn_url_seconds=604800"]).await?;
+    let file = installation.upload(&node, "a.bin", sample_bytes(1000)).await?;
     let redirect = installation.get(&node, &file["url_private"], &[]).await?;
     assert_eq!((redirect.status, redirect.header("cache-control")), (302, Some("private, no-store")));
     let again = installation.get(&node, &file["url_private_download"], &[]).await?;
     assert_eq!(again.header("location"), redirect.header("location"), "all callers get one URL");
-    let anonymous = http::send("GET", &string(&file["url_private"])?, &[], Vec::new()).await?;
+    let anonymous = http::get(&string(&file["url_private"])?).await?;
     assert_eq!(anonymous.status, 401);
 
     // The test stands in for the CDN, which requests the same path without a token.
     let path = redirect.header("location").and_then(|url| url.strip_prefix("https://cdn.invalid/"));
     let path = path.context("a URL of the CDN")?;
     let reply = node.get(path).await?;
-    assert_eq!((reply.status, reply.body.to_vec()), (200, bytes(1000)));
+    assert_eq!((reply.status, reply.body.to_vec()), (200, sample_bytes(1000)));
     assert!(reply.header("cache-control").is_some_and(|value| value.starts_with("public, max-age=")));
     let names = path.split('/').nth(2).context("the ids")?;
     let (workspace, id) = BlobNames::parse(names).context("the ids")?;
-    let other = installation.upload(&node, "b.bin", bytes(10)).await?;
+    let other = installation.upload(&node, "b.bin", sample_bytes(10)).await?;
     let expired = Cdn::new("", SECRET, 2).sign(&BlobNames::new(&workspace, &id), None, 0);
     for (path, error) in [
         (path.replace(id.as_str(), &string(&other["id"])?), "invalid_signature"),

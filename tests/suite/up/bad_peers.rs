@@ -13,13 +13,10 @@
 
 pub(super) mod cases;
 
-use super::{cluster, owner, processes, wait_until_healthy};
-use crate::native::fixture;
-use crate::native::fixture::{NodeFixture, TestUser};
+use crate::prelude::*;
 use actors_channel::peer_client::CHANNELS;
 use actors_channel::peer_protocol::PeerCall;
 use actors_store::LogId;
-use anyhow::{Context, Result, ensure};
 use cases::{BadPeer, PeerTransport};
 use cells_machine::{Machine, Threads};
 use cells_transport::credentials::folder;
@@ -29,11 +26,6 @@ use cluster::transport::link::codec::encode;
 use cluster::transport::link::hello;
 use proto::id::{ConversationId, WorkspaceId};
 use proto::v1::LinkBatch;
-use serde_json::json;
-use std::fs;
-use std::path::Path;
-use std::time::Duration;
-use tests::harness::{LaunchMode, ServeOptions, StartingNode, http, send_signal, step, wait_for_exit};
 use tokio::io::AsyncWriteExt;
 
 const NODES: usize = 3;
@@ -45,24 +37,18 @@ const LONG_MESSAGES: usize = 30;
 
 /// Returns the value of a node's metric for one reason label.
 pub(super) async fn counter_value(url: &str, (metric, reason): (&str, &str)) -> Result<u64> {
-    let page = http::send("GET", &format!("{url}metrics"), &[], Vec::new()).await?.text();
-    let reason = format!("=\"{reason}\"}} ");
-    let line = page.lines().find_map(|line| line.strip_prefix(metric)?.split_once(&reason));
-    Ok(line.map_or(Ok(0), |(_, value)| value.parse())?)
+    Ok(metrics::read(url, metric, &[&format!("=\"{reason}\"}}")]).await? as u64)
 }
 
 /// Waits until a node's counter exceeds `before`.
 pub(super) async fn wait_for_count(url: &str, which: (&str, &str), before: u64) -> Result<()> {
-    let counting = async {
-        while counter_value(url, which).await? <= before {}
-        anyhow::Ok(())
-    };
-    Box::pin(step(&format!("{url} to count {which:?}"), counting)).await?
+    let has_grown = async || Ok(counter_value(url, which).await? > before);
+    eventually(&format!("{url} to count {which:?}"), has_grown).await
 }
 
 /// A cluster in which one user posts.
 pub(super) struct PostingCluster {
-    pub(super) fixture: NodeFixture,
+    pub(super) node: Node,
     pub(super) ann: TestUser,
     pub(super) channel: String,
     pub(super) posted: Vec<String>,
@@ -70,56 +56,24 @@ pub(super) struct PostingCluster {
 
 impl PostingCluster {
     pub(super) async fn open() -> Result<Self> {
-        let fixture =
-            NodeFixture::open(ServeOptions { launch: LaunchMode::Up(NODES), ..fixture::serve_options(&[]) })
-                .await?;
-        wait_until_healthy(&fixture.node).await?;
-        let ann = fixture.person("ann").await?;
-        let channel = fixture.channel("tea", &[&ann]).await?;
-        Ok(Self { fixture, ann, channel, posted: Vec::new() })
+        let node = Node::up_healthy(NODES, &[]).await?;
+        let (ann, channel) = node.person_in("ann", "tea").await?;
+        Ok(Self { node, ann, channel, posted: Vec::new() })
     }
     pub(super) async fn post(&mut self, text: &str) -> Result<()> {
-        let args = json!({ "channel": self.channel, "text": text });
-        self.fixture.node.ok("chat.postMessage", &self.ann.token, args).await?;
+        self.node.post(&self.ann.token, &self.channel, text).await?;
         self.posted.push(text.to_owned());
         Ok(())
     }
     /// Checks that the history has every post, once and in order, and that the cluster is healthy.
     pub(super) async fn end(self) -> Result<()> {
-        let (mut messages, mut cursor) = (Vec::new(), json!(""));
-        while cursor.is_string() {
-            let args = json!({ "channel": self.channel, "limit": 200, "cursor": cursor });
-            let page = self.fixture.node.ok("conversations.history", &self.ann.token, args).await?;
-            messages.extend_from_slice(page["messages"].as_array().context("messages")?);
-            let has_more = page["has_more"] == true;
-            cursor = if has_more { page["response_metadata"]["next_cursor"].clone() } else { json!(null) };
-        }
-        let messages = messages.iter().rev();
-        let texts = messages.filter(|message| message["subtype"].is_null());
-        let texts: Vec<&str> = texts.filter_map(|message| message["text"].as_str()).collect();
+        let texts = http::posts(&self.node.base_url, &self.ann.token, &self.channel).await?;
         ensure!(texts == self.posted, "{texts:?}, not {:?}", self.posted);
-        Box::pin(wait_until_healthy(&self.fixture.node)).await
-    }
-    /// Waits until some node has logged this text.
-    async fn wait_for_log(&self, expected: &str) -> Result<()> {
-        let logged = async {
-            while !self.fixture.node.data.log_tail(1 << 20).contains(expected) {
-                self.fixture.node.get("healthz").await?;
-            }
-            anyhow::Ok(())
-        };
-        Box::pin(step(&format!("a log to contain {expected:?}"), logged)).await?
+        self.node.until_healthy().await
     }
     /// Returns a node's direct URL and its cluster address.
     pub(super) fn addresses(&self, name: &str) -> Result<(String, String)> {
-        let nodes = self.fixture.node.ready["nodes"].as_array().context("nodes")?;
-        let address = nodes.iter().find(|node| node["node"] == *name).map(|node| &node["address"]);
-        let address = address.and_then(|address| address.as_str()).context("its address")?.to_owned();
-        let all = processes(&self.fixture.node)?.into_iter();
-        Ok((
-            all.map(|(own, _, url)| (own, url)).find(|(own, _)| own == name).context("it is there")?.1,
-            address,
-        ))
+        self.node.process(name).map(|process| (process.url, process.address))
     }
 }
 
@@ -132,8 +86,8 @@ pub(super) fn on_a_machine(case: impl AsyncFnOnce(Host) -> Result<()>) -> Result
 #[test]
 fn rejects_and_counts_each_kind_of_bad_peer() -> Result<()> {
     on_a_machine(async |host| {
-        let mut posting_cluster = Box::pin(PostingCluster::open()).await?;
-        let (root, now) = (posting_cluster.fixture.node.data.clone(), host.now_us());
+        let mut cluster = Box::pin(PostingCluster::open()).await?;
+        let (root, now) = (cluster.node.data.clone(), host.now_us());
         let (own, other_ca) = (root.path().join("credentials"), root.root().join("elsewhere"));
         folder::create_ca(&other_ca, now)?;
         let all = [
@@ -141,36 +95,34 @@ fn rejects_and_counts_each_kind_of_bad_peer() -> Result<()> {
             cases::link_violations(&own, now)?,
             cases::datagrams(&own)?,
         ];
-        let (url, address) = posting_cluster.addresses("node-1")?;
+        let (url, address) = cluster.addresses("node-1")?;
         for BadPeer { what, by, sends: frames, counted: which, expected_log: expected } in
             all.into_iter().flatten()
         {
             let before = counter_value(&url, which).await?;
             let _line = cases::connect_and_send(&host, &by, &address, &frames).await?;
             wait_for_count(&url, which, before).await.with_context(|| format!("a peer {what}"))?;
-            posting_cluster.wait_for_log(expected).await.with_context(|| format!("a peer {what}"))?;
-            posting_cluster.post(what).await?;
+            cluster.node.until_logged(expected).await.with_context(|| format!("a peer {what}"))?;
+            cluster.post(what).await?;
         }
-        Box::pin(posting_cluster.end()).await
+        Box::pin(cluster.end()).await
     })
 }
 
 #[test]
 fn peer_that_never_reads_loses_its_link_and_blocks_no_one() -> Result<()> {
     on_a_machine(async |host| {
-        let mut posting_cluster = Box::pin(PostingCluster::open()).await?;
+        let mut cluster = Box::pin(PostingCluster::open()).await?;
         for _ in 0..LONG_MESSAGES {
-            posting_cluster.post(&"long ".repeat(7000)).await?;
+            cluster.post(&"long ".repeat(7000)).await?;
         }
-        let team =
-            posting_cluster.fixture.node.ok("auth.test", &posting_cluster.ann.token, json!({})).await?;
+        let team = cluster.node.ok("auth.test", &cluster.ann.token, json!({})).await?;
         let team = WorkspaceId::parse(team["team_id"].as_str().context("a workspace")?)?;
-        let log = LogId::new(team, ConversationId::parse(&posting_cluster.channel)?);
+        let log = LogId::new(team, ConversationId::parse(&cluster.channel)?);
         let request = PeerCall::Read { log, epoch: 1, after: 0, limit: LONG_MESSAGES }.encode();
-        let (url, address) = posting_cluster
-            .addresses(&owner(&posting_cluster.fixture.node, &posting_cluster.channel).await?)?;
+        let (url, address) = cluster.addresses(&cluster.node.owner(&cluster.channel).await?)?;
 
-        let own = posting_cluster.fixture.node.data.path().join("credentials");
+        let own = cluster.node.data.path().join("credentials");
         let by = PeerTransport::Tls(cases::credentials(&own, "gateway", host.now_us())?);
         let mut frames = vec![encode(&hello::hello(&cases::me()?, host.now_us()))];
         for seq in 1..=UNREAD_REQUESTS {
@@ -187,22 +139,17 @@ fn peer_that_never_reads_loses_its_link_and_blocks_no_one() -> Result<()> {
         };
         step("the node to close the link of a peer that sends but never reads", talks).await?;
         wait_for_count(&url, silent, before).await?;
-        posting_cluster.post("after").await?;
-        Box::pin(posting_cluster.end()).await
+        cluster.post("after").await?;
+        Box::pin(cluster.end()).await
     })
 }
 
 #[tokio::test]
 async fn node_with_wrong_gossip_key_is_reported_and_rejoins_with_the_right_one() -> Result<()> {
-    let mut posting_cluster = Box::pin(PostingCluster::open()).await?;
+    let mut cluster = Box::pin(PostingCluster::open()).await?;
     // The channel's owner varies between runs.
-    let (data, name) = (
-        posting_cluster.fixture.node.data.clone(),
-        owner(&posting_cluster.fixture.node, &posting_cluster.channel).await?,
-    );
-    let pid = posting_cluster.fixture.node.pid_of(&name)?;
-    send_signal(pid, libc::SIGKILL)?;
-    wait_for_exit(&[pid]).await?;
+    let (data, name) = (cluster.node.data.clone(), cluster.node.owner(&cluster.channel).await?);
+    cluster.node.kill_nodes(&[&name]).await?;
     // Use a separate directory, or the other nodes would load the wrong key too.
     let (right, wrong) = (data.path().join("credentials"), data.path().join("strange"));
     fs::create_dir(&wrong)?;
@@ -210,32 +157,24 @@ async fn node_with_wrong_gossip_key_is_reported_and_rejoins_with_the_right_one()
         fs::copy(right.join(file), wrong.join(file))?;
     }
     fs::write(wrong.join(GOSSIP_KEYS_FILE), "07".repeat(32))?;
+    let options = cluster.node.again(&name);
     let again = |credentials: &Path| {
-        let launch = LaunchMode::Again(format!("{name}/waggle.toml"));
-        let credentials = credentials.display().to_string();
-        let env = [("WAGGLE_CLUSTER__CREDENTIALS", credentials.as_str())];
-        StartingNode::spawn(ServeOptions { launch, data: Some(data.clone()), ..fixture::serve_options(&env) })
+        StartingNode::spawn(options.clone().env(&[("WAGGLE_CLUSTER__CREDENTIALS", &arg(credentials))]))
     };
     let untrusted = again(&wrong)?;
     for text in ["is", "anybody", "there", "?"] {
-        posting_cluster.post(text).await.context("while the node has the wrong gossip key")?;
+        cluster.post(text).await.context("while the node has the wrong gossip key")?;
     }
-    posting_cluster.wait_for_log("gossip.keys must be the same on all nodes").await?;
+    cluster.node.until_logged("gossip.keys must be the same on all nodes").await?;
     let other = if name == "node-1" { "node-2" } else { "node-1" };
-    wait_for_count(&posting_cluster.addresses(other)?.0, ("waggle_gossip_refused_total", "key"), 0).await?;
-    let health = async {
-        loop {
-            let (_, texts) = cluster(&posting_cluster.fixture.node, &["health"]).await?;
-            if texts.starts_with(&format!("{name} is ")) && texts.contains(" and owns 0 slots") {
-                return anyhow::Ok(());
-            }
-        }
-    };
-    step("the health check to report the node", health).await??;
+    wait_for_count(&cluster.addresses(other)?.0, ("waggle_gossip_refused_total", "key"), 0).await?;
+    let is_reported =
+        |text: &str| text.starts_with(&format!("{name} is ")) && text.contains(" and owns 0 slots");
+    cluster.node.until_health(is_reported).await?;
     untrusted.kill().await?;
     let node = again(&right)?.ready().await?;
-    posting_cluster.post("you again").await?;
-    Box::pin(posting_cluster.end()).await?;
+    cluster.post("you again").await?;
+    Box::pin(cluster.end()).await?;
     assert_eq!(node.stop().await?, 0);
     Ok(())
 }

@@ -1,18 +1,24 @@
 //! The shipped load balancer configurations in front of mock nodes: what they block, retry and never retry.
 
 use super::balancers::start_shipped;
-use crate::mock_server::{MockServer, Received};
-use crate::stored_data::eventually;
-use anyhow::Result;
+use crate::fixtures::mock_server::{Received, Responder};
+use crate::prelude::*;
+use hyper::Response;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use tests::harness::{ScratchDir, http, step};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 /// Refuses a request that ends in `busy`, and dies on one that ends in `dies`.
-fn node(request: &Received) -> Option<(u16, String)> {
+fn node(request: &Received) -> Option<Response<String>> {
     let status = if request.path.ends_with("busy") { 503 } else { 200 };
-    (!request.path.ends_with("dies")).then_some((status, String::new()))
+    MockServer::status(status).filter(|_| !request.path.ends_with("dies"))
+}
+
+/// Starts three mock nodes, and returns their URLs too.
+async fn start_nodes([a, b, c]: [Responder; 3]) -> Result<([MockServer; 3], Vec<String>)> {
+    let nodes = [MockServer::start(a).await?, MockServer::start(b).await?, MockServer::start(c).await?];
+    let urls = nodes.iter().map(|node| node.url.clone()).collect();
+    Ok((nodes, urls))
 }
 
 /// Returns the requests that reached the nodes since the last call, other than health checks.
@@ -21,7 +27,7 @@ fn received(nodes: &[MockServer]) -> Vec<Received> {
 }
 
 async fn status(method: &str, base: &str, path: &str) -> Result<u16> {
-    Ok(Box::pin(http::send(method, &format!("{base}{path}"), &[], Vec::new())).await?.status)
+    Ok(http::send(method, &format!("{base}{path}"), &[], Vec::new()).await?.status)
 }
 
 /// Posts a call whose body follows only after the load balancer has handled its headers.
@@ -36,9 +42,7 @@ async fn post_with_late_body(base: &str, path: &str) -> Result<()> {
 }
 
 async fn follows_the_rules(program: &str) -> Result<()> {
-    let nodes =
-        [MockServer::start(node).await?, MockServer::start(node).await?, MockServer::start(node).await?];
-    let urls: Vec<String> = nodes.iter().map(|node| node.url.clone()).collect();
+    let (nodes, urls) = start_nodes([node; 3]).await?;
     let scratch = ScratchDir::new()?;
     let (_balancer, base) = start_shipped(program, &scratch, &urls).await?;
     for path in ["metrics", "/metrics/", "metrics?a"] {
@@ -90,33 +94,23 @@ async fn envoy_as_it_ships_follows_the_rules() -> Result<()> {
 
 /// Sends rounds of calls until the nodes' shares of one round are as expected, give or take two calls.
 async fn wait_for_shares(base: &str, nodes: &[MockServer], expected: [usize; 3]) -> Result<()> {
-    let rounds = async {
-        loop {
-            for _ in 0..expected.iter().sum::<usize>() {
-                assert_eq!(status("POST", base, "api/auth.test").await?, 200);
-            }
-            let shares: Vec<usize> = nodes.chunks(1).map(|node| received(node).len()).collect();
-            if shares
-                .iter()
-                .zip(expected)
-                .all(|(share, expected)| share.abs_diff(expected) <= expected.min(2))
-            {
-                return anyhow::Ok(());
-            }
+    let round = async || {
+        for _ in 0..expected.iter().sum::<usize>() {
+            assert_eq!(status("POST", base, "api/auth.test").await?, 200);
         }
+        let shares: Vec<usize> = nodes.chunks(1).map(|node| received(node).len()).collect();
+        Ok(shares.iter().zip(expected).all(|(share, expected)| share.abs_diff(expected) <= expected.min(2)))
     };
-    step(&format!("the cells to get {expected:?} calls"), Box::pin(rounds)).await?
+    eventually(&format!("the cells to get {expected:?} calls"), round).await
 }
 
 #[tokio::test]
 async fn envoy_as_it_ships_follows_cell_weights_and_drains() -> Result<()> {
     static IS_DRAINED: AtomicBool = AtomicBool::new(false);
-    fn drainable(request: &Received) -> Option<(u16, String)> {
-        Some((if request.path == "/readyz" && IS_DRAINED.load(Relaxed) { 503 } else { 200 }, String::new()))
+    fn drainable(request: &Received) -> Option<Response<String>> {
+        MockServer::status(if request.path == "/readyz" && IS_DRAINED.load(Relaxed) { 503 } else { 200 })
     }
-    let nodes =
-        [MockServer::start(drainable).await?, MockServer::start(node).await?, MockServer::start(node).await?];
-    let urls: Vec<String> = nodes.iter().map(|node| node.url.clone()).collect();
+    let (nodes, urls) = start_nodes([drainable, node, node]).await?;
     let scratch = ScratchDir::new()?;
     let (_balancer, base) = start_shipped("envoy", &scratch, &urls).await?;
     wait_for_shares(&base, &nodes, [20, 20, 20]).await?;
@@ -135,11 +129,9 @@ async fn envoy_as_it_ships_follows_cell_weights_and_drains() -> Result<()> {
 async fn forwards_while_no_node_is_ready(
     program: &str,
     is_ready: &AtomicBool,
-    node: fn(&Received) -> Option<(u16, String)>,
+    node: Responder,
 ) -> Result<()> {
-    let nodes =
-        [MockServer::start(node).await?, MockServer::start(node).await?, MockServer::start(node).await?];
-    let urls: Vec<String> = nodes.iter().map(|node| node.url.clone()).collect();
+    let (nodes, urls) = start_nodes([node; 3]).await?;
     let scratch = ScratchDir::new()?;
     let (_balancer, base) = start_shipped(program, &scratch, &urls).await?;
     is_ready.store(false, Relaxed);
@@ -159,8 +151,8 @@ async fn forwards_while_no_node_is_ready(
 #[tokio::test]
 async fn haproxy_and_envoy_as_it_ships_forward_while_no_node_is_ready() -> Result<()> {
     static IS_READY: AtomicBool = AtomicBool::new(true);
-    fn read_only(request: &Received) -> Option<(u16, String)> {
-        Some((if request.path == "/readyz" && !IS_READY.load(Relaxed) { 503 } else { 200 }, String::new()))
+    fn read_only(request: &Received) -> Option<Response<String>> {
+        MockServer::status(if request.path == "/readyz" && !IS_READY.load(Relaxed) { 503 } else { 200 })
     }
     for program in ["haproxy", "envoy"] {
         IS_READY.store(true, Relaxed);

@@ -1,18 +1,10 @@
 //! Web API calls through a load balancer while nodes freeze and die. Every call succeeds and takes effect once.
 
-use super::{processes, wait_until_healthy};
-use crate::native::fixture;
-use crate::native::fixture::NodeFixture;
+use crate::prelude::*;
 use crate::released::repository_path;
-use anyhow::{Context, Result, ensure};
-use futures::future::{join, try_join_all};
-use serde_json::json;
-use std::collections::BTreeMap;
-use std::path::Path;
+use futures::future::join;
 use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use tests::client::ClientOptions;
-use tests::harness::{LaunchMode, ScratchDir, ServeOptions, http, port, send_signal, step};
 use tokio::process::{Child, Command};
 
 const NODES: usize = 3;
@@ -20,9 +12,6 @@ const NODES: usize = 3;
 const CALLERS: usize = 12;
 /// The number of successful calls before each fault and after the last.
 const CALLS_BETWEEN_FAULTS: usize = 150;
-const SIGKILL: i32 = 9;
-const SIGSTOP: i32 = 19;
-const SIGCONT: i32 = 18;
 
 /// A fault injected into a node.
 #[derive(Clone, Copy)]
@@ -41,12 +30,8 @@ struct CallProgress {
 impl CallProgress {
     async fn wait_for_more(&self, what: &str) -> Result<()> {
         let until = self.answered.load(Relaxed) + CALLS_BETWEEN_FAULTS;
-        let reached = async {
-            while self.answered.load(Relaxed) < until {
-                tokio::task::yield_now().await;
-            }
-        };
-        step(&format!("{CALLS_BETWEEN_FAULTS} calls to be answered {what}"), reached).await
+        let has_reached = async || Ok(self.answered.load(Relaxed) >= until);
+        eventually(&format!("{CALLS_BETWEEN_FAULTS} calls to be answered {what}"), has_reached).await
     }
 }
 
@@ -62,48 +47,28 @@ async fn post(
     while !progress.enough.load(Relaxed) {
         let text = format!("{name}/{}", texts.len());
         let args = json!({ "channel": channel, "text": text });
-        let answer = http::api(&format!("{base}api/"), "chat.postMessage", token, &args).await?;
-        ensure!(answer["ok"] == true, "{text}: {answer}");
+        http::ok(base, "chat.postMessage", token, args).await.with_context(|| text.clone())?;
         progress.answered.fetch_add(1, Relaxed);
         texts.push(text);
     }
     Ok(texts)
 }
 
-/// Counts the occurrences of each text in a channel's history.
-async fn count_texts(base: &str, token: &str, channel: &str) -> Result<BTreeMap<String, usize>> {
-    let (mut texts, mut cursor) = (BTreeMap::new(), String::new());
-    loop {
-        let args = json!({ "channel": channel, "limit": 999, "cursor": cursor });
-        let page = http::api(&format!("{base}api/"), "conversations.history", token, &args).await?;
-        for message in page["messages"].as_array().with_context(|| format!("messages in {page}"))? {
-            if message["subtype"].is_null() {
-                *texts.entry(message["text"].as_str().unwrap_or_default().to_owned()).or_default() += 1;
-            }
-        }
-        cursor = page["response_metadata"]["next_cursor"].as_str().unwrap_or_default().to_owned();
-        if cursor.is_empty() {
-            return Ok(texts);
-        }
-    }
-}
-
 /// Runs the callers through `base` while injecting one fault into each of the first nodes.
-async fn post_through_faults(fixture: &NodeFixture, base: &str, faults: &[ProcessFault]) -> Result<()> {
-    let ann = fixture.person("ann").await?;
-    let channel = fixture.channel("tea", &[&ann]).await?;
-    let (progress, nodes) = (CallProgress::default(), processes(&fixture.node)?);
+async fn post_through_faults(node: &Node, base: &str, faults: &[ProcessFault]) -> Result<()> {
+    let (ann, channel) = node.person_in("ann", "tea").await?;
+    let (progress, nodes) = (CallProgress::default(), node.processes());
     let callers = (0..CALLERS).map(|name| post(base, &ann.token, &channel, name, &progress));
     let strike = async {
-        for (fault, (name, pid, _)) in faults.iter().zip(&nodes) {
+        for (fault, Process { name, pid, .. }) in faults.iter().zip(&nodes) {
             progress.wait_for_more(&format!("before the fault at {name}")).await?;
             match fault {
-                ProcessFault::Kill => send_signal(*pid, SIGKILL)?,
+                ProcessFault::Kill => send_signal(*pid, libc::SIGKILL)?,
                 ProcessFault::Freeze => {
-                    send_signal(*pid, SIGSTOP)?;
+                    send_signal(*pid, libc::SIGSTOP)?;
                     progress.wait_for_more(&format!("while {name} is frozen")).await?;
-                    send_signal(*pid, SIGCONT)?;
-                    wait_until_healthy(&fixture.node).await?;
+                    send_signal(*pid, libc::SIGCONT)?;
+                    node.until_healthy().await?;
                 }
             }
         }
@@ -115,23 +80,19 @@ async fn post_through_faults(fixture: &NodeFixture, base: &str, faults: &[Proces
         struck
     };
     let (posted, struck) = Box::pin(join(try_join_all(callers), strike)).await;
-    let posted: BTreeMap<String, usize> = posted?.into_iter().flatten().map(|text| (text, 1)).collect();
+    let mut posted = posted?.concat();
     struck?;
-    ensure!(
-        count_texts(base, &ann.token, &channel).await? == posted,
-        "the history must have each posted text exactly once, and no others"
-    );
+    let mut stored = http::posts(base, &ann.token, &channel).await?;
+    posted.sort();
+    stored.sort();
+    ensure!(stored == posted, "the history must have each posted text exactly once, and no others");
     Ok(())
 }
 
 #[tokio::test]
 async fn built_in_balancer_retries_on_another_node_after_a_freeze_or_kill() -> Result<()> {
-    let fixture =
-        NodeFixture::open(ServeOptions { launch: LaunchMode::Up(NODES), ..fixture::serve_options(&[]) })
-            .await?;
-    wait_until_healthy(&fixture.node).await?;
-    post_through_faults(&fixture, &fixture.node.base_url.clone(), &[ProcessFault::Freeze, ProcessFault::Kill])
-        .await
+    let node = Node::up_healthy(NODES, &[]).await?;
+    post_through_faults(&node, &node.base_url, &[ProcessFault::Freeze, ProcessFault::Kill]).await
 }
 
 /// Returns a shipped load balancer config, with the addresses of these nodes and the listening port.
@@ -159,10 +120,8 @@ async fn balancer(program: &str, args: &[String], listen_port: u16) -> Result<(C
     let child = child.with_context(|| format!("starting {program}: tests/run installs it"))?;
     let base = format!("http://127.0.0.1:{listen_port}/");
     let url = format!("{base}readyz");
-    let ready = async {
-        while !Box::pin(http::send("GET", &url, &[], vec![])).await.is_ok_and(|reply| reply.status == 200) {}
-    };
-    step(&format!("{program} to forward a request"), ready).await?;
+    let is_ready = async || Ok(http::get(&url).await.is_ok_and(|reply| reply.status == 200));
+    eventually(&format!("{program} to forward a request"), is_ready).await?;
     Ok((child, base))
 }
 
@@ -172,7 +131,7 @@ pub(super) async fn start_shipped(
     scratch: &ScratchDir,
     urls: &[String],
 ) -> Result<(Child, String)> {
-    let listen_port = port::stable_port()?;
+    let listen_port = stable_port()?;
     let path_of = |name: &str| scratch.root().join(name).display().to_string();
     if program == "envoy" {
         let text = configured("envoy.yaml", &[], listen_port)?.replace("/etc/envoy/", &path_of(""));
@@ -197,14 +156,11 @@ pub(super) async fn start_shipped(
 }
 
 async fn loses_no_call_with_a_node(program: &str) -> Result<()> {
-    let fixture =
-        NodeFixture::open(ServeOptions { launch: LaunchMode::Up(NODES), ..fixture::serve_options(&[]) })
-            .await?;
-    wait_until_healthy(&fixture.node).await?;
-    let urls: Vec<String> = processes(&fixture.node)?.into_iter().map(|(_, _, url)| url).collect();
+    let node = Node::up_healthy(NODES, &[]).await?;
+    let urls = node.member_urls();
     let scratch = ScratchDir::new()?;
     let (_balancer, base) = start_shipped(program, &scratch, &urls).await?;
-    post_through_faults(&fixture, &base, &[ProcessFault::Kill]).await
+    post_through_faults(&node, &base, &[ProcessFault::Kill]).await
 }
 
 #[tokio::test]
@@ -219,31 +175,27 @@ async fn nginx_as_it_ships_loses_no_call_with_a_node() -> Result<()> {
 
 #[tokio::test]
 async fn envoy_as_it_ships_carries_sockets_and_loses_no_call_with_a_node() -> Result<()> {
-    let serve = ServeOptions { launch: LaunchMode::Up(NODES), ..fixture::serve_options(&[]) };
-    let fixture = NodeFixture::open(serve).await?;
-    wait_until_healthy(&fixture.node).await?;
-    let urls: Vec<String> = processes(&fixture.node)?.into_iter().map(|(_, _, url)| url).collect();
+    let node = Node::up_healthy(NODES, &[]).await?;
+    let urls = node.member_urls();
     let scratch = ScratchDir::new()?;
     let (_balancer, base) = start_shipped("envoy", &scratch, &urls).await?;
-    let options = ClientOptions::new(http::socket_url(&base, "connect"), fixture.person("bob").await?.token);
-    drop(fixture::connected(options).await?);
-    Box::pin(post_through_faults(&fixture, &base, &[ProcessFault::Kill])).await
+    drop(client_at(&base, &node.person("bob").await?.token).await?);
+    Box::pin(post_through_faults(&node, &base, &[ProcessFault::Kill])).await
 }
 
 #[tokio::test]
 async fn built_in_balancer_gives_sockets_to_the_least_loaded_node() -> Result<()> {
     const SOCKETS: u64 = 24;
-    let fixture = NodeFixture::open(super::up()).await?;
-    let ann = fixture.person("ann").await?;
+    let node = Node::up(2, &[]).await?;
+    let ann = node.person("ann").await?;
     let mut sockets = Vec::new();
     for _ in 0..SOCKETS {
-        sockets.push(fixture::connected(fixture.options(&ann)).await?);
+        sockets.push(node.client(&ann).await?);
         // With plain round-robin over two nodes, one would get all sockets and the other all calls.
-        fixture.node.ok("auth.test", &ann.token, json!({})).await?;
+        node.ok("auth.test", &ann.token, json!({})).await?;
     }
-    let (_, status) = super::cluster(&fixture.node, &["status", "--json"]).await?;
-    let nodes = serde_json::from_str::<serde_json::Value>(&status)?["nodes"].take();
-    let sessions = nodes.as_array().into_iter().flatten().filter_map(|node| node["sessions"].as_u64());
+    let status = node.cluster_json(&["status"]).await?;
+    let sessions = elements(&status["nodes"]).filter_map(|node| node["sessions"].as_u64());
     // A call's connection also counts, until the load balancer has seen it close.
     ensure!(sessions.max().is_some_and(|most| most.abs_diff(SOCKETS / 2) <= 2), "{status}");
     Ok(())

@@ -1,13 +1,7 @@
 //! The bus on a real Valkey server, with TLS and a restricted user.
 
-use super::processes;
-use crate::native::fixture::{self, NodeFixture, WORKSPACE, connected};
-use anyhow::{Context, Result};
-use serde_json::json;
+use crate::prelude::*;
 use std::process::Stdio;
-use tests::client::{Client, ClientOptions, KeyGenerator};
-use tests::harness::port::stable_port;
-use tests::harness::{LaunchMode, Node, ScratchDir, ServeOptions, http, step};
 use tokio::process::{Child, Command};
 
 const NODES: usize = 3;
@@ -49,9 +43,9 @@ impl Valkey {
     }
 
     /// Starts a cluster that uses this server, and returns it with the URLs of its gateways.
-    async fn cluster(&self) -> Result<(NodeFixture, Vec<String>)> {
+    async fn cluster(&self) -> Result<(Node, Vec<String>)> {
         let file = |name: &str| self.folder.root().join(name).display().to_string();
-        let options = fixture::serve_options(&[
+        let options = serve_options(&[
             ("WAGGLE_BUS__URL", format!("rediss://127.0.0.1:{}", self.port).as_str()),
             ("WAGGLE_BUS__GATEWAYS_MIN", "2"),
             ("WAGGLE_BUS__USERNAME", "waggle"),
@@ -59,9 +53,9 @@ impl Valkey {
             ("WAGGLE_BUS__CA_FILE", file("server.pem").as_str()),
             ("WAGGLE_ACTORS__API_RATE_FACTOR", "1"),
         ]);
-        let fixture = NodeFixture::open(ServeOptions { launch: LaunchMode::Up(NODES), ..options }).await?;
-        let gateways = processes(&fixture.node)?.into_iter().filter(|(name, ..)| name != "store");
-        Ok((fixture, gateways.map(|(_, _, url)| url).collect()))
+        let node = Node::open(options.up(NODES)).await?;
+        let urls = node.member_urls();
+        Ok((node, urls))
     }
 }
 
@@ -69,17 +63,13 @@ impl Valkey {
 async fn total(urls: &[String], name: &str) -> Result<usize> {
     let mut total = 0;
     for url in urls {
-        total += Box::pin(fixture::metric(url, name)).await? as usize;
+        total += metrics::read(url, name, &[]).await? as usize;
     }
     Ok(total)
 }
 
 async fn until_total(urls: &[String], name: &str, wanted: usize) -> Result<()> {
-    let reached = async {
-        while total(urls, name).await? != wanted {}
-        anyhow::Ok(())
-    };
-    step(&format!("{name} to be {wanted}"), reached).await?
+    eventually(&format!("{name} to be {wanted}"), async || Ok(total(urls, name).await? == wanted)).await
 }
 
 /// A channel with a client at each gateway.
@@ -111,19 +101,14 @@ impl Load {
 
     /// Posts until the metric shows that a whole burst has reached the other gateways on its path, without a repair.
     async fn until_copied_by(&mut self, metric: &str) -> Result<()> {
-        let posting = async {
-            loop {
-                let copies = total(&self.urls, metric).await?;
-                let gaps = total(&self.urls, "waggle_relay_gaps_total").await?;
-                self.burst(|| Ok(())).await?;
-                if total(&self.urls, metric).await? == copies + BURST * (NODES - 1)
-                    && total(&self.urls, "waggle_relay_gaps_total").await? == gaps
-                {
-                    return anyhow::Ok(());
-                }
-            }
-        };
-        step(metric, Box::pin(posting)).await?
+        eventually(metric, async || {
+            let copies = total(&self.urls, metric).await?;
+            let gaps = total(&self.urls, "waggle_relay_gaps_total").await?;
+            self.burst(|| Ok(())).await?;
+            Ok(total(&self.urls, metric).await? == copies + BURST * (NODES - 1)
+                && total(&self.urls, "waggle_relay_gaps_total").await? == gaps)
+        })
+        .await
     }
 }
 
@@ -131,12 +116,11 @@ impl Load {
 async fn every_post_arrives_once_when_the_server_is_killed_under_load() -> Result<()> {
     let valkey = Valkey::prepare()?;
     let mut server = valkey.start()?;
-    let (fixture, urls) = Box::pin(valkey.cluster()).await?;
-    let ann = fixture.person("ann").await?;
-    let (channel, mut clients) = (fixture.channel("tea", &[&ann]).await?, Vec::new());
+    let (node, urls) = Box::pin(valkey.cluster()).await?;
+    let ann = node.person("ann").await?;
+    let (channel, mut clients) = (node.channel("tea", &[&ann]).await?, Vec::new());
     for url in &urls {
-        let client =
-            connected(ClientOptions::new(http::socket_url(url, "connect"), ann.token.clone())).await?;
+        let client = client_at(url, &ann.token).await?;
         step("a client to subscribe to the channel", client.following(1)).await??;
         clients.push(client);
     }
@@ -155,7 +139,7 @@ async fn every_post_arrives_once_when_the_server_is_killed_under_load() -> Resul
         let seqs = client.events(&load.channel).into_iter().map(|event| event.seq);
         assert_eq!(seqs.filter(|seq| *seq >= load.acked[0]).collect::<Vec<_>>(), load.acked);
     }
-    let log = fixture.node.data.log_tail(1 << 24);
+    let log = node.log();
     assert!(log.contains("cannot use the bus") && !log.contains(PASSWORD), "{log}");
     Ok(())
 }
@@ -177,11 +161,11 @@ async fn accepted(urls: &[String], path: &str, token: &str, body: String) -> Res
         loop {
             let before = reports(url).await?;
             until_total(std::slice::from_ref(url), "waggle_bus_connected", 1).await?;
-            if Box::pin(http::send("POST", &route, &headers, body.clone().into())).await?.status == 429 {
+            if http::send("POST", &route, &headers, body.clone().into()).await?.status == 429 {
                 break;
             }
             count += 1;
-            while reports(url).await? == before {}
+            eventually("the node's report", async || Ok(reports(url).await? != before)).await?;
         }
         counts.push(count);
     }
@@ -192,8 +176,8 @@ async fn accepted(urls: &[String], path: &str, token: &str, body: String) -> Res
 async fn nodes_count_api_calls_and_wrong_passwords_together() -> Result<()> {
     let valkey = Valkey::prepare()?;
     let _server = valkey.start()?;
-    let (fixture, urls) = Box::pin(valkey.cluster()).await?;
-    let ann = fixture.person("ann").await?;
+    let (node, urls) = Box::pin(valkey.cluster()).await?;
+    let ann = node.person("ann").await?;
     let guess = json!({ "workspace": WORKSPACE, "name": "ann", "password": "not her password" });
     for (path, body, limit) in [("api/emoji.list", json!({}), 20), ("web/signin", guess, 5)] {
         let counts = step(path, Box::pin(accepted(&urls, path, &ann.token, body.to_string()))).await??;
@@ -206,7 +190,7 @@ async fn nodes_count_api_calls_and_wrong_passwords_together() -> Result<()> {
 #[tokio::test]
 async fn a_password_in_the_url_is_refused_and_not_repeated() -> Result<()> {
     let url = format!("redis://:{PASSWORD}@127.0.0.1:{}", stable_port()?);
-    let started = Node::serve(fixture::serve_options(&[("WAGGLE_BUS__URL", url.as_str())])).await;
+    let started = Node::serve(serve_options(&[("WAGGLE_BUS__URL", url.as_str())])).await;
     let error = started.err().context("the node must not start")?.to_string();
     assert!(error.contains("bus.password_file") && !error.contains(PASSWORD), "{error}");
     Ok(())

@@ -1,11 +1,6 @@
 //! Traffic between cells: a workspace's messages stay in its home cell, and reach each other cell once.
 
-use super::multi_cell::fixture::{CellsFixture, Member};
-use crate::native::fixture::{TestUser, connected};
-use anyhow::{Context, Result};
-use std::collections::BTreeMap;
-use tests::client::{Client, ClientOptions, KeyGenerator};
-use tests::harness::{http, send_signal, step};
+use crate::prelude::*;
 
 pub(super) const POSTS: u64 = 20;
 const MESSAGES: &str = "waggle_cell_messages_total";
@@ -15,16 +10,15 @@ pub(super) const COPIES: &str = "waggle_cell_event_copies_total";
 type Counts = BTreeMap<(String, String), u64>;
 
 /// Returns the nonzero values of a metric on these nodes. Series with a `kind` count only if it is `kind`.
-pub(super) async fn counts(members: &[Member], metric: &str, kind: &str) -> Result<Counts> {
+pub(super) async fn counts(members: &[Process], metric: &str, kind: &str) -> Result<Counts> {
     let mut counts = Counts::new();
     for member in members {
-        let page = http::send("GET", &format!("{}metrics", member.base_url), &[], Vec::new()).await?.text();
-        for series in page.lines().filter_map(|line| line.strip_prefix(metric)) {
+        for (series, value) in metrics::series(&metrics::page(&member.url).await?, metric) {
             let label =
                 |name: &str| Some(series.split(&format!("{name}=\"")).nth(1)?.split('"').next()?.to_owned());
-            let value: u64 = series.rsplit(' ').next().context("a value")?.parse()?;
-            if value > 0 && label("kind").is_none_or(|found| found == kind) {
-                *counts.entry(label("from").zip(label("to")).context("two cells")?).or_default() += value;
+            if value > 0.0 && label("kind").is_none_or(|found| found == kind) {
+                *counts.entry(label("from").zip(label("to")).context("two cells")?).or_default() +=
+                    value as u64;
             }
         }
     }
@@ -43,11 +37,10 @@ fn pair(from: &str, to: &str) -> (String, String) {
 }
 
 /// Connects a client to each of these nodes.
-pub(super) async fn subscribe(members: &[Member], user: &TestUser) -> Result<Vec<Client>> {
+pub(super) async fn subscribe(members: &[Process], user: &TestUser) -> Result<Vec<Client>> {
     let mut clients = Vec::new();
     for member in members {
-        let options = ClientOptions::new(http::socket_url(&member.base_url, "connect"), user.token.clone());
-        let client = connected(options).await?;
+        let client = client_at(&member.url, &user.token).await?;
         step("a client to subscribe to the channel", client.following(1)).await??;
         clients.push(client);
     }
@@ -75,9 +68,8 @@ pub(super) async fn post(
 
 #[tokio::test]
 async fn messages_stay_in_the_home_cell_and_cross_once_to_each_cell_with_subscribers() -> Result<()> {
-    let cells = CellsFixture::start(3, 2).await?;
-    let ann = cells.fixture.person("ann").await?;
-    let channel = cells.fixture.channel("tea", &[&ann]).await?;
+    let cells = Node::cells(3, 2).await?;
+    let (ann, channel) = cells.person_in("ann", "tea").await?;
     let (home, all, mut keys) = (cells.home_of("tea").await?, cells.members(), KeyGenerator::default());
     let at_home = subscribe(&cells.members_of(&home), &ann).await?;
 
@@ -92,7 +84,7 @@ async fn messages_stay_in_the_home_cell_and_cross_once_to_each_cell_with_subscri
     let stored = increase(&store_before, counts(&all, MESSAGES, "store").await?);
     assert!(stored[&pair(&home, "store")] >= 2 * POSTS, "appends are counted separately: {stored:?}");
 
-    let away: Vec<Member> = all.iter().filter(|member| member.cell != home).cloned().collect();
+    let away: Vec<Process> = all.iter().filter(|member| member.cell != home).cloned().collect();
     let elsewhere = subscribe(&away, &ann).await?;
     let before = counts(&all, COPIES, "").await?;
     post(&at_home[0], &at_home.iter().chain(&elsewhere).collect::<Vec<_>>(), &channel, &mut keys).await?;
@@ -101,15 +93,11 @@ async fn messages_stay_in_the_home_cell_and_cross_once_to_each_cell_with_subscri
         all.iter().flat_map(|member| [pair(&member.cell, &member.cell), pair(&home, &member.cell)]);
     let expected: Counts = expected.map(|pair| (pair, POSTS)).collect();
     // A node counts a copy just after it has sent it.
-    let counted = async {
-        loop {
-            let copies = increase(&before, counts(&all, COPIES, "").await?);
-            if copies.values().sum::<u64>() >= expected.values().sum::<u64>() {
-                return anyhow::Ok(copies);
-            }
-        }
+    let counted = async || {
+        let copies = increase(&before, counts(&all, COPIES, "").await?);
+        Ok((copies.values().sum::<u64>() >= expected.values().sum::<u64>()).then_some(copies))
     };
-    assert_eq!(Box::pin(step("the copies to be counted", counted)).await??, expected);
+    assert_eq!(eventually("the copies to be counted", counted).await?, expected);
 
     // Freeze the bridge of one cell and kill that of the other. The remaining gateways miss nothing.
     let (mut readers, mut bridges) = (Vec::new(), Vec::new());

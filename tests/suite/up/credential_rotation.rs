@@ -2,23 +2,13 @@
 
 use super::bad_peers::cases::PeerTransport;
 use super::bad_peers::{PostingCluster, cases, counter_value, on_a_machine, wait_for_count};
-use super::{cluster, up, wait_until_healthy};
-use crate::native::fixture::connected;
-use crate::serve::{text, waggle};
-use anyhow::{Context, Result, ensure};
+use crate::prelude::*;
 use cells_transport::credentials::folder::{AUTHORITY_FILE, GOSSIP_KEYS_FILE};
 use cells_transport::credentials::{Credentials, IssuedCertificate, folder};
 use cluster::host::Host;
 use cluster::membership::swim::seal::Seal;
 use cluster::node::{BootId, NodeId};
 use std::cell::Cell;
-use std::fs;
-use std::path::Path;
-use std::sync::Arc;
-use std::time::Duration;
-use tests::harness::{
-    LaunchMode, Node, ScratchDir, ServeOptions, StartingNode, send_signal, step, wait_for_exit,
-};
 
 /// The message that a node logs when it has loaded new credentials.
 const RELOADED_MESSAGE: &str = "reloaded credentials; new links will use them";
@@ -46,14 +36,10 @@ impl CredentialDirs {
         Ok(fs::write(here.join(file), new)?)
     }
     /// Waits for `nodes` more credential reloads.
-    async fn wait_for_reloads(&mut self, nodes: usize, host: &Host) -> Result<()> {
+    async fn wait_for_reloads(&mut self, nodes: usize) -> Result<()> {
         self.taken += nodes;
-        let taken = async {
-            while self.data.log_tail(1 << 20).matches(RELOADED_MESSAGE).count() < self.taken {
-                host.sleep(PAUSE).await;
-            }
-        };
-        step("nodes to reload their credentials", taken).await
+        let reloads = || self.data.log_tail(1 << 20).matches(RELOADED_MESSAGE).count();
+        eventually("nodes to reload their credentials", async || Ok(reloads() >= self.taken)).await
     }
     /// Rotates to a new CA and new gossip keys in three phases: trust them, use them, then remove the old ones.
     async fn replace(&mut self, host: &Host) -> Result<()> {
@@ -62,7 +48,7 @@ impl CredentialDirs {
         let old_first = |old: &str, new: &str| format!("{old}{new}");
         self.change(AUTHORITY_FILE, old_first)?;
         self.change(GOSSIP_KEYS_FILE, old_first)?;
-        self.wait_for_reloads(ALL.len(), host).await?;
+        self.wait_for_reloads(ALL.len()).await?;
         for name in ALL {
             folder::create_node_credentials(
                 &other_ca,
@@ -74,25 +60,25 @@ impl CredentialDirs {
             for kind in ["key", "pem"] {
                 self.change(&format!("{name}.{kind}"), |_, new| new.to_owned())?;
             }
-            self.wait_for_reloads(1, host).await?;
+            self.wait_for_reloads(1).await?;
         }
         self.change(GOSSIP_KEYS_FILE, |both, new| format!("{new}{}", both.replace(new, "")))?;
-        self.wait_for_reloads(ALL.len(), host).await?;
+        self.wait_for_reloads(ALL.len()).await?;
         for file in [AUTHORITY_FILE, GOSSIP_KEYS_FILE] {
             self.change(file, |_, new| new.to_owned())?;
         }
-        self.wait_for_reloads(ALL.len(), host).await
+        self.wait_for_reloads(ALL.len()).await
     }
 }
 
 #[test]
 fn credentials_rotate_under_load_and_old_ones_are_then_refused() -> Result<()> {
     on_a_machine(async |host| {
-        let mut posting_cluster = Box::pin(PostingCluster::open()).await?;
-        let data = posting_cluster.fixture.node.data.clone();
+        let mut cluster = Box::pin(PostingCluster::open()).await?;
+        let data = cluster.node.data.clone();
         let own = data.path().join("credentials");
         let (old_keys, old) = (folder::gossip_keys(&own)?, issued(&own, "node-2")?);
-        let subscriber = connected(posting_cluster.fixture.options(&posting_cluster.ann)).await?;
+        let subscriber = connected(cluster.node.options(&cluster.ann)).await?;
         let is_done = Cell::new(false);
         let mut folders = CredentialDirs { data: data.clone(), taken: 0 };
         let replacing = async {
@@ -102,19 +88,18 @@ fn credentials_rotate_under_load_and_old_ones_are_then_refused() -> Result<()> {
         };
         let talking = async {
             while !is_done.get() {
-                posting_cluster.post(&posting_cluster.posted.len().to_string()).await?;
+                cluster.post(&cluster.posted.len().to_string()).await?;
                 host.sleep(PAUSE).await;
             }
             anyhow::Ok(())
         };
         Box::pin(async { futures::try_join!(replacing, talking) }).await?;
         // The first two events are the channel's creation and the join.
-        let last = 2 + posting_cluster.posted.len() as u64;
-        step("a subscriber to receive all messages", subscriber.applied(&posting_cluster.channel, last))
-            .await??;
+        let last = 2 + cluster.posted.len() as u64;
+        step("a subscriber to receive all messages", subscriber.applied(&cluster.channel, last)).await??;
         ensure!(!data.log_tail(1 << 20).contains("link down"), "no link may go down during the rotation");
 
-        let (url, address) = posting_cluster.addresses("node-1")?;
+        let (url, address) = cluster.addresses("node-1")?;
         let authority = fs::read_to_string(own.join(AUTHORITY_FILE))?;
         let datagram = Seal::new(&old_keys, BootId(7)).seal(b"?").into();
         for (by, sends, which) in [
@@ -129,9 +114,10 @@ fn credentials_rotate_under_load_and_old_ones_are_then_refused() -> Result<()> {
             let _line = cases::connect_and_send(&host, &by, &address, &sends).await?;
             wait_for_count(&url, which, before).await?;
         }
-        let again = restarted(&posting_cluster.fixture.node, "node-2").await?;
-        posting_cluster.post("all new").await?;
-        Box::pin(posting_cluster.end()).await?;
+        cluster.node.kill_nodes(&["node-2"]).await?;
+        let again = Node::serve(cluster.node.again("node-2")).await?;
+        cluster.post("all new").await?;
+        Box::pin(cluster.end()).await?;
         assert_eq!(again.stop().await?, 0);
         Ok(())
     })
@@ -143,40 +129,22 @@ fn issued(folder: &Path, name: &str) -> Result<IssuedCertificate> {
     Ok(IssuedCertificate { certificate: text("pem")?, key: text("key")? })
 }
 
-/// Kills and restarts a node, so that it opens new links.
-async fn restarted(node: &Node, name: &str) -> Result<Node> {
-    let pid = node.pid_of(name)?;
-    send_signal(pid, libc::SIGKILL)?;
-    wait_for_exit(&[pid]).await?;
-    let launch = LaunchMode::Again(format!("{name}/waggle.toml"));
-    let serve = ServeOptions { launch, data: Some(node.data.clone()), ..ServeOptions::default() };
-    StartingNode::spawn(serve)?.ready().await
-}
-
 #[tokio::test]
 async fn health_reports_an_expiring_certificate_and_its_advice_works() -> Result<()> {
-    let node = Node::serve(up()).await?;
-    wait_until_healthy(&node).await?;
+    let node = Node::serve(serve_options(&[]).up(2)).await?;
+    node.until_healthy().await?;
     let own = node.data.path().join("credentials");
     for kind in ["pem", "key"] {
         fs::remove_file(own.join(format!("node-2.{kind}")))?;
     }
     let now = cells_machine::wall_clock_us();
     folder::create_node_credentials(&own, &NodeId::parse("node-2")?, &roles("node-2"), now, 20)?;
-    let reported = async {
-        loop {
-            let (code, output) = cluster(&node, &["health"]).await?;
-            if code != Some(0) {
-                return anyhow::Ok(output);
-            }
-        }
-    };
-    let reported = step("the health check to report the certificate", reported).await??;
+    let (code, reported) = node.until_health(|text| !text.starts_with("the cluster is healthy")).await?;
+    assert_ne!(code, Some(0));
     ensure!(reported.starts_with("the certificate of node-2 expires in 19 days; "), "{reported}");
     let (_, command) = reported.trim().split_once(": waggle ").context("a command")?;
     let folder = own.to_str().context("a path in UTF-8")?;
     let words: Vec<&str> = command.split(' ').chain(["--credentials", folder]).collect();
-    let made = waggle(&words, &[]).await?;
-    ensure!(made.status.success(), "{}", text(&made.stderr));
-    wait_until_healthy(&node).await
+    waggle_ok(&words, &[]).await?;
+    node.until_healthy().await
 }

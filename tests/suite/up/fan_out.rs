@@ -1,11 +1,6 @@
 //! Fan-out between nodes: a message is copied once per gateway that has subscribers, regardless of their number.
 
-use super::processes;
-use crate::native::fixture;
-use crate::native::fixture::{NodeFixture, connected};
-use anyhow::Result;
-use tests::client::{Client, ClientOptions, KeyGenerator};
-use tests::harness::{LaunchMode, ServeOptions, http, step};
+use crate::prelude::*;
 
 const NODES: usize = 4;
 /// The number of subscribers at each gateway.
@@ -19,7 +14,7 @@ async fn fan_out_counts(urls: &[String]) -> Result<[u64; 3]> {
     for url in urls {
         let names = ["waggle_events_total", "waggle_fanout_copies_total", "fan_out_ratio_sum"];
         for (count, name) in counts.iter_mut().zip(names) {
-            *count += fixture::metric(url, name).await? as u64;
+            *count += metrics::read(url, name, &[]).await? as u64;
         }
     }
     Ok(counts)
@@ -27,19 +22,13 @@ async fn fan_out_counts(urls: &[String]) -> Result<[u64; 3]> {
 
 #[tokio::test]
 async fn message_is_copied_once_per_gateway_with_subscribers() -> Result<()> {
-    let fixture =
-        NodeFixture::open(ServeOptions { launch: LaunchMode::Up(NODES), ..fixture::serve_options(&[]) })
-            .await?;
-    let ann = fixture.person("ann").await?;
-    let channel = fixture.channel("tea", &[&ann]).await?;
-    let all = processes(&fixture.node)?;
-    let urls: Vec<String> = all.iter().map(|(_, _, url)| url.clone()).collect();
-    let gateways = all.iter().filter(|(name, ..)| name != "store").map(|(_, _, url)| url);
+    let node = Node::up(NODES, &[]).await?;
+    let (ann, channel) = node.person_in("ann", "tea").await?;
+    let urls: Vec<String> = node.processes().into_iter().map(|process| process.url).collect();
     let (mut keys, mut subscribers): (_, Vec<Client>) = (KeyGenerator::default(), Vec::new());
-    for (at, url) in gateways.enumerate() {
+    for (at, url) in node.member_urls().iter().enumerate() {
         for _ in 0..LISTENERS {
-            let subscriber =
-                connected(ClientOptions::new(http::socket_url(url, "connect"), ann.token.clone())).await?;
+            let subscriber = client_at(url, &ann.token).await?;
             step("a client to subscribe to the channel", subscriber.following(1)).await??;
             subscribers.push(subscriber);
         }

@@ -1,15 +1,9 @@
 //! The link between two running nodes is cut or degraded. One of them reports itself as degraded, and other nodes take
 //! over its channels.
 
-use super::{cluster, processes, wait_until_healthy};
-use crate::native::fixture;
-use crate::native::fixture::{NodeFixture, TestUser};
-use anyhow::{Context, Result, ensure};
-use serde_json::{Value, json};
+use crate::prelude::*;
 use std::cell::Cell;
-use std::time::Duration;
 use tests::harness::fault_proxy::{FaultProxy, NetworkConditions};
-use tests::harness::{LaunchMode, Node, ServeOptions, StartingNode, http, send_signal, step, wait_for_exit};
 
 const NODES: usize = 3;
 const CHANNELS: usize = 8;
@@ -19,9 +13,8 @@ const PROXIED_NODE: &str = "node-2";
 
 /// A cluster in which one node is reached through a fault-injecting proxy.
 struct ProxiedCluster {
-    fixture: NodeFixture,
+    node: Node,
     proxy: FaultProxy,
-    behind: Node,
     ann: TestUser,
     channels: Vec<String>,
     /// The URLs of node-1 and of the node behind the proxy.
@@ -32,40 +25,16 @@ struct ProxiedCluster {
 
 impl ProxiedCluster {
     async fn open() -> Result<Self> {
-        let fixture =
-            NodeFixture::open(ServeOptions { launch: LaunchMode::Up(NODES), ..fixture::serve_options(&[]) })
-                .await?;
-        wait_until_healthy(&fixture.node).await?;
-        let nodes = fixture.node.ready["nodes"].as_array().context("nodes")?;
-        let found = nodes.iter().find(|node| node["node"] == PROXIED_NODE).context("the node")?;
-        let proxy = FaultProxy::to(found["address"].as_str().context("its address")?).await?;
-        let pid = fixture.node.pid_of(PROXIED_NODE)?;
-        send_signal(pid, libc::SIGKILL)?;
-        wait_for_exit(&[pid]).await?;
-        let advertise = format!("cluster.advertise={}", proxy.address());
-        let behind = ServeOptions {
-            launch: LaunchMode::Again(format!("{PROXIED_NODE}/waggle.toml")),
-            data: Some(fixture.node.data.clone()),
-            args: vec!["--set".to_owned(), advertise],
-            ..ServeOptions::default()
-        };
-        let behind = StartingNode::spawn(behind)?.ready().await?;
-        wait_until_healthy(&fixture.node).await?;
-        let ann = fixture.person("ann").await?;
+        let mut node = Node::up_healthy(NODES, &[]).await?;
+        let (before, behind_url) = (node.process("node-1")?.url, node.process(PROXIED_NODE)?.url);
+        let proxy = node.restart_behind_proxy(PROXIED_NODE).await?;
+        node.until_healthy().await?;
+        let ann = node.person("ann").await?;
         let mut channels = Vec::new();
         for number in 0..CHANNELS {
-            channels.push(fixture.channel(&format!("c{number}"), &[&ann]).await?);
+            channels.push(node.channel(&format!("c{number}"), &[&ann]).await?);
         }
-        let all = processes(&fixture.node)?;
-        let url = |of: &str| all.iter().find(|(name, ..)| name == of).map(|(_, _, url)| url.clone());
-        let (before, behind_url) =
-            (url("node-1").context("node-1")?, url(PROXIED_NODE).context(PROXIED_NODE)?);
-        Ok(Self { fixture, proxy, behind, ann, channels, before, behind_url, post_count: Cell::new(0) })
-    }
-
-    async fn call(&self, url: &str, method: &str, args: Value) -> Result<Value> {
-        let api_url = format!("{url}api/");
-        Box::pin(step(method, http::api(&api_url, method, &self.ann.token, &args))).await?
+        Ok(Self { node, proxy, ann, channels, before, behind_url, post_count: Cell::new(0) })
     }
 
     /// Posts to every channel through the given node.
@@ -73,9 +42,8 @@ impl ProxiedCluster {
         self.post_count.set(self.post_count.get() + 1);
         let text = format!("message {}", self.post_count.get());
         for channel in &self.channels {
-            let response =
-                self.call(url, "chat.postMessage", json!({ "channel": channel, "text": text })).await?;
-            ensure!(response["ok"] == true, "{text} was refused in {channel}: {response}");
+            http::ok(url, "chat.postMessage", &self.ann.token, json!({ "channel": channel, "text": text }))
+                .await?;
         }
         Ok(())
     }
@@ -84,29 +52,20 @@ impl ProxiedCluster {
     /// proxy.
     async fn check_history(&self) -> Result<()> {
         let expected: Vec<String> =
-            (1..=self.post_count.get()).rev().map(|number| format!("message {number}")).collect();
+            (1..=self.post_count.get()).map(|number| format!("message {number}")).collect();
         for url in [&self.before, &self.behind_url] {
             for channel in &self.channels {
-                let args = json!({ "channel": channel, "limit": 200 });
-                let page = self.call(url, "conversations.history", args).await?;
-                let messages = page["messages"].as_array().with_context(|| format!("messages in {page}"))?;
-                let response = messages.iter().filter(|message| message["subtype"].is_null());
-                let texts: Vec<&str> = response.filter_map(|message| message["text"].as_str()).collect();
+                let texts = http::posts(url, &self.ann.token, channel).await?;
                 ensure!(texts == expected, "{channel} at {url}: {texts:?}");
             }
         }
         Ok(())
     }
 
-    async fn health(&self) -> Result<String> {
-        Ok(cluster(&self.fixture.node, &["health"]).await?.1)
-    }
-
-    async fn end(self) -> Result<()> {
-        Box::pin(wait_until_healthy(&self.fixture.node)).await?;
+    async fn end(mut self) -> Result<()> {
+        self.node.until_healthy().await?;
         self.check_history().await?;
-        assert_eq!(self.behind.stop().await?, 0);
-        Ok(())
+        self.node.stop_node(PROXIED_NODE).await
     }
 }
 
@@ -117,16 +76,9 @@ async fn channels_behind_a_cut_link_move_to_other_nodes() -> Result<()> {
     proxied.proxy.set(NetworkConditions::CUT);
     // Posts that are in flight to the owner wait for the next owner, and none is refused.
     proxied.post_to_all(&proxied.before).await?;
-    let yields = async {
-        loop {
-            let response = proxied.health().await?;
-            let why = "it has no healthy link to node-1, but other nodes do";
-            if response.contains(&format!("{PROXIED_NODE} is degraded")) && response.contains(why) {
-                return anyhow::Ok(());
-            }
-        }
-    };
-    Box::pin(step("the node behind the cut to report itself as degraded", yields)).await??;
+    let why = "it has no healthy link to node-1, but other nodes do";
+    let degraded = format!("{PROXIED_NODE} is degraded");
+    proxied.node.until_health(|text| text.contains(&degraded) && text.contains(why)).await?;
     proxied.post_to_all(&proxied.before).await?;
     proxied.proxy.set(NetworkConditions::HEALTHY);
     proxied.post_to_all(&proxied.before).await?;

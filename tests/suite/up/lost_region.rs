@@ -1,14 +1,7 @@
 //! The Rust client leaves a storing region whose processes are killed.
 
 use super::storing_regions::admin;
-use crate::kill::within;
-use crate::native::fixture::{self, NodeFixture};
-use anyhow::{Context, Result};
-use futures::future::try_join_all;
-use proto::v1::event::Body;
-use std::time::Duration;
-use tests::client::{ClientOptions, KeyGenerator};
-use tests::harness::{LaunchMode, ServeOptions, send_signal, step, wait_for_exit};
+use crate::prelude::*;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
@@ -23,24 +16,20 @@ async fn relay(listener: TcpListener, to: &str) -> Result<()> {
     }
 }
 
-async fn lose_home(home: &NodeFixture) -> Result<()> {
-    let (regions, ann) = (&home.node.ready["regions"], home.person("ann").await?);
+async fn lose_home(home: &Node) -> Result<()> {
+    let (regions, ann) = (&home.ready["regions"], home.person("ann").await?);
     let channel = home.channel("talk", &[&ann]).await?;
     admin(&regions[0], "workspace standby --workspace acme --region region-2 --mode sync").await?;
-    while !admin(&regions[1], "workspace home --workspace acme").await.is_ok_and(|row| row.contains("ready"))
-    {
-        within(Duration::from_millis(200), std::future::pending::<()>()).await;
-    }
+    let row = async || admin(&regions[1], "workspace home --workspace acme").await;
+    eventually("a ready standby", async || Ok(row().await.is_ok_and(|row| row.contains("ready")))).await?;
     let options = ClientOptions { backoff_base_ms: 100, ..home.options(&ann) };
-    let (sender, reader) = (fixture::connected(options.clone()).await?, fixture::connected(options).await?);
+    let (sender, reader) = (connected(options.clone()).await?, connected(options).await?);
     let keys = Vec::from_iter((0..POSTS).map(|_| KeyGenerator::default().make()));
     let first = sender.post(&channel, &keys[0], &keys[0]).await?;
     let posts = try_join_all(keys[1..POSTS - 1].iter().map(|key| sender.post(&channel, key, key)));
     let failover = async {
         reader.applied(&channel, first.seq + 1).await?;
-        let pids = [home.node.pid_of("node-1")?, home.node.pid_of("store")?];
-        pids.iter().try_for_each(|pid| send_signal(*pid, libc::SIGKILL))?;
-        wait_for_exit(&pids).await?;
+        home.kill_nodes(&["node-1", "store"]).await?;
         admin(&regions[1], "region failover --from region-1").await
     };
     futures::try_join!(async { anyhow::Ok(posts.await?) }, failover)?;
@@ -48,11 +37,7 @@ async fn lose_home(home: &NodeFixture) -> Result<()> {
     assert_eq!(last.seq - first.seq + 1, POSTS as u64);
     for client in [sender, reader] {
         client.applied(&channel, last.seq).await?;
-        let posts = client.events(&channel).into_iter().filter_map(|event| match event.body? {
-            Body::Posted(posted) => Some(posted.content?.text),
-            _ => None,
-        });
-        let texts = Vec::from_iter(posts);
+        let texts = Vec::from_iter(client.events(&channel).iter().filter_map(text_of));
         assert!(texts.len() == POSTS && keys.iter().all(|key| texts.contains(key)), "{texts:?}");
     }
     Ok(())
@@ -62,10 +47,10 @@ async fn lose_home(home: &NodeFixture) -> Result<()> {
 async fn a_sender_and_a_reader_follow_a_failover_and_get_each_post_once() -> Result<()> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let urls = format!("actors.region_urls=http://{}", listener.local_addr()?);
-    let mut serve = ServeOptions { launch: LaunchMode::Up(1), ..fixture::serve_options(&[]) };
-    serve.args.extend(["--storing-regions", "2", "--region-rtt-ms", "20", "--set", &urls].map(String::from));
-    let home = NodeFixture::open(serve).await?;
-    let second = home.node.ready["regions"][1]["base_url"].as_str().and_then(|url| url.split('/').nth(2));
+    let serve =
+        serve_options(&[]).up(1).args(&["--storing-regions", "2", "--region-rtt-ms", "20", "--set", &urls]);
+    let home = Node::open(serve).await?;
+    let second = home.ready["regions"][1]["base_url"].as_str().and_then(|url| url.split('/').nth(2));
     tokio::select! {
         failed = relay(listener, second.context("the second region's address")?) => failed,
         done = step("the loss of the home", Box::pin(lose_home(&home))) => done?,

@@ -1,55 +1,45 @@
 //! A cluster of several cells, tested from the point of view of an operator and of clients.
 
 pub(super) mod clients;
-pub(crate) mod fixture;
 mod orders;
 mod waiting;
 
-use crate::serve::{text, waggle};
-use anyhow::{Context, Result, ensure};
-use fixture::CellsFixture;
-use serde_json::{Value, json};
-use std::collections::BTreeSet;
-
-/// Returns the values of one field in a list of objects.
-fn column(rows: &Value, field: &str) -> Vec<Value> {
-    rows.as_array().into_iter().flatten().map(|row| row[field].clone()).collect()
-}
+use crate::prelude::*;
 
 #[tokio::test]
 async fn cells_appear_in_every_view_and_a_workspace_stays_in_one() -> Result<()> {
-    let cells = CellsFixture::start(3, 2).await?;
+    let cells = Node::cells(3, 2).await?;
     let expected = ["cell-1", "cell-1", "cell-2", "cell-2", "cell-3", "cell-3", "store"];
-    assert_eq!(column(&cells.fixture.node.ready["nodes"], "cell"), expected);
-    let status = cells.json(&["status"]).await?;
+    assert_eq!(column(&cells.ready["nodes"], "cell"), expected);
+    let status = cells.cluster_json(&["status"]).await?;
     assert_eq!(column(&status["nodes"], "cell"), expected);
     assert_eq!(column(&status["cells"], "up"), [2, 2, 2]);
     for cell in status["cells"].as_array().context("cells")? {
         let blocks = cell["blocks"].as_u64().context("blocks")?;
         ensure!(blocks > 60 && cell["slots"] == 16 * blocks, "a cell owns exactly its blocks: {cell}");
     }
-    assert_eq!(column(&cells.json(&["ring"]).await?["nodes"], "cell"), expected[..6]);
+    assert_eq!(column(&cells.cluster_json(&["ring"]).await?["nodes"], "cell"), expected[..6]);
 
     let mut places = BTreeSet::new();
     for number in 0..8 {
-        let channel = cells.fixture.channel(&format!("tea{number}"), &[]).await?;
-        let placement = &cells.json(&["placement", &channel]).await?["placement"];
+        let channel = cells.channel(&format!("tea{number}"), &[]).await?;
+        let placement = &cells.cluster_json(&["placement", &channel]).await?["placement"];
         places.extend([placement["cell"].to_string(), placement["home"].to_string()]);
     }
     let home = cells.home_of("tea0").await?;
     assert_eq!(places, [json!(home).to_string()].into());
     let top = ["top", "--every", "1", "--times", "1"];
     for words in [&["status"][..], &["ring"], &["placement", "tea0"], &["why", "tea0"], &top] {
-        let (code, printed) = cells.run(words).await?;
+        let (code, printed) = cells.cluster(words).await?;
         ensure!(code == Some(0) && printed.contains(&home), "{words:?}: {printed}");
     }
 
     // The certificate names the cell, so the node cannot join another one.
-    let file = cells.fixture.node.data.path().join("node-1/waggle.toml").display().to_string();
-    let elsewhere = cells.fixture.node.data.path().join("elsewhere").display().to_string();
+    let file = cells.data.path().join("node-1/waggle.toml").display().to_string();
+    let elsewhere = cells.data.path().join("elsewhere").display().to_string();
     let moved = ["serve", "--config", &file, "--data", &elsewhere, "--listen", "127.0.0.1:0"];
     let output = waggle(&moved, &[("WAGGLE_NODE__CELL", "cell-2")]).await?;
-    let printed = text(&output.stderr);
+    let printed = utf8(&output.stderr);
     assert_eq!(output.status.code(), Some(1), "{printed}");
     ensure!(["certificate", "cell-1", "cell-2"].iter().all(|word| printed.contains(word)), "{printed}");
     Ok(())
@@ -59,13 +49,13 @@ async fn cells_appear_in_every_view_and_a_workspace_stays_in_one() -> Result<()>
 async fn restarted_node_knows_every_cell_as_soon_as_it_is_ready() -> Result<()> {
     // A node's start falls at a random point between two ticks of its ring manager, so it is repeated.
     const RESTARTS: usize = 5;
-    let mut cells = CellsFixture::start(3, 1).await?;
+    let mut cells = Node::cells(3, 1).await?;
     for _ in 0..RESTARTS {
-        cells.kill("cell-3").await?;
-        cells.restart("cell-3").await?;
+        cells.kill_cell("cell-3").await?;
+        cells.restart_cell("cell-3").await?;
         let operator = cells.members_of("cell-3").remove(0).operator;
         let output = waggle(&["cluster", "--node", &operator, "ring", "--json"], &[]).await?;
-        let ring: Value = serde_json::from_slice(&output.stdout).with_context(|| text(&output.stderr))?;
+        let ring: Value = serde_json::from_slice(&output.stdout).with_context(|| utf8(&output.stderr))?;
         assert_eq!(column(&ring["cells"], "cell"), ["cell-1", "cell-2", "cell-3"], "{ring}");
     }
     Ok(())
@@ -75,7 +65,7 @@ async fn restarted_node_knows_every_cell_as_soon_as_it_is_ready() -> Result<()> 
 async fn up_refuses_an_impossible_number_of_cells() -> Result<()> {
     for (cells, expected) in [("0", "--cells"), ("11", "cannot start 33 nodes")] {
         let output = waggle(&["up", "--cells", cells, "--nodes", "3"], &[]).await?;
-        let printed = text(&output.stderr);
+        let printed = utf8(&output.stderr);
         ensure!(output.status.code() == Some(2) && printed.contains(expected), "{printed}");
     }
     Ok(())

@@ -7,27 +7,11 @@ mod hot_spots;
 mod remote;
 mod revocation;
 
-use crate::serve::{text, waggle};
-use anyhow::{Context, Result, ensure};
-use serde_json::Value;
-use tests::harness::Node;
-
-/// Runs `waggle`. Returns the exit code, and stdout followed by stderr.
-async fn run(words: &[&[&str]]) -> Result<(Option<i32>, String)> {
-    let output = waggle(&words.concat(), &[]).await?;
-    Ok((output.status.code(), text(&output.stdout) + &text(&output.stderr)))
-}
-
-/// Returns a field of one process in the ready line of `waggle up`.
-fn field_of(cluster: &Node, name: &str, field: &str) -> Result<String> {
-    let nodes = cluster.ready["nodes"].as_array().context("nodes of the ready line")?;
-    let node = nodes.iter().find(|node| node["node"] == name).context("the node")?;
-    Ok(node[field].as_str().with_context(|| format!("{field} of {name}"))?.to_owned())
-}
+use crate::prelude::*;
 
 /// Returns the whole audit log through an operator socket, oldest entry first.
 async fn audit_log(socket: &str) -> Result<Vec<Value>> {
-    let (code, pages) = run(&[&["admin", "--node", socket, "audit", "--all", "--json"]]).await?;
+    let (code, pages) = run_waggle(&[&["admin", "--node", socket, "audit", "--all", "--json"]]).await?;
     ensure!(code == Some(0), "{pages}");
     let mut entries = Vec::new();
     for page in pages.lines() {

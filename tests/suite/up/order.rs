@@ -1,16 +1,6 @@
 //! A client keeps posting while its channel's owner fails over. Its posts must stay in order.
 
-use super::{owner, processes, wait_until_healthy};
-use crate::kill::within;
-use crate::native::fixture;
-use crate::native::fixture::NodeFixture;
-use crate::native::raw::{RawSocket, Received};
-use anyhow::{Context, Result, bail, ensure};
-use serde_json::json;
-use std::collections::BTreeMap;
-use std::time::Duration;
-use tests::client::KeyGenerator;
-use tests::harness::{LaunchMode, ServeOptions, http, send_signal};
+use crate::prelude::*;
 
 /// The number of posts, which is below a connection's in-flight limit. They are spread over the duration of a failover.
 const POSTS: u64 = 30;
@@ -32,32 +22,29 @@ async fn posts_waiting_at_a_frozen_gateway_are_applied_when_it_resumes() -> Resu
 }
 
 async fn write_through_a_failover(nodes: usize, frozen_at: Option<u64>) -> Result<()> {
-    let fixture =
-        NodeFixture::open(ServeOptions { launch: LaunchMode::Up(nodes), ..fixture::serve_options(&[]) })
-            .await?;
-    let ann = fixture.person("ann").await?;
-    let (channel, mut keys) = (fixture.channel("tea", &[&ann]).await?, KeyGenerator::default());
-    wait_until_healthy(&fixture.node).await?;
-    let (owner, all) = (owner(&fixture.node, &channel).await?, processes(&fixture.node)?);
-    let (_, gateway, url) =
-        all.iter().find(|(name, ..)| *name != owner && name != "store").context("another node")?;
-    let (mut raw, _) = RawSocket::welcomed(&http::socket_url(url, "connect"), &ann.token, json!([])).await?;
+    let node = Node::up(nodes, &[]).await?;
+    let ann = node.person("ann").await?;
+    let (channel, mut keys) = (node.channel("tea", &[&ann]).await?, KeyGenerator::default());
+    node.until_healthy().await?;
+    let owner = node.owner(&channel).await?;
+    let gateway = node.members_except(&owner).remove(0);
+    let (mut raw, _) = RawSocket::welcomed(&gateway.connect_url(), &ann.token, json!([])).await?;
 
-    send_signal(fixture.node.pid_of(&owner)?, libc::SIGKILL)?;
+    send_signal(node.pid_of(&owner)?, libc::SIGKILL)?;
     for id in 1..=POSTS {
         let post = json!({ "channel": channel, "key": keys.make(), "content": { "text": id.to_string() } });
         raw.send_json(&json!({ "id": id.to_string(), "post": post })).await?;
-        let _ = within(POST_INTERVAL, std::future::pending::<()>()).await;
+        sleep(POST_INTERVAL).await;
         if frozen_at == Some(id) {
-            send_signal(*gateway, libc::SIGSTOP)?;
-            let _ = within(FROZEN, std::future::pending::<()>()).await;
-            send_signal(*gateway, libc::SIGCONT)?;
+            send_signal(gateway.pid, libc::SIGSTOP)?;
+            sleep(FROZEN).await;
+            send_signal(gateway.pid, libc::SIGCONT)?;
         }
     }
 
     let mut by_seq = BTreeMap::new();
     while by_seq.len() < POSTS as usize {
-        let Received::Frame(answer) = raw.receive().await? else { bail!("the connection has ended") };
+        let answer = raw.frame().await?;
         ensure!(answer["refused"].is_null(), "{answer}");
         let [seq, id] =
             [&answer["ack"]["seq"], &answer["re"]].map(|number| number.as_str()?.parse::<u64>().ok());

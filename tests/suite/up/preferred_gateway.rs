@@ -1,28 +1,13 @@
 //! Preferred gateways: all nodes name the same gateway for a user, and name another if it dies.
 
-use super::{processes, up, wait_until_healthy};
-use crate::native::fixture;
-use crate::native::fixture::{NodeFixture, connected};
-use anyhow::{Context, Result, ensure};
-use futures::StreamExt;
-use serde_json::json;
-use std::collections::{BTreeMap, BTreeSet};
-use tests::client::ClientOptions;
-use tests::harness::{LaunchMode, Node, ServeOptions, StartingNode, http, send_signal, step, wait_for_exit};
+use crate::prelude::*;
 
 const NODES: usize = 3;
 const PEOPLE: usize = 12;
 
-/// Returns the direct URLs of the gateway nodes, by node name.
-fn gateways(node: &Node) -> Result<BTreeMap<String, String>> {
-    let all = processes(node)?.into_iter().filter(|(name, ..)| name != "store");
-    Ok(all.map(|(name, _, url)| (name, url)).collect())
-}
-
 /// Returns the URL that `rtm.connect` returns at a node.
 async fn rtm_url(url: &str, token: &str) -> Result<String> {
-    let answer = http::api(&format!("{url}api/"), "rtm.connect", token, &json!({})).await?;
-    Ok(answer["url"].as_str().with_context(|| format!("no URL in {answer}"))?.to_owned())
+    string(&http::ok(url, "rtm.connect", token, json!({})).await?["url"])
 }
 
 /// Waits until all `asked` nodes name the same preferred gateway for a user and it satisfies `is_fit`. Returns its
@@ -33,21 +18,14 @@ async fn agreed_gateway<'a>(
     token: &str,
     is_acceptable: impl Fn(&str) -> bool,
 ) -> Result<String> {
-    let agreed = async {
-        loop {
-            let mut answers = BTreeSet::new();
-            for url in queried.clone() {
-                answers.insert(gateway_of_url(all, &rtm_url(url, token).await?));
-            }
-            if answers.len() == 1
-                && let Some(preferred) =
-                    answers.pop_first().flatten().filter(|preferred| is_acceptable(preferred))
-            {
-                return anyhow::Ok(preferred);
-            }
+    let agreed = async || {
+        let mut answers = BTreeSet::new();
+        for url in queried.clone() {
+            answers.insert(gateway_of_url(all, &rtm_url(url, token).await?));
         }
+        Ok(answers.pop_first().flatten().filter(|preferred| answers.is_empty() && is_acceptable(preferred)))
     };
-    Box::pin(step("all nodes to name the same preferred gateway", agreed)).await?
+    eventually("all nodes to name the same preferred gateway", agreed).await
 }
 
 /// Returns the gateway to which a URL leads. Returns `None` for the cluster's URL, which a node uses until it knows of
@@ -64,15 +42,8 @@ async fn connect_at_another_node(
     preferred: &String,
 ) -> Result<impl Sized + use<>> {
     let (_, queried) = all.iter().find(|(name, _)| *name != preferred).context("another node")?;
-    let (mut socket, _) = step(
-        "an RTM socket at the preferred gateway",
-        tokio_tungstenite::connect_async(rtm_url(queried, token).await?),
-    )
-    .await??;
-    let hello = step("a frame", socket.next()).await?.context("a frame")??;
-    ensure!(hello.to_text()?.contains("\"hello\""), "{hello}");
-    let native =
-        connected(ClientOptions::new(http::socket_url(queried, "connect"), token.to_owned())).await?;
+    let socket = RawSocket::greeted(&rtm_url(queried, token).await?).await?;
+    let native = client_at(queried, token).await?;
     assert_eq!(
         gateway_of_url(all, &native.home()).as_ref(),
         Some(preferred),
@@ -83,14 +54,11 @@ async fn connect_at_another_node(
 
 #[tokio::test]
 async fn nodes_agree_on_the_preferred_gateway_and_replace_a_dead_one() -> Result<()> {
-    let fixture =
-        NodeFixture::open(ServeOptions { launch: LaunchMode::Up(NODES), ..fixture::serve_options(&[]) })
-            .await?;
-    wait_until_healthy(&fixture.node).await?;
-    let all = gateways(&fixture.node)?;
+    let node = Node::up_healthy(NODES, &[]).await?;
+    let all = BTreeMap::from_iter(node.members().into_iter().map(|member| (member.name, member.url)));
     let mut users = Vec::new();
     for number in 0..PEOPLE {
-        users.push(fixture.person(&format!("person{number}")).await?);
+        users.push(node.person(&format!("person{number}")).await?);
     }
     let mut homes = BTreeMap::new();
     for (number, person) in users.iter().enumerate() {
@@ -106,9 +74,7 @@ async fn nodes_agree_on_the_preferred_gateway_and_replace_a_dead_one() -> Result
     let (ann, ann_gateway) = &homes[&0];
     let _connections = connect_at_another_node(&all, &ann.token, ann_gateway).await?;
 
-    let pid = fixture.node.pid_of(&dead)?;
-    send_signal(pid, libc::SIGKILL)?;
-    wait_for_exit(&[pid]).await?;
+    node.kill_nodes(&[&dead]).await?;
     let left: Vec<&String> = all.iter().filter(|(name, _)| **name != dead).map(|(_, url)| url).collect();
     for (person, before) in homes.values() {
         if *before == dead {
@@ -124,17 +90,13 @@ async fn nodes_agree_on_the_preferred_gateway_and_replace_a_dead_one() -> Result
         }
     }
 
-    let again = ServeOptions {
-        launch: LaunchMode::Again(format!("{dead}/waggle.toml")),
-        data: Some(fixture.node.data.clone()),
-        ..ServeOptions::default()
-    };
-    let again = StartingNode::spawn(again)?;
+    let again = StartingNode::spawn(node.again(&dead))?;
+    // There is no pause between the calls, in which the node could become ready.
     let open = async {
         while gateway_of_url(&all, &rtm_url(left[0], &ann.token).await?).as_ref() != Some(&dead) {}
-        http::send("GET", &format!("{}readyz", all[&dead]), &[], Vec::new()).await
+        http::get(&format!("{}readyz", all[&dead])).await
     };
-    let ready = Box::pin(step("the restarted node to be the preferred gateway again", open)).await??;
+    let ready = step("the restarted node to be the preferred gateway again", open).await??;
     assert_eq!(
         ready.status,
         200,
@@ -148,11 +110,9 @@ async fn nodes_agree_on_the_preferred_gateway_and_replace_a_dead_one() -> Result
 
 #[tokio::test]
 async fn external_clients_get_the_clusters_public_url() -> Result<()> {
-    let mut serve = up();
-    serve.args.extend(["--set", "actors.public_url=http://chat.example/"].map(String::from));
-    let fixture = NodeFixture::open(serve).await?;
-    let ann = fixture.person("ann").await?;
-    let answer = fixture.node.ok("rtm.connect", &ann.token, json!({})).await?;
+    let node = Node::open(serve_options(&[]).up(2).set(&["actors.public_url=http://chat.example/"])).await?;
+    let ann = node.person("ann").await?;
+    let answer = node.ok("rtm.connect", &ann.token, json!({})).await?;
     let url = answer["url"].as_str().context("a URL")?;
     ensure!(url.starts_with("ws://chat.example/rtm/"), "{url}");
     Ok(())

@@ -1,12 +1,6 @@
 //! Scheduled messages in a cluster in which a node dies before they are due.
 
-use super::wait_until_healthy;
-use crate::native::fixture;
-use crate::native::fixture::{NodeFixture, connected};
-use anyhow::{Context, Result};
-use proto::v1::event::Body;
-use serde_json::json;
-use tests::harness::{LaunchMode, ServeOptions, send_signal, step};
+use crate::prelude::*;
 
 /// The number of users, each of whom schedules one message. It is large enough that the killed node owns some of their
 /// logs.
@@ -16,33 +10,27 @@ const AHEAD_US: u64 = 5_000_000;
 
 #[tokio::test]
 async fn scheduled_messages_are_posted_once_despite_a_node_failure() -> Result<()> {
-    let fixture =
-        NodeFixture::open(ServeOptions { launch: LaunchMode::Up(3), ..fixture::serve_options(&[]) }).await?;
-    wait_until_healthy(&fixture.node).await?;
+    let node = Node::up_healthy(3, &[]).await?;
     let mut users = Vec::new();
     for number in 0..PEOPLE {
-        users.push(fixture.person(&format!("person{number}")).await?);
+        users.push(node.person(&format!("person{number}")).await?);
     }
-    let channel = fixture.channel("tea", &users.iter().collect::<Vec<_>>()).await?;
-    let client = connected(fixture.options(&users[0])).await?;
+    let channel = node.channel("tea", &users.iter().collect::<Vec<_>>()).await?;
+    let client = node.client(&users[0]).await?;
     let now = json!({ "channel": channel, "text": "now" });
-    let posted = fixture.node.ok("chat.postMessage", &users[0].token, now).await?;
+    let posted = node.ok("chat.postMessage", &users[0].token, now).await?;
     let now = posted["ts"].as_str().and_then(proto::ts::parse).context("a ts")?;
     for (number, person) in users.iter().enumerate() {
         let post_at = proto::ts::format(now + AHEAD_US);
         let later = json!({ "channel": channel, "text": number.to_string(), "post_at": post_at });
-        fixture.node.ok("chat.scheduleMessage", &person.token, later).await?;
+        node.ok("chat.scheduleMessage", &person.token, later).await?;
     }
-    send_signal(fixture.node.pid_of("node-2")?, libc::SIGKILL)?;
+    send_signal(node.pid_of("node-2")?, libc::SIGKILL)?;
     // The creation, one join per user, the immediate message, and one scheduled message per user.
     step("all messages", client.applied(&channel, 2 + 2 * PEOPLE as u64)).await??;
     let page = step("the log", client.range(&channel, 0, 100)).await??;
     let posts = page.events.iter().filter(|event| event.us >= now + AHEAD_US);
-    let texts = posts.filter_map(|event| match &event.body {
-        Some(Body::Posted(posted)) => posted.content.as_ref().map(|content| content.text.clone()),
-        _ => None,
-    });
-    let mut texts: Vec<String> = texts.collect();
+    let mut texts: Vec<String> = posts.filter_map(text_of).collect();
     texts.sort_unstable();
     assert_eq!(texts, (0..PEOPLE).map(|number| number.to_string()).collect::<Vec<_>>());
     Ok(())

@@ -1,46 +1,32 @@
 //! A cluster that connects on demand: idle connections close, posts reopen them, and a frozen owner is replaced.
 
-use super::{owner, processes, wait_until_healthy};
-use crate::native::fixture::{NodeFixture, connected, metric, serve_options};
-use anyhow::{Context, Result};
-use tests::client::{ClientOptions, KeyGenerator};
-use tests::harness::{LaunchMode, ServeOptions, http, send_signal, step};
+use crate::prelude::*;
 
 /// With this many nodes, some pairs are not neighbours.
 const NODES: usize = 6;
 
-/// Waits until a node lacks a connection to some peer. A full mesh has one to each other node and to the store.
-async fn until_a_connection_closes(nodes: &[(String, u32, String)]) -> Result<()> {
-    loop {
-        for (_, _, url) in nodes {
-            if metric(url, "waggle_link_connections").await? < NODES as f64 {
-                return Ok(());
-            }
+/// Returns whether a node lacks a connection to a peer. A full mesh has one to each other node and to the store.
+async fn has_closed_a_connection(node: &Node) -> Result<bool> {
+    for url in node.member_urls() {
+        if metrics::read(&url, "waggle_link_connections", &[]).await? < NODES as f64 {
+            return Ok(true);
         }
     }
+    Ok(false)
 }
 
 #[tokio::test]
 async fn idle_connections_close_and_posts_reach_all_nodes_through_a_failover() -> Result<()> {
     let options = serve_options(&[("WAGGLE_CLUSTER__FULL_MESH_NODES_MAX", "0")]);
-    let fixture = NodeFixture::open(ServeOptions { launch: LaunchMode::Up(NODES), ..options }).await?;
-    let ann = fixture.person("ann").await?;
-    let channel = fixture.channel("tea", &[&ann]).await?;
+    let node = Node::open(options.up(NODES)).await?;
+    let (ann, channel) = node.person_in("ann", "tea").await?;
     // This asks all nodes, and so connects to them.
-    wait_until_healthy(&fixture.node).await?;
-    let mut nodes = processes(&fixture.node)?;
-    nodes.retain(|(name, ..)| name != "store");
-    let first_owner = owner(&fixture.node, &channel).await?;
-    let mut clients = Vec::new();
-    for (_, _, url) in nodes.iter().filter(|(name, ..)| *name != first_owner) {
-        let client =
-            connected(ClientOptions::new(http::socket_url(url, "connect"), ann.token.clone())).await?;
-        step("a client to follow the channel", client.following(1)).await??;
-        clients.push(client);
-    }
-    step("an idle connection to close", Box::pin(until_a_connection_closes(&nodes))).await??;
+    node.until_healthy().await?;
+    let first_owner = node.owner(&channel).await?;
+    let clients = super::cell_traffic::subscribe(&node.members_except(&first_owner), &ann).await?;
+    eventually("an idle connection to close", async || has_closed_a_connection(&node).await).await?;
     let (mut keys, mut seqs) = (KeyGenerator::default(), Vec::new());
-    let pid = fixture.node.pid_of(&first_owner)?;
+    let pid = node.pid_of(&first_owner)?;
     // A frozen process refuses no connection, so only heartbeats and gossip reveal it.
     for signal in [libc::SIGSTOP, libc::SIGKILL] {
         for client in &clients {

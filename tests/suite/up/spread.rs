@@ -1,12 +1,7 @@
 //! Placement of a workspace's channels: on one block of slots, on several, or on a block that the operator chooses.
 
-use super::cluster;
-use crate::native::fixture;
-use anyhow::{Context, Result};
+use crate::prelude::*;
 use cluster::ownership::slots::{BLOCKS, SLOTS};
-use serde_json::Value;
-use std::collections::BTreeSet;
-use tests::harness::Node;
 
 const CHANNELS: usize = 12;
 
@@ -16,9 +11,8 @@ async fn blocks(node: &Node, name: &str, how: &[&str]) -> Result<BTreeSet<u64>> 
     let mut blocks = BTreeSet::new();
     for channel in (0..CHANNELS).map(|number| format!("c{number}")) {
         node.admin(&["channel", "create", "--workspace", name, &channel]).await?;
-        let (_, placement) = cluster(node, &["placement", &channel, "--workspace", name, "--json"]).await?;
-        let slot =
-            serde_json::from_str::<Value>(&placement)?["placement"]["slot"].as_u64().context(placement)?;
+        let placement = node.cluster_json(&["placement", &channel, "--workspace", name]).await?;
+        let slot = placement["placement"]["slot"].as_u64().context("a slot")?;
         blocks.insert(slot / u64::from(SLOTS / BLOCKS));
     }
     Ok(blocks)
@@ -26,7 +20,7 @@ async fn blocks(node: &Node, name: &str, how: &[&str]) -> Result<BTreeSet<u64>> 
 
 #[tokio::test]
 async fn channels_are_placed_on_the_blocks_configured_for_their_workspace() -> Result<()> {
-    let node = Node::serve(fixture::serve_options(&[])).await?;
+    let node = Node::serve(serve_options(&[])).await?;
     assert_eq!(blocks(&node, "small", &[]).await?.len(), 1);
     assert_eq!(blocks(&node, "pinned", &["--block", "201"]).await?, [201].into());
     let whale = blocks(&node, "whale", &["--spread", "16"]).await?;

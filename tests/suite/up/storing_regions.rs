@@ -1,19 +1,12 @@
 //! Two storing regions of real processes, whose clients all connect to the wrong one.
 
-use super::multi_cell::clients::SlackSocket;
-use crate::native::fixture::{self, NodeFixture, TestUser, WORKSPACE, connected};
-use crate::serve::{text, waggle};
-use anyhow::{Context, Result, ensure};
+use crate::prelude::*;
 use bytes::Bytes;
 use cells_machine::{Machine, Threads};
 use cells_transport::credentials::{CertificateAuthority, Credentials};
 use cells_transport::storing_regions::{ClientStream, ForwardedClients, RegionLinks};
-use cluster::node::{BootId, CellId, Node, NodeId, RegionId};
+use cluster::node::{BootId, CellId, Node as Me, NodeId, RegionId};
 use futures::{FutureExt, future::ready};
-use serde_json::{Value, json};
-use std::{collections::BTreeMap, sync::Arc};
-use tests::client::{ClientOptions, KeyGenerator};
-use tests::harness::{LaunchMode, ScratchDir, ServeOptions, http};
 
 /// Returns a URL's path at another address, as if both had one host name.
 fn at(base_url: &str, url: &str) -> String {
@@ -22,25 +15,21 @@ fn at(base_url: &str, url: &str) -> String {
 
 pub(super) async fn admin(region: &Value, words: &str) -> Result<String> {
     let operator = region["operator"].as_str().context("an operator socket")?;
-    let output =
-        waggle(&Vec::from_iter(["admin", "--node", operator].into_iter().chain(words.split(' '))), &[])
-            .await?;
-    ensure!(output.status.success(), "{words}: {}", text(&output.stderr));
-    Ok(text(&output.stdout).trim().to_owned())
+    waggle_ok(&Vec::from_iter(["admin", "--node", operator].into_iter().chain(words.split(' '))), &[]).await
 }
 
 async fn use_sockets(wrong: &str, ann: &TestUser, channel: &str) -> Result<()> {
     let rtm = http::api(&format!("{wrong}api/"), "rtm.connect", &ann.token, &json!({})).await?;
     let mut rtm =
-        SlackSocket::open(&at(&http::socket_url(wrong, ""), rtm["url"].as_str().context("a URL")?)).await?;
+        RawSocket::greeted(&at(&http::socket_url(wrong, ""), rtm["url"].as_str().context("a URL")?)).await?;
     for token_in_hello in [false, true] {
         let options = ClientOptions::new(http::socket_url(wrong, "connect"), ann.token.clone());
         let client = connected(ClientOptions { token_in_hello, ..options }).await?;
         client.post(channel, &token_in_hello.to_string(), &KeyGenerator::default().make()).await?;
-        let mut message = rtm.until("message").await?;
+        let mut message = rtm.until_type("message").await?;
         // The join is delivered too if it reaches the user's log after the socket has opened.
         if !token_in_hello && message["subtype"] == "channel_join" {
-            message = rtm.until("message").await?;
+            message = rtm.until_type("message").await?;
         }
         assert_eq!(message["text"], token_in_hello.to_string());
     }
@@ -57,38 +46,22 @@ async fn transfer_file(wrong: &str, ann: &TestUser) -> Result<()> {
     let files = json!({ "files": [{ "id": target["file_id"] }] });
     let done = http::api(&api, "files.completeUploadExternal", &ann.token, &files).await?;
     let url = at(wrong, done["files"][0]["url_private"].as_str().context("a file URL")?);
-    let read =
-        http::send("GET", &url, &[("authorization", &format!("Bearer {}", ann.token))], Vec::new()).await?;
+    let read = http::get_as(&ann.token, &url, &[]).await?;
     assert!(read.body == content, "status {}", read.status);
-    assert_eq!(http::send("GET", &url, &[], Vec::new()).await?.status, 401);
+    assert_eq!(http::get(&url).await?.status, 401);
     Ok(())
 }
 
 /// Signs one browser in to a workspace of each region.
 async fn use_browser(wrong: &str, regions: &Value) -> Result<()> {
-    let mut jar: BTreeMap<String, String> = BTreeMap::new();
-    let mut web = async |action: &str, body: Value| {
-        let cookies: String = jar.iter().map(|(name, value)| format!("{name}={value}; ")).collect();
-        let headers = [
-            ("origin", wrong.trim_end_matches('/')),
-            ("content-type", "application/json"),
-            ("cookie", &cookies),
-        ];
-        let reply =
-            http::send("POST", &format!("{wrong}web/{action}"), &headers, body.to_string().into()).await?;
-        let set = reply.headers.iter().filter(|(name, _)| name == "set-cookie");
-        let set = set.filter_map(|(_, line)| line.split(';').next()?.split_once('='));
-        jar.extend(set.map(|(name, value)| (name.to_owned(), value.to_owned())));
-        ensure!(reply.status == 200, "{action}: {}", reply.text());
-        reply.json()
-    };
+    let mut browser = Browser::at(wrong);
     admin(&regions[1], "workspace create bravo").await?;
     admin(&regions[1], "user create --workspace bravo ann").await?;
-    assert_eq!(web("info", json!({})).await?["workspace"], Value::Null);
+    assert_eq!(browser.ok("info", json!({})).await?["workspace"], Value::Null);
     for (index, name) in [(1, "bravo"), (0, WORKSPACE)] {
         let link = admin(&regions[index], &format!("user link --workspace {name} ann")).await?;
-        web("link/confirm", json!({ "code": link.rsplit('/').next() })).await?;
-        let session = web("boot", json!({})).await?;
+        browser.ok("link/confirm", json!({ "code": link.rsplit('/').next() })).await?;
+        let session = browser.ok("boot", json!({})).await?;
         assert_eq!(session["team"]["name"], name);
         let options = ClientOptions::new(
             http::socket_url(wrong, "connect"),
@@ -97,19 +70,18 @@ async fn use_browser(wrong: &str, regions: &Value) -> Result<()> {
         connected(ClientOptions { token_in_hello: true, ..options }).await?;
     }
     let form = json!({ "workspace": WORKSPACE, "name": "ann", "password": "a long password of ann" });
-    web("password", form.clone()).await?;
-    web("signin", form).await?;
-    let listed = web("workspaces", json!({})).await?;
+    browser.ok("password", form.clone()).await?;
+    browser.ok("signin", form).await?;
+    let listed = browser.ok("workspaces", json!({})).await?;
     assert_eq!([0, 1].map(|index| listed["workspaces"][index]["team"]["name"].clone()), [WORKSPACE, "bravo"]);
     Ok(())
 }
 
 #[tokio::test]
 async fn every_kind_of_client_is_served_in_the_wrong_region() -> Result<()> {
-    let mut serve = ServeOptions { launch: LaunchMode::Up(1), ..fixture::serve_options(&[]) };
-    serve.args.extend(["--storing-regions", "2", "--region-rtt-ms", "2"].map(String::from));
-    let home = NodeFixture::open(serve).await?;
-    let regions = &home.node.ready["regions"];
+    let serve = serve_options(&[]).up(1).args(&["--storing-regions", "2", "--region-rtt-ms", "2"]);
+    let home = Node::open(serve).await?;
+    let regions = &home.ready["regions"];
     assert_eq!(regions[1]["processes"], json!(["region-2-store", "region-2-node-1"]));
     let (wrong, ann) =
         (regions[1]["base_url"].as_str().context("a second region")?, home.person("ann").await?);
@@ -118,11 +90,10 @@ async fn every_kind_of_client_is_served_in_the_wrong_region() -> Result<()> {
     Box::pin(transfer_file(wrong, &ann)).await?;
     Box::pin(use_browser(wrong, regions)).await?;
 
-    let scim = format!("Bearer {}", admin(&regions[0], "scim create-token --workspace acme").await?);
-    let users =
-        http::send("GET", &format!("{wrong}scim/v2/Users"), &[("authorization", &scim)], Vec::new()).await?;
+    let scim = admin(&regions[0], "scim create-token --workspace acme").await?;
+    let users = http::get_as(&scim, &format!("{wrong}scim/v2/Users"), &[]).await?;
     assert_eq!(users.status, 200, "{}", users.text());
-    assert_eq!(http::send("GET", &format!("{wrong}region/v1"), &[], Vec::new()).await?.status, 404);
+    assert_eq!(http::get(&format!("{wrong}region/v1")).await?.status, 404);
     Ok(())
 }
 
@@ -153,7 +124,7 @@ async fn mistakes_in_the_settings_stop_the_start() -> Result<()> {
         let output =
             waggle(&Vec::from_iter(words.split(' ').chain(["--listen", "0", "--data", &folder])), &[])
                 .await?;
-        assert!(!output.status.success() && text(&output.stderr).contains(expected), "{words}: {output:?}");
+        assert!(!output.status.success() && utf8(&output.stderr).contains(expected), "{words}: {output:?}");
     }
     Ok(())
 }
@@ -179,7 +150,7 @@ fn only_a_channels_certificate_of_a_listed_region_calls_every_service() {
             let id = NodeId::parse(&format!("{own}-{role}")).unwrap();
             let issued = authority.issue(&id, &[role.to_owned()], host.now_us(), 1).unwrap();
             let credentials = Credentials::from_pem(&root.certificate, &issued).unwrap();
-            let me = Node { id, boot: BootId(1), cell: CellId::parse(own).unwrap() };
+            let me = Me { id, boot: BootId(1), cell: CellId::parse(own).unwrap() };
             let peers = vec![(region(peer), address.clone())];
             RegionLinks::start(&host, (&me, &region(own)), listener, &credentials, peers, Arc::new(NoClients))
                 .unwrap()

@@ -3,13 +3,9 @@
 //! These tests depend on no real time, so `tests/run` runs them beside the others, with the lowest priority.
 
 use super::simulator_path;
+use crate::prelude::*;
 use simulations::surfaces;
-use std::{
-    collections::BTreeSet,
-    fs,
-    path::Path,
-    process::{self, Child, Command, Stdio},
-};
+use std::process::{self, Child, Command, Stdio};
 
 /// Starts a scenario for the given seeds. `hours` may be empty. `environment` replaces the whole environment.
 fn start(program: &Path, scenario: &str, hours: &str, seeds: &str, environment: &[(&str, &str)]) -> Child {

@@ -1,11 +1,8 @@
 //! The page that `waggle-sim replay --html` writes.
 
 use super::simulator_path;
-use anyhow::{Context, Result, ensure};
-use serde_json::Value;
-use std::path::Path;
+use crate::prelude::*;
 use std::process::{Child, Command, Stdio};
-use tests::harness::ScratchDir;
 
 /// A short chaos run in which a node of a cluster loses power.
 const RUN: [&str; 9] = ["replay", "3", "--json", "--nodes", "3", "--fault", "power-cut", "--hours", "0.004"];

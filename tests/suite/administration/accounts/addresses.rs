@@ -1,15 +1,15 @@
 //! Forgotten passwords, and where a person's email goes.
 
-use super::{PASSWORD, link_in, operate, received, signed_in, text, with_mail};
-use crate::accounts::browser::Browser;
-use anyhow::Result;
-use serde_json::json;
+use super::{link_in, received, with_mail};
+use crate::fixtures::browser::PASSWORD;
+use crate::prelude::*;
 
 #[tokio::test]
 async fn a_reset_reveals_no_account_and_its_link_works_once() -> Result<()> {
     let (node, mail) = with_mail().await?;
-    let id = operate(&node, "user create ann --email ann@example.org").await?;
-    let (mut old, mut admin) = (signed_in(&node, "ann").await?, signed_in(&node, "admin").await?);
+    let id = node.operate("user create ann --email ann@example.org").await?;
+    let (mut old, mut admin) =
+        (Browser::signed_in(&node, "ann").await?, Browser::signed_in(&node, "admin").await?);
     old.ok("password", json!({ "password": "soon forgotten" })).await?;
     let mut ann = Browser::at(&node.base_url);
     let headers = [("host", "other.example"), ("origin", ann.origin()), ("content-type", "application/json")];
@@ -56,18 +56,18 @@ async fn a_reset_reveals_no_account_and_its_link_works_once() -> Result<()> {
 #[tokio::test]
 async fn only_the_person_redirects_their_email_and_the_old_address_is_told() -> Result<()> {
     let (node, mail) = with_mail().await?;
-    let id = operate(&node, "user create ann --email ann@example.org").await?;
-    let bob = operate(&node, "user create bob").await?;
+    let id = node.operate("user create ann --email ann@example.org").await?;
+    let bob = node.operate("user create bob").await?;
     let (mut admin, token) =
-        (signed_in(&node, "admin").await?, operate(&node, "token create --user admin").await?);
+        (Browser::signed_in(&node, "admin").await?, node.operate("token create --user admin").await?);
     for (user, address) in [(&id, "boss@example.org"), (&bob, "boss2@example.org")] {
         node.ok("users.profile.set", &token, json!({ "user": user, "name": "email", "value": address }))
             .await?;
     }
     assert!(received(&mail, "ann", "address was changed", 1).await?.contains("boss@example.org"));
     admin.error("admin/user.send_link", json!({ "user": "bob" })).await?;
-    operate(&node, "user deactivate ann").await?;
-    operate(&node, "user reactivate ann").await?;
+    node.operate("user deactivate ann").await?;
+    node.operate("user reactivate ann").await?;
     admin.ok("password/reset", json!({ "name": "boss@example.org" })).await?;
     let reset = link_in(&received(&mail, "ann", "Reset", 1).await?);
     node.ok("chat.postMessage", &token, json!({ "channel": id, "text": "private" })).await?;
@@ -78,7 +78,7 @@ async fn only_the_person_redirects_their_email_and_the_old_address_is_told() -> 
     assert_eq!(ann.ok("link/confirm", reset).await?["should_set_password"], true);
     ann.ok("password", json!({ "password": PASSWORD })).await?;
     ann.ok("signin", json!({ "name": "ann", "password": PASSWORD })).await?;
-    operate(&node, "user send-link ann").await?;
+    node.operate("user send-link ann").await?;
     let change = |email: &str| json!({ "email": email, "current": PASSWORD });
     for bad in ["", "a@b", "a@b@example.org", "a%b@example.org", "a@example.org\r\nBcc: b@example.org"] {
         assert_eq!(ann.error("email/change", change(bad)).await?, "400 invalid_email", "{bad}");

@@ -1,10 +1,8 @@
 //! Invitations by email, reusable links and allowed domains.
 
-use super::{PASSWORD, link_in, operate, received, signed_in, text, with_mail};
-use crate::accounts::browser::Browser;
-use anyhow::Result;
-use serde_json::{Value, json};
-use tests::harness::Node;
+use super::{link_in, received, with_mail};
+use crate::fixtures::browser::PASSWORD;
+use crate::prelude::*;
 
 fn joining(link: &str, name: &str) -> Value {
     json!({ "code": link_in(link)["code"], "name": name, "password": PASSWORD, "email": "ignored@example.org" })
@@ -13,7 +11,7 @@ fn joining(link: &str, name: &str) -> Value {
 #[tokio::test]
 async fn mailed_invitations_and_allowed_domains_verify_the_address() -> Result<()> {
     let (node, mail) = with_mail().await?;
-    let (mut admin, mut new) = (signed_in(&node, "admin").await?, Browser::at(&node.base_url));
+    let (mut admin, mut new) = (Browser::signed_in(&node, "admin").await?, Browser::at(&node.base_url));
     let for_ann = json!({ "email": "\"Lind, Ann\" <Ann@example.org>;" });
     for list in ["bob@example.org, Ann <ann@example.org>", "Bob <bob@example.org>; Ann <ann@example.org>"] {
         assert_eq!(admin.error("invitations/create", json!({ "email": list })).await?, "400 invalid_email");
@@ -52,7 +50,7 @@ async fn mailed_invitations_and_allowed_domains_verify_the_address() -> Result<(
     assert_eq!(new.error("invitation/accept", joining(&bob, "eve")).await?, "400 invalid_invitation");
     let listed = admin.ok("admin/invitation.list", json!({})).await?["invitations"].take();
     assert_eq!((listed.as_array().map(Vec::len), &listed[0]["domains"]), (Some(2), &json!(["example.org"])));
-    operate(&node, &format!("invitation revoke {}", text(&made["id"]))).await?;
+    node.operate(&format!("invitation revoke {}", text(&made["id"]))).await?;
     let cat = received(&mail, "cat", "invitation", 1).await?;
     assert_eq!(new.error("invitation/accept", joining(&cat, "cat")).await?, "400 invalid_invitation");
     Ok(())
@@ -61,7 +59,7 @@ async fn mailed_invitations_and_allowed_domains_verify_the_address() -> Result<(
 #[tokio::test]
 async fn a_server_without_mail_says_so_and_offers_reusable_links() -> Result<()> {
     let node = Node::start().await?;
-    let (mut admin, mut new) = (signed_in(&node, "admin").await?, Browser::at(&node.base_url));
+    let (mut admin, mut new) = (Browser::signed_in(&node, "admin").await?, Browser::at(&node.base_url));
     assert_eq!(new.ok("info", json!({})).await?["has_mail"], false);
     for route in ["password/reset", "email/change", "invitations/create"] {
         assert_eq!(admin.error(route, json!({ "email": "a@example.org" })).await?, "400 mail_disabled");
@@ -69,7 +67,7 @@ async fn a_server_without_mail_says_so_and_offers_reusable_links() -> Result<()>
     for bad in [json!({ "domain": ["example.org"] }), json!({ "days": 0 }), json!({ "days": u64::MAX })] {
         assert_eq!(admin.error("admin/invitation.create", bad).await?, "400 invalid_arguments");
     }
-    let url = operate(&node, "invitation create --reusable --guest").await?;
+    let url = node.operate("invitation create --reusable --guest").await?;
     for name in ["ann", "bob"] {
         assert_eq!(new.ok("invitation/accept", joining(&url, name)).await?["user"]["is_restricted"], true);
     }
@@ -82,8 +80,7 @@ async fn a_server_without_mail_says_so_and_offers_reusable_links() -> Result<()>
 async fn first_channels(browser: &mut Browser, url: &str, name: &str) -> Result<Vec<String>> {
     browser.ok("invitation/accept", joining(url, name)).await?;
     let boot = browser.ok("boot", json!({})).await?;
-    let mut names: Vec<_> =
-        boot["conversations"].as_array().into_iter().flatten().map(|c| text(&c["name"])).collect();
+    let mut names: Vec<_> = elements(&boot["conversations"]).map(|c| text(&c["name"])).collect();
     names.sort();
     Ok(names)
 }
@@ -91,27 +88,27 @@ async fn first_channels(browser: &mut Browser, url: &str, name: &str) -> Result<
 #[tokio::test]
 async fn people_arrive_in_the_named_and_default_channels_that_are_still_open_to_them() -> Result<()> {
     let node = Node::start().await?;
-    let (mut admin, mut new) = (signed_in(&node, "admin").await?, Browser::at(&node.base_url));
+    let (mut admin, mut new) = (Browser::signed_in(&node, "admin").await?, Browser::at(&node.base_url));
     for name in ["news", "tea", "plans --private"] {
-        operate(&node, &format!("channel create {name}")).await?;
+        node.operate(&format!("channel create {name}")).await?;
     }
-    assert!(operate(&node, "settings set default_channels plans").await.is_err());
-    operate(&node, "settings set default_channels news").await?;
+    assert!(node.operate("settings set default_channels plans").await.is_err());
+    node.operate("settings set default_channels news").await?;
     let hidden = json!({ "channels": ["plans"] });
     assert_eq!(admin.error("invitations/create", hidden.clone()).await?, "400 invalid_channels");
-    let guests = operate(&node, "invitation create --reusable --guest --channel tea --channel plans").await?;
+    let guests = node.operate("invitation create --reusable --guest --channel tea --channel plans").await?;
     let listed = admin.ok("admin/invitation.list", json!({})).await?;
     assert_eq!(listed["invitations"][0]["channels"].as_array().map(Vec::len), Some(1));
     assert_eq!(first_channels(&mut new, &guests, "ann").await?, ["plans", "tea"]);
 
-    operate(&node, "channel join --channel plans --user admin").await?;
+    node.operate("channel join --channel plans --user admin").await?;
     let first = text(&admin.ok("invitations/create", hidden.clone()).await?["url"]);
     let second = text(&admin.ok("invitations/create", hidden).await?["url"]);
     assert_eq!(first_channels(&mut new, &first, "bob").await?, ["general", "news", "plans"]);
     for change in
         ["kick --user admin --channel plans", "make-private --channel news", "make-private --channel tea"]
     {
-        operate(&node, &format!("channel {change}")).await?;
+        node.operate(&format!("channel {change}")).await?;
     }
     assert_eq!(first_channels(&mut new, &second, "cat").await?, ["general"]);
     assert_eq!(first_channels(&mut new, &guests, "dan").await?, ["plans"]);

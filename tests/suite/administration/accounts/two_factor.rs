@@ -1,13 +1,9 @@
 //! Second factors: no way around them, one use of each code in a cluster, and a workspace's requirement.
 
-use super::{PASSWORD, link_in, operate, signed_in, text};
-use crate::accounts::browser::Browser;
-use crate::stored_data::eventually;
-use anyhow::{Context, Result};
-use futures::future::join_all;
-use serde_json::{Value, json};
+use super::link_in;
+use crate::fixtures::browser::PASSWORD;
+use crate::prelude::*;
 use std::time::UNIX_EPOCH;
-use tests::harness::{LaunchMode, Node, ServeOptions, send_signal};
 
 /// Returns the code that an app shows, this many steps from now.
 fn totp(offer: &Value, steps: u64) -> Result<String> {
@@ -28,7 +24,7 @@ async fn enrol(browser: &mut Browser) -> Result<(Value, Value)> {
 async fn challenge(node: &Node, name: &str, code: &str) -> Result<Value> {
     let mut browser = Browser::at(&node.base_url);
     let answer =
-        browser.ok("link/confirm", link_in(&operate(node, &format!("user link {name}")).await?)).await?;
+        browser.ok("link/confirm", link_in(&node.operate(&format!("user link {name}")).await?)).await?;
     assert!(answer["token"].is_null(), "{answer}");
     assert_eq!(browser.error("token", json!({})).await?, "401 not_signed_in");
     Ok(json!({ "challenge": answer["challenge"], "code": code }))
@@ -36,9 +32,10 @@ async fn challenge(node: &Node, name: &str, code: &str) -> Result<Value> {
 
 #[tokio::test]
 async fn codes_work_once_and_guesses_are_limited_across_nodes() -> Result<()> {
-    let node = Node::serve(ServeOptions { launch: LaunchMode::Up(2), ..ServeOptions::default() }).await?;
+    let node = Node::serve(ServeOptions::default().up(2)).await?;
     let at = |number: usize| Browser::at(&text(&node.ready["nodes"][number % 2]["base_url"]));
-    let (mut own, mut earlier) = (signed_in(&node, "admin").await?, signed_in(&node, "admin").await?);
+    let (mut own, mut earlier) =
+        (Browser::signed_in(&node, "admin").await?, Browser::signed_in(&node, "admin").await?);
     let (offer, codes) = enrol(&mut own).await?;
     assert_eq!(earlier.error("token", json!({})).await?, "401 not_signed_in");
     for code in [totp(&offer, 1)?, text(&codes[0]).to_uppercase()] {
@@ -67,16 +64,16 @@ async fn codes_work_once_and_guesses_are_limited_across_nodes() -> Result<()> {
     assert_eq!([count("400 wrong_code"), count("429 ratelimited")], [10, 6]);
     guess["code"] = renewed["recovery_codes"][0].clone();
     assert_eq!(at(1).error("challenge/answer", guess).await?, "429 ratelimited");
-    operate(&node, "user reset-two-factor admin").await?;
+    node.operate("user reset-two-factor admin").await?;
     assert_eq!(own.error("token", json!({})).await?, "401 not_signed_in");
     assert!(at(1).ok("signin", by_password).await?["token"].is_string());
 
-    let (_, codes) = enrol(&mut signed_in(&node, "admin").await?).await?;
+    let (_, codes) = enrol(&mut Browser::signed_in(&node, "admin").await?).await?;
     at(1).ok("challenge/answer", challenge(&node, "admin", &text(&codes[0])).await?).await?;
     let mut waiting = challenge(&node, "admin", &text(&codes[0])).await?;
     send_signal(node.ready["nodes"][1]["pid"].as_u64().context("a pid")? as u32, libc::SIGKILL)?;
     let is_refused = async || Ok(at(0).error("challenge/answer", waiting.clone()).await? == "400 wrong_code");
-    Box::pin(eventually("the surviving node to refuse the used code", is_refused)).await?;
+    eventually("the surviving node to refuse the used code", is_refused).await?;
     waiting["code"] = codes[1].clone();
     at(0).ok("challenge/answer", waiting).await?;
     assert_eq!(node.stop().await?, 0);
@@ -86,10 +83,11 @@ async fn codes_work_once_and_guesses_are_limited_across_nodes() -> Result<()> {
 #[tokio::test]
 async fn a_requirement_stops_existing_sessions_until_they_enrol() -> Result<()> {
     let node = Node::start().await?;
-    operate(&node, "user create ann --guest").await?;
-    let (mut owner, mut ann) = (signed_in(&node, "admin").await?, signed_in(&node, "ann").await?);
+    node.operate("user create ann --guest").await?;
+    let (mut owner, mut ann) =
+        (Browser::signed_in(&node, "admin").await?, Browser::signed_in(&node, "ann").await?);
     let (mut other_device, token) =
-        (signed_in(&node, "ann").await?, text(&ann.ok("token", json!({})).await?["token"]));
+        (Browser::signed_in(&node, "ann").await?, text(&ann.ok("token", json!({})).await?["token"]));
     let required = json!({ "mode": "required" });
     assert_eq!(owner.error("admin/two_factor.set", required.clone()).await?, "400 invalid_arguments");
     let (_, codes) = enrol(&mut owner).await?;
@@ -110,14 +108,14 @@ async fn a_requirement_stops_existing_sessions_until_they_enrol() -> Result<()> 
     assert_eq!(ann.error("challenge/answer", answer.clone()).await?, "400 setup_expired");
     answer["code"] = totp(&ann.ok("challenge/setup", answer.clone()).await?, 0)?.into();
     ann.ok("challenge/answer", answer).await?;
-    let mut joining = link_in(&operate(&node, "invitation create").await?);
+    let mut joining = link_in(&node.operate("invitation create").await?);
     (joining["name"], joining["password"]) = ("bob".into(), PASSWORD.into());
     assert_eq!(other_device.ok("invitation/accept", joining).await?["two_factor"], "setup");
 
     let code = json!({ "code": codes[0] });
     assert_eq!(owner.error("two-factor/disable", code.clone()).await?, "403 two_factor_required");
-    operate(&node, "two-factor set optional").await?;
+    node.operate("two-factor set optional").await?;
     owner.ok("two-factor/disable", code).await?;
-    signed_in(&node, "admin").await?.ok("boot", json!({})).await?;
+    Browser::signed_in(&node, "admin").await?.ok("boot", json!({})).await?;
     Ok(())
 }

@@ -1,32 +1,14 @@
 //! One browser with sessions in several workspaces.
 
-use super::{link_in, text};
-use anyhow::{Context, Result};
-use serde_json::{Value, json};
-use std::collections::BTreeMap;
-use tests::harness::{HttpReply, Node, http};
+use super::link_in;
+use crate::prelude::*;
 
 /// A browser that keeps every cookie.
-struct Jar<'a>(&'a Node, BTreeMap<String, String>);
+struct Jar<'a>(&'a Node, Browser);
 
 impl Jar<'_> {
     async fn post(&mut self, path: &str, workspace: &str, body: Value) -> Result<HttpReply> {
-        let (base, cookies) = (&self.0.base_url, self.1.values().cloned().collect::<Vec<_>>().join("; "));
-        let headers = [
-            ("origin", base.trim_end_matches('/')),
-            ("content-type", "application/json"),
-            ("cookie", cookies.as_str()),
-            ("waggle-workspace", workspace),
-        ];
-        let reply = http::send("POST", &format!("{base}{path}"), &headers, body.to_string().into()).await?;
-        for (_, line) in reply.headers.iter().filter(|(name, _)| name == "set-cookie") {
-            let pair = line.split(';').next().unwrap_or_default();
-            match pair.split_once('=').context("a cookie")? {
-                (name, "") => self.1.remove(name),
-                (name, _) => self.1.insert(name.to_owned(), pair.to_owned()),
-            };
-        }
-        Ok(reply)
+        self.1.post_to(path, &[("waggle-workspace", workspace)], body).await
     }
 
     async fn sign_in(&mut self, workspace: &str, name: &str) -> Result<Value> {
@@ -44,10 +26,10 @@ async fn each_workspace_has_its_own_session_and_consent() -> Result<()> {
     let node = Node::start().await?;
     let other = node.admin(&["workspace", "create", "other"]).await?;
     node.admin(&["user", "create", "--workspace", "other", "eve"]).await?;
-    let mut jar = Jar(&node, BTreeMap::new());
+    let mut jar = Jar(&node, Browser::at(&node.base_url));
     let first = jar.sign_in("demo", "admin").await?;
     let demo = text(&first["team"]["id"]);
-    assert_eq!(jar.1.keys().collect::<Vec<_>>(), ["waggle_session"], "the released cookie");
+    assert_eq!(jar.1.cookies().into_keys().collect::<Vec<_>>(), ["waggle_session"], "the released cookie");
     assert_eq!([jar.user_in(&demo).await?, jar.user_in(&other).await?], ["admin", ""]);
     jar.sign_in("other", "eve").await?;
     assert_eq!(
@@ -76,7 +58,7 @@ async fn each_workspace_has_its_own_session_and_consent() -> Result<()> {
     jar.sign_in("demo", "admin").await?;
     assert_eq!(node.api("auth.test", &text(&first["token"]), json!({})).await?["error"], "token_revoked");
     assert_eq!(jar.post(&path, "", allow).await?.header("location"), None, "the page showed another session");
-    assert_eq!(jar.1.len(), 2);
+    assert_eq!(jar.1.cookies().len(), 2);
     for _ in 0..2 {
         jar.post("web/signout", &demo, json!({})).await?;
         assert_eq!([jar.user_in(&demo).await?, jar.user_in("").await?], ["", "eve"]);

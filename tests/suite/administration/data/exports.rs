@@ -1,9 +1,7 @@
 //! What an export contains, and who can download it.
 
-use super::{Person, operator, skipped, text, unzipped};
-use anyhow::Result;
-use serde_json::{Value, json};
-use tests::harness::{LaunchMode, Node, ServeOptions, http};
+use super::{Person, skipped, unzipped};
+use crate::prelude::*;
 
 /// Returns those of the words that a job's archive contains.
 async fn found(person: &Person, job: &Value, words: &str) -> Result<String> {
@@ -38,7 +36,7 @@ async fn an_export_holds_only_what_its_user_may_read() -> Result<()> {
     let own = ann.job("export.personal", json!({})).await?;
     assert_eq!(found(&ann, &own, words).await?, "lobby menu lentils union demands holidays");
     assert!(format!("{:?}", unzipped(&ann.download(&own).await?.body)?).contains("about demands.txt"));
-    operator(&node, "user create visitor --guest").await?;
+    node.operate("user create visitor --guest").await?;
     let guest = Person::sign_in(&node, "visitor").await?;
     assert_eq!(found(&guest, &guest.job("export.personal", json!({})).await?, words).await?, "");
 
@@ -46,11 +44,11 @@ async fn an_export_holds_only_what_its_user_may_read() -> Result<()> {
     assert_eq!((ann.download(&full).await?.status, admin.download(&own).await?.status), (404, 404));
     assert_eq!(admin.refusal("archives.delete", json!({ "id": own["id"] })).await?, "400 archive_not_found");
     assert_eq!(ann.run("archives.list", json!({})).await?["archives"], json!([own]));
-    let bearer = format!("Bearer {}", operator(&node, "token create --user ann").await?);
+    let token = node.token("ann").await?;
     let url = node.base_url.clone() + &text(&own["url"]).replace("/web/files", "files-pri");
-    assert_eq!(http::send("GET", &url, &[("authorization", &bearer)], Vec::new()).await?.status, 404);
+    assert_eq!(http::get_as(&token, &url, &[]).await?.status, 404);
 
-    operator(&node, &format!("workspace delete-archive {}", text(&full["id"]))).await?;
+    node.operate(&format!("workspace delete-archive {}", text(&full["id"]))).await?;
     assert_eq!(admin.download(&full).await?.status, 404);
     ann.job("export.personal", json!({})).await?;
     assert_eq!(ann.download(&own).await?.status, 404, "a new personal export replaces the old one");
@@ -67,7 +65,7 @@ async fn an_export_holds_only_what_its_user_may_read() -> Result<()> {
 
 #[tokio::test]
 async fn any_node_serves_an_export_and_its_files_can_be_imported() -> Result<()> {
-    let node = Node::serve(ServeOptions { launch: LaunchMode::Up(2), ..ServeOptions::default() }).await?;
+    let node = Node::serve(ServeOptions::default().up(2)).await?;
     let mut admin = Person::sign_in(&node, "admin").await?;
     let [one, two] = [0, 1].map(|at| admin.browser.moved_to(&text(&node.ready["nodes"][at]["base_url"])));
     let (channel, long) = (admin.channel("papers", false).await?, "0123456789".repeat(60_000));
@@ -93,7 +91,7 @@ async fn any_node_serves_an_export_and_its_files_can_be_imported() -> Result<()>
     }
 
     // Each node counts the other's uploads, and not those of the copy.
-    operator(&node, "workspace quota 600010B").await?;
+    node.operate("workspace quota 600010B").await?;
     assert_eq!(admin.run("storage.show", json!({})).await?["bytes"], 600_006);
     let two = std::mem::replace(&mut admin.browser, one);
     admin.share(&channel, "last.txt", "1234").await?;

@@ -1,11 +1,9 @@
 //! What an administrator's archive cannot do, and what happens when its import is interrupted.
 
-use super::{Person, operator, skipped, text, zipped};
-use anyhow::Result;
+use super::{Person, skipped, zipped};
+use crate::prelude::*;
 use futures::FutureExt;
 use proto::id::{self, UserId, WorkspaceId};
-use serde_json::{Value, json};
-use tests::harness::{Node, ServeOptions, step};
 use tokio::net::TcpListener;
 
 fn day(user: &str, file: Value) -> Value {
@@ -16,7 +14,7 @@ fn day(user: &str, file: Value) -> Value {
 async fn an_import_opens_no_private_conversation_and_changes_no_user() -> Result<()> {
     let node = Node::start().await?;
     let (admin, ann) = (Person::sign_in(&node, "admin").await?, Person::create(&node, "ann").await?);
-    let (bob, union) = (operator(&node, "user create bob").await?, ann.channel("union", true).await?);
+    let (bob, union) = (node.operate("user create bob").await?, ann.channel("union", true).await?);
     let earlier = json!({
         "groups.json": [{ "id": "G0OLD", "name": "old", "members": [ann.id] }],
         "dms.json": [{ "id": "D0OLD", "members": [ann.id] }],
@@ -55,7 +53,7 @@ async fn an_import_opens_no_private_conversation_and_changes_no_user() -> Result
     assert_eq!(reasons.map(|words| skipped(&job, words)), [3, 1, 2, 1], "{job}");
     assert_eq!((user(&ann.id).await?, user(&bob).await?), before);
     let boss = user("U0BOSS").await?;
-    assert_eq!((&boss["is_admin"], &boss["is_owner"]), (&json!(false), &json!(false)));
+    assert_fields(&boss, json!({ "is_admin": false, "is_owner": false }));
     assert_eq!(ann.ok("conversations.open", json!({ "users": bob })).await?["channel"]["id"], direct);
     for channel in [union.as_str(), "G0OLD", direct.as_str()] {
         assert_eq!(
@@ -83,8 +81,7 @@ async fn an_import_opens_no_private_conversation_and_changes_no_user() -> Result
 
 #[tokio::test]
 async fn an_interrupted_import_says_so_and_finishes_when_run_again() -> Result<()> {
-    let args = vec!["--set".to_owned(), "outbound.private=true".to_owned()];
-    let node = Node::serve(ServeOptions { args, ..ServeOptions::default() }).await?;
+    let node = Node::demo(&["outbound.private=true"]).await?;
     let (mut admin, silent) =
         (Person::sign_in(&node, "admin").await?, TcpListener::bind("127.0.0.1:0").await?);
     let linked = json!({ "id": "F0LINKED", "url_private": format!("http://{}/a", silent.local_addr()?) });
@@ -111,8 +108,8 @@ async fn an_interrupted_import_says_so_and_finishes_when_run_again() -> Result<(
     let expired = id::FileId::new(1_500_000_000_000_000, 0, &UserId::parse(&admin.id)?);
     let expired = data.path().join(format!("files/archives/T0OLD-{expired}"));
     std::fs::write(&expired, "old")?;
-    let node = Node::serve(ServeOptions { data: Some(data), ..ServeOptions::default() }).await?;
-    tests::harness::until("the sweep", || Ok(!expired.exists())).await?;
+    let node = Node::serve(ServeOptions::default().on(data)).await?;
+    eventually("the sweep", async || Ok(!expired.exists())).await?;
     admin = Person::sign_in(&node, "admin").await?;
     assert_eq!(admin.ended(&id).await?["state"], "interrupted");
     assert!(!node.data.path().join("archives.tmp").exists());

@@ -1,10 +1,7 @@
 //! The storage that files use, and its quotas.
 
-use super::{Person, operator, pause, skipped, text};
-use anyhow::Result;
-use futures::future::try_join_all;
-use serde_json::{Value, json};
-use tests::harness::{Node, ServeOptions, http, step};
+use super::{Person, skipped};
+use crate::prelude::*;
 
 const FULL: &str = "storage_limit_reached";
 
@@ -32,8 +29,7 @@ async fn race(person: &Person) -> Result<usize> {
 
 #[tokio::test]
 async fn every_upload_obeys_the_quotas_and_usage_follows_every_change() -> Result<()> {
-    let args = vec!["--set".to_owned(), "actors.retention_interval_ms=1000".to_owned()];
-    let node = Node::serve(ServeOptions { args, ..ServeOptions::default() }).await?;
+    let node = Node::demo(&["actors.retention_interval_ms=1000"]).await?;
     let (admin, ann) = (Person::sign_in(&node, "admin").await?, Person::create(&node, "ann").await?);
     let channel = ann.channel("papers", false).await?;
     let first = ann.share(&channel, "a.txt", &"a".repeat(40)).await?;
@@ -51,7 +47,7 @@ async fn every_upload_obeys_the_quotas_and_usage_follows_every_change() -> Resul
     ann.ok("files.delete", json!({ "file": first })).await?;
     assert_eq!((used(&admin).await?, reserve(&ann, 40).await?["ok"].take()), (json!([60, 2]), json!(true)));
 
-    operator(&node, "workspace quota 1KiB").await?;
+    node.operate("workspace quota 1KiB").await?;
     admin.run("storage.user_quota", json!({ "bytes": "unlimited", "user": "ann" })).await?;
     assert_eq!(reserve(&ann, 964).await?["ok"], true);
     assert!(text(&reserve(&ann, 965).await?["message"]).contains("operator"));
@@ -74,14 +70,9 @@ async fn every_upload_obeys_the_quotas_and_usage_follows_every_change() -> Resul
     });
     assert_eq!(skipped(&admin.import(&archive).await?, "quota"), 1);
     assert_eq!(used(&admin).await?, json!([65, 3]));
-    operator(&node, "workspace retention 1y").await?;
-    let expiry = async {
-        while used(&admin).await? != json!([60, 2]) {
-            pause().await;
-        }
-        anyhow::Ok(())
-    };
-    step("waiting for retention to delete the imported file", Box::pin(expiry)).await?
+    node.operate("workspace retention 1y").await?;
+    let expiry = async || Ok(used(&admin).await? == json!([60, 2]));
+    eventually("retention to delete the imported file", expiry).await
 }
 
 #[tokio::test]
@@ -96,13 +87,9 @@ async fn a_deletion_corrects_the_usage_and_removes_the_archives() -> Result<()> 
     ] {
         let export = admin.job("export.start", json!({ "files": true })).await?;
         admin.run(verb, args).await?;
-        let deletion = async {
-            while admin.run("deletion.list", json!({})).await?.to_string().contains("running") {
-                pause().await;
-            }
-            anyhow::Ok(())
-        };
-        step("waiting for the deletion", Box::pin(deletion)).await??;
+        let deletion =
+            async || Ok(!admin.run("deletion.list", json!({})).await?.to_string().contains("running"));
+        eventually("the deletion", deletion).await?;
         assert_eq!(
             (used(&admin).await?, admin.download(&export).await?.status),
             (json!(left), 404),

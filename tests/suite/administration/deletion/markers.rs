@@ -1,22 +1,8 @@
 //! Searches the store, the index, the file storage and a new backup for what was deleted.
 
-use super::site::{self, Author, Site, admin, admin_json, markers_in, text};
+use super::site::{self, Site, markers_in};
 use super::site::{CHANNEL, DELETE_CHANNEL, DELETE_WORKSPACE, ERASE_PERSON, KEPT, MARKERS, PERSON};
-use crate::native::fixture::connected;
-use crate::stored_data::eventually;
-use crate::up::processes;
-use anyhow::{Context, Result};
-use serde_json::{Value, json};
-use std::fs::{self, File};
-use std::io::Read;
-use std::path::{Path, PathBuf};
-use tests::client::{Client, ClientOptions};
-use tests::harness::{LaunchMode, Node, ServeOptions, http, send_signal, step, until, wait_for_exit};
-
-fn files_below(folder: &Path) -> Vec<PathBuf> {
-    let paths = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
-    paths.flat_map(|path| if path.is_dir() { files_below(&path) } else { vec![path] }).collect()
-}
+use crate::prelude::*;
 
 /// Returns the files that hold a marker of something deleted.
 fn marked_files(folder: &Path) -> Vec<PathBuf> {
@@ -27,36 +13,29 @@ fn marked_files(folder: &Path) -> Vec<PathBuf> {
 async fn markers_in_backup(node: &Node) -> Result<Vec<&'static str>> {
     let path = node.data.root().join("backup.zip");
     node.admin(&["backup", &path.display().to_string()]).await?;
-    let (mut archive, mut bytes) = (zip::ZipArchive::new(File::open(&path)?)?, Vec::new());
-    for index in 0..archive.len() {
-        archive.by_index(index)?.read_to_end(&mut bytes)?;
-    }
+    let saved = unpacked(&path)?;
     fs::remove_file(path)?;
-    Ok(markers_in(&bytes))
+    Ok(markers_in(saved.as_bytes()))
 }
 
 async fn until_indexed(node: &Node, messages: u64) -> Result<()> {
     let mut status = Value::Null;
     let counted = eventually("the index", async || {
-        status = admin_json(node, "search status").await?;
+        status = node.admin_json("search status").await?;
         Ok(status["nodes"][0]["messages"] == messages)
     });
     counted.await.with_context(|| format!("expected {messages} messages: {status}"))
 }
 
-async fn socket(base_url: &str, author: &Author) -> Result<Client> {
-    connected(ClientOptions::new(http::socket_url(base_url, "connect"), author.token.clone())).await
-}
-
 async fn assert_dry_runs(node: &Node) -> Result<()> {
     for (line, expected) in [(DELETE_CHANNEL, [3, 1]), (ERASE_PERSON, [5, 2]), (DELETE_WORKSPACE, [3, 1])] {
-        let counts = &admin_json(node, &format!("{line} --dry-run")).await?["counts"];
+        let counts = &node.admin_json(&format!("{line} --dry-run")).await?["counts"];
         assert_eq!(json!([counts[0]["count"], counts[1]["count"]]), json!(expected), "{line}: {counts}");
-        let refused = admin(node, &format!("{line}x")).await.expect_err("a wrong confirmation");
+        let refused = node.admin_line(&format!("{line}x")).await.expect_err("a wrong confirmation");
         assert!(refused.to_string().contains("nothing was deleted"), "{refused}");
     }
-    assert!(admin(node, &format!("{DELETE_CHANNEL} --dry-run")).await?.contains("messages"));
-    assert_eq!(admin_json(node, "workspace deletions").await?["deletions"], json!([]));
+    assert!(node.admin_line(&format!("{DELETE_CHANNEL} --dry-run")).await?.contains("messages"));
+    assert_eq!(node.admin_json("workspace deletions").await?["deletions"], json!([]));
     Ok(())
 }
 
@@ -76,17 +55,19 @@ async fn nothing_deleted_remains_anywhere_and_its_names_are_free() -> Result<()>
     assert_dry_runs(&node).await?;
     until_indexed(&node, 14).await?;
     assert_eq!(markers_in_backup(&node).await?, MARKERS);
-    until("the markers to reach the store's file", || {
+    eventually("the markers to reach the store's file", async || {
         Ok(marked_files(&node.data.path()).iter().any(|path| path.ends_with("store.redb")))
     })
     .await?;
 
     // The index misses the deletions, and must find them by itself after the restart.
-    admin(&node, "search pause").await?;
-    let sockets =
-        [socket(&node.base_url, &site.person).await?, socket(&node.base_url, &site.workspace).await?];
+    node.admin_line("search pause").await?;
+    let sockets = [
+        client_at(&node.base_url, &site.person.token).await?,
+        client_at(&node.base_url, &site.workspace.token).await?,
+    ];
     for line in [DELETE_CHANNEL, ERASE_PERSON, DELETE_WORKSPACE] {
-        admin(&node, line).await?;
+        node.admin_line(line).await?;
     }
     assert_no_access(&node, &site).await?;
     for socket in sockets {
@@ -106,30 +87,35 @@ async fn nothing_deleted_remains_anywhere_and_its_names_are_free() -> Result<()>
     cleared.with_context(|| format!("{:?}", marked_files(&folder)))?;
     // The index encodes its words. They are gone once no segment has deleted entries.
     let has_deletions = |path: &PathBuf| path.extension().is_some_and(|extension| extension == "del");
-    until("the index to be rewritten", || Ok(!files_below(&folder.join("search")).iter().any(has_deletions)))
-        .await?;
+    eventually("the index to be rewritten", async || {
+        Ok(!files_below(&folder.join("search")).iter().any(has_deletions))
+    })
+    .await?;
 
     assert_no_access(&node, &site).await?;
     let found = node.ok("search.messages", &site.kept.token, json!({ "query": KEPT })).await?;
     assert_eq!(found["messages"]["total"], 3);
-    admin(&node, "workspace create zqspace").await?;
+    node.admin_line("workspace create zqspace").await?;
     Author::in_new_channel(&node, &site::person(&node, "demo", PERSON).await?, CHANNEL).await.map(drop)
 }
 
 #[tokio::test]
 async fn another_node_finishes_the_deletions_of_a_killed_one() -> Result<()> {
-    let node = Node::serve(ServeOptions { launch: LaunchMode::Up(2), ..site::options(&[]) }).await?;
-    let (site, nodes) = (Box::pin(Site::new(&node)).await?, processes(&node)?);
+    let node = Node::serve(site::options(&[]).up(2)).await?;
+    let (site, nodes) = (Box::pin(Site::new(&node)).await?, node.processes());
     let mut sockets = Vec::new();
-    for (_, _, url) in &nodes[..2] {
-        sockets.extend([socket(url, &site.person).await?, socket(url, &site.workspace).await?]);
+    for Process { url, .. } in &nodes[..2] {
+        sockets.extend([
+            client_at(url, &site.person.token).await?,
+            client_at(url, &site.workspace.token).await?,
+        ]);
     }
     // A file in place of a folder makes the file storage fail, which holds the deletions in the middle.
     let (uploads, aside) = (node.data.path().join("files/new"), node.data.root().join("aside"));
     fs::rename(&uploads, &aside)?;
     fs::write(&uploads, "")?;
     for line in [DELETE_CHANNEL, ERASE_PERSON, DELETE_WORKSPACE] {
-        admin(&node, line).await?;
+        node.admin_line(line).await?;
     }
     assert_no_access(&node, &site).await?;
     for socket in sockets {
@@ -137,26 +123,23 @@ async fn another_node_finishes_the_deletions_of_a_killed_one() -> Result<()> {
     }
     let mut owner = None;
     eventually("the deletions to reach the files", async || {
-        for (_, pid, url) in &nodes[..2] {
+        for Process { name, url, .. } in &nodes[..2] {
             // No other timer is due, so one has fired only at the owner of the deletions' log.
-            let metrics = http::send("GET", &format!("{url}metrics"), &[], Vec::new()).await?.text();
-            let has_fired = |line: &str| line.starts_with("waggle_rings_total") && !line.ends_with(" 0");
-            owner = owner.or(metrics.lines().any(has_fired).then_some(*pid));
+            let has_fired = metrics::read(url, "waggle_rings_total", &[]).await? > 0.0;
+            owner = owner.take().or(has_fired.then(|| name.clone()));
         }
-        let list = admin_json(&node, "workspace deletions").await?;
-        let steps: Result<Vec<_>> = (0..3).map(|at| text(&list["deletions"][at]["step"])).collect();
+        let list = node.admin_json("workspace deletions").await?;
+        let steps: Result<Vec<_>> = (0..3).map(|at| string(&list["deletions"][at]["step"])).collect();
         Ok(owner.is_some() && steps? == ["files"; 3])
     })
     .await?;
-    let owner = owner.context("the owner")?;
-    send_signal(owner, libc::SIGKILL)?;
-    wait_for_exit(&[owner]).await?;
+    node.kill_nodes(&[&owner.context("the owner")?]).await?;
     fs::remove_file(&uploads)?;
     fs::rename(&aside, &uploads)?;
 
     // No request reaches the cluster meanwhile.
-    let finished = || Ok(node.data.log_tail(usize::MAX).matches("finished a deletion").count() >= 3);
-    until("the other node to finish", finished).await.with_context(|| node.data.log_tail(4096))?;
+    let finished = async || Ok(node.log().matches("finished a deletion").count() >= 3);
+    eventually("the other node to finish", finished).await.with_context(|| node.data.log_tail(4096))?;
     assert_eq!(markers_in_backup(&node).await?, [KEPT]);
     assert_eq!(marked_files(&node.data.path().join("files")), Vec::<PathBuf>::new());
     assert_no_access(&node, &site).await

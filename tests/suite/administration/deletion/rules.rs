@@ -1,10 +1,7 @@
 //! Who may delete and rename what, and what an erasure leaves by choice.
 
-use super::site::{self, Author, admin, admin_json, signed_in, text};
-use crate::accounts::browser::Browser;
-use anyhow::Result;
-use serde_json::{Value, json};
-use tests::harness::{Node, ServeOptions};
+use super::site;
+use crate::prelude::*;
 
 async fn assert_refused(browser: &mut Browser, verb: &str, args: Value, code: &str) -> Result<()> {
     let error = browser.error(&format!("admin/{verb}"), args.clone()).await?;
@@ -13,7 +10,7 @@ async fn assert_refused(browser: &mut Browser, verb: &str, args: Value, code: &s
 }
 
 async fn assert_rights(node: &Node, owner: &mut Browser, ann: &Author) -> Result<()> {
-    let mut other = signed_in(node, "ann").await?;
+    let mut other = Browser::signed_in(node, "ann").await?;
     let channel = |name: &str| json!({ "channel": name, "confirm": name });
     assert_refused(&mut other, "channel.delete", channel("random"), "not_admin").await?;
     owner.ok("admin/user.role", json!({ "user": "ann", "role": "admin" })).await?;
@@ -29,15 +26,13 @@ async fn assert_rights(node: &Node, owner: &mut Browser, ann: &Author) -> Result
         .await?;
     other.ok("admin/channel.delete", channel("hidden")).await?;
     other.ok("admin/channel.delete", channel("random")).await?;
-    admin(node, "channel create random --workspace demo").await?;
+    node.admin_line("channel create random --workspace demo").await?;
 
     let (mut names, mut cursor) = (Vec::new(), json!(""));
     while names.is_empty() || cursor != "" {
         let args = json!({ "limit": 1, "cursor": cursor, "types": "public_channel,private_channel" });
         let page = node.ok("conversations.list", &ann.token, args).await?;
-        names.extend(
-            page["channels"].as_array().into_iter().flatten().flat_map(|channel| text(&channel["name"])),
-        );
+        names.extend(elements(&page["channels"]).flat_map(|channel| string(&channel["name"])));
         cursor = page["response_metadata"]["next_cursor"].clone();
     }
     names.sort();
@@ -48,8 +43,8 @@ async fn assert_rights(node: &Node, owner: &mut Browser, ann: &Author) -> Result
 async fn assert_erasure_by_choice(node: &Node, owner: &mut Browser, ann: &Author) -> Result<()> {
     let bob = ann.joined_by(node, site::person(node, "demo", "bob").await?).await?;
     bob.call(node, "chat.postMessage", json!({ "text": "remark" })).await?;
-    let file = json!({ "file": bob.upload(node, "notes", "notes").await? });
-    let id = text(&owner.ok("admin/user.erase", json!({ "user": "bob", "confirm": "bob" })).await?["id"])?;
+    let file = json!({ "file": bob.upload(node, "notes.txt", "notes".into()).await?["id"] });
+    let id = string(&owner.ok("admin/user.erase", json!({ "user": "bob", "confirm": "bob" })).await?["id"])?;
     site::person(node, "demo", "bob").await?;
     site::until_deleted(node).await?;
     let user = &node.ok("users.info", &ann.token, json!({ "user": id })).await?["user"];
@@ -69,14 +64,14 @@ async fn assert_erasure_by_choice(node: &Node, owner: &mut Browser, ann: &Author
 #[tokio::test]
 async fn administrators_delete_channels_and_owners_do_the_rest() -> Result<()> {
     let node = Node::serve(site::options(&[])).await?;
-    let mut owner = signed_in(&node, "admin").await?;
+    let mut owner = Browser::signed_in(&node, "admin").await?;
     let ann = Author::in_new_channel(&node, &site::person(&node, "demo", "ann").await?, "tea").await?;
     Box::pin(assert_rights(&node, &mut owner, &ann)).await?;
     Box::pin(assert_erasure_by_choice(&node, &mut owner, &ann)).await?;
 
-    admin(&node, "workspace create other").await?;
+    node.admin_line("workspace create other").await?;
     assert_refused(&mut owner, "workspace.rename", json!({ "name": "Other!" }), "name_taken").await?;
-    admin(&node, "workspace delete --workspace other --confirm other").await?;
+    node.admin_line("workspace delete --workspace other --confirm other").await?;
     owner.ok("admin/workspace.rename", json!({ "name": "Other!" })).await?;
     let team = &node.ok("team.info", &ann.token, json!({})).await?["team"];
     assert_eq!(json!([team["name"], team["domain"]]), json!(["Other!", "other"]));
@@ -86,7 +81,7 @@ async fn administrators_delete_channels_and_owners_do_the_rest() -> Result<()> {
     owner.ok("admin/workspace.delete", json!({ "confirm": "Other!" })).await?;
     assert!(owner.error("token", json!({})).await?.starts_with("401"));
     // A store whose last workspace is deleted is not a new one, and gets no demo workspace.
-    let node = Node::serve(ServeOptions { data: Some(node.kill().await?), ..site::options(&[]) }).await?;
-    assert_eq!(admin_json(&node, "workspace list").await?["workspaces"], json!([]));
+    let node = Node::serve(site::options(&[]).on(node.kill().await?)).await?;
+    assert_eq!(node.admin_json("workspace list").await?["workspaces"], json!([]));
     site::until_deleted(&node).await
 }

@@ -2,15 +2,12 @@
 
 use super::provider::Provider;
 use super::sign_in::{set_up, verified};
-use super::{Directory, run, with_private_outbound};
-use crate::accounts::browser::{Browser, text};
-use anyhow::Result;
-use serde_json::{Value, json};
-use tests::harness::Node;
+use super::{Directory, with_private_outbound};
+use crate::prelude::*;
 
 async fn company() -> Result<(Node, Provider, Browser, Directory)> {
     let (node, provider, mut owner) = set_up(with_private_outbound()).await?;
-    run(&node, "sso set --create-accounts true").await?;
+    node.operate("sso set --create-accounts true").await?;
     let directory = Directory::new(&mut owner).await?;
     Ok((node, provider, owner, directory))
 }
@@ -34,7 +31,7 @@ async fn create(directory: &Directory, user: Value) -> Result<String> {
 async fn duplicates(owner: &mut Browser) -> Result<Vec<String>> {
     let page = owner.ok("admin/sso.duplicates", json!({})).await?;
     let line = |row: &Value| ["name", "other_name", "reason"].map(|field| text(&row[field])).join(" ");
-    let mut lines: Vec<String> = page["duplicates"].as_array().into_iter().flatten().map(line).collect();
+    let mut lines: Vec<String> = elements(&page["duplicates"]).map(line).collect();
     lines.sort();
     Ok(lines)
 }
@@ -57,7 +54,7 @@ async fn a_leaver_who_signed_in_before_the_directory_ran_is_locked_out() -> Resu
     let (mut cy, id) = join(&node, &provider, json!({ "sub": "c", "email": "cy@example.org" })).await?;
     let second = directory.add("cy").await?;
     assert_ne!(second, id);
-    run(&node, "user create di").await?;
+    node.operate("user create di").await?;
     directory.add("di").await?;
     assert_eq!(duplicates(&mut owner).await?, ["cy cy2 address", "di di2 name"]);
     directory.set(&second, json!({ "active": false })).await?;
@@ -105,13 +102,13 @@ async fn a_deactivation_applies_although_the_rest_of_the_request_is_refused() ->
 #[tokio::test]
 async fn the_directory_adopts_an_account_by_its_own_address() -> Result<()> {
     let (node, provider, _, directory) = company().await?;
-    let kai = run(&node, "user create kai --email kai@example.org").await?;
+    let kai = node.operate("user create kai --email kai@example.org").await?;
     assert_eq!(create(&directory, person("kberg", "k", "Kai@example.org")).await?, kai);
     assert_eq!(provider.sign_in(&node.base_url, json!({ "sub": "k" })).await?, "sso_not_linked");
     directory.expect(409, "POST", "Users", person("other", "o", "kai@example.org")).await?;
 
-    run(&node, "user create lea --email lea@example.org").await?;
-    run(&node, "user deactivate lea").await?;
+    node.operate("user create lea --email lea@example.org").await?;
+    node.operate("user deactivate lea").await?;
     directory.expect(409, "POST", "Users", person("lvoss", "l", "lea@example.org")).await?;
     Ok(())
 }

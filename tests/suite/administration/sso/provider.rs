@@ -2,17 +2,12 @@
 //! provider accepts it any number of times. Its UserInfo is the ID token's claim `user_info`: a text is sent as it is.
 //! Like some real providers, it gives fields that a client does not need the wrong type.
 
-use crate::accounts::browser::{Browser, text};
+use crate::fixtures::mock_server::Received;
+use crate::prelude::*;
 use actors_access::auth;
-use anyhow::{Context, Result};
 use aws_lc_rs::hmac;
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
-use bytes::Bytes;
-use http_body_util::{BodyExt, Full};
-use hyper::{Request, Response, body::Incoming, server::conn::http1, service::service_fn};
-use hyper_util::rt::TokioIo;
-use serde_json::{Value, json};
-use tokio::{net::TcpListener, task::JoinSet};
+use hyper::Response;
 
 pub(super) const SECRET: &str = "the-secret-of-the-client";
 /// The start of the year 2100.
@@ -22,21 +17,13 @@ pub(super) struct Provider {
     pub(super) issuer: String,
     /// The key with which it signs.
     pub(super) key: &'static str,
-    _tasks: JoinSet<()>,
+    _server: MockServer,
 }
 
 impl Provider {
     pub(super) async fn start() -> Result<Self> {
-        let listener = TcpListener::bind("127.0.0.1:0").await?;
-        let (issuer, mut tasks) = (format!("http://{}", listener.local_addr()?), JoinSet::new());
-        tasks.spawn(async move {
-            let mut connections = JoinSet::new();
-            while let Ok((stream, _)) = listener.accept().await {
-                connections
-                    .spawn(http1::Builder::new().serve_connection(TokioIo::new(stream), service_fn(respond)));
-            }
-        });
-        Ok(Self { issuer, key: SECRET, _tasks: tasks })
+        let server = MockServer::start(|request| respond(request).ok().map(Response::new)).await?;
+        Ok(Self { issuer: server.origin().to_owned(), key: SECRET, _server: server })
     }
 
     /// Returns the arguments of `sso.set`.
@@ -85,16 +72,14 @@ fn form(bytes: &[u8]) -> Value {
     form_urlencoded::parse(bytes).into_owned().collect()
 }
 
-async fn respond(request: Request<Incoming>) -> Result<Response<Full<Bytes>>> {
-    let (head, body) = request.into_parts();
-    let (base, sent) =
-        (format!("http://{}", head.headers["host"].to_str()?), form(&body.collect().await?.to_bytes()));
-    let answer = match head.uri.path() {
+fn respond(request: &Received) -> Result<String> {
+    let (base, sent) = (format!("http://{}", request.headers["host"].to_str()?), form(&request.body));
+    let answer = match request.path.as_str() {
         "/keys" => json!({ "keys": [] }),
         "/user" => {
-            let payload = head.headers["authorization"].to_str()?.split('.').nth(1).context("a token")?;
+            let payload = request.headers["authorization"].to_str()?.split('.').nth(1).context("a token")?;
             match serde_json::from_slice::<Value>(&BASE64.decode(payload)?)?["user_info"].take() {
-                Value::String(signed) => return Ok(Response::new(signed.into())),
+                Value::String(signed) => return Ok(signed),
                 Value::Null => json!({ "sub": "thin", "email": "thin@example.org", "email_verified": true }),
                 claims => claims,
             }
@@ -118,5 +103,5 @@ async fn respond(request: Request<Incoming>) -> Result<Response<Full<Bytes>>> {
             })
         }
     };
-    Ok(Response::new(answer.to_string().into()))
+    Ok(answer.to_string())
 }

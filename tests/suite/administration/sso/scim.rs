@@ -1,10 +1,7 @@
 //! SCIM, as scim2-tester checks it and in the forms that Entra ID and Okta use.
 
-use super::{Directory, audited, run};
-use crate::accounts::browser::{Browser, text};
-use anyhow::{Result, ensure};
-use serde_json::{Value, json};
-use tests::harness::{Node, step};
+use super::{Directory, audited};
+use crate::prelude::*;
 use tokio::process::Command;
 
 async fn set_up() -> Result<(Node, Browser, Directory)> {
@@ -148,7 +145,7 @@ async fn a_token_reaches_neither_the_last_owner_nor_bots_nor_other_workspaces() 
     let other = node.admin(&["workspace", "create", "other"]).await?;
     let stranger = node.admin(&["user", "create", "--workspace", "other", "sam"]).await?;
     node.admin(&["scim", "create-token", "--workspace", "other"]).await?;
-    for user in [stranger, run(&node, "user create robot --bot").await?] {
+    for user in [stranger, node.operate("user create robot --bot").await?] {
         directory.expect(404, "DELETE", &format!("Users/{user}"), Value::Null).await?;
     }
     let newer = Directory::new(&mut owner).await?;
@@ -159,7 +156,7 @@ async fn a_token_reaches_neither_the_last_owner_nor_bots_nor_other_workspaces() 
     assert_eq!(node.api("auth.test", &newer.token, json!({})).await?["error"], "invalid_auth");
     owner.ok("admin/user.role", json!({ "user": newer.add("ann").await?, "role": "owner" })).await?;
     newer.expect(204, "DELETE", &path, Value::Null).await?;
-    run(&node, "scim revoke-token").await?;
+    node.operate("scim revoke-token").await?;
     newer.expect(401, "GET", "Users", Value::Null).await?;
     Ok(())
 }

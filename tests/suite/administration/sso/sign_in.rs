@@ -1,14 +1,11 @@
 //! Signing in through a provider: what is checked, and which account an identity gets.
 
 use super::provider::{Provider, SECRET};
-use super::{Directory, audited, run, with_private_outbound};
-use crate::accounts::browser::{Browser, PASSWORD, code, link, member, text};
+use super::{Directory, audited, with_private_outbound};
 use crate::accounts::sessions::expect_revoked;
+use crate::fixtures::browser::{PASSWORD, code, link, member};
 use crate::notifications::servers::MailServer;
-use anyhow::{Context, Result};
-use futures::future::try_join_all;
-use serde_json::{Value, json};
-use tests::harness::{LaunchMode, Node, ServeOptions, until};
+use crate::prelude::*;
 
 pub(super) async fn set_up(options: ServeOptions) -> Result<(Node, Provider, Browser)> {
     let (node, provider) = (Node::serve(options).await?, Provider::start().await?);
@@ -24,8 +21,7 @@ pub(super) fn verified(subject: &str, address: &str) -> Value {
 
 #[tokio::test]
 async fn a_sign_in_finishes_once_on_any_node_and_deprovisioning_closes_its_sockets() -> Result<()> {
-    let (node, provider, mut owner) =
-        set_up(ServeOptions { launch: LaunchMode::Up(2), ..with_private_outbound() }).await?;
+    let (node, provider, mut owner) = set_up(with_private_outbound().up(2)).await?;
     let gateways = [0, 1].map(|at| text(&node.ready["nodes"][at]["base_url"]));
     let directory = Directory::new(&mut owner).await?;
     let (ann, claims) = (directory.add("ann").await?, json!({ "sub": "x-ann" }));
@@ -58,7 +54,7 @@ async fn a_sign_in_finishes_once_on_any_node_and_deprovisioning_closes_its_socke
     for socket in &sockets {
         expect_revoked(socket).await?;
     }
-    run(&node, "sso set --create-accounts true").await?;
+    node.operate("sso set --create-accounts true").await?;
     assert_eq!(provider.sign_in(&node.base_url, claims.clone()).await?, "account_inactive");
     directory.set(&ann, json!({ "active": true })).await?;
     assert_eq!(there.error("token", json!({})).await?, "401 not_signed_in");
@@ -75,7 +71,7 @@ async fn only_a_valid_token_for_this_browser_creates_an_account() -> Result<()> 
     let (node, mut provider, mut owner) = set_up(with_private_outbound()).await?;
     let (url, ann) = (&node.base_url, verified("1", "ann@example.org"));
     assert_eq!(provider.sign_in(url, ann.clone()).await?, "sso_not_linked");
-    run(&node, "sso set --create-accounts true --domain Example.org").await?;
+    node.operate("sso set --create-accounts true --domain Example.org").await?;
     for (claim, value, expected) in [
         ("iss", json!(format!("{}/other", provider.issuer)), "sso_failed"),
         ("aud", json!("other"), "sso_failed"),
@@ -132,10 +128,8 @@ async fn only_a_valid_token_for_this_browser_creates_an_account() -> Result<()> 
 
 #[tokio::test]
 async fn only_its_own_person_links_an_account_that_has_been_used() -> Result<()> {
-    let (mail, mut options) = (MailServer::start().await?, with_private_outbound());
-    options.env.push(("WAGGLE_NOTIFICATIONS__SMTP_URL".into(), mail.url()));
-    options.env.push(("WAGGLE_NOTIFICATIONS__FROM".into(), "waggle@example.org".into()));
-    let (node, provider, mut owner) = set_up(options).await?;
+    let mail = MailServer::start().await?;
+    let (node, provider, mut owner) = set_up(mail.used_by(with_private_outbound())).await?;
     let (url, directory) = (&node.base_url, Directory::new(&mut owner).await?);
     let (ann, _, _) = (directory.add("ann").await?, directory.add("bob").await?, directory.add("cy").await?);
     assert_eq!(
@@ -153,7 +147,7 @@ async fn only_its_own_person_links_an_account_that_has_been_used() -> Result<()>
         .set(&ann, json!({ "active": true, "externalId": "eve", "emails.value": "eve@example.org" }))
         .await?;
     assert_eq!(provider.sign_in(url, verified("eve", "eve@example.org")).await?, "sso_not_linked");
-    until("the notice of the change, and the ticket", || Ok(mail.mails("ann").len() == 2)).await?;
+    eventually("the notice of the change, and the ticket", async || Ok(mail.mails("ann").len() == 2)).await?;
     assert_eq!(mail.mails("eve").len(), 0);
     let texts: String = mail.mails("ann").iter().map(|mail| text(&mail["text"])).collect();
     let ticket = texts.lines().find_map(|line| line.split_once('#')).context("a ticket")?.1;
@@ -176,7 +170,7 @@ async fn only_its_own_person_links_an_account_that_has_been_used() -> Result<()>
     assert_eq!(provider.sign_in(url, json!({ "sub": "a" })).await?, "sso_not_linked");
     assert_eq!(owner.error("admin/sso.link", json!({ "user": ann })).await?, "404 not_found");
 
-    run(&node, "two-factor set required").await?;
+    node.operate("two-factor set required").await?;
     assert_eq!(
         provider.sign_in(url, json!({ "sub": "b" })).await?,
         "setup",
@@ -213,7 +207,7 @@ async fn a_requirement_binds_everyone_but_the_owners() -> Result<()> {
     ] {
         assert_eq!(visitor.error(action, args).await?, "403 sso_required", "{action}");
     }
-    let ticket = run(&node, "sso link ann").await?;
+    let ticket = node.operate("sso link ann").await?;
     let ticket = ticket.split_once('#').context("a ticket")?.1;
     assert_eq!(provider.sign_in_with(&mut visitor, ticket, json!({ "sub": "a" })).await?, "ann");
     assert_eq!(ann.error("sso/unlink", json!({})).await?, "403 sso_required");
@@ -237,7 +231,7 @@ async fn a_requirement_binds_everyone_but_the_owners() -> Result<()> {
 #[tokio::test]
 async fn the_address_guard_applies_to_providers() -> Result<()> {
     let (node, provider) = (Node::start().await?, Provider::start().await?);
-    let refused = run(&node, &format!("sso set --client-id a --issuer {}", provider.issuer)).await;
+    let refused = node.operate(&format!("sso set --client-id a --issuer {}", provider.issuer)).await;
     assert!(format!("{refused:?}").contains("outbound.private"), "{refused:?}");
     Ok(())
 }

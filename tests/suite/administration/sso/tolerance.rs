@@ -2,16 +2,14 @@
 
 use super::provider::{SECRET, sign};
 use super::sign_in::{set_up, verified};
-use super::{Directory, audited, run, with_private_outbound};
-use crate::accounts::browser::{Browser, member, text};
-use anyhow::Result;
-use serde_json::{Value, json};
-use tests::harness::until;
+use super::{Directory, audited, with_private_outbound};
+use crate::fixtures::browser::member;
+use crate::prelude::*;
 
 #[tokio::test]
 async fn claims_are_accepted_in_the_forms_that_providers_send() -> Result<()> {
     let (node, provider, _) = set_up(with_private_outbound()).await?;
-    run(&node, "sso set --create-accounts true").await?;
+    node.operate("sso set --create-accounts true").await?;
     let signed = |key: &str, subject: &str, audience: &str| {
         let mut claims = verified(subject, &format!("{subject}@example.org"));
         claims["aud"] = audience.into();
@@ -53,8 +51,8 @@ async fn claims_are_accepted_in_the_forms_that_providers_send() -> Result<()> {
 async fn the_log_and_the_test_sign_in_name_the_cause_of_a_refusal() -> Result<()> {
     let (node, provider, mut owner) = set_up(with_private_outbound()).await?;
     Directory::new(&mut owner).await?.add("ann").await?;
-    run(&node, "sso set --create-accounts true --domain example.org").await?;
-    let logged = |cause: &str| node.data.log_tail(usize::MAX).contains(cause);
+    node.operate("sso set --create-accounts true --domain example.org").await?;
+    let logged = |cause: &str| node.log().contains(cause);
     for (claims, cause) in [
         (json!({ "sub": "1" }), "sent no address"),
         (json!({ "sub": "1", "email": "bo@example.org" }), "neither email_verified nor xms_edov"),
@@ -67,13 +65,13 @@ async fn the_log_and_the_test_sign_in_name_the_cause_of_a_refusal() -> Result<()
         assert!(report["decision"] == "refuse" && text(&report["cause"]).contains(cause), "{report}");
         assert!(!logged(cause));
         provider.sign_in(&node.base_url, claims).await?;
-        until(cause, || Ok(logged(cause))).await?;
+        eventually(cause, async || Ok(logged(cause))).await?;
     }
     let mut visitor = Browser::at(&node.base_url);
     let mut finish = provider.answer(&visitor.ok("sso/start", json!({})).await?, &json!({}))?;
     (finish["error"], finish["error_description"]) = ("access_denied".into(), "not\nassigned".into());
     assert_eq!(visitor.error("sso/finish", finish).await?, "400 sso_failed");
-    until("the provider's refusal", || Ok(logged("access_denied not assigned"))).await?;
+    eventually("the provider's refusal", async || Ok(logged("access_denied not assigned"))).await?;
 
     let mut bob = member(&node, "bob").await?;
     assert_eq!(bob.error("sso/test/start", json!({})).await?, "403 not_owner");

@@ -1,8 +1,8 @@
 //! Orphaned changes of apps, roles and channels, and how the report shows them.
 
 use super::{isolate, posts, promote, replicated, report_after_return, run};
-use crate::core::rig::{post_op, user_id};
 use crate::homes::World;
+use crate::prelude::*;
 use actors_context::app_registry::app_settings;
 use actors_model::access::Role;
 use actors_model::command::{Command, Operation};
@@ -11,7 +11,6 @@ use actors_store::LogId;
 use proto::id::{ConversationId, UserId};
 use proto::v1::item_row::What;
 use proto::v1::{ConversationKind, Credential, ItemRow, TokenKind};
-use serde_json::{Value, json};
 
 pub(super) async fn operate(world: &World, region: &str, verb: &str, mut args: Value) -> Value {
     args["workspace"] = "acme".into();

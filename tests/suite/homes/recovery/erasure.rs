@@ -2,8 +2,8 @@
 
 use super::decisions::{actions, operate};
 use super::{isolate, promote, replicated, report_after_return, run};
-use crate::core::rig::{post_op, user_id};
 use crate::homes::{Team, World};
+use crate::prelude::*;
 use actors_admin::audit::{Action, AuditLog, Caller, Outcome};
 use actors_files::FileLimits;
 use actors_files::archives::{Job, Kind};
@@ -14,9 +14,6 @@ use actors_files::upload::{FileUpload, UploadMetadata};
 use actors_model::command::Command;
 use actors_store::{LogId, Store, audit_log};
 use proto::id::ConversationId;
-use serde_json::{Value, json};
-use std::sync::Arc;
-use std::time::Duration;
 
 pub(super) fn open_files(world: &World) -> [MemoryBlobs; 2] {
     ["a", "b"].map(|region| {
@@ -158,7 +155,7 @@ async fn a_former_home_loses_its_archives_at_once_and_its_audited_names_when_it_
 
     world.cut("a", "b");
     delete(&world, "user.erase", json!({ "user": "bob", "confirm": "bob" })).await;
-    world.sleep(Duration::from_secs(10)).await;
+    sleep(Duration::from_secs(10)).await;
     world.restart("b").await;
     world.heal("a", "b");
     let (b, log) = (world.context("b"), audit_log::about_workspace(&team.id));
@@ -177,7 +174,7 @@ async fn a_home_that_has_lost_content_takes_it_back_from_its_standby() {
     for content in ["shared", "alone"] {
         upload(&world, &team, content).await;
     }
-    world.sleep(Duration::from_secs(5)).await;
+    sleep(Duration::from_secs(5)).await;
     let all = names_in(&b, "kept/");
     assert_eq!(all.len(), 2);
     for name in &all {

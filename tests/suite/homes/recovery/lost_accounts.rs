@@ -4,13 +4,13 @@ use super::decisions::operate;
 use super::erasure::{delete, names_in, open_files, send};
 use super::{isolate, promote, replicated, report_after_return, run};
 use crate::homes::{Team, World};
+use crate::prelude::*;
 use actors_files::blobs::BlobStore;
 use actors_files::memory::MemoryBlobs;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_store::{LogId, replica};
 use proto::v1::{FileRecord, ItemRow, item_row::What};
-use serde_json::json;
 
 /// The title of the account's file, its draft and its reminder.
 const TEXTS: [&str; 3] = ["quince", "medlar", "damson"];
@@ -74,7 +74,7 @@ async fn a_lost_account_leaves_both_regions_whenever_its_workspace_is_deleted() 
         if when == "after the return" {
             delete(&world, "workspace.delete", order.clone()).await;
         }
-        world.sleep(std::time::Duration::from_secs(60)).await;
+        sleep(std::time::Duration::from_secs(60)).await;
         for (region, blobs) in ["a", "b"].into_iter().zip(&blobs) {
             assert_eq!(stored(&world, region, &kim).await, [""; 0], "in {region}, deleted {when}");
             assert_eq!(names_in(blobs, "kept/"), [""; 0], "in {region}, deleted {when}");

@@ -1,12 +1,10 @@
 //! Follow-ups whose results reached the standby, while the events that caused them did not.
 
 use super::{isolate, promote, replicated, report_after_return, run};
-use crate::core::rig::user_id;
+use crate::prelude::*;
 use actors_model::command::{Command, Operation};
 use actors_store::{Append, BatchId, LogId, Store, ViewWrite, row_keys};
 use proto::v1::ConversationKind;
-use serde_json::json;
-use std::time::Duration;
 
 #[tokio::test(start_paused = true)]
 async fn of_two_equal_scheduled_messages_only_the_unshipped_one_is_posted_again() {
@@ -53,7 +51,7 @@ async fn joins_leaves_and_renames_take_effect_at_seqs_that_another_log_has_seen(
         .await;
     isolate(&world, &team).await;
     promote(&world).await;
-    world.sleep(Duration::from_secs(5)).await;
+    sleep(Duration::from_secs(5)).await;
 
     for (user, left) in [(&bob, true), (&eve, false), (&bob, false), (&eve, true)] {
         let seq =

@@ -1,8 +1,8 @@
 //! Orphaned changes of credentials, and deletions of files, people and workspaces.
 
 use super::{isolate, promote, replicated, report_after_return, run};
-use crate::core::rig::{post_op, user_id};
 use crate::homes::{Team, World};
+use crate::prelude::*;
 use actors_files::FileLimits;
 use actors_files::memory::MemoryBlobs;
 use actors_files::pipeline::PipelineOptions;
@@ -12,8 +12,6 @@ use actors_model::item_table::PutCondition;
 use actors_store::{LogId, Store};
 use proto::v1::item_row::What;
 use proto::v1::{Credential, ItemKind, ItemRow};
-use serde_json::json;
-use std::sync::Arc;
 
 fn credential(value: &str) -> Option<What> {
     (!value.is_empty()).then(|| What::Credential(Credential { data: value.into(), ..Credential::default() }))

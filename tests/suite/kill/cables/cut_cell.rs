@@ -5,13 +5,9 @@ use crate::kill::large_channel::LargeChannel;
 use crate::kill::load::Load;
 use crate::kill::recorder::Recorder;
 use crate::kill::verify;
-use crate::up::multi_cell::fixture::total;
-use crate::up::{cluster as operate, wait_until_healthy};
-use anyhow::{Result, ensure};
+use crate::prelude::*;
 use cluster::host::Entropy;
-use serde_json::Value;
-use std::sync::Arc;
-use tests::harness::{Node, http, lan, step};
+use tests::harness::lan;
 
 /// A block whose home is `cell-2`, and the machines of that cell.
 pub(super) const BLOCK: &str = "5";
@@ -22,22 +18,12 @@ pub(super) fn cell(machine: usize) -> Option<String> {
     (machine != STORE).then(|| format!("cell-{}", machine.div_ceil(2)))
 }
 
-async fn json(node: &Node, words: &[&str]) -> Result<Value> {
-    let (code, printed) = operate(node, &[words, &["--json"]].concat()).await?;
-    ensure!(code == Some(0), "{words:?}: {printed}");
-    Ok(serde_json::from_str(&printed)?)
-}
-
 /// Waits until the nodes of the cut-off cell are not ready, for this reason.
 async fn until_unready(reason: &str) -> Result<()> {
-    let asking = async {
-        for machine in CUT_OFF {
-            let probe = format!("{}readyz", url(machine));
-            while http::send("GET", &probe, &[], Vec::new()).await?.json()?["reason"] != reason {}
-        }
-        Ok(())
-    };
-    Box::pin(step(&format!("/readyz to report {reason}"), asking)).await?
+    for machine in CUT_OFF {
+        eventually(reason, async || Ok(readiness(&url(machine)).await?["reason"] == reason)).await?;
+    }
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -47,20 +33,23 @@ async fn cut_off_cell_is_drained_and_sends_its_clients_away() -> Result<()> {
             .await;
     }
     let cluster = Box::pin(Cluster::start(true)).await?;
-    let (fixture, first) = (&cluster.fixture, &cluster.fixture.node);
-    Box::pin(wait_until_healthy(first)).await?;
-    json(first, &["rebalance"]).await?;
-    let recorder = Arc::new(Recorder::open(fixture).await?);
-    let large_channel = Box::pin(LargeChannel::start(fixture, &recorder)).await?;
-    let load = Box::pin(Load::start(fixture, recorder.clone(), &Entropy::from_u64(1))).await?;
-    assert_eq!(json(first, &["placement", "square"]).await?["placement"]["cell"], "cell-2");
+    let first = &cluster.first;
+    first.until_healthy().await?;
+    first.cluster_json(&["rebalance"]).await?;
+    let recorder = Arc::new(Recorder::open(first).await?);
+    let large_channel = Box::pin(LargeChannel::start(first, &recorder)).await?;
+    let load = Box::pin(Load::start(first, recorder.clone(), &Entropy::from_u64(1))).await?;
+    assert_eq!(first.cluster_json(&["placement", "square"]).await?["placement"]["cell"], "cell-2");
     large_channel.move_to(&CUT_OFF.map(socket_url));
     load.move_to(&(1..=NODES).map(socket_url).collect::<Vec<_>>(), &socket_url(CUT_OFF[0]));
     wait_for_fresh_acks(&recorder, "an ack for every sender at its new node").await?;
     large_channel.post_and_wait().await?;
     load.fall_back_to(&socket_url(1));
     large_channel.fall_back_to(&socket_url(NODES));
-    ensure!(total(&json(first, &["status"]).await?, "cell-2", "sessions") > 0, "no client is in the cell");
+    ensure!(
+        cell_total(&first.cluster_json(&["status"]).await?, "cell-2", "sessions") > 0,
+        "no client is in the cell"
+    );
 
     for (inside, outside) in
         CUT_OFF.into_iter().flat_map(|inside| (1..=STORE).map(move |other| (inside, other)))
@@ -70,8 +59,8 @@ async fn cut_off_cell_is_drained_and_sends_its_clients_away() -> Result<()> {
             cluster.lan.drop_traffic(outside, inside).await?;
         }
     }
-    json(first, &["drain", "cell-2"]).await?;
-    assert_eq!(total(&json(first, &["status"]).await?, "cell-2", "slots"), 0);
+    first.cluster_json(&["drain", "cell-2"]).await?;
+    assert_eq!(cell_total(&first.cluster_json(&["status"]).await?, "cell-2", "slots"), 0);
     until_unready("cut_off").await?;
     wait_for_fresh_acks(&recorder, "an ack for every sender without cell-2").await?;
     large_channel.post_and_wait().await?;
@@ -80,7 +69,11 @@ async fn cut_off_cell_is_drained_and_sends_its_clients_away() -> Result<()> {
         cluster.lan.restore_traffic(machine).await?;
     }
     until_unready("drained").await?;
-    assert_eq!(total(&json(first, &["status"]).await?, "cell-2", "slots"), 0, "the cell takes nothing back");
+    assert_eq!(
+        cell_total(&first.cluster_json(&["status"]).await?, "cell-2", "slots"),
+        0,
+        "the cell takes nothing back"
+    );
     let summary = large_channel.verify().await?;
     let readers = verify::collect_deliveries(first, load, &recorder).await?;
     let data = cluster.stop().await?;

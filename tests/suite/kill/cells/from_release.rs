@@ -5,19 +5,11 @@
 
 use super::{CELLS, Traffic, drain, undrain, upgrade_cell};
 use crate::cassandra::PATIENT;
-use crate::native::fixture;
-use crate::native::fixture::NodeFixture;
-use crate::serve::{text, waggle};
-use crate::up::multi_cell::fixture::{CellsFixture, serve_options, total};
-use crate::up::wait_until_healthy;
-use anyhow::{Context, Result, ensure};
+use crate::prelude::*;
 use cells_machine::{Machine, Threads};
 use cells_store_cassandra::Config;
-use std::fs;
-use std::path::PathBuf;
 use std::sync::atomic::Ordering::Relaxed;
 use tests::harness::cassandra::{new_url, shared_contact};
-use tests::harness::{LaunchMode, ServeOptions};
 
 /// This release has one cell and the embedded store.
 const FIRST_RELEASE: &str = "ceaf4d3";
@@ -40,13 +32,12 @@ fn released_binary(commit: &str) -> Result<PathBuf> {
 }
 
 /// Issues a certificate and writes a configuration for a node of a new cell.
-async fn configure(cells: &CellsFixture, name: &str, cell: &str) -> Result<()> {
-    let data = cells.fixture.node.data.path();
+async fn configure(cells: &Node, name: &str, cell: &str) -> Result<()> {
+    let data = cells.data.path();
     let credentials = data.join("credentials").display().to_string();
     let cert = ["admin", "cluster", "cert", name, "--role", "gateway,channels", "--cell", cell];
-    let issued = waggle(&[&cert[..], &["--credentials", &credentials]].concat(), &[]).await?;
-    ensure!(issued.status.success(), "{}", text(&issued.stderr));
-    let (folder, public_url) = (data.join(name), &cells.fixture.node.base_url);
+    waggle_ok(&[&cert[..], &["--credentials", &credentials]].concat(), &[]).await?;
+    let (folder, public_url) = (data.join(name), &cells.base_url);
     let seeds: Vec<String> = cells.members().into_iter().map(|member| member.address).collect();
     let roles = ["gateway", "channels"];
     let config = format!(
@@ -78,12 +69,12 @@ async fn second_release_is_upgraded_node_by_node_and_gains_two_cells() -> Result
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn second_release_is_upgraded_cell_by_cell() -> Result<()> {
-    let mut cells = Box::pin(CellsFixture::open(released_cells(SECOND_RELEASE)?)).await?;
-    let traffic = Box::pin(Traffic::start(&cells.fixture, true)).await?;
+    let mut cells = Node::balanced(released_cells(SECOND_RELEASE)?).await?;
+    let traffic = Box::pin(Traffic::start(&cells, true)).await?;
     Box::pin(upgrade_store(&mut cells, &traffic)).await?;
     for cell in CELLS {
         traffic.during(&format!("upgrade of {cell}"), Box::pin(upgrade_cell(&mut cells, cell))).await?;
-        Box::pin(wait_until_healthy(&cells.fixture.node)).await?;
+        cells.until_healthy().await?;
     }
     traffic.recorder.holds_edits.store(false, Relaxed);
     traffic.served().await?;
@@ -105,23 +96,21 @@ async fn upgrade_and_migrate(commit: &str) -> Result<()> {
     let migrate = ["admin", "store", "migrate", "--store", config.url.as_str()];
     let mut release = tokio::process::Command::new(released_binary(commit)?);
     let created = release.args(migrate).envs([PATIENT]).output().await?;
-    ensure!(created.status.success(), "{}", text(&created.stderr));
-    let mut serve = released_cells(commit)?;
-    serve.args.extend(["--store".to_owned(), config.url.clone()]);
-    serve.env.push((PATIENT.0.to_owned(), PATIENT.1.to_owned()));
-    let mut cells = Box::pin(CellsFixture::open(serve)).await?;
-    let traffic = Box::pin(Traffic::start(&cells.fixture, true)).await?;
+    ensure!(created.status.success(), "{}", utf8(&created.stderr));
+    let serve = released_cells(commit)?.args(&["--store", &config.url]).env(&[PATIENT]);
+    let mut cells = Node::balanced(serve).await?;
+    let traffic = Box::pin(Traffic::start(&cells, true)).await?;
     for cell in CELLS {
         let early = waggle(&migrate, &[PATIENT]).await?;
-        ensure!(!early.status.success() && text(&early.stderr).contains("of an older release"), "{early:?}");
+        ensure!(!early.status.success() && utf8(&early.stderr).contains("of an older release"), "{early:?}");
         traffic.during(&format!("upgrade of {cell}"), Box::pin(upgrade_cell(&mut cells, cell))).await?;
-        Box::pin(wait_until_healthy(&cells.fixture.node)).await?;
+        cells.until_healthy().await?;
     }
     traffic.recorder.holds_edits.store(false, Relaxed);
     let migration = async {
         let output = waggle(&migrate, &[PATIENT]).await?;
         ensure!(
-            output.status.success() && text(&output.stdout).contains("migrated to version"),
+            output.status.success() && utf8(&output.stdout).contains("migrated to version"),
             "{output:?}"
         );
         anyhow::Ok(())
@@ -134,39 +123,39 @@ async fn upgrade_and_migrate(commit: &str) -> Result<()> {
 
 /// Returns the options for three cells of a release, with one node each.
 fn released_cells(commit: &str) -> Result<ServeOptions> {
-    Ok(ServeOptions { program: Some(released_binary(commit)?), ..serve_options(CELLS.len(), 1) })
+    Ok(ServeOptions { program: Some(released_binary(commit)?), ..serve_options(&[]).cells(CELLS.len(), 1) })
 }
 
 /// Restarts the store node with this build. Posts are refused meanwhile, and native clients retry them.
-async fn upgrade_store(cells: &mut CellsFixture, traffic: &Traffic) -> Result<()> {
+async fn upgrade_store(cells: &mut Node, traffic: &Traffic) -> Result<()> {
     cells.stop_node("store").await?;
-    cells.start_nodes(&["store".to_owned()]).await?;
-    Box::pin(wait_until_healthy(&cells.fixture.node)).await?;
+    cells.restart_nodes(&["store".to_owned()]).await?;
+    cells.until_healthy().await?;
     traffic.served().await
 }
 
 /// Upgrades one cell of a release node by node, and adds two cells. The nodes of this build get `settings`.
 async fn upgrade_and_grow(release: &str, settings: &[(&str, &str)]) -> Result<()> {
-    let plain = fixture::serve_options(&[DRAIN_WINDOW]);
+    let plain = serve_options(&[DRAIN_WINDOW]);
     let serve =
         ServeOptions { launch: LaunchMode::Up(NODES), program: Some(released_binary(release)?), ..plain };
-    let env = fixture::serve_options(settings).env;
-    let mut cells = CellsFixture::around(NodeFixture::open(serve).await?, env);
+    let mut cells = Node::open(serve).await?;
+    cells.started_with.env = serve_options(settings).env;
     // A released node keeps the text from before an edit, which the final check forbids.
-    let traffic = Box::pin(Traffic::start(&cells.fixture, true)).await?;
+    let traffic = Box::pin(Traffic::start(&cells, true)).await?;
 
     Box::pin(upgrade_store(&mut cells, &traffic)).await?;
     for (index, member) in cells.members().into_iter().enumerate() {
         if index > 0 {
             let upgraded = cells.members().remove(0).operator;
             let refusal =
-                text(&waggle(&["cluster", "--node", &upgraded, "move", "calls"], &[]).await?.stderr);
+                utf8(&waggle(&["cluster", "--node", &upgraded, "move", "calls"], &[]).await?.stderr);
             ensure!(refusal.contains(&format!("upgrade {}", member.name)), "{refusal}");
         }
         let upgrade = async {
             cells.stop_node(&member.name).await?;
-            cells.start_nodes(std::slice::from_ref(&member.name)).await?;
-            wait_until_healthy(&cells.fixture.node).await
+            cells.restart_nodes(std::slice::from_ref(&member.name)).await?;
+            cells.until_healthy().await
         };
         traffic.during(&format!("upgrade of {}", member.name), Box::pin(upgrade)).await?;
     }
@@ -177,10 +166,10 @@ async fn upgrade_and_grow(release: &str, settings: &[(&str, &str)]) -> Result<()
         for (index, name) in names.iter().enumerate() {
             configure(&cells, name, &format!("cell-{}", index / NODES + 2)).await?;
         }
-        cells.start_nodes(&names).await?;
+        cells.restart_nodes(&names).await?;
         cells.until_up().await?;
-        let status = cells.json(&["rebalance"]).await.and(cells.json(&["status"]).await)?;
-        ensure!(CELLS.iter().all(|cell| total(&status, cell, "slots") > 0), "{status}");
+        let status = cells.cluster_json(&["rebalance"]).await.and(cells.cluster_json(&["status"]).await)?;
+        ensure!(CELLS.iter().all(|cell| cell_total(&status, cell, "slots") > 0), "{status}");
         Ok(())
     };
     traffic.during("two new cells", Box::pin(growth)).await?;

@@ -1,26 +1,9 @@
 //! `waggle cluster move`, `spread` and `release` under load.
 
 use super::Traffic;
-use crate::native::fixture::WORKSPACE;
-use crate::up::multi_cell::fixture::CellsFixture;
-use anyhow::{Context, Result, ensure};
-use serde_json::{Value, json};
-use tests::harness::step;
+use crate::prelude::*;
 
-/// Waits until a command's response satisfies the condition, and returns that response.
-async fn until(cells: &CellsFixture, words: &[&str], holds: impl Fn(&Value) -> bool) -> Result<Value> {
-    let asking = async {
-        loop {
-            let answer = cells.json(words).await?;
-            if holds(&answer) {
-                return anyhow::Ok(answer);
-            }
-        }
-    };
-    Box::pin(step(&format!("the expected result of {words:?}"), asking)).await?
-}
-
-async fn check_refusals(cells: &CellsFixture) -> Result<()> {
+async fn check_refusals(cells: &Node) -> Result<()> {
     for (line, code, expected) in [
         ("move calls --workspace acme --to store", 1, "with the role channels"),
         ("release --slot 4096", 1, "there is no slot 4096"),
@@ -31,48 +14,48 @@ async fn check_refusals(cells: &CellsFixture) -> Result<()> {
         ("auto-move on", 0, "automatic moves are on"),
         ("auto-move off", 0, "automatic moves are off"),
     ] {
-        let (exit, printed) = cells.run(&line.split(' ').collect::<Vec<_>>()).await?;
-        ensure!(exit == Some(code) && printed.contains(expected), "{line}: {exit:?}, {printed}");
+        cells.cluster_exits(line, code, expected).await?;
     }
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn moving_a_channel_and_spreading_a_workspace_is_invisible_to_clients() -> Result<()> {
-    let mut cells = Box::pin(CellsFixture::start(1, 3)).await?;
-    let traffic = Box::pin(Traffic::start(&cells.fixture, false)).await?;
+    let mut cells = Node::cells(1, 3).await?;
+    let traffic = Box::pin(Traffic::start(&cells, false)).await?;
     Box::pin(check_refusals(&cells)).await?;
-    let moving = async { cells.json(&["move", "calls"]).await.map(drop) };
+    let moving = async { cells.cluster_json(&["move", "calls"]).await.map(drop) };
     traffic.during("move", Box::pin(moving)).await?;
-    let listed = until(&cells, &["overrides"], |answer| answer["overrides"] != json!([])).await?;
+    let listed = cells.until_report(&["overrides"], |answer| answer["overrides"] != json!([])).await?;
     let target = listed["overrides"][0]["node"].as_str().context("a node")?;
     let is_explained = |answer: &Value| {
         answer["placement"]["owner"] == target
             && answer["placement"]["why"].to_string().contains("an operator")
     };
-    until(&cells, &["why", "calls"], is_explained).await?;
+    cells.until_report(&["why", "calls"], is_explained).await?;
 
     let restart = async {
         cells.stop_node(target).await?;
-        until(&cells, &["overrides"], |answer| answer["overrides"][0]["state"] == "suspended").await?;
-        cells.start_nodes(&[target.to_owned()]).await?;
+        cells.until_report(&["overrides"], |answer| answer["overrides"][0]["state"] == "suspended").await?;
+        cells.restart_nodes(&[target.to_owned()]).await?;
         cells.until_up().await?;
-        cells.json(&["rebalance"]).await?;
-        until(&cells, &["why", "calls"], is_explained).await.map(drop)
+        cells.cluster_json(&["rebalance"]).await?;
+        cells.until_report(&["why", "calls"], is_explained).await.map(drop)
     };
     traffic.during("restart of the target", Box::pin(restart)).await?;
     let spreading = async {
-        cells.json(&["spread", WORKSPACE]).await?;
+        cells.cluster_json(&["spread", WORKSPACE]).await?;
         let has_arrived =
             |rows: &Vec<Value>| rows.len() > 1 && rows.iter().all(|row| row["owner"] == row["node"]);
-        until(&cells, &["overrides"], |answer| answer["overrides"].as_array().is_some_and(has_arrived))
+        cells
+            .until_report(&["overrides"], |answer| answer["overrides"].as_array().is_some_and(has_arrived))
             .await
             .map(drop)
     };
     traffic.during("spread", Box::pin(spreading)).await?;
     let releasing = async {
-        cells.json(&["release", "--workspace", WORKSPACE]).await?;
-        until(&cells, &["overrides"], |answer| answer["overrides"] == json!([])).await.map(drop)
+        cells.cluster_json(&["release", "--workspace", WORKSPACE]).await?;
+        cells.until_report(&["overrides"], |answer| answer["overrides"] == json!([])).await.map(drop)
     };
     traffic.during("release", Box::pin(releasing)).await?;
     Box::pin(traffic.verify(cells)).await

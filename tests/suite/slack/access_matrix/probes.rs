@@ -2,8 +2,8 @@
 
 use super::scene::Scene;
 use super::sockets;
+use crate::prelude::*;
 use crate::slack::apps::next_envelope;
-use crate::slack::fixture::{SlackFixture, SlackUser, body};
 use crate::slack::photos::png;
 use actors_access::session_key::SessionKey;
 use actors_accounts::{Accounts, CookieChange, Request, links};
@@ -12,7 +12,6 @@ use actors_context::Context;
 use actors_files::download::Download;
 use actors_files::upload::{FileUpload, FileUploadError, UploadMetadata};
 use actors_model::command::{Command, Operation};
-use actors_model::idempotency::Args;
 use actors_model::item_table::PutCondition;
 use actors_notifications::transport::{Mail, Mailer, SendError};
 use actors_notifications::{Notifier, Settings};
@@ -20,11 +19,8 @@ use actors_slack::failure::Failure;
 use futures::future::BoxFuture;
 use proto::v1::item_row::What;
 use proto::v1::{Content, ItemRow, Reminder, Scheduled};
-use serde_json::{Value, json};
 use simulations::surfaces::table::Row;
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
-use tests::harness::step;
+use std::sync::Mutex;
 
 /// Whether an attempt succeeded or with which error code it failed, and all that its actor received.
 pub(super) type Outcome = (Result<(), String>, String);
@@ -40,13 +36,9 @@ impl Mailer for Outbox {
 }
 
 pub(super) struct Probes<'a> {
-    pub(super) fixture: &'a SlackFixture,
+    pub(super) node: &'a LocalNode,
     accounts: Accounts,
     outbox: Arc<Outbox>,
-}
-
-fn args(arguments: &Value) -> Args {
-    arguments.as_object().unwrap().clone().into_iter().collect()
 }
 
 fn outcome<T>(result: Result<T, Failure>, shown: impl FnOnce(T) -> String) -> Outcome {
@@ -62,17 +54,17 @@ pub(super) fn effect(has_happened: bool, received: String) -> Outcome {
 }
 
 /// Gives an actor its role for the `admin.*` rows, and returns a token with their scopes.
-async fn admin_token(fixture: &SlackFixture, me: &SlackUser, actor: &str) -> String {
+async fn admin_token(node: &LocalNode, me: &SlackUser, actor: &str) -> String {
     if ["owner", "deactivated", "reactivated"].contains(&actor) {
         let role = if actor == "owner" { "owner" } else { "admin" };
-        fixture.admin("user.role", json!({ "workspace": me.workspace, "user": me.id, "role": role })).await;
+        node.admin("user.role", json!({ "workspace": me.workspace, "user": me.id, "role": role })).await;
     }
-    fixture.scoped(me, &crate::slack::admin_commands::admin_scopes()).await.token
+    node.scoped(me, &crate::slack::admin_commands::admin_scopes()).await.token
 }
 
 impl<'a> Probes<'a> {
-    pub(super) fn new(fixture: &'a SlackFixture) -> Self {
-        Self { fixture, accounts: Accounts::default(), outbox: Arc::default() }
+    pub(super) fn new(node: &'a LocalNode) -> Self {
+        Self { node, accounts: Accounts::default(), outbox: Arc::default() }
     }
 
     /// Returns the credentials that a row needs, as variables. The actor gets them while it is still a member.
@@ -82,16 +74,16 @@ impl<'a> Probes<'a> {
         row: &Row,
         actor: &str,
     ) -> Vec<(&'static str, String)> {
-        let (fixture, context, (workspace, user)) = (self.fixture, &self.fixture.context, scene.ids(actor));
+        let (node, context, (workspace, user)) = (self.node, &self.node.context, scene.ids(actor));
         let (mut found, me) = (vec![("token", scene.user(actor).token.clone())], scene.user(actor));
         let needs = |name: &str| row.arguments.contains(name);
         let app_token =
-            async |of: &SlackUser| fixture.token(&of.workspace, &of.id, json!({ "kind": "app" })).await;
+            async |of: &SlackUser| node.token(&of.workspace, &of.id, json!({ "kind": "app" })).await;
         let link = async || {
             links::create(context, &workspace, &user).await.unwrap().rsplit('/').next().unwrap().to_owned()
         };
         if row.surface.starts_with("admin.") {
-            found.push(("token", Box::pin(admin_token(fixture, me, actor)).await));
+            found.push(("token", Box::pin(admin_token(node, me, actor)).await));
         }
         if needs("$app_token") {
             found.push(("app_token", app_token(me).await));
@@ -110,7 +102,7 @@ impl<'a> Probes<'a> {
             found.push(("image", upload.finish().await.unwrap().0.to_string()));
         }
         if needs("$shortcut") {
-            let listed = fixture.ok(scene.user("owner"), "client.appCommands", json!({})).await;
+            let listed = node.ok(scene.user("owner"), "client.appCommands", json!({})).await;
             found.push((
                 "shortcut",
                 listed["app_actions"][0]["actions"][0]["action_id"].as_str().unwrap().into(),
@@ -118,9 +110,9 @@ impl<'a> Probes<'a> {
         }
         if needs("$trigger") {
             let token = app_token(scene.user("bot")).await;
-            let mut app = fixture.app(&SlackUser { token, ..scene.user("bot").clone() }).await;
+            let mut app = node.app(&SlackUser { token, ..scene.user("bot").clone() }).await;
             let command = scene.fill(r#"{"channel": "$channel", "command": "/deploy", "text": "$unique"}"#);
-            fixture.ok(scene.user("witness"), "chat.command", command.clone()).await;
+            node.ok(scene.user("witness"), "chat.command", command.clone()).await;
             let envelope = next_envelope(&mut app, |payload| payload["text"] == command["text"]).await;
             found.push(("trigger", envelope["payload"]["trigger_id"].as_str().unwrap().to_owned()));
         }
@@ -135,11 +127,11 @@ impl<'a> Probes<'a> {
         actor: &str,
         is_expected: bool,
     ) -> Outcome {
-        let (fixture, arguments) = (self.fixture, scene.fill(&row.arguments));
+        let (node, arguments) = (self.node, scene.fill(&row.arguments));
         match row.surface.split_once(':') {
             None => {
                 let token = arguments["token"].as_str().unwrap_or(&scene.user(actor).token).to_owned();
-                let mut answer = body(&fixture.call(&row.surface, Some(&token), arguments).await);
+                let mut answer = body(&node.call(&row.surface, Some(&token), arguments).await);
                 // A search repeats its query.
                 answer.as_object_mut().unwrap().remove("query");
                 (answer["error"].as_str().map_or(Ok(()), |code| Err(code.to_owned())), answer.to_string())
@@ -151,9 +143,8 @@ impl<'a> Probes<'a> {
             }
             Some(("command", verb)) => {
                 let answer = async {
-                    let me =
-                        actors_access::auth::identify(&fixture.context, &scene.user(actor).token).await?;
-                    actors_admin::administrator::run(&fixture.context, &me, verb, arguments).await
+                    let me = actors_access::auth::identify(&node.context, &scene.user(actor).token).await?;
+                    actors_admin::administrator::run(&node.context, &me, verb, arguments).await
                 };
                 outcome(Box::pin(answer).await, |answer| answer.to_string())
             }
@@ -161,7 +152,7 @@ impl<'a> Probes<'a> {
             Some(("timer", kind)) => Box::pin(self.timer(scene, kind, actor)).await,
             Some(("receive", "mail")) => Box::pin(self.mail(scene, actor, is_expected)).await,
             Some(surface) => {
-                Box::pin(sockets::attempt(fixture, scene, surface, (actor, is_expected), arguments)).await
+                Box::pin(sockets::attempt(node, scene, surface, (actor, is_expected), arguments)).await
             }
         }
     }
@@ -172,13 +163,14 @@ impl<'a> Probes<'a> {
         arguments: &Value,
         key: Option<SessionKey>,
     ) -> Result<(Value, CookieChange), Failure> {
-        let request = Request { action, args: args(arguments), key, user_agent: "", address: None };
-        let (answer, cookie) = Box::pin(self.accounts.call(&self.fixture.context, &request)).await?;
+        let request =
+            Request { action, args: args_of(arguments.clone()), key, user_agent: "", address: None };
+        let (answer, cookie) = Box::pin(self.accounts.call(&self.node.context, &request)).await?;
         Ok((answer.into(), cookie))
     }
 
     async fn url(&self, route: &str, arguments: &Value) -> Outcome {
-        let (context, text) = (&self.fixture.context, |name: &str| arguments[name].as_str().unwrap());
+        let (context, text) = (&self.node.context, |name: &str| arguments[name].as_str().unwrap());
         let below = |prefix: &str| text("url").split_once(prefix).map_or("", |(_, path)| path);
         match route {
             "file" => {
@@ -192,8 +184,8 @@ impl<'a> Probes<'a> {
                 outcome(upload.map_err(FileUploadError::failure), |_| String::new())
             }
             "authorize" => {
-                let request = AuthorizationRequest::read(context, &args(arguments)).await.unwrap();
-                outcome(request.allow(context, &args(arguments)).await, |url| url)
+                let request = AuthorizationRequest::read(context, &args_of(arguments.clone())).await.unwrap();
+                outcome(request.allow(context, &args_of(arguments.clone())).await, |url| url)
             }
             _ => panic!("no such route: {route}"),
         }
@@ -201,7 +193,7 @@ impl<'a> Probes<'a> {
 
     /// Stores a due item for the actor, as if an interrupted deactivation had left it, and lets its timer fire.
     async fn timer(&self, scene: &Scene<'_>, kind: &str, actor: &str) -> Outcome {
-        let (context, (workspace, user)) = (&self.fixture.context, scene.ids(actor));
+        let (context, (workspace, user)) = (&self.node.context, scene.ids(actor));
         let (channel, text) = (scene.variable("channel").to_owned(), scene.variable("unique").to_owned());
         let (at_us, log) = (context.host.now_us(), Context::user(&workspace, &user));
         let what = match kind {
@@ -214,15 +206,15 @@ impl<'a> Probes<'a> {
         let item = ItemRow { what: Some(what), ..ItemRow::default() };
         let keep = Operation::Keep { id: "due".to_owned(), item, when: PutCondition::Absent };
         context.execute(log.clone(), Command::system("", keep)).await.unwrap();
-        self.until("the timer", async || context.store.due(&log).await.unwrap().dues.is_empty()).await;
+        self.node.until("the timer", async || context.store.due(&log).await.unwrap().dues.is_empty()).await;
         let history = json!({ "channel": scene.variable("channel") });
-        let history = self.fixture.ok(scene.user("owner"), "conversations.history", history).await;
+        let history = self.node.ok(scene.user("owner"), "conversations.history", history).await;
         effect(history.to_string().contains(scene.variable("unique")), String::new())
     }
 
     /// Mentions the actor and the owner in a message with the secret text.
     async fn mail(&self, scene: &Scene<'_>, actor: &str, is_expected: bool) -> Outcome {
-        let context = &self.fixture.context;
+        let context = &self.node.context;
         if Notifier::of(context).is_none() {
             let (mailer, mail_delay) = (self.outbox.clone(), Duration::ZERO);
             let settings =
@@ -230,7 +222,7 @@ impl<'a> Probes<'a> {
             Notifier::start(context, settings, true);
         }
         let post = scene.fill(r#"{"channel": "$channel", "text": "$text <@$actor> <@$owner>"}"#);
-        self.fixture.ok(scene.user("witness"), "chat.postMessage", post).await;
+        self.node.ok(scene.user("witness"), "chat.postMessage", post).await;
         let mail_to = |actor: &str| {
             let (sent, address) = (self.outbox.0.lock().unwrap(), format!("{actor}."));
             let is_it = |mail: &&Mail| {
@@ -238,16 +230,9 @@ impl<'a> Probes<'a> {
             };
             sent.iter().find(is_it).map(|mail| format!("{mail:?}"))
         };
-        self.until("an email", async || mail_to(if is_expected { actor } else { "owner" }).is_some()).await;
+        self.node
+            .until("an email", async || mail_to(if is_expected { actor } else { "owner" }).is_some())
+            .await;
         effect(mail_to(actor).is_some(), mail_to(actor).unwrap_or_default())
-    }
-
-    async fn until(&self, what: &str, is_done: impl AsyncFn() -> bool) {
-        let done = async {
-            while !is_done().await {
-                self.fixture.context.host.sleep(Duration::from_millis(1)).await;
-            }
-        };
-        step(what, done).await.unwrap();
     }
 }

@@ -1,13 +1,11 @@
 //! The setting of a row: a workspace with one user for each kind of actor, and a channel that holds secrets.
 
 use super::probes::Probes;
+use crate::prelude::*;
 use crate::slack::apps::manifest_named;
-use crate::slack::fixture::{SlackFixture, SlackUser, body};
 use actors_context::Context;
 use proto::id::{ConversationId, UserId, WorkspaceId};
-use serde_json::{Value, json};
 use simulations::surfaces::table::{ACTORS, Row};
-use std::collections::BTreeMap;
 
 /// The actors that are members while a row is prepared, and then lose that status or their credentials.
 const FORMER: [&str; 3] = ["removed", "deactivated", "reactivated"];
@@ -21,7 +19,7 @@ pub(super) enum Visibility {
 }
 
 pub(super) struct Scene<'a> {
-    fixture: &'a SlackFixture,
+    node: &'a LocalNode,
     visibility: Visibility,
     users: BTreeMap<&'static str, SlackUser>,
     variables: BTreeMap<&'static str, String>,
@@ -34,28 +32,19 @@ fn text(value: &Value) -> String {
 }
 
 impl<'a> Scene<'a> {
-    pub(super) async fn new(fixture: &'a SlackFixture, visibility: Visibility) -> Self {
-        let mut scene = Self {
-            fixture,
-            visibility,
-            users: BTreeMap::new(),
-            variables: BTreeMap::new(),
-            channel_tail: None,
-        };
-        let create =
-            async |name| text(&fixture.admin("workspace.create", json!({ "name": name })).await["id"]);
+    pub(super) async fn new(node: &'a LocalNode, visibility: Visibility) -> Self {
+        let mut scene =
+            Self { node, visibility, users: BTreeMap::new(), variables: BTreeMap::new(), channel_tail: None };
+        let create = async |name| text(&node.admin("workspace.create", json!({ "name": name })).await["id"]);
         let (workspace, other) = (create(scene.unique()).await, create(scene.unique()).await);
         // The witness is a further member, who observes an actor or is its target.
         for name in ACTORS.into_iter().filter(|name| *name != "bot").chain(["witness"]) {
             let email = format!("{name}.{}@example.org", scene.unique());
             let (guest, bot, admin) = (name.ends_with("guest"), name.ends_with("bot"), name == "foreigner");
             let role = json!({ "guest": guest, "bot": bot, "admin": admin, "email": email });
-            scene
-                .users
-                .insert(name, fixture.member(if admin { &other } else { &workspace }, name, role).await);
+            scene.users.insert(name, node.member(if admin { &other } else { &workspace }, name, role).await);
             if name.ends_with("admin") {
-                fixture
-                    .admin("user.role", json!({ "workspace": workspace, "user": name, "role": "admin" }))
+                node.admin("user.role", json!({ "workspace": workspace, "user": name, "role": "admin" }))
                     .await;
             }
             scene.variables.extend((name == "witness").then_some(("email", email)));
@@ -66,11 +55,11 @@ impl<'a> Scene<'a> {
             "shortcuts": [{ "name": "File", "type": "message", "callback_id": "file", "description": "File it" }],
         });
         manifest["oauth_config"] = json!({ "redirect_urls": ["https://app.example/"] });
-        let app = fixture.admin("app.create", json!({ "workspace": workspace, "manifest": manifest })).await;
+        let app = node.admin("app.create", json!({ "workspace": workspace, "manifest": manifest })).await;
         let (bot, environment) = (text(&app["user"]), &app["environment"]);
         let token = text(&environment["SLACK_BOT_TOKEN"]);
         let group = scene.unique();
-        let made = fixture
+        let made = node
             .ok(scene.user("owner"), "usergroups.create", json!({ "name": group, "handle": "all" }))
             .await;
         scene.variables.extend([
@@ -79,7 +68,7 @@ impl<'a> Scene<'a> {
             ("group", group),
             ("usergroup", text(&made["usergroup"]["id"])),
             ("workspace", workspace.clone()),
-            ("soon", (fixture.context.host.now_us() / 1_000_000 + 3600).to_string()),
+            ("soon", (node.context.host.now_us() / 1_000_000 + 3600).to_string()),
         ]);
         scene.users.insert("bot", SlackUser { id: bot, token, workspace });
         scene
@@ -87,7 +76,7 @@ impl<'a> Scene<'a> {
 
     /// Returns a word that occurs nowhere else.
     fn unique(&self) -> String {
-        self.fixture.context.mint('X').to_lowercase()
+        self.node.context.mint('X').to_lowercase()
     }
 
     pub(super) fn user(&self, actor: &str) -> &SlackUser {
@@ -122,7 +111,7 @@ impl<'a> Scene<'a> {
         let (workspace, channel) =
             (self.ids("owner").0, ConversationId::parse(self.variable("channel")).unwrap());
         let logs = vec![Context::conversation(&workspace, &channel), Context::workspace(&workspace)];
-        self.fixture
+        self.node
             .context
             .store
             .heads(logs)
@@ -145,12 +134,12 @@ impl<'a> Scene<'a> {
             if step.actor == "operator" {
                 let mut arguments = self.fill(&step.arguments);
                 arguments["workspace"] = self.variable("workspace").into();
-                self.fixture.admin(&step.method, arguments).await;
+                self.node.admin(&step.method, arguments).await;
                 continue;
             }
             let by = self.user(if step.actor == "actor" { actor } else { &step.actor });
             let answer =
-                body(&self.fixture.call(&step.method, Some(&by.token), self.fill(&step.arguments)).await);
+                body(&self.node.call(&step.method, Some(&by.token), self.fill(&step.arguments)).await);
             assert!(answer["ok"] == true || step.actor == "actor", "{}: {answer}", step.method);
             if let Some((_, pointer)) = step.results.first() {
                 self.variables.insert("result", answer.pointer(pointer).map_or("none".into(), text));
@@ -158,14 +147,14 @@ impl<'a> Scene<'a> {
         }
         let credentials = Box::pin(probes.credentials(self, row, actor)).await;
         self.variables.extend(credentials);
-        let fixture = self.fixture;
+        let node = self.node;
         let target = self.fill(r#"{"workspace": "$workspace", "channel": "$channel", "user": "$actor"}"#);
         match actor {
-            "removed" => drop(fixture.ok(self.user("admin"), "conversations.kick", target).await),
-            "deactivated" => drop(fixture.admin("user.deactivate", target).await),
+            "removed" => drop(node.ok(self.user("admin"), "conversations.kick", target).await),
+            "deactivated" => drop(node.admin("user.deactivate", target).await),
             "reactivated" => {
-                fixture.admin("user.deactivate", target.clone()).await;
-                fixture.admin("user.reactivate", target).await;
+                node.admin("user.deactivate", target.clone()).await;
+                node.admin("user.reactivate", target).await;
             }
             _ => {}
         }
@@ -174,28 +163,24 @@ impl<'a> Scene<'a> {
 
     /// Creates a channel with a message and a file of the owner.
     async fn create_channel(&mut self, former: Option<&str>) {
-        let (fixture, owner, mut name, secret) =
-            (self.fixture, self.user("owner"), self.unique(), self.unique());
+        let (node, owner, mut name, secret) = (self.node, self.user("owner"), self.unique(), self.unique());
         let create = json!({ "name": name, "is_private": self.visibility == Visibility::Private });
-        let channel = text(&fixture.ok(owner, "conversations.create", create).await["channel"]["id"]);
+        let channel = text(&node.ok(owner, "conversations.create", create).await["channel"]["id"]);
         let members = ["admin", "member", "guest", "bot", "witness"].into_iter().chain(former);
         let members: Vec<&str> = members.map(|actor| self.user(actor).id.as_str()).collect();
-        fixture
-            .ok(owner, "conversations.invite", json!({ "channel": channel, "users": members.join(",") }))
+        node.ok(owner, "conversations.invite", json!({ "channel": channel, "users": members.join(",") }))
             .await;
         let note = json!({ "content": secret, "filename": secret, "channels": channel });
-        let file = text(&fixture.ok(owner, "files.upload", note).await["file"]["id"]);
+        let file = text(&node.ok(owner, "files.upload", note).await["file"]["id"]);
         if self.visibility == Visibility::MadePrivate {
-            fixture
-                .admin("channel.make_private", json!({ "workspace": owner.workspace, "channel": channel }))
+            node.admin("channel.make_private", json!({ "workspace": owner.workspace, "channel": channel }))
                 .await;
             // The workspace's log keeps the name that was public.
             name = self.unique();
-            fixture
-                .ok(self.user("admin"), "conversations.rename", json!({ "channel": channel, "name": name }))
+            node.ok(self.user("admin"), "conversations.rename", json!({ "channel": channel, "name": name }))
                 .await;
         }
-        let ts = fixture.post(owner, &channel, &format!("{secret} <https://wiki.example/a>")).await;
+        let ts = node.post(owner, &channel, &format!("{secret} <https://wiki.example/a>")).await;
         let us = ts.replace('.', "");
         self.variables.extend([
             ("channel", channel),

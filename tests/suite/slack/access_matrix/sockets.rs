@@ -2,17 +2,16 @@
 
 use super::probes::{Outcome, effect};
 use super::scene::Scene;
-use crate::slack::fixture::{SlackFixture, SlackSocket, SlackUser, body};
-use serde_json::{Value, json};
+use crate::prelude::*;
 use simulations::surfaces::table::SILENT_FRAMES;
 
 /// A connection, and all that it has received.
-struct Connection<'a> {
-    socket: SlackSocket<'a>,
+struct Connection {
+    socket: SlackSocket,
     received: String,
 }
 
-impl Connection<'_> {
+impl Connection {
     /// Reads frames until one fits, and returns it.
     async fn find(&mut self, fits: impl Fn(&Value) -> bool) -> Value {
         loop {
@@ -58,29 +57,25 @@ impl Connection<'_> {
 }
 
 /// Opens a connection, and returns it with its first frame. For RTM, `hello` may hold a `url` from an earlier call.
-async fn connect<'a>(
-    fixture: &'a SlackFixture,
+async fn connect(
+    node: &LocalNode,
     protocol: &str,
     user: &SlackUser,
     hello: &Value,
-) -> Result<(Connection<'a>, Value), String> {
+) -> Result<(Connection, Value), String> {
     let open = |socket| Connection { socket, received: String::new() };
     if protocol == "frame" {
-        let (mut connection, mut hello) = (open(fixture.native()), hello.clone());
+        let (mut connection, mut hello) = (open(node.native()), hello.clone());
         hello["token"] = user.token.as_str().into();
         return connection.native("hello", &hello).await.map(|welcome| (connection, welcome));
     }
     let method = if protocol == "app" { "apps.connections.open" } else { "auth.test" };
-    let check = body(&fixture.call(method, Some(&user.token), json!({})).await);
+    let check = body(&node.call(method, Some(&user.token), json!({})).await);
     let mut connection = open(match (protocol, hello["url"].as_str(), check["error"].as_str()) {
-        (_, Some(url), _) => fixture.connect_rtm(url).await,
+        (_, Some(url), _) => node.connect_rtm(url).await,
         (_, None, Some(code)) => return Err(code.to_owned()),
-        ("app", ..) => fixture.app(user).await,
-        _ => {
-            fixture
-                .connect_rtm(fixture.ok(user, "rtm.connect", json!({})).await["url"].as_str().unwrap())
-                .await
-        }
+        ("app", ..) => node.app(user).await,
+        _ => node.connect_rtm(node.ok(user, "rtm.connect", json!({})).await["url"].as_str().unwrap()).await,
     });
     match connection.socket.next_unchecked().await {
         Some(first) if first["type"] == "hello" => Ok((connection, first)),
@@ -89,7 +84,7 @@ async fn connect<'a>(
 }
 
 pub(super) async fn attempt(
-    fixture: &SlackFixture,
+    node: &LocalNode,
     scene: &Scene<'_>,
     (kind, name): (&str, &str),
     (actor, is_expected): (&str, bool),
@@ -99,15 +94,15 @@ pub(super) async fn attempt(
     user.token = fields["token"].as_str().map_or(user.token, str::to_owned);
     let (protocol, none) = (if kind == "receive" { name } else { kind }, json!({}));
     let hello = if name == "hello" || fields["url"].is_string() { &fields } else { &none };
-    let (mut connection, first) = match connect(fixture, protocol, &user, hello).await {
+    let (mut connection, first) = match connect(node, protocol, &user, hello).await {
         Ok(connected) => connected,
         Err(code) => return (Err(code), String::new()),
     };
     if kind == "receive" {
-        return Box::pin(receive(fixture, scene, connection, is_expected)).await;
+        return Box::pin(receive(node, scene, connection, is_expected)).await;
     }
     let observer = match name {
-        "typing" => Some(connect(fixture, "frame", scene.user("witness"), &none).await.unwrap().0),
+        "typing" => Some(connect(node, "frame", scene.user("witness"), &none).await.unwrap().0),
         _ => None,
     };
     let reply = match (kind, name) {
@@ -123,7 +118,7 @@ pub(super) async fn attempt(
     match (reply, observer) {
         (Err(code), _) => (Err(code), connection.received),
         (Ok(_), Some(mut observer)) => {
-            let (mut owner, _) = connect(fixture, "frame", scene.user("owner"), &none).await.unwrap();
+            let (mut owner, _) = connect(node, "frame", scene.user("owner"), &none).await.unwrap();
             owner.native("typing", &fields).await.unwrap();
             let awaited = &scene.user(if is_expected { actor } else { "owner" }).id;
             observer.find(|frame| frame["typed"]["user"] == **awaited).await;
@@ -142,9 +137,9 @@ pub(super) async fn attempt(
 
 /// Causes an event with each secret while the connection is open. The attempt succeeds if it receives the message.
 async fn receive(
-    fixture: &SlackFixture,
+    node: &LocalNode,
     scene: &Scene<'_>,
-    mut connection: Connection<'_>,
+    mut connection: Connection,
     is_expected: bool,
 ) -> Outcome {
     for (method, arguments) in [
@@ -153,14 +148,14 @@ async fn receive(
         ("usergroups.update", r#"{"usergroup": "$usergroup", "description": "$unique"}"#),
         ("users.profile.set", r#"{"name": "title", "value": "$unique"}"#),
     ] {
-        fixture.ok(scene.user("witness"), method, scene.fill(arguments)).await;
+        node.ok(scene.user("witness"), method, scene.fill(arguments)).await;
     }
     // Every connection receives its workspace's new emoji, after the earlier events of that log.
     let last = format!("last{}", scene.variable("unique"));
     for of in ["owner", "foreigner"] {
         let emoji =
             json!({ "workspace": scene.user(of).workspace, "name": last, "url": "https://a.example/a.png" });
-        fixture.admin("emoji.add", emoji).await;
+        node.admin("emoji.add", emoji).await;
     }
     connection.until_received(&last).await;
     if is_expected {

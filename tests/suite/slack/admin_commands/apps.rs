@@ -1,11 +1,10 @@
 //! Apps that administrators create, change, rotate and remove.
 
 use super::{Caller, private_channel, text};
+use crate::prelude::*;
 use crate::slack::apps::{manifest_named, next_envelope};
-use crate::slack::fixture::{SlackFixture, SlackUser};
 use actors_context::Context;
 use actors_context::app_registry::app_settings;
-use serde_json::{Value, json};
 
 const YAML: &str = "display_information:
   name: robo
@@ -25,8 +24,8 @@ fn tokens(result: &Value) -> [SlackUser; 2] {
 
 #[test]
 fn an_app_is_created_from_text_rotated_and_removed() {
-    SlackFixture::run(async |fixture| {
-        let admin = Caller::new(fixture, "acme", "admin").await;
+    LocalNode::acme(async |node| {
+        let admin = Caller::new(node, "acme", "admin").await;
         let (deep, long) = ("[".repeat(501), "a".repeat(70_000));
         for (manifest, part) in [
             ("a: &x [1]\nb: *x", "aliases"),
@@ -43,24 +42,24 @@ fn an_app_is_created_from_text_rotated_and_removed() {
         admin.ok("app.change", json!({ "user": "robo", "manifest": shown["manifest"].to_string() })).await;
         assert_eq!(admin.ok("app.show", json!({ "user": "robo" })).await, shown);
 
-        let tea = fixture.channel(&admin.user, "tea").await;
+        let tea = node.channel(&admin.user, "tea").await;
         admin.ok("channel.join", json!({ "channel": tea, "user": "robo" })).await;
-        let mut socket = fixture.app(&old_app).await;
-        fixture.post(&admin.user, &tea, "before").await;
+        let mut socket = node.app(&old_app).await;
+        node.post(&admin.user, &tea, "before").await;
         next_envelope(&mut socket, |payload| payload["event"]["text"] == "before").await;
         let [bot, app] = tokens(&admin.ok("app.rotate", json!({ "user": "robo", "kind": "tokens" })).await);
         while socket.next_unchecked().await.is_some_and(|frame| frame["type"] != "disconnect") {}
-        let mut socket = fixture.app(&app).await;
-        fixture.post(&admin.user, &tea, "after").await;
+        let mut socket = node.app(&app).await;
+        node.post(&admin.user, &tea, "after").await;
         next_envelope(&mut socket, |payload| payload["event"]["text"] == "after").await;
-        fixture.post(&bot, &tea, "hello").await;
+        node.post(&bot, &tea, "hello").await;
         for old in [old_bot, old_app] {
-            assert_eq!(fixture.error(&old, "auth.test", json!({})).await, "token_revoked");
+            node.refuses(&old, "auth.test", json!({}), "token_revoked").await;
         }
 
         admin.ok("app.remove", json!({ "user": "robo" })).await;
         for old in [bot, app] {
-            assert_eq!(fixture.error(&old, "auth.test", json!({})).await, "token_revoked");
+            node.refuses(&old, "auth.test", json!({}), "token_revoked").await;
         }
         assert_eq!(admin.names("channel.members", json!({ "channel": tea })).await, ["admin"]);
         assert_eq!(admin.ok("app.create", json!({ "manifest": YAML })).await["name"], "robo-2");
@@ -69,23 +68,20 @@ fn an_app_is_created_from_text_rotated_and_removed() {
 
 #[test]
 fn a_bot_that_sees_more_gets_new_credentials_only_for_the_holder_of_its_token() {
-    SlackFixture::run(async |fixture| {
-        let (admin, ann) = (Caller::new(fixture, "acme", "owner").await, fixture.person("ann").await);
-        let other = text(&fixture.admin("workspace.create", json!({ "name": "other" })).await["id"]);
-        let (hidden, stranger) =
-            (private_channel(fixture, &ann, "hidden").await, fixture.bot("stranger").await);
+    LocalNode::acme(async |node| {
+        let (admin, ann) = (Caller::new(node, "acme", "owner").await, node.person("ann").await);
+        let other = text(&node.admin("workspace.create", json!({ "name": "other" })).await["id"]);
+        let (hidden, stranger) = (private_channel(node, &ann, "hidden").await, node.bot("stranger").await);
         for place in ["channel", "direct", "workspace"] {
             let made = admin.ok("app.create", json!({ "manifest": manifest_named(place) })).await;
             let (id, [bot, _]) = (text(&made["user"]), tokens(&made));
             let client_id = format!("{}.{id}", ann.workspace);
             match place {
                 "channel" => {
-                    fixture.ok(&ann, "conversations.invite", json!({ "channel": hidden, "users": id })).await
+                    node.ok(&ann, "conversations.invite", json!({ "channel": hidden, "users": id })).await
                 }
-                "direct" => fixture.ok(&ann, "conversations.open", json!({ "users": id })).await,
-                _ => {
-                    fixture.admin("app.install", json!({ "workspace": other, "client_id": client_id })).await
-                }
+                "direct" => node.ok(&ann, "conversations.open", json!({ "users": id })).await,
+                _ => node.admin("app.install", json!({ "workspace": other, "client_id": client_id })).await,
             };
             let mut result = Value::Null;
             for (verb, kind) in [
@@ -110,7 +106,7 @@ fn a_bot_that_sees_more_gets_new_credentials_only_for_the_holder_of_its_token() 
             admin.refused("token.create", wider, "lacks the scope").await;
             let workspace = if place == "workspace" { &other } else { &ann.workspace };
             let log = Context::user(&workspace.parse().unwrap(), &id.parse().unwrap());
-            let stored = app_settings(&fixture.context, &log).await.unwrap().unwrap();
+            let stored = app_settings(&node.context, &log).await.unwrap().unwrap();
             assert_eq!(result["environment"]["SLACK_SIGNING_SECRET"], stored.signing_secret);
             admin.ok("app.remove", json!({ "user": made["app_id"] })).await;
             admin.refused("token.create", json!({ "user": id }), "current bot token").await;

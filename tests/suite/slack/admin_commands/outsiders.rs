@@ -3,10 +3,9 @@
 
 use super::Caller;
 use super::scene::{self, MARKER, Scene};
+use crate::prelude::*;
 use crate::released::repository_path;
-use crate::slack::fixture::SlackFixture;
-use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use actors_store::memory::MemoryStore;
 
 const TABLE: &str = "tests/suite/slack/admin_commands/outsiders.txt";
 /// The commands that need no administrator under the default settings.
@@ -58,8 +57,8 @@ async fn try_command(scene: &Scene<'_>, verb: &str, args: Value, expected: &str)
 fn no_command_serves_a_member_a_guest_or_another_workspaces_owner() {
     let table = std::fs::read_to_string(repository_path(TABLE)).unwrap();
     let (mut missing, mut faults) = (verbs(true), Vec::new());
-    SlackFixture::paused(async |fixture| {
-        scene::start_services(&fixture.context);
+    LocalNode::paused(MemoryStore::new(), async |node| {
+        scene::start_services(&node.context);
         for (number, line) in
             table.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).enumerate()
         {
@@ -67,7 +66,7 @@ fn no_command_serves_a_member_a_guest_or_another_workspaces_owner() {
             let commands: Vec<Vec<&str>> =
                 commands.split(';').map(|one| one.split_whitespace().collect()).collect();
             let (tried, setup) = commands.split_last().unwrap();
-            let scene = Box::pin(Scene::new(fixture, number, tried[0])).await;
+            let scene = Box::pin(Scene::new(node, number, tried[0])).await;
             for words in setup {
                 scene.owner.ok(words[0], scene.arguments(&words[1..])).await;
             }
@@ -82,10 +81,10 @@ fn no_command_serves_a_member_a_guest_or_another_workspaces_owner() {
 
 #[test]
 fn an_owner_cannot_run_the_commands_of_operators() {
-    SlackFixture::run(async |fixture| {
-        let (owner, verbs) = (Caller::new(fixture, "acme", "owner").await, verbs(false));
+    LocalNode::acme(async |node| {
+        let (owner, verbs) = (Caller::new(node, "acme", "owner").await, verbs(false));
         assert!(verbs.contains("workspace.list"));
-        fixture.admin("workspace.list", json!({})).await;
+        node.admin("workspace.list", json!({})).await;
         for verb in verbs {
             assert_eq!(owner.run(verb, json!({})).await.expect_err(verb).code, "not_found", "{verb}");
         }

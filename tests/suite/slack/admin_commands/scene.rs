@@ -1,13 +1,13 @@
 //! The setting of one command: a workspace that has every kind of object, its callers, and another workspace's owner.
 
 use super::{Caller, text};
+use crate::prelude::*;
 use crate::slack::apps::manifest_named;
-use crate::slack::fixture::{SlackFixture, SlackUser};
 use actors_access::auth;
 use actors_context::Context;
 use actors_files::archives::{Job, Runner, SharedRunner};
 use actors_files::upload::FileUpload;
-use actors_model::command::{Command, Operation};
+use actors_model::command::Operation;
 use actors_model::item_table::PutCondition;
 use actors_notifications::transport::{Mail, Mailer, SendError};
 use actors_notifications::{Notifier, Settings};
@@ -16,10 +16,6 @@ use futures::future::BoxFuture;
 use proto::id::WorkspaceId;
 use proto::v1::item_row::What;
 use proto::v1::{Credential, ItemRow};
-use serde_json::{Value, json};
-use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::time::Duration;
 
 /// A word in the names and texts of the workspace.
 pub(super) const MARKER: &str = "marker";
@@ -63,15 +59,14 @@ pub(super) struct Scene<'a> {
 }
 
 impl<'a> Scene<'a> {
-    pub(super) async fn new(fixture: &'a SlackFixture, number: usize, verb: &str) -> Self {
+    pub(super) async fn new(node: &'a LocalNode, number: usize, verb: &str) -> Self {
         let (name, other) = (format!("{MARKER}-{number}"), format!("other-{number}"));
-        let id = text(&fixture.admin("workspace.create", json!({ "name": name })).await["id"]);
-        fixture.admin("workspace.create", json!({ "name": other })).await;
-        let caller =
-            async |workspace: &str, role: &str| Box::pin(Caller::new(fixture, workspace, role)).await;
-        let (owner, person) = (caller(&id, "owner").await, fixture.member(&id, MARKER, json!({})).await);
+        let id = text(&node.admin("workspace.create", json!({ "name": name })).await["id"]);
+        node.admin("workspace.create", json!({ "name": other })).await;
+        let caller = async |workspace: &str, role: &str| Box::pin(Caller::new(node, workspace, role)).await;
+        let (owner, person) = (caller(&id, "owner").await, node.member(&id, MARKER, json!({})).await);
         let mut variables = Box::pin(create_objects(&owner, &person)).await;
-        Box::pin(store_credentials(fixture, &person, verb == "sso.end_sessions")).await;
+        Box::pin(store_credentials(node, &person, verb == "sso.end_sessions")).await;
         variables["session"] = owner.ok("session.list", json!({})).await["sessions"][0]["id"].take();
         variables["workspace_name"] = name.into();
         let insiders = [caller(&id, "member").await, caller(&id, "guest").await];
@@ -105,7 +100,7 @@ impl<'a> Scene<'a> {
 
     /// Lets background work end, and returns the tails of all the workspace's logs.
     pub(super) async fn tails(&self) -> BTreeMap<String, u64> {
-        let context = &self.owner.fixture.context;
+        let context = &self.owner.node.context;
         context.host.sleep(SETTLING).await;
         let (logs, next) = actors_regions::logs::page(&*context.store, &self.workspace, "").await.unwrap();
         assert_eq!(next, None);
@@ -115,13 +110,13 @@ impl<'a> Scene<'a> {
 }
 
 /// Stores a browser session, a second factor and an identity provider, none of which a command can create here.
-async fn store_credentials(fixture: &SlackFixture, person: &SlackUser, requires_sso: bool) {
+async fn store_credentials(node: &LocalNode, person: &SlackUser, requires_sso: bool) {
     let workspace: WorkspaceId = person.workspace.parse().unwrap();
     let own = LogId::of_user(&workspace, &person.id.parse().unwrap());
-    let session = auth::hash(&fixture.token(&person.workspace, &person.id, json!({})).await);
+    let session = auth::hash(&node.token(&person.workspace, &person.id, json!({})).await);
     // The issuer is no URL, so no request is sent to it.
     let provider = json!({ "issuer": MARKER, "client_id": MARKER, "required": requires_sso });
-    let until_us = fixture.context.host.now_us() + 86_400_000_000;
+    let until_us = node.context.host.now_us() + 86_400_000_000;
     for (log, id, data) in [
         (own.clone(), format!("session:{session}"), json!({})),
         (own, "totp".to_owned(), json!({})),
@@ -130,18 +125,18 @@ async fn store_credentials(fixture: &SlackFixture, person: &SlackUser, requires_
         let credential = Credential { data: data.to_string(), until_us, ..Credential::default() };
         let item = ItemRow { what: Some(What::Credential(credential)), ..ItemRow::default() };
         let keep = Operation::Keep { id, item, when: PutCondition::Absent };
-        fixture.context.execute(log, Command::system("", keep)).await.unwrap();
+        node.system(log, keep).await.unwrap();
     }
 }
 
 /// Fills the workspace, and returns the variables that name its objects.
 async fn create_objects(owner: &Caller<'_>, person: &SlackUser) -> Value {
-    let fixture = owner.fixture;
-    let channel = fixture.channel(person, MARKER).await;
-    let ts = fixture.post(person, &channel, MARKER).await;
+    let node = owner.node;
+    let channel = node.channel(person, MARKER).await;
+    let ts = node.post(person, &channel, MARKER).await;
     let file = json!({ "content": MARKER, "filename": MARKER, "channels": channel });
-    let file = fixture.ok(person, "files.upload", file).await["file"]["id"].take();
-    fixture.ok(person, "files.sharedPublicURL", json!({ "file": file })).await;
+    let file = node.ok(person, "files.upload", file).await["file"]["id"].take();
+    node.ok(person, "files.sharedPublicURL", json!({ "file": file })).await;
     let mut variables = json!({
         "user": person.id, "users": [person.id], "token": person.token, "channel": channel, "ts": ts, "file": file,
         "manifest": manifest_named("robo"),
@@ -157,7 +152,7 @@ async fn create_objects(owner: &Caller<'_>, person: &SlackUser) -> Value {
     }
     let reserved = owner.ok("import.upload", json!({ "bytes": 1 })).await;
     let address = text(&reserved["url"]).replace("/upload/v1/", "");
-    let mut upload = FileUpload::from_url(&fixture.context, &address).await.unwrap();
+    let mut upload = FileUpload::from_url(&node.context, &address).await.unwrap();
     upload.write(vec![0_u8].into()).await.unwrap();
     Box::pin(upload.finish()).await.unwrap();
     variables["upload"] = reserved["id"].clone();

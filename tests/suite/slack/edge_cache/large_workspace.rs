@@ -1,7 +1,7 @@
 //! A workspace of 32,000 users: the size of a client's start, and the store reads of look-ups.
 
 use super::{found, login, prefix};
-use crate::slack::fixture::{SlackFixture, SlackUser};
+use crate::prelude::*;
 use actors_access::session_key::SessionKey;
 use actors_accounts::{Accounts, CookieChange, Request, links};
 use actors_context::Context;
@@ -10,14 +10,12 @@ use actors_model::command::{Command, Operation};
 use actors_model::idempotency::Args;
 use actors_model::login::Login;
 use actors_slack::native;
-use actors_store::memory::MemoryStore;
 use futures::stream::{self, StreamExt};
 use proto::frame::WireForm;
 use proto::id::UserId;
 use proto::v1::DirectoryQuery;
 use proto::v1::server_frame::Frame;
-use serde_json::{Value, json};
-use simulations::world::hooked_store::{HookedStore, ReadCounter};
+use simulations::world::hooked_store::ReadCounter;
 
 const USERS: usize = 32_000;
 /// The starting user's channels and direct conversations.
@@ -52,8 +50,8 @@ fn request<'a>(action: &'a str, args: Value, key: Option<SessionKey>) -> Request
     Request { action, args, key, user_agent: "test", address: None }
 }
 
-async fn check_start_sizes(fixture: &SlackFixture, ann: &Login) {
-    let (context, accounts) = (&fixture.context, Accounts::default());
+async fn check_start_sizes(node: &LocalNode, ann: &Login) {
+    let (context, accounts) = (&node.context, Accounts::default());
     let screen = Box::pin(first_screen::native(context, ann, "")).await.unwrap();
     assert_eq!(
         (screen.conversations.len(), screen.users.len()),
@@ -85,45 +83,44 @@ async fn check_start_sizes(fixture: &SlackFixture, ann: &Login) {
 }
 
 /// Finds the last user and a channel by every kind of name.
-async fn look_up_everything(fixture: &SlackFixture, ann: &SlackUser) {
+async fn look_up_everything(node: &LocalNode, ann: &SlackUser) {
     let (id, name) = (user(USERS - 1).to_string(), format!("user{}", USERS - 1));
     let email = format!("{name}@EXAMPLE.org");
-    assert_eq!(fixture.ok(ann, "users.lookupByEmail", json!({ "email": email })).await["user"]["id"], id);
-    let bot = fixture.ok(ann, "bots.info", json!({ "bot": "B0000000001" })).await;
+    assert_eq!(node.ok(ann, "users.lookupByEmail", json!({ "email": email })).await["user"]["id"], id);
+    let bot = node.ok(ann, "bots.info", json!({ "bot": "B0000000001" })).await;
     assert_eq!(bot["bot"]["user_id"], user(USERS - 2).as_str());
     let post = json!({ "channel": "#room1", "text": format!("@{name} #room1"), "link_names": true });
-    let posted = fixture.ok(ann, "chat.postMessage", post).await;
+    let posted = node.ok(ann, "chat.postMessage", post).await;
     assert_eq!(
         posted["message"]["text"],
         format!("<@{id}> <#{}|room1>", posted["channel"].as_str().unwrap())
     );
     let join = json!({ "workspace": "acme", "channel": "room1", "user": name });
-    assert_eq!(fixture.admin("channel.join", join).await["user"], id);
+    assert_eq!(node.admin("channel.join", join).await["user"], id);
     let query = json!({ "query": format!("in:#room1 from:@ann -from:\"Given Family{}\"", USERS - 1) });
-    assert_eq!(fixture.ok(ann, "search.messages", query).await["messages"]["total"], 1);
+    assert_eq!(node.ok(ann, "search.messages", query).await["messages"]["total"], 1);
     let sign_in = request("signin", json!({ "name": email, "password": "not the password" }), None);
-    let refused = Box::pin(Accounts::default().call(&fixture.context, &sign_in)).await.err();
+    let refused = Box::pin(Accounts::default().call(&node.context, &sign_in)).await.err();
     assert_eq!(refused.unwrap().code, "invalid_credentials");
-    assert_eq!(found(fixture, ann, prefix(&format!("family{}", USERS - 1))).await, format!("@{name}"));
+    assert_eq!(found(node, ann, prefix(&format!("family{}", USERS - 1))).await, format!("@{name}"));
 }
 
 #[test]
 fn a_start_is_small_and_no_look_up_scans_the_users() {
     let reads = ReadCounter::default();
-    SlackFixture::over(HookedStore::new(MemoryStore::new(), reads.clone()), async |fixture| {
-        fixture.admin("workspace.create", json!({ "name": "acme" })).await;
-        let (context, person) = (&fixture.context, fixture.person("ann").await);
-        let ann = login(fixture, &person).await;
-        assert_eq!(found(fixture, &person, prefix("")).await, "@ann");
+    LocalNode::acme_with_hook(&reads, async |node| {
+        let (context, person) = (&node.context, node.person("ann").await);
+        let ann = login(node, &person).await;
+        assert_eq!(found(node, &person, prefix("")).await, "@ann");
         add_users(context, &ann).await;
         for number in 0..CHANNELS {
-            fixture.channel(&person, &format!("room{number}")).await;
+            node.channel(&person, &format!("room{number}")).await;
         }
         for number in 0..DIRECTS {
-            fixture.ok(&person, "conversations.open", json!({ "users": user(number).as_str() })).await;
+            node.ok(&person, "conversations.open", json!({ "users": user(number).as_str() })).await;
         }
         reads.take();
-        Box::pin(check_start_sizes(fixture, &ann)).await;
+        Box::pin(check_start_sizes(node, &ann)).await;
         assert_eq!(
             reads.take()["users"],
             1,
@@ -134,9 +131,9 @@ fn a_start_is_small_and_no_look_up_scans_the_users() {
         assert!(
             context.store.retain_log(&Context::workspace(&ann.workspace), u64::MAX, 2).await.unwrap() > 0
         );
-        assert_eq!(found(fixture, &person, DirectoryQuery { users: 1, ..prefix("user0") }).await, "@user0");
+        assert_eq!(found(node, &person, DirectoryQuery { users: 1, ..prefix("user0") }).await, "@user0");
         reads.take();
-        Box::pin(look_up_everything(fixture, &person)).await;
+        Box::pin(look_up_everything(node, &person)).await;
         let reads = reads.take();
         assert!(!reads.contains_key("users") && !reads.contains_key("conversations"), "{reads:?}");
     });

@@ -1,18 +1,16 @@
 //! Bounds on the reads, writes and stored state of inboxes.
 
-use super::{Role, SlackFixture, Team};
+use super::{Role, Team};
+use crate::prelude::*;
 use actors_context::Context;
 use actors_notifications::inbox::references::{MENTIONS_MAX, THREADS_MAX};
-use actors_store::memory::MemoryStore;
-use serde_json::json;
-use simulations::world::hooked_store::{HookedStore, ReadCounter};
+use simulations::world::hooked_store::ReadCounter;
 
 #[test]
 fn the_first_screen_costs_the_same_with_ten_times_the_threads() {
     let reads = ReadCounter::default();
-    SlackFixture::over(HookedStore::new(MemoryStore::new(), reads.clone()), async |fixture| {
-        fixture.admin("workspace.create", json!({ "name": "acme" })).await;
-        let (team, mut costs) = (Team::new(fixture).await, Vec::new());
+    LocalNode::acme_with_hook(&reads, async |node| {
+        let (team, mut costs) = (Team::new(node).await, Vec::new());
         for added in [32, 288] {
             let mut parents = Vec::new();
             for _ in 0..added {
@@ -45,16 +43,16 @@ fn the_first_screen_costs_the_same_with_ten_times_the_threads() {
 
 #[test]
 fn mentioning_everyone_writes_nothing_for_a_member() {
-    SlackFixture::run(async |fixture| {
-        let team = Team::new(fixture).await;
+    LocalNode::acme(async |node| {
+        let team = Team::new(node).await;
         let log = Context::user(&team.bob.workspace.parse().unwrap(), &team.bob.id.parse().unwrap());
         team.settle().await;
-        let before = fixture.context.store.head(&log).await.unwrap();
+        let before = node.context.store.head(&log).await.unwrap();
         for _ in 0..25 {
             team.say("<!channel>").await;
         }
         team.settle().await;
         assert_eq!(team.activity().await, json!(vec![json!(["broadcast", true]); 20]));
-        assert_eq!(fixture.context.store.head(&log).await.unwrap(), before);
+        assert_eq!(node.context.store.head(&log).await.unwrap(), before);
     });
 }

@@ -1,9 +1,9 @@
 //! The counts of conversations, marking them as read or unread, and read receipts.
 
-use super::{Role, SlackFixture, SlackUser, Team};
+use super::{Role, Team};
+use crate::prelude::*;
 use actors_conversations::receipts::MEMBERS_MAX;
 use actors_conversations::unread::COUNTED_MAX;
-use serde_json::{Value, json};
 
 /// Returns Bob's numbers of unread messages and mentions.
 async fn counts(team: &Team<'_>) -> [u64; 2] {
@@ -13,8 +13,8 @@ async fn counts(team: &Team<'_>) -> [u64; 2] {
 
 #[test]
 fn counts_leave_out_deleted_messages() {
-    SlackFixture::run(async |fixture| {
-        let team = Team::new(fixture).await;
+    LocalNode::acme(async |node| {
+        let team = Team::new(node).await;
         let posts =
             [team.say("@bob").await, team.say("<!channel>").await, team.say(&team.group().await).await];
         let plain = team.say("plain").await;
@@ -48,28 +48,28 @@ fn counts_leave_out_deleted_messages() {
 
 #[test]
 fn one_call_marks_500_conversations() {
-    SlackFixture::run(async |fixture| {
-        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
+    LocalNode::acme(async |node| {
+        let [ann, bob] = node.people(["ann", "bob"]).await;
         let mut channels = Vec::new();
         for number in 0..500 {
-            let channel = fixture.channel(&bob, &format!("c{number}")).await;
-            fixture.ok(&ann, "conversations.join", json!({ "channel": channel })).await;
-            fixture.post(&ann, &channel, "news").await;
+            let channel = node.channel(&bob, &format!("c{number}")).await;
+            node.ok(&ann, "conversations.join", json!({ "channel": channel })).await;
+            node.post(&ann, &channel, "news").await;
             channels.push(channel);
         }
         for expected in [500, 0] {
-            let counts = fixture.ok(&bob, "conversations.counts", json!({ "channels": channels })).await;
+            let counts = node.ok(&bob, "conversations.counts", json!({ "channels": channels })).await;
             let all = counts["channels"].as_array().unwrap();
             assert_eq!(all.iter().filter(|one| one["unread_count"] != 0).count(), expected);
-            fixture.ok(&bob, "conversations.markAll", json!({})).await;
+            node.ok(&bob, "conversations.markAll", json!({})).await;
         }
     });
 }
 
 #[test]
 fn receipts_are_mutual_and_only_for_small_conversations() {
-    SlackFixture::run(async |fixture| {
-        let team = Team::new(fixture).await;
+    LocalNode::acme(async |node| {
+        let team = Team::new(node).await;
         let Team { ann, bob, .. } = &team;
         let seen = async || {
             let answer = team.call(ann, "conversations.receipts", json!({})).await;
@@ -94,7 +94,7 @@ fn receipts_are_mutual_and_only_for_small_conversations() {
         allow(ann, json!(true)).await;
         for members in 3..=MEMBERS_MAX {
             assert!(read().await.1, "with {members} members");
-            team.invite(&fixture.person(&format!("p{members}")).await).await;
+            team.invite(&node.person(&format!("p{members}")).await).await;
         }
         assert_eq!((read().await.1, seen().await), (false, json!([false, []])));
     });

@@ -1,6 +1,7 @@
 //! The store reads and the cursors of a day's traffic, in virtual time.
 
-use super::{Role, SlackFixture, Team};
+use super::{Role, Team};
+use crate::prelude::*;
 use actors_channel::router::Router;
 use actors_conversations::create_conversation::{self, NewConversation};
 use actors_notifications::{Notifier, Settings};
@@ -9,20 +10,18 @@ use actors_store::system_logs::SystemLog;
 use actors_store::{LogId, READ_ROWS_MAX};
 use proto::id::{ConversationId, WorkspaceId};
 use proto::v1::{ConversationKind, ItemKind};
-use serde_json::{Value, json};
 use simulations::world::hooked_store::{HookedStore, ReadCounter};
-use std::time::Duration;
 
 fn run(test: impl AsyncFnOnce(&Team<'_>, &ReadCounter)) {
     let reads = ReadCounter::default();
-    SlackFixture::paused_over(HookedStore::new(MemoryStore::new(), reads.clone()), async |fixture| {
-        fixture.admin("workspace.create", json!({ "name": "acme" })).await;
-        Box::pin(test(&Team::new(fixture).await, &reads)).await;
+    LocalNode::paused(HookedStore::new(MemoryStore::new(), reads.clone()), async |node| {
+        node.admin("workspace.create", json!({ "name": "acme" })).await;
+        Box::pin(test(&Team::new(node).await, &reads)).await;
     });
 }
 
 async fn pass(team: &Team<'_>, seconds: u64) {
-    team.fixture.context.host.sleep(Duration::from_secs(seconds)).await;
+    team.node.context.host.sleep(Duration::from_secs(seconds)).await;
 }
 
 /// Of the posts, 25 % are replies, 15 % mention someone and 20 % get a reaction. Five members mark each top-level one.
@@ -33,7 +32,7 @@ fn a_post_of_a_day_costs_at_most_five_reads_and_its_marks_cost_none() {
         run(async |team, reads| {
             let mut people = Vec::new();
             for number in 0..members {
-                people.push(team.fixture.person(&format!("person{number}")).await);
+                people.push(team.node.person(&format!("person{number}")).await);
                 team.invite(&people[number]).await;
             }
             let (mut parent, mut total) = (Value::Null, 0);
@@ -48,7 +47,7 @@ fn a_post_of_a_day_costs_at_most_five_reads_and_its_marks_cost_none() {
                 }
                 pass(team, pause_s).await;
                 // The jobs that are due at the same instant end first.
-                team.fixture.context.host.sleep(Duration::from_millis(7)).await;
+                team.node.context.host.sleep(Duration::from_millis(7)).await;
                 total += reads.take().values().sum::<u64>();
                 if thread.is_null() {
                     for reader in &people[..5] {
@@ -92,7 +91,7 @@ fn badges_cost_no_read_and_follow_deletions_and_removals_at_once() {
         }
         let log = LogId::of_conversation(&team.bob.workspace.parse().unwrap(), &team.tea.parse().unwrap());
         let us = team.stored(&team.bob, Role::Mention).await[0].target_us;
-        let cached = team.fixture.context.views().outline(&log, us).await.unwrap().unwrap();
+        let cached = team.node.context.views().outline(&log, us).await.unwrap().unwrap();
         assert!(!format!("{cached:?}").contains("secret"), "{cached:?}");
         team.delete(&mention).await;
         assert_eq!(team.badges(&team.bob).await, [1, 1]);
@@ -106,8 +105,7 @@ fn badges_cost_no_read_and_follow_deletions_and_removals_at_once() {
 #[test]
 fn the_cursors_of_a_slot_share_an_item_and_a_new_consumer_continues_at_them() {
     run(async |team, reads| {
-        let (context, workspace) =
-            (&team.fixture.context, team.ann.workspace.parse::<WorkspaceId>().unwrap());
+        let (context, workspace) = (&team.node.context, team.ann.workspace.parse::<WorkspaceId>().unwrap());
         let slot = |id: &ConversationId| Router::slot(&LogId::of_conversation(&workspace, id));
         let ids = (0..u32::MAX).map(|number| format!("C{number}").parse::<ConversationId>().unwrap());
         let ids: Vec<_> = ids.filter(|id| slot(id) == slot(&team.tea.parse().unwrap())).take(39).collect();
@@ -125,7 +123,7 @@ fn the_cursors_of_a_slot_share_an_item_and_a_new_consumer_continues_at_them() {
         assert_eq!(displaced.len(), 8, "a slot's item has 32 of the 40 cursors");
         let before = context.router.tail(&holder).await.unwrap();
         for id in ids.iter().filter(|id| !displaced.contains(&&id.to_string())) {
-            team.fixture.post(&team.ann, id.as_str(), "text").await;
+            team.node.post(&team.ann, id.as_str(), "text").await;
         }
         pass(team, 125).await;
         assert_eq!(context.router.tail(&holder).await, Ok(before + 1));

@@ -1,16 +1,15 @@
 //! Calls: who starts, sees, joins and ends them, and how their messages follow.
 
-use super::{SlackUser, Team, body};
+use super::Team;
+use crate::prelude::*;
 use actors_context::Context;
-use futures::future::join_all;
-use serde_json::{Value, json};
 
 const PATTERN: &str = "https://meet.example/{room}";
 
 impl Team<'_> {
     async fn newest(&self) -> Value {
         let args = json!({ "channel": self.tea, "limit": 1 });
-        body(&self.fixture.call("conversations.history", Some(&self.owner.token), args).await)["messages"][0]
+        body(&self.node.call("conversations.history", Some(&self.owner.token), args).await)["messages"][0]
             .take()
     }
 
@@ -19,14 +18,14 @@ impl Team<'_> {
     }
 
     async fn start_call(&self, user: &SlackUser) -> Value {
-        self.fixture.ok(user, "calls.start", json!({ "channel": self.tea })).await
+        self.node.ok(user, "calls.start", json!({ "channel": self.tea })).await
     }
 }
 
 #[test]
 fn a_call_gets_a_new_room_and_its_message_follows_it() {
     Team::test(async |team| {
-        let (fixture, here) = (team.fixture, json!({ "channel": team.tea }));
+        let (node, here) = (team.node, json!({ "channel": team.tea }));
         assert_eq!(team.method(&team.guest, "calls.start", here.clone()).await, "calls_not_configured");
         for value in ["https://meet.example/", "javascript:{room}", "https://meet.example/{room}><!here"] {
             let change = json!({ "setting": "call_url", "value": value });
@@ -41,12 +40,12 @@ fn a_call_gets_a_new_room_and_its_message_follows_it() {
 
         let of = |user: &SlackUser| json!({ "id": id, "users": [{ "slack_id": user.id }] });
         let others = [&team.owner, &team.admin, &team.member];
-        join_all(others.map(|user| Box::pin(fixture.ok(user, "calls.participants.add", of(user))))).await;
+        join_all(others.map(|user| Box::pin(node.ok(user, "calls.participants.add", of(user))))).await;
         assert_eq!(team.shown_call().await["active_participants"].as_array().unwrap().len(), 4);
         for method in ["calls.participants.remove", "calls.update", "calls.end"] {
             assert_eq!(team.method(&team.member, method, of(&team.admin)).await, "not_allowed");
         }
-        fixture.ok(&team.guest, "calls.end", json!({ "id": id, "duration": 60 })).await;
+        node.ok(&team.guest, "calls.end", json!({ "id": id, "duration": 60 })).await;
         let (message, call) = (team.newest().await, team.shown_call().await);
         assert_eq!(
             json!([message["text"], message["edited"]]),
@@ -59,7 +58,7 @@ fn a_call_gets_a_new_room_and_its_message_follows_it() {
             "inactive_call"
         );
 
-        fixture.ok(&team.guest, "chat.delete", json!({ "channel": team.tea, "ts": started["ts"] })).await;
+        node.ok(&team.guest, "chat.delete", json!({ "channel": team.tea, "ts": started["ts"] })).await;
         assert_eq!(team.method(&team.member, "calls.info", json!({ "id": id })).await, "not_found");
         team.set("call_url", "off").await;
         assert_eq!(team.method(&team.guest, "calls.start", here).await, "calls_not_configured");
@@ -69,10 +68,10 @@ fn a_call_gets_a_new_room_and_its_message_follows_it() {
 #[test]
 fn only_its_owner_shows_a_call_and_a_retried_post_stays_one() {
     Team::test(async |team| {
-        let (fixture, users) = (team.fixture, json!([{ "external_id": "7", "display_name": "Kim" }]));
+        let (node, users) = (team.node, json!([{ "external_id": "7", "display_name": "Kim" }]));
         let add = |url: &str| json!({ "external_unique_id": "x", "join_url": url, "users": users });
         assert_eq!(team.method(&team.bot, "calls.add", add("javascript:1")).await, "invalid_arguments");
-        let id = fixture.ok(&team.bot, "calls.add", add("https://meet.example/x")).await["call"]["id"].take();
+        let id = node.ok(&team.bot, "calls.add", add("https://meet.example/x")).await["call"]["id"].take();
         let post = json!({ "channel": team.tea, "client_msg_id": "k", "blocks": [{ "type": "call", "call_id": id }] });
         assert_eq!(team.method(&team.member, "chat.postMessage", post.clone()).await, "ok");
         assert_eq!(team.shown_call().await, Value::Null);
@@ -81,9 +80,9 @@ fn only_its_owner_shows_a_call_and_a_retried_post_stays_one() {
         assert_eq!(team.method(&team.bot, "chat.postMessage", post.clone()).await, "ok");
         let ts = team.newest().await["ts"].take();
         assert_eq!(team.shown_call().await["active_participants"], users);
-        fixture.ok(&team.bot, "calls.update", json!({ "id": id, "title": "Tasting" })).await;
+        node.ok(&team.bot, "calls.update", json!({ "id": id, "title": "Tasting" })).await;
         let leave = json!({ "id": id, "users": [{ "external_id": "7" }] });
-        fixture.ok(&team.bot, "calls.participants.remove", leave).await;
+        node.ok(&team.bot, "calls.participants.remove", leave).await;
         assert_eq!(team.method(&team.bot, "chat.postMessage", post).await, "ok");
         let call = team.shown_call().await;
         assert_eq!(json!([call["name"], call["active_participants"]]), json!(["Tasting", []]));
@@ -95,17 +94,13 @@ fn only_its_owner_shows_a_call_and_a_retried_post_stays_one() {
 fn erasing_a_person_erases_their_calls() {
     Team::test(async |team| {
         team.set("call_url", PATTERN).await;
-        let (context, id) = (&team.fixture.context, team.start_call(&team.member).await["call"]["id"].take());
+        let (context, id) = (&team.node.context, team.start_call(&team.member).await["call"]["id"].take());
         let log = Context::user(&team.member.workspace.parse().unwrap(), &team.member.id.parse().unwrap());
         let has_room =
             async || format!("{:?}", context.store.log(&log, 0, 100).await).contains("meet.example");
         assert!(has_room().await);
-        team.fixture
-            .admin("user.erase", json!({ "workspace": "acme", "user": "member", "confirm": "member" }))
-            .await;
-        Box::pin(crate::stored_data::eventually("the erasure", async || Ok(!has_room().await)))
-            .await
-            .unwrap();
+        team.node.operate("user.erase", json!({ "user": "member", "confirm": "member" })).await;
+        eventually("the erasure", async || Ok(!has_room().await)).await.unwrap();
         assert_eq!(team.method(&team.owner, "calls.info", json!({ "id": id })).await, "not_found");
     });
 }

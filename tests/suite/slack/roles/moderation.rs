@@ -1,8 +1,8 @@
 //! Moderation: its audit entries, public links and reports. The access matrix tries who may moderate what.
 
 use super::{Team, frame, until};
+use crate::prelude::*;
 use actors_files::download::Download;
-use serde_json::{Value, json};
 
 /// Follows a list to its end, as the administrator.
 async fn list(team: &Team<'_>, verb: &str, field: &str) -> Vec<Value> {
@@ -20,13 +20,13 @@ async fn list(team: &Team<'_>, verb: &str, field: &str) -> Vec<Value> {
 #[test]
 fn a_moderators_deletion_is_audited_once_on_every_surface() {
     Team::test(async |team| {
-        let Team { fixture, admin, member, tea, .. } = team;
-        let own = fixture.post(admin, tea, "mine").await;
-        fixture.ok(admin, "chat.delete", json!({ "channel": tea, "ts": own })).await;
-        let post = async || json!({ "channel": tea, "ts": fixture.post(member, tea, "rude").await });
+        let Team { node, admin, member, tea, .. } = team;
+        let own = node.post(admin, tea, "mine").await;
+        node.ok(admin, "chat.delete", json!({ "channel": tea, "ts": own })).await;
+        let post = async || json!({ "channel": tea, "ts": node.post(member, tea, "rude").await });
         let (first, second, third) = (post().await, post().await, post().await);
         assert_eq!(team.method(admin, "chat.delete", first.clone()).await, "ok");
-        fixture.ok(member, "conversations.archive", json!({ "channel": tea })).await;
+        node.ok(member, "conversations.archive", json!({ "channel": tea })).await;
         assert_eq!(team.method(admin, "chat.delete", first).await, "message_not_found");
         assert_eq!(team.command(admin, "message.delete", second).await, "ok");
         let (mut socket, us) = (team.socket(admin).await, third["ts"].as_str().unwrap().replace('.', ""));
@@ -40,7 +40,7 @@ fn a_moderators_deletion_is_audited_once_on_every_surface() {
         let entries = team.audited("message.delete").await;
         assert_eq!((entries.len(), &entries[0]["who"]), (3, &json!(admin.id)));
         assert_eq!(entries[0]["args"], json!({ "channel": tea, "ts": third["ts"], "user": member.id }));
-        let history = fixture.ok(member, "conversations.history", json!({ "channel": tea })).await;
+        let history = node.ok(member, "conversations.history", json!({ "channel": tea })).await;
         assert!(!history.to_string().contains("rude"));
     });
 }
@@ -48,14 +48,14 @@ fn a_moderators_deletion_is_audited_once_on_every_surface() {
 #[test]
 fn public_links_are_listed_without_opening_private_files() {
     Team::test(async |team| {
-        let Team { fixture, admin, member, tea, .. } = team;
+        let Team { node, admin, member, tea, .. } = team;
         let publish = async |upload: Value| {
-            let file = json!({ "file": fixture.ok(member, "files.upload", upload).await["file"]["id"] });
-            let shown = fixture.ok(member, "files.sharedPublicURL", file.clone()).await;
+            let file = json!({ "file": node.ok(member, "files.upload", upload).await["file"]["id"] });
+            let shown = node.ok(member, "files.sharedPublicURL", file.clone()).await;
             let url = shown["file"]["permalink_public"].as_str().unwrap();
             (file, url.split_once("/files-pub/").unwrap().1.to_owned())
         };
-        let is_served = async |path: &str| Download::open_public(&fixture.context, path).await.is_ok();
+        let is_served = async |path: &str| Download::open_public(&node.context, path).await.is_ok();
         let (shared, shared_path) =
             publish(json!({ "content": "a", "filename": "menu", "channels": tea })).await;
         // The two links lie on different pages.
@@ -86,11 +86,10 @@ fn public_links_are_listed_without_opening_private_files() {
 #[test]
 fn a_report_opens_no_private_conversation_and_keeps_no_text() {
     Team::test(async |team| {
-        let Team { fixture, admin, member, guest, tea, .. } = team;
+        let Team { node, admin, member, guest, tea, .. } = team;
         let mut author = team.socket(member).await;
         for (to, state, deletion) in [(tea, "visible", "ok"), (&guest.id, "hidden", "channel_not_found")] {
-            let posted =
-                fixture.ok(member, "chat.postMessage", json!({ "channel": to, "text": "rude" })).await;
+            let posted = node.ok(member, "chat.postMessage", json!({ "channel": to, "text": "rude" })).await;
             let report =
                 json!({ "channel": posted["channel"], "ts": posted["ts"], "kind": "abuse", "note": "again" });
             let id = team.run(guest, "message.report", report.clone()).await["id"].take();
@@ -109,22 +108,22 @@ fn a_report_opens_no_private_conversation_and_keeps_no_text() {
             let again = team.command(admin, "report.resolve", json!({ "id": id })).await;
             assert_eq!(again, if deletion == "ok" { "report_not_found" } else { "ok" });
             let history =
-                fixture.ok(member, "conversations.history", json!({ "channel": posted["channel"] })).await;
+                node.ok(member, "conversations.history", json!({ "channel": posted["channel"] })).await;
             assert_eq!(history.to_string().contains("rude"), state == "hidden");
         }
-        fixture.person("latecomer").await;
+        node.person("latecomer").await;
         assert!(!until(&mut author, "latecomer").await.contains("report"));
         let entries = team.audited("message.report").await;
         assert!(!entries.is_empty() && !json!(entries).to_string().contains("again"), "{entries:?}");
 
         for number in 0..=20 {
             let report =
-                json!({ "channel": tea, "ts": fixture.post(member, tea, "rude").await, "kind": "spam" });
+                json!({ "channel": tea, "ts": node.post(member, tea, "rude").await, "kind": "spam" });
             for user in [guest, admin] {
                 let expected = if number < 20 { "ok" } else { "too_many_reports" };
                 assert_eq!(team.command(user, "message.report", report.clone()).await, expected);
             }
-            fixture.ok(member, "chat.delete", report).await;
+            node.ok(member, "chat.delete", report).await;
         }
         let reports = list(team, "report.list", "reports").await;
         assert_eq!(

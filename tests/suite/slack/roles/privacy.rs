@@ -1,20 +1,20 @@
 //! Making a channel private, with warm caches and open connections. The access matrix tries all other surfaces.
 
 use super::{Team, until};
+use crate::prelude::*;
 use crate::slack::apps::{app, manifest_named, next_envelope};
-use serde_json::json;
 
 #[test]
 fn outsiders_lose_a_channel_at_once_and_never_learn_its_new_name() {
     Team::test(async |team| {
-        let (fixture, owner) = (team.fixture, &team.owner);
-        let plans = fixture.channel(owner, "plans").await;
-        fixture.post(owner, &plans, "merger").await;
+        let (node, owner) = (team.node, &team.owner);
+        let plans = node.channel(owner, "plans").await;
+        node.post(owner, &plans, "merger").await;
         let (here, search) =
             (json!({ "channel": plans }), json!({ "query": "merger", "include_public": true }));
         let state = async || {
-            let found = fixture.ok(&team.member, "search.messages", search.clone()).await;
-            let exported = fixture.admin("archive.list", json!({ "workspace": "acme" })).await;
+            let found = node.ok(&team.member, "search.messages", search.clone()).await;
+            let exported = node.operate("archive.list", json!({})).await;
             let history = team.method(&team.member, "conversations.history", here.clone()).await;
             json!([found["messages"]["total"], exported.to_string().contains(&plans), history])
         };
@@ -26,14 +26,14 @@ fn outsiders_lose_a_channel_at_once_and_never_learn_its_new_name() {
         }
         assert_eq!(Box::pin(state()).await, json!([0, false, "channel_not_found"]));
         let renamed =
-            fixture.ok(owner, "conversations.rename", json!({ "channel": plans, "name": "secret" })).await;
+            node.ok(owner, "conversations.rename", json!({ "channel": plans, "name": "secret" })).await;
         assert_eq!(renamed["channel"]["is_private"], true);
         team.set("invite", "admins").await;
         let frames = until(&mut member, "settings:invite").await;
         assert!(frames.contains(&format!("private:{plans}")) && !frames.contains("secret"), "{frames}");
         assert!(!until(&mut guest, "settings:invite").await.contains(&plans));
 
-        let general = json!({ "channel": fixture.channel(owner, "general").await });
+        let general = json!({ "channel": node.channel(owner, "general").await });
         assert_eq!(team.command(owner, "channel.make_private", general).await, "invalid_arguments");
     });
 }
@@ -41,19 +41,17 @@ fn outsiders_lose_a_channel_at_once_and_never_learn_its_new_name() {
 #[test]
 fn an_app_needs_the_scope_of_private_channels_from_then_on() {
     Team::test(async |team| {
-        let (fixture, owner, mut manifest) = (team.fixture, &team.owner, manifest_named("reader"));
+        let (node, owner, mut manifest) = (team.node, &team.owner, manifest_named("reader"));
         manifest["oauth_config"] = json!({ "scopes": { "bot": ["channels:history", "reactions:read"] } });
-        let (bot, token) = app(fixture, manifest).await;
-        fixture.ok(owner, "conversations.invite", json!({ "channel": team.tea, "users": bot.id })).await;
-        let mut socket = fixture.app(&token).await;
+        let (bot, token) = app(node, manifest).await;
+        node.ok(owner, "conversations.invite", json!({ "channel": team.tea, "users": bot.id })).await;
+        let mut socket = node.app(&token).await;
         socket.next_unchecked().await;
-        fixture.post(owner, &team.tea, "open").await;
+        node.post(owner, &team.tea, "open").await;
         next_envelope(&mut socket, |payload| payload["event"]["text"] == "open").await;
         assert_eq!(team.command(owner, "channel.make_private", json!({ "channel": team.tea })).await, "ok");
-        let ts = fixture.post(owner, &team.tea, "secret").await;
-        fixture
-            .ok(owner, "reactions.add", json!({ "channel": team.tea, "timestamp": ts, "name": "bee" }))
-            .await;
+        let ts = node.post(owner, &team.tea, "secret").await;
+        node.ok(owner, "reactions.add", json!({ "channel": team.tea, "timestamp": ts, "name": "bee" })).await;
         assert_eq!(next_envelope(&mut socket, |_| true).await["payload"]["event"]["type"], "reaction_added");
     });
 }
@@ -62,7 +60,7 @@ fn an_app_needs_the_scope_of_private_channels_from_then_on() {
 fn an_administrator_cannot_return_through_the_bot_that_created_the_channel() {
     Team::test(async |team| {
         let (here, bot) =
-            (json!({ "channel": team.fixture.channel(&team.bot, "plans").await }), json!({ "user": "bot" }));
+            (json!({ "channel": team.node.channel(&team.bot, "plans").await }), json!({ "user": "bot" }));
         assert_eq!(team.command(&team.admin, "token.create", bot.clone()).await, "ok");
         assert_eq!(team.command(&team.admin, "channel.make_private", here).await, "ok");
         assert_eq!(team.command(&team.admin, "token.create", bot).await, "invalid_arguments");

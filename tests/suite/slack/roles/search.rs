@@ -1,18 +1,18 @@
 //! Searches in channels that the caller has not joined, and for people by their full names.
 
-use super::{SlackUser, Team};
-use serde_json::json;
+use super::Team;
+use crate::prelude::*;
 
 #[test]
 fn a_search_covers_unjoined_channels_on_request_and_takes_full_names() {
     Team::test(async |team| {
-        let fixture = team.fixture;
-        let ada = fixture.person("countess").await;
-        fixture.ok(&ada, "users.profile.set", json!({ "name": "real_name", "value": "Ada Lovelace" })).await;
-        fixture.post(&ada, &fixture.channel(&ada, "notes").await, "engine").await;
+        let node = team.node;
+        let ada = node.person("countess").await;
+        node.ok(&ada, "users.profile.set", json!({ "name": "real_name", "value": "Ada Lovelace" })).await;
+        node.post(&ada, &node.channel(&ada, "notes").await, "engine").await;
         let total = async |user: &SlackUser, query: &str, include_public: bool| {
             let args = json!({ "query": query, "include_public": include_public });
-            Box::pin(fixture.ok(user, "search.messages", args)).await["messages"]["total"].take()
+            node.ok(user, "search.messages", args).await["messages"]["total"].take()
         };
         for (user, query, totals) in [
             (&team.member, "engine", [0, 1]),
@@ -26,7 +26,7 @@ fn a_search_covers_unjoined_channels_on_request_and_takes_full_names() {
             assert_eq!([total(user, query, false).await, total(user, query, true).await], totals, "{query}");
         }
         // A handle is a complete name, unless the caller has opted in.
-        fixture.person("ada").await;
+        node.person("ada").await;
         let query = "from:@Ada Lovelace engine";
         assert_eq!([total(&ada, query, false).await, total(&ada, query, true).await], [0, 1]);
     });

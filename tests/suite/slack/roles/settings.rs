@@ -1,10 +1,10 @@
 //! The edit window, mentions of everyone and announcement channels. The access matrix tries the other settings.
 
 use super::{Team, frame, until};
+use crate::prelude::*;
 use crate::slack::apps::{app, manifest_named, next_envelope};
 use actors_apps::oauth::AuthorizationRequest;
 use actors_model::idempotency::Args;
-use serde_json::{Value, json};
 
 const READ_ONLY: &str = "restricted_action_read_only_channel";
 
@@ -37,15 +37,15 @@ fn settings_are_validated_and_reach_clients() {
 #[test]
 fn the_edit_window_closes_but_not_for_a_retry_or_a_deletion() {
     Team::test(async |team| {
-        let Team { fixture, member, tea, .. } = team;
+        let Team { node, member, tea, .. } = team;
         let (us, mut socket) =
-            (fixture.post(member, tea, "a").await.replace('.', ""), team.socket(member).await);
+            (node.post(member, tea, "a").await.replace('.', ""), team.socket(member).await);
         let edit =
             |to| json!({ "edit": { "channel": tea, "target_us": us, "key": to, "content": { "text": to } } });
         team.set("edit_window", "1h").await;
         assert_eq!(frame(&mut socket, edit("b")).await, "ok");
         team.set("edit_window", "1s").await;
-        fixture.context.host.sleep(std::time::Duration::from_secs(1)).await;
+        node.context.host.sleep(std::time::Duration::from_secs(1)).await;
         assert_eq!(frame(&mut socket, edit("c")).await, "edit_window_closed");
         assert_eq!(frame(&mut socket, edit("b")).await, "ok");
         assert_eq!(frame(&mut socket, json!({ "delete": { "channel": tea, "target_us": us } })).await, "ok");
@@ -55,8 +55,8 @@ fn the_edit_window_closes_but_not_for_a_retry_or_a_deletion() {
 #[test]
 fn no_form_of_a_mention_of_everyone_passes_the_setting() {
     Team::test(async |team| {
-        let Team { fixture, admin, member, guest, tea, .. } = team;
-        let (loud, quiet) = (fixture.post(guest, tea, "<!here>").await, fixture.post(guest, tea, "a").await);
+        let Team { node, admin, member, guest, tea, .. } = team;
+        let (loud, quiet) = (node.post(guest, tea, "<!here>").await, node.post(guest, tea, "a").await);
         team.set("mention_everyone", "members").await;
         let section =
             json!({ "type": "rich_text_section", "elements": [{ "type": "broadcast", "range": "here" }] });
@@ -84,7 +84,7 @@ fn no_form_of_a_mention_of_everyone_passes_the_setting() {
                 .await,
             "ok"
         );
-        fixture.post(guest, &admin.id, "<!here>").await;
+        node.post(guest, &admin.id, "<!here>").await;
         let content = json!({ "text": "a", "attachments": r#"[{"text": "\u003c!here>"}]"# });
         let post = json!({ "post": { "channel": tea, "content": content } });
         assert_eq!(frame(&mut team.socket(guest).await, post).await, "restricted_action");
@@ -94,7 +94,7 @@ fn no_form_of_a_mention_of_everyone_passes_the_setting() {
         let post = |text| json!({ "post": { "channel": tea, "content": { "text": text } } });
         socket.request(post("<!here> first")).await;
         assert_eq!(frame(&mut socket, post("second")).await, "ok");
-        let page = fixture.ok(member, "conversations.history", json!({ "channel": tea })).await;
+        let page = node.ok(member, "conversations.history", json!({ "channel": tea })).await;
         assert_eq!(page["messages"][1]["text"], "<!here> first");
     });
 }
@@ -102,20 +102,18 @@ fn no_form_of_a_mention_of_everyone_passes_the_setting() {
 #[test]
 fn an_announcement_channel_can_allow_threads_and_named_bots() {
     Team::test(async |team| {
-        let Team { fixture, admin, member, guest, tea, .. } = team;
+        let Team { node, admin, member, guest, tea, .. } = team;
         let mut manifest = manifest_named("deployer");
         manifest["features"] = json!({ "slash_commands": [{ "command": "/deploy" }] });
-        let (bot, token) = app(fixture, manifest).await;
-        let hook = fixture
-            .admin("webhook.create", json!({ "workspace": "acme", "user": bot.id, "channel": tea }))
-            .await;
-        let (mut app_socket, mut socket) = (fixture.app(&token).await, team.socket(member).await);
-        fixture.ok(member, "chat.command", json!({ "channel": tea, "command": "/deploy" })).await;
+        let (bot, token) = app(node, manifest).await;
+        let hook = node.operate("webhook.create", json!({ "user": bot.id, "channel": tea })).await;
+        let (mut app_socket, mut socket) = (node.app(&token).await, team.socket(member).await);
+        node.ok(member, "chat.command", json!({ "channel": tea, "command": "/deploy" })).await;
         let asked = next_envelope(&mut app_socket, |payload| payload["command"] == "/deploy").await;
         let path = |url: &Value, route| url.as_str().unwrap().split_once(route).unwrap().1.to_owned();
         let (response, hook) =
             (path(&asked["payload"]["response_url"], "/respond/"), path(&hook["url"], "/services/"));
-        let ts = fixture.post(admin, tea, "news").await;
+        let ts = node.post(admin, tea, "news").await;
         let reply =
             |broadcast| json!({ "channel": tea, "text": "a", "thread_ts": ts, "reply_broadcast": broadcast });
         for (users, threads, status, in_thread) in
@@ -127,8 +125,8 @@ fn an_announcement_channel_can_allow_threads_and_named_bots() {
             assert_eq!(team.run(guest, "channel.posting.show", json!({ "channel": tea })).await, rule);
             let message = args(&json!({ "text": "a", "response_type": "in_channel" }));
             let answered =
-                Box::pin(actors_apps::response::call(&fixture.context, &response, message.clone())).await;
-            let hooked = Box::pin(actors_api::webhook::call(&fixture.context, &hook, message)).await;
+                Box::pin(actors_apps::response::call(&node.context, &response, message.clone())).await;
+            let hooked = Box::pin(actors_api::webhook::call(&node.context, &hook, message)).await;
             assert_eq!([answered.status, hooked.status], [status; 2]);
             assert_eq!(team.method(member, "chat.postMessage", reply(false)).await, in_thread);
             assert_eq!(team.method(member, "chat.postMessage", reply(true)).await, READ_ONLY);
@@ -144,15 +142,15 @@ fn an_announcement_channel_can_allow_threads_and_named_bots() {
 #[test]
 fn members_install_an_app_once_the_setting_allows_it() {
     Team::test(async |team| {
-        let (fixture, mut manifest) = (team.fixture, manifest_named("shared"));
+        let (node, mut manifest) = (team.node, manifest_named("shared"));
         manifest["oauth_config"] = json!({ "redirect_urls": ["https://app.example/"] });
-        let home = fixture.admin("workspace.create", json!({ "name": "home" })).await;
-        let made = fixture.admin("app.create", json!({ "workspace": "home", "manifest": manifest })).await;
+        let home = node.admin("workspace.create", json!({ "name": "home" })).await;
+        let made = node.admin("app.create", json!({ "workspace": "home", "manifest": manifest })).await;
         let client = format!("{}.{}", home["id"].as_str().unwrap(), made["user"].as_str().unwrap());
         let install = async |token: &str| {
             let args = args(&json!({ "client_id": client, "scope": "chat:write", "token": token }));
-            let request = AuthorizationRequest::read(&fixture.context, &args).await.unwrap();
-            Box::pin(request.allow(&fixture.context, &args)).await.is_ok()
+            let request = AuthorizationRequest::read(&node.context, &args).await.unwrap();
+            Box::pin(request.allow(&node.context, &args)).await.is_ok()
         };
         assert!(!install(&team.member.token).await);
         team.set("install_apps", "members").await;

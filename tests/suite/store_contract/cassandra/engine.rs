@@ -2,6 +2,7 @@
 
 use super::super::builders::{LogBuilder, START_US, STEP_US, everything, text, texts, user};
 use super::{Connection, Fault, SERVER, on_connection};
+use crate::prelude::*;
 use actors_store::{Appended, BUCKET_ROWS, MessageRange, Store, StoreError, ViewWrite};
 use cells_store_cassandra::statement::{
     Batch, Change, Get, KEY_END, KEY_MIN, Partition, ReadMode, Register, Row, Select, Statements, Swap,
@@ -9,9 +10,8 @@ use cells_store_cassandra::statement::{
 };
 use cluster::ownership::claims::{Claim, ClaimOutcome, Claims};
 use futures::FutureExt;
-use futures::future::{join, join_all};
+use futures::future::join;
 use proto::v1::{MemberRow, SlotRow};
-use tests::harness::{step, until};
 
 /// The name of the log of `LogBuilder::new("C1")` in the database.
 const LOG: &str = "T1/0000/00000000/C1";
@@ -124,12 +124,9 @@ fn an_open_breaker_refuses_without_statements_and_closes_by_itself() {
         }
         assert_eq!(["select", "swap", "write"].map(|kind| connection.count(kind)), [0; 3]);
         connection.observed().fault = Fault::None;
-        let closed = async {
-            while store.head(&log.id).await.is_err() {
-                tokio::task::yield_now().await;
-            }
-        };
-        step("the breaker to close", closed).await.expect("a probe succeeds");
+        eventually("the breaker to close", async || Ok(store.head(&log.id).await.is_ok()))
+            .await
+            .expect("a probe succeeds");
         log.apply(&store, append).await;
     });
 }
@@ -142,7 +139,9 @@ fn equal_reads_share_a_query_that_starts_after_all_of_them() {
         let member = ViewWrite::Member { user: user("U1"), row: MemberRow::default() };
         let delay = connection.results.write().await;
         let late = async {
-            until("the first query", || Ok(connection.observed().answered == 1)).await.expect("its result");
+            eventually("the first query", async || Ok(connection.observed().answered == 1))
+                .await
+                .expect("its result");
             log.view(&writer, vec![member]).await;
             let mut reads: Vec<_> = (0..1000).map(|_| reader.member(&id, &user("U1"))).collect();
             for read in &mut reads {

@@ -2,13 +2,13 @@
 
 use super::super::builders::{LogBuilder, START_US, slot};
 use super::{Connection, Fault, on_connection};
+use crate::prelude::*;
 use actors_store::fence::ACTIVE_MINUTES_MAX;
 use actors_store::memory::MemoryStore;
 use actors_store::{Append, Appended, Store, StoreError};
 use cells_store_cassandra::statement::{
     Get, KEY_END, KEY_MIN, Partition, ReadMode, Register, Select, Statements, Swap, Table,
 };
-use tests::harness::until;
 
 const MINUTE_US: u64 = 60_000_000;
 
@@ -21,8 +21,8 @@ fn an_append_is_two_statements_and_one_watermark_covers_all_complete_ones() {
         for log in &mut logs {
             log.post(&store, &["opens the log"]).await;
         }
-        let has_begun = || Ok(connection.count("marker") == 10 && connection.count("watermark") == 1);
-        until("the background writes", has_begun).await.expect("they are sent");
+        let has_begun = async || Ok(connection.count("marker") == 10 && connection.count("watermark") == 1);
+        eventually("the background writes", has_begun).await.expect("they are sent");
         let mut failed = logs.remove(0);
         connection.observed().fault = Fault::SwapResponseLost;
         store.append(failed.posts(&["incomplete"])).await.expect_err("its outcome is unknown");
@@ -33,7 +33,7 @@ fn an_append_is_two_statements_and_one_watermark_covers_all_complete_ones() {
         }
         assert_eq!(connection.observed().sent, ["swap", "write"].repeat(9));
         drop(delay);
-        until("the second watermark", || Ok(connection.observed().watermarks == 2))
+        eventually("the second watermark", async || Ok(connection.observed().watermarks == 2))
             .await
             .expect("it is stored");
 

@@ -1,7 +1,7 @@
 //! The kinds of bad peers: how each connects, what it sends, and what the node must report.
 
+use crate::prelude::*;
 use actors_channel::peer_client::CHANNELS;
-use anyhow::Result;
 use bytes::Bytes;
 use cells_transport::credentials::folder::{AUTHORITY_FILE, AUTHORITY_KEY_FILE};
 use cells_transport::credentials::{CertificateAuthority, Credentials, folder};
@@ -15,8 +15,6 @@ use cluster::transport::link::hello;
 use cluster::transport::rpc::fragments;
 use proto::ts::Micros;
 use proto::v1::{Call, LinkBatch, LinkClass, LinkEnvelope, LinkHello, parcel::What};
-use std::fs;
-use std::path::Path;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 

@@ -1,9 +1,6 @@
 //! How `waggle cluster drain` ends when the work does not move, against a scripted operator socket.
 
-use crate::serve::{text, waggle};
-use anyhow::{Result, ensure};
-use serde_json::{Value, json};
-use tests::harness::ScratchDir;
+use crate::prelude::*;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixListener;
 
@@ -38,7 +35,7 @@ async fn drain_reports_a_timeout_a_cancellation_and_a_silent_gateway() -> Result
             output = waggle(&words, &[]) => output?,
             failed = responding => return failed,
         };
-        let printed = text(&output.stdout) + &text(&output.stderr);
+        let printed = utf8(&output.stdout) + &utf8(&output.stderr);
         ensure!(output.status.code() == Some(code), "{}: {printed}", output.status);
         ensure!(expected.iter().all(|part| printed.contains(part)), "{printed}");
     }

@@ -1,22 +1,16 @@
 //! The audit log, as `waggle admin audit` shows it.
 
-use super::{audit_log, field_of, run, summary};
-use crate::native::fixture::{NodeFixture, WORKSPACE, serve_options};
-use crate::up::{up, wait_until_healthy};
-use anyhow::{Context, Result, ensure};
+use super::{audit_log, summary};
+use crate::prelude::*;
 use cells_operator::Request;
 use cells_operator::client::send_request;
-use futures::future::try_join_all;
-use serde_json::{Value, json};
-use tests::harness::{LaunchMode, ServeOptions, send_signal, step, wait_for_exit};
 
 #[tokio::test]
 async fn changes_are_listed_with_their_outcome_and_without_secrets() -> Result<()> {
     let started_us = cells_machine::wall_clock_us();
-    let fixture = NodeFixture::start().await?;
-    let (node, ann) = (&fixture.node, fixture.person("ann").await?);
-    let tokens: Value =
-        serde_json::from_str(&node.admin(&["token", "list", "--workspace", WORKSPACE, "--json"]).await?)?;
+    let node = Node::acme(&[]).await?;
+    let ann = node.person("ann").await?;
+    let tokens: Value = serde_json::from_str(&node.operate("token list --json").await?)?;
     assert!(node.admin(&["user", "deactivate", &ann.token, "--workspace", WORKSPACE]).await.is_err());
     node.admin(&["token", "revoke", &ann.token]).await?;
     assert!(node.admin(&["workspace", "create", WORKSPACE]).await.is_err());
@@ -24,8 +18,8 @@ async fn changes_are_listed_with_their_outcome_and_without_secrets() -> Result<(
     assert!(!send_request(node.operator.as_ref(), &Request { verb: "future.verb".to_owned(), args })?.ok);
     node.admin(&["store", "stat"]).await?;
 
-    let fixture = fixture.restart().await?;
-    let entries = audit_log(&fixture.node.operator).await?;
+    let node = node.restart().await?;
+    let entries = audit_log(&node.operator).await?;
     let expected = [
         "workspace.create done",
         "user.create done",
@@ -48,7 +42,7 @@ async fn changes_are_listed_with_their_outcome_and_without_secrets() -> Result<(
     let period = started_us..cells_machine::wall_clock_us();
     assert!(entries.iter().all(|entry| entry["at_us"].as_u64().is_some_and(|at| period.contains(&at))));
 
-    let data = fixture.node.kill().await?;
+    let data = node.kill().await?;
     let stored = std::fs::read(data.path().join("store.redb"))?;
     let stored = String::from_utf8_lossy(&stored);
     assert!(stored.contains("future.verb") && !stored.contains("hunter2") && !stored.contains(&ann.token));
@@ -57,8 +51,7 @@ async fn changes_are_listed_with_their_outcome_and_without_secrets() -> Result<(
 
 #[tokio::test]
 async fn pages_are_bounded_and_join_without_gaps() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let node = &fixture.node;
+    let node = Node::acme(&[]).await?;
     for n in 0..104 {
         let args = json!({ "workspace": WORKSPACE, "name": format!("user{n}") });
         assert!(send_request(node.operator.as_ref(), &Request { verb: "user.create".to_owned(), args })?.ok);
@@ -69,25 +62,25 @@ async fn pages_are_bounded_and_join_without_gaps() -> Result<()> {
     let first = page(&[]).await?;
     let second = page(&["--before", first["next"].as_str().context("a cursor")?, "--limit", "5"]).await?;
     let names = |page: &Value| -> Vec<Value> {
-        page["entries"].as_array().into_iter().flatten().map(|entry| entry["args"]["name"].clone()).collect()
+        elements(&page["entries"]).map(|entry| entry["args"]["name"].clone()).collect()
     };
     assert_eq!(names(&first), (4..104).rev().map(|n| format!("user{n}")).collect::<Vec<_>>());
     assert_eq!(names(&second), ["user3", "user2", "user1", "user0", WORKSPACE]);
     assert!(second["next"].is_null());
     assert_eq!(audit_log(&node.operator).await?.len(), 105);
     let audit = ["admin", "--node", &node.operator, "audit"];
-    let (_, printed) = run(&[&audit, &["--limit", "1"]]).await?;
+    let (_, printed) = run_waggle(&[&audit, &["--limit", "1"]]).await?;
     assert!(printed.contains("name=user103") && printed.contains("add: --before "), "{printed}");
     for bad in [["--limit", "101"], ["--before", "yesterday"]] {
-        assert_eq!(run(&[&audit, &bad]).await?.0, Some(2), "{bad:?}");
+        assert_eq!(run_waggle(&[&audit, &bad]).await?.0, Some(2), "{bad:?}");
     }
     Ok(())
 }
 
 #[tokio::test]
 async fn workspaces_and_their_users_cannot_see_the_log() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let (node, ann) = (&fixture.node, fixture.person("ann").await?);
+    let node = Node::acme(&[]).await?;
+    let ann = node.person("ann").await?;
     let log = actors_admin::audit::log_id();
     let (workspace, channel) = (log.workspace.to_string(), log.channel.to_string());
     for method in ["conversations.history", "conversations.info", "conversations.join"] {
@@ -107,16 +100,14 @@ async fn workspaces_and_their_users_cannot_see_the_log() -> Result<()> {
     node.admin(&["export", &zip, "--all", "--workspace", WORKSPACE]).await?;
     let mut archive = zip::ZipArchive::new(std::fs::File::open(&zip)?)?;
     assert!(std::io::read_to_string(archive.by_name("users.json")?)?.contains(&ann.id));
-    for at in 0..archive.len() {
-        assert!(!std::io::read_to_string(archive.by_index(at)?)?.contains("user.create"));
-    }
+    assert!(!unpacked(zip.as_ref())?.contains("user.create"));
     Ok(())
 }
 
 #[tokio::test]
 async fn an_import_is_recorded_per_kind_of_batch_and_its_dry_run_not_at_all() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let folder = fixture.node.data.root().join("export");
+    let node = Node::acme(&[]).await?;
+    let folder = node.data.root().join("export");
     std::fs::create_dir_all(folder.join("tea"))?;
     let write = |name: &str, value: Value| std::fs::write(folder.join(name), value.to_string());
     write("users.json", json!([{ "id": "U0000000001", "name": "ann" }]))?;
@@ -127,10 +118,10 @@ async fn an_import_is_recorded_per_kind_of_batch_and_its_dry_run_not_at_all() ->
         write(&format!("tea/2020-01-0{day}.json"), json!([message]))?;
     }
     let import = ["import", folder.to_str().context("UTF-8")?, "--workspace", WORKSPACE];
-    fixture.node.admin(&[&import[..], &["--dry-run"]].concat()).await?;
-    assert_eq!(audit_log(&fixture.node.operator).await?.len(), 1);
-    assert!(fixture.node.admin(&import).await?.contains("messages: 9"));
-    let entries = audit_log(&fixture.node.operator).await?;
+    node.admin(&[&import[..], &["--dry-run"]].concat()).await?;
+    assert_eq!(audit_log(&node.operator).await?.len(), 1);
+    assert!(node.admin(&import).await?.contains("messages: 9"));
+    let entries = audit_log(&node.operator).await?;
     assert_eq!(summary(&entries).iter().filter(|line| *line == "archive.messages done").count(), 1);
     assert!(!json!(entries).to_string().contains("private words"));
     Ok(())
@@ -138,14 +129,13 @@ async fn an_import_is_recorded_per_kind_of_batch_and_its_dry_run_not_at_all() ->
 
 #[tokio::test]
 async fn every_node_records_and_lists_while_the_others_are_frozen_or_dead() -> Result<()> {
-    let fixture = NodeFixture::open(ServeOptions { launch: LaunchMode::Up(3), ..serve_options(&[]) }).await?;
-    let (cluster, names) = (&fixture.node, ["node-1", "node-2", "node-3"]);
-    let sockets =
-        names.map(|name| field_of(cluster, name, "operator")).into_iter().collect::<Result<Vec<_>>>()?;
-    wait_until_healthy(cluster).await?;
+    let node = Node::up(3, &[]).await?;
+    let (cluster, names) = (&node, ["node-1", "node-2", "node-3"]);
+    let sockets = Vec::from_iter(cluster.members().into_iter().map(|member| member.operator));
+    cluster.until_healthy().await?;
     let create = async |n: usize| {
         let words = ["user", "create", &format!("user{n}"), "--workspace", WORKSPACE];
-        let (code, printed) = run(&[&["admin", "--node", &sockets[n % 3]], &words]).await?;
+        let (code, printed) = run_waggle(&[&["admin", "--node", &sockets[n % 3]], &words]).await?;
         ensure!(code == Some(0), "{printed}");
         Ok(())
     };
@@ -157,7 +147,7 @@ async fn every_node_records_and_lists_while_the_others_are_frozen_or_dead() -> R
         let others = names.iter().filter(|name| **name != names[survivor]);
         let pids = others.map(|name| cluster.pid_of(name)).collect::<Result<Vec<_>>>()?;
         pids.iter().try_for_each(|pid| send_signal(*pid, libc::SIGSTOP))?;
-        let refused = run(&[&["cluster", "--node", &sockets[survivor], "forget", "nobody"]]).await;
+        let refused = run_waggle(&[&["cluster", "--node", &sockets[survivor], "forget", "nobody"]]).await;
         let entries = audit_log(&sockets[survivor]).await;
         pids.iter().try_for_each(|pid| send_signal(*pid, libc::SIGCONT))?;
         assert_eq!(refused?.1, "waggle: there is no member \"nobody\"\n");
@@ -165,49 +155,40 @@ async fn every_node_records_and_lists_while_the_others_are_frozen_or_dead() -> R
         assert_eq!(summary(&entries)[13..], vec!["cluster.forget refused"; survivor + 1]);
         assert_eq!(entries[13 + survivor]["node"], names[survivor]);
     }
-    let pids = [cluster.pid_of(names[0])?, cluster.pid_of(names[1])?];
-    pids.iter().try_for_each(|pid| send_signal(*pid, libc::SIGKILL))?;
-    wait_for_exit(&pids).await?;
-    let listed = step("the last node to reach the store", async {
-        loop {
-            if let Ok(entries) = audit_log(&sockets[2]).await {
-                return entries;
-            }
-        }
-    });
+    cluster.kill_nodes(&names[..2]).await?;
+    let listed =
+        eventually("the last node to reach the store", async || Ok(audit_log(&sockets[2]).await.ok()));
     assert_eq!(listed.await?.len(), 15);
     Ok(())
 }
 
 #[tokio::test]
 async fn a_change_that_cannot_be_recorded_is_refused() -> Result<()> {
-    let fixture = NodeFixture::open(up()).await?;
-    let store = fixture.node.pid_of("store")?;
-    send_signal(store, libc::SIGKILL)?;
-    wait_for_exit(&[store]).await?;
+    let node = Node::up(2, &[]).await?;
+    node.kill_nodes(&["store"]).await?;
     let (code, printed) =
-        run(&[&["admin", "--node", &fixture.node.operator, "workspace", "create", "x"]]).await?;
+        run_waggle(&[&["admin", "--node", &node.operator, "workspace", "create", "x"]]).await?;
     let expected = "nothing was changed, because the audit log cannot be written";
     assert!(code == Some(1) && printed.contains(expected), "{printed}");
-    assert_eq!(run(&[&["cluster", "--node", &fixture.node.operator, "status"]]).await?.0, Some(0));
+    assert_eq!(run_waggle(&[&["cluster", "--node", &node.operator, "status"]]).await?.0, Some(0));
     Ok(())
 }
 
 #[tokio::test]
 async fn a_node_with_only_the_gateway_role_records_its_actions() -> Result<()> {
-    let fixture = NodeFixture::open(up()).await?;
-    let folder = fixture.node.data.path().join("credentials").display().to_string();
-    fixture.node.admin(&["cluster", "cert", "edge", "--role", "gateway", "--credentials", &folder]).await?;
+    let node = Node::up(2, &[]).await?;
+    let folder = node.data.path().join("credentials").display().to_string();
+    node.admin(&["cluster", "cert", "edge", "--role", "gateway", "--credentials", &folder]).await?;
     let settings = [
         ("WAGGLE_NODE__NAME", "edge"),
         ("WAGGLE_NODE__ROLES", "gateway"),
         ("WAGGLE_CLUSTER__CREDENTIALS", &folder),
-        ("WAGGLE_CLUSTER__SEEDS", &field_of(&fixture.node, "store", "address")?),
+        ("WAGGLE_CLUSTER__SEEDS", &node.process("store")?.address),
         ("WAGGLE_CLUSTER__STORE", "store"),
     ];
-    let edge = NodeFixture::reopen(serve_options(&settings)).await?;
-    edge.node.admin(&["user", "create", "ann", "--workspace", WORKSPACE]).await?;
-    let entries = audit_log(&fixture.node.operator).await?;
+    let edge = Node::serve(serve_options(&settings)).await?;
+    edge.operate("user create ann").await?;
+    let entries = audit_log(&node.operator).await?;
     assert_eq!(summary(&entries), ["workspace.create done", "user.create done"]);
     assert_eq!(entries[1]["node"], "edge");
     Ok(())

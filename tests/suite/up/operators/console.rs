@@ -1,19 +1,12 @@
 //! Who may use the operator console, on which nodes, and what the audit log records. Its pages are tested in Chromium.
 
+use super::audit_log;
 use super::remote::{issue, run_at};
-use super::{audit_log, field_of, run};
-use crate::native::fixture::{NodeFixture, WORKSPACE, serve_options};
-use crate::up::{processes, wait_until_healthy};
-use anyhow::{Context, Result, ensure};
-use futures::future::try_join_all;
-use serde_json::{Value, json};
-use tests::harness::{HttpReply, LaunchMode, Node, ServeOptions, http, send_signal};
+use crate::prelude::*;
 
 /// Sends a request as the page of the server at `url` does.
 async fn call(url: &str, path: &str, cookie: &str, body: Value) -> Result<HttpReply> {
-    let headers =
-        [("origin", url.trim_end_matches('/')), ("cookie", cookie), ("content-type", "application/json")];
-    http::send("POST", &format!("{url}web/{path}"), &headers, body.to_string().into_bytes()).await
+    Browser { cookie: cookie.to_owned(), ..Browser::at(url) }.post(path, body).await
 }
 
 async fn operate(url: &str, cookie: &str, verb: &str, args: Value) -> Result<HttpReply> {
@@ -55,14 +48,14 @@ async fn console_entries(node: &Node) -> Result<Vec<String>> {
 
 #[tokio::test]
 async fn only_an_operator_on_the_consoles_own_page_is_served() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let (node, url, ann) = (&fixture.node, fixture.node.base_url.as_str(), fixture.person("ann").await?);
+    let node = Node::acme(&[]).await?;
+    let (url, ann) = (node.base_url.as_str(), node.person("ann").await?);
     assert!(node.get("console/").await?.text().contains("/console.js"));
-    let user_link = node.admin(&["user", "link", "ann", "--workspace", WORKSPACE]).await?;
+    let user_link = node.operate("user link ann").await?;
     let code = user_link.rsplit('/').next().context("a code")?;
     assert_eq!(use_link(url, code).await?.status, 401);
     let user = cookie_of(&call(url, "link/confirm", "", json!({ "code": code })).await?)?;
-    let key = link_key(node, "ada").await?;
+    let key = link_key(&node, "ada").await?;
     let entry = key.split('-').next().context("a timestamp")?;
     let renamed = user.replace("waggle_session", "waggle_console");
     let others = [ann.token.clone(), key.clone(), format!("{entry}-"), format!("{}-0", i64::MAX)];
@@ -93,46 +86,44 @@ async fn only_an_operator_on_the_consoles_own_page_is_served() -> Result<()> {
     for secret in [key.as_str(), session].map(|key| key.rsplit('-').next().unwrap_or(key)) {
         assert!(!log.contains(secret) && !log.contains(&actors_access::auth::hash(secret)), "{log}");
     }
-    assert_eq!(console_entries(node).await?, ["ada console.sign_in done"]);
+    assert_eq!(console_entries(&node).await?, ["ada console.sign_in done"]);
     Ok(())
 }
 
 #[tokio::test]
 async fn a_session_outlasts_a_restart_until_it_is_revoked_and_sees_no_message_text() -> Result<()> {
-    let fixture = NodeFixture::start().await?;
-    let ann = fixture.person("ann").await?;
-    let channel = fixture.channel("tea", &[&ann]).await?;
+    let node = Node::acme(&[]).await?;
+    let (ann, channel) = node.person_in("ann", "tea").await?;
     let posted = json!({ "channel": channel, "text": "confidential" });
-    let ts = fixture.node.ok("chat.postMessage", &ann.token, posted).await?["ts"].clone();
-    let (ada, bo) = (sign_in(&fixture.node, "ada").await?, sign_in(&fixture.node, "bo").await?);
-    let fixture = fixture.restart().await?;
-    let (node, url) = (&fixture.node, fixture.node.base_url.as_str());
+    let ts = node.ok("chat.postMessage", &ann.token, posted).await?["ts"].clone();
+    let (ada, bo) = (sign_in(&node, "ada").await?, sign_in(&node, "bo").await?);
+    let node = node.restart().await?;
+    let url = node.base_url.as_str();
     let shown =
         operate(url, &ada, "channel.show", json!({ "workspace": WORKSPACE, "channel": "tea" })).await?;
     assert_eq!(shown.json()?["result"]["messages"][0]["ts"], ts);
     assert!(!shown.text().contains("confidential"));
     let missing = operate(url, &bo, "user.show", json!({ "workspace": WORKSPACE, "user": "nobody" })).await?;
     assert_eq!(missing.json()?["error"], "there is no user \"nobody\"");
-    assert_eq!(console_entries(node).await?[2..], ["ada channel.show done", "bo user.show refused"]);
+    assert_eq!(console_entries(&node).await?[2..], ["ada channel.show done", "bo user.show refused"]);
 
-    let unused = link_key(node, "ada").await?;
+    let unused = link_key(&node, "ada").await?;
     assert_eq!(node.admin(&["console", "revoke", "--name", "ada"]).await?, r#"{"sessions_ended":1}"#);
     assert_eq!([status(url, &ada).await?, use_link(url, &unused).await?.status], [401, 401]);
     assert_eq!(status(url, &bo).await?, 200);
     node.admin(&["console", "revoke"]).await?;
     assert_eq!(status(url, &bo).await?, 401);
     let (code, printed) =
-        run(&[&["admin", "--node", &node.operator, "console", "link", "--name", "a\nb"]]).await?;
+        run_waggle(&[&["admin", "--node", &node.operator, "console", "link", "--name", "a\nb"]]).await?;
     assert!(code == Some(2) && printed.contains("printable characters"), "{printed}");
     Ok(())
 }
 
 #[tokio::test]
 async fn one_link_opens_one_session_that_every_node_accepts_even_while_the_store_is_frozen() -> Result<()> {
-    let cluster = Node::serve(ServeOptions { launch: LaunchMode::Up(2), ..serve_options(&[]) }).await?;
-    wait_until_healthy(&cluster).await?;
-    let gateways = processes(&cluster)?.into_iter().filter(|(name, ..)| name.starts_with("node-"));
-    let urls: Vec<String> = gateways.map(|(_, _, url)| url).chain([cluster.base_url.clone()]).collect();
+    let cluster = Node::serve(serve_options(&[]).up(2)).await?;
+    cluster.until_healthy().await?;
+    let urls = [cluster.member_urls(), vec![cluster.base_url.clone()]].concat();
     let key = link_key(&cluster, "ada").await?;
     let replies = try_join_all(urls.iter().chain(&urls).map(|url| Box::pin(use_link(url, &key)))).await?;
     let mut statuses: Vec<u16> = replies.iter().map(|reply| reply.status).collect();
@@ -144,7 +135,7 @@ async fn one_link_opens_one_session_that_every_node_accepts_even_while_the_store
     }
 
     let certificate = issue("bo", &cluster.data.path().join("credentials")).await?;
-    let address = field_of(&cluster, "node-1", "address")?;
+    let address = cluster.process("node-1")?.address;
     let (code, printed) =
         run_at(&address, &certificate, "admin", &["console", "link", "--name", "ada"]).await?;
     assert!(code == Some(2) && printed.contains("name in the certificate"), "{printed}");
@@ -158,7 +149,7 @@ async fn one_link_opens_one_session_that_every_node_accepts_even_while_the_store
         tokio::join!(Box::pin(status(&urls[0], &cookie)), Box::pin(status(&urls[0], "waggle_console=1-0")));
     send_signal(store, libc::SIGCONT)?;
     assert_eq!([during.0?, during.1?], [200, 500]);
-    wait_until_healthy(&cluster).await?;
+    cluster.until_healthy().await?;
     assert_eq!(call(&urls[0], "console/sign-out", &cookie, json!({})).await?.status, 200);
     assert_eq!([status(&urls[0], &cookie).await?, status(&urls[1], &cookie).await?], [401, 401]);
     let mut entries = console_entries(&cluster).await?;
@@ -169,8 +160,8 @@ async fn one_link_opens_one_session_that_every_node_accepts_even_while_the_store
 
 #[tokio::test]
 async fn a_node_that_accepts_no_clients_serves_the_console_and_plans_a_drain() -> Result<()> {
-    let cluster = Node::serve(ServeOptions { launch: LaunchMode::Up(1), ..serve_options(&[]) }).await?;
-    let (folder, seed) = (cluster.data.path().join("credentials"), field_of(&cluster, "store", "address")?);
+    let cluster = Node::serve(serve_options(&[]).up(1)).await?;
+    let (folder, seed) = (cluster.data.path().join("credentials"), cluster.process("store")?.address);
     let folder = folder.display().to_string();
     cluster
         .admin(&["cluster", "cert", "inner", "--role", "channels", "--credentials", folder.as_str()])

@@ -1,22 +1,15 @@
 //! Hot spots in `waggle cluster top` and `waggle cluster health`.
 
-use super::{field_of, run};
-use crate::native::fixture::{NodeFixture, WORKSPACE};
-use crate::up::{up, wait_until_healthy};
-use anyhow::{Context, Result};
-use futures::future::try_join_all;
-use serde_json::{Value, json};
-use tests::client::KeyGenerator;
-use tests::harness::step;
+use crate::prelude::*;
 
 #[tokio::test]
 async fn a_busy_channel_is_named_by_every_node_and_a_quiet_cluster_has_no_hot_spot() -> Result<()> {
-    let fixture = NodeFixture::open(up()).await?;
-    let (node, ann) = (&fixture.node, fixture.person("ann").await?);
-    let (busy, quiet) = (fixture.channel("busy", &[&ann]).await?, fixture.channel("quiet", &[&ann]).await?);
+    let node = Node::up(2, &[]).await?;
+    let ann = node.person("ann").await?;
+    let (busy, quiet) = (node.channel("busy", &[&ann]).await?, node.channel("quiet", &[&ann]).await?);
     node.admin(&["workspace", "create", "other"]).await?;
-    wait_until_healthy(node).await?;
-    let (client, mut keys) = (fixture.client(&ann).await?, KeyGenerator::default());
+    node.until_healthy().await?;
+    let (client, mut keys) = (node.client(&ann).await?, KeyGenerator::default());
     let mut post = async |channel: &str, count: usize| -> Result<()> {
         let keys: Vec<_> = (0..count).map(|_| keys.make()).collect();
         step("acks", try_join_all(keys.iter().map(|key| client.post(channel, "hello", key)))).await??;
@@ -24,8 +17,9 @@ async fn a_busy_channel_is_named_by_every_node_and_a_quiet_cluster_has_no_hot_sp
     };
     post(&quiet, 1).await?;
     post(&busy, 30).await?;
-    let sockets = [field_of(node, "node-1", "operator")?, field_of(node, "node-2", "operator")?];
-    let cluster = async |at: usize, words: &[&str]| run(&[&["cluster", "--node", &sockets[at]], words]).await;
+    let sockets = [node.process("node-1")?.operator, node.process("node-2")?.operator];
+    let cluster =
+        async |at: usize, words: &[&str]| run_waggle(&[&["cluster", "--node", &sockets[at]], words]).await;
     assert_eq!(cluster(0, &["health"]).await?, (Some(0), "the cluster is healthy\n".to_owned()));
 
     let load = async {
@@ -37,12 +31,10 @@ async fn a_busy_channel_is_named_by_every_node_and_a_quiet_cluster_has_no_hot_sp
     };
     let observe = async {
         for at in 0..sockets.len() {
-            let (code, health) = loop {
-                let (code, health) = cluster(at, &["health"]).await?;
-                if health.contains(&format!("hot spot: channel busy ({busy} in {WORKSPACE}, on node-")) {
-                    break (code, health);
-                }
-            };
+            let named = format!("hot spot: channel busy ({busy} in {WORKSPACE}, on node-");
+            let report =
+                async || Ok(Some(cluster(at, &["health"]).await?).filter(|(_, text)| text.contains(&named)));
+            let (code, health) = eventually(&named, report).await?;
             assert_eq!(code, Some(0), "a hot spot is not a fault: {health}");
             assert!(
                 health.contains("hot spot: workspace acme (T") && health.contains("cluster spread"),

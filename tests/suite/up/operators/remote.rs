@@ -1,16 +1,10 @@
 //! `--node tls://HOST:PORT`, and the limit on operator connections.
 
-use super::{audit_log, field_of, run, summary};
-use crate::native::fixture::{WORKSPACE, serve_options};
-use crate::serve::{text, waggle};
-use anyhow::{Context, Result, ensure};
+use super::{audit_log, summary};
+use crate::prelude::*;
 use cells_transport::credentials::folder::operator::{create_operator_credentials, read_identity};
 use cells_transport::links::operators;
 use cluster::node::NodeId;
-use futures::future::try_join_all;
-use serde_json::{Value, json};
-use std::path::{Path, PathBuf};
-use tests::harness::{LaunchMode, Node, ServeOptions, send_signal, step};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, UnixStream};
 
@@ -18,21 +12,21 @@ use tokio::net::{TcpListener, UnixStream};
 const CONNECTIONS_MAX: usize = 32;
 
 /// A cluster of one node and a store, and the certificate of the operator `ada`.
-struct RemoteFixture {
+struct Operator {
     cluster: Node,
     credentials: PathBuf,
     endpoint: String,
     certificate: String,
 }
 
-impl RemoteFixture {
+impl Operator {
     async fn start() -> Result<Self> {
         // At this level a library that logs its messages would write tokens to the log.
         let options = serve_options(&[("WAGGLE_LOG__FILTER", "info,ractor_cluster=debug")]);
-        let cluster = Node::serve(ServeOptions { launch: LaunchMode::Up(1), ..options }).await?;
+        let cluster = Node::serve(options.up(1)).await?;
         let credentials = cluster.data.path().join("credentials");
         let certificate = issue("ada", &credentials).await?;
-        Ok(Self { endpoint: field_of(&cluster, "node-1", "address")?, cluster, credentials, certificate })
+        Ok(Self { endpoint: cluster.process("node-1")?.address, cluster, credentials, certificate })
     }
 
     async fn run(&self, command: &str, words: &[&str]) -> Result<(Option<i32>, String)> {
@@ -52,19 +46,14 @@ pub(super) async fn run_at(
     command: &str,
     words: &[&str],
 ) -> Result<(Option<i32>, String)> {
-    run(&[&[command, "--node", &format!("tls://{endpoint}"), "--certificate", certificate], words]).await
+    run_waggle(&[&[command, "--node", &format!("tls://{endpoint}"), "--certificate", certificate], words])
+        .await
 }
 
 /// Issues an operator's certificate and returns its path.
 pub(super) async fn issue(name: &str, folder: &Path) -> Result<String> {
-    let words = ["admin", "cluster", "cert", name, "--role", "operator", "--credentials", &shown(folder)];
-    let (code, printed) = run(&[&words]).await?;
-    ensure!(code == Some(0), "{printed}");
-    Ok(printed.trim().to_owned())
-}
-
-fn shown(path: &Path) -> String {
-    path.display().to_string()
+    let words = ["admin", "cluster", "cert", name, "--role", "operator", "--credentials", &arg(folder)];
+    waggle_ok(&words, &[]).await
 }
 
 async fn line(stream: impl AsyncRead + Unpin) -> Result<Value> {
@@ -75,7 +64,7 @@ async fn line(stream: impl AsyncRead + Unpin) -> Result<Value> {
 
 #[tokio::test]
 async fn commands_work_remotely_and_are_recorded_under_each_operators_name() -> Result<()> {
-    let remote = RemoteFixture::start().await?;
+    let remote = Operator::start().await?;
     assert!(remote.ok("cluster", &["status"]).await?.contains("node-1"));
     assert!(remote.ok("cluster", &["top", "--every", "1", "--times", "1"]).await?.contains("node-1"));
     remote.ok("admin", &["workspace", "create", WORKSPACE]).await?;
@@ -92,12 +81,12 @@ async fn commands_work_remotely_and_are_recorded_under_each_operators_name() -> 
     assert_eq!(remote.cluster.ok("auth.test", &token, json!({})).await?["user"], "bo1");
     assert_eq!(remote.run("admin", &["workspace", "create", WORKSPACE]).await?.0, Some(1));
 
-    let zip = shown(&remote.cluster.data.root().join("export.zip"));
+    let zip = arg(&remote.cluster.data.root().join("export.zip"));
     remote.ok("admin", &["export", &zip, "--workspace", WORKSPACE]).await?;
     let node = format!("tls://{}", remote.endpoint);
     let words = ["admin", "--node", &node, "user", "list", "--workspace", WORKSPACE];
     let listed = waggle(&words, &[("WAGGLE_CERTIFICATE", &remote.certificate)]).await?;
-    assert_eq!(text(&listed.stdout).lines().count(), 1 + 8, "{listed:?}");
+    assert_eq!(utf8(&listed.stdout).lines().count(), 1 + 8, "{listed:?}");
 
     let entries = audit_log(&remote.cluster.operator).await?;
     assert_eq!(entries.len(), 11, "{:?}", summary(&entries));
@@ -106,18 +95,21 @@ async fn commands_work_remotely_and_are_recorded_under_each_operators_name() -> 
         let expected = json!([if is_by_bo { "bo" } else { "ada" }, "tls", "127.0.0.1", "node-1"]);
         assert_eq!(json!([entry["who"], entry["via"], entry["from"], entry["node"]]), expected);
     }
-    let log = remote.cluster.data.log_tail(1 << 20);
+    let log = remote.cluster.log();
     assert!(!log.contains("ractor_cluster") && !log.contains("handshake rejected"), "{log}");
     Ok(())
 }
 
 #[tokio::test]
 async fn unusable_certificates_exit_with_7_and_change_nothing() -> Result<()> {
-    let remote = RemoteFixture::start().await?;
+    let remote = Operator::start().await?;
     let root = remote.cluster.data.root();
     let (foreign, mixed) = (root.join("foreign"), root.join("mixed"));
     for folder in [&foreign, &mixed] {
-        assert_eq!(run(&[&["admin", "cluster", "init", "--credentials", &shown(folder)]]).await?.0, Some(0));
+        assert_eq!(
+            run_waggle(&[&["admin", "cluster", "init", "--credentials", &arg(folder)]]).await?.0,
+            Some(0)
+        );
         issue("eve", folder).await?;
     }
     std::fs::copy(remote.credentials.join("authority.pem"), mixed.join("authority.pem"))?;
@@ -131,7 +123,7 @@ async fn unusable_certificates_exit_with_7_and_change_nothing() -> Result<()> {
         (mixed.join("eve.pem"), "another certificate authority than the cluster's"),
     ] {
         let words = ["workspace", "create", "x"];
-        let (code, printed) = run_at(&remote.endpoint, &shown(&certificate), "admin", &words).await?;
+        let (code, printed) = run_at(&remote.endpoint, &arg(&certificate), "admin", &words).await?;
         assert!(code == Some(7) && printed.contains(expected), "{expected}: {code:?} {printed}");
     }
     assert_eq!(remote.ok("admin", &["workspace", "list"]).await?, "none");
@@ -141,13 +133,13 @@ async fn unusable_certificates_exit_with_7_and_change_nothing() -> Result<()> {
     assert_eq!(run_at(&remote.endpoint, &renewed, "cluster", &["status"]).await?.0, Some(0));
     assert!(read_identity(renewed.as_ref())?.node().is_err(), "an operator's certificate names no node");
     let both = ["admin", "cluster", "cert", "x", "--role", "operator,gateway", "--credentials"];
-    assert_eq!(run(&[&both, &[&shown(&remote.credentials)]]).await?.0, Some(2));
+    assert_eq!(run_waggle(&[&both, &[&arg(&remote.credentials)]]).await?.0, Some(2));
     Ok(())
 }
 
 #[tokio::test]
 async fn unreachable_nodes_and_missed_deadlines_have_their_own_exit_codes() -> Result<()> {
-    let remote = RemoteFixture::start().await?;
+    let remote = Operator::start().await?;
     let status = async |endpoint: &str, seconds| {
         run_at(endpoint, &remote.certificate, "cluster", &["status", "--request-timeout", seconds]).await
     };
@@ -157,7 +149,7 @@ async fn unreachable_nodes_and_missed_deadlines_have_their_own_exit_codes() -> R
     for (endpoint, seconds, code, expected) in [
         (closed.local_addr()?.to_string(), "60", 4, "Connection refused"),
         (silent.local_addr()?.to_string(), "1", 4, "timed out after 1 s"),
-        (field_of(&remote.cluster, "store", "address")?, "60", 4, "only the store role"),
+        (remote.cluster.process("store")?.address, "60", 4, "only the store role"),
         ("127.0.0.1".to_owned(), "60", 2, "expected tls://HOST:PORT"),
         (remote.endpoint.clone(), "0", 2, "between 1 and 120"),
     ] {
@@ -165,14 +157,14 @@ async fn unreachable_nodes_and_missed_deadlines_have_their_own_exit_codes() -> R
         assert!(found == Some(code) && printed.contains(expected), "{expected}: {found:?} {printed}");
     }
     let (code, printed) =
-        run(&[&["cluster", "status", "--node", &format!("tls://{}", remote.endpoint)]]).await?;
+        run_waggle(&[&["cluster", "status", "--node", &format!("tls://{}", remote.endpoint)]]).await?;
     assert!(code == Some(2) && printed.contains("requires --certificate"), "{printed}");
     Ok(())
 }
 
 #[tokio::test]
 async fn a_response_that_never_arrives_is_an_unknown_outcome() -> Result<()> {
-    let remote = RemoteFixture::start().await?;
+    let remote = Operator::start().await?;
     let proxy = TcpListener::bind("127.0.0.1:0").await?;
     // The proxy passes everything on until it has forwarded the request, which is the only large message.
     let name = "x".repeat(20_000);
@@ -197,7 +189,7 @@ async fn a_response_that_never_arrives_is_an_unknown_outcome() -> Result<()> {
     let words = ["workspace", "create", &name, "--request-timeout", "5"];
     let command = run_at(&endpoint, &remote.certificate, "admin", &words);
     let ((), (code, printed)) =
-        Box::pin(step("the command", async { tokio::try_join!(withhold_response, command) })).await??;
+        step("the command", async { tokio::try_join!(withhold_response, command) }).await??;
     assert!(code == Some(3) && printed.contains("may or may not have taken effect"), "{code:?} {printed}");
     assert_eq!(audit_log(&remote.cluster.operator).await?[0]["verb"], "workspace.create");
 
@@ -211,8 +203,8 @@ async fn a_response_that_never_arrives_is_an_unknown_outcome() -> Result<()> {
 
 #[tokio::test]
 async fn the_33rd_connection_is_told_that_the_node_is_busy() -> Result<()> {
-    let remote = RemoteFixture::start().await?;
-    let socket = field_of(&remote.cluster, "node-1", "operator")?;
+    let remote = Operator::start().await?;
+    let socket = remote.cluster.process("node-1")?.operator;
     let connector = operators::connector(&read_identity(remote.certificate.as_ref())?)?;
     let (mut local, mut distant) = (Vec::new(), Vec::new());
     for _ in 0..CONNECTIONS_MAX {
@@ -226,15 +218,13 @@ async fn the_33rd_connection_is_told_that_the_node_is_busy() -> Result<()> {
     }
     let create = ["workspace", "create", "x"];
     for (code, printed) in
-        [run(&[&["admin", "--node", &socket], &create]).await?, remote.run("admin", &create).await?]
+        [run_waggle(&[&["admin", "--node", &socket], &create]).await?, remote.run("admin", &create).await?]
     {
         assert!(code == Some(1) && printed.contains("already serves 32 operator connections"), "{printed}");
     }
     drop((local.pop().context("a connection")?, distant.pop().context("a connection")?));
-    step("the node to accept connections again", async {
-        while remote.run("admin", &["workspace", "list"]).await? != (Some(0), "none\n".to_owned()) {}
-        while remote.cluster.admin(&["workspace", "list"]).await.is_err() {}
-        Ok(())
-    })
-    .await?
+    let list = ["workspace", "list"];
+    let accepts = async || Ok(remote.run("admin", &list).await? == (Some(0), "none\n".to_owned()));
+    eventually("a remote connection", accepts).await?;
+    eventually("a local connection", async || Ok(remote.cluster.admin(&list).await.is_ok())).await
 }

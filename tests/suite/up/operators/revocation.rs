@@ -1,17 +1,14 @@
 //! `waggle admin operator revoke`.
 
 use super::remote::{issue, run_at};
-use super::{field_of, run};
-use crate::native::fixture::serve_options;
-use anyhow::Result;
-use tests::harness::{LaunchMode, Node, ServeOptions};
+use crate::prelude::*;
 
 #[tokio::test]
 async fn a_revoked_certificate_fails_on_every_node_and_no_other_one_does() -> Result<()> {
-    let cluster = Node::serve(ServeOptions { launch: LaunchMode::Up(2), ..serve_options(&[]) }).await?;
+    let cluster = Node::serve(serve_options(&[]).up(2)).await?;
     let folder = cluster.data.path().join("credentials");
     let (ada, bo) = (issue("ada", &folder).await?, issue("bo", &folder).await?);
-    let nodes = [field_of(&cluster, "node-1", "address")?, field_of(&cluster, "node-2", "address")?];
+    let nodes = [cluster.process("node-1")?.address, cluster.process("node-2")?.address];
     let list = async |node: &str, certificate: &str| {
         run_at(node, certificate, "admin", &["workspace", "list"]).await
     };
@@ -36,7 +33,7 @@ async fn a_revoked_certificate_fails_on_every_node_and_no_other_one_does() -> Re
         "a new key under the same name"
     );
     let authority = folder.join("authority.pem").display().to_string();
-    let (code, printed) = run(&[&["admin", "operator", "revoke", &authority]]).await?;
+    let (code, printed) = run_waggle(&[&["admin", "operator", "revoke", &authority]]).await?;
     assert!(code == Some(2) && printed.contains("not an operator's"), "{code:?} {printed}");
     Ok(())
 }
