@@ -1,5 +1,7 @@
 //! The fixtures, and the few other names that most tests need.
 
+pub(crate) mod in_process;
+
 pub(crate) use crate::fixtures::author::Author;
 pub(crate) use crate::fixtures::browser::Browser;
 pub(crate) use crate::fixtures::files::{
