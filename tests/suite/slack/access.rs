@@ -1,7 +1,7 @@
 //! Access rules that need a sequence of steps, or a special conversation. `access_matrix.rs` has all others.
 
-use super::apps::{app, manifest_named, next_envelope};
-use crate::prelude::*;
+use super::apps::{app, deploy, deploy_manifest};
+use crate::prelude::in_process::*;
 
 async fn set_active(node: &LocalNode, user: &SlackUser, is_active: bool) {
     let verb = if is_active { "user.reactivate" } else { "user.deactivate" };
@@ -23,8 +23,7 @@ async fn native_reply(node: &LocalNode, user: &SlackUser, frame: Value) -> Value
 #[test]
 fn a_deactivated_user_cannot_be_added_to_anything_but_stays_in_a_group() {
     LocalNode::acme(async |node| {
-        let [ann, bob] = node.people(["ann", "bob"]).await;
-        let tea = node.channel(&ann, "tea").await;
+        let (ann, bob, tea) = node.member_and_outsider(["ann", "bob"], "tea").await;
         let group = async |name| node.ok(&ann, "usergroups.create", json!({ "name": name })).await;
         let both = format!("{},{}", ann.id, bob.id);
         let members = |group: &Value| json!({ "usergroup": group["usergroup"]["id"], "users": both });
@@ -66,7 +65,7 @@ fn reactivation_restores_the_memberships_but_no_token_or_timer() {
         let scheduled = node.ok(&back, "chat.scheduledMessages.list", json!({})).await;
         assert_eq!(scheduled["scheduled_messages"], json!([]));
         let tokens = node.operate("token.list", json!({})).await;
-        let revoked = tokens["tokens"].as_array().unwrap().iter().filter(|token| token["revoked"] == true);
+        let revoked = tokens["tokens"].array().iter().filter(|token| token["revoked"] == true);
         assert_eq!(revoked.count(), 1, "{tokens}");
     });
 }
@@ -74,21 +73,13 @@ fn reactivation_restores_the_memberships_but_no_token_or_timer() {
 #[test]
 fn the_response_url_and_the_webhook_of_a_deactivated_bot_never_post_again() {
     LocalNode::acme(async |node| {
-        let (ann, mut manifest) = (node.person("ann").await, manifest_named("deployer"));
-        manifest["features"] = json!({ "slash_commands": [{ "command": "/deploy" }] });
-        let ((bot, token), tea) = (app(node, manifest).await, node.channel(&ann, "tea").await);
-        let hook = json!({ "workspace": "acme", "user": bot.id, "channel": tea });
-        let (hook, mut socket) = (node.admin("webhook.create", hook).await, node.app(&token).await);
-        node.ok(&ann, "chat.command", json!({ "channel": tea, "command": "/deploy" })).await;
-        let asked = next_envelope(&mut socket, |payload| payload["command"] == "/deploy").await;
-        let path = |url: &Value, route| url.as_str().unwrap().split_once(route).unwrap().1.to_owned();
-        let response = path(&asked["payload"]["response_url"], "/respond/");
-        let (hook, context) = (path(&hook["url"], "/services/"), &node.context);
-        let statuses = async || {
-            let message = || [("text".to_owned(), json!("x"))].into();
-            let answered = Box::pin(actors_apps::response::call(context, &response, message())).await;
-            [answered.status, Box::pin(actors_api::webhook::call(context, &hook, message())).await.status]
-        };
+        let (ann, (bot, token)) = (node.person("ann").await, app(node, deploy_manifest()).await);
+        let tea = node.channel(&ann, "tea").await;
+        let (hook, mut socket) = (node.webhook(&bot.id, &tea).await, node.app(&token).await);
+        let asked = deploy(node, &ann, &tea, &mut socket).await;
+        let (response, message) = (asked["response_url"].after("/respond/"), || json!({ "text": "x" }));
+        let statuses =
+            async || [node.respond(response, message()).await.0, node.post_webhook(&hook, message()).await.0];
         assert_eq!(statuses().await, [200, 200]);
         for is_active in [false, true] {
             set_active(node, &bot, is_active).await;
@@ -128,7 +119,7 @@ fn the_pages_of_another_users_conversations_do_not_reveal_hidden_ones() {
     LocalNode::acme(async |node| {
         let [ann, bob] = node.people(["ann", "bob"]).await;
         for name in ["a", "b", "c"] {
-            node.ok(&ann, "conversations.create", json!({ "name": name, "is_private": true })).await;
+            node.private_channel(&ann, name).await;
             node.channel(&ann, &format!("open-{name}")).await;
         }
         let (mut cursor, mut sizes) = (json!(""), Vec::new());
@@ -136,7 +127,7 @@ fn the_pages_of_another_users_conversations_do_not_reveal_hidden_ones() {
             let types = "public_channel,private_channel";
             let args = json!({ "user": ann.id, "types": types, "limit": 1, "cursor": cursor });
             let page = node.ok(&bob, "users.conversations", args).await;
-            sizes.push(page["channels"].as_array().unwrap().len());
+            sizes.push(page["channels"].array().len());
             cursor = page["response_metadata"]["next_cursor"].clone();
         }
         assert_eq!(sizes, [1, 1, 1]);

@@ -5,10 +5,9 @@ mod probes;
 mod scene;
 mod sockets;
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors::methods::METHODS;
 use actors_api::method::MethodHandler;
-use actors_channel::config::Config;
 use actors_slack::rtm::{self, RtmRequest};
 use probes::Probes;
 use scene::{Scene, Visibility};
@@ -36,10 +35,7 @@ async fn check_row(probes: &Probes<'_>, table: &Table, row: &Row, visibility: Vi
         if is_allowed != is_expected {
             fault(if is_expected { "refused" } else { "allowed" });
         }
-        if result
-            .as_ref()
-            .is_err_and(|code| ["internal_error", "service_unavailable"].contains(&code.as_str()))
-        {
+        if matches!(&result, Err(code) if code == "internal_error" || code == "service_unavailable") {
             fault("failed in the server");
         }
         if !is_allowed && !row.is_about_delivery() && scene.tails().await != before {
@@ -133,12 +129,8 @@ fn every_method_refuses_an_invalid_token_and_a_missing_scope() {
                 (!method.scopes.is_empty()).then_some((Some(powerless.token.as_str()), "missing_scope")),
             );
             for (token, error) in cases {
-                assert_eq!(
-                    body(&node.call(method.name, token, json!({})).await)["error"],
-                    error,
-                    "{}",
-                    method.name
-                );
+                let answer = body(&node.call(method.name, token, json!({})).await);
+                assert_eq!(answer["error"], error, "{}", method.name);
             }
         }
     });

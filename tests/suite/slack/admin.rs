@@ -1,11 +1,6 @@
 //! Operator commands: bootstrapping the first workspace, lookup by name or id, and error messages.
 
-use crate::prelude::*;
-use actors_store::memory::MemoryStore;
-
-async fn refused(node: &LocalNode, verb: &str, args: Value) -> String {
-    actors_admin::run(&node.context, verb, &args).await.expect_err(verb).to_string()
-}
+use crate::prelude::in_process::*;
 
 #[test]
 fn empty_store_is_seeded_once_and_an_interrupted_bootstrap_resumes() {
@@ -17,22 +12,16 @@ fn empty_store_is_seeded_once_and_an_interrupted_bootstrap_resumes() {
             .unwrap()
             .expect("bootstrap resumes the unfinished setup");
         let ticket = made.sign_in_ticket.expect("a sign-in ticket");
-        assert_eq!(
-            node.context.tickets.redeem(&ticket).await.map(|login| login.user),
-            Some(made.admin.clone())
-        );
+        let user = node.context.tickets.redeem(&ticket).await.map(|login| login.user);
+        assert_eq!(user, Some(made.admin.clone()));
         assert_eq!(node.context.tickets.redeem(&ticket).await, None, "a ticket can be redeemed only once");
         assert_eq!(actors_admin::bootstrap(&node.context).await, Ok(None));
         let token = node.token("demo", "admin", json!({})).await;
         let (id, workspace) = (made.admin.to_string(), made.workspace.to_string());
         let person = SlackUser { id, token, workspace };
         let page = node.ok(&person, "conversations.list", json!({})).await;
-        let mut channels: Vec<(&str, bool)> = page["channels"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .map(|channel| (channel["name"].as_str().unwrap(), channel["is_member"] == true))
-            .collect();
+        let listed = page["channels"].array().iter();
+        let mut channels = Vec::from_iter(listed.map(|one| (one["name"].str(), one["is_member"] == true)));
         channels.sort_unstable();
         assert_eq!(channels, [("general", true), ("random", true)]);
         let user = node.ok(&person, "users.info", json!({ "user": person.id })).await["user"].clone();
@@ -66,53 +55,41 @@ fn names_and_ids_are_interchangeable() {
 fn failed_commands_return_readable_errors() {
     LocalNode::acme(async |node| {
         node.person("ann").await;
+        let in_acme = |args: Value| args.with(json!({ "workspace": "acme" }));
+        let user = |more: Value| in_acme(json!({ "name": "x" })).with(more);
+        let token = |more: Value| in_acme(json!({ "user": "ann" })).with(more);
         let cases = [
             ("workspace.create", json!({}), "name is missing"),
             ("workspace.create", json!({ "name": 7 }), "name must be a string, not 7"),
             ("workspace.create", json!({ "name": "x".repeat(201) }), "name is longer than 200 characters"),
             ("workspace.create", json!({ "name": "acme" }), "refused: name_taken"),
-            (
-                "user.create",
-                json!({ "workspace": "nowhere", "name": "x" }),
-                "there is no workspace \"nowhere\"",
-            ),
-            ("user.create", json!({ "workspace": "acme", "name": "ann" }), "refused: name_taken"),
-            (
-                "user.create",
-                json!({ "workspace": "acme", "name": "x", "email": "ann@example.org" }),
-                "refused: email_taken",
-            ),
-            (
-                "user.create",
-                json!({ "workspace": "acme", "name": "x", "bot": "yes" }),
-                "bot must be true or false, not \"yes\"",
-            ),
-            ("token.create", json!({ "workspace": "acme", "user": "bob" }), "there is no user \"bob\""),
+            ("user.create", user(json!({ "workspace": "nowhere" })), "there is no workspace \"nowhere\""),
+            ("user.create", user(json!({ "name": "ann" })), "refused: name_taken"),
+            ("user.create", user(json!({ "email": "ann@example.org" })), "refused: email_taken"),
+            ("user.create", user(json!({ "bot": "yes" })), "bot must be true or false, not \"yes\""),
+            ("token.create", token(json!({ "user": "bob" })), "there is no user \"bob\""),
             (
                 "token.create",
-                json!({ "workspace": "acme", "user": "ann", "kind": "bot" }),
+                token(json!({ "kind": "bot" })),
                 "a bot token requires a bot user; create one with `user create --bot`",
             ),
             (
                 "token.create",
-                json!({ "workspace": "acme", "user": "ann", "scope": ["a b"] }),
+                token(json!({ "scope": ["a b"] })),
                 "scope must be a list of scope names, not \"a b\"",
             ),
             ("token.revoke", json!({ "token": "xoxb-1" }), "there is no token \"<redacted>\""),
-            (
-                "channel.create",
-                json!({ "workspace": "acme", "name": "No" }),
-                "refused: invalid_name_specials",
-            ),
+            ("channel.create", in_acme(json!({ "name": "No" })), "refused: invalid_name_specials"),
             (
                 "channel.join",
-                json!({ "workspace": "acme", "channel": "tea", "user": "ann" }),
+                in_acme(json!({ "channel": "tea", "user": "ann" })),
                 "there is no channel \"tea\"",
             ),
             ("coffee.make", json!({}), "there is no admin verb \"coffee.make\""),
         ];
         for (verb, args, sentence) in cases {
-            assert_eq!(refused(node, verb, args.clone()).await, sentence, "{verb} {args}");
+            let error = actors_admin::run(&node.context, verb, &args).await.expect_err(verb);
+            assert_eq!(error.to_string(), sentence, "{verb} {args}");
         }
     });
 }

@@ -4,7 +4,7 @@ mod apps;
 mod outsiders;
 mod scene;
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors::methods::METHODS;
 use actors_access::auth;
 use actors_admin::administrator;
@@ -17,7 +17,7 @@ pub(super) fn admin_scopes() -> Vec<&'static str> {
 }
 
 fn text(value: &Value) -> String {
-    value.as_str().unwrap().to_owned()
+    value.str().to_owned()
 }
 
 /// A user who runs commands.
@@ -63,11 +63,6 @@ impl<'a> Caller<'a> {
     }
 }
 
-async fn private_channel(node: &LocalNode, creator: &SlackUser, name: &str) -> String {
-    let args = json!({ "name": name, "is_private": true });
-    text(&node.ok(creator, "conversations.create", args).await["channel"]["id"])
-}
-
 #[test]
 fn an_administrator_manages_people_but_no_owner_and_gets_no_token_of_theirs() {
     LocalNode::acme(async |node| {
@@ -110,7 +105,7 @@ fn an_administrator_manages_people_but_no_owner_and_gets_no_token_of_theirs() {
 fn an_administrator_manages_public_channels_and_only_their_own_private_ones() {
     LocalNode::acme(async |node| {
         let (admin, ann) = (Caller::new(node, "acme", "owner").await, node.person("ann").await);
-        let (tea, hidden) = (node.channel(&ann, "tea").await, private_channel(node, &ann, "hidden").await);
+        let (tea, hidden) = (node.channel(&ann, "tea").await, node.private_channel(&ann, "hidden").await);
         let robo = node.bot("robo").await;
         admin.ok("channel.create", json!({ "name": "own", "private": true })).await;
         admin.ok("channel.create", json!({ "name": "general" })).await;
@@ -152,7 +147,7 @@ fn an_administrator_manages_public_channels_and_only_their_own_private_ones() {
 fn an_administrator_edits_user_groups() {
     LocalNode::acme(async |node| {
         let (admin, ann) = (Caller::new(node, "acme", "admin").await, node.person("ann").await);
-        let hidden = private_channel(node, &ann, "hidden").await;
+        let hidden = node.private_channel(&ann, "hidden").await;
         let made =
             admin.ok("usergroup.create", json!({ "name": "Ops", "handle": "ops", "description": "x" })).await;
         admin
@@ -169,9 +164,6 @@ fn an_administrator_edits_user_groups() {
             .ok("usergroup.change", json!({ "usergroup": made["id"], "description": "", "disabled": true }))
             .await;
         let group = admin.ok("usergroup.list", json!({})).await["usergroups"][0].clone();
-        assert_eq!(
-            json!([group["handle"], group["description"], group["disabled"]]),
-            json!(["ops", "", true])
-        );
+        assert_fields(&group, json!({ "handle": "ops", "description": "", "disabled": true }));
     });
 }

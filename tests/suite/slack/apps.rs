@@ -1,38 +1,81 @@
 //! Socket Mode apps: the events they receive, which tokens may connect, and how interactions are handled. `tests/sdk`
 //! covers the same with Slack's own clients.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
+use actors_apps::APP_CONNECTIONS_MAX;
 use actors_apps::event_filter::EventFilter;
-use actors_apps::{APP_CONNECTIONS_MAX, response};
-use actors_channel::config::Config;
 use actors_model::login::Login;
-use actors_store::LogId;
-use actors_store::memory::MemoryStore;
-use proto::id::ChannelId;
-use proto::v1::Event;
-use proto::v1::event::Body;
 use std::sync::OnceLock;
 
 /// Creates an app in the workspace "acme". Returns its bot twice: with the bot token and with the app-level token.
 pub(super) async fn app(node: &LocalNode, manifest: Value) -> (SlackUser, SlackUser) {
     let made = node.operate("app.create", json!({ "manifest": manifest })).await;
-    let text = |value: &Value| value.as_str().unwrap().to_owned();
-    let token = |name: &str| text(&made["environment"][name]);
-    let bot =
-        SlackUser { id: text(&made["user"]), token: token("SLACK_BOT_TOKEN"), workspace: String::new() };
-    let app = SlackUser { token: token("SLACK_APP_TOKEN"), ..bot.clone() };
-    (bot, app)
+    tokens(&made).map(|holder| SlackUser { id: made["user"].str().to_owned(), ..holder }).into()
+}
+
+/// Returns the bot token and the app-level token in a command's result.
+pub(super) fn tokens(result: &Value) -> [SlackUser; 2] {
+    ["SLACK_BOT_TOKEN", "SLACK_APP_TOKEN"].map(|name| SlackUser::holding(&result["environment"][name]))
+}
+
+/// Ann and an app. Ann has created the channel `tea`.
+pub(super) struct AppScene {
+    pub(super) ann: SlackUser,
+    pub(super) bot: SlackUser,
+    /// The bot with its app-level token.
+    pub(super) token: SlackUser,
+    pub(super) tea: String,
+}
+
+impl AppScene {
+    /// Leaves the bot outside the channel.
+    pub(super) async fn new(node: &LocalNode, manifest: Value) -> Self {
+        let (ann, (bot, token)) = (node.person("ann").await, app(node, manifest).await);
+        let tea = node.channel(&ann, "tea").await;
+        Self { ann, bot, token, tea }
+    }
+
+    /// Also invites the bot to the channel.
+    pub(super) async fn invited(node: &LocalNode, manifest: Value) -> Self {
+        let scene = Self::new(node, manifest).await;
+        node.invite(&scene.ann, &scene.tea, &scene.bot.id).await;
+        scene
+    }
 }
 
 pub(super) fn manifest_named(name: &str) -> Value {
     json!({ "display_information": { "name": name } })
 }
 
+/// Returns the manifest of the app `deployer`, with these features.
+pub(super) fn with_features(features: Value) -> Value {
+    manifest_named("deployer").with(json!({ "features": features }))
+}
+
+/// Returns the manifest of the app `deployer`, with these event subscriptions.
+pub(super) fn with_events(subscriptions: Value) -> Value {
+    manifest_named("deployer").with(json!({ "settings": { "event_subscriptions": subscriptions } }))
+}
+
 /// Returns the manifest of the app `deployer`, which has the slash command `/deploy`.
 pub(super) fn deploy_manifest() -> Value {
-    let mut all = manifest_named("deployer");
-    all["features"] = json!({ "slash_commands": [{ "command": "/deploy" }] });
-    all
+    with_features(json!({ "slash_commands": [{ "command": "/deploy" }] }))
+}
+
+/// Runs `/deploy` as a user, and returns the payload that the app receives.
+pub(super) async fn deploy(node: &LocalNode, who: &SlackUser, channel: &str, app: &mut SlackSocket) -> Value {
+    node.ok(who, "chat.command", json!({ "channel": channel, "command": "/deploy" })).await;
+    next_payload(app, "command", "/deploy").await
+}
+
+/// Acknowledges envelopes until a payload has this value in a field, and returns that payload.
+pub(super) async fn next_payload(socket: &mut SlackSocket, field: &str, value: &str) -> Value {
+    next_envelope(socket, |payload| payload[field] == value).await["payload"].take()
+}
+
+/// Like [`next_payload`], for the event in a payload.
+pub(super) async fn next_event(socket: &mut SlackSocket, field: &str, value: &str) -> Value {
+    next_envelope(socket, |payload| payload["event"][field] == value).await["payload"]["event"].take()
 }
 
 /// Acknowledges envelopes until one's payload matches `fits`, and returns that envelope.
@@ -51,13 +94,9 @@ pub(super) async fn next_envelope(socket: &mut SlackSocket, fits: impl Fn(&Value
 #[test]
 fn app_receives_subscribed_events_from_its_bots_channels() {
     LocalNode::acme(async |node| {
-        let ann = node.person("ann").await;
-        let mut manifest = manifest_named("deployer");
-        manifest["settings"] =
-            json!({ "event_subscriptions": { "bot_events": ["app_mention", "pin_added"] } });
-        let (bot, token) = app(node, manifest).await;
-        let (tea, secret) = (node.channel(&ann, "tea").await, node.channel(&ann, "secret").await);
-        node.ok(&ann, "conversations.invite", json!({ "channel": tea, "users": bot.id })).await;
+        let manifest = with_events(json!({ "bot_events": ["app_mention", "pin_added"] }));
+        let AppScene { ann, bot, token, tea } = AppScene::invited(node, manifest).await;
+        let secret = node.channel(&ann, "secret").await;
         let mut socket = node.app(&token).await;
         let hello = socket.next_unchecked().await.unwrap();
         assert_eq!((&hello["type"], &hello["num_connections"]), (&json!("hello"), &json!(1)));
@@ -77,16 +116,10 @@ fn app_receives_subscribed_events_from_its_bots_channels() {
 #[test]
 fn app_receives_the_less_common_events_that_users_receive() {
     LocalNode::acme(async |node| {
-        let ann = node.person("ann").await;
-        let (bot, token) = app(node, manifest_named("deployer")).await;
-        let tea = node.channel(&ann, "tea").await;
-        node.ok(&ann, "conversations.invite", json!({ "channel": tea, "users": bot.id })).await;
+        let AppScene { ann, bot, token, tea } = AppScene::invited(node, manifest_named("deployer")).await;
         let mut socket = node.app(&token).await;
         socket.next_unchecked().await.unwrap();
-        let mut next = async |kind: &str| {
-            let frame = next_envelope(&mut socket, |payload| payload["event"]["type"] == kind).await;
-            frame["payload"]["event"].clone()
-        };
+        let mut next = async |kind: &str| next_event(&mut socket, "type", kind).await;
         node.ok(&ann, "dnd.setSnooze", json!({ "num_minutes": 60 })).await;
         assert_eq!(next("dnd_updated_user").await["user"], *ann.id);
         let group =
@@ -106,17 +139,14 @@ fn app_receives_the_less_common_events_that_users_receive() {
         let parent = shared["ts"].clone();
         node.ok(&ann, "pins.add", json!({ "channel": tea, "timestamp": parent })).await;
         assert_eq!(next("message").await["subtype"], "pinned_item");
-        let reply = json!({ "channel": tea, "text": "green", "thread_ts": parent });
-        let reply = node.ok(&ann, "chat.postMessage", reply).await["ts"].clone();
+        let reply = node.reply(&ann, &tea, parent.str(), "green").await;
         assert_eq!(next("message").await["text"], "green");
         for (before, after) in [("green", "black"), ("black", "white")] {
             let edit = json!({ "channel": tea, "ts": reply, "text": after });
             node.ok(&ann, "chat.update", edit).await;
             let changed = next("message").await;
-            assert_eq!(
-                (&changed["previous_message"]["text"], &changed["message"]["text"]),
-                (&json!(before), &json!(after))
-            );
+            assert_eq!(changed["previous_message"]["text"], before);
+            assert_eq!(changed["message"]["text"], after);
         }
         node.ok(&ann, "chat.delete", json!({ "channel": tea, "ts": parent })).await;
         assert_eq!(next("message").await["message"]["subtype"], "tombstone");
@@ -127,18 +157,15 @@ fn app_receives_the_less_common_events_that_users_receive() {
 #[test]
 fn missed_events_are_delivered_for_two_days() {
     LocalNode::acme(async |node| {
-        let ann = node.person("ann").await;
-        let (bot, _) = app(node, manifest_named("deployer")).await;
-        let tea = node.channel(&ann, "tea").await;
+        let AppScene { ann, bot, tea, .. } = AppScene::new(node, manifest_named("deployer")).await;
         node.post(&ann, &tea, "hi").await;
         let (workspace, bot) = (ann.workspace.parse().unwrap(), bot.id.parse().unwrap());
         let row = node.context.store.user(&workspace, &bot).await.unwrap().unwrap();
         let login = Login::of_bot(&workspace, &bot, &row);
         let mut filter = EventFilter::open(node.context.clone(), login).await.unwrap();
         let channel = ChannelId::parse(&tea).unwrap();
-        let log = node.context.store.log(&LogId::new(workspace, channel.clone()), 0, 100).await.unwrap();
-        let posted =
-            log.events.into_iter().find(|event| matches!(event.body, Some(Body::Posted(_)))).unwrap();
+        let events = node.events(&LogId::new(workspace, channel.clone())).await;
+        let posted = events.into_iter().find(|event| matches!(event.body, Some(Body::Posted(_)))).unwrap();
         for (hours, delivered) in [(0, 1), (24, 1), (47, 1), (49, 0)] {
             let us = node.context.host.now_us() - hours * 3600 * 1_000_000;
             let envelopes = filter.envelopes_for(&channel, &Event { us, ..posted.clone() }).await.unwrap();
@@ -151,10 +178,7 @@ fn missed_events_are_delivered_for_two_days() {
 fn old_connection_is_warned_then_disconnected_without_losing_events() {
     let config = Config { app_connection_ms: 500, ..LocalNode::api_config() };
     LocalNode::acme_with(config, async |node| {
-        let ann = node.person("ann").await;
-        let (bot, token) = app(node, manifest_named("deployer")).await;
-        let tea = node.channel(&ann, "tea").await;
-        node.ok(&ann, "conversations.invite", json!({ "channel": tea, "users": bot.id })).await;
+        let AppScene { ann, token, tea, .. } = AppScene::invited(node, manifest_named("deployer")).await;
         let mut old = node.app(&token).await;
         for reason in ["warning", "refresh_requested"] {
             assert_eq!(old.find_unchecked(|frame| frame["type"] == "disconnect").await["reason"], reason);
@@ -163,7 +187,7 @@ fn old_connection_is_warned_then_disconnected_without_losing_events() {
         node.post(&ann, &tea, "meanwhile").await;
         let mut new = node.app(&token).await;
         drop(old);
-        next_envelope(&mut new, |payload| payload["event"]["text"] == "meanwhile").await;
+        next_event(&mut new, "text", "meanwhile").await;
     });
 }
 
@@ -171,9 +195,8 @@ fn old_connection_is_warned_then_disconnected_without_losing_events() {
 fn user_is_notified_if_no_app_accepts_a_slash_command() {
     let config = Config { app_wish_ms: 10, ..LocalNode::api_config() };
     LocalNode::acme_with(config, async |node| {
-        let ann = node.person("ann").await;
-        app(node, deploy_manifest()).await;
-        let (tea, mut socket) = (node.channel(&ann, "tea").await, node.rtm(&ann).await);
+        let AppScene { ann, tea, .. } = AppScene::new(node, deploy_manifest()).await;
+        let mut socket = node.rtm(&ann).await;
         node.ok(&ann, "chat.command", json!({ "channel": tea, "command": "/deploy" })).await;
         let delivered = socket.find(|frame| frame["is_ephemeral"] == true).await;
         assert_eq!(delivered["text"], "/deploy failed with the error \"dispatch_failed\"");
@@ -209,9 +232,7 @@ fn socket_mode_needs_an_app_token_and_allows_ten_connections() {
 #[test]
 fn slash_command_carries_a_working_response_url() {
     LocalNode::acme(async |node| {
-        let ann = node.person("ann").await;
-        let (_, token) = app(node, deploy_manifest()).await;
-        let tea = node.channel(&ann, "tea").await;
+        let AppScene { ann, token, tea, .. } = AppScene::new(node, deploy_manifest()).await;
         let command_args = |word: &str| json!({ "channel": tea, "command": word, "text": "now" });
         node.refuses(&ann, "chat.command", command_args("/other"), "command_not_found").await;
         let mut socket = node.app(&token).await;
@@ -219,13 +240,10 @@ fn slash_command_carries_a_working_response_url() {
         node.ok(&ann, "chat.command", command_args("/deploy")).await;
         let interaction = next_envelope(&mut socket, |payload| payload["command"] == "/deploy").await;
         assert_fields(&interaction, json!({ "type": "slash_commands", "accepts_response_payload": true }));
-        let url = interaction["payload"]["response_url"].as_str().unwrap();
+        let url = interaction["payload"]["response_url"].str();
         let path = url.strip_prefix("http://127.0.0.1:8065/respond/").unwrap();
         let say = async |path: &str, text: &str| {
-            let args = json!({ "text": text, "response_type": "in_channel" });
-            let args = args_of(args);
-            let answer = response::call(&node.context, path, args).await;
-            (answer.status, String::from_utf8(answer.body).unwrap())
+            node.respond(path, json!({ "text": text, "response_type": "in_channel" })).await
         };
         // All channel members see the response, even if the app's bot is not a member.
         assert_eq!(say(path, "done").await, (200, "ok".to_owned()));
@@ -234,29 +252,20 @@ fn slash_command_carries_a_working_response_url() {
         assert_eq!(say(&path.replace(&path[path.len() - 4..], "0000"), "x").await.0, 404);
         assert_eq!(say("T1/U1/1/x", "x").await, (404, "expired_url".to_owned()));
         assert_eq!(say(path, "").await, (400, "no_text".to_owned()));
-        let history = node.ok(&ann, "conversations.history", json!({ "channel": tea })).await;
-        assert_eq!(history["messages"][0]["text"], "done");
+        assert_eq!(node.history(&ann, &tea).await[0]["text"], "done");
     });
 }
 
 #[test]
 fn response_url_works_five_times_across_restarts() {
     let (store, path) = (MemoryStore::new(), OnceLock::<String>::new());
-    let say = async |node: &LocalNode| {
-        let args = args_of(json!({ "text": "done" }));
-        let answer = response::call(&node.context, path.get().unwrap(), args).await;
-        (answer.status, String::from_utf8(answer.body).unwrap())
-    };
+    let say = async |node: &LocalNode| node.respond(path.get().unwrap(), json!({ "text": "done" })).await;
     LocalNode::bare(store.clone(), LocalNode::api_config(), async |node| {
         node.admin("workspace.create", json!({ "name": "acme" })).await;
-        let ann = node.person("ann").await;
-        let (_, token) = app(node, deploy_manifest()).await;
-        let tea = node.channel(&ann, "tea").await;
+        let AppScene { ann, token, tea, .. } = AppScene::new(node, deploy_manifest()).await;
         let mut socket = node.app(&token).await;
-        node.ok(&ann, "chat.command", json!({ "channel": tea, "command": "/deploy" })).await;
-        let interaction = next_envelope(&mut socket, |payload| payload["command"] == "/deploy").await;
-        let url = interaction["payload"]["response_url"].as_str().unwrap();
-        path.set(url.split_once("/respond/").unwrap().1.to_owned()).unwrap();
+        let interaction = deploy(node, &ann, &tea, &mut socket).await;
+        path.set(interaction["response_url"].after("/respond/").to_owned()).unwrap();
         for _ in 0..3 {
             assert_eq!(say(node).await, (200, "ok".to_owned()));
         }
@@ -272,13 +281,9 @@ fn response_url_works_five_times_across_restarts() {
 #[test]
 fn app_receives_and_unfurls_links_of_its_domains() {
     LocalNode::acme(async |node| {
-        let ann = node.person("ann").await;
-        let mut manifest = manifest_named("wiki");
+        let mut manifest = with_events(json!({ "bot_events": ["link_shared"] }));
         manifest["features"] = json!({ "unfurl_domains": ["wiki.example"] });
-        manifest["settings"] = json!({ "event_subscriptions": { "bot_events": ["link_shared"] } });
-        let (bot, token) = app(node, manifest).await;
-        let tea = node.channel(&ann, "tea").await;
-        node.ok(&ann, "conversations.invite", json!({ "channel": tea, "users": bot.id })).await;
+        let AppScene { ann, bot, token, tea } = AppScene::invited(node, manifest).await;
         let mut socket = node.app(&token).await;
         node.post(&ann, &tea, "see https://elsewhere.example/").await;
         let ts = node.post(&ann, &tea, "see <https://wiki.example/a?b=1&amp;c=2|this>").await;
@@ -290,15 +295,9 @@ fn app_receives_and_unfurls_links_of_its_domains() {
         for text in ["a page", "a better page"] {
             node.ok(&bot, "chat.unfurl", unfurl(json!({ url: { "text": text } }))).await;
             let changed = rtm.find(|frame| frame["subtype"] == "message_changed").await["message"].clone();
-            assert_eq!(
-                changed["attachments"],
-                json!([{ "text": text, "from_url": url, "original_url": url }])
-            );
-            assert_eq!(
-                (&changed["user"], changed.get("edited")),
-                (&json!(ann.id), None),
-                "an unfurl does not count as an edit"
-            );
+            let attachments = json!([{ "text": text, "from_url": url, "original_url": url }]);
+            assert_fields(&changed, json!({ "attachments": attachments, "user": ann.id }));
+            assert_eq!(changed.get("edited"), None, "an unfurl does not count as an edit");
         }
         let other = unfurl(json!({ "https://elsewhere.example/": { "text": "x" } }));
         node.refuses(&bot, "chat.unfurl", other, "cannot_unfurl_url").await;

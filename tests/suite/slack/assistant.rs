@@ -1,6 +1,6 @@
 //! `assistant.threads.*`: a thread's title, prompts and status.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 
 #[test]
 fn members_see_the_state_and_a_reply_ends_the_status() {
@@ -20,10 +20,7 @@ fn members_see_the_state_and_a_reply_ends_the_status() {
         ] {
             node.ok(&bot, &format!("assistant.threads.{method}"), args.clone()).await;
             let frame = rtm.until(&format!("ai_assistant_{frame}")).await;
-            assert_eq!(
-                (&frame[field], &frame["thread_ts"], &frame["bot_user_id"]),
-                (&args[field], ts, &json!(bot.id))
-            );
+            assert_fields(&frame, json!({ field: args[field], "thread_ts": ts, "bot_user_id": bot.id }));
         }
         let state = async || {
             let thread =
@@ -48,7 +45,7 @@ fn only_a_bot_in_the_conversation_sets_the_state_of_an_existing_thread() {
     LocalNode::acme(async |node| {
         let (ann, bot, other) = (node.person("ann").await, node.bot("helper").await, node.bot("other").await);
         let asked = node.ok(&ann, "chat.postMessage", json!({ "channel": bot.id, "text": "hi" })).await;
-        let ts = asked["ts"].as_str().unwrap();
+        let ts = asked["ts"].str();
         for method in ["setTitle", "setSuggestedPrompts", "setStatus"] {
             for (caller, ts, error) in [
                 (&ann, ts, "not_allowed_token_type"),
@@ -57,7 +54,7 @@ fn only_a_bot_in_the_conversation_sets_the_state_of_an_existing_thread() {
             ] {
                 let args =
                     json!({ "channel_id": asked["channel"], "thread_ts": ts, "title": "x", "prompts": [] });
-                assert_eq!(node.error(caller, &format!("assistant.threads.{method}"), args).await, error);
+                node.refuses(caller, &format!("assistant.threads.{method}"), args, error).await;
             }
         }
     });

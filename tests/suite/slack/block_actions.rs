@@ -1,9 +1,7 @@
 //! Button presses outside ordinary messages: in ephemeral messages, in modals and on the App Home.
 
-use super::apps::{app, manifest_named, next_envelope};
-use crate::prelude::*;
-use actors_apps::response;
-use futures::join;
+use super::apps::{AppScene, app, deploy, deploy_manifest, manifest_named, next_payload};
+use crate::prelude::in_process::*;
 
 fn button() -> Value {
     json!([{ "type": "actions", "block_id": "b", "elements": [
@@ -15,30 +13,18 @@ fn view(kind: &str) -> Value {
     json!({ "type": kind, "title": { "type": "plain_text", "text": "Deploy" }, "blocks": button() })
 }
 
-/// Creates an app with a slash command, and a channel in which to use it.
-pub(super) async fn deployer<'a>(node: &'a LocalNode, who: &SlackUser) -> (SlackUser, String, SlackSocket) {
-    let mut manifest = manifest_named("deployer");
-    manifest["features"] = json!({ "slash_commands": [{ "command": "/deploy" }] });
-    let (bot, token) = app(node, manifest).await;
-    (bot, node.channel(who, "tea").await, node.app(&token).await)
-}
-
-/// Runs the slash command as a user, and returns the payload that the app receives.
-pub(super) async fn deploy(
-    node: &LocalNode,
-    who: &SlackUser,
-    channel: &str,
-    socket: &mut SlackSocket,
-) -> Value {
-    node.ok(who, "chat.command", json!({ "channel": channel, "command": "/deploy" })).await;
-    next_envelope(socket, |payload| payload["command"] == "/deploy").await["payload"].clone()
+/// Returns Ann, the bot of an app with a slash command, a channel in which to use it, and the app's connection.
+pub(super) async fn deployer(node: &LocalNode) -> (SlackUser, SlackUser, String, SlackSocket) {
+    let AppScene { ann, bot, token, tea } = AppScene::new(node, deploy_manifest()).await;
+    let socket = node.app(&token).await;
+    (ann, bot, tea, socket)
 }
 
 /// Presses the button as a user, and returns the payload that the app receives.
 async fn press(node: &LocalNode, who: &SlackUser, socket: &mut SlackSocket, container: Value) -> Value {
     let pressed = json!([{ "type": "button", "block_id": "b", "action_id": "go", "value": "0" }]);
     node.ok(who, "blocks.actions", json!({ "container": container, "actions": pressed })).await;
-    let action = next_envelope(socket, |payload| payload["type"] == "block_actions").await["payload"].clone();
+    let action = next_payload(socket, "type", "block_actions").await;
     assert_eq!((&action["actions"][0]["value"], &action["user"]["id"]), (&json!("10"), &json!(who.id)));
     action
 }
@@ -46,12 +32,9 @@ async fn press(node: &LocalNode, who: &SlackUser, socket: &mut SlackSocket, cont
 #[test]
 fn only_the_recipient_can_press_an_ephemeral_button() {
     LocalNode::acme(async |node| {
-        let [ann, bob] = node.people(["ann", "bob"]).await;
-        let (bot, token) = app(node, manifest_named("deployer")).await;
-        let tea = node.channel(&ann, "tea").await;
-        for user in [&bot, &bob] {
-            node.ok(&ann, "conversations.invite", json!({ "channel": tea, "users": user.id })).await;
-        }
+        let AppScene { ann, bot, token, tea } = AppScene::invited(node, manifest_named("deployer")).await;
+        let bob = node.person("bob").await;
+        node.invite(&ann, &tea, &bob.id).await;
         let mut socket = node.app(&token).await;
         let ephemeral = json!({ "channel": tea, "user": ann.id, "text": "go?", "blocks": button() });
         let ts = node.ok(&bot, "chat.postEphemeral", ephemeral).await["message_ts"].clone();
@@ -68,15 +51,14 @@ fn only_the_recipient_can_press_an_ephemeral_button() {
 #[test]
 fn an_interaction_has_its_message_but_leaves_no_copy_in_the_log_of_the_bot() {
     LocalNode::acme(async |node| {
-        let ann = node.person("ann").await;
-        let (bot, tea, mut socket) = deployer(node, &ann).await;
+        let (ann, bot, tea, mut socket) = deployer(node).await;
         node.ok(&bot, "conversations.join", json!({ "channel": tea })).await;
         let message = json!({ "channel": tea, "text": "secret", "blocks": button() });
         let posted = node.ok(&bot, "chat.postMessage", message).await;
         let container = json!({ "type": "message", "channel_id": tea, "message_ts": posted["ts"] });
         let action = press(node, &ann, &mut socket, container).await;
         assert_fields(&action["message"], json!({ "text": "secret", "blocks": posted["message"]["blocks"] }));
-        let log = actors_store::LogId::of_user(&ann.workspace.parse().unwrap(), &bot.id.parse().unwrap());
+        let log = LogId::of_user(&ann.workspace.parse().unwrap(), &bot.id.parse().unwrap());
         let logged = format!("{:?}", node.context.store.log(&log, 0, 100).await.unwrap());
         assert!(logged.contains("block_actions") && !logged.contains(r#"\"secret\""#), "{logged}");
     });
@@ -85,8 +67,7 @@ fn an_interaction_has_its_message_but_leaves_no_copy_in_the_log_of_the_bot() {
 #[test]
 fn modals_stack_up_to_three_deep() {
     LocalNode::acme(async |node| {
-        let ann = node.person("ann").await;
-        let (bot, tea, mut socket) = deployer(node, &ann).await;
+        let (ann, bot, tea, mut socket) = deployer(node).await;
         let interaction = deploy(node, &ann, &tea, &mut socket).await;
         let show =
             |interaction: &Value| json!({ "trigger_id": interaction["trigger_id"], "view": view("modal") });
@@ -125,8 +106,7 @@ fn app_home_buttons_work_only_for_their_user() {
 #[test]
 fn external_id_is_unique_among_open_modals() {
     LocalNode::acme(async |node| {
-        let ann = node.person("ann").await;
-        let (bot, tea, mut socket) = deployer(node, &ann).await;
+        let (ann, bot, tea, mut socket) = deployer(node).await;
         let mut form = view("modal");
         form["external_id"] = "für Ann".into();
         let mut triggers = Vec::new();
@@ -148,8 +128,7 @@ fn external_id_is_unique_among_open_modals() {
 #[test]
 fn closed_modal_stays_closed_despite_errors_for_an_earlier_submission() {
     LocalNode::acme(async |node| {
-        let ann = node.person("ann").await;
-        let (bot, tea, mut socket) = deployer(node, &ann).await;
+        let (ann, bot, tea, mut socket) = deployer(node).await;
         // Both responses are in flight at once and may arrive in either order.
         for _ in 0..20 {
             let interaction = deploy(node, &ann, &tea, &mut socket).await;
@@ -159,11 +138,10 @@ fn closed_modal_stays_closed_despite_errors_for_an_earlier_submission() {
                 [submit(node, &ann, &mut socket, &form).await, submit(node, &ann, &mut socket, &form).await];
             let respond = async |number: usize, message: Value| {
                 let path = format!("{}/{}/{}", ann.workspace, bot.id, tries[number]);
-                let args = message.as_object().unwrap().clone().into_iter().collect();
-                assert_eq!(response::call(&node.context, &path, args).await.status, 200);
+                assert_eq!(node.respond(&path, message).await.0, 200);
             };
             let errors = json!({ "response_action": "errors", "errors": { "b": "say something" } });
-            join!(respond(1, json!({})), respond(0, errors));
+            futures::join!(respond(1, json!({})), respond(0, errors));
             node.refuses(&ann, "views.submit", json!({ "view_id": form }), "not_found").await;
         }
     });
@@ -174,5 +152,5 @@ fn closed_modal_stays_closed_despite_errors_for_an_earlier_submission() {
 async fn submit(node: &LocalNode, who: &SlackUser, socket: &mut SlackSocket, form: &Value) -> String {
     node.ok(who, "views.submit", json!({ "view_id": form })).await;
     let frame = socket.find_unchecked(|frame| frame["payload"]["type"] == "view_submission").await;
-    frame["payload"]["trigger_id"].as_str().unwrap().split_once('.').unwrap().1.replace('.', "/")
+    frame["payload"]["trigger_id"].str().split_once('.').unwrap().1.replace('.', "/")
 }

@@ -1,8 +1,7 @@
 //! What Waggle adds to a message on arrival: ids, fallback text, links and warnings.
 
-use super::apps::{app, manifest_named, next_envelope};
+use super::apps::{app, manifest_named, next_payload};
 use crate::prelude::*;
-use actors::dispatch;
 use actors_api::Request;
 
 fn section(text: &str) -> Value {
@@ -19,9 +18,9 @@ fn buttons() -> Value {
 pub(super) async fn call_twice(node: &LocalNode, user: &SlackUser, method: &str, args: Value) -> Value {
     let request =
         Request { key: Some(node.context.mint('K')), ..api_request(method, Some(&user.token), args) };
-    let first = body(&dispatch::call(&node.context, request.clone()).await);
+    let first = api_call(&node.context, request.clone()).await;
     assert_eq!(first["ok"], true, "{method}: {first}");
-    assert_eq!(body(&dispatch::call(&node.context, request).await), first);
+    assert_eq!(api_call(&node.context, request).await, first);
     first
 }
 
@@ -46,8 +45,7 @@ fn a_button_without_ids_can_be_pressed_in_messages_attachments_and_views() {
             let action =
                 json!({ "block_id": block["block_id"], "action_id": block["elements"][1]["action_id"] });
             node.ok(&ann, "blocks.actions", json!({ "container": container, "actions": [action] })).await;
-            let pressed = next_envelope(&mut socket, |payload| payload["type"] == "block_actions").await;
-            assert_eq!(pressed["payload"]["actions"][0]["value"], "no");
+            assert_eq!(next_payload(&mut socket, "type", "block_actions").await["actions"][0]["value"], "no");
         }
     });
 }
@@ -70,24 +68,19 @@ fn current_types_pass_and_unknown_ones_pass_with_a_warning() {
     LocalNode::acme(async |node| {
         let (ann, tea) = node.person_in("ann", "tea").await;
         let post = async |name: &str, list: Value| {
-            let args = json!({ "channel": tea, name: list });
-            body(&node.call("chat.postMessage", Some(&ann.token), args).await)
+            node.answer(&ann, "chat.postMessage", json!({ "channel": tea, name: list })).await
         };
         let current = json!([
             { "type": "data_table", "caption": "Stock", "rows": [[{ "type": "raw_text", "text": "green" }]] },
             { "type": "data_visualization", "title": "Sales", "chart": { "type": "pie", "segments": [] } },
         ]);
         let response = post("blocks", current).await;
-        assert_eq!(
-            (&response["message"]["text"], response.get("warning")),
-            (&json!("Stock green\nSales"), None)
-        );
+        assert_eq!(response["message"]["text"], "Stock green\nSales");
+        assert_eq!(response.get("warning"), None);
         let unknown = json!([{ "type": "hologram", "block_id": "h", "depth": 3 }]);
         let response = post("blocks", unknown.clone()).await;
-        assert_eq!(
-            (&response["message"]["blocks"], &response["warning"]),
-            (&unknown, &json!("unknown_block_type"))
-        );
+        assert_eq!(response["message"]["blocks"], unknown);
+        assert_eq!(response["warning"], "unknown_block_type");
         let response = post("attachments", json!([{ "blocks": unknown }])).await;
         let message =
             "[WARN] unknown type was not validated: hologram [json-pointer:/attachments/0/blocks/0/type]";

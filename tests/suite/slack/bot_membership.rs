@@ -33,13 +33,13 @@ fn bot_reads_messages_pins_bookmarks_and_files_only_as_a_member() {
         node.ok(&bot, "stars.add", message.clone()).await;
         for (method, _) in reads {
             for reader in [&bob, &bot] {
-                let response = body(&node.call(method, Some(&reader.token), args.clone()).await);
+                let response = node.answer(reader, method, args.clone()).await;
                 assert!(response.to_string().contains(SECRET), "{method}: {response}");
             }
         }
         node.ok(&bot, "conversations.leave", json!({ "channel": channel })).await;
         for (method, error) in reads {
-            assert_eq!(node.error(&bot, method, args.clone()).await, error, "{method}");
+            node.refuses(&bot, method, args.clone(), error).await;
         }
         assert_eq!(node.ok(&bot, "stars.list", json!({})).await["items"], json!([]));
         node.refuses(&bot, "stars.add", message, "not_in_channel").await;

@@ -38,7 +38,7 @@ fn kick_removes_a_member_except_from_general() {
     LocalNode::acme(async |node| {
         let [ann, bob] = node.people(["ann", "bob"]).await;
         let (c, general) = (node.channel(&ann, "tea").await, node.channel(&ann, "general").await);
-        node.ok(&ann, "conversations.invite", json!({ "channel": c, "users": bob.id })).await;
+        node.invite(&ann, &c, &bob.id).await;
         let kick = |channel: &str, user: &str| json!({ "channel": channel, "user": user });
         node.ok(&ann, "conversations.kick", kick(&c, &bob.id)).await;
         let members =
@@ -50,7 +50,7 @@ fn kick_removes_a_member_except_from_general() {
             (&c, ann.id.as_str(), "cant_kick_self"),
             (&general, bob.id.as_str(), "cant_kick_from_general"),
         ] {
-            assert_eq!(node.error(&ann, "conversations.kick", kick(channel, user)).await, error);
+            node.refuses(&ann, "conversations.kick", kick(channel, user), error).await;
         }
         let archive = json!({ "channel": general });
         node.refuses(&ann, "conversations.archive", archive, "cant_archive_general").await;

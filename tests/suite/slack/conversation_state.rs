@@ -40,18 +40,14 @@ fn only_members_receive_group_rename() {
         let is_rename = |frame: &Value| frame["type"] == "group_rename" || frame["type"] == "channel_rename";
         node.ok(&ann, "conversations.rename", json!({ "channel": private["id"], "name": "takeover" })).await;
         let renamed = member.find(is_rename).await;
-        assert_eq!(
-            (&renamed["type"], &renamed["channel"]["name"]),
-            (&json!("group_rename"), &json!("takeover"))
-        );
+        assert_eq!(renamed["type"], "group_rename");
+        assert_eq!(renamed["channel"]["name"], "takeover");
         assert_fields(&renamed["channel"], json!({ "id": private["id"], "created": private["created"] }));
         node.ok(&ann, "conversations.rename", json!({ "channel": public, "name": "coffee" })).await;
         for rtm in [&mut member, &mut outsider] {
             let next = rtm.find(is_rename).await;
-            assert_eq!(
-                (&next["type"], &next["channel"]["name"]),
-                (&json!("channel_rename"), &json!("coffee"))
-            );
+            assert_eq!(next["type"], "channel_rename");
+            assert_eq!(next["channel"]["name"], "coffee");
         }
     });
 }

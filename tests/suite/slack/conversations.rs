@@ -1,9 +1,9 @@
 //! Conversations and users: lists, membership, direct conversations and visibility.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 
 fn ids(list: &Value) -> BTreeSet<String> {
-    list.as_array().unwrap().iter().map(|item| item["id"].as_str().unwrap().to_owned()).collect()
+    list.array().iter().map(|item| item["id"].str().to_owned()).collect()
 }
 
 async fn listed(node: &LocalNode, person: &SlackUser, method: &str, types: &str) -> BTreeSet<String> {
@@ -25,39 +25,36 @@ fn lists_show_public_channels_and_the_callers_private_conversations() {
         let private = json!({ "name": "hidden", "is_private": true });
         let private = node.ok(&ann, "conversations.create", private).await["channel"].clone();
         assert_fields(&private, json!({ "is_private": true, "is_member": true }));
-        let private = private["id"].as_str().unwrap().to_owned();
+        let private = private["id"].str().to_owned();
         let im = node.direct(&ann, &bob.id).await;
-        assert_eq!(listed(node, &ann, "conversations.list", "").await, public);
-        assert_eq!(listed(node, &bob, "conversations.list", "public_channel").await, public);
-        assert_eq!(
-            listed(node, &ann, "conversations.list", "private_channel,im").await,
-            set(&[&private, &im])
-        );
-        assert_eq!(listed(node, &bob, "conversations.list", "private_channel,im,mpim").await, set(&[&im]));
-        let all = listed(node, &ann, "conversations.list", "public_channel,private_channel,mpim,im").await;
-        assert_eq!(all, &public | &set(&[&private, &im]));
+        let all = &public | &set(&[&private, &im]);
+        for (user, types, expected) in [
+            (&ann, "", public.clone()),
+            (&bob, "public_channel", public),
+            (&ann, "private_channel,im", set(&[&private, &im])),
+            (&bob, "private_channel,im,mpim", set(&[&im])),
+            (&ann, "public_channel,private_channel,mpim,im", all),
+        ] {
+            assert_eq!(listed(node, user, "conversations.list", types).await, expected, "{types}");
+        }
         let own = listed(node, &bob, "users.conversations", "public_channel,private_channel,mpim,im").await;
         assert_eq!(own, set(&[&im]));
         for name in ["below", "beside", "beyond"] {
-            node.ok(&ann, "conversations.create", json!({ "name": name, "is_private": true })).await;
+            node.private_channel(&ann, name).await;
         }
         let page = node.ok(&bob, "conversations.list", json!({ "limit": 1 })).await;
-        assert_eq!(
-            page["channels"].as_array().unwrap().len(),
-            1,
-            "hidden channels do not cause an empty page"
+        assert_eq!(page["channels"].array().len(), 1, "hidden channels do not cause an empty page");
+        assert_fields(
+            &page["channels"][0],
+            json!({ "is_member": false, "num_members": 1, "creator": ann.id }),
         );
-        let shown = &page["channels"][0];
-        assert_fields(shown, json!({ "is_member": false, "num_members": 1 }));
-        assert_eq!(shown["creator"], *ann.id);
     });
 }
 
 #[test]
 fn users_conversations_shows_only_what_the_caller_may_see() {
     LocalNode::acme(async |node| {
-        let [ann, bob] = node.people(["ann", "bob"]).await;
-        let public = node.channel(&ann, "open").await;
+        let (ann, bob, public) = node.member_and_outsider(["ann", "bob"], "open").await;
         node.private_channel(&ann, "hidden").await;
         let args = json!({ "user": ann.id, "types": "public_channel,private_channel,im" });
         let seen = node.ok(&bob, "users.conversations", args).await;
@@ -82,9 +79,7 @@ fn joining_and_leaving_change_who_may_post() {
         assert_eq!(again["response_metadata"]["warnings"], json!(["already_in_channel"]));
         node.ok(&bob, "chat.postMessage", say.clone()).await;
         let members = node.ok(&ann, "conversations.members", here.clone()).await;
-        let members: BTreeSet<_> =
-            members["members"].as_array().unwrap().iter().map(|id| id.as_str().unwrap().to_owned()).collect();
-        assert_eq!(members, set(&[&ann.id, &bob.id]));
+        assert_eq!(BTreeSet::from_iter(elements(&members["members"]).map(text)), set(&[&ann.id, &bob.id]));
         let args = json!({ "channel": channel, "include_num_members": true });
         assert_eq!(node.ok(&ann, "conversations.info", args).await["channel"]["num_members"], 2);
         assert_eq!(node.ok(&bob, "conversations.leave", here.clone()).await.get("not_in_channel"), None);
@@ -102,7 +97,7 @@ fn members_are_listed_page_by_page() {
         let mut everybody = set(&[&ann.id]);
         for name in ["bob", "cyd", "dan", "eve"] {
             let person = node.person(name).await;
-            node.ok(&ann, "conversations.invite", json!({ "channel": channel, "users": person.id })).await;
+            node.invite(&ann, &channel, &person.id).await;
             everybody.insert(person.id);
         }
         let args = json!({ "channel": channel, "limit": 2 });
@@ -186,29 +181,24 @@ fn team_info_shows_only_the_callers_workspace() {
 fn closed_direct_conversation_reopens_on_a_new_message() {
     LocalNode::acme(async |node| {
         let [ann, bob] = node.people(["ann", "bob"]).await;
-        let opened = node.ok(&ann, "conversations.open", json!({ "users": bob.id })).await;
-        let im = json!({ "channel": opened["channel"]["id"] });
+        let im = json!({ "channel": node.direct(&ann, &bob.id).await });
         let is_open = async |person: &SlackUser| {
             node.ok(person, "conversations.info", im.clone()).await["channel"]["is_open"].clone()
         };
         let mut rtm = node.rtm(&ann).await;
-        node.post(&bob, im["channel"].as_str().unwrap(), "hi").await;
+        node.post(&bob, im["channel"].str(), "hi").await;
         let closed = node.ok(&ann, "conversations.close", im.clone()).await;
-        assert_eq!(
-            (closed.get("no_op"), is_open(&ann).await, is_open(&bob).await),
-            (None, json!(false), json!(true))
-        );
+        assert_eq!(closed.get("no_op"), None);
+        assert_eq!([is_open(&ann).await, is_open(&bob).await], [false, true]);
         assert_eq!(rtm.until("im_close").await["channel"], im["channel"]);
         assert_eq!(node.ok(&ann, "conversations.close", im.clone()).await["already_closed"], true);
-        node.post(&bob, im["channel"].as_str().unwrap(), "are you there?").await;
+        node.post(&bob, im["channel"].str(), "are you there?").await;
         assert_eq!(is_open(&ann).await, true);
         node.ok(&ann, "conversations.close", im.clone()).await;
         assert_eq!(node.ok(&ann, "conversations.open", im.clone()).await.get("already_open"), None);
         assert_eq!(rtm.until("im_open").await["channel"], im["channel"]);
-        assert_eq!(
-            node.ok(&ann, "conversations.open", json!({ "users": bob.id })).await["already_open"],
-            true
-        );
+        let reopened = node.ok(&ann, "conversations.open", json!({ "users": bob.id })).await;
+        assert_eq!(reopened["already_open"], true);
         let tea = node.channel(&ann, "tea").await;
         let refused = node.error(&ann, "conversations.close", json!({ "channel": tea })).await;
         assert_eq!(refused, "method_not_supported_for_channel_type");

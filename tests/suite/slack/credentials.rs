@@ -1,12 +1,9 @@
 //! Stored credentials keep their format, and a damaged one is an error.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_access::auth::hash;
-use actors_access::session_key::SessionKey;
 use actors_accounts::credentials::Credentials;
-use actors_accounts::{Accounts, CookieChange, Request, invitations, links, two_factor};
-use actors_context::Context;
-use actors_model::item_table::PutCondition;
+use actors_accounts::{Accounts, invitations, two_factor};
 use actors_notifications::account as mail;
 use proto::v1::{Credential, UserRow};
 
@@ -24,33 +21,24 @@ async fn request(context: &Context, action: &str, args: Value) -> Value {
 
 /// Like [`request`], for a browser that keeps its cookie.
 async fn request_with(context: &Context, cookie: &mut String, action: &str, args: Value) -> Value {
-    let (args, key) = (serde_json::from_value(args).unwrap(), SessionKey::from_cookie(cookie));
-    let request = Request { action, args, key, user_agent: "", address: None };
-    let answer = Box::pin(Accounts::default().call(context, &request)).await;
-    if let Ok((_, CookieChange::Set(new))) = &answer {
-        cookie.clone_from(new);
-    }
-    answer.map_or_else(|failure| failure.code.into(), |(answer, _)| answer.into())
+    let answer = web_call(&Accounts::default(), context, cookie, action, args).await;
+    answer.unwrap_or_else(|failure| failure.code.into())
 }
 
 #[test]
 fn a_second_factor_keeps_its_format_and_damage_is_not_a_wrong_code() {
     LocalNode::acme(async |node| {
         let (context, ann) = (&node.context, node.person("ann").await);
-        let (workspace, user) = (ann.workspace.parse().unwrap(), ann.id.parse().unwrap());
-        let own = Credentials::new(context, Context::user(&workspace, &user), "");
+        let ((workspace, user), own) = (ann.ids(), Credentials::new(context, ann.log(), ""));
         let data = async |id: &str| own.get(id).await.unwrap().unwrap().credential.data;
-        let challenge = async || {
-            let link = links::create(context, &workspace, &user).await.unwrap();
-            request(context, "link/confirm", json!({ "code": link.rsplit('/').next() })).await
-        };
+        let challenge = async || request(context, "link/confirm", sign_in_link(context, &ann).await).await;
         Box::pin(two_factor::policy::set(context, &workspace, true)).await.unwrap();
         let mut answer = challenge().await;
         let offer = request(context, "challenge/setup", answer.clone()).await;
-        let holder = hash(answer["challenge"].as_str().unwrap().rsplit('-').next().unwrap());
+        let holder = hash(answer["challenge"].str().rsplit('-').next().unwrap());
         let (key, now_s) = (&offer["secret"], context.host.now_us() / 1_000_000);
         assert_eq!(data("setup-totp").await, format!(r#"{{"holder":"{holder}","key":{key}}}"#));
-        let app = totp_rs::Totp::from_url(offer["url"].as_str().unwrap()).unwrap();
+        let app = totp_rs::Totp::from_url(offer["url"].str()).unwrap();
         answer["code"] = app.generate(now_s).to_string().into();
         let codes = request(context, "challenge/answer", answer).await["recovery_codes"].take();
         let intact = data("totp").await;
@@ -74,8 +62,7 @@ fn a_second_factor_keeps_its_format_and_damage_is_not_a_wrong_code() {
 fn damaged_links_invitations_and_sign_on_settings_admit_nobody() {
     LocalNode::acme(async |node| {
         let (context, ann) = (&node.context, node.person("ann").await);
-        let (workspace, user) = (ann.workspace.parse().unwrap(), ann.id.parse().unwrap());
-        let own = Credentials::new(context, Context::user(&workspace, &user), "");
+        let ((workspace, user), own) = (ann.ids(), Credentials::new(context, ann.log(), ""));
         let shared = Credentials::new(context, Context::workspace(&workspace), "");
         let (link, invitation, id) =
             (format!("{workspace}-{user}-ab"), format!("{workspace}-ab"), hash("ab"));
@@ -99,11 +86,9 @@ fn damaged_links_invitations_and_sign_on_settings_admit_nobody() {
 fn a_damaged_password_is_an_error_only_for_its_owner_who_can_replace_it() {
     LocalNode::acme(async |node| {
         let (context, ann) = (&node.context, node.person("ann").await);
-        let (workspace, user) = (ann.workspace.parse().unwrap(), ann.id.parse().unwrap());
-        let own = Credentials::new(context, Context::user(&workspace, &user), "");
+        let own = Credentials::new(context, ann.log(), "");
         let (mut by_link, mut by_password) = (String::new(), String::new());
-        let link = links::create(context, &workspace, &user).await.unwrap();
-        request_with(context, &mut by_link, "link/confirm", json!({ "code": link.rsplit('/').next() })).await;
+        request_with(context, &mut by_link, "link/confirm", sign_in_link(context, &ann).await).await;
         let form = || json!({ "workspace": ann.workspace, "name": "ann", "password": "correct horse" });
         assert_eq!(request_with(context, &mut by_link, "password", form()).await, json!({}));
         assert!(request_with(context, &mut by_password, "signin", form()).await["token"].is_string());
@@ -126,8 +111,7 @@ fn a_damaged_password_is_an_error_only_for_its_owner_who_can_replace_it() {
 fn an_address_keeps_its_format_and_a_damaged_one_is_an_error_until_it_is_replaced() {
     LocalNode::acme(async |node| {
         let (context, ann) = (&node.context, node.person("ann").await);
-        let (workspace, user) = (ann.workspace.parse().unwrap(), ann.id.parse().unwrap());
-        let own = Credentials::new(context, Context::user(&workspace, &user), "");
+        let ((workspace, user), own) = (ann.ids(), Credentials::new(context, ann.log(), ""));
         let data = async || own.get("email").await.unwrap().unwrap().credential.data;
         let row = UserRow { email: "old@example.org".to_owned(), ..UserRow::default() };
         let address = async || mail::address(context, (&workspace, &user), &row).await;
@@ -139,8 +123,8 @@ fn an_address_keeps_its_format_and_a_damaged_one_is_an_error_until_it_is_replace
             assert_eq!(address().await.unwrap_err().code(), DAMAGED, "{damaged}");
         }
 
-        let (mut cookie, link) = (String::new(), links::create(context, &workspace, &user).await.unwrap());
-        request_with(context, &mut cookie, "link/confirm", json!({ "code": link.rsplit('/').next() })).await;
+        let mut cookie = String::new();
+        request_with(context, &mut cookie, "link/confirm", sign_in_link(context, &ann).await).await;
         put(&own, "new-email", &json!({ "email": "new@example.org", "hash": hash("ab") }).to_string()).await;
         request_with(context, &mut cookie, "email/confirm", json!({ "code": "ab" })).await;
         assert_eq!(data().await, r#"{"email":"new@example.org","verified":true}"#);
@@ -152,7 +136,7 @@ fn an_address_keeps_its_format_and_a_damaged_one_is_an_error_until_it_is_replace
 fn a_damaged_link_to_an_identity_is_not_a_missing_one() {
     LocalNode::acme(async |node| {
         let (context, ann) = (&node.context, node.person("ann").await);
-        let (workspace, user) = (ann.workspace.parse().unwrap(), ann.id.parse().unwrap());
+        let (workspace, user) = ann.ids();
         let shared = Credentials::new(context, Context::workspace(&workspace), "");
         let unlink = async || actors_sso::identities::unlink(context, &workspace, &user).await;
         put(&shared, &format!("sso-user:{user}"), r#"{"issuer":"a","hash":"b"}"#).await;

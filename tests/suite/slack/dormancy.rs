@@ -1,24 +1,18 @@
 //! A dormant workspace: its state leaves memory, and its apps still get events.
 
-use super::apps::app;
+use super::apps::{AppScene, with_events};
 use super::http_apps::capture_requests;
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_access::auth;
-use actors_channel::config::Config;
 use actors_context::dormancy::Dormancy;
 use actors_edge::edge_cache::EdgeCache;
 
 #[test]
 fn an_app_gets_the_event_of_a_scheduled_message_while_its_workspace_is_dormant() {
     LocalNode::acme_with(Config { dormant_after_ms: 100, ..LocalNode::api_config() }, async |node| {
-        let (context, ann, mut posted) = (&node.context, node.person("ann").await, capture_requests(node));
+        let (context, mut posted) = (&node.context, capture_requests(node));
         let events = json!({ "request_url": "http://app.example/fine", "bot_events": ["app_mention"] });
-        let manifest = json!({
-            "display_information": { "name": "deployer" }, "settings": { "event_subscriptions": events },
-        });
-        let (bot, _) = app(node, manifest).await;
-        let tea = node.channel(&ann, "tea").await;
-        node.ok(&ann, "conversations.invite", json!({ "channel": tea, "users": bot.id })).await;
+        let AppScene { ann, bot, tea, .. } = AppScene::invited(node, with_events(events)).await;
         let login = auth::login_by_token(context, &ann.token).await.unwrap();
         node.post(&ann, "#tea", &format!("<@{}> now", bot.id)).await;
         step("the first event", posted.recv()).await.unwrap().unwrap();

@@ -2,22 +2,12 @@
 
 mod large_workspace;
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_access::auth;
-use actors_channel::config::Config;
-use actors_context::Context;
 use actors_edge::edge_cache::EdgeCache;
 use actors_edge::edge_cache::query::{RESULTS_MAX, TEXT_BYTES_MAX};
-use actors_model::command::{Command, Operation};
 use actors_model::login::Login;
-use actors_store::StoreError;
-use actors_store::memory::MemoryStore;
-use futures::FutureExt;
-use futures::future::BoxFuture;
-use proto::id::ConversationId;
 use proto::v1::{DirectoryQuery, DirectoryResults};
-use simulations::world::hooked_store::{AppendBlocker, AppendMode, HookedStore, ReadCounter, StoreHook};
-use tokio::sync::RwLock;
 
 async fn login(node: &LocalNode, person: &SlackUser) -> Login {
     auth::identify(&node.context, &person.token).await.unwrap().login
@@ -40,19 +30,12 @@ fn exact(ids: &[&str], names: &[&str]) -> DirectoryQuery {
 async fn found(node: &LocalNode, person: &SlackUser, query: DirectoryQuery) -> String {
     let results = run_query(node, person, query).await;
     let users = results.users.iter().map(|user| format!("@{}", user.name));
-    users
-        .chain(results.channels.iter().map(|channel| format!("#{}", channel.name)))
-        .collect::<Vec<_>>()
-        .join(" ")
+    let channels = results.channels.iter().map(|channel| format!("#{}", channel.name));
+    Vec::from_iter(users.chain(channels)).join(" ")
 }
 
 async fn set_real_name(node: &LocalNode, person: &SlackUser, name: &str) {
     node.ok(person, "users.profile.set", json!({ "profile": { "real_name": name } })).await;
-}
-
-async fn private_channel(node: &LocalNode, person: &SlackUser, name: &str) -> String {
-    let created = node.ok(person, "conversations.create", json!({ "name": name, "is_private": true })).await;
-    created["channel"]["id"].as_str().unwrap().to_owned()
 }
 
 #[test]
@@ -90,7 +73,7 @@ fn queries_show_only_the_channels_that_the_caller_may_see() {
         let (open, old) = (node.channel(&ann, "plan-a").await, node.channel(&ann, "plan-old").await);
         node.channel(&bob, "our-plan").await;
         node.channel(&ann, "plan").await;
-        let secret = private_channel(node, &ann, "plan-secret").await;
+        let secret = node.private_channel(&ann, "plan-secret").await;
         node.ok(&ann, "conversations.archive", json!({ "channel": old })).await;
         assert_eq!(found(node, &ann, prefix("plan")).await, "#plan #plan-a #plan-secret #our-plan");
         assert_eq!(found(node, &bob, prefix("plan")).await, "#plan #our-plan #plan-a");
@@ -99,7 +82,7 @@ fn queries_show_only_the_channels_that_the_caller_may_see() {
         assert_eq!(found(node, &bob, named()).await, "#plan-a #plan-old");
         assert_eq!(found(node, &guest, named()).await, "");
 
-        node.ok(&ann, "conversations.invite", json!({ "channel": secret, "users": guest.id })).await;
+        node.invite(&ann, &secret, &guest.id).await;
         node.ok(&ann, "conversations.rename", json!({ "channel": secret, "name": "plot" })).await;
         assert_eq!(found(node, &guest, prefix("pl")).await, "#plot");
         node.ok(&ann, "conversations.kick", json!({ "channel": secret, "user": guest.id })).await;
@@ -116,8 +99,7 @@ fn queries_hide_other_workspaces_and_addresses_without_the_scope() {
         assert_eq!(run_query(node, &ann, prefix("ann")).await.users[0].email, "secret@example.org");
         assert_eq!(run_query(node, &narrow, prefix("ann")).await.users[0].email, "");
         assert_eq!(found(node, &narrow, prefix("secret")).await, "");
-        node.admin("workspace.create", json!({ "name": "other" })).await;
-        let eve = node.member("other", "eve", json!({})).await;
+        let eve = node.foreigner("eve").await;
         let everything =
             DirectoryQuery { users: 5, channels: 5, ..exact(&[&ann.id, &tea], &["@ann", "#tea"]) };
         assert_eq!(found(node, &eve, everything).await, "@eve");
@@ -150,11 +132,8 @@ fn a_load_includes_a_rename_that_the_channel_has_not_recorded_yet() {
         let channel = ConversationId::parse(&node.channel(&ann, "tea").await).unwrap();
         let (workspace, cache) = (login(node, &ann).await.workspace, EdgeCache::of(&node.context));
         held.set_mode(AppendMode::Wait);
-        let rename = Command::system(
-            "",
-            Operation::RenameConversation { channel: channel.clone(), name: "cake".into() },
-        );
-        node.context.execute(Context::workspace(&workspace), rename).await.unwrap();
+        let rename = Operation::RenameConversation { channel: channel.clone(), name: "cake".into() };
+        node.system(Context::workspace(&workspace), rename).await.unwrap();
         assert_eq!(cache.bytes(), 0, "the workspace is not cached yet");
         let snapshot = cache.current(&workspace).await.unwrap();
         let named = |name: &str| snapshot.read(|directory| directory.channel_named(name)).map(|(id, _)| id);
@@ -181,43 +160,28 @@ fn the_least_recently_used_workspaces_are_evicted() {
             assert_eq!(found(node, &people[0], prefix("u")).await, "@u0");
             assert!(EdgeCache::of(&node.context).bytes() <= BYTES_MAX);
         }
-        assert_eq!(
-            reads.take()["users"],
-            10,
-            "the workspace in constant use was loaded once, like the others"
-        );
+        let loads = reads.take()["users"];
+        assert_eq!(loads, 10, "the workspace in constant use was loaded once, like the others");
         assert_eq!(found(node, &people[1], prefix("u")).await, "@u1");
         assert_eq!(reads.take()["users"], 1, "this one had been evicted");
     });
 }
 
-/// Counts reads, and holds those of logs while a test has the write lock.
-#[derive(Clone, Default)]
-struct HeldLogReads(ReadCounter, Arc<RwLock<()>>);
-
-impl StoreHook for HeldLogReads {
-    fn read(&self, name: &'static str) {
-        self.0.read(name);
-    }
-    fn delay(&self, name: &'static str) -> Option<BoxFuture<'static, Result<(), StoreError>>> {
-        (name == "log").then(|| self.1.clone().read_owned().map(|_| Ok(())).boxed())
-    }
-}
-
 #[test]
 fn concurrent_look_ups_share_store_reads() {
-    let hook = HeldLogReads::default();
+    let hook = ReadFaults::default();
     LocalNode::acme_with_hook(&hook, async |node| {
         let workspace = login(node, &node.person("ann").await).await.workspace;
-        let (cache, held) = (EdgeCache::of(&node.context), hook.1.write().await);
-        hook.0.take();
+        let cache = EdgeCache::of(&node.context);
+        hook.set(&["log"], ReadFault::Wait);
+        hook.counts.take();
         let mut look_ups: Vec<_> = (0..1000).map(|_| Box::pin(cache.current(&workspace))).collect();
         for look_up in &mut look_ups {
             assert!(futures::poll!(look_up).is_pending());
         }
-        drop(held);
+        hook.clear();
         try_join_all(look_ups).await.unwrap();
-        let reads = hook.0.take();
+        let reads = hook.counts.take();
         assert!(reads["users"] == 1 && reads["log"] <= 2, "{reads:?}");
     });
 }

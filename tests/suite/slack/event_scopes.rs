@@ -3,14 +3,11 @@
 
 use super::apps::{app, next_envelope};
 use super::http_apps::capture_requests;
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_apps::event_filter::EventFilter;
 use actors_apps::event_scopes::event_types;
 use actors_apps::oauth::AuthorizationRequest;
-use actors_model::idempotency::Args;
 use actors_model::login::Login;
-use actors_store::LogId;
-use proto::id::{ChannelId, UserId, WorkspaceId};
 
 /// The events that each scope allows. A suffix names the kind of conversation where the scope depends on it.
 const EVENTS_BY_SCOPE: &[(&str, &str)] = &[
@@ -71,7 +68,7 @@ async fn change_app(node: &LocalNode, manifest: Value) -> Value {
 
 /// Calls a method and asserts that it succeeds.
 async fn act(node: &LocalNode, user: &SlackUser, method: &str, args: Value) -> Value {
-    let response = body(&node.call(method, Some(&user.token), args).await);
+    let response = node.answer(user, method, args).await;
     assert_eq!(response["ok"], true, "{method}: {response}");
     response
 }
@@ -79,7 +76,7 @@ async fn act(node: &LocalNode, user: &SlackUser, method: &str, args: Value) -> V
 async fn channel_with(node: &LocalNode, owner: &SlackUser, bot: &str, name: &str, private: bool) -> String {
     let created =
         act(node, owner, "conversations.create", json!({ "name": name, "is_private": private })).await;
-    let channel = created["channel"]["id"].as_str().unwrap().to_owned();
+    let channel = created["channel"]["id"].str().to_owned();
     act(node, owner, "conversations.invite", json!({ "channel": channel, "users": bot })).await;
     channel
 }
@@ -100,22 +97,16 @@ async fn replay(node: &LocalNode, workspace: &str, bot: &str, conversations: &[S
     logs.extend(conversations.iter().map(|id| LogId::new(workspace.clone(), ChannelId::parse(id).unwrap())));
     let mut events = Vec::new();
     for log in logs {
-        let mut after = 0;
-        loop {
-            let page = store.log(&log, after, 100).await.unwrap().events;
-            let Some(last) = page.last() else { break };
-            after = last.seq;
-            for event in &page {
-                let envelopes = filter.envelopes_for(&log.channel, event).await.unwrap();
-                events.extend(envelopes.into_iter().map(|envelope| envelope.payload["event"].clone()));
-            }
+        for event in &node.events(&log).await {
+            let envelopes = filter.envelopes_for(&log.channel, event).await.unwrap();
+            events.extend(envelopes.into_iter().map(|envelope| envelope.payload["event"].clone()));
         }
     }
     events
 }
 
 fn types(events: &[Value]) -> BTreeSet<&str> {
-    events.iter().map(|event| event["type"].as_str().unwrap()).collect()
+    events.iter().map(|event| event["type"].str()).collect()
 }
 
 /// Causes every event that concerns a conversation. Returns a public, a private, a direct and a multi-party one.
@@ -126,7 +117,7 @@ async fn cause_conversation_events(node: &LocalNode, ann: &SlackUser, bot: &Slac
     ];
     for users in [json!(bot.id), json!([bot.id, node.person("bob").await.id])] {
         let opened = act(node, ann, "conversations.open", json!({ "users": users })).await;
-        all.push(opened["channel"]["id"].as_str().unwrap().to_owned());
+        all.push(opened["channel"]["id"].str().to_owned());
     }
     for channel in &all {
         mention_and_react(node, ann, &bot.id, channel).await;
@@ -165,8 +156,7 @@ async fn cause_conversation_events(node: &LocalNode, ann: &SlackUser, bot: &Slac
 async fn cause_workspace_events(node: &LocalNode, ann: &SlackUser, bot: &SlackUser) {
     act(node, bot, "dnd.setSnooze", json!({ "num_minutes": 60 })).await;
     act(node, ann, "users.profile.set", json!({ "profile": { "status_text": "away" } })).await;
-    let emoji = json!({ "workspace": "acme", "name": "tea", "url": "https://tea.example/tea.png" });
-    node.admin("emoji.add", emoji).await;
+    node.operate("emoji.add", json!({ "name": "tea", "url": "https://tea.example/tea.png" })).await;
     act(node, ann, "conversations.create", json!({ "name": "brief" })).await;
     node.operate("channel.delete", json!({ "channel": "brief", "confirm": "brief" })).await;
     let group =
@@ -182,7 +172,7 @@ fn each_scope_allows_exactly_its_events() {
         let (ann, (bot, _)) = (node.person("ann").await, app(node, manifest(&[])).await);
         let conversations = cause_conversation_events(node, &ann, &bot).await;
         cause_workspace_events(node, &ann, &bot).await;
-        let name = |event: &Value| match event["type"].as_str().unwrap() {
+        let name = |event: &Value| match event["type"].str() {
             name @ ("message" | "member_joined_channel" | "member_left_channel") => {
                 let index = conversations.iter().position(|id| event["channel"] == *id).unwrap();
                 format!("{name}.{}", ["channels", "groups", "im", "mpim"][index])
@@ -256,8 +246,7 @@ fn another_workspace_sends_only_the_events_whose_scopes_it_granted() {
         node.admin("workspace.create", json!({ "name": "other" })).await;
         let boss = node.member("other", "boss", json!({ "admin": true })).await;
         let grant = async |scope: &str| {
-            let args = json!({ "client_id": client_id, "scope": scope, "token": boss.token });
-            let args: Args = args.as_object().unwrap().clone().into_iter().collect();
+            let args = args_of(json!({ "client_id": client_id, "scope": scope, "token": boss.token }));
             let request = AuthorizationRequest::read(&node.context, &args).await.unwrap();
             request.allow(&node.context, &args).await.unwrap();
         };
@@ -266,10 +255,8 @@ fn another_workspace_sends_only_the_events_whose_scopes_it_granted() {
         let mut socket = node.app(&token).await;
         mention_and_react(node, &boss, &bot.id, &channel).await;
         let payload = next_envelope(&mut socket, |_| true).await["payload"].clone();
-        assert_eq!(
-            (&payload["team_id"], &payload["event"]["type"]),
-            (&json!(boss.workspace), &json!("reaction_added"))
-        );
+        assert_eq!(payload["team_id"], boss.workspace);
+        assert_eq!(payload["event"]["type"], "reaction_added");
         grant("groups:history").await;
         let events = replay(node, &boss.workspace, &bot.id, &[channel]).await;
         assert_eq!(types(&events), ["message", "reaction_added"].into(), "grants add up");
@@ -314,10 +301,10 @@ fn operator_is_warned_of_subscriptions_without_their_scope() {
         let install = json!({ "workspace": "other", "client_id": created["environment"]["SLACK_CLIENT_ID"] });
         let installed = node.admin("app.install", install).await;
         for result in [created, installed, change_app(node, manifest).await] {
-            let warnings = result["warnings"].as_array().unwrap();
+            let warnings = result["warnings"].array();
             assert_eq!(warnings.len(), 2, "{warnings:?}");
             for (warning, scope) in warnings.iter().zip(["app_mentions:read", "im:history"]) {
-                assert!(warning.as_str().unwrap().contains(scope), "{warning}");
+                assert!(warning.str().contains(scope), "{warning}");
             }
         }
     });

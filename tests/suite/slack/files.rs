@@ -1,6 +1,6 @@
 //! In-process tests of files: upload, sharing, search, listing, deletion and access control.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_files::download::Download;
 use actors_files::sweep::sweep;
 use actors_files::upload::{FileUpload, FileUploadError};
@@ -22,8 +22,8 @@ async fn upload_to(node: &LocalNode, url: &str, bytes: impl AsRef<[u8]>) -> Resu
 async fn upload_file(node: &LocalNode, person: &SlackUser, name: &str, bytes: &str) -> String {
     let args = json!({ "filename": name, "length": bytes.len() });
     let upload = node.ok(person, "files.getUploadURLExternal", args).await;
-    assert_eq!(upload_to(node, upload["upload_url"].as_str().unwrap(), bytes).await, Ok(bytes.len() as u64));
-    upload["file_id"].as_str().unwrap().to_owned()
+    assert_eq!(upload_to(node, upload["upload_url"].str(), bytes).await, Ok(bytes.len() as u64));
+    upload["file_id"].str().to_owned()
 }
 
 /// Uploads a file and shares it in a conversation.
@@ -40,16 +40,18 @@ pub(super) async fn download_as(
     person: &SlackUser,
     url: &Value,
 ) -> Result<Vec<u8>, String> {
-    let address = url.as_str().unwrap().split_once("/files-pri/").expect("a file URL").1;
+    let address = url.str().split_once("/files-pri/").expect("a file URL").1;
     let opened = Download::open(&node.context, &person.token, address).await;
     let file = opened.map_err(|failure: Failure| failure.code.into_owned())?;
     Ok(file.read(0..file.size).await.unwrap().read_to_end().await.unwrap())
 }
 
-async fn listed(node: &LocalNode, person: &SlackUser, args: Value) -> Vec<String> {
-    let answer = node.ok(person, "files.list", args).await;
-    let files = answer["files"].as_array().unwrap();
-    files.iter().map(|file| file["name"].as_str().unwrap().to_owned()).collect()
+async fn listed(node: &LocalNode, person: &SlackUser, args: Value) -> Vec<Value> {
+    node.ok(person, "files.list", args).await["files"]
+        .array()
+        .iter()
+        .map(|file| file["name"].clone())
+        .collect()
 }
 
 #[test]
@@ -70,10 +72,8 @@ fn uploaded_files_are_shared_in_a_thread_once_despite_retries() {
     LocalNode::acme(async |node| {
         let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
         let parent = node.post(&ann, &c, "which one?").await;
-        let (first, second) = (
-            upload_file(node, &ann, "a.txt", "green\ntea").await,
-            upload_file(node, &ann, "b.bin", "\0").await,
-        );
+        let first = upload_file(node, &ann, "a.txt", "green\ntea").await;
+        let second = upload_file(node, &ann, "b.bin", "\0").await;
         let mut rtm = node.rtm(&bob).await;
         let files = json!([{ "id": first, "title": "Green" }, { "id": second }]);
         let args = json!({
@@ -85,10 +85,7 @@ fn uploaded_files_are_shared_in_a_thread_once_despite_retries() {
         assert_eq!(rtm.until("file_shared").await["file_id"], first);
         let share = &done["files"][0]["shares"]["public"][&c][0];
         assert_fields(share, json!({ "ts": frame["ts"], "thread_ts": parent }));
-        assert_eq!(
-            (&done["files"][0]["title"], &done["files"][1]["title"]),
-            (&json!("Green"), &json!("b.bin"))
-        );
+        assert_eq!(column(&done["files"], "title")[..2], ["Green", "b.bin"]);
 
         let again = node.ok(&ann, "files.completeUploadExternal", args).await;
         assert_eq!(
@@ -96,27 +93,17 @@ fn uploaded_files_are_shared_in_a_thread_once_despite_retries() {
             "a retry does not share the files again"
         );
         let thread = node.ok(&bob, "conversations.replies", json!({ "channel": c, "ts": parent })).await;
-        let messages = thread["messages"].as_array().unwrap();
-        assert_eq!(
-            (messages.len(), &messages[1]["text"], &messages[1]["upload"]),
-            (2, &json!("these"), &json!(true))
-        );
-        let shown = messages[1]["files"].as_array().unwrap();
-        let values_of = |name: &str| shown.iter().map(|file| file[name].clone()).collect::<Vec<_>>();
-        assert_eq!(
-            (values_of("id"), values_of("mode")),
-            (vec![json!(first), json!(second)], vec![json!("snippet"), json!("hosted")])
-        );
-        assert_eq!(
-            (&shown[0]["lines"], &shown[0]["preview"]),
-            (&json!(2), &json!(null)),
-            "messages do not include file contents"
-        );
-        assert_eq!(download_as(node, &bob, &shown[0]["url_private"]).await, Ok(b"green\ntea".to_vec()));
-        assert_eq!(
-            download_as(node, &bob, &shown[0]["url_private_download"]).await,
-            Ok(b"green\ntea".to_vec())
-        );
+        let messages = thread["messages"].array();
+        assert_eq!(messages.len(), 2);
+        assert_fields(&messages[1], json!({ "text": "these", "upload": true }));
+        let shown = &messages[1]["files"];
+        assert_eq!(column(shown, "id"), [json!(first), json!(second)]);
+        assert_eq!(column(shown, "mode"), ["snippet", "hosted"]);
+        // Messages do not include file contents.
+        assert_fields(&shown[0], json!({ "lines": 2, "preview": null }));
+        for url in ["url_private", "url_private_download"] {
+            assert_eq!(download_as(node, &bob, &shown[0][url]).await, Ok(b"green\ntea".to_vec()));
+        }
         let info = node.ok(&bob, "files.info", json!({ "file": first })).await;
         assert_eq!((&info["content"], &info["file"]["user"]), (&json!("green\ntea"), &json!(ann.id)));
         assert_fields(&info["file"], json!({ "preview": "green\ntea", "lines_more": 0 }));
@@ -128,10 +115,8 @@ fn uploaded_files_are_shared_in_a_thread_once_despite_retries() {
 fn file_access_lasts_only_while_the_user_can_see_a_share() {
     LocalNode::acme(async |node| {
         let [ann, bob, eve] = node.people(["ann", "bob", "eve"]).await;
-        let made = json!({ "name": "secret", "is_private": true });
-        let c =
-            node.ok(&ann, "conversations.create", made).await["channel"]["id"].as_str().unwrap().to_owned();
-        node.ok(&ann, "conversations.invite", json!({ "channel": c, "users": bob.id })).await;
+        let c = node.private_channel(&ann, "secret").await;
+        node.invite(&ann, &c, &bob.id).await;
         let own = upload_file(node, &ann, "own.txt", "mine").await;
         let done = node.ok(&ann, "files.completeUploadExternal", json!({ "files": [{ "id": own }] })).await;
         let own_url = done["files"][0]["url_private"].clone();
@@ -147,10 +132,7 @@ fn file_access_lasts_only_while_the_user_can_see_a_share() {
         node.refuses(&eve, "files.info", json!({ "file": id }), "file_not_found").await;
         node.ok(&ann, "conversations.kick", json!({ "channel": c, "user": bob.id })).await;
         assert_eq!(download_as(node, &bob, &url).await, Err("file_not_found".into()), "removed");
-        let outsider = {
-            node.admin("workspace.create", json!({ "name": "other" })).await;
-            node.member("other", "ann", json!({})).await
-        };
+        let outsider = node.foreigner("ann").await;
         assert_eq!(download_as(node, &outsider, &url).await, Err("file_not_found".into()));
         let unknown_user = SlackUser { token: "xoxb-nobody".into(), ..ann.clone() };
         assert_eq!(download_as(node, &unknown_user, &url).await, Err("invalid_auth".into()));
@@ -163,20 +145,16 @@ fn file_access_lasts_only_while_the_user_can_see_a_share() {
 fn deleted_file_leaves_a_tombstone_in_its_message() {
     LocalNode::acme(async |node| {
         let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
-        let (id, other) = (
-            upload_and_share(node, &ann, "a.txt", &c).await,
-            upload_and_share(node, &ann, "b.txt", &c).await,
-        );
+        let id = upload_and_share(node, &ann, "a.txt", &c).await;
+        let other = upload_and_share(node, &ann, "b.txt", &c).await;
         let url = node.ok(&bob, "files.info", json!({ "file": id })).await["file"]["url_private"].clone();
         node.refuses(&bob, "files.delete", json!({ "file": id }), "cant_delete_file").await;
         let mut rtm = node.rtm(&bob).await;
         node.ok(&ann, "files.delete", json!({ "file": id })).await;
         let changed = rtm.until("message").await;
         let tombstone = json!([{ "id": id, "mode": "tombstone" }]);
-        assert_eq!(
-            (&changed["subtype"], &changed["message"]["files"]),
-            (&json!("message_changed"), &tombstone)
-        );
+        assert_eq!(changed["subtype"], "message_changed");
+        assert_eq!(changed["message"]["files"], tombstone);
         assert_eq!(rtm.until("file_deleted").await["file_id"], id);
         let page = node.ok(&bob, "conversations.history", json!({ "channel": c, "limit": 2 })).await;
         assert_eq!(page["messages"][1]["files"], tombstone);
@@ -207,23 +185,15 @@ fn files_are_listed_newest_first_by_page_number_and_by_cursor() {
             let id = upload_and_share(node, who, name, channel).await;
             node.wait_past_creation(&id).await;
         }
-        assert_eq!(listed(node, &ann, json!({})).await, ["4.txt", "2.py", "1.txt"]);
-        assert_eq!(
-            listed(node, &bob, json!({ "channel": c })).await,
-            ["4.txt", "2.py", "1.txt"],
-            "it is public"
-        );
-        assert_eq!(
-            listed(node, &bob, json!({ "user": ann.id })).await,
-            [""; 0],
-            "bob is not a member of the channel"
-        );
+        let all = ["4.txt", "2.py", "1.txt"];
+        assert_eq!(listed(node, &ann, json!({})).await, all);
+        assert_eq!(listed(node, &bob, json!({ "channel": c })).await, all, "it is public");
+        assert_eq!(listed(node, &bob, json!({ "user": ann.id })).await, [""; 0], "bob is not a member");
         assert_eq!(listed(node, &ann, json!({ "count": 2, "page": 2 })).await, ["1.txt"]);
         assert_eq!(listed(node, &ann, json!({ "types": "images,zips" })).await, [""; 0]);
         node.refuses(&ann, "files.list", json!({ "types": "secrets" }), "unknown_type").await;
         let args = json!({ "limit": 1, "cursor": "" });
-        let names = column(&node.list(&ann, "files.list", args, "files").await, "name");
-        assert_eq!(names, ["4.txt", "2.py", "1.txt"]);
+        assert_eq!(column(&node.list(&ann, "files.list", args, "files").await, "name"), all);
     });
 }
 
@@ -235,19 +205,14 @@ fn only_valid_images_get_thumbnails() {
         for (bytes, is_image) in [(&contents[..], true), (&contents[..40], false)] {
             let args = json!({ "filename": "a.png", "length": bytes.len() });
             let upload = node.ok(&ann, "files.getUploadURLExternal", args).await;
-            upload_to(node, upload["upload_url"].as_str().unwrap(), bytes).await.unwrap();
+            upload_to(node, upload["upload_url"].str(), bytes).await.unwrap();
             let complete = json!({ "files": [{ "id": upload["file_id"] }] });
             node.ok(&ann, "files.completeUploadExternal", complete).await;
             let info = node.ok(&ann, "files.info", json!({ "file": upload["file_id"] })).await;
             let file = &info["file"];
-            assert_eq!(
-                (&file["mimetype"], file["original_w"].as_u64()),
-                (&json!("image/png"), is_image.then_some(8))
-            );
-            assert_eq!(
-                (file["thumb_360_h"].as_u64(), file["thumb_64"].is_string()),
-                (is_image.then_some(4), is_image)
-            );
+            let [width, height] = [8, 4].map(|pixels| is_image.then_some(pixels));
+            assert_eq!([file["original_w"].as_u64(), file["thumb_360_h"].as_u64()], [width, height]);
+            assert_eq!((file["mimetype"].str(), file["thumb_64"].is_string()), ("image/png", is_image));
             if is_image {
                 let copy = download_as(node, &ann, &file["thumb_64"]).await.unwrap();
                 assert!(copy.starts_with(b"\x89PNG") && copy != contents);
@@ -261,35 +226,21 @@ fn upload_url_accepts_one_file_within_the_size_limit() {
     LocalNode::acme(async |node| {
         let [ann, eve] = node.people(["ann", "eve"]).await;
         let request_upload = async |length: usize| {
-            node.call(
-                "files.getUploadURLExternal",
-                Some(&ann.token),
-                json!({ "filename": "a", "length": length }),
-            )
-            .await
+            let args = json!({ "filename": "a", "length": length });
+            node.answer(&ann, "files.getUploadURLExternal", args).await
         };
         let max = node.context.files.store().unwrap().limits.size_max;
-        assert_eq!(body(&request_upload(max as usize + 1).await)["error"], "file_upload_size_restricted");
-        assert_eq!(body(&request_upload(0).await)["error"], "file_upload_size_zero");
-        let upload = body(&request_upload(4).await);
-        let (url, id) = (upload["upload_url"].as_str().unwrap(), &upload["file_id"]);
+        assert_eq!(request_upload(max as usize + 1).await["error"], "file_upload_size_restricted");
+        assert_eq!(request_upload(0).await["error"], "file_upload_size_zero");
+        let upload = request_upload(4).await;
+        let (url, id) = (upload["upload_url"].str(), &upload["file_id"]);
         let complete = json!({ "files": [{ "id": id }] });
         node.refuses(&ann, "files.completeUploadExternal", complete.clone(), "file_not_found").await;
-        assert_eq!(
-            upload_to(node, url, &"x".repeat(max as usize + 1)).await,
-            Err(FileUploadError::TooLarge(max))
-        );
-        assert_eq!(
-            upload_to(node, &format!("{url}0"), "text").await,
-            Err(FileUploadError::Unknown),
-            "a wrong secret"
-        );
+        let (large, wrong_secret) = ("x".repeat(max as usize + 1), format!("{url}0"));
+        assert_eq!(upload_to(node, url, large).await, Err(FileUploadError::TooLarge(max)));
+        assert_eq!(upload_to(node, &wrong_secret, "text").await, Err(FileUploadError::Unknown));
         assert_eq!(upload_to(node, url, "text").await, Ok(4), "the failed attempts did not use up the URL");
-        assert_eq!(
-            upload_to(node, url, "evil").await,
-            Err(FileUploadError::Unknown),
-            "the URL works only once"
-        );
+        assert_eq!(upload_to(node, url, "evil").await, Err(FileUploadError::Unknown), "it works only once");
         node.refuses(&eve, "files.completeUploadExternal", complete.clone(), "file_not_found").await;
         let done = node.ok(&ann, "files.completeUploadExternal", complete).await;
         assert_eq!(download_as(node, &ann, &done["files"][0]["url_private"]).await, Ok(b"text".to_vec()));
@@ -299,8 +250,7 @@ fn upload_url_accepts_one_file_within_the_size_limit() {
 #[test]
 fn text_uploads_in_one_call_and_is_discarded_if_sharing_fails() {
     LocalNode::acme(async |node| {
-        let [ann, bob] = node.people(["ann", "bob"]).await;
-        let c = node.channel(&ann, "tea").await;
+        let (ann, bob, c) = node.member_and_outsider(["ann", "bob"], "tea").await;
         let text = "print(1)";
         let upload = |channel: &str| json!({ "content": text, "filetype": "python", "channels": channel });
         let file = node.ok(&ann, "files.upload", upload(&c)).await["file"].clone();
@@ -339,7 +289,7 @@ fn public_url_works_until_the_owner_revokes_it() {
         let open = node.ok(&ann, "files.sharedPublicURL", file.clone()).await["file"].clone();
         assert_eq!(open["public_url_shared"], true);
         assert_eq!(rtm.until("file_public").await["file_id"], file["file"]);
-        let address = open["permalink_public"].as_str().unwrap().split_once("/files-pub/").unwrap().1;
+        let address = open["permalink_public"].after("/files-pub/");
         let opened = async |address: &str| match Download::open_public(&node.context, address).await {
             Ok(file) => file.name,
             Err(failure) => failure.code.into_owned(),
@@ -350,10 +300,8 @@ fn public_url_works_until_the_owner_revokes_it() {
         }
         node.refuses(&ann, "files.sharedPublicURL", file.clone(), "already_public").await;
         let closed = node.ok(&ann, "files.revokePublicURL", file).await["file"].clone();
-        assert_eq!(
-            (&closed["public_url_shared"], opened(address).await.as_str()),
-            (&json!(false), "file_not_found")
-        );
+        assert_eq!(closed["public_url_shared"], false);
+        assert_eq!(opened(address).await.as_str(), "file_not_found");
     });
 }
 
@@ -369,9 +317,8 @@ fn search_finds_only_files_that_the_caller_can_access() {
         }
         node.post(&ann, &tea, "the menu is out").await;
         let found = async |person: &SlackUser, query: &str| {
-            let all = node.ok(person, "search.files", json!({ "query": query })).await["files"].clone();
-            let names = all["matches"].as_array().unwrap().iter().map(|file| file["name"].clone());
-            names.collect::<Vec<_>>()
+            let answer = node.ok(person, "search.files", json!({ "query": query })).await;
+            column(&answer["files"]["matches"], "name")
         };
         assert_eq!(found(&ann, "MENU").await, ["menu-2.txt", "menu.txt"]);
         assert_eq!(found(&bob, "menu").await, ["menu.txt"]);

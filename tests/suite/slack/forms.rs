@@ -1,16 +1,15 @@
 //! Files and rich text in modals, and the buttons and menus of legacy attachments.
 
-use super::apps::next_envelope;
-use super::block_actions::{deploy, deployer};
+use super::apps::{deploy, next_payload};
+use super::block_actions::deployer;
 use super::files::download_as;
-use crate::prelude::*;
-use actors_apps::response;
+use crate::prelude::in_process::*;
 
 #[test]
 fn an_app_reads_the_submitters_own_files_and_no_others() {
     LocalNode::acme(async |node| {
-        let (ann, bob, other) = (node.person("ann").await, node.person("bob").await, node.bot("other").await);
-        let (bot, tea, mut socket) = deployer(node, &ann).await;
+        let (bob, other) = (node.person("bob").await, node.bot("other").await);
+        let (ann, bot, tea, mut socket) = deployer(node).await;
         let label = json!({ "type": "plain_text", "text": "x" });
         let input = json!({ "type": "file_input", "action_id": "a", "filetypes": ["txt"], "max_files": 1 });
         let view = json!({ "type": "modal", "title": label, "blocks": [
@@ -19,7 +18,7 @@ fn an_app_reads_the_submitters_own_files_and_no_others() {
         ] });
         let open =
             json!({ "trigger_id": deploy(node, &ann, &tea, &mut socket).await["trigger_id"], "view": view });
-        let id = body(&node.call("views.open", Some(&bot.token), open).await)["view"]["id"].take();
+        let id = node.answer(&bot, "views.open", open).await["view"]["id"].take();
         let upload = async |user: &SlackUser, name: &str| {
             let made = node.ok(user, "files.upload", json!({ "content": "tea", "filename": name })).await;
             json!({ "id": made["file"]["id"], "url_private": "https://elsewhere.example/" })
@@ -35,12 +34,12 @@ fn an_app_reads_the_submitters_own_files_and_no_others() {
             (json!([upload(&ann, "a.csv").await]), "invalid_file_type"),
             (json!([own, own]), "too_many_files"),
         ] {
-            assert_eq!(node.error(&ann, "views.submit", with(files)).await, code);
+            node.refuses(&ann, "views.submit", with(files), code).await;
         }
         node.refuses(&bot, "files.info", json!({ "file": own["id"] }), "file_not_found").await;
         node.ok(&ann, "views.submit", with(json!([own]))).await;
-        let sent = next_envelope(&mut socket, |payload| payload["type"] == "view_submission").await;
-        let values = &sent["payload"]["view"]["state"]["values"];
+        let sent = next_payload(&mut socket, "type", "view_submission").await;
+        let values = &sent["view"]["state"]["values"];
         assert_eq!(values["r"]["a"]["rich_text_value"], rich);
         let url = &values["f"]["a"]["files"][0]["url_private"];
         assert_eq!(download_as(node, &bot, url).await.unwrap(), b"tea");
@@ -53,9 +52,8 @@ fn an_app_reads_the_submitters_own_files_and_no_others() {
 #[test]
 fn legacy_buttons_and_menus_reach_the_app_whose_response_replaces_the_message() {
     LocalNode::acme(async |node| {
-        let ann = node.person("ann").await;
-        let (bot, tea, mut socket) = deployer(node, &ann).await;
-        node.ok(&ann, "conversations.invite", json!({ "channel": tea, "users": bot.id })).await;
+        let (ann, bot, tea, mut socket) = deployer(node).await;
+        node.invite(&ann, &tea, &bot.id).await;
         let attachments = json!([{ "callback_id": "order", "actions": [
             { "type": "button", "name": "tea", "text": "Green", "value": "green" },
             { "type": "button", "name": "tea", "text": "Black", "value": "black" },
@@ -72,13 +70,10 @@ fn legacy_buttons_and_menus_reach_the_app_whose_response_replaces_the_message() 
         }
         let mut act = async |input| {
             node.ok(&ann, "chat.attachmentAction", input).await;
-            next_envelope(&mut socket, |payload| payload["type"] == "interactive_message").await["payload"]
-                .take()
+            next_payload(&mut socket, "type", "interactive_message").await
         };
-        assert_eq!(
-            act(input("size", "pot")).await["actions"][0]["selected_options"],
-            json!([{ "value": "pot" }])
-        );
+        let chosen = act(input("size", "pot")).await;
+        assert_eq!(chosen["actions"][0]["selected_options"], json!([{ "value": "pot" }]));
         let sent = act(input("tea", "black")).await;
         assert_eq!(sent["actions"], json!([{ "type": "button", "name": "tea", "value": "black" }]));
         assert_eq!([&sent["callback_id"], &sent["original_message"]["text"]], ["order", "Which?"]);
@@ -94,13 +89,8 @@ fn legacy_buttons_and_menus_reach_the_app_whose_response_replaces_the_message() 
             futures::join!(node.ok(&ann, "chat.attachmentSuggestion", input("shop", "Co")), answer);
         assert_eq!(offered["options"], options);
 
-        let (_, path) = sent["response_url"].as_str().unwrap().split_once("/respond/").unwrap();
-        Box::pin(response::call(&node.context, path, [("text".to_owned(), "Black".into())].into())).await;
-        let message =
-            node.ok(&ann, "conversations.history", json!({ "channel": tea })).await["messages"][0].take();
-        assert_eq!(
-            json!([message["ts"], message["text"], message["attachments"]]),
-            json!([ts, "Black", null])
-        );
+        node.respond(sent["response_url"].after("/respond/"), json!({ "text": "Black" })).await;
+        let history = node.history(&ann, &tea).await;
+        assert_fields(&history[0], json!({ "ts": ts, "text": "Black", "attachments": null }));
     });
 }

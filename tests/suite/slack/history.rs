@@ -1,9 +1,9 @@
 //! Pagination of history and of threads.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 
 fn texts(page: &Value) -> Vec<&str> {
-    page["messages"].as_array().unwrap().iter().map(|message| message["text"].as_str().unwrap()).collect()
+    page["messages"].array().iter().map(|message| message["text"].str()).collect()
 }
 
 async fn posts(node: &LocalNode, person: &SlackUser, channel: &str, count: usize) -> Vec<String> {
@@ -45,9 +45,8 @@ fn cursor_from_another_channel_is_only_a_timestamp() {
         let [ann, bob] = node.people(["ann", "bob"]).await;
         let tea = node.channel(&bob, "tea").await;
         posts(node, &bob, &tea, 2).await;
-        let hidden = json!({ "name": "hidden", "is_private": true });
-        let hidden = node.ok(&ann, "conversations.create", hidden).await["channel"]["id"].clone();
-        posts(node, &ann, hidden.as_str().unwrap(), 3).await;
+        let hidden = node.private_channel(&ann, "hidden").await;
+        posts(node, &ann, &hidden, 3).await;
         let page = node.ok(&ann, "conversations.history", json!({ "channel": hidden, "limit": 1 })).await;
         let cursor = &page["response_metadata"]["next_cursor"];
         let page = node.ok(&bob, "conversations.history", json!({ "channel": tea, "cursor": cursor })).await;
@@ -63,22 +62,19 @@ fn oldest_and_latest_are_exclusive_by_default() {
         let (ann, channel) = node.person_in("ann", "tea").await;
         let ts = posts(node, &ann, &channel, 6).await;
         let page = async |more: Value| {
-            let mut args = json!({ "channel": channel });
-            args.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-            let page = node.ok(&ann, "conversations.history", args).await;
+            let page = node.ok(&ann, "conversations.history", more.with(json!({ "channel": channel }))).await;
             (texts(&page).join(" "), page["has_more"] == true)
         };
-        let between = json!({ "oldest": ts[1], "latest": ts[4] });
-        assert_eq!(page(between).await, ("m3 m2".into(), false));
-        let within = json!({ "oldest": ts[1], "latest": ts[4], "inclusive": true });
-        assert_eq!(page(within).await, ("m4 m3 m2 m1".into(), false));
-        let one = json!({ "latest": ts[3], "inclusive": "true", "limit": 1 });
-        assert_eq!(page(one).await, ("m3".into(), true));
-        let newest = json!({ "oldest": "0", "latest": "now", "limit": 2 });
-        assert_eq!(page(newest).await, ("m5 m4".into(), true));
-        let nearest_to_oldest = json!({ "oldest": ts[0], "limit": 2 });
-        assert_eq!(page(nearest_to_oldest).await, ("m2 m1".into(), true));
-        assert_eq!(page(json!({ "oldest": ts[5] })).await, (String::new(), false));
+        for (args, expected, has_more) in [
+            (json!({ "oldest": ts[1], "latest": ts[4] }), "m3 m2", false),
+            (json!({ "oldest": ts[1], "latest": ts[4], "inclusive": true }), "m4 m3 m2 m1", false),
+            (json!({ "latest": ts[3], "inclusive": "true", "limit": 1 }), "m3", true),
+            (json!({ "oldest": "0", "latest": "now", "limit": 2 }), "m5 m4", true),
+            (json!({ "oldest": ts[0], "limit": 2 }), "m2 m1", true),
+            (json!({ "oldest": ts[5] }), "", false),
+        ] {
+            assert_eq!(page(args).await, (expected.into(), has_more));
+        }
     });
 }
 
@@ -117,15 +113,14 @@ fn a_thread_is_a_parent_and_its_replies() {
             });
             let answer = node.ok(&bob, "chat.postMessage", args).await;
             assert_eq!(answer["message"]["thread_ts"], *parent, "a reply to a reply joins its thread");
-            replies.push(answer["ts"].as_str().unwrap().to_owned());
+            replies.push(answer["ts"].str().to_owned());
         }
         let history = node.ok(&ann, "conversations.history", json!({ "channel": channel, "limit": 2 })).await;
         assert_eq!(texts(&history), ["r4", "root"], "replies stay in their thread unless broadcast");
         assert_eq!(history["messages"][0]["subtype"], "thread_broadcast");
         let root = &history["messages"][1];
         assert_fields(root, json!({ "thread_ts": root["ts"], "reply_count": 5 }));
-        assert_eq!(root["reply_users"], json!([bob.id]));
-        assert_eq!(root["latest_reply"], *replies[4]);
+        assert_fields(root, json!({ "reply_users": [bob.id], "latest_reply": replies[4] }));
         let args = json!({ "channel": channel, "ts": parent });
         let thread = node.ok(&ann, "conversations.replies", args).await;
         assert_eq!(texts(&thread), ["root", "r0", "r1", "r2", "r3", "r4"]);
@@ -149,8 +144,7 @@ fn deleted_parent_becomes_a_tombstone_and_keeps_its_replies() {
     LocalNode::acme(async |node| {
         let (ann, channel) = node.person_in("ann", "tea").await;
         let parent = node.post(&ann, &channel, "secret").await;
-        let reply = json!({ "channel": channel, "text": "re", "thread_ts": parent });
-        node.ok(&ann, "chat.postMessage", reply).await;
+        node.reply(&ann, &channel, &parent, "re").await;
         node.ok(&ann, "chat.delete", json!({ "channel": channel, "ts": parent })).await;
         let thread =
             node.ok(&ann, "conversations.replies", json!({ "channel": channel, "ts": parent })).await;

@@ -1,14 +1,11 @@
 //! Apps with request URLs: the HTTP requests that they receive, retries, and the error that a user sees when an app
 //! does not accept an interaction.
 
-use super::apps::app;
-use crate::prelude::*;
+use super::apps::{AppScene, with_events, with_features};
+use crate::prelude::in_process::*;
 use actors_apps::outbox::PENDING_MAX;
 use actors_context::http_client::{DeliveryError, OutboundHttpClient, WebhookRequest, WebhookResponse};
-use futures::FutureExt;
-use futures::future::{BoxFuture, ready};
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use tokio::sync::mpsc;
 
 /// A fake HTTP client that stands in for all apps. The URL's last path segment selects the response.
@@ -41,23 +38,12 @@ fn header<'a>(letter: &'a WebhookRequest, name: &str) -> &'a str {
     letter.headers.iter().find(|(known, _)| *known == name).map_or("", |(_, value)| value)
 }
 
-/// Creates a channel and invites the app's bot.
-async fn channel_with_bot(node: &LocalNode, ann: &SlackUser, bot: &SlackUser) -> String {
-    let tea = node.channel(ann, "tea").await;
-    node.ok(ann, "conversations.invite", json!({ "channel": tea, "users": bot.id })).await;
-    tea
-}
-
 #[test]
 fn failed_event_is_retried_with_retry_headers() {
     LocalNode::acme(async |node| {
-        let (ann, mut posted) = (node.person("ann").await, capture_requests(node));
+        let mut posted = capture_requests(node);
         let events = json!({ "request_url": "http://app.example/late", "bot_events": ["app_mention"] });
-        let manifest = json!({
-            "display_information": { "name": "deployer" }, "settings": { "event_subscriptions": events },
-        });
-        let (bot, _) = app(node, manifest).await;
-        let tea = channel_with_bot(node, &ann, &bot).await;
+        let AppScene { ann, bot, tea, .. } = AppScene::invited(node, with_events(events)).await;
         node.post(&ann, &tea, &format!("<@{}> hi", bot.id)).await;
         let mut bodies = Vec::new();
         for (number, reason) in [("", ""), ("1", "http_timeout")] {
@@ -73,15 +59,11 @@ fn failed_event_is_retried_with_retry_headers() {
 #[test]
 fn slash_command_is_sent_once_to_its_url_and_the_user_sees_the_result() {
     LocalNode::acme(async |node| {
-        let (ann, mut posted) = (node.person("ann").await, capture_requests(node));
+        let mut posted = capture_requests(node);
         let url = |name: &str| format!("http://app.example/{name}");
         let command = |name: &str| json!({ "command": format!("/{name}"), "url": url(name) });
-        let manifest = json!({
-            "display_information": { "name": "deployer" },
-            "features": { "slash_commands": [command("fine"), command("late"), command("gone")] },
-        });
-        let (bot, _) = app(node, manifest).await;
-        let tea = channel_with_bot(node, &ann, &bot).await;
+        let features = json!({ "slash_commands": [command("fine"), command("late"), command("gone")] });
+        let AppScene { ann, tea, .. } = AppScene::invited(node, with_features(features)).await;
         let mut socket = node.rtm(&ann).await;
         for (name, expected) in [
             ("late", "/late failed with the error \"operation_timeout\". The app may have run it anyway."),
@@ -92,10 +74,7 @@ fn slash_command_is_sent_once_to_its_url_and_the_user_sees_the_result() {
             let received = socket.until("message").await;
             assert_fields(&received, json!({ "text": expected, "is_ephemeral": true }));
         }
-        let mut urls = Vec::new();
-        while let Ok(letter) = posted.try_recv() {
-            urls.push(letter.url);
-        }
+        let urls: Vec<_> = std::iter::from_fn(|| Some(posted.try_recv().ok()?.url)).collect();
         // No request was sent twice. No events were sent, because the app has no events URL.
         assert_eq!(urls, ["late", "gone", "fine"].map(|name| format!("http://app.example/{name}")));
     });
@@ -128,17 +107,13 @@ impl OutboundHttpClient for HalfBrokenApp {
 #[test]
 fn commands_work_while_the_events_url_fails_and_no_event_is_lost() {
     LocalNode::acme(async |node| {
-        let (ann, server) = (node.person("ann").await, Arc::new(HalfBrokenApp::default()));
+        let server = Arc::new(HalfBrokenApp::default());
         node.context.courier.set(server.clone());
         let events =
             json!({ "request_url": "http://app.example/events", "bot_events": ["message.channels"] });
-        let manifest = json!({
-            "display_information": { "name": "deployer" },
-            "features": { "slash_commands": [{ "command": "/go", "url": "http://app.example/command" }] },
-            "settings": { "event_subscriptions": events },
-        });
-        let (bot, _) = app(node, manifest).await;
-        let tea = channel_with_bot(node, &ann, &bot).await;
+        let commands = json!([{ "command": "/go", "url": "http://app.example/command" }]);
+        let manifest = with_events(events).with(json!({ "features": { "slash_commands": commands } }));
+        let AppScene { ann, tea, .. } = AppScene::invited(node, manifest).await;
         let run_command = async || {
             let mut rtm = node.rtm(&ann).await;
             node.ok(&ann, "chat.command", json!({ "channel": tea, "command": "/go" })).await;

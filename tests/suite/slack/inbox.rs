@@ -4,10 +4,9 @@ mod costs;
 mod read_state;
 mod workday;
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_model::user_log::reference::{Reference, Role};
 use actors_notifications::inbox::references::References;
-use actors_notifications::{Notifier, Settings};
 
 /// A private channel on a node that has neither email nor push. Ann writes, and Bob reads.
 struct Team<'a> {
@@ -22,9 +21,7 @@ struct Team<'a> {
 
 impl<'a> Team<'a> {
     async fn new(node: &'a LocalNode) -> Self {
-        let settings =
-            Settings { mailer: None, mail_delay: Duration::ZERO, pusher: None, push_delay: Duration::ZERO };
-        Notifier::start(&node.context, settings, true);
+        start_notifier(&node.context, None, Duration::ZERO);
         let [ann, bob, cat] = node.people(["ann", "bob", "cat"]).await;
         let tea = node.private_channel(&cat, "tea").await;
         let marker = node.post(&cat, &tea, "<!channel> before the others joined").await.into();
@@ -62,14 +59,14 @@ impl<'a> Team<'a> {
     async fn group(&self) -> String {
         let made =
             self.call(&self.ann, "usergroups.create", json!({ "name": "Crew", "handle": "crew" })).await;
-        let id = made["usergroup"]["id"].as_str().unwrap();
+        let id = made["usergroup"]["id"].str();
         self.call(&self.ann, "usergroups.users.update", json!({ "usergroup": id, "users": self.bob.id }))
             .await;
         format!("<!subteam^{id}>")
     }
 
     async fn stored(&self, user: &SlackUser, role: Role) -> Vec<Reference> {
-        let (workspace, user) = (user.workspace.parse().unwrap(), user.id.parse().unwrap());
+        let (workspace, user) = user.ids();
         References::read(&self.node.context, &workspace, &user).await.unwrap().newest(role)
     }
 
@@ -105,7 +102,7 @@ impl<'a> Team<'a> {
     /// Returns the numbers of a user's unread threads and activity items.
     async fn badges(&self, user: &SlackUser) -> [usize; 2] {
         let counts = self.node.ok(user, "inbox.counts", json!({})).await;
-        ["threads", "activity"].map(|name| counts[name].as_array().unwrap().len())
+        ["threads", "activity"].map(|name| counts[name].array().len())
     }
 }
 
@@ -155,10 +152,8 @@ fn threads_are_followed_read_and_left() {
         team.reply(ann, &own, "@bob has left").await;
         team.settle().await;
         assert_eq!(team.stored(bob, Role::Reply).await, before);
-        assert_eq!(
-            (team.threads().await, team.activity().await, team.badges(bob).await),
-            (json!([]), json!([]), [0, 0])
-        );
+        assert_eq!([team.threads().await, team.activity().await], [json!([]), json!([])]);
+        assert_eq!(team.badges(bob).await, [0, 0]);
     });
 }
 
@@ -203,10 +198,7 @@ fn activity_shows_what_still_concerns_the_user() {
         team.call(ann, "chat.update", json!({ "ts": plain, "text": format!("<@{}>", bob.id) })).await;
         team.settle().await;
         assert_eq!(team.activity().await[0], json!(["mention", true]), "an edit has added it");
-        let log = actors_context::Context::conversation(
-            &bob.workspace.parse().unwrap(),
-            &team.tea.parse().unwrap(),
-        );
+        let log = Context::conversation(&bob.ids().0, &team.tea.parse().unwrap());
         node.context.store.retain_views(&log, node.context.host.now_us()).await.unwrap();
         assert_eq!(team.activity().await, json!([]), "the messages have expired");
     });

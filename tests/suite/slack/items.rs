@@ -1,7 +1,7 @@
 //! Items stored beside messages: pins, bookmarks, stars, user groups, emoji and do-not-disturb. The tests observe
 //! changes through other calls and through RTM frames.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 
 async fn items(node: &LocalNode, person: &SlackUser, method: &str, args: Value) -> Vec<Value> {
     let answer = node.ok(person, method, args).await;
@@ -23,7 +23,7 @@ fn a_pinned_message_is_found_by_everybody_until_it_is_unpinned_or_deleted() {
         }
         node.refuses(&bob, "pins.add", of(&first), "already_pinned").await;
         let pins = items(node, &bob, "pins.list", json!({ "channel": c })).await;
-        let texts: Vec<&str> = pins.iter().map(|pin| pin["message"]["text"].as_str().unwrap()).collect();
+        let texts: Vec<&str> = pins.iter().map(|pin| pin["message"]["text"].str()).collect();
         assert_eq!((texts, &pins[0]["created_by"]), (vec!["two", "one"], &json!(ann.id)));
         node.ok(&bob, "pins.remove", of(&first)).await;
         assert_eq!(rtm.until("pin_removed").await["item"]["message"]["ts"], first);
@@ -55,19 +55,17 @@ fn bookmarks_are_added_changed_and_removed() {
         node.ok(&ann, "bookmarks.remove", remove.clone()).await;
         node.refuses(&ann, "bookmarks.remove", remove, "invalid_bookmark_id").await;
         for link in ["javascript:alert(1)", "", "example.org"] {
-            assert_eq!(node.error(&ann, "bookmarks.add", add("x", link)).await, "invalid_link", "{link}");
+            node.refuses(&ann, "bookmarks.add", add("x", link), "invalid_link").await;
         }
         let eve = node.person("eve").await;
-        let refused = node.error(&eve, "bookmarks.add", add("x", "https://example.org")).await;
-        assert_eq!(refused, "not_in_channel");
+        node.refuses(&eve, "bookmarks.add", add("x", "https://example.org"), "not_in_channel").await;
     });
 }
 
 #[test]
 fn stars_are_paginated_and_private() {
     LocalNode::acme(async |node| {
-        let [ann, bob] = node.people(["ann", "bob"]).await;
-        let c = node.channel(&ann, "tea").await;
+        let (ann, bob, c) = node.member_and_outsider(["ann", "bob"], "tea").await;
         let ts = node.post(&ann, &c, "one").await;
         let mut rtm = node.rtm(&ann).await;
         let message = json!({ "channel": c, "timestamp": ts });
@@ -100,11 +98,7 @@ fn user_group_has_members_and_a_unique_name() {
         node.refuses(&ann, "usergroups.create", args, "name_already_exists").await;
         let other = json!({ "name": "Others", "handle": "tea" });
         node.refuses(&ann, "usergroups.create", other, "handle_already_exists").await;
-        let of = |more: Value| {
-            let mut args = json!({ "usergroup": group["id"] });
-            args.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-            args
-        };
+        let of = |more: Value| more.with(json!({ "usergroup": group["id"] }));
         let users = of(json!({ "users": format!("{},{}", ann.id, bob.id) }));
         node.ok(&ann, "usergroups.users.update", users).await;
         assert_eq!(rtm.until("subteam_updated").await["subteam"]["user_count"], 2);
@@ -131,14 +125,10 @@ fn emoji_changes_by_operators_are_broadcast() {
     LocalNode::acme(async |node| {
         let ann = node.person("ann").await;
         let mut rtm = node.rtm(&ann).await;
-        let add = |more: Value| {
-            let mut args = json!({ "workspace": "acme", "name": ":partyparrot:" });
-            args.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-            args
-        };
-        node.admin("emoji.add", add(json!({ "url": "https://example.org/parrot.gif" }))).await;
+        let parrot = json!({ "name": ":partyparrot:", "url": "https://example.org/parrot.gif" });
+        node.operate("emoji.add", parrot).await;
         assert_eq!(rtm.until("emoji_changed").await["name"], "partyparrot");
-        node.admin("emoji.add", add(json!({ "name": "pp", "alias_for": "partyparrot" }))).await;
+        node.operate("emoji.add", json!({ "name": "pp", "alias_for": "partyparrot" })).await;
         let listed = node.ok(&ann, "emoji.list", json!({})).await["emoji"].clone();
         let all = json!({ "partyparrot": "https://example.org/parrot.gif", "pp": "alias:partyparrot" });
         assert_eq!(listed, all);
@@ -182,26 +172,17 @@ fn reactions_list_is_paginated_and_limited_to_what_the_caller_sees() {
             let wave = json!({ "channel": channel, "timestamp": ts, "name": "wave" });
             node.ok(&ann, "reactions.add", wave).await;
         }
-        let texts = |items: &[Value]| {
-            let text = |item: &Value| item["message"]["text"].as_str().unwrap().to_owned();
-            items.iter().map(text).collect::<Vec<_>>()
-        };
-        let of_ann = json!({ "user": ann.id });
-        assert_eq!(
-            texts(&items(node, &bob, "reactions.list", of_ann.clone()).await),
-            ["three", "two", "one"]
-        );
+        let list = async |args: Value| node.ok(&bob, "reactions.list", args).await;
+        let texts =
+            |page: &Value| Vec::from_iter(elements(&page["items"]).map(|it| text(&it["message"]["text"])));
+        assert_eq!(texts(&list(json!({ "user": ann.id })).await), ["three", "two", "one"]);
         assert!(items(node, &bob, "reactions.list", json!({})).await.is_empty());
         assert_eq!(items(node, &ann, "reactions.list", json!({})).await.len(), 4);
-        let mut page = of_ann;
-        page["limit"] = 2.into();
-        let first = node.ok(&bob, "reactions.list", page.clone()).await;
-        assert_eq!(texts(first["items"].as_array().unwrap()), ["three", "two"]);
-        page["cursor"] = first["response_metadata"]["next_cursor"].clone();
-        let last = node.ok(&bob, "reactions.list", page).await;
-        assert_eq!(
-            (texts(last["items"].as_array().unwrap()), &last["response_metadata"]["next_cursor"]),
-            (vec!["one".to_owned()], &json!(""))
-        );
+        let first = list(json!({ "user": ann.id, "limit": 2 })).await;
+        assert_eq!(texts(&first), ["three", "two"]);
+        let cursor = &first["response_metadata"]["next_cursor"];
+        let last = list(json!({ "user": ann.id, "limit": 2, "cursor": cursor })).await;
+        assert_eq!(texts(&last), ["one"]);
+        assert_eq!(last["response_metadata"]["next_cursor"], "");
     });
 }

@@ -1,13 +1,7 @@
 //! The node repeats a keyed call whose outcome is unknown. The clock is paused.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_api::{Request, webhook};
-use actors_store::memory::MemoryStore;
-use actors_store::{Append, Appended, Store, StoreError};
-use futures::FutureExt;
-use futures::future::{BoxFuture, join, ready};
-use simulations::world::hooked_store::{HookedStore, StoreHook};
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// While it is set, the store applies conversations' appends, but its responses are lost.
 #[derive(Clone, Default)]
@@ -53,8 +47,7 @@ async fn call(node: &LocalNode, user: &SlackUser, method: &str, args: Value, key
 }
 
 async fn copies(node: &LocalNode, user: &SlackUser, channel: &str, text: &str) -> usize {
-    let history = node.ok(user, "conversations.history", json!({ "channel": channel })).await;
-    history["messages"].as_array().unwrap().iter().filter(|message| message["text"] == text).count()
+    elements(&node.history(user, channel).await).filter(|message| message["text"] == text).count()
 }
 
 #[test]
@@ -87,9 +80,7 @@ fn a_repeated_call_of_several_steps_generates_the_same_ids() {
 fn a_keyed_webhook_post_is_repeated() {
     run(async |node, lost, ann, tea| {
         node.bot("deployer").await;
-        let hook = json!({ "workspace": "acme", "channel": "tea", "user": "deployer" });
-        let hook = node.admin("webhook.create", hook).await;
-        let (_, path) = hook["url"].as_str().unwrap().split_once("services/").unwrap();
+        let path: &str = &node.webhook("deployer", "tea").await;
         let args = [("text".to_owned(), json!("deployed"))].into();
         let context = node.context.with_idempotency_key((path, "post"), &args, "a").unwrap();
         let response = lost.during(node, 3, Box::pin(webhook::call(&context, path, args))).await;

@@ -1,7 +1,6 @@
 //! Lists of large entries come in shorter pages, whose cursors lead to every entry once and in order.
 
-use crate::prelude::*;
-use actors_channel::config::Config;
+use crate::prelude::in_process::*;
 
 /// The size of a large message. Two are more than a page of history, and seven more than any other page.
 const LARGE_BYTES: usize = 600_000;
@@ -24,7 +23,7 @@ async fn read_all(
 ) -> (Vec<Value>, usize) {
     let mut entries = Vec::new();
     for pages in 1..=2 * MESSAGES {
-        let page = body(&node.call(method, Some(&user.token), args.clone()).await);
+        let page = node.answer(user, method, args.clone()).await;
         entries.extend(page.pointer(list).and_then(Value::as_array).expect(method).iter().cloned());
         match page["response_metadata"]["next_cursor"].as_str() {
             None | Some("") => return (entries, pages),
@@ -103,8 +102,8 @@ fn rtm_start_omits_latest_messages_beyond_its_limit() {
         for number in 0..MESSAGES {
             post_large(node, &ann, &node.channel(&ann, &format!("c{number}")).await, None).await;
         }
-        let start = body(&node.call("rtm.start", Some(&ann.token), json!({})).await);
-        let channels = start["channels"].as_array().unwrap();
+        let start = node.answer(&ann, "rtm.start", json!({})).await;
+        let channels = start["channels"].array();
         let whole = channels.iter().filter(|channel| channel["latest"]["attachments"] == attachments());
         assert_eq!((whole.count(), &start["warning"]), (7, &json!("latest_omitted")));
         assert!(channels.len() >= MESSAGES);
@@ -126,12 +125,8 @@ fn lists_of_large_items_are_shortened_and_continue() {
             for method in ["reminders.add", "bookmarks.add", "usergroups.create"] {
                 node.ok(&ann, method, args.clone()).await;
             }
-            node.ok(
-                &ann,
-                "chat.scheduleMessage",
-                json!({ "channel": channel, "text": text, "post_at": time }),
-            )
-            .await;
+            let later = json!({ "channel": channel, "text": text, "post_at": time });
+            node.ok(&ann, "chat.scheduleMessage", later).await;
         }
         let cases = [
             (("reminders.list", "/reminders"), "text"),

@@ -1,7 +1,6 @@
 //! Posting, updating and deleting messages, reactions and search.
 
-use crate::prelude::*;
-use actors_channel::config::Config;
+use crate::prelude::in_process::*;
 
 #[test]
 fn a_post_answers_with_the_message_as_it_is_stored() {
@@ -11,16 +10,14 @@ fn a_post_answers_with_the_message_as_it_is_stored() {
         let answer = node.ok(&ann, "chat.postMessage", message.clone()).await;
         assert_eq!(answer["channel"], *channel);
         assert_eq!(answer["message"]["ts"], answer["ts"]);
-        assert_eq!(answer["message"]["text"], "a &amp; b <@U1>");
-        assert_eq!(answer["message"]["user"], *ann.id);
+        assert_fields(&answer["message"], json!({ "text": "a &amp; b <@U1>", "user": ann.id }));
         assert_eq!(answer["message"].get("bot_id"), None);
         let again = node.ok(&ann, "chat.postMessage", message).await;
         assert_eq!(again["ts"], answer["ts"], "a retry under the same client_msg_id");
         assert_eq!(again["message"], answer["message"]);
         let other = json!({ "channel": channel, "text": "other", "client_msg_id": "c-1" });
         node.refuses(&ann, "chat.postMessage", other, "idempotency_key_reused").await;
-        let history = node.ok(&ann, "conversations.history", json!({ "channel": channel })).await;
-        assert_eq!(history["messages"].as_array().unwrap().len(), 1);
+        assert_eq!(node.history(&ann, &channel).await.array().len(), 1);
     });
 }
 
@@ -37,8 +34,7 @@ fn bot_post_identifies_the_bot_and_may_override_its_name() {
         assert_eq!(plain["message"].get("subtype"), None);
         let args = json!({ "channel": channel, "text": "ho", "username": "Santa", "icon_emoji": ":santa:" });
         let disguised = node.ok(&bot, "chat.postMessage", args.clone()).await;
-        assert_eq!(disguised["message"]["subtype"], "bot_message");
-        assert_eq!(disguised["message"]["username"], "Santa");
+        assert_fields(&disguised["message"], json!({ "subtype": "bot_message", "username": "Santa" }));
         let modest = node.scoped(&bot, &["chat:write"]).await;
         let ignored = node.ok(&modest, "chat.postMessage", args).await["message"].clone();
         assert_eq!(ignored["text"], "ho");
@@ -58,8 +54,7 @@ fn blocks_and_attachments_come_back_as_they_were_sent() {
             json!({ "channel": channel, "blocks": blocks.to_string(), "attachments": attachments.to_string() }),
         ] {
             let message = node.ok(&ann, "chat.postMessage", args).await["message"].clone();
-            assert_fields(&message, json!({ "blocks": blocks, "attachments": attachments }));
-            assert_eq!(message["text"], "*b*");
+            assert_fields(&message, json!({ "blocks": blocks, "attachments": attachments, "text": "*b*" }));
         }
     });
 }
@@ -69,7 +64,7 @@ fn invalid_blocks_are_refused_with_a_json_pointer() {
     LocalNode::acme(async |node| {
         let (ann, channel) = node.person_in("ann", "tea").await;
         let args = json!({ "channel": channel, "blocks": [{ "type": "divider" }, { "type": "header" }] });
-        let answer = body(&node.call("chat.postMessage", Some(&ann.token), args).await);
+        let answer = node.answer(&ann, "chat.postMessage", args).await;
         let fault = "missing required field: text [json-pointer:/blocks/1/text]";
         assert_fields(&answer, json!({ "error": "invalid_blocks", "errors": [fault] }));
         assert_eq!(answer["response_metadata"]["messages"], json!([format!("[ERROR] {fault}")]));
@@ -90,13 +85,10 @@ fn rejects_too_many_blocks() {
 #[test]
 fn names_become_links_only_on_request() {
     LocalNode::acme(async |node| {
-        let [ann, bob] = node.people(["ann", "bob"]).await;
-        let channel = node.channel(&ann, "tea").await;
-        let hidden =
-            node.ok(&bob, "conversations.create", json!({ "name": "plot", "is_private": true })).await;
-        assert_eq!(hidden["ok"], true);
+        let (ann, bob, channel) = node.member_and_outsider(["ann", "bob"], "tea").await;
+        node.private_channel(&bob, "plot").await;
         let made = node.ok(&ann, "usergroups.create", json!({ "name": "Crew", "handle": "crew" })).await;
-        let crew = made["usergroup"]["id"].as_str().unwrap();
+        let crew = made["usergroup"]["id"].str();
         let text = "@Bob @eve @crew @here: #tea, not #plot; http://x.org.";
         let named =
             format!("<@{}> @eve <!subteam^{crew}|@crew> <!here>: <#{channel}|tea>, not #plot; ", bob.id);
@@ -106,8 +98,7 @@ fn names_become_links_only_on_request() {
             (json!({ "link_names": true }), format!("{named}<http://x.org>.")),
             (json!({ "parse": "full" }), format!("{named}<http://x.org>.")),
         ] {
-            let mut args = json!({ "channel": channel, "text": text });
-            args.as_object_mut().unwrap().extend(how.as_object().unwrap().clone());
+            let args = how.with(json!({ "channel": channel, "text": text }));
             assert_eq!(node.ok(&ann, "chat.postMessage", args).await["message"]["text"], message, "{how}");
         }
         let both = json!({ "channel": channel, "text": "x", "markdown_text": "x" });
@@ -142,9 +133,8 @@ fn update_changes_only_given_fields_and_delete_removes_the_message() {
         assert_fields(&answer, json!({ "channel": channel, "ts": ts }));
         node.refuses(&ann, "chat.delete", gone, "message_not_found").await;
         node.refuses(&ann, "chat.update", edit, "message_not_found").await;
-        let history = node.ok(&ann, "conversations.history", json!({ "channel": channel })).await;
-        let texts: Vec<_> = history["messages"].as_array().unwrap().iter().map(|m| &m["subtype"]).collect();
-        assert_eq!(texts, ["channel_join"], "only bob's join notice remains");
+        let subtypes = column(&node.history(&ann, &channel).await, "subtype");
+        assert_eq!(subtypes, ["channel_join"], "only bob's join notice remains");
     });
 }
 
@@ -166,16 +156,14 @@ fn reactions_are_counted_once_per_user_and_taken_back() {
         assert_eq!((&got["type"], &got["message"]["reactions"]), (&json!("message"), &expected));
         node.ok(&bob, "reactions.remove", wave("wave")).await;
         node.refuses(&bob, "reactions.remove", wave("wave"), "no_reaction").await;
-        let history = node.ok(&ann, "conversations.history", json!({ "channel": channel })).await;
-        assert_eq!(history["messages"][0]["reactions"][1]["users"], json!([ann.id]));
+        assert_eq!(node.history(&ann, &channel).await[0]["reactions"][1]["users"], json!([ann.id]));
     });
 }
 
 #[test]
 fn distinct_reactions_per_message_are_limited() {
     LocalNode::acme(async |node| {
-        let [ann, bob] = node.people(["ann", "bob"]).await;
-        let c = node.channel(&ann, "tea").await;
+        let (ann, bob, c) = node.member_and_outsider(["ann", "bob"], "tea").await;
         let ts = node.post(&ann, &c, "vote").await;
         let of = |name: &str| json!({ "channel": c, "timestamp": ts, "name": name });
         for number in 0..50 {
@@ -185,7 +173,7 @@ fn distinct_reactions_per_message_are_limited() {
         node.ok(&ann, "reactions.remove", of("n1")).await;
         node.refuses(&ann, "reactions.add", of("more"), "too_many_emoji").await;
         node.ok(&ann, "reactions.add", of("n1")).await;
-        node.ok(&ann, "conversations.invite", json!({ "channel": c, "users": bob.id })).await;
+        node.invite(&ann, &c, &bob.id).await;
         node.ok(&bob, "reactions.add", of("n2")).await;
     });
 }
@@ -193,19 +181,17 @@ fn distinct_reactions_per_message_are_limited() {
 #[test]
 fn a_message_may_go_to_an_id_a_name_or_a_user() {
     LocalNode::acme(async |node| {
-        let [ann, bob] = node.people(["ann", "bob"]).await;
-        let channel = node.channel(&ann, "tea").await;
+        let (ann, bob, channel) = node.member_and_outsider(["ann", "bob"], "tea").await;
         for name in [channel.as_str(), "#tea", "tea"] {
             let answer = node.ok(&ann, "chat.postMessage", json!({ "channel": name, "text": "x" })).await;
             assert_eq!(answer["channel"], *channel, "{name}");
         }
         let direct = node.ok(&ann, "chat.postMessage", json!({ "channel": bob.id, "text": "psst" })).await;
-        let im = direct["channel"].as_str().unwrap();
+        let im = direct["channel"].str();
         assert!(im.starts_with('D'), "{im}");
         let back = node.ok(&bob, "chat.postMessage", json!({ "channel": ann.id, "text": "yes?" })).await;
         assert_eq!(back["channel"], im, "the same conversation from both ends");
-        let history = node.ok(&bob, "conversations.history", json!({ "channel": im })).await;
-        assert_eq!(history["messages"].as_array().unwrap().len(), 2);
+        assert_eq!(node.history(&bob, im).await.array().len(), 2);
         for nowhere in ["#nowhere", "nowhere", "", "#", "U0000000000"] {
             let error =
                 node.error(&ann, "chat.postMessage", json!({ "channel": nowhere, "text": "x" })).await;
@@ -220,11 +206,10 @@ fn a_permalink_names_the_message_and_its_thread() {
     LocalNode::acme(async |node| {
         let (ann, channel) = node.person_in("ann", "tea").await;
         let ts = node.post(&ann, &channel, "root").await;
-        let reply = json!({ "channel": channel, "text": "re", "thread_ts": ts });
-        let reply = node.ok(&ann, "chat.postMessage", reply).await["ts"].as_str().unwrap().to_owned();
+        let reply = node.reply(&ann, &channel, &ts, "re").await;
         let link = async |ts: &str| {
             let args = json!({ "channel": channel, "message_ts": ts });
-            node.ok(&ann, "chat.getPermalink", args).await["permalink"].as_str().unwrap().to_owned()
+            node.ok(&ann, "chat.getPermalink", args).await["permalink"].str().to_owned()
         };
         let link_prefix = format!("{}archives/{channel}/p", crate::fixtures::local_api::URL);
         assert_eq!(link(&ts).await, format!("{link_prefix}{}", ts.replace('.', "")));
@@ -236,8 +221,7 @@ fn a_permalink_names_the_message_and_its_thread() {
 #[test]
 fn ephemeral_message_is_visible_only_to_its_recipient() {
     LocalNode::acme(async |node| {
-        let [ann, bob] = node.people(["ann", "bob"]).await;
-        let c = node.channel(&ann, "tea").await;
+        let (ann, bob, c) = node.member_and_outsider(["ann", "bob"], "tea").await;
         let ephemeral = |user: &str| json!({ "channel": c, "user": user, "text": "psst" });
         node.refuses(&ann, "chat.postEphemeral", ephemeral(&bob.id), "user_not_in_channel").await;
         node.ok(&bob, "conversations.join", json!({ "channel": c })).await;
@@ -258,44 +242,33 @@ fn me_message_has_its_subtype() {
     LocalNode::acme(async |node| {
         let (ann, c) = node.person_in("ann", "tea").await;
         node.ok(&ann, "chat.meMessage", json!({ "channel": c, "text": "drinks" })).await;
-        let shown = node.ok(&ann, "conversations.history", json!({ "channel": c })).await;
-        let last = &shown["messages"][0];
-        assert_fields(last, json!({ "subtype": "me_message", "text": "drinks" }));
+        assert_fields(&node.history(&ann, &c).await[0], json!({ "subtype": "me_message", "text": "drinks" }));
     });
 }
 
 #[test]
 fn a_search_finds_what_the_caller_may_read_by_pages() {
     LocalNode::acme(async |node| {
-        let [ann, bob] = node.people(["ann", "bob"]).await;
-        let tea = node.channel(&ann, "tea").await;
+        let (ann, bob, tea) = node.member_and_outsider(["ann", "bob"], "tea").await;
         let secret = node.private_channel(&bob, "secret").await;
         for text in ["green tea", "black tea", "coffee"] {
             node.post(&ann, &tea, text).await;
         }
         node.post(&bob, &secret, "secret tea").await;
         let found = async |query: &str, more: Value| {
-            let mut args = json!({ "query": query });
-            args.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-            let answer = node.ok(&ann, "search.messages", args).await["messages"].clone();
-            let matches = answer["matches"].as_array().unwrap().clone();
-            let texts: Vec<String> = matches.iter().map(|m| m["text"].as_str().unwrap().to_owned()).collect();
-            (answer["total"].clone(), texts)
+            let answer = node.ok(&ann, "search.messages", more.with(json!({ "query": query }))).await;
+            let texts = answer["messages"]["matches"].array().iter().map(|one| one["text"].str().to_owned());
+            (answer["messages"]["total"].clone(), Vec::from_iter(texts))
         };
         assert_eq!(found("TEA", json!({})).await, (json!(2), vec!["black tea".into(), "green tea".into()]));
         assert_eq!(found("tea -green in:#tea from:me", json!({})).await.1, ["black tea"]);
         let second = json!({ "count": 1, "page": 2, "sort_dir": "asc" });
         assert_eq!(found("tea", second).await, (json!(2), vec!["black tea".into()]));
-        let hidden =
-            node.call("search.messages", Some(&ann.token), json!({ "query": "tea in:secret" })).await;
-        let hidden = body(&hidden);
-        assert_eq!(
-            (&hidden["messages"]["total"], &hidden["warning"]),
-            (&json!(0), &json!("query_not_understood"))
-        );
+        let hidden = node.answer(&ann, "search.messages", json!({ "query": "tea in:secret" })).await;
+        assert_eq!(hidden["messages"]["total"], 0);
+        assert_eq!(hidden["warning"], "query_not_understood");
         let ts = node.post(&ann, &tea, "which one?").await;
-        let reply = json!({ "channel": tea, "text": "R & D: https://tea.example", "thread_ts": ts });
-        node.ok(&ann, "chat.postMessage", reply).await;
+        node.reply(&ann, &tea, &ts, "R & D: https://tea.example").await;
         for query in ["\"r & d\"", "has:link", "is:thread -which", "r after:2020"] {
             assert!(found(query, json!({})).await.1[0].starts_with("R &amp; D"), "{query}");
         }

@@ -1,7 +1,7 @@
 //! Checks that `docs/reference/web-api.md` matches the server's methods. `WAGGLE_TABLE=write` regenerates it.
 
 use super::tour::{TOUR, declared, substitute};
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors::methods::{METHODS, TABLE};
 use actors_api::args::Entry;
 use actors_api::method::Method;
@@ -61,7 +61,7 @@ fn section(method: &Method, entries: &[Entry], tour: &[Value], examples: &Map<St
             let value = examples.get(&format!("{} {path}", method.name)).unwrap_or(value);
             if value != "*" {
                 let path = substitute(examples, &path.as_str().into());
-                *place(&mut shown, path.as_str().unwrap()) = substitute(examples, value);
+                *place(&mut shown, path.str()) = substitute(examples, value);
             }
         }
         assert!(!shown.to_string().contains('$'), "add the variables of {shown} to tour-examples.json");

@@ -1,16 +1,14 @@
 //! Profile photos. `tests/sdk/test_slack_sdk.py` uploads one over HTTP.
 
 use super::files::PNG;
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_files::download::Download;
 use actors_files::upload::{FileUpload, UploadMetadata};
 
 /// Uploads an image as the HTTP layer does, and returns the arguments that the method then receives.
 async fn upload(node: &LocalNode, user: &SlackUser, bytes: &[u8]) -> Value {
-    let mut upload =
-        FileUpload::by_token(&node.context, &user.token, UploadMetadata::default()).await.unwrap();
-    upload.write(bytes.to_vec().into()).await.unwrap();
-    json!({ "file": upload.finish().await.unwrap().0.as_str() })
+    let upload = FileUpload::by_token(&node.context, &user.token, UploadMetadata::default()).await.unwrap();
+    json!({ "file": finish_upload(upload, bytes).await })
 }
 
 pub(crate) fn png() -> Vec<u8> {
@@ -18,8 +16,7 @@ pub(crate) fn png() -> Vec<u8> {
 }
 
 async fn is_served(node: &LocalNode, url: &Value) -> bool {
-    let (_, path) = url.as_str().unwrap().split_once("/files-pub/").unwrap();
-    Download::open_public(&node.context, path).await.is_ok()
+    Download::open_public(&node.context, url.after("/files-pub/")).await.is_ok()
 }
 
 #[test]

@@ -54,8 +54,7 @@ fn manual_away_lasts_until_reset_and_only_the_user_sees_details() {
         {
             node.ok(&bob, "users.setPresence", json!({ "presence": requested })).await;
             let answer = node.ok(&bob, "users.getPresence", json!({})).await;
-            let known = (&answer["presence"], &answer["online"], &answer["manual_away"]);
-            assert_eq!(known, (&json!(is), &json!(true), &json!(is == "away")), "after {requested}");
+            assert_fields(&answer, json!({ "presence": is, "online": true, "manual_away": is == "away" }));
             // A session skips a state that changes again before it is read.
             if std::mem::replace(&mut reported, is) != is {
                 assert_eq!(next_presence(&mut socket, &bob).await, is);
@@ -65,8 +64,7 @@ fn manual_away_lasts_until_reset_and_only_the_user_sees_details() {
         assert_eq!(received.map(|frame| frame["presence"].clone()), ["away", "active"]);
         assert_eq!(presence(node, &ann, &bob).await, "active");
         node.refuses(&bob, "users.setPresence", json!({ "presence": "asleep" }), "invalid_presence").await;
-        let unknown_user = node.error(&bob, "users.getPresence", json!({ "user": "U0000000000" })).await;
-        assert_eq!(unknown_user, "user_not_found");
+        node.refuses(&bob, "users.getPresence", json!({ "user": "U0000000000" }), "user_not_found").await;
         let others = node.ok(&ann, "users.getPresence", json!({ "user": bob.id })).await;
         assert_eq!(
             others,

@@ -1,6 +1,6 @@
 //! User profiles: setting one field or several, their appearance in user objects, and change events.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 
 #[test]
 fn profile_changes_by_field_and_is_broadcast() {
@@ -10,9 +10,9 @@ fn profile_changes_by_field_and_is_broadcast() {
         let one = json!({ "name": "title", "value": "Captain" });
         let answer = node.ok(&ann, "users.profile.set", one).await;
         assert_eq!((&answer["username"], &answer["profile"]["title"]), (&json!("ann"), &json!("Captain")));
-        let many = json!({ "real_name": "Ann Lee", "display_name": "annie", "phone": "555", "pronouns": "she",
-            "status_text": "at sea", "status_emoji": ":boat:", "status_expiration": 4_000_000_000_u64,
-            "image_24": "no field of ours", "fields": {} });
+        let kept = json!({ "real_name": "Ann Lee", "display_name": "annie", "phone": "555", "pronouns": "she",
+            "status_text": "at sea", "status_emoji": ":boat:", "status_expiration": 4_000_000_000_u64 });
+        let many = kept.with(json!({ "image_24": "no field of ours", "fields": {} }));
         // SDKs send the profile as a JSON string in a form field.
         node.ok(&ann, "users.profile.set", json!({ "profile": many.to_string() })).await;
         let received = [socket.until("user_change").await, socket.until("user_change").await];
@@ -21,23 +21,9 @@ fn profile_changes_by_field_and_is_broadcast() {
         let shown = node.ok(&bob, "users.info", json!({ "user": ann.id })).await["user"].clone();
         let profile = node.ok(&bob, "users.profile.get", json!({ "user": ann.id })).await["profile"].clone();
         for seen in [&received[1]["user"]["profile"], &shown["profile"], &profile] {
-            for name in [
-                "real_name",
-                "display_name",
-                "phone",
-                "pronouns",
-                "status_text",
-                "status_emoji",
-                "status_expiration",
-            ] {
-                assert_eq!(seen[name], many[name], "{name}");
-            }
-            let rest = ["title", "first_name", "last_name"].map(|name| seen[name].clone());
-            assert_eq!(
-                rest,
-                ["Captain", "Ann", "Lee"],
-                "omitted fields are kept, and the real name is split into first and last name"
-            );
+            assert_fields(seen, kept.clone());
+            // Omitted fields are kept, and the real name is split into first and last name.
+            assert_fields(seen, json!({ "title": "Captain", "first_name": "Ann", "last_name": "Lee" }));
         }
         assert_eq!(shown["real_name"], "Ann Lee");
         node.ok(&ann, "users.profile.set", json!({ "name": "status_text", "value": "" })).await;
@@ -53,8 +39,7 @@ fn expired_status_is_not_shown() {
         let ann = node.person("ann").await;
         let past = json!({ "status_text": "at lunch", "status_emoji": ":pizza:", "status_expiration": 1 });
         let answer = node.ok(&ann, "users.profile.set", json!({ "profile": past })).await;
-        let status = ["status_text", "status_emoji"].map(|name| answer["profile"][name].clone());
-        assert_eq!(status, ["", ""]);
+        assert_fields(&answer["profile"], json!({ "status_text": "", "status_emoji": "" }));
     });
 }
 
@@ -78,7 +63,7 @@ fn only_admins_change_other_profiles_and_emails() {
             ),
         ];
         for (args, error) in cases {
-            assert_eq!(node.error(&ann, "users.profile.set", args.clone()).await, error, "{args}");
+            node.refuses(&ann, "users.profile.set", args.clone(), error).await;
         }
         node.ok(&ann, "users.profile.set", address("ann@example.org")).await;
         let set = node.ok(&boss, "users.profile.set", title(&bob.id)).await;

@@ -1,15 +1,10 @@
 //! API rate limits. These tests use Slack's own rates, without the multiplier that relaxes them by default.
 
-use crate::prelude::*;
-use actors_api::webhook;
-use actors_channel::config::Config;
+use crate::prelude::in_process::*;
 
 /// Runs a test with Slack's rates and capacity for `api_rates_max` counters.
 fn run(api_rates_max: usize, test: impl AsyncFnOnce(&LocalNode)) {
-    let config = Config { api_rate_factor: 1, api_rates_max, ..LocalNode::api_config() };
-    LocalNode::acme_with(config, async |node| {
-        test(node).await;
-    });
+    LocalNode::acme_with(Config { api_rate_factor: 1, api_rates_max, ..LocalNode::api_config() }, test);
 }
 
 /// Calls a method. Returns the `Retry-After` delay in seconds, or `None` if the call succeeded.
@@ -51,20 +46,16 @@ fn posts_are_counted_by_conversation_also_those_of_webhooks() {
     run(1000, async |node| {
         let robo = node.bot("robo").await;
         let (tea, coffee) = (node.channel(&robo, "tea").await, node.channel(&robo, "coffee").await);
-        let post = |channel: &str| json!({ "channel": channel, "text": "x" });
-        exhaust_limit(node, async || {
-            retry_after(node, &robo, "chat.postMessage", post(&tea)).await.is_none()
-        })
-        .await;
-        assert_eq!(retry_after(node, &robo, "chat.postMessage", post(&coffee)).await, None);
-        let made = json!({ "workspace": "acme", "channel": "coffee", "user": "robo" });
-        let address = node.admin("webhook.create", made).await["url"].as_str().unwrap().to_owned();
-        let path = address.split_once("services/").unwrap().1;
+        let post = |channel: &str| {
+            retry_after(node, &robo, "chat.postMessage", json!({ "channel": channel, "text": "x" }))
+        };
+        exhaust_limit(node, async || post(&tea).await.is_none()).await;
+        assert_eq!(post(&coffee).await, None);
+        let path = node.webhook("robo", "coffee").await;
         let hook = async || {
-            let args = [("text".to_owned(), json!("x"))].into_iter().collect();
-            let answer = webhook::call(&node.context, path, args).await;
-            assert!(matches!(answer.status, 200 | 429), "{answer:?}");
-            answer.status == 200
+            let (status, text) = node.post_webhook(&path, json!({ "text": "x" })).await;
+            assert!(matches!(status, 200 | 429), "{status}: {text}");
+            status == 200
         };
         exhaust_limit(node, hook).await;
     });

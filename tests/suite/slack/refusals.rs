@@ -1,42 +1,30 @@
 //! Invalid input, invalid tokens and access to other users' data. Each case has a specific error code.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors::methods::METHODS;
 use actors_access::auth;
 use actors_api::method::MethodHandler;
-use proto::refusal::Refusal;
 
 /// A method, its arguments and the expected Slack error code.
 type Case = (&'static str, Value, &'static str);
 
 /// Returns the cases for message methods.
 fn bad_messages(c: &str, ts: &str) -> Vec<Case> {
+    let post = |more: Value, code| ("chat.postMessage", json!({ "channel": c }).with(more), code);
     vec![
         ("chat.postMessage", json!({ "text": "x" }), "invalid_arguments"),
-        ("chat.postMessage", json!({ "channel": c }), "no_text"),
-        ("chat.postMessage", json!({ "channel": c, "text": "" }), "no_text"),
-        ("chat.postMessage", json!({ "channel": c, "blocks": "[]" }), "no_text"),
-        ("chat.postMessage", json!({ "channel": c, "text": "x".repeat(1001) }), "msg_too_long"),
-        ("chat.postMessage", json!({ "channel": c, "blocks": "[{" }), "invalid_blocks_format"),
-        ("chat.postMessage", json!({ "channel": c, "blocks": [1] }), "invalid_blocks"),
-        (
-            "chat.postMessage",
-            json!({ "channel": c, "attachments": vec![json!({}); 101] }),
-            "too_many_attachments",
-        ),
-        ("chat.postMessage", json!({ "channel": c, "text": "x", "thread_ts": "soon" }), "invalid_thread_ts"),
-        ("chat.postMessage", json!({ "channel": c, "text": "x", "thread_ts": "1.5" }), "thread_not_found"),
-        (
-            "chat.postMessage",
-            json!({ "channel": c, "text": "x", "reply_broadcast": "perhaps" }),
-            "invalid_arguments",
-        ),
-        (
-            "chat.postMessage",
-            json!({ "channel": c, "text": "x", "client_msg_id": "é" }),
-            "invalid_idempotency_key",
-        ),
-        ("chat.postMessage", json!({ "channel": "C0000000000", "text": "x" }), "channel_not_found"),
+        post(json!({}), "no_text"),
+        post(json!({ "text": "" }), "no_text"),
+        post(json!({ "blocks": "[]" }), "no_text"),
+        post(json!({ "text": "x".repeat(1001) }), "msg_too_long"),
+        post(json!({ "blocks": "[{" }), "invalid_blocks_format"),
+        post(json!({ "blocks": [1] }), "invalid_blocks"),
+        post(json!({ "attachments": vec![json!({}); 101] }), "too_many_attachments"),
+        post(json!({ "text": "x", "thread_ts": "soon" }), "invalid_thread_ts"),
+        post(json!({ "text": "x", "thread_ts": "1.5" }), "thread_not_found"),
+        post(json!({ "text": "x", "reply_broadcast": "perhaps" }), "invalid_arguments"),
+        post(json!({ "text": "x", "client_msg_id": "é" }), "invalid_idempotency_key"),
+        post(json!({ "channel": "C0000000000", "text": "x" }), "channel_not_found"),
         ("chat.update", json!({ "channel": c, "ts": ts }), "no_text"),
         ("chat.update", json!({ "channel": c, "text": "x" }), "invalid_arguments"),
         ("chat.update", json!({ "channel": c, "ts": "1.5", "text": "x" }), "message_not_found"),
@@ -48,7 +36,9 @@ fn bad_messages(c: &str, ts: &str) -> Vec<Case> {
 }
 
 /// Returns the cases for conversation methods.
-fn bad_conversations(c: &str, im: &Value, ann: &str) -> Vec<Case> {
+fn bad_conversations(c: &str, im: &str, ann: &str) -> Vec<Case> {
+    const WRONG_KIND: &str = "method_not_supported_for_channel_type";
+    let nine_users: Vec<_> = (0..9).map(|n| format!("U{n}")).collect();
     vec![
         ("conversations.history", json!({}), "invalid_arguments"),
         ("conversations.history", json!({ "channel": "X1" }), "channel_not_found"),
@@ -66,14 +56,10 @@ fn bad_conversations(c: &str, im: &Value, ann: &str) -> Vec<Case> {
         ("conversations.open", json!({}), "users_list_not_supplied"),
         ("conversations.open", json!({ "users": "U0000000000" }), "user_not_found"),
         ("conversations.open", json!({ "users": "bob" }), "user_not_found"),
-        (
-            "conversations.open",
-            json!({ "users": (0..9).map(|n| format!("U{n}")).collect::<Vec<_>>() }),
-            "too_many_users",
-        ),
-        ("conversations.open", json!({ "channel": c }), "method_not_supported_for_channel_type"),
-        ("conversations.join", json!({ "channel": im }), "method_not_supported_for_channel_type"),
-        ("conversations.leave", json!({ "channel": im }), "method_not_supported_for_channel_type"),
+        ("conversations.open", json!({ "users": nine_users }), "too_many_users"),
+        ("conversations.open", json!({ "channel": c }), WRONG_KIND),
+        ("conversations.join", json!({ "channel": im }), WRONG_KIND),
+        ("conversations.leave", json!({ "channel": im }), WRONG_KIND),
         ("conversations.mark", json!({ "channel": c, "ts": "soon" }), "invalid_timestamp"),
         ("conversations.create", json!({}), "invalid_name_required"),
         ("conversations.create", json!({ "name": "tea" }), "name_taken"),
@@ -84,11 +70,7 @@ fn bad_conversations(c: &str, im: &Value, ann: &str) -> Vec<Case> {
         ("conversations.invite", json!({ "channel": c, "users": ann }), "cant_invite_self"),
         ("conversations.invite", json!({ "channel": c, "users": "U0000000000" }), "user_not_found"),
         ("conversations.rename", json!({ "channel": c, "name": "X y" }), "invalid_name_specials"),
-        (
-            "conversations.rename",
-            json!({ "channel": im, "name": "x" }),
-            "method_not_supported_for_channel_type",
-        ),
+        ("conversations.rename", json!({ "channel": im, "name": "x" }), WRONG_KIND),
         ("pins.add", json!({ "channel": c, "timestamp": "soon" }), "bad_timestamp"),
     ]
 }
@@ -111,15 +93,12 @@ fn bad_others(c: &str, ts: &str) -> Vec<Case> {
 #[test]
 fn bad_arguments_get_slacks_error_codes() {
     LocalNode::acme(async |node| {
-        let ann = node.person("ann").await;
-        let bob = node.person("bob").await;
-        let c = node.channel(&ann, "tea").await;
+        let (ann, bob, c) = node.member_and_outsider(["ann", "bob"], "tea").await;
         let ts = node.post(&ann, &c, "hi").await;
-        let im =
-            node.ok(&ann, "conversations.open", json!({ "users": bob.id })).await["channel"]["id"].clone();
+        let im = node.direct(&ann, &bob.id).await;
         let (said, held) = (bad_messages(&c, &ts), bad_conversations(&c, &im, &ann.id));
         for (method, args, error) in [said, held, bad_others(&c, &ts)].concat() {
-            assert_eq!(node.error(&ann, method, args.clone()).await, error, "{method} {args}");
+            node.refuses(&ann, method, args.clone(), error).await;
         }
         let unknown = body(&node.call("no.such", None, json!({})).await);
         assert_eq!(unknown, json!({ "ok": false, "error": "unknown_method", "req_method": "no.such" }));
@@ -183,16 +162,11 @@ fn every_method_requires_its_scope_and_names_it_in_the_error() {
             assert_eq!(header("X-OAuth-Scopes").as_deref(), Some("nothing:useful"));
             assert_eq!(header("X-Accepted-OAuth-Scopes"), Some(method.scopes.join(",")));
         }
-        let private = json!({ "name": "hidden", "is_private": true });
-        let private = node.ok(&ann, "conversations.create", private).await["channel"]["id"].clone();
+        let private = node.private_channel(&ann, "hidden").await;
         let half = node.scoped(&ann, &["channels:history", "channels:read"]).await;
         node.ok(&half, "conversations.history", json!({ "channel": c })).await;
         for method in ["conversations.history", "conversations.info"] {
-            assert_eq!(
-                node.error(&half, method, json!({ "channel": private })).await,
-                "missing_scope",
-                "{method}"
-            );
+            node.refuses(&half, method, json!({ "channel": private }), "missing_scope").await;
         }
         node.refuses(&half, "conversations.list", json!({ "types": "im" }), "missing_scope").await;
     });
@@ -232,30 +206,19 @@ fn another_workspaces_things_do_not_exist() {
     LocalNode::acme(async |node| {
         let (ann, c) = node.person_in("ann", "tea").await;
         let ts = node.post(&ann, &c, "hi").await;
-        node.admin("workspace.create", json!({ "name": "other" })).await;
-        let eve = node.member("other", "eve", json!({})).await;
+        let eve = node.foreigner("eve").await;
         assert_conversation_hidden(node, &eve, &c, &ts).await;
         node.refuses(&eve, "users.info", json!({ "user": ann.id }), "user_not_found").await;
         node.refuses(&eve, "conversations.open", json!({ "users": ann.id }), "user_not_found").await;
-        node.refuses(
-            &eve,
-            "chat.postMessage",
-            json!({ "channel": ann.id, "text": "x" }),
-            "channel_not_found",
-        )
-        .await;
-        node.refuses(
-            &eve,
-            "chat.postMessage",
-            json!({ "channel": "#tea", "text": "x" }),
-            "channel_not_found",
-        )
-        .await;
+        for channel in [ann.id.as_str(), "#tea"] {
+            let post = json!({ "channel": channel, "text": "x" });
+            node.refuses(&eve, "chat.postMessage", post, "channel_not_found").await;
+        }
         node.refuses(&eve, "users.conversations", json!({ "user": ann.id }), "user_not_found").await;
         let listed = node.ok(&eve, "conversations.list", json!({})).await;
         assert_eq!(listed["channels"], json!([]));
         let users = node.ok(&eve, "users.list", json!({})).await;
-        assert_eq!(users["members"].as_array().unwrap().len(), 1);
+        assert_eq!(users["members"].array().len(), 1);
         let same_name = node.channel(&eve, "tea").await;
         assert_ne!(same_name, c, "names are unique only within a workspace");
     });
@@ -265,12 +228,9 @@ fn another_workspaces_things_do_not_exist() {
 fn private_channels_and_direct_conversations_do_not_exist_for_others() {
     LocalNode::acme(async |node| {
         let [ann, bob, eve] = node.people(["ann", "bob", "eve"]).await;
-        let private = json!({ "name": "hidden", "is_private": true });
-        let private = node.ok(&ann, "conversations.create", private).await["channel"]["id"].clone();
-        let im =
-            node.ok(&ann, "conversations.open", json!({ "users": bob.id })).await["channel"]["id"].clone();
-        for closed in [private, im] {
-            let closed = closed.as_str().unwrap();
+        let private = node.private_channel(&ann, "hidden").await;
+        let im = node.direct(&ann, &bob.id).await;
+        for closed in [&private, &im] {
             let ts = node.post(&ann, closed, "secret").await;
             assert_conversation_hidden(node, &eve, closed, &ts).await;
             assert_conversation_hidden(node, &eve, closed, "1.000001").await;

@@ -1,8 +1,7 @@
 //! `replace_original` and `delete_original` in an app's responses, and `chat.update` of a message with buttons.
 
-use super::apps::{app, manifest_named, next_envelope};
-use crate::prelude::*;
-use actors_apps::response;
+use super::apps::{AppScene, deploy_manifest, next_envelope};
+use crate::prelude::in_process::*;
 
 /// An app with a slash command, and a user who is in a channel with its bot.
 struct Scene<'a> {
@@ -21,13 +20,9 @@ fn button() -> Value {
 
 impl<'a> Scene<'a> {
     async fn new(node: &'a LocalNode) -> Self {
-        let ann = node.person("ann").await;
-        let mut manifest = manifest_named("deployer");
-        manifest["features"] = json!({ "slash_commands": [{ "command": "/deploy" }] });
+        let mut manifest = deploy_manifest();
         manifest["oauth_config"] = json!({ "scopes": { "bot": ["chat:write", "commands"] } });
-        let (bot, token) = app(node, manifest).await;
-        let channel = node.channel(&ann, "tea").await;
-        node.ok(&ann, "conversations.invite", json!({ "channel": channel, "users": bot.id })).await;
+        let AppScene { ann, bot, token, tea: channel } = AppScene::invited(node, manifest).await;
         Self { node, ann, bot, channel, socket: node.app(&token).await }
     }
 
@@ -47,20 +42,18 @@ impl<'a> Scene<'a> {
     async fn interact(&mut self, method: &str, args: &Value) -> String {
         self.node.ok(&self.ann, method, args.clone()).await;
         let envelope = next_envelope(&mut self.socket, |payload| payload["response_url"].is_string()).await;
-        envelope["payload"]["response_url"].as_str().unwrap().split_once("/respond/").unwrap().1.to_owned()
+        envelope["payload"]["response_url"].after("/respond/").to_owned()
     }
 
-    async fn respond(&self, path: &str, message: Value) -> String {
-        let args = message.as_object().unwrap().clone().into_iter().collect();
-        String::from_utf8(response::call(&self.node.context, path, args).await.body).unwrap()
+    /// Sends a response, and asserts that it is accepted.
+    async fn respond(&self, path: &str, message: Value) {
+        assert_eq!(self.node.respond(path, message.clone()).await.1, "ok", "{message}");
     }
 
     /// Returns the texts of the bot's messages, newest first.
     async fn texts(&self) -> Vec<Value> {
-        let history =
-            self.node.ok(&self.ann, "conversations.history", json!({ "channel": self.channel })).await;
-        let by_bot =
-            history["messages"].as_array().unwrap().iter().filter(|message| message["bot_id"].is_string());
+        let history = self.node.history(&self.ann, &self.channel).await;
+        let by_bot = elements(&history).filter(|message| message["bot_id"].is_string());
         by_bot.map(|message| message["text"].clone()).collect()
     }
 }
@@ -79,10 +72,8 @@ fn text_only_update_removes_blocks_and_keeps_attachments() {
         let press = scene.post("attachments", json!([{ "text": "log" }]), false).await;
         let update =
             json!({ "channel": scene.channel, "ts": press["container"]["message_ts"], "text": "done" });
-        assert_eq!(
-            node.ok(&scene.bot, "chat.update", update).await["message"]["attachments"][0]["text"],
-            "log"
-        );
+        let updated = node.ok(&scene.bot, "chat.update", update).await;
+        assert_eq!(updated["message"]["attachments"][0]["text"], "log");
     });
 }
 
@@ -93,10 +84,7 @@ fn replace_original_removes_buttons_from_blocks_and_attachments() {
         for (field, value) in [("blocks", button()), ("attachments", json!([{ "blocks": button() }]))] {
             let press = scene.post(field, value, false).await;
             let path = scene.interact("blocks.actions", &press).await;
-            assert_eq!(
-                scene.respond(&path, json!({ "replace_original": true, "text": "approved" })).await,
-                "ok"
-            );
+            scene.respond(&path, json!({ "replace_original": true, "text": "approved" })).await;
             node.refuses(&scene.ann, "blocks.actions", press, "action_not_found").await;
         }
         assert_eq!(scene.texts().await, ["approved", "approved"]);
@@ -111,9 +99,9 @@ fn button_of_a_replaced_or_deleted_ephemeral_message_stops_working() {
         for flag in ["replace_original", "delete_original"] {
             let press = scene.post("blocks", button(), true).await;
             let path = scene.interact("blocks.actions", &press).await;
-            assert_eq!(scene.respond(&path, json!({ "text": "thinking" })).await, "ok");
+            scene.respond(&path, json!({ "text": "thinking" })).await;
             let path = scene.interact("blocks.actions", &press).await;
-            assert_eq!(scene.respond(&path, json!({ flag: true, "text": flag })).await, "ok");
+            scene.respond(&path, json!({ flag: true, "text": flag })).await;
             assert_eq!(rtm.find(|frame| frame["text"] == flag).await["is_ephemeral"], true);
             node.refuses(&scene.ann, "blocks.actions", press, "message_not_found").await;
         }
@@ -126,20 +114,15 @@ fn delete_original_posts_the_accompanying_message() {
         let mut scene = Scene::new(node).await;
         let press = scene.post("blocks", button(), false).await;
         let path = scene.interact("blocks.actions", &press).await;
-        assert_eq!(
-            scene.respond(&path, json!({ "delete_original": true, "blocks": [1] })).await,
-            "invalid_blocks"
-        );
+        let invalid = json!({ "delete_original": true, "blocks": [1] });
+        assert_eq!(node.respond(&path, invalid).await.1, "invalid_blocks");
         assert_eq!(scene.texts().await, ["ship?"], "an invalid response deletes nothing");
         let message = json!({ "delete_original": true, "text": "shipped", "response_type": "in_channel" });
-        assert_eq!(scene.respond(&path, message).await, "ok");
+        scene.respond(&path, message).await;
         assert_eq!(scene.texts().await, ["shipped"]);
         let press = scene.post("blocks", button(), false).await;
         let path = scene.interact("blocks.actions", &press).await;
-        assert_eq!(
-            scene.respond(&path, json!({ "delete_original": "true", "text": "", "blocks": [] })).await,
-            "ok"
-        );
+        scene.respond(&path, json!({ "delete_original": "true", "text": "", "blocks": [] })).await;
         assert_eq!(scene.texts().await, ["shipped"]);
     });
 }
@@ -151,16 +134,16 @@ fn response_to_a_slash_command_is_a_new_message_whatever_its_flags() {
         let mut rtm = node.rtm(&scene.ann).await;
         let command = json!({ "channel": scene.channel, "command": "/deploy" });
         let path = scene.interact("chat.command", &command).await;
-        assert_eq!(scene.respond(&path, json!({ "replace_original": true, "text": "private" })).await, "ok");
+        scene.respond(&path, json!({ "replace_original": true, "text": "private" })).await;
         assert_eq!(rtm.find(|frame| frame["text"] == "private").await["is_ephemeral"], true);
         for flag in ["replace_original", "delete_original"] {
             let message =
                 json!({ flag: true, "text": flag, "response_type": "in_channel", "username": "Santa" });
-            assert_eq!(scene.respond(&path, message).await, "ok");
+            scene.respond(&path, message).await;
             let posted = rtm.find(|frame| frame["text"] == flag).await;
             assert_eq!(posted.get("username"), None, "the app lacks chat:write.customize");
         }
-        assert_eq!(scene.respond(&path, json!({ "delete_original": true })).await, "ok");
+        scene.respond(&path, json!({ "delete_original": true })).await;
         assert_eq!(scene.texts().await, ["delete_original", "replace_original"]);
     });
 }

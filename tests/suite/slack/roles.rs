@@ -6,10 +6,9 @@ mod privacy;
 mod search;
 mod settings;
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_access::{auth, deactivation};
 use actors_admin::administrator;
-use proto::refusal::Refusal;
 
 /// One user of each role, who are all in the public channel `tea`.
 struct Team<'a> {
@@ -43,7 +42,7 @@ async fn until(socket: &mut SlackSocket, text: &str) -> String {
 
 impl Team<'_> {
     fn test(test: impl AsyncFnOnce(&Team<'_>)) {
-        let config = actors_channel::config::Config { api_rate_factor: 0, ..LocalNode::api_config() };
+        let config = Config { api_rate_factor: 0, ..LocalNode::api_config() };
         LocalNode::acme_with(config, async |node| {
             let owner = node.member("acme", "owner", json!({ "admin": true })).await;
             let guest = node.member("acme", "guest", json!({ "guest": true })).await;
@@ -51,7 +50,7 @@ impl Team<'_> {
             node.operate("user.role", json!({ "user": "admin", "role": "admin" })).await;
             let (bot, tea) = (node.bot("bot").await, node.channel(&owner, "tea").await);
             let users = [&admin, &member, &guest, &bot].map(|user| user.id.as_str()).join(",");
-            node.ok(&owner, "conversations.invite", json!({ "channel": tea, "users": users })).await;
+            node.invite(&owner, &tea, &users).await;
             Box::pin(test(&Team { node, owner, admin, member, guest, bot, tea })).await;
         });
     }
@@ -68,7 +67,7 @@ impl Team<'_> {
     }
 
     async fn method(&self, user: &SlackUser, method: &str, args: Value) -> String {
-        code(&body(&self.node.call(method, Some(&user.token), args).await))
+        code(&self.node.answer(user, method, args).await)
     }
 
     async fn assign(&self, by: &SlackUser, user: &SlackUser, role: &str) -> String {
@@ -80,10 +79,8 @@ impl Team<'_> {
     }
 
     async fn set(&self, setting: &str, value: &str) {
-        assert_eq!(
-            self.command(&self.admin, "settings.set", json!({ "setting": setting, "value": value })).await,
-            "ok"
-        );
+        let change = json!({ "setting": setting, "value": value });
+        assert_eq!(self.command(&self.admin, "settings.set", change).await, "ok");
     }
 
     async fn socket(&self, user: &SlackUser) -> SlackSocket {
@@ -95,7 +92,7 @@ impl Team<'_> {
     /// Returns the audit log's entries for the completed actions with this verb.
     async fn audited(&self, verb: &str) -> Vec<Value> {
         let log = self.run(&self.owner, "workspace.audit", json!({})).await;
-        let all = log["entries"].as_array().unwrap().iter();
+        let all = log["entries"].array().iter();
         all.filter(|entry| entry["verb"] == verb && entry["outcome"] == "done").cloned().collect()
     }
 }
@@ -122,12 +119,10 @@ fn only_owners_make_and_change_owners_and_the_last_one_stays() {
         assert_eq!(team.role(admin).await, "admin", "a role is no profile field");
 
         node.operate("user.deactivate", json!({ "user": "guest" })).await;
-        assert_eq!(
-            team.command(owner, "workspace.transfer", json!({ "to": "guest" })).await,
-            "user_disabled"
-        );
-        assert_eq!(team.command(admin, "workspace.transfer", json!({ "to": "member" })).await, "not_owner");
-        assert_eq!(team.command(owner, "workspace.transfer", json!({ "to": "member" })).await, "ok");
+        let transfer = |by, to: &str| team.command(by, "workspace.transfer", json!({ "to": to }));
+        assert_eq!(transfer(owner, "guest").await, "user_disabled");
+        assert_eq!(transfer(admin, "member").await, "not_owner");
+        assert_eq!(transfer(owner, "member").await, "ok");
         for (user, is_owner) in [(owner, false), (member, true)] {
             let shown = node.ok(admin, "users.info", json!({ "user": user.id })).await["user"].take();
             assert_eq!(json!([shown["is_admin"], shown["is_owner"]]), json!([true, is_owner]));
@@ -141,7 +136,7 @@ fn only_owners_make_and_change_owners_and_the_last_one_stays() {
 #[test]
 fn only_an_operator_deactivates_a_last_owner_whose_role_was_never_assigned() {
     Team::test(async |team| {
-        let (workspace, user) = (team.owner.workspace.parse().unwrap(), team.owner.id.parse().unwrap());
+        let (workspace, user) = team.owner.ids();
         let refused = Box::pin(deactivation::deactivate(&team.node.context, &workspace, &user)).await;
         assert_eq!(refused, Err(Refusal::Named("last_owner")));
         team.node.operate("user.deactivate", json!({ "user": "owner" })).await;
@@ -162,7 +157,7 @@ fn of_two_concurrent_demotions_of_owners_one_succeeds() {
                 demotions
                     .push(async move { Box::pin(administrator::run(context, &me, "user.role", args)).await });
             }
-            let results = futures::future::join_all(demotions).await;
+            let results = join_all(demotions).await;
             let refusals: Vec<_> =
                 results.into_iter().filter_map(|result| Some(result.err()?.code)).collect();
             assert_eq!(refusals, [refusal]);
@@ -178,8 +173,7 @@ fn a_demotion_to_guest_reaches_open_sockets_cached_logins_and_tickets() {
         assert!(!auth::login_by_token(&node.context, &cached.token).await.unwrap().is_guest);
         let ticket = node.ok(member, "rtm.connect", json!({})).await;
         assert_eq!(team.assign(owner, member, "guest").await, "ok");
-        let (mut resumed, mut rtm) =
-            (team.socket(&cached).await, node.rtm_at(ticket["url"].as_str().unwrap()).await);
+        let (mut resumed, mut rtm) = (team.socket(&cached).await, node.rtm_at(ticket["url"].str()).await);
         let mut unrestricted = team.socket(&team.admin).await;
         let plans = node.channel(owner, "plans").await;
         node.person("latecomer").await;
@@ -211,7 +205,7 @@ fn an_import_keeps_the_roles_of_new_users_and_changes_no_administrator() {
         node.admin("archive.users", json!({ "workspace": "copy", "users": users })).await;
         for role in ["owner", "admin", "member", "guest", "bot"] {
             let listed = node.admin("user.list", json!({ "workspace": "copy", "role": role })).await;
-            let found = listed["users"].as_array().unwrap().iter().find(|user| user["name"] == role);
+            let found = listed["users"].array().iter().find(|user| user["name"] == role);
             assert_eq!(found.unwrap()["role"], role.replace("owner", "admin"), "{listed}");
         }
         let users = json!([{ "id": team.owner.id, "name": "owner", "deleted": true, "is_restricted": true }]);

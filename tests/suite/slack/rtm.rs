@@ -1,7 +1,6 @@
 //! RTM connections: the events that a bot receives, and the frames that it may send.
 
-use crate::prelude::*;
-use simulations::world::hooked_store::{AppendBlocker, AppendMode};
+use crate::prelude::in_process::*;
 
 #[test]
 fn bot_receives_messages_and_replies() {
@@ -40,20 +39,16 @@ fn every_message_change_sends_an_event() {
         node.ok(&bob, "reactions.remove", wave).await;
         node.ok(&ann, "chat.delete", json!({ "channel": channel, "ts": ts })).await;
         let changed = socket.find(|frame| frame["subtype"] == "message_changed").await;
-        assert_eq!(
-            (&changed["message"]["text"], &changed["previous_message"]["text"]),
-            (&json!("two"), &json!("one"))
-        );
+        assert_eq!(changed["message"]["text"], "two");
+        assert_eq!(changed["previous_message"]["text"], "one");
         assert_eq!((&changed["message"]["ts"], &changed["hidden"]), (&json!(ts), &json!(true)));
         let added = socket.until("reaction_added").await;
         assert_eq!((&added["reaction"], &added["item"]["ts"]), (&json!("wave"), &json!(ts)));
         assert_eq!(added["item_user"], *ann.id);
         socket.until("reaction_removed").await;
         let deleted = socket.find(|frame| frame["subtype"] == "message_deleted").await;
-        assert_eq!(
-            (&deleted["deleted_ts"], &deleted["previous_message"]["text"]),
-            (&json!(ts), &json!("two"))
-        );
+        assert_eq!(deleted["deleted_ts"], ts);
+        assert_eq!(deleted["previous_message"]["text"], "two");
     });
 }
 
@@ -65,7 +60,7 @@ fn existing_connections_receive_new_conversations() {
         let channel = node.channel(&ann, "tea").await;
         let created = socket.until("channel_created").await;
         assert_fields(&created["channel"], json!({ "id": channel, "name": "tea" }));
-        node.ok(&ann, "conversations.invite", json!({ "channel": channel, "users": bob.id })).await;
+        node.invite(&ann, &channel, &bob.id).await;
         let joined = socket.until("channel_joined").await;
         assert_fields(&joined["channel"], json!({ "id": channel, "is_member": true }));
         node.post(&ann, &channel, "welcome").await;
@@ -74,19 +69,15 @@ fn existing_connections_receive_new_conversations() {
         let im = socket.until("im_created").await;
         assert_eq!((&im["channel"]["id"], &im["user"]), (&direct["channel"], &json!(ann.id)));
         socket.find(|frame| frame["text"] == "psst").await;
-        let private = json!({ "name": "hidden", "is_private": true });
-        let private = node.ok(&ann, "conversations.create", private).await["channel"]["id"].clone();
-        node.ok(&ann, "conversations.invite", json!({ "channel": private, "users": bob.id })).await;
+        let private = node.private_channel(&ann, "hidden").await;
+        node.invite(&ann, &private, &bob.id).await;
         let next = socket.next().await;
-        assert_eq!(
-            (&next["type"], &next["channel"]["id"]),
-            (&json!("group_joined"), &private),
-            "a private channel is not announced before the invitation"
-        );
+        assert_eq!(next["type"], "group_joined", "a private channel is not announced before the invitation");
+        assert_eq!(next["channel"]["id"], private);
         node.ok(&bob, "conversations.leave", json!({ "channel": channel })).await;
         let left = socket.until("channel_left").await;
         assert_eq!(left["channel"], *channel);
-        let marked = node.post(&ann, im["channel"]["id"].as_str().unwrap(), "read me").await;
+        let marked = node.post(&ann, im["channel"]["id"].str(), "read me").await;
         node.ok(&bob, "conversations.mark", json!({ "channel": im["channel"]["id"], "ts": marked })).await;
         let mark = socket.until("im_marked").await;
         assert_fields(&mark, json!({ "ts": marked, "unread_count": 0 }));
@@ -101,19 +92,16 @@ fn invalid_messages_get_an_error_code_and_text() {
         let own = node.channel(&ann, "own").await;
         let mut rtm = node.rtm(&ann).await;
         let cases = [
-            (json!({ "type": "message", "channel": own }), "message text is missing"),
-            (json!({ "type": "message", "channel": own, "text": "" }), "message text is missing"),
-            (json!({ "type": "message", "text": "x" }), "channel_not_found"),
-            (json!({ "type": "message", "channel": "C0000000000", "text": "x" }), "channel_not_found"),
-            (json!({ "type": "message", "channel": foreign, "text": "x" }), "not_in_channel"),
-            (json!({ "type": "message", "channel": own, "text": "x".repeat(1001) }), "msg_too_long"),
-            (
-                json!({ "type": "message", "channel": own, "text": "x", "thread_ts": "1.5" }),
-                "thread_not_found",
-            ),
+            (json!({ "channel": own }), "message text is missing"),
+            (json!({ "channel": own, "text": "" }), "message text is missing"),
+            (json!({ "text": "x" }), "channel_not_found"),
+            (json!({ "channel": "C0000000000", "text": "x" }), "channel_not_found"),
+            (json!({ "channel": foreign, "text": "x" }), "not_in_channel"),
+            (json!({ "channel": own, "text": "x".repeat(1001) }), "msg_too_long"),
+            (json!({ "channel": own, "text": "x", "thread_ts": "1.5" }), "thread_not_found"),
         ];
         for (frame, msg) in cases {
-            let id = rtm.request(frame.clone()).await;
+            let id = rtm.request(frame.with(json!({ "type": "message" }))).await;
             let answer = rtm.find(|answer| answer["reply_to"] == id).await;
             assert_eq!((&answer["ok"], &answer["error"]["msg"]), (&json!(false), &json!(msg)), "{frame}");
             assert!(answer["error"]["code"].is_i64(), "typed clients read a number");

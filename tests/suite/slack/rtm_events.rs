@@ -1,22 +1,13 @@
 //! RTM events other than messages and reactions: threads, user groups, bots, files, snoozes, pins and reconnect URLs.
 
-use crate::prelude::*;
-use actors_channel::config::Config;
+use crate::prelude::in_process::*;
 
-async fn file(node: &LocalNode, person: &SlackUser, channel: &str) -> Value {
-    let args = json!({ "content": "green tea", "filename": "menu.txt", "channels": channel });
-    node.ok(person, "files.upload", args).await["file"]["id"].clone()
-}
-
-/// Returns the subtype, or else the type, of each of the next `COUNT` frames.
-async fn next<const COUNT: usize>(rtm: &mut SlackSocket) -> [String; COUNT] {
-    let mut received = [const { String::new() }; COUNT];
-    for received in &mut received {
+/// Asserts the subtype, or else the type, of each of the next frames.
+async fn expect(rtm: &mut SlackSocket, kinds: &[&str]) {
+    for kind in kinds {
         let frame = rtm.next().await;
-        let subtype = frame["subtype"].as_str().or(frame["type"].as_str());
-        subtype.expect("every frame has a type").clone_into(received);
+        assert_eq!(frame["subtype"].as_str().or(frame["type"].as_str()), Some(*kind), "{frame}");
     }
-    received
 }
 
 /// Waits for a `reconnect_url` frame and returns its URL.
@@ -26,7 +17,7 @@ async fn next_reconnect_url(rtm: &mut SlackSocket) -> String {
         rtm.request(json!({ "type": "ping" })).await;
         let frame = rtm.next().await;
         if frame["type"] == "reconnect_url" {
-            return frame["url"].as_str().unwrap().to_owned();
+            return frame["url"].str().to_owned();
         }
     }
 }
@@ -60,19 +51,17 @@ fn pin_posts_a_notice_in_the_channel() {
         assert_fields(&line, json!({ "subtype": "pinned_item", "user": ann.id }));
         assert_eq!(line["item"]["message"]["ts"], ts);
         assert_eq!(rtm.next().await["type"], "pin_added");
-        let history = node.ok(&ann, "conversations.history", json!({ "channel": c })).await;
-        let shown = &history["messages"][0];
-        assert_fields(shown, json!({ "subtype": line["subtype"], "item": line["item"] }));
+        let history = node.history(&ann, &c).await;
+        assert_fields(&history[0], json!({ "subtype": line["subtype"], "item": line["item"] }));
         node.ok(&ann, "pins.remove", json!({ "channel": c, "timestamp": ts })).await;
-        assert_eq!(next(&mut rtm).await, ["pin_removed"]);
+        expect(&mut rtm, &["pin_removed"]).await;
     });
 }
 
 #[test]
 fn channel_reminder_is_announced_and_posted_in_the_channel() {
     LocalNode::acme(async |node| {
-        let [ann, bob] = node.people(["ann", "bob"]).await;
-        let c = node.channel(&ann, "tea").await;
+        let (ann, bob, c) = node.member_and_outsider(["ann", "bob"], "tea").await;
         let remind = json!({ "text": "drink", "time": 1, "channel": c });
         node.refuses(&bob, "reminders.add", remind.clone(), "not_in_channel").await;
         node.ok(&bob, "conversations.join", json!({ "channel": c })).await;
@@ -99,23 +88,16 @@ fn group_membership_changes_notify_everyone_and_the_affected_users() {
         let users = |users: &str| json!({ "usergroup": id, "users": users });
         let both = users(&format!("{},{}", ann.id, bob.id));
         node.ok(&ann, "usergroups.users.update", both).await;
-        assert_eq!(
-            next(&mut bob_socket).await,
-            ["subteam_updated", "subteam_members_changed", "subteam_self_added"]
-        );
+        let (updated, changed) = ("subteam_updated", "subteam_members_changed");
+        expect(&mut bob_socket, &[updated, changed, "subteam_self_added"]).await;
         node.ok(&ann, "usergroups.users.update", users(&ann.id)).await;
         let gone = bob_socket.until("subteam_members_changed").await;
         assert_fields(&gone, json!({ "added_users": [], "removed_users": [bob.id] }));
         assert_fields(&gone, json!({ "removed_users_count": 1, "subteam_id": id }));
-        assert_eq!(next(&mut bob_socket).await, ["subteam_self_removed"]);
+        expect(&mut bob_socket, &["subteam_self_removed"]).await;
         node.ok(&ann, "usergroups.update", json!({ "usergroup": id, "description": "green" })).await;
-        let all = ["subteam_updated", "subteam_members_changed"];
-        assert_eq!(next(&mut ann_socket).await, [all[0], all[1], "subteam_self_added"]);
-        assert_eq!(
-            next(&mut ann_socket).await,
-            [all[0], all[1], "subteam_updated"],
-            "the last event is for the new description"
-        );
+        // The last event is for the new description.
+        expect(&mut ann_socket, &[updated, changed, "subteam_self_added", updated, changed, updated]).await;
     });
 }
 
@@ -131,13 +113,10 @@ fn do_not_disturb_changes_are_broadcast() {
         // This snooze expires by itself.
         node.ok(&ann, "dnd.setSnooze", json!({ "num_minutes": 0 })).await;
         received.extend([rtm.next().await, rtm.next().await]);
-        let received = received
-            .iter()
-            .map(|frame| (&frame["type"], &frame["user"], &frame["dnd_status"]["dnd_enabled"]));
-        let expected =
-            [true, false, true, false].map(|is_on| (json!("dnd_updated_user"), json!(ann.id), json!(is_on)));
-        let expected = expected.iter().map(|(received, user, is_on)| (received, user, is_on));
-        assert_eq!(received.collect::<Vec<_>>(), expected.collect::<Vec<_>>());
+        for (frame, is_on) in received.iter().zip([true, false, true, false]) {
+            assert_fields(frame, json!({ "type": "dnd_updated_user", "user": ann.id }));
+            assert_eq!(frame["dnd_status"]["dnd_enabled"], is_on);
+        }
     });
 }
 
@@ -146,7 +125,8 @@ fn changing_and_unsharing_a_file_send_events() {
     LocalNode::acme(async |node| {
         let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
         let (mut ann_socket, mut bob_socket) = (node.rtm(&ann).await, node.rtm(&bob).await);
-        let id = file(node, &ann, &c).await;
+        let upload = json!({ "content": "green tea", "filename": "menu.txt", "channels": c });
+        let id = node.ok(&ann, "files.upload", upload).await["file"]["id"].take();
         let ts = bob_socket.until("message").await["ts"].clone();
         for method in ["files.sharedPublicURL", "files.revokePublicURL"] {
             node.ok(&ann, method, json!({ "file": id })).await;
@@ -171,13 +151,9 @@ fn new_bot_also_sends_bot_added() {
         assert_eq!((&added["type"], &added["bot"]["name"]), (&json!("bot_added"), &json!("helper")));
         node.ok(&bot, "users.profile.set", json!({ "name": "real_name", "value": "Helper" })).await;
         assert_eq!(rtm.until("bot_changed").await["bot"]["name"], "Helper");
-        node.person("bob").await;
-        node.person("cat").await;
-        assert_eq!(
-            next(&mut rtm).await,
-            ["team_join", "team_join"],
-            "a human user causes no bot_added event"
-        );
+        node.people(["bob", "cat"]).await;
+        // A human user causes no bot_added event.
+        expect(&mut rtm, &["team_join", "team_join"]).await;
     });
 }
 
@@ -187,22 +163,16 @@ fn reply_subscribes_its_author_and_the_parents_author_to_the_thread() {
         let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
         let ts = node.post(&ann, &c, "which one?").await;
         let (mut ann_socket, mut bob_socket) = (node.rtm(&ann).await, node.rtm(&bob).await);
-        let reply = json!({ "channel": c, "text": "green", "thread_ts": ts });
-        let mut last = Value::Null;
-        for _ in 0..2 {
-            last = node.ok(&bob, "chat.postMessage", reply.clone()).await["ts"].clone();
-        }
+        node.reply(&bob, &c, &ts, "green").await;
+        let last = node.reply(&bob, &c, &ts, "green").await;
         let begins = bob_socket.until("thread_subscribed").await["subscription"].clone();
         assert_fields(&begins, json!({ "thread_ts": ts, "active": true }));
         assert_eq!(bob_socket.until("thread_marked").await["subscription"]["last_read"], last);
         let of_ann = ann_socket.until("thread_subscribed").await["subscription"].clone();
         assert_fields(&of_ann, json!({ "last_read": ts, "unread_count": 1 }));
         node.post(&ann, &c, "done").await;
-        assert_eq!(
-            next(&mut ann_socket).await,
-            ["message", "message_replied", "message"],
-            "thread_subscribed is sent only once"
-        );
+        // thread_subscribed is sent only once.
+        expect(&mut ann_socket, &["message", "message_replied", "message"]).await;
     });
 }
 
@@ -211,7 +181,7 @@ fn a_message_with_replies_changes_into_a_tombstone() {
     LocalNode::acme(async |node| {
         let (ann, c) = node.person_in("ann", "tea").await;
         let ts = node.post(&ann, &c, "which one?").await;
-        node.ok(&ann, "chat.postMessage", json!({ "channel": c, "text": "green", "thread_ts": ts })).await;
+        node.reply(&ann, &c, &ts, "green").await;
         let mut rtm = node.rtm(&ann).await;
         node.ok(&ann, "chat.delete", json!({ "channel": c, "ts": ts })).await;
         let changed = rtm.until("message").await;
@@ -225,11 +195,10 @@ fn a_message_with_replies_changes_into_a_tombstone() {
 fn private_channels_use_group_events_and_rename_reports_the_old_name() {
     LocalNode::acme(async |node| {
         let ann = node.person("ann").await;
-        let private = json!({ "name": "secret", "is_private": true });
-        let private = node.ok(&ann, "conversations.create", private).await["channel"]["id"].clone();
+        let private = node.private_channel(&ann, "secret").await;
         let public = node.channel(&ann, "tea").await;
         let mut rtm = node.rtm(&ann).await;
-        for (channel, received) in [(private, "group_archive"), (json!(public), "channel_archive")] {
+        for (channel, received) in [(&private, "group_archive"), (&public, "channel_archive")] {
             node.ok(&ann, "conversations.archive", json!({ "channel": channel })).await;
             assert_eq!(rtm.find(|frame| frame["type"] != "message").await["type"], received);
             node.ok(&ann, "conversations.unarchive", json!({ "channel": channel })).await;
@@ -237,9 +206,7 @@ fn private_channels_use_group_events_and_rename_reports_the_old_name() {
         }
         node.ok(&ann, "conversations.rename", json!({ "channel": public, "name": "coffee" })).await;
         let line = rtm.find(|frame| frame["subtype"] == "channel_name").await;
-        assert_fields(&line, json!({ "old_name": "tea", "name": "coffee" }));
-        assert_eq!(line["user"], ann.id);
-        let history = node.ok(&ann, "conversations.history", json!({ "channel": public })).await;
-        assert_eq!(history["messages"][0]["old_name"], "tea");
+        assert_fields(&line, json!({ "old_name": "tea", "name": "coffee", "user": ann.id }));
+        assert_eq!(node.history(&ann, &public).await[0]["old_name"], "tea");
     });
 }

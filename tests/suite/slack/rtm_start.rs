@@ -8,22 +8,15 @@ fn find_in_list(state: &Value, list: &str, id: &Value) -> Value {
     all.iter().find(|one| one["id"] == *id).cloned().unwrap_or_else(|| panic!("no {id} in {list}"))
 }
 
-/// Calls a method that creates a conversation, and returns the conversation's id.
-async fn created_conversation(node: &LocalNode, who: &SlackUser, method: &str, args: Value) -> Value {
-    node.ok(who, method, args).await["channel"]["id"].clone()
-}
-
 #[test]
 fn returns_everything_that_the_caller_can_see() {
     LocalNode::acme(async |node| {
         let (ann, bob, robo) = (node.person("ann").await, node.person("bob").await, node.bot("robo").await);
         let tea = json!(node.channel(&ann, "tea").await);
-        let hidden = json!({ "name": "hidden", "is_private": true });
-        let hidden = created_conversation(node, &ann, "conversations.create", hidden).await;
-        let direct =
-            created_conversation(node, &ann, "conversations.open", json!({ "users": robo.id })).await;
+        let hidden = json!(node.private_channel(&ann, "hidden").await);
+        let direct = json!(node.direct(&ann, &robo.id).await);
         let all = json!({ "users": [bob.id, robo.id] });
-        let several = created_conversation(node, &ann, "conversations.open", all).await;
+        let several = node.ok(&ann, "conversations.open", all).await["channel"]["id"].take();
         let group = node.ok(&ann, "usergroups.create", json!({ "name": "Sippers" })).await;
         let group = group["usergroup"]["id"].clone();
         node.ok(&ann, "usergroups.users.update", json!({ "usergroup": group, "users": ann.id })).await;
@@ -41,21 +34,17 @@ fn returns_everything_that_the_caller_can_see() {
         }
         let others = node.ok(&robo, "rtm.start", json!({})).await;
         assert_eq!((&others["groups"], &others["self"]["id"]), (&json!([]), &json!(robo.id)));
-        assert_eq!(find_in_list(&others, "channels", &tea)["is_member"], false);
-        assert_eq!(
-            find_in_list(&others, "channels", &tea).get("members"),
-            None,
-            "members are listed only for the caller's own channels"
-        );
+        let unjoined = find_in_list(&others, "channels", &tea);
+        assert_eq!(unjoined["is_member"], false);
+        assert_eq!(unjoined.get("members"), None, "members are listed only for the caller's own channels");
     });
 }
 
 #[test]
 fn returns_members_latest_message_and_unread_count() {
     LocalNode::acme(async |node| {
-        let [ann, bob] = node.people(["ann", "bob"]).await;
-        let tea = node.channel(&ann, "tea").await;
-        node.ok(&ann, "conversations.invite", json!({ "channel": tea, "users": bob.id })).await;
+        let (ann, bob, tea) = node.member_and_outsider(["ann", "bob"], "tea").await;
+        node.invite(&ann, &tea, &bob.id).await;
         let read = node.post(&ann, &tea, "one").await;
         node.ok(&bob, "conversations.mark", json!({ "channel": tea, "ts": read })).await;
         node.post(&ann, &tea, "two").await;

@@ -1,6 +1,6 @@
 //! Timers: scheduled messages, reminders and the end of a snooze. The tests wait for each as an RTM frame.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 
 /// Returns the timestamp `ms` milliseconds from now, by the node's clock.
 fn ts_after(node: &LocalNode, ms: u64) -> String {
@@ -14,9 +14,9 @@ async fn schedule(node: &LocalNode, person: &SlackUser, channel: &str, text: &st
 
 async fn list_scheduled(node: &LocalNode, person: &SlackUser, args: Value) -> (Vec<String>, String) {
     let page = node.ok(person, "chat.scheduledMessages.list", args).await;
-    let texts = page["scheduled_messages"].as_array().unwrap().iter();
-    let texts = texts.map(|message| message["text"].as_str().unwrap().to_owned()).collect();
-    (texts, page["response_metadata"]["next_cursor"].as_str().unwrap().to_owned())
+    let texts = page["scheduled_messages"].array().iter();
+    let texts = texts.map(|message| message["text"].str().to_owned()).collect();
+    (texts, page["response_metadata"]["next_cursor"].str().to_owned())
 }
 
 #[test]
@@ -27,19 +27,18 @@ fn scheduled_message_is_visible_only_to_its_author_until_posted() {
         node.ok(&bob, "conversations.join", json!({ "channel": channel })).await;
         let mut rtm = node.rtm(&bob).await;
         let made = schedule(node, &bot, &channel, "soup", 800).await;
-        assert!(made["scheduled_message_id"].as_str().unwrap().starts_with('Q'), "{made}");
+        assert!(made["scheduled_message_id"].str().starts_with('Q'), "{made}");
         assert_eq!(list_scheduled(node, &bot, json!({})).await.0, ["soup"]);
         assert_eq!(list_scheduled(node, &bob, json!({})).await.0, Vec::<String>::new());
         let frame = rtm.until("message").await;
         assert_fields(&frame, json!({ "text": "soup", "user": bot.id }));
         let identity = node.ok(&bot, "auth.test", json!({})).await;
         assert_eq!(frame["bot_id"], identity["bot_id"]);
-        let at = proto::ts::parse(frame["ts"].as_str().unwrap()).unwrap() / 1_000_000;
+        let at = proto::ts::parse(frame["ts"].str()).unwrap() / 1_000_000;
         assert!(at >= made["post_at"].as_u64().unwrap(), "not before its time");
         assert_eq!(list_scheduled(node, &bot, json!({})).await.0, Vec::<String>::new());
         let gone = json!({ "channel": channel, "scheduled_message_id": made["scheduled_message_id"] });
-        let refused = node.error(&bot, "chat.deleteScheduledMessage", gone).await;
-        assert_eq!(refused, "invalid_scheduled_message_id");
+        node.refuses(&bot, "chat.deleteScheduledMessage", gone, "invalid_scheduled_message_id").await;
     });
 }
 
@@ -57,8 +56,7 @@ fn deleted_scheduled_message_is_never_posted() {
         let back = json!({ "channel": channel, "scheduled_message_id": id });
         node.ok(&ann, "chat.deleteScheduledMessage", back).await;
         assert_eq!(rtm.until("message").await["text"], "meant");
-        let history = node.ok(&ann, "conversations.history", json!({ "channel": channel })).await;
-        assert_eq!(history["messages"].as_array().unwrap().len(), 1);
+        assert_eq!(node.history(&ann, &channel).await.array().len(), 1);
     });
 }
 
@@ -72,17 +70,15 @@ fn author_is_notified_if_a_scheduled_message_cannot_be_posted() {
         let frame = rtm.find(|frame| frame["type"] == "message" && frame["user"] == "USLACKBOT").await;
         let text = format!("Your message for <#{channel}> was not posted (is_archived): too late");
         assert_eq!(frame["text"], text);
-        let own = json!({ "channel": frame["channel"] });
-        let history = node.ok(&ann, "conversations.history", own).await;
-        assert_eq!(history["messages"][0]["text"], text, "the notice is also in the history");
+        let history = node.history(&ann, frame["channel"].str()).await;
+        assert_eq!(history[0]["text"], text, "the notice is also in the history");
     });
 }
 
 #[test]
 fn rejects_invalid_times_and_channels() {
     LocalNode::acme(async |node| {
-        let [ann, bob] = node.people(["ann", "bob"]).await;
-        let channel = node.channel(&ann, "tea").await;
+        let (ann, bob, channel) = node.member_and_outsider(["ann", "bob"], "tea").await;
         let at =
             |channel: &str, post_at: &str| json!({ "channel": channel, "text": "x", "post_at": post_at });
         let day_ms = 24 * 3600 * 1000;
@@ -95,7 +91,7 @@ fn rejects_invalid_times_and_channels() {
             (&ann, json!({ "channel": channel, "post_at": ts_after(node, day_ms) }), "no_text"),
         ];
         for (person, args, error) in cases {
-            assert_eq!(node.error(person, "chat.scheduleMessage", args.clone()).await, error, "{args}");
+            node.refuses(person, "chat.scheduleMessage", args.clone(), error).await;
         }
     });
 }
@@ -132,7 +128,7 @@ fn reminder_is_posted_to_the_users_own_direct_conversation() {
         let mut rtm = node.rtm(&ann).await;
         let made = node.ok(&ann, "reminders.add", json!({ "text": "drink tea", "time": 1 })).await;
         let id = made["reminder"]["id"].clone();
-        assert!(id.as_str().unwrap().starts_with("Rm"), "{made}");
+        assert!(id.str().starts_with("Rm"), "{made}");
         let frame = rtm.until("message").await;
         assert_fields(&frame, json!({ "text": "Reminder: drink tea", "user": "USLACKBOT" }));
         let info = node.ok(&ann, "reminders.info", json!({ "reminder": id })).await;
@@ -166,10 +162,8 @@ fn snooze_expires_and_sends_an_event() {
         node.ok(&ann, "dnd.setSnooze", json!({ "num_minutes": 0 })).await;
         for is_on in [true, false] {
             let frame = rtm.until("dnd_updated").await;
-            assert_eq!(
-                (&frame["user"], &frame["dnd_status"]["dnd_enabled"]),
-                (&json!(ann.id), &json!(is_on))
-            );
+            assert_eq!(frame["user"], ann.id);
+            assert_eq!(frame["dnd_status"]["dnd_enabled"], is_on);
         }
     });
 }

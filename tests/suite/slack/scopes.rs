@@ -4,7 +4,7 @@ use crate::prelude::*;
 
 /// Asserts that a call fails with `missing_scope`, and returns the scope that it needs.
 async fn missing_scope(node: &LocalNode, person: &SlackUser, method: &str, args: Value) -> Value {
-    let answer = body(&node.call(method, Some(&person.token), args.clone()).await);
+    let answer = node.answer(person, method, args.clone()).await;
     assert_eq!(answer["error"], "missing_scope", "{method} {args}: {answer}");
     answer["needed"].clone()
 }
@@ -13,11 +13,9 @@ async fn missing_scope(node: &LocalNode, person: &SlackUser, method: &str, args:
 fn a_token_changes_conversations_of_the_kinds_that_its_scopes_name() {
     LocalNode::acme(async |node| {
         let (ann, bot) = (node.person("ann").await, node.bot("helper").await);
-        let hidden = json!({ "name": "hidden", "is_private": true });
-        let hidden = node.ok(&ann, "conversations.create", hidden).await["channel"]["id"].clone();
-        node.ok(&ann, "conversations.invite", json!({ "channel": hidden, "users": bot.id })).await;
-        let im =
-            node.ok(&bot, "conversations.open", json!({ "users": ann.id })).await["channel"]["id"].clone();
+        let hidden = node.private_channel(&ann, "hidden").await;
+        node.invite(&ann, &hidden, &bot.id).await;
+        let im = node.direct(&bot, &ann.id).await;
         let modest = node.scoped(&bot, &["channels:manage"]).await;
         let more = json!({ "name": "more", "is_private": true });
         assert_eq!(missing_scope(node, &modest, "conversations.create", more).await, "groups:write");
@@ -34,10 +32,8 @@ fn a_token_changes_conversations_of_the_kinds_that_its_scopes_name() {
         for args in [json!({ "users": ann.id }), json!({ "channel": im })] {
             assert_eq!(missing_scope(node, &modest, "conversations.open", args).await, "im:write");
         }
-        assert_eq!(
-            missing_scope(node, &modest, "conversations.close", json!({ "channel": im })).await,
-            "im:write"
-        );
+        let needed = missing_scope(node, &modest, "conversations.close", json!({ "channel": im })).await;
+        assert_eq!(needed, "im:write");
         let several = json!({ "users": [ann.id, node.person("bob").await.id] });
         assert_eq!(missing_scope(node, &modest, "conversations.open", several).await, "mpim:write");
         let open = node.channel(&modest, "open").await;
@@ -51,8 +47,7 @@ fn a_token_changes_conversations_of_the_kinds_that_its_scopes_name() {
 #[test]
 fn a_narrow_scope_is_enough_for_what_it_names() {
     LocalNode::acme(async |node| {
-        let [ann, bob] = node.people(["ann", "bob"]).await;
-        let tea = node.channel(&ann, "tea").await;
+        let (ann, bob, tea) = node.member_and_outsider(["ann", "bob"], "tea").await;
         let (topic, invite) =
             (json!({ "channel": tea, "topic": "x" }), json!({ "channel": tea, "users": bob.id }));
         let describes = node.scoped(&ann, &["channels:write.topic"]).await;
@@ -70,10 +65,9 @@ fn chat_write_public_allows_posting_without_membership() {
     LocalNode::acme(async |node| {
         let (ann, bot) = (node.person("ann").await, node.bot("helper").await);
         let tea = node.channel(&ann, "tea").await;
-        let hidden = json!({ "name": "hidden", "is_private": true });
-        let hidden = node.ok(&ann, "conversations.create", hidden).await["channel"]["id"].clone();
-        let post_args = |channel: &Value| json!({ "channel": channel, "text": "x" });
-        node.refuses(&bot, "chat.postMessage", post_args(&json!(tea)), "not_in_channel").await;
+        let hidden = node.private_channel(&ann, "hidden").await;
+        let post_args = |channel: &str| json!({ "channel": channel, "text": "x" });
+        node.refuses(&bot, "chat.postMessage", post_args(&tea), "not_in_channel").await;
         let loud = node.scoped(&bot, &["chat:write", "chat:write.public"]).await;
         let ts = node.post(&loud, &tea, "news").await;
         let better = json!({ "channel": tea, "ts": ts, "text": "better news" });
@@ -87,7 +81,7 @@ fn chat_write_public_allows_posting_without_membership() {
         node.refuses(&loud, "chat.postMessage", post_args(&hidden), "channel_not_found").await;
         let guest = node.member("acme", "guest", json!({ "guest": true })).await;
         let guest = node.scoped(&guest, &["chat:write", "chat:write.public"]).await;
-        node.refuses(&guest, "chat.postMessage", post_args(&json!(tea)), "not_in_channel").await;
+        node.refuses(&guest, "chat.postMessage", post_args(&tea), "not_in_channel").await;
     });
 }
 
@@ -101,14 +95,14 @@ fn guests_cannot_administer_and_can_message_only_users_they_can_see() {
         let args = json!({ "usergroup": group["usergroup"]["id"], "name": "Foes", "users": guest.id });
         for method in ["create", "update", "enable", "disable", "users.update"] {
             let method = format!("usergroups.{method}");
-            assert_eq!(node.error(&guest, &method, args.clone()).await, "user_is_restricted", "{method}");
+            node.refuses(&guest, &method, args.clone(), "user_is_restricted").await;
         }
         let tea = node.channel(&ann, "tea").await;
-        node.ok(&ann, "conversations.invite", json!({ "channel": tea, "users": guest.id })).await;
+        node.invite(&ann, &tea, &guest.id).await;
         let args = json!({ "channel": tea, "name": "theirs", "user": ann.id, "users": bob.id });
         for method in ["archive", "unarchive", "rename", "kick", "invite"] {
             let method = format!("conversations.{method}");
-            assert_eq!(node.error(&guest, &method, args.clone()).await, "user_is_restricted", "{method}");
+            node.refuses(&guest, &method, args.clone(), "user_is_restricted").await;
         }
         node.ok(&guest, "conversations.open", json!({ "users": ann.id })).await;
         node.direct(&guest, &guest.id).await;

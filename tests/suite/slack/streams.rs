@@ -1,8 +1,7 @@
 //! Streamed messages: `chat.startStream`, `chat.appendStream` and `chat.stopStream`.
 
 use super::block_kit::call_twice;
-use crate::prelude::*;
-use actors_channel::config::Config;
+use crate::prelude::in_process::*;
 
 /// Starts an empty stream in a thread of a direct conversation. Returns the user, the bot and the stream's arguments.
 async fn start(node: &LocalNode) -> (SlackUser, SlackUser, Value) {
@@ -14,9 +13,7 @@ async fn start(node: &LocalNode) -> (SlackUser, SlackUser, Value) {
 }
 
 fn with(stream: &Value, name: &str, value: impl Into<Value>) -> Value {
-    let mut args = stream.clone();
-    args[name] = value.into();
-    args
+    stream.with(json!({ name: value.into() }))
 }
 
 #[test]
@@ -33,10 +30,8 @@ fn members_watch_a_stream_grow_until_it_stops() {
         let stop = with(&stream, "blocks", json!([{ "type": "divider" }]));
         let message = call_twice(node, &bot, "chat.stopStream", stop).await["message"].clone();
         assert_fields(&message, json!({ "text": "*green*", "streaming_state": "completed" }));
-        let blocks = message["blocks"].as_array().unwrap();
-        let types: Vec<&Value> = blocks.iter().map(|block| &block["type"]).collect();
-        assert_eq!(types, ["markdown", "task_card", "divider"]);
-        assert_eq!(blocks[1]["status"], "complete");
+        assert_eq!(column(&message["blocks"], "type"), ["markdown", "task_card", "divider"]);
+        assert_eq!(message["blocks"][1]["status"], "complete");
         for method in ["chat.appendStream", "chat.stopStream"] {
             let late = with(&stream, "markdown_text", "late");
             node.refuses(&bot, method, late, "message_not_in_streaming_state").await;
@@ -66,7 +61,7 @@ fn a_refused_piece_changes_nothing_and_the_stream_can_still_stop() {
             (with(&stream, "markdown_text", "a".repeat(1001)), "msg_too_long"),
             (with(&append, "ts", "1.5"), "message_not_found"),
         ] {
-            assert_eq!(node.error(&bot, "chat.appendStream", args).await, error);
+            node.refuses(&bot, "chat.appendStream", args, error).await;
         }
         node.ok(&bot, "chat.appendStream", append.clone()).await;
         node.refuses(&bot, "chat.appendStream", append, "edit_window_closed").await;

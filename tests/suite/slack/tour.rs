@@ -5,8 +5,7 @@
 //! documents must appear at least once.
 
 use super::admin_commands::admin_scopes;
-use crate::prelude::*;
-use actors::dispatch;
+use crate::prelude::in_process::*;
 use actors::methods::{METHODS, TABLE};
 use actors_api::args::Entry;
 use actors_api::{Request, args};
@@ -72,17 +71,13 @@ impl Tour<'_> {
         let [ann, bob] = node.people(["ann", "bob"]).await;
         let features = json!({ "unfurl_domains": ["tea.example"] });
         let manifest = json!({ "display_information": { "name": "robo" }, "features": features });
-        let made = node.operate("app.create", json!({ "manifest": manifest })).await;
-        let with = |name: &str| {
-            let token = made["environment"][name].as_str().unwrap().to_owned();
-            SlackUser { token, ..ann.clone() }
-        };
-        let (robo, app) = (with("SLACK_BOT_TOKEN"), with("SLACK_APP_TOKEN"));
-        let emoji = json!({ "workspace": "acme", "name": "tea", "url": "https://tea.example/tea.png" });
-        node.admin("emoji.add", emoji).await;
-        let calls =
-            json!({ "workspace": "acme", "setting": "call_url", "value": "https://meet.example/{room}" });
-        node.admin("settings.set", calls).await;
+        let (robo, app) = super::apps::app(node, manifest).await;
+        node.operate("emoji.add", json!({ "name": "tea", "url": "https://tea.example/tea.png" })).await;
+        node.operate(
+            "settings.set",
+            json!({ "setting": "call_url", "value": "https://meet.example/{room}" }),
+        )
+        .await;
         let soon = node.context.host.now_us() / 1_000_000 + 3600;
         let known = json!({ "soon": soon, "app_token": app.token });
         let olga = node.member("acme", "olga", json!({ "role": "owner" })).await;
@@ -93,13 +88,11 @@ impl Tour<'_> {
     }
 
     async fn step(&mut self, step: &Value) {
-        let (who, method) = (step[0].as_str().unwrap(), step[1].as_str().unwrap());
+        let (who, method) = (step[0].str(), step[1].str());
         let (given, expected) = (substitute(&self.known, &step[2]), &step[3]);
         if method == "PUT" {
-            let address = given.as_str().unwrap().split_once("/upload/v1/").unwrap().1;
-            let mut intake = FileUpload::from_url(&self.node.context, address).await.unwrap();
-            intake.write(expected.as_str().unwrap().to_owned().into()).await.unwrap();
-            intake.finish().await.unwrap();
+            let upload = FileUpload::from_url(&self.node.context, given.after("/upload/v1/")).await.unwrap();
+            finish_upload(upload, expected.str().as_bytes()).await;
             return;
         }
         let bearer = self.users.get(who).map(|person| person.token.clone());
@@ -114,12 +107,9 @@ impl Tour<'_> {
         let is_twice = matches!(self.shape, ArgEncoding::Twice);
         let key = is_twice.then(|| self.node.context.mint('K'));
         let request = Request { method: method.to_owned(), args, bearer, request_id: "r".to_owned(), key };
-        let answer = body(&dispatch::call(&self.node.context, request.clone()).await);
-        if is_twice {
-            let again = body(&dispatch::call(&self.node.context, request).await);
-            if again != answer {
-                self.others.insert(method.to_owned());
-            }
+        let answer = api_call(&self.node.context, request.clone()).await;
+        if is_twice && api_call(&self.node.context, request).await != answer {
+            self.others.insert(method.to_owned());
         }
         let wrong = super::oracle::SHAPES.reply(method, &answer);
         assert!(wrong.is_empty(), "{method}: {wrong:#?} in {answer:#}");
@@ -134,7 +124,7 @@ impl Tour<'_> {
     /// Checks one field of a response. A `$name` without a value yet captures the field's value.
     fn compare(&mut self, step: &Value, answer: &Value, path: &str, expected: &Value) {
         let path = substitute(&self.known, &path.into());
-        let there = path.as_str().unwrap().split('.').fold(answer, |at, part| match part.parse::<usize>() {
+        let there = path.str().split('.').fold(answer, |at, part| match part.parse::<usize>() {
             Ok(number) => &at[number],
             Err(_) => &at[part],
         });

@@ -126,12 +126,8 @@ async fn an_upload_must_have_its_declared_length() -> Result<()> {
 async fn an_upload_that_stops_half_way_leaves_nothing_and_can_be_tried_again() -> Result<()> {
     let (node, admin) = start(&[]).await?;
     let contents = sample_bytes(3_000_000);
-    for kind in ["application/octet-stream", MULTIPART] {
-        let body = if kind == MULTIPART {
-            parts("name=\"file\"; filename=\"a.bin\"", &contents)
-        } else {
-            contents.clone()
-        };
+    let multipart = parts("name=\"file\"; filename=\"a.bin\"", &contents);
+    for (kind, body) in [("application/octet-stream", contents.clone()), (MULTIPART, multipart)] {
         let (url, id) = admin.reserve(&node, "a.bin", contents.len()).await?;
         let (authority, path) = url.trim_start_matches("http://").split_once('/').context("a URL")?;
         let head = format!(

@@ -1,22 +1,15 @@
 //! Incoming webhooks: accepted payloads, and the status and text of each response.
 
 use crate::prelude::*;
-use actors_api::webhook;
 
 #[test]
 fn webhook_accepts_both_payload_forms_and_returns_error_codes() {
     LocalNode::acme(async |node| {
         let (ann, robo) = (node.person("ann").await, node.bot("robo").await);
         let tea = node.channel(&ann, "tea").await;
-        node.ok(&ann, "conversations.invite", json!({ "channel": tea, "users": robo.id })).await;
-        let args = json!({ "workspace": "acme", "channel": tea, "user": "robo" });
-        let url = node.admin("webhook.create", args).await["url"].as_str().unwrap().to_owned();
-        let path = url.split_once("/services/").unwrap().1.to_owned();
-        let post = async |path: &str, args: Value| {
-            let args = args.as_object().unwrap().clone().into_iter().collect();
-            let response = webhook::call(&node.context, path, args).await;
-            (response.status, String::from_utf8(response.body.to_vec()).unwrap())
-        };
+        node.invite(&ann, &tea, &robo.id).await;
+        let path = node.webhook("robo", &tea).await;
+        let post = async |path: &str, message: Value| node.post_webhook(path, message).await;
         let expected = |status: u16, text: &str| (status, text.to_owned());
         assert_eq!(post(&path, json!({ "text": "one" })).await, expected(200, "ok"));
         let old = json!({ "payload": json!({ "text": "two" }).to_string() });

@@ -167,11 +167,8 @@ async fn rtm_url_works_once_then_reports_expiry() -> Result<()> {
     let wire = HttpBot::start().await?;
     let rtm = wire.node.ok("rtm.connect", &wire.token, json!({})).await?;
     let url = format!("{}?", rtm["url"].as_str().unwrap_or_default());
-    assert_eq!(
-        RawSocket::slack(&url).await?.1,
-        json!({ "type": "hello" }),
-        "the URL works with a trailing question mark"
-    );
+    let (_, first) = RawSocket::slack(&url).await?;
+    assert_eq!(first, json!({ "type": "hello" }), "the URL works with a trailing question mark");
     let expired = json!({ "type": "error", "error": { "code": 1, "msg": "Socket URL has expired" } });
     assert_eq!(RawSocket::slack(&url).await?.1, expired);
     let unknown_url = http::socket_url(&wire.node.base_url, "rtm/0123456789abcdef");

@@ -2,38 +2,21 @@
 
 use super::scene::Scene;
 use super::sockets;
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use crate::slack::apps::next_envelope;
 use crate::slack::photos::png;
-use actors_access::session_key::SessionKey;
-use actors_accounts::{Accounts, CookieChange, Request, links};
+use actors_accounts::Accounts;
 use actors_apps::oauth::AuthorizationRequest;
-use actors_context::Context;
 use actors_files::download::Download;
 use actors_files::upload::{FileUpload, FileUploadError, UploadMetadata};
-use actors_model::command::{Command, Operation};
-use actors_model::item_table::PutCondition;
-use actors_notifications::transport::{Mail, Mailer, SendError};
-use actors_notifications::{Notifier, Settings};
+use actors_notifications::Notifier;
+use actors_notifications::transport::Mail;
 use actors_slack::failure::Failure;
-use futures::future::BoxFuture;
-use proto::v1::item_row::What;
-use proto::v1::{Content, ItemRow, Reminder, Scheduled};
+use proto::v1::{Reminder, Scheduled};
 use simulations::surfaces::table::Row;
-use std::sync::Mutex;
 
 /// Whether an attempt succeeded or with which error code it failed, and all that its actor received.
 pub(super) type Outcome = (Result<(), String>, String);
-
-#[derive(Default)]
-struct Outbox(Mutex<Vec<Mail>>);
-
-impl Mailer for Outbox {
-    fn send(&self, mail: Mail) -> BoxFuture<'_, Result<(), SendError>> {
-        self.0.lock().unwrap().push(mail);
-        Box::pin(async { Ok(()) })
-    }
-}
 
 pub(super) struct Probes<'a> {
     pub(super) node: &'a LocalNode,
@@ -74,14 +57,11 @@ impl<'a> Probes<'a> {
         row: &Row,
         actor: &str,
     ) -> Vec<(&'static str, String)> {
-        let (node, context, (workspace, user)) = (self.node, &self.node.context, scene.ids(actor));
+        let (node, context) = (self.node, &self.node.context);
         let (mut found, me) = (vec![("token", scene.user(actor).token.clone())], scene.user(actor));
         let needs = |name: &str| row.arguments.contains(name);
         let app_token =
             async |of: &SlackUser| node.token(&of.workspace, &of.id, json!({ "kind": "app" })).await;
-        let link = async || {
-            links::create(context, &workspace, &user).await.unwrap().rsplit('/').next().unwrap().to_owned()
-        };
         if row.surface.starts_with("admin.") {
             found.push(("token", Box::pin(admin_token(node, me, actor)).await));
         }
@@ -89,24 +69,18 @@ impl<'a> Probes<'a> {
             found.push(("app_token", app_token(me).await));
         }
         if row.surface.starts_with("web:") {
-            let cookie = match self.web("link/confirm", &json!({ "code": link().await }), None).await {
-                Ok((_, CookieChange::Set(cookie))) => cookie,
-                _ => String::new(),
-            };
-            found.extend([("cookie", cookie), ("link", link().await)]);
+            let (mut cookie, link) = (String::new(), sign_in_link(context, me).await);
+            // An actor who cannot sign in has no cookie.
+            let _ = web_call(&self.accounts, context, &mut cookie, "link/confirm", link).await;
+            found.extend([("cookie", cookie), ("link", text(&sign_in_link(context, me).await["code"]))]);
         }
         if needs("$image") {
-            let mut upload =
-                FileUpload::by_token(context, &me.token, UploadMetadata::default()).await.unwrap();
-            upload.write(png().into()).await.unwrap();
-            found.push(("image", upload.finish().await.unwrap().0.to_string()));
+            let upload = FileUpload::by_token(context, &me.token, UploadMetadata::default()).await.unwrap();
+            found.push(("image", finish_upload(upload, &png()).await));
         }
         if needs("$shortcut") {
             let listed = node.ok(scene.user("owner"), "client.appCommands", json!({})).await;
-            found.push((
-                "shortcut",
-                listed["app_actions"][0]["actions"][0]["action_id"].as_str().unwrap().into(),
-            ));
+            found.push(("shortcut", listed["app_actions"][0]["actions"][0]["action_id"].str().into()));
         }
         if needs("$trigger") {
             let token = app_token(scene.user("bot")).await;
@@ -114,7 +88,7 @@ impl<'a> Probes<'a> {
             let command = scene.fill(r#"{"channel": "$channel", "command": "/deploy", "text": "$unique"}"#);
             node.ok(scene.user("witness"), "chat.command", command.clone()).await;
             let envelope = next_envelope(&mut app, |payload| payload["text"] == command["text"]).await;
-            found.push(("trigger", envelope["payload"]["trigger_id"].as_str().unwrap().to_owned()));
+            found.push(("trigger", envelope["payload"]["trigger_id"].str().to_owned()));
         }
         found
     }
@@ -137,9 +111,9 @@ impl<'a> Probes<'a> {
                 (answer["error"].as_str().map_or(Ok(()), |code| Err(code.to_owned())), answer.to_string())
             }
             Some(("web", action)) => {
-                let answer =
-                    self.web(action, &arguments, SessionKey::from_cookie(scene.variable("cookie"))).await;
-                outcome(answer, |(answer, _)| answer.to_string())
+                let mut cookie = scene.variable("cookie").to_owned();
+                let answer = web_call(&self.accounts, &node.context, &mut cookie, action, arguments).await;
+                outcome(answer, |answer| answer.to_string())
             }
             Some(("command", verb)) => {
                 let answer = async {
@@ -157,20 +131,8 @@ impl<'a> Probes<'a> {
         }
     }
 
-    async fn web(
-        &self,
-        action: &str,
-        arguments: &Value,
-        key: Option<SessionKey>,
-    ) -> Result<(Value, CookieChange), Failure> {
-        let request =
-            Request { action, args: args_of(arguments.clone()), key, user_agent: "", address: None };
-        let (answer, cookie) = Box::pin(self.accounts.call(&self.node.context, &request)).await?;
-        Ok((answer.into(), cookie))
-    }
-
     async fn url(&self, route: &str, arguments: &Value) -> Outcome {
-        let (context, text) = (&self.node.context, |name: &str| arguments[name].as_str().unwrap());
+        let (context, text) = (&self.node.context, |name: &str| arguments[name].str());
         let below = |prefix: &str| text("url").split_once(prefix).map_or("", |(_, path)| path);
         match route {
             "file" => {
@@ -193,9 +155,9 @@ impl<'a> Probes<'a> {
 
     /// Stores a due item for the actor, as if an interrupted deactivation had left it, and lets its timer fire.
     async fn timer(&self, scene: &Scene<'_>, kind: &str, actor: &str) -> Outcome {
-        let (context, (workspace, user)) = (&self.node.context, scene.ids(actor));
+        let (context, log) = (&self.node.context, scene.user(actor).log());
         let (channel, text) = (scene.variable("channel").to_owned(), scene.variable("unique").to_owned());
-        let (at_us, log) = (context.host.now_us(), Context::user(&workspace, &user));
+        let at_us = context.host.now_us();
         let what = match kind {
             "reminder" => What::Reminder(Reminder { text, at_us, channel, ..Reminder::default() }),
             _ => {
@@ -203,12 +165,9 @@ impl<'a> Probes<'a> {
                 What::Scheduled(Scheduled { channel, content, post_at_us: at_us, ..Scheduled::default() })
             }
         };
-        let item = ItemRow { what: Some(what), ..ItemRow::default() };
-        let keep = Operation::Keep { id: "due".to_owned(), item, when: PutCondition::Absent };
-        context.execute(log.clone(), Command::system("", keep)).await.unwrap();
+        self.node.system(log.clone(), keep_op("due", what, PutCondition::Absent)).await.unwrap();
         self.node.until("the timer", async || context.store.due(&log).await.unwrap().dues.is_empty()).await;
-        let history = json!({ "channel": scene.variable("channel") });
-        let history = self.node.ok(scene.user("owner"), "conversations.history", history).await;
+        let history = self.node.history(scene.user("owner"), scene.variable("channel")).await;
         effect(history.to_string().contains(scene.variable("unique")), String::new())
     }
 
@@ -216,15 +175,12 @@ impl<'a> Probes<'a> {
     async fn mail(&self, scene: &Scene<'_>, actor: &str, is_expected: bool) -> Outcome {
         let context = &self.node.context;
         if Notifier::of(context).is_none() {
-            let (mailer, mail_delay) = (self.outbox.clone(), Duration::ZERO);
-            let settings =
-                Settings { mailer: Some(mailer), mail_delay, pusher: None, push_delay: mail_delay };
-            Notifier::start(context, settings, true);
+            start_notifier(context, Some(self.outbox.clone()), Duration::ZERO);
         }
         let post = scene.fill(r#"{"channel": "$channel", "text": "$text <@$actor> <@$owner>"}"#);
         self.node.ok(scene.user("witness"), "chat.postMessage", post).await;
         let mail_to = |actor: &str| {
-            let (sent, address) = (self.outbox.0.lock().unwrap(), format!("{actor}."));
+            let (sent, address) = (self.outbox.0.lock(), format!("{actor}."));
             let is_it = |mail: &&Mail| {
                 mail.address.starts_with(&address) && mail.text.contains(scene.variable("text"))
             };

@@ -1,10 +1,8 @@
 //! The setting of a row: a workspace with one user for each kind of actor, and a channel that holds secrets.
 
 use super::probes::Probes;
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use crate::slack::apps::manifest_named;
-use actors_context::Context;
-use proto::id::{ConversationId, UserId, WorkspaceId};
 use simulations::surfaces::table::{ACTORS, Row};
 
 /// The actors that are members while a row is prepared, and then lose that status or their credentials.
@@ -25,10 +23,6 @@ pub(super) struct Scene<'a> {
     variables: BTreeMap<&'static str, String>,
     /// The channel's tail when it was set up. A channel that has changed since is replaced.
     channel_tail: Option<u64>,
-}
-
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
 }
 
 impl<'a> Scene<'a> {
@@ -83,11 +77,6 @@ impl<'a> Scene<'a> {
         &self.users[actor]
     }
 
-    pub(super) fn ids(&self, actor: &str) -> (WorkspaceId, UserId) {
-        let SlackUser { workspace, id, .. } = self.user(actor);
-        (workspace.parse().unwrap(), id.parse().unwrap())
-    }
-
     pub(super) fn variable(&self, name: &str) -> &str {
         self.variables.get(name).map_or("", String::as_str)
     }
@@ -108,18 +97,10 @@ impl<'a> Scene<'a> {
 
     /// Returns the tails of the channel's log and of the workspace's.
     pub(super) async fn tails(&self) -> Vec<u64> {
-        let (workspace, channel) =
-            (self.ids("owner").0, ConversationId::parse(self.variable("channel")).unwrap());
+        let (workspace, channel) = (self.user("owner").ids().0, self.variable("channel").parse().unwrap());
         let logs = vec![Context::conversation(&workspace, &channel), Context::workspace(&workspace)];
-        self.node
-            .context
-            .store
-            .heads(logs)
-            .await
-            .unwrap()
-            .into_iter()
-            .map(|head| head.unwrap().tail)
-            .collect()
+        let heads = self.node.context.store.heads(logs).await.unwrap();
+        heads.into_iter().map(|head| head.unwrap().tail).collect()
     }
 
     /// Runs a row's steps, and then gives a former member its present status.
@@ -138,8 +119,7 @@ impl<'a> Scene<'a> {
                 continue;
             }
             let by = self.user(if step.actor == "actor" { actor } else { &step.actor });
-            let answer =
-                body(&self.node.call(&step.method, Some(&by.token), self.fill(&step.arguments)).await);
+            let answer = self.node.answer(by, &step.method, self.fill(&step.arguments)).await;
             assert!(answer["ok"] == true || step.actor == "actor", "{}: {answer}", step.method);
             if let Some((_, pointer)) = step.results.first() {
                 self.variables.insert("result", answer.pointer(pointer).map_or("none".into(), text));
@@ -168,8 +148,7 @@ impl<'a> Scene<'a> {
         let channel = text(&node.ok(owner, "conversations.create", create).await["channel"]["id"]);
         let members = ["admin", "member", "guest", "bot", "witness"].into_iter().chain(former);
         let members: Vec<&str> = members.map(|actor| self.user(actor).id.as_str()).collect();
-        node.ok(owner, "conversations.invite", json!({ "channel": channel, "users": members.join(",") }))
-            .await;
+        node.invite(owner, &channel, &members.join(",")).await;
         let note = json!({ "content": secret, "filename": secret, "channels": channel });
         let file = text(&node.ok(owner, "files.upload", note).await["file"]["id"]);
         if self.visibility == Visibility::MadePrivate {

@@ -2,7 +2,7 @@
 
 use super::probes::{Outcome, effect};
 use super::scene::Scene;
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use simulations::surfaces::table::SILENT_FRAMES;
 
 /// A connection, and all that it has received.
@@ -70,12 +70,12 @@ async fn connect(
         return connection.native("hello", &hello).await.map(|welcome| (connection, welcome));
     }
     let method = if protocol == "app" { "apps.connections.open" } else { "auth.test" };
-    let check = body(&node.call(method, Some(&user.token), json!({})).await);
+    let check = node.answer(user, method, json!({})).await;
     let mut connection = open(match (protocol, hello["url"].as_str(), check["error"].as_str()) {
         (_, Some(url), _) => node.connect_rtm(url).await,
         (_, None, Some(code)) => return Err(code.to_owned()),
         ("app", ..) => node.app(user).await,
-        _ => node.connect_rtm(node.ok(user, "rtm.connect", json!({})).await["url"].as_str().unwrap()).await,
+        _ => node.connect_rtm(node.ok(user, "rtm.connect", json!({})).await["url"].str()).await,
     });
     match connection.socket.next_unchecked().await {
         Some(first) if first["type"] == "hello" => Ok((connection, first)),

@@ -1,9 +1,8 @@
 //! Apps that administrators create, change, rotate and remove.
 
-use super::{Caller, private_channel, text};
-use crate::prelude::*;
-use crate::slack::apps::{manifest_named, next_envelope};
-use actors_context::Context;
+use super::{Caller, text};
+use crate::prelude::in_process::*;
+use crate::slack::apps::{manifest_named, next_event, tokens};
 use actors_context::app_registry::app_settings;
 
 const YAML: &str = "display_information:
@@ -15,12 +14,6 @@ features:
   shortcuts:
     - {name: File, type: message, callback_id: file}
 ";
-
-/// Returns the bot token and the app-level token in a command's result.
-fn tokens(result: &Value) -> [SlackUser; 2] {
-    let user = |token| SlackUser { id: String::new(), workspace: String::new(), token };
-    ["SLACK_BOT_TOKEN", "SLACK_APP_TOKEN"].map(|name| user(text(&result["environment"][name])))
-}
 
 #[test]
 fn an_app_is_created_from_text_rotated_and_removed() {
@@ -46,12 +39,12 @@ fn an_app_is_created_from_text_rotated_and_removed() {
         admin.ok("channel.join", json!({ "channel": tea, "user": "robo" })).await;
         let mut socket = node.app(&old_app).await;
         node.post(&admin.user, &tea, "before").await;
-        next_envelope(&mut socket, |payload| payload["event"]["text"] == "before").await;
+        next_event(&mut socket, "text", "before").await;
         let [bot, app] = tokens(&admin.ok("app.rotate", json!({ "user": "robo", "kind": "tokens" })).await);
         while socket.next_unchecked().await.is_some_and(|frame| frame["type"] != "disconnect") {}
         let mut socket = node.app(&app).await;
         node.post(&admin.user, &tea, "after").await;
-        next_envelope(&mut socket, |payload| payload["event"]["text"] == "after").await;
+        next_event(&mut socket, "text", "after").await;
         node.post(&bot, &tea, "hello").await;
         for old in [old_bot, old_app] {
             node.refuses(&old, "auth.test", json!({}), "token_revoked").await;
@@ -71,18 +64,18 @@ fn a_bot_that_sees_more_gets_new_credentials_only_for_the_holder_of_its_token() 
     LocalNode::acme(async |node| {
         let (admin, ann) = (Caller::new(node, "acme", "owner").await, node.person("ann").await);
         let other = text(&node.admin("workspace.create", json!({ "name": "other" })).await["id"]);
-        let (hidden, stranger) = (private_channel(node, &ann, "hidden").await, node.bot("stranger").await);
+        let (hidden, stranger) = (node.private_channel(&ann, "hidden").await, node.bot("stranger").await);
         for place in ["channel", "direct", "workspace"] {
             let made = admin.ok("app.create", json!({ "manifest": manifest_named(place) })).await;
             let (id, [bot, _]) = (text(&made["user"]), tokens(&made));
             let client_id = format!("{}.{id}", ann.workspace);
             match place {
-                "channel" => {
-                    node.ok(&ann, "conversations.invite", json!({ "channel": hidden, "users": id })).await
+                "channel" => node.invite(&ann, &hidden, &id).await,
+                "direct" => _ = node.direct(&ann, &id).await,
+                _ => {
+                    _ = node.admin("app.install", json!({ "workspace": other, "client_id": client_id })).await
                 }
-                "direct" => node.ok(&ann, "conversations.open", json!({ "users": id })).await,
-                _ => node.admin("app.install", json!({ "workspace": other, "client_id": client_id })).await,
-            };
+            }
             let mut result = Value::Null;
             for (verb, kind) in [
                 ("token.create", "bot"),
@@ -91,12 +84,8 @@ fn a_bot_that_sees_more_gets_new_credentials_only_for_the_holder_of_its_token() 
                 ("app.rotate", "client-secret"),
                 ("app.rotate", "signing-secret"),
             ] {
-                let manifest = manifest_named(place);
-                let with = |token: &str| {
-                    json!({
-                        "user": id, "kind": kind, "manifest": manifest, "current_token": token,
-                    })
-                };
+                let args = json!({ "user": id, "kind": kind, "manifest": manifest_named(place) });
+                let with = |token: &str| args.with(json!({ "current_token": token }));
                 admin.refused(verb, with(""), "current bot token").await;
                 admin.refused(verb, with(&stranger.token), "current bot token").await;
                 result = admin.ok(verb, with(&bot.token)).await;

@@ -3,9 +3,8 @@
 
 use super::Caller;
 use super::scene::{self, MARKER, Scene};
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use crate::released::repository_path;
-use actors_store::memory::MemoryStore;
 
 const TABLE: &str = "tests/suite/slack/admin_commands/outsiders.txt";
 /// The commands that need no administrator under the default settings.

@@ -1,35 +1,21 @@
 //! The setting of one command: a workspace that has every kind of object, its callers, and another workspace's owner.
 
 use super::{Caller, text};
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use crate::slack::apps::manifest_named;
 use actors_access::auth;
-use actors_context::Context;
 use actors_files::archives::{Job, Runner, SharedRunner};
 use actors_files::upload::FileUpload;
-use actors_model::command::Operation;
-use actors_model::item_table::PutCondition;
-use actors_notifications::transport::{Mail, Mailer, SendError};
 use actors_notifications::{Notifier, Settings};
-use actors_store::LogId;
-use futures::future::BoxFuture;
-use proto::id::WorkspaceId;
-use proto::v1::item_row::What;
-use proto::v1::{Credential, ItemRow};
+use proto::v1::Credential;
 
 /// A word in the names and texts of the workspace.
 pub(super) const MARKER: &str = "marker";
 /// The time on the paused clock within which a change's background work ends.
 const SETTLING: Duration = Duration::from_secs(1);
 
-/// Accepts email and archive jobs, and drops them.
+/// Accepts archive jobs, and drops them.
 struct Sink;
-
-impl Mailer for Sink {
-    fn send(&self, _: Mail) -> BoxFuture<'_, Result<(), SendError>> {
-        Box::pin(async { Ok(()) })
-    }
-}
 
 impl Runner for Sink {
     fn submit(self: Arc<Self>, _: &Context, _: Job) {}
@@ -40,9 +26,8 @@ impl Runner for Sink {
 
 /// Gives the node the services without which some commands fail for every caller.
 pub(super) fn start_services(context: &Context) {
-    let delay = Duration::ZERO;
-    let settings =
-        Settings { mailer: Some(Arc::new(Sink)), mail_delay: delay, pusher: None, push_delay: delay };
+    let (outbox, delay) = (Arc::new(Outbox::default()), Duration::ZERO);
+    let settings = Settings { mailer: Some(outbox), mail_delay: delay, pusher: None, push_delay: delay };
     Notifier::start(context, settings, false);
     context.router.extensions().insert::<SharedRunner>(Arc::new(Sink));
     actors_deletion::attach_file_storage(context);
@@ -70,13 +55,8 @@ impl<'a> Scene<'a> {
         variables["session"] = owner.ok("session.list", json!({})).await["sessions"][0]["id"].take();
         variables["workspace_name"] = name.into();
         let insiders = [caller(&id, "member").await, caller(&id, "guest").await];
-        Self {
-            owner,
-            insiders,
-            foreigner: caller(&other, "owner").await,
-            workspace: id.parse().unwrap(),
-            variables,
-        }
+        let foreigner = caller(&other, "owner").await;
+        Self { owner, insiders, foreigner, workspace: id.parse().unwrap(), variables }
     }
 
     /// Parses `NAME=VALUE` words into arguments that also name the workspace.
@@ -111,21 +91,17 @@ impl<'a> Scene<'a> {
 
 /// Stores a browser session, a second factor and an identity provider, none of which a command can create here.
 async fn store_credentials(node: &LocalNode, person: &SlackUser, requires_sso: bool) {
-    let workspace: WorkspaceId = person.workspace.parse().unwrap();
-    let own = LogId::of_user(&workspace, &person.id.parse().unwrap());
     let session = auth::hash(&node.token(&person.workspace, &person.id, json!({})).await);
     // The issuer is no URL, so no request is sent to it.
     let provider = json!({ "issuer": MARKER, "client_id": MARKER, "required": requires_sso });
     let until_us = node.context.host.now_us() + 86_400_000_000;
     for (log, id, data) in [
-        (own.clone(), format!("session:{session}"), json!({})),
-        (own, "totp".to_owned(), json!({})),
-        (LogId::of_workspace(&workspace), "sso".to_owned(), provider),
+        (person.log(), format!("session:{session}"), json!({})),
+        (person.log(), "totp".to_owned(), json!({})),
+        (LogId::of_workspace(&person.ids().0), "sso".to_owned(), provider),
     ] {
         let credential = Credential { data: data.to_string(), until_us, ..Credential::default() };
-        let item = ItemRow { what: Some(What::Credential(credential)), ..ItemRow::default() };
-        let keep = Operation::Keep { id, item, when: PutCondition::Absent };
-        node.system(log, keep).await.unwrap();
+        node.system(log, keep_op(&id, What::Credential(credential), PutCondition::Absent)).await.unwrap();
     }
 }
 
@@ -152,9 +128,7 @@ async fn create_objects(owner: &Caller<'_>, person: &SlackUser) -> Value {
     }
     let reserved = owner.ok("import.upload", json!({ "bytes": 1 })).await;
     let address = text(&reserved["url"]).replace("/upload/v1/", "");
-    let mut upload = FileUpload::from_url(&node.context, &address).await.unwrap();
-    upload.write(vec![0_u8].into()).await.unwrap();
-    Box::pin(upload.finish()).await.unwrap();
+    finish_upload(FileUpload::from_url(&node.context, &address).await.unwrap(), &[0]).await;
     variables["upload"] = reserved["id"].clone();
     variables
 }

@@ -1,10 +1,8 @@
 //! Bounds on the reads, writes and stored state of inboxes.
 
 use super::{Role, Team};
-use crate::prelude::*;
-use actors_context::Context;
+use crate::prelude::in_process::*;
 use actors_notifications::inbox::references::{MENTIONS_MAX, THREADS_MAX};
-use simulations::world::hooked_store::ReadCounter;
 
 #[test]
 fn the_first_screen_costs_the_same_with_ten_times_the_threads() {
@@ -45,7 +43,7 @@ fn the_first_screen_costs_the_same_with_ten_times_the_threads() {
 fn mentioning_everyone_writes_nothing_for_a_member() {
     LocalNode::acme(async |node| {
         let team = Team::new(node).await;
-        let log = Context::user(&team.bob.workspace.parse().unwrap(), &team.bob.id.parse().unwrap());
+        let log = team.bob.log();
         team.settle().await;
         let before = node.context.store.head(&log).await.unwrap();
         for _ in 0..25 {

@@ -1,7 +1,7 @@
 //! The counts of conversations, marking them as read or unread, and read receipts.
 
 use super::{Role, Team};
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_conversations::receipts::MEMBERS_MAX;
 use actors_conversations::unread::COUNTED_MAX;
 
@@ -59,7 +59,7 @@ fn one_call_marks_500_conversations() {
         }
         for expected in [500, 0] {
             let counts = node.ok(&bob, "conversations.counts", json!({ "channels": channels })).await;
-            let all = counts["channels"].as_array().unwrap();
+            let all = counts["channels"].array();
             assert_eq!(all.iter().filter(|one| one["unread_count"] != 0).count(), expected);
             node.ok(&bob, "conversations.markAll", json!({})).await;
         }

@@ -1,16 +1,12 @@
 //! The store reads and the cursors of a day's traffic, in virtual time.
 
 use super::{Role, Team};
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_channel::router::Router;
 use actors_conversations::create_conversation::{self, NewConversation};
-use actors_notifications::{Notifier, Settings};
-use actors_store::memory::MemoryStore;
+use actors_store::READ_ROWS_MAX;
 use actors_store::system_logs::SystemLog;
-use actors_store::{LogId, READ_ROWS_MAX};
-use proto::id::{ConversationId, WorkspaceId};
-use proto::v1::{ConversationKind, ItemKind};
-use simulations::world::hooked_store::{HookedStore, ReadCounter};
+use proto::v1::ItemKind;
 
 fn run(test: impl AsyncFnOnce(&Team<'_>, &ReadCounter)) {
     let reads = ReadCounter::default();
@@ -128,9 +124,7 @@ fn the_cursors_of_a_slot_share_an_item_and_a_new_consumer_continues_at_them() {
         pass(team, 125).await;
         assert_eq!(context.router.tail(&holder).await, Ok(before + 1));
         reads.take();
-        let settings =
-            Settings { mailer: None, mail_delay: Duration::ZERO, pusher: None, push_delay: Duration::ZERO };
-        Notifier::start(context, settings, true);
+        start_notifier(context, None, Duration::ZERO);
         pass(team, 5).await;
         let reads = reads.take();
         assert!(reads.contains_key("heads") && !reads.contains_key("log"), "{reads:?}");

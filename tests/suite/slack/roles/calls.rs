@@ -1,16 +1,14 @@
 //! Calls: who starts, sees, joins and ends them, and how their messages follow.
 
 use super::Team;
-use crate::prelude::*;
-use actors_context::Context;
+use crate::prelude::in_process::*;
 
 const PATTERN: &str = "https://meet.example/{room}";
 
 impl Team<'_> {
     async fn newest(&self) -> Value {
         let args = json!({ "channel": self.tea, "limit": 1 });
-        body(&self.node.call("conversations.history", Some(&self.owner.token), args).await)["messages"][0]
-            .take()
+        self.node.answer(&self.owner, "conversations.history", args).await["messages"][0].take()
     }
 
     async fn shown_call(&self) -> Value {
@@ -34,29 +32,23 @@ fn a_call_gets_a_new_room_and_its_message_follows_it() {
         team.set("call_url", PATTERN).await;
         team.set("edit_window", "never").await;
         let (earlier, started) = (team.start_call(&team.guest).await, team.start_call(&team.guest).await);
-        let (id, url) = (&started["call"]["id"], started["call"]["join_url"].as_str().unwrap());
+        let (id, url) = (&started["call"]["id"], started["call"]["join_url"].str());
         assert_eq!(url.strip_prefix("https://meet.example/").map(str::len), Some(32));
         assert_ne!(earlier["call"]["join_url"], url);
 
         let of = |user: &SlackUser| json!({ "id": id, "users": [{ "slack_id": user.id }] });
         let others = [&team.owner, &team.admin, &team.member];
         join_all(others.map(|user| Box::pin(node.ok(user, "calls.participants.add", of(user))))).await;
-        assert_eq!(team.shown_call().await["active_participants"].as_array().unwrap().len(), 4);
+        assert_eq!(team.shown_call().await["active_participants"].array().len(), 4);
         for method in ["calls.participants.remove", "calls.update", "calls.end"] {
             assert_eq!(team.method(&team.member, method, of(&team.admin)).await, "not_allowed");
         }
         node.ok(&team.guest, "calls.end", json!({ "id": id, "duration": 60 })).await;
         let (message, call) = (team.newest().await, team.shown_call().await);
-        assert_eq!(
-            json!([message["text"], message["edited"]]),
-            json!([format!("Started a call: <{url}>"), null])
-        );
+        assert_fields(&message, json!({ "text": format!("Started a call: <{url}>"), "edited": null }));
         assert_eq!(json!([call["has_ended"], call["active_participants"]]), json!([true, []]));
         assert_eq!(call["date_end"], call["date_start"].as_u64().unwrap() + 60);
-        assert_eq!(
-            team.method(&team.member, "calls.participants.add", of(&team.member)).await,
-            "inactive_call"
-        );
+        node.refuses(&team.member, "calls.participants.add", of(&team.member), "inactive_call").await;
 
         node.ok(&team.guest, "chat.delete", json!({ "channel": team.tea, "ts": started["ts"] })).await;
         assert_eq!(team.method(&team.member, "calls.info", json!({ "id": id })).await, "not_found");
@@ -95,7 +87,7 @@ fn erasing_a_person_erases_their_calls() {
     Team::test(async |team| {
         team.set("call_url", PATTERN).await;
         let (context, id) = (&team.node.context, team.start_call(&team.member).await["call"]["id"].take());
-        let log = Context::user(&team.member.workspace.parse().unwrap(), &team.member.id.parse().unwrap());
+        let log = team.member.log();
         let has_room =
             async || format!("{:?}", context.store.log(&log, 0, 100).await).contains("meet.example");
         assert!(has_room().await);

@@ -1,7 +1,7 @@
 //! Moderation: its audit entries, public links and reports. The access matrix tries who may moderate what.
 
 use super::{Team, frame, until};
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_files::download::Download;
 
 /// Follows a list to its end, as the administrator.
@@ -29,13 +29,10 @@ fn a_moderators_deletion_is_audited_once_on_every_surface() {
         node.ok(member, "conversations.archive", json!({ "channel": tea })).await;
         assert_eq!(team.method(admin, "chat.delete", first).await, "message_not_found");
         assert_eq!(team.command(admin, "message.delete", second).await, "ok");
-        let (mut socket, us) = (team.socket(admin).await, third["ts"].as_str().unwrap().replace('.', ""));
+        let (mut socket, us) = (team.socket(admin).await, third["ts"].str().replace('.', ""));
         for _ in 0..2 {
-            assert_eq!(
-                frame(&mut socket, json!({ "delete": { "channel": tea, "target_us": us, "key": "k" } }))
-                    .await,
-                "ok"
-            );
+            let delete = json!({ "delete": { "channel": tea, "target_us": us, "key": "k" } });
+            assert_eq!(frame(&mut socket, delete).await, "ok");
         }
         let entries = team.audited("message.delete").await;
         assert_eq!((entries.len(), &entries[0]["who"]), (3, &json!(admin.id)));
@@ -52,8 +49,7 @@ fn public_links_are_listed_without_opening_private_files() {
         let publish = async |upload: Value| {
             let file = json!({ "file": node.ok(member, "files.upload", upload).await["file"]["id"] });
             let shown = node.ok(member, "files.sharedPublicURL", file.clone()).await;
-            let url = shown["file"]["permalink_public"].as_str().unwrap();
-            (file, url.split_once("/files-pub/").unwrap().1.to_owned())
+            (file, shown["file"]["permalink_public"].after("/files-pub/").to_owned())
         };
         let is_served = async |path: &str| Download::open_public(&node.context, path).await.is_ok();
         let (shared, shared_path) =
@@ -63,9 +59,7 @@ fn public_links_are_listed_without_opening_private_files() {
             assert_eq!(team.method(member, "files.upload", json!({ "content": "a" })).await, "ok");
         }
         let (private, private_path) = publish(json!({ "content": "b", "filename": "diary" })).await;
-        let names: Value =
-            list(team, "file.links", "links").await.iter().map(|link| link["name"].clone()).collect();
-        assert_eq!(names, json!(["", "menu"]));
+        assert_eq!(column(&list(team, "file.links", "links").await.into(), "name"), ["", "menu"]);
         for (audience, expected) in [("nobody", false), ("members", true)] {
             team.set("public_links", audience).await;
             assert_eq!(is_served(&private_path).await, expected);
@@ -76,10 +70,8 @@ fn public_links_are_listed_without_opening_private_files() {
         assert!(!is_served(&private_path).await && !is_served(&shared_path).await);
         assert_eq!(team.method(admin, "files.delete", shared.clone()).await, "ok");
         assert_eq!(team.method(member, "files.info", shared).await, "file_not_found");
-        assert_eq!(
-            (team.audited("file.unpublish").await.len(), team.audited("file.delete").await.len()),
-            (2, 1)
-        );
+        assert_eq!(team.audited("file.unpublish").await.len(), 2);
+        assert_eq!(team.audited("file.delete").await.len(), 1);
     });
 }
 
@@ -95,20 +87,14 @@ fn a_report_opens_no_private_conversation_and_keeps_no_text() {
             let id = team.run(guest, "message.report", report.clone()).await["id"].take();
             assert_eq!(team.command(guest, "message.report", report).await, "already_reported");
             let shown = list(team, "report.list", "reports").await.remove(0);
-            assert_eq!(
-                json!([shown["state"], shown["author"], shown["note"]]),
-                json!([state, member.id, "again"])
-            );
+            assert_fields(&shown, json!({ "state": state, "author": member.id, "note": "again" }));
             assert_eq!(shown.to_string().contains("rude"), state == "visible");
             assert_eq!(team.command(member, "report.resolve", json!({ "id": id })).await, "not_admin");
-            assert_eq!(
-                team.command(admin, "report.resolve", json!({ "id": id, "delete": true })).await,
-                deletion
-            );
+            let resolved = team.command(admin, "report.resolve", json!({ "id": id, "delete": true })).await;
+            assert_eq!(resolved, deletion);
             let again = team.command(admin, "report.resolve", json!({ "id": id })).await;
             assert_eq!(again, if deletion == "ok" { "report_not_found" } else { "ok" });
-            let history =
-                node.ok(member, "conversations.history", json!({ "channel": posted["channel"] })).await;
+            let history = node.history(member, posted["channel"].str()).await;
             assert_eq!(history.to_string().contains("rude"), state == "hidden");
         }
         node.person("latecomer").await;
@@ -126,9 +112,7 @@ fn a_report_opens_no_private_conversation_and_keeps_no_text() {
             node.ok(member, "chat.delete", report).await;
         }
         let reports = list(team, "report.list", "reports").await;
-        assert_eq!(
-            reports.iter().filter(|report| report["state"] == "deleted" && report["text"] == "").count(),
-            40
-        );
+        let emptied = reports.iter().filter(|report| report["state"] == "deleted" && report["text"] == "");
+        assert_eq!(emptied.count(), 40);
     });
 }

@@ -2,7 +2,7 @@
 
 use super::{Team, until};
 use crate::prelude::*;
-use crate::slack::apps::{app, manifest_named, next_envelope};
+use crate::slack::apps::{app, manifest_named, next_envelope, next_event};
 
 #[test]
 fn outsiders_lose_a_channel_at_once_and_never_learn_its_new_name() {
@@ -44,11 +44,11 @@ fn an_app_needs_the_scope_of_private_channels_from_then_on() {
         let (node, owner, mut manifest) = (team.node, &team.owner, manifest_named("reader"));
         manifest["oauth_config"] = json!({ "scopes": { "bot": ["channels:history", "reactions:read"] } });
         let (bot, token) = app(node, manifest).await;
-        node.ok(owner, "conversations.invite", json!({ "channel": team.tea, "users": bot.id })).await;
+        node.invite(owner, &team.tea, &bot.id).await;
         let mut socket = node.app(&token).await;
         socket.next_unchecked().await;
         node.post(owner, &team.tea, "open").await;
-        next_envelope(&mut socket, |payload| payload["event"]["text"] == "open").await;
+        next_event(&mut socket, "text", "open").await;
         assert_eq!(team.command(owner, "channel.make_private", json!({ "channel": team.tea })).await, "ok");
         let ts = node.post(owner, &team.tea, "secret").await;
         node.ok(owner, "reactions.add", json!({ "channel": team.tea, "timestamp": ts, "name": "bee" })).await;

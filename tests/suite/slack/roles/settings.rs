@@ -1,16 +1,11 @@
 //! The edit window, mentions of everyone and announcement channels. The access matrix tries the other settings.
 
 use super::{Team, frame, until};
-use crate::prelude::*;
-use crate::slack::apps::{app, manifest_named, next_envelope};
+use crate::prelude::in_process::*;
+use crate::slack::apps::{app, deploy, deploy_manifest, manifest_named};
 use actors_apps::oauth::AuthorizationRequest;
-use actors_model::idempotency::Args;
 
 const READ_ONLY: &str = "restricted_action_read_only_channel";
-
-fn args(fields: &Value) -> Args {
-    fields.as_object().unwrap().clone().into_iter().collect()
-}
 
 #[test]
 fn settings_are_validated_and_reach_clients() {
@@ -26,7 +21,7 @@ fn settings_are_validated_and_reach_clients() {
         team.set("invite", "admins").await;
         until(&mut socket, "settings:invite").await;
         let shown = team.run(&team.member, "settings.show", json!({})).await;
-        let rows = shown["settings"].as_array().unwrap();
+        let rows = shown["settings"].array();
         let refused: Value =
             rows.iter().filter(|row| row["allowed"] == false).map(|row| row["setting"].clone()).collect();
         assert_eq!(refused, json!(["invite", "edit_emoji", "install_apps"]));
@@ -45,7 +40,7 @@ fn the_edit_window_closes_but_not_for_a_retry_or_a_deletion() {
         team.set("edit_window", "1h").await;
         assert_eq!(frame(&mut socket, edit("b")).await, "ok");
         team.set("edit_window", "1s").await;
-        node.context.host.sleep(std::time::Duration::from_secs(1)).await;
+        node.context.host.sleep(Duration::from_secs(1)).await;
         assert_eq!(frame(&mut socket, edit("c")).await, "edit_window_closed");
         assert_eq!(frame(&mut socket, edit("b")).await, "ok");
         assert_eq!(frame(&mut socket, json!({ "delete": { "channel": tea, "target_us": us } })).await, "ok");
@@ -71,19 +66,12 @@ fn no_form_of_a_mention_of_everyone_passes_the_setting() {
         ] {
             (message["channel"], message["ts"]) = (json!(tea), json!(quiet));
             for method in ["chat.postMessage", "chat.update"] {
-                assert_eq!(
-                    team.method(guest, method, message.clone()).await,
-                    "restricted_action",
-                    "{message}"
-                );
+                node.refuses(guest, method, message.clone(), "restricted_action").await;
             }
             assert_eq!(team.method(member, "chat.postMessage", message).await, "ok");
         }
-        assert_eq!(
-            team.method(guest, "chat.update", json!({ "channel": tea, "ts": loud, "text": "<!here>!" }))
-                .await,
-            "ok"
-        );
+        let still_loud = json!({ "channel": tea, "ts": loud, "text": "<!here>!" });
+        assert_eq!(team.method(guest, "chat.update", still_loud).await, "ok");
         node.post(guest, &admin.id, "<!here>").await;
         let content = json!({ "text": "a", "attachments": r#"[{"text": "\u003c!here>"}]"# });
         let post = json!({ "post": { "channel": tea, "content": content } });
@@ -94,8 +82,7 @@ fn no_form_of_a_mention_of_everyone_passes_the_setting() {
         let post = |text| json!({ "post": { "channel": tea, "content": { "text": text } } });
         socket.request(post("<!here> first")).await;
         assert_eq!(frame(&mut socket, post("second")).await, "ok");
-        let page = node.ok(member, "conversations.history", json!({ "channel": tea })).await;
-        assert_eq!(page["messages"][1]["text"], "<!here> first");
+        assert_eq!(node.history(member, tea).await[1]["text"], "<!here> first");
     });
 }
 
@@ -103,16 +90,10 @@ fn no_form_of_a_mention_of_everyone_passes_the_setting() {
 fn an_announcement_channel_can_allow_threads_and_named_bots() {
     Team::test(async |team| {
         let Team { node, admin, member, guest, tea, .. } = team;
-        let mut manifest = manifest_named("deployer");
-        manifest["features"] = json!({ "slash_commands": [{ "command": "/deploy" }] });
-        let (bot, token) = app(node, manifest).await;
-        let hook = node.operate("webhook.create", json!({ "user": bot.id, "channel": tea })).await;
+        let (bot, token) = app(node, deploy_manifest()).await;
+        let hook = node.webhook(&bot.id, tea).await;
         let (mut app_socket, mut socket) = (node.app(&token).await, team.socket(member).await);
-        node.ok(member, "chat.command", json!({ "channel": tea, "command": "/deploy" })).await;
-        let asked = next_envelope(&mut app_socket, |payload| payload["command"] == "/deploy").await;
-        let path = |url: &Value, route| url.as_str().unwrap().split_once(route).unwrap().1.to_owned();
-        let (response, hook) =
-            (path(&asked["payload"]["response_url"], "/respond/"), path(&hook["url"], "/services/"));
+        let asked = deploy(node, member, tea, &mut app_socket).await;
         let ts = node.post(admin, tea, "news").await;
         let reply =
             |broadcast| json!({ "channel": tea, "text": "a", "thread_ts": ts, "reply_broadcast": broadcast });
@@ -123,11 +104,9 @@ fn an_announcement_channel_can_allow_threads_and_named_bots() {
             let rule = team.run(admin, "channel.posting", rule).await;
             until(&mut socket, "channel_posting_change").await;
             assert_eq!(team.run(guest, "channel.posting.show", json!({ "channel": tea })).await, rule);
-            let message = args(&json!({ "text": "a", "response_type": "in_channel" }));
-            let answered =
-                Box::pin(actors_apps::response::call(&node.context, &response, message.clone())).await;
-            let hooked = Box::pin(actors_api::webhook::call(&node.context, &hook, message)).await;
-            assert_eq!([answered.status, hooked.status], [status; 2]);
+            let message = json!({ "text": "a", "response_type": "in_channel" });
+            let answered = node.respond(asked["response_url"].after("/respond/"), message.clone()).await;
+            assert_eq!([answered.0, node.post_webhook(&hook, message).await.0], [status; 2]);
             assert_eq!(team.method(member, "chat.postMessage", reply(false)).await, in_thread);
             assert_eq!(team.method(member, "chat.postMessage", reply(true)).await, READ_ONLY);
         }
@@ -146,9 +125,9 @@ fn members_install_an_app_once_the_setting_allows_it() {
         manifest["oauth_config"] = json!({ "redirect_urls": ["https://app.example/"] });
         let home = node.admin("workspace.create", json!({ "name": "home" })).await;
         let made = node.admin("app.create", json!({ "workspace": "home", "manifest": manifest })).await;
-        let client = format!("{}.{}", home["id"].as_str().unwrap(), made["user"].as_str().unwrap());
+        let client = format!("{}.{}", home["id"].str(), made["user"].str());
         let install = async |token: &str| {
-            let args = args(&json!({ "client_id": client, "scope": "chat:write", "token": token }));
+            let args = args_of(json!({ "client_id": client, "scope": "chat:write", "token": token }));
             let request = AuthorizationRequest::read(&node.context, &args).await.unwrap();
             Box::pin(request.allow(&node.context, &args)).await.is_ok()
         };
