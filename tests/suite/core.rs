@@ -26,20 +26,16 @@ mod ticks;
 mod typing;
 
 use crate::fixtures::local_client::LocalClient;
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_channel::channel::subscribers::GatewaySink;
 use actors_channel::relay_message::RelayMessage;
-use actors_context::Context;
-use actors_model::command::{Command, Operation};
-use proto::refusal::Refusal;
+use proto::v1;
 use proto::v1::client_frame::Frame as Ask;
-use proto::v1::event::Body;
 use proto::v1::server_frame::Frame as Say;
-use proto::v1::{self, Content};
 use tokio::sync::mpsc;
 
 fn post(channel: &str, key: &str, text: &str) -> Ask {
-    let content = Some(Content { text: text.into(), ..Content::default() });
+    let content = Some(text_content(text));
     Ask::Post(v1::Post { channel: channel.into(), key: key.into(), content, ..v1::Post::default() })
 }
 
@@ -49,6 +45,30 @@ fn follow(channel: &str, seq: u64) -> Ask {
 
 fn unfollow(channel: &str) -> Ask {
     Ask::Unfollow(v1::Unfollow { channels: vec![channel.into()] })
+}
+
+/// Waits until the session has handled all earlier frames.
+async fn ping(client: &mut LocalClient) {
+    let pong = client.request(Ask::Ping(v1::Ping::default())).await;
+    assert!(matches!(pong, Say::Pong(_)), "{pong:?}");
+}
+
+/// Posts as ann, and waits until the client has the event.
+async fn post_and_receive(node: &LocalNode, client: &mut LocalClient, channel: &str, text: &str) {
+    let seq = Box::pin(node.post_as("ann", channel, text)).await.seq;
+    client.events(channel, seq).await;
+}
+
+/// Creates a channel of ann and bob, and connects both.
+async fn connected_pair(node: &LocalNode) -> (String, LocalClient, LocalClient) {
+    let channel = node.channel_of("team", &["ann", "bob"]).await;
+    (channel, Box::pin(node.connect("ann", &[])).await, Box::pin(node.connect("bob", &[])).await)
+}
+
+/// Counts the mentions of a message in a user's log.
+async fn mentions(node: &LocalNode, name: &str, us: u64) -> usize {
+    let bodies = node.events(&node.user_log(name)).await.into_iter().filter_map(|event| event.body);
+    bodies.filter(|body| matches!(body, Body::Mentioned(mention) if mention.target_us == us)).count()
 }
 
 async fn acked(client: &mut LocalClient, ask: Ask) -> v1::Ack {
@@ -68,9 +88,7 @@ async fn refused(client: &mut LocalClient, ask: Ask) -> String {
 #[test]
 fn a_post_reaches_every_member_in_the_same_order_and_once() {
     LocalNode::run(async |node| {
-        let channel = node.channel_of("team", &["ann", "bob"]).await;
-        let mut ann = node.connect("ann", &[]).await;
-        let mut bob = node.connect("bob", &[]).await;
+        let (channel, mut ann, mut bob) = connected_pair(node).await;
         for number in 0..20 {
             let client = if number % 2 == 0 { &mut ann } else { &mut bob };
             let ack = acked(client, post(&channel, &format!("k{number}"), &format!("m{number}"))).await;
@@ -111,9 +129,7 @@ fn a_client_resumes_from_its_cursor_and_meets_live_events_without_a_gap() {
         for number in 3000..3050 {
             acked(&mut ann, post(&channel, &format!("k{number}"), &format!("m{number}"))).await;
         }
-        let events = bob.events(&channel, 3051).await;
-        let seqs: Vec<u64> = events.iter().map(|event| event.seq).collect();
-        assert_eq!(seqs, (2..=3051).collect::<Vec<_>>());
+        assert_eq!(seqs_of(&bob.events(&channel, 3051).await), Vec::from_iter(2..=3051));
     });
 }
 
@@ -138,9 +154,7 @@ fn a_panic_in_one_channel_touches_no_other_and_loses_nothing() {
 #[test]
 fn delivery_stops_at_a_leave_and_starts_at_a_join() {
     LocalNode::run(async |node| {
-        let channel = node.channel_of("team", &["ann", "bob"]).await;
-        let mut ann = node.connect("ann", &[]).await;
-        let mut bob = node.connect("bob", &[]).await;
+        let (channel, mut ann, mut bob) = connected_pair(node).await;
         acked(&mut ann, post(&channel, "k1", "to both")).await;
         let leave = Ask::Leave(v1::Leave { channel: channel.clone(), key: "leave".into() });
         let left = acked(&mut bob, leave).await;
@@ -149,8 +163,7 @@ fn delivery_stops_at_a_leave_and_starts_at_a_join() {
         let join = Ask::Join(v1::Join { channel: channel.clone(), key: "join".into() });
         let joined = acked(&mut bob, join).await;
         acked(&mut ann, post(&channel, "k4", "to both again")).await;
-        let seen: Vec<u64> =
-            bob.events(&channel, joined.seq + 1).await.iter().map(|event| event.seq).collect();
+        let seen = seqs_of(&bob.events(&channel, joined.seq + 1).await);
         assert_eq!(seen, vec![2, left.seq, joined.seq, joined.seq + 1]);
     });
 }
@@ -158,24 +171,16 @@ fn delivery_stops_at_a_leave_and_starts_at_a_join() {
 #[test]
 fn edits_reactions_threads_and_deletions_follow_the_rules() {
     LocalNode::run(async |node| {
-        let channel = node.channel_of("team", &["ann", "bob"]).await;
-        let mut ann = node.connect("ann", &[]).await;
-        let mut bob = node.connect("bob", &[]).await;
+        let (channel, mut ann, mut bob) = connected_pair(node).await;
         let parent = acked(&mut ann, post(&channel, "p", "parent")).await;
-        let content = Some(Content { text: "reply".into(), ..Content::default() });
         let reply = |key: &str| {
-            Ask::Post(v1::Post {
-                channel: channel.clone(),
-                key: key.into(),
-                content: content.clone(),
-                thread_us: parent.us,
-                reply_broadcast: false,
-            })
+            let (channel, key, content) = (channel.clone(), key.into(), Some(text_content("reply")));
+            Ask::Post(v1::Post { channel, key, content, thread_us: parent.us, reply_broadcast: false })
         };
         let first = acked(&mut bob, reply("r1")).await;
         let second = acked(&mut bob, reply("r2")).await;
         let edit = |us: u64| {
-            let content = Some(Content { text: "edited".into(), ..Content::default() });
+            let content = Some(text_content("edited"));
             Ask::Edit(v1::Edit { channel: channel.clone(), key: String::new(), target_us: us, content })
         };
         assert_eq!(refused(&mut bob, edit(parent.us)).await, "cant_update_message");
@@ -196,12 +201,8 @@ fn edits_reactions_threads_and_deletions_follow_the_rules() {
         acked(&mut ann, delete(parent.us)).await;
         let stone = node.store.message(&log, parent.us).await.unwrap().unwrap();
         assert_eq!((stone.kind(), stone.content), (v1::MessageKind::Tombstone, None));
-        let events = node.store.log(&log, 0, 100).await.unwrap().events;
-        let redacted = events.iter().filter(|event| match &event.body {
-            Some(Body::Posted(posted)) => posted.content.as_ref().is_some_and(|content| content.redacted),
-            Some(Body::Edited(edited)) => edited.content.as_ref().is_some_and(|content| content.redacted),
-            _ => false,
-        });
+        let events = node.events(&log).await;
+        let redacted = events.iter().filter_map(privacy::content_of).filter(|content| content.redacted);
         assert_eq!(redacted.count(), 3, "the parent's post and edit, and the deleted reply");
     });
 }
@@ -209,17 +210,13 @@ fn edits_reactions_threads_and_deletions_follow_the_rules() {
 #[test]
 fn a_slow_reader_is_dropped_to_its_cursor_and_misses_nothing() {
     LocalNode::run(async |node| {
-        let channel = node.channel_of("team", &["ann", "bob"]).await;
-        let mut ann = node.connect("ann", &[]).await;
-        let mut bob = node.connect("bob", &[]).await;
+        let (channel, mut ann, mut bob) = connected_pair(node).await;
         bob.stop_reading();
         for number in 0..2000 {
             acked(&mut ann, post(&channel, &format!("k{number}"), "flood")).await;
         }
         bob.read_again();
-        let events = bob.events(&channel, 2001).await;
-        let seqs: Vec<u64> = events.iter().map(|event| event.seq).collect();
-        assert_eq!(seqs, (2..=2001).collect::<Vec<_>>());
+        assert_eq!(seqs_of(&bob.events(&channel, 2001).await), Vec::from_iter(2..=2001));
         assert!(bob.lagged > 0, "the queue was bounded, so it must have overflowed");
     });
 }
@@ -229,16 +226,10 @@ fn another_workspaces_conversation_does_not_exist() {
     LocalNode::run(async |node| {
         let channel = node.channel_of("team", &["ann"]).await;
         let outsider = node.user_of_other_workspace().await;
-        let log = actors_store::LogId::new(outsider.0.clone(), node.log(&channel).channel);
-        let verb = Operation::Post {
-            content: Content { text: "hello?".into(), ..Content::default() },
-            thread_us: 0,
-            reply_broadcast: false,
-            client_msg_id: String::new(),
-        };
+        let log = LogId::new(outsider.0.clone(), node.log(&channel).channel);
+        let verb = post_op("hello?");
         let refused = node.context.execute(log, Command::by(&outsider.1, verb)).await.unwrap_err();
         assert_eq!(refused, Refusal::Named("channel_not_found"));
-        let _: &Context = &node.context;
     });
 }
 

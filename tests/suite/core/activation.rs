@@ -2,16 +2,11 @@
 //! the store, and the views still match the logs.
 
 use crate::fixtures::machines::on_real_time;
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_admin::bootstrap;
-use actors_context::Context;
 use actors_conversations::create_conversation;
-use actors_model::command::{Command, Operation};
-use actors_store::memory::MemoryStore;
 use futures::future::try_join;
 use proto::id;
-use proto::refusal::Refusal;
-use proto::v1::TokenKind;
 use simulations::fold::{UserFold, WorkspaceFold, compare};
 
 #[test]
@@ -27,8 +22,7 @@ fn direct_conversation_used_before_creation_records_its_creator() {
         assert_eq!(opened.unwrap().channel, channel);
         let row = node.store.conversation(&node.workspace, &channel).await.unwrap().unwrap();
         assert_eq!(row.creator, ann.as_str());
-        let events = node.store.log(&Context::workspace(&node.workspace), 0, 100).await.unwrap().events;
-        let fold = WorkspaceFold::of(&events).unwrap();
+        let fold = WorkspaceFold::of(&node.events(&Context::workspace(&node.workspace)).await).unwrap();
         compare::workspace_views(&*node.store, &node.workspace, &fold).await.unwrap();
     });
 }
@@ -45,7 +39,7 @@ fn token_revoked_after_an_actor_restart_keeps_its_fields() {
         let revoke = Operation::RevokeToken { hash: hash.clone() };
         node.system(log.clone(), revoke).await.unwrap();
         assert!(node.store.token(&hash).await.unwrap().unwrap().revoked);
-        let fold = UserFold::of(&node.store.log(&log, 0, 100).await.unwrap().events).unwrap();
+        let fold = UserFold::of(&node.events(&log).await).unwrap();
         compare::user_views(&*node.store, &node.workspace, &ann, &fold).await.unwrap();
         let never = Command::system("", Operation::RevokeToken { hash: "never issued".into() });
         let refused = node.context.execute(log, never).await.unwrap_err();

@@ -3,20 +3,11 @@
 //! A valid cursor causes no duplicate events, and an invalid cursor causes no missed events.
 
 use super::{follow, unfollow};
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_channel::router::Router;
-use actors_model::command::{Command, Operation};
-use actors_store::memory::MemoryStore;
-use actors_store::{Append, Appended, BatchId, StoreError, ViewWrite};
 use cluster::ownership::claims::{Claim, ClaimOutcome, partition};
-use futures::future::{BoxFuture, FutureExt, ready};
-use proto::id::ConversationId;
-use proto::refusal::Refusal;
-use proto::v1::event::Body;
 use proto::v1::server_frame::Frame as Say;
-use proto::v1::{ConversationJoined, Cursor, Event, JoinedRow, SlotRow};
-use simulations::world::hooked_store::{HookedStore, StoreHook};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use proto::v1::{ConversationJoined, Cursor, JoinedRow, SlotRow};
 
 #[test]
 fn cursor_beyond_the_tail_is_reset_to_the_tail() {
@@ -30,7 +21,7 @@ fn cursor_beyond_the_tail_is_reset_to_the_tail() {
             let (_, head) = node.store.head(&node.log(&own)).await.unwrap().unwrap();
             assert_eq!(bob.start_position(&own), Some(head.tail));
             node.post_as("ann", &channel, "after").await;
-            assert_eq!(seqs(&bob.events(&channel, last + 1).await), [last + 1]);
+            assert_eq!(seqs_of(&bob.events(&channel, last + 1).await), [last + 1]);
 
             bob.send(unfollow(&channel)).await;
             let Say::Following(following) = bob.request(follow(&channel, beyond)).await else {
@@ -38,43 +29,21 @@ fn cursor_beyond_the_tail_is_reset_to_the_tail() {
             };
             assert_eq!(following.tails, [Cursor { channel: channel.clone(), seq: last + 1 }]);
             node.post_as("ann", &channel, "at last").await;
-            assert_eq!(seqs(&bob.events(&channel, last + 2).await), [last + 1, last + 2]);
+            assert_eq!(seqs_of(&bob.events(&channel, last + 2).await), [last + 1, last + 2]);
         }
     });
 }
 
-fn seqs(events: &[Event]) -> Vec<u64> {
-    events.iter().map(|event| event.seq).collect()
-}
-
 /// Appends as another owner whose epoch exceeds the log's by `higher`. Returns the new event's `seq`.
 async fn append_as_other_owner(node: &LocalNode, channel: &str, higher: u64) -> u64 {
-    append_body_as_other_owner(node, channel, higher, None, Vec::new()).await
+    append_in_epoch(node, next_append(&*node.store, &node.log(channel), None).await, higher).await
 }
 
-async fn append_body_as_other_owner(
-    node: &LocalNode,
-    channel: &str,
-    higher: u64,
-    body: Option<Body>,
-    views: Vec<ViewWrite>,
-) -> u64 {
-    let log = node.log(channel);
-    let (bucket, head) = node.store.head(&log).await.unwrap().unwrap();
-    let (seq, epoch) = (head.tail + 1, head.epoch + higher);
-    let append = Append {
-        slot: Router::slot(&log),
-        log,
-        bucket,
-        tail: head.tail,
-        epoch,
-        batch: BatchId([seq as u8; 16]),
-        followed: head.followed,
-        events: vec![Event { seq, us: head.last_us + 1, epoch, body, ..Event::default() }],
-        views,
-    };
-    assert_eq!(node.store.append(append).await, Ok(Appended::Applied));
-    seq
+async fn append_in_epoch(node: &LocalNode, mut append: Append, higher: u64) -> u64 {
+    append.epoch += higher;
+    append.events[0].epoch = append.epoch;
+    assert_eq!(node.store.append(append.clone()).await, Ok(Appended::Applied));
+    append.tail + 1
 }
 
 #[test]
@@ -99,20 +68,18 @@ fn in_memory_decision_is_redone_if_the_log_has_advanced() {
         let name = node.channel_of("team", &["ann", "bob"]).await;
         let (bob, channel) = (user_id("bob"), ConversationId::parse(&name).unwrap());
         let own = format!("user:{bob}");
-        let row = async || {
-            node.store.joined(&node.workspace, &bob, None, 1).await.unwrap().rows.pop().map(|row| row.1)
-        };
-        node.execute_as("bob", &name, Operation::Leave).await.unwrap();
+        let row = async || node.joined("bob").await.pop().map(|(_, row)| row);
+        node.apply("bob", &name, Operation::Leave).await;
         node.until("bob's own log knows of it", async || row().await.is_some_and(|row| row.left)).await;
         // A previous owner's append commits after the new actor has loaded the log, but before it has written anything.
         node.panic(&own);
         node.wait_for_mailbox(&own).await;
         let joined = ConversationJoined { channel: name.clone(), seq: 90, kind: 0 };
-        let back = ViewWrite::Joined {
-            channel: channel.clone(),
-            row: JoinedRow { seq: 90, ..JoinedRow::default() },
-        };
-        append_body_as_other_owner(node, &own, 0, Some(Body::ConversationJoined(joined)), vec![back]).await;
+        let mut late =
+            next_append(&*node.store, &node.log(&own), Some(Body::ConversationJoined(joined))).await;
+        let back = JoinedRow { seq: 90, ..JoinedRow::default() };
+        late.views.push(ViewWrite::Joined { channel: channel.clone(), row: back });
+        append_in_epoch(node, late, 0).await;
         let left = Command::system(format!("left:{name}:91"), Operation::NoteLeft { channel, seq: 91 });
         node.context.execute(node.log(&own), left).await.unwrap();
         let found = row().await.unwrap();
@@ -120,20 +87,10 @@ fn in_memory_decision_is_redone_if_the_log_has_advanced() {
     });
 }
 
-/// Counts log reads. The node has the store to itself, so no delayed tail check hides a missing read.
-#[derive(Clone, Default)]
-struct LogReadCounter(Arc<AtomicUsize>);
-
-impl StoreHook for LogReadCounter {
-    fn read(&self, name: &'static str) {
-        self.0.fetch_add(usize::from(["head", "heads", "log"].contains(&name)), Relaxed);
-    }
-}
-
 #[test]
 fn replay_includes_a_previous_owners_late_append() {
-    let log_reads = LogReadCounter::default();
-    LocalNode::run_with_hook(LocalNode::config(), &log_reads, async |node| {
+    // With a hook, the node has the store to itself, so no delayed tail check hides a missing read.
+    LocalNode::run_with_hook(LocalNode::config(), &ReadFaults::default(), async |node| {
         for (name, behind) in [("level", false), ("behind", true)] {
             let channel = node.channel_of(name, &["ann"]).await;
             let log = node.log(&channel);
@@ -157,18 +114,15 @@ fn replay_includes_a_previous_owners_late_append() {
 
 #[test]
 fn caught_up_replay_needs_no_store_read_once_the_owner_has_written() {
-    let log_reads = LogReadCounter::default();
-    LocalNode::run_with_hook(LocalNode::config(), &log_reads, async |node| {
+    let hook = ReadFaults::default();
+    LocalNode::run_with_hook(LocalNode::config(), &hook, async |node| {
         let channel = node.channel_of("team", &["ann"]).await;
-        let (log, ann) = (node.log(&channel), user_id("ann"));
-        let has_joined =
-            async || !node.store.joined(&node.workspace, &ann, None, 1).await.unwrap().rows.is_empty();
-        node.until("ann's own log knows of it", has_joined).await;
         let last = node.post_as("ann", &channel, "here").await.seq;
-        let before = log_reads.0.load(Relaxed);
-        let replay = node.context.router.read(&log, last, 10).await.unwrap();
+        hook.counts.take();
+        let replay = node.context.router.read(&node.log(&channel), last, 10).await.unwrap();
         assert_eq!((replay.events.len(), replay.tail), (0, last));
-        assert_eq!(log_reads.0.load(Relaxed), before);
+        let reads = hook.counts.take();
+        assert!(["head", "heads", "log"].iter().all(|name| !reads.contains_key(name)), "{reads:?}");
     });
 }
 
@@ -201,10 +155,6 @@ fn late_append_before_the_takeovers_first_read_is_delivered() {
     let (store, recovery, mut channel) = (MemoryStore::new(), DelayedRecovery::default(), String::new());
     LocalNode::run_over(LocalNode::config(), store.clone(), async |node| {
         channel = node.channel_of("team", &["ann"]).await;
-        let ann = user_id("ann");
-        let has_joined =
-            async || !node.store.joined(&node.workspace, &ann, None, 1).await.unwrap().rows.is_empty();
-        node.until("ann's own log knows of it", has_joined).await;
         claim_as_other_owner(node, &channel).await;
     });
     LocalNode::run_over(LocalNode::config(), HookedStore::new(store, recovery.clone()), async |node| {
@@ -212,7 +162,7 @@ fn late_append_before_the_takeovers_first_read_is_delivered() {
         let late = append_as_other_owner(node, &channel, 0).await;
         assert_eq!(ann.start_position(&channel), Some(late - 1));
         recovery.0.store(true, Relaxed);
-        assert_eq!(seqs(&ann.events(&channel, late).await), [late]);
+        assert_eq!(seqs_of(&ann.events(&channel, late).await), [late]);
     });
 }
 
@@ -242,7 +192,7 @@ fn cursor_ahead_of_a_stale_tail_is_accepted_without_duplicates() {
         let mut bob = node.connect("bob", &[(&channel, seq)]).await;
         assert_eq!(bob.start_position(&channel), Some(seq));
         assert_eq!(node.post_as("ann", &channel, "there").await.seq, seq + 1);
-        assert_eq!(seqs(&bob.events(&channel, seq + 1).await), [seq + 1]);
-        assert_eq!(seqs(&ann.events(&channel, seq + 1).await), [last, seq, seq + 1]);
+        assert_eq!(seqs_of(&bob.events(&channel, seq + 1).await), [seq + 1]);
+        assert_eq!(seqs_of(&ann.events(&channel, seq + 1).await), [last, seq, seq + 1]);
     });
 }

@@ -1,11 +1,8 @@
 //! Several nodes append to the audit log at once, over a store that loses replies.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_admin::audit::{self, Action, AuditLog, Caller, Outcome};
-use actors_store::{Append, BUCKET_ROWS, Store, StoreError};
-use futures::FutureExt;
-use simulations::world::hooked_store::{ReadCounter, StoreHook};
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use actors_store::BUCKET_ROWS;
 
 /// Applies every fifth append to the audit log, but reports an unknown outcome.
 #[derive(Clone, Default)]
@@ -34,7 +31,7 @@ async fn entries(store: &dyn Store) -> Vec<Value> {
     let (mut entries, mut before) = (Vec::new(), None);
     loop {
         let page = audit::page(store, before, 100).await.unwrap();
-        entries.extend(page["entries"].as_array().unwrap().iter().cloned());
+        entries.extend(page["entries"].array().iter().cloned());
         let Some(next) = page["next"].as_str() else { return entries };
         before = Some(next.parse().unwrap());
     }
@@ -72,9 +69,7 @@ fn an_interrupted_action_is_listed_with_an_unknown_outcome() {
         let log = AuditLog::new(node.context.host.clone(), node.store.clone());
         log.begin(action(1)).await.unwrap();
         log.record(action(2), Outcome::Done).await.unwrap();
-        let outcomes: Vec<_> =
-            entries(&*node.store).await.iter().map(|entry| entry["outcome"].clone()).collect();
-        assert_eq!(outcomes, ["done", "unknown"]);
+        assert_eq!(column(&entries(&*node.store).await.into(), "outcome"), ["done", "unknown"]);
     });
 }
 

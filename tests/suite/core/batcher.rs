@@ -1,10 +1,9 @@
 //! Batching of store lookups.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
+use actors_store::StoreFuture;
 use actors_store::batcher::{Batcher, Query};
-use actors_store::{Store, StoreError, StoreFuture};
-use futures::FutureExt;
-use futures::future::{Either, pending, ready, select};
+use futures::future::{Either, pending, select};
 use std::pin::pin;
 
 const DAMAGED: usize = 1001;

@@ -1,14 +1,9 @@
 //! Log consumers resume from their slot cursors, and take no deleted text from memory.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_channel::consumer::{Batch, Consumer, ConsumerError, Scope, Sink, SinkFuture};
-use actors_model::command::Operation;
-use actors_store::LogId;
 use cluster::ownership::slots::Slot;
-use futures::FutureExt;
-use futures::future::ready;
 use parking_lot::Mutex;
-use simulations::world::hooked_store::ReadCounter;
 
 #[derive(Default)]
 struct State {
@@ -53,7 +48,7 @@ impl Sink for Recorder {
     }
 }
 
-async fn until_idle(node: &LocalNode, consumer: &Consumer) {
+pub(super) async fn until_idle(node: &LocalNode, consumer: &Consumer) {
     let is_idle = async || {
         let status = consumer.status();
         !status.is_sweeping && status.logs_behind == 0
@@ -106,7 +101,7 @@ fn a_waiting_post_loses_its_text_when_it_is_deleted() {
         let (channel, sink) = (node.channel_of("tea", &["ann"]).await, Arc::new(Recorder::default()));
         let consumer = catch_up(node, &sink).await;
         let target_us = node.post_as("ann", &channel, "secret").await.us;
-        node.execute_as("ann", &channel, Operation::Delete { target_us }).await.unwrap();
+        node.apply("ann", &channel, Operation::Delete { target_us }).await;
         node.post_as("ann", &channel, "kept").await;
         consumer.set_paused(false).await;
         until_idle(node, &consumer).await;

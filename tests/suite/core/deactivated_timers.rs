@@ -1,29 +1,21 @@
 //! A deactivated user's timer must not post, even if it fires before its item is stored.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_access::deactivation;
-use actors_context::Context;
-use actors_model::command::{Command, Operation};
-use actors_model::item_table::PutCondition;
-use proto::id::ChannelId;
-use proto::v1::item_row::What;
-use proto::v1::{Content, ItemRow, Scheduled};
-use simulations::world::hooked_store::{AppendBlocker, AppendMode};
+use proto::v1::Scheduled;
 
 #[test]
 fn a_message_that_is_due_before_it_is_stored_is_cancelled() {
     let held = AppendBlocker::new(|log| matches!(log.channel, ChannelId::User(_)));
     LocalNode::run_with_hook(LocalNode::config(), &held, async |node| {
         let (context, channel) = (&node.context, node.channel_of("general", &["ann"]).await);
-        let log = Context::user(&node.workspace, &user_id("ann"));
+        let log = node.user_log("ann");
         deactivation::deactivate(context, &node.workspace, &user_id("ann")).await.unwrap();
         let tail = node.tail(&channel).await;
 
-        let content = Some(Content { text: "late".into(), ..Content::default() });
-        let (channel_id, post_at_us) = (channel.clone(), context.host.now_us());
-        let scheduled = Scheduled { channel: channel_id, content, post_at_us, ..Scheduled::default() };
-        let item = ItemRow { what: Some(What::Scheduled(scheduled)), ..ItemRow::default() };
-        let keep = Operation::Keep { id: "due".into(), item, when: PutCondition::Absent };
+        let (content, post_at_us) = (Some(text_content("late")), context.host.now_us());
+        let scheduled = Scheduled { channel: channel.clone(), content, post_at_us, ..Scheduled::default() };
+        let keep = keep_op("due", What::Scheduled(scheduled), PutCondition::Absent);
         held.set_mode(AppendMode::Wait);
         let release = async {
             node.until("the item is being written", async || held.waiting() > 0).await;

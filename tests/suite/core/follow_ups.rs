@@ -1,14 +1,7 @@
 //! Follow-ups (commands that an event triggers in other logs) run exactly once, despite failures.
 
-use crate::prelude::*;
-use actors_context::Context;
+use crate::prelude::in_process::*;
 use actors_conversations::create_conversation::{self, NewConversation};
-use actors_model::command::{Command, Operation};
-use proto::id::{ChannelId, ConversationId};
-use proto::refusal::Refusal;
-use proto::v1::ConversationKind;
-use proto::v1::event::Body;
-use simulations::world::hooked_store::{AppendBlocker, AppendMode};
 
 #[test]
 fn follow_ups_run_after_a_channel_panic_without_subscribers() {
@@ -21,12 +14,7 @@ fn follow_ups_run_after_a_channel_panic_without_subscribers() {
         let posted = node.post_as("p10", &channel, &text).await;
         node.panic(&channel);
         for name in &members[1..] {
-            let log = Context::user(&node.workspace, &user_id(name));
-            let mentions = async || {
-                let events = node.store.log(&log, 0, 100).await.unwrap().events;
-                let of_it = |body: &Body| matches!(body, Body::Mentioned(m) if m.target_us == posted.us);
-                events.iter().filter(|event| event.body.as_ref().is_some_and(of_it)).count()
-            };
+            let mentions = async || super::mentions(node, name, posted.us).await;
             node.until(&format!("{name} is notified"), async || mentions().await > 0).await;
             assert_eq!(mentions().await, 1, "{name} is notified once");
         }

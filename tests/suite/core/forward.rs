@@ -1,19 +1,16 @@
 //! Commands for channels on other nodes: where they are forwarded, and how many may wait for an owner.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_channel::channel::append::Appender;
-use actors_channel::config::Config;
 use actors_channel::ownership::OwnershipCheck;
 use actors_channel::peer_client::{CHANNELS, Peers};
 use actors_channel::peer_protocol::{PeerAnswer, PeerCall};
 use actors_channel::router::Router;
-use actors_model::command::{Command, CommandResult};
-use actors_store::LogId;
-use actors_store::memory::MemoryStore;
+use actors_model::command::CommandResult;
 use bytes::Bytes;
 use cells_machine::{Machine, Threads};
 use cluster::host::Host;
-use cluster::node::{BootId, CellId, Node, NodeId};
+use cluster::node::{BootId, Node, NodeId};
 use cluster::ownership::claims::{Claim, ClaimOutcome, Claims, ClaimsError};
 use cluster::ownership::slots::Slot;
 use cluster::ownership::slots::changed::ChangedSlots;
@@ -22,11 +19,7 @@ use cluster::transport::link::LinkConfig;
 use cluster::transport::link::memory::MemoryNetwork;
 use cluster::transport::link::roles::Roles;
 use cluster::transport::rpc::{Rpc, Service};
-use futures::FutureExt;
-use futures::future::{BoxFuture, ready};
 use parking_lot::Mutex;
-use proto::id::{ConversationId, WorkspaceId};
-use proto::refusal::Refusal;
 use proto::v1::SlotRow;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::sync::oneshot;
@@ -36,7 +29,7 @@ const PARKED_MAX: usize = 100;
 const TOO_MANY: usize = 10;
 
 fn node(name: &str) -> Node {
-    Node { id: NodeId::parse(name).unwrap(), boot: BootId(1), cell: CellId::parse("a").unwrap() }
+    crate::fixtures::local_node::node_named(name, 1)
 }
 fn owner(name: &str, epoch: u64) -> Owner {
     Owner { node: Arc::new(node(name)), epoch }
@@ -131,13 +124,8 @@ impl ForwardingFixture {
             let appender = Appender { host: host.clone(), store, claims, routes, tenure: ownership };
             let root = Actor::spawn(None, Root, ()).await.unwrap().0.get_cell();
             let peers = Some(Peers::new(rpc, BootId(1)));
-            let router = Router::new(
-                appender,
-                Arc::new(Config { parked_max: PARKED_MAX, ..Config::default() }),
-                root,
-                ChangedSlots::default(),
-                peers,
-            );
+            let config = Arc::new(Config { parked_max: PARKED_MAX, ..Config::default() });
+            let router = Router::new(appender, config, root, ChangedSlots::default(), peers);
             let (team, channel) = (WorkspaceId::parse("T1").unwrap(), ConversationId::parse("C1").unwrap());
             test(ForwardingFixture { host, network, requests, router, log: LogId::new(team, channel) }).await;
         });
@@ -145,11 +133,8 @@ impl ForwardingFixture {
     /// Adds a peer that redirects to `points_to`, or executes commands if that is `None`.
     fn peer(&self, name: &'static str, points_to: Option<&'static str>) {
         let rpc = Rpc::start(&self.host, Arc::new(self.network.join(node(name))));
-        rpc.register(
-            CHANNELS,
-            Roles::ALL,
-            Arc::new(FakePeer { name, requests: self.requests.clone(), points_to }),
-        );
+        let peer = FakePeer { name, requests: self.requests.clone(), points_to };
+        rpc.register(CHANNELS, Roles::ALL, Arc::new(peer));
     }
     fn set_owner(&self, name: &str) {
         self.router.table().apply(&[(Router::slot(&self.log), owner(name, 1))]);
@@ -189,7 +174,7 @@ fn commands_waiting_for_an_owner_are_bounded_and_the_excess_is_refused_as_busy()
         assert_eq!((waiting.len(), refused), (PARKED_MAX, TOO_MANY));
         fixture.peer("owner", None);
         fixture.set_owner("owner");
-        let answers = futures::future::join_all(waiting);
+        let answers = join_all(waiting);
         let answers = step("responses to all waiting commands", answers).await.unwrap();
         assert!(answers.iter().all(|answer| matches!(answer, Ok(Ok(done)) if done.seq == 1)));
     });

@@ -1,11 +1,8 @@
 //! Per-session limits, and the responses when they are reached.
 
-use super::{follow, post, unfollow};
-use crate::prelude::*;
-use actors_channel::config::Config;
-use actors_store::memory::MemoryStore;
+use super::{follow, post, refused, unfollow};
+use crate::prelude::in_process::*;
 use proto::v1::server_frame::Frame as Say;
-use simulations::world::hooked_store::{AppendBlocker, AppendMode};
 
 #[test]
 fn enforces_the_limit_on_commands_in_flight() {
@@ -37,7 +34,7 @@ fn enforces_the_limit_on_commands_in_flight() {
 fn enforces_the_limit_on_subscriptions() {
     // The workspace log, the user log and two more.
     let config = Config { follows_max: 4, ..LocalNode::config() };
-    LocalNode::run_over(config, MemoryStore::new(), async |node| {
+    LocalNode::run_with(config, async |node| {
         let [one, two] = [node.channel_of("one", &["bob"]).await, node.channel_of("two", &["bob"]).await];
         let mut bob = node.connect("bob", &[]).await;
         assert!(bob.follows(&one) && bob.follows(&two));
@@ -45,11 +42,7 @@ fn enforces_the_limit_on_subscriptions() {
         let three = node.channel_of("three", &["bob"]).await;
         let seq = node.post_as("bob", &three, "there is room").await.seq;
         bob.events(&three, seq).await;
-        let over = bob.request(follow(&one, 1)).await;
-        let Say::Refused(refused) = over else {
-            panic!("expected a refusal of the fifth subscription, got {over:?}")
-        };
-        assert_eq!(refused.code, "ratelimited");
+        assert_eq!(refused(&mut bob, follow(&one, 1)).await, "ratelimited", "the fifth subscription");
         bob.send(unfollow(&two)).await;
         let again = bob.request(follow(&one, 1)).await;
         assert!(matches!(again, Say::Following(_)), "there is room again: {again:?}");

@@ -1,19 +1,15 @@
 //! Long logs: changes during a replay, and retention of old events.
 
 use super::{follow, unfollow};
-use crate::prelude::*;
-use actors_channel::config::Config;
+use crate::prelude::in_process::*;
 use actors_conversations::read_marks;
-use actors_model::command::Operation;
 use actors_store::BUCKET_ROWS;
-use actors_store::memory::MemoryStore;
 use proto::ts::Micros;
-use proto::v1::Content;
 
 async fn fill(node: &LocalNode, channel: &str, mut count: u64) {
     while count > 0 {
         let some = count.min(500);
-        try_join_all((0..some).map(|_| node.execute_as("ann", channel, post_op("x")))).await.unwrap();
+        join_all((0..some).map(|_| node.apply("ann", channel, post_op("x")))).await;
         count -= some;
     }
 }
@@ -22,7 +18,7 @@ async fn fill(node: &LocalNode, channel: &str, mut count: u64) {
 fn resubscribing_from_an_older_cursor_during_a_replay_skips_nothing() {
     // No recent events are cached, so every replay reads the store and takes some time.
     let config = Config { channel_recent_max: 1, ..LocalNode::config() };
-    LocalNode::run_over(config, MemoryStore::new(), async |node| {
+    LocalNode::run_with(config, async |node| {
         let channel = node.channel_of("team", &["ann", "bob"]).await;
         fill(node, &channel, 3000).await;
         let mut bob = node.connect("bob", &[(&channel, 1000)]).await;
@@ -32,8 +28,7 @@ fn resubscribing_from_an_older_cursor_during_a_replay_skips_nothing() {
         }
         let events = bob.events(&channel, 3001).await;
         let after_all = events.iter().rposition(|event| event.seq == 2).expect("the replay restarted");
-        let seqs: Vec<u64> = events[after_all..].iter().map(|event| event.seq).collect();
-        assert_eq!(seqs, (2..=3001).collect::<Vec<_>>());
+        assert_eq!(seqs_of(&events[after_all..]), Vec::from_iter(2..=3001));
         assert_eq!(bob.skips, [], "nothing was dropped from this log");
     });
 }
@@ -41,7 +36,7 @@ fn resubscribing_from_an_older_cursor_during_a_replay_skips_nothing() {
 #[test]
 fn full_buckets_leave_the_log_while_the_channel_is_hot() {
     let config = Config { resume_window_hours: 0, ..LocalNode::config() };
-    LocalNode::run_over(config, MemoryStore::new(), async |node| {
+    LocalNode::run_with(config, async |node| {
         let channel = node.channel_of("team", &["ann"]).await;
         fill(node, &channel, 2 * BUCKET_ROWS + 10).await;
         let first = async || node.store.log(&node.log(&channel), 0, 1).await.unwrap().first;
@@ -56,10 +51,9 @@ async fn replay_for_former_member(node: &LocalNode, left_seq: u64) -> Vec<u64> {
     let fence = node.channel_of("fence", &["ann", "bob"]).await;
     let last = node.post_as("ann", &fence, "replayed after the other").await;
     fill(node, &channel, left_seq - 2).await;
-    assert_eq!(node.execute_as("bob", &channel, Operation::Leave).await.unwrap().seq, left_seq);
+    assert_eq!(node.apply("bob", &channel, Operation::Leave).await.seq, left_seq);
     fill(node, &channel, 10).await;
-    let rows = async || node.store.joined(&node.workspace, &user_id("bob"), None, 10).await.unwrap().rows;
-    node.until("bob's user log has the leave", async || rows().await.iter().any(|(_, row)| row.left)).await;
+    super::privacy::wait_for_leave(node).await;
     assert_eq!(node.store.retain_log(&node.log(&channel), Micros::MAX, 1).await, Ok(1));
 
     let mut bob = node.connect("bob", &[(&channel, 1)]).await;
@@ -70,7 +64,7 @@ async fn replay_for_former_member(node: &LocalNode, left_seq: u64) -> Vec<u64> {
     bob.send(unfollow(&fence)).await;
     bob.request(follow(&fence, 1)).await;
     bob.events(&fence, last.seq).await;
-    bob.received(&channel).iter().map(|event| event.seq).collect()
+    seqs_of(&bob.received(&channel))
 }
 
 #[test]
@@ -93,13 +87,10 @@ fn unread_count_works_for_a_message_dropped_from_the_log() {
         fill(node, &channel, 3999).await;
         let marked = node.post_as("ann", &channel, "x").await.us;
         node.post_as("ann", &channel, "<!here> it is").await;
-        let content = Content { text: "counts for nobody".into(), ..Content::default() };
-        let (thread_us, client_msg_id) = (marked, String::new());
-        let reply = Operation::Post { content, thread_us, reply_broadcast: false, client_msg_id };
-        node.execute_as("ann", &channel, reply).await.unwrap();
-        node.execute_as("bob", &channel, Operation::Join).await.unwrap();
+        node.apply("ann", &channel, reply_op(marked, "counts for nobody", false)).await;
+        node.apply("bob", &channel, Operation::Join).await;
         let target_us = node.post_as("ann", &channel, "is gone").await.us;
-        node.execute_as("ann", &channel, Operation::Delete { target_us }).await.unwrap();
+        node.apply("ann", &channel, Operation::Delete { target_us }).await;
         fill(node, &channel, 198).await;
         assert_eq!(unread(node, &channel, marked).await, (200, 1), "the log also counts deleted messages");
         assert_eq!(node.store.retain_log(&node.log(&channel), Micros::MAX, 1).await, Ok(1));

@@ -2,63 +2,40 @@
 
 use super::post;
 use crate::fixtures::local_node::PanickingReply;
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_channel::channel::subscribers::GatewaySink;
-use actors_channel::config::Config;
 use actors_channel::router::Router;
-use actors_model::command::Command;
-use actors_store::{Append, Appended, LogId, Store, StoreError};
-use futures::FutureExt;
-use futures::future::{BoxFuture, Either, pending, poll_immediate, ready, select};
-use proto::refusal::Refusal;
+use futures::future::{Either, poll_immediate, select};
 use proto::v1::server_frame::Frame as Say;
-use simulations::world::hooked_store::{AppendBlocker, AppendMode, StoreHook};
 use std::pin::pin;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use tokio::sync::{mpsc, oneshot};
 
 /// The limit on messages that wait in a slot.
 const SLOT_PENDING_MAX: usize = 8;
 
-/// A store hook that can hold appends and make reads of log heads hang.
-#[derive(Clone)]
-struct HangingHeads {
-    held: AppendBlocker,
-    hangs: Arc<AtomicBool>,
-}
-
-impl StoreHook for HangingHeads {
-    fn append(&self, append: &Append, store: &Arc<dyn Store>) -> AppendOverride {
-        self.held.append(append, store)
-    }
-    fn delay(&self, name: &'static str) -> Option<BoxFuture<'static, Result<(), StoreError>>> {
-        (name == "heads" && self.hangs.load(Relaxed)).then(|| pending().boxed())
-    }
-}
-
 #[test]
 fn retry_refused_by_a_full_slot_has_an_unknown_outcome() {
     let held = AppendBlocker::new(|log| log.channel.conversation().is_some());
-    let stuck = HangingHeads { held, hangs: Arc::default() };
+    let stuck = ReadFaults::with_appends(&held);
     let config = Config { slot_pending_max: SLOT_PENDING_MAX, ..LocalNode::config() };
     LocalNode::run_with_hook(config, &stuck, async |node| {
         let channel = node.channel_of("general", &["ann"]).await;
         node.post_as("ann", &channel, "here").await;
         let (log, router) = (node.log(&channel), &node.context.router);
-        stuck.held.set_mode(AppendMode::Wait);
+        held.set_mode(AppendMode::Wait);
         // The reply to the first command panics, so the reply to the second is lost with the actor.
         let bomb = router.keyed(Command::by(&user_id("ann"), post_op("bomb")));
         router.submit(&log, bomb, Box::new(PanickingReply));
         let mut posting = pin!(node.execute_as("ann", &channel, post_op("hello")));
         assert!(poll_immediate(posting.as_mut()).await.is_none());
         node.wait_for_mailbox(&channel).await;
-        stuck.hangs.store(true, Relaxed);
+        stuck.set(&["heads"], ReadFault::Wait);
         let (relay, _kept) = mpsc::channel(1);
         let sink = GatewaySink::new("nobody", relay);
         let neighbours = logs_in_same_slot(node, &log, SLOT_PENDING_MAX + 2);
         let mut subscriptions = pin!(join_all(neighbours.iter().map(|log| router.subscribe(log, &sink))));
         assert!(poll_immediate(subscriptions.as_mut()).await.is_none());
-        stuck.held.set_mode(AppendMode::Fail);
+        held.set_mode(AppendMode::Fail);
         let Either::Left((refused, _)) = select(posting, subscriptions).await else {
             panic!("the subscriptions should still be blocked")
         };
@@ -111,7 +88,7 @@ fn unconfirmed_append_has_an_unknown_outcome_while_the_log_is_unreadable() {
         let found = async || node.context.execute(node.log(&channel), hello()).await;
         node.until("the log can be read", async || found().await.is_ok()).await;
         assert!(found().await.unwrap().retried, "it was applied");
-        let events = node.store.log(&node.log(&channel), 0, 100).await.unwrap().events;
+        let events = node.events(&node.log(&channel)).await;
         assert_eq!(events.iter().filter_map(text_of).filter(|text| text == "hello").count(), 1);
     });
 }

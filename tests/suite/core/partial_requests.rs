@@ -1,11 +1,9 @@
 //! Requests that stop after their first step, or time out. No surface may then say that nothing was changed.
 
-use crate::prelude::*;
-use actors_store::{LogId, audit_log};
+use crate::prelude::in_process::*;
+use actors_store::audit_log;
 use cells_http::{Gateway, config::Config};
 use cells_operator::OperatorService;
-use proto::id::ChannelId;
-use simulations::world::hooked_store::{AppendBlocker, AppendMode};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, UnixListener};
 
@@ -38,7 +36,7 @@ fn a_call_is_not_applied_only_if_its_first_step_is_refused() {
             let token = node.operate("token.create", json!({ "user": "ann" })).await["token"].take();
             let url = serve_http(node, Config::default()).await;
             blocker.set_mode(AppendMode::Fail);
-            let url = format!("{url}api/conversations.create?token={}", token.as_str().unwrap());
+            let url = format!("{url}api/conversations.create?token={}", token.str());
             let (_, body) = post(&url, json!({ "name": "tea" })).await;
             assert!(body.contains(expected), "{body}");
         });
@@ -107,12 +105,11 @@ fn a_webhook_and_an_approval_that_time_out_are_not_called_invalid() {
         });
         let app = node.operate("app.create", json!({ "manifest": manifest })).await;
         node.operate("channel.create", json!({ "name": "tea" })).await;
-        let hook = node.operate("webhook.create", json!({ "channel": "tea", "user": "deployer" })).await;
+        let path = node.webhook("deployer", "tea").await;
         let token = node.operate("token.create", json!({ "user": "ann" })).await["token"].take();
         let url = serve_http(node, Config { call_timeout_ms: 50, ..Config::default() }).await;
         blocker.set_mode(AppendMode::Wait);
 
-        let (_, path) = hook["url"].as_str().unwrap().split_once("services/").unwrap();
         let reply = post(&format!("{url}services/{path}"), json!({ "text": "hello" })).await;
         assert_eq!(reply, (500, "internal_error".to_owned()));
 

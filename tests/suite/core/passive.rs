@@ -1,14 +1,7 @@
 //! Passive channels: subscribing without an actor, and finishing the follow-ups that a dead node left behind.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_channel::channel::load;
-use actors_context::Context;
-use actors_model::command::Operation;
-use actors_store::LogId;
-use actors_store::memory::MemoryStore;
-use proto::id::ChannelId;
-use proto::v1::event::Body;
-use simulations::world::hooked_store::{AppendBlocker, AppendMode, HookedStore};
 
 #[test]
 fn tail_is_known_without_an_actor_once_follow_ups_are_done() {
@@ -19,7 +12,7 @@ fn tail_is_known_without_an_actor_once_follow_ups_are_done() {
             load::is_settled(log, &head).then_some(head.tail)
         };
         let channel = node.channel_of("team", &["ann"]).await;
-        let (log, own) = (node.log(&channel), Context::user(&node.workspace, &user_id("ann")));
+        let (log, own) = (node.log(&channel), node.user_log("ann"));
         let mut last = 0;
         let finished = async || {
             last = node.post_as("ann", &channel, "x").await.seq;
@@ -27,7 +20,7 @@ fn tail_is_known_without_an_actor_once_follow_ups_are_done() {
         };
         node.until("the member's user log has the join", finished).await;
         held.set_mode(AppendMode::Wait);
-        let joined = node.execute_as("bob", &channel, Operation::Join).await.unwrap();
+        let joined = node.apply("bob", &channel, Operation::Join).await;
         assert_eq!(settled_tail(&log).await, None, "bob's user log does not have the join yet");
         held.set_mode(AppendMode::Pass);
         let is_notified = async || {
@@ -48,16 +41,14 @@ fn subscribing_runs_the_follow_ups_that_a_dead_node_left() {
     LocalNode::run_over(LocalNode::config(), HookedStore::new(store.clone(), held.clone()), async |node| {
         channel = node.channel_of("team", &["ann"]).await;
         held.set_mode(AppendMode::Fail);
-        node.execute_as("ann", &channel, Operation::Leave).await.unwrap();
+        node.apply("ann", &channel, Operation::Leave).await;
     });
     LocalNode::run_over(LocalNode::config(), store, async |node| {
         let _ann = node.connect("ann", &[(&channel, 0)]).await;
-        let log = Context::user(&node.workspace, &user_id("ann"));
+        let log = node.user_log("ann");
         let left = |body: &Body| matches!(body, Body::ConversationLeft(left) if left.channel == channel);
-        let is_notified = async || {
-            let events = node.store.log(&log, 0, 100).await.unwrap().events;
-            events.iter().any(|event| event.body.as_ref().is_some_and(left))
-        };
+        let is_notified =
+            async || node.events(&log).await.iter().any(|it| it.body.as_ref().is_some_and(left));
         node.until("ann's user log has the leave", is_notified).await;
     });
 }

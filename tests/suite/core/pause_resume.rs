@@ -1,14 +1,8 @@
 //! The store reads that sessions cause when their node resumes from a process pause.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_access::auth::check_token_and_user;
-use actors_channel::config::Config;
-use actors_context::Context;
-use actors_model::command::{Command, Operation};
 use actors_model::login::Login;
-use proto::refusal::Refusal;
-use proto::v1::TokenKind;
-use simulations::world::hooked_store::ReadCounter;
 
 const SESSIONS: u64 = 400;
 
@@ -18,9 +12,7 @@ fn sessions_revalidate_logins_in_batches_after_a_pause() {
     let config = Config { sessions_per_user_max: SESSIONS as usize, ..LocalNode::config() };
     LocalNode::run_with_hook(config, &counts, async |node| {
         let channel = node.channel_of("general", &["ann"]).await;
-        let issue = Operation::IssueToken { hash: "h".into(), kind: TokenKind::User, scopes: Vec::new() };
-        let own = Context::user(&node.workspace, &user_id("ann"));
-        node.system(own, issue).await.unwrap();
+        node.system(node.user_log("ann"), user_token_op("h", &[])).await.unwrap();
         let mut clients = Vec::new();
         for _ in 0..SESSIONS {
             clients.push(node.welcomed_as(Login { token_hash: "h".into(), ..node.login("ann") }, &[]).await);
@@ -46,12 +38,8 @@ fn login_of_a_deactivated_user_is_invalid_regardless_of_the_token() {
             let change = Command::system("", Operation::ChangeUser { user: user_id("ann"), fields });
             node.context.execute(Context::workspace(&node.workspace), change).await.unwrap();
             for login in &logins {
-                assert_eq!(
-                    check_token_and_user(&node.context, login).await,
-                    expected,
-                    "{:?}",
-                    login.token_hash
-                );
+                let checked = check_token_and_user(&node.context, login).await;
+                assert_eq!(checked, expected, "{:?}", login.token_hash);
             }
         }
     });

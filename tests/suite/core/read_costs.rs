@@ -1,17 +1,12 @@
 //! The statements and rows that requests read from a simulated Cassandra, in virtual time.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_access::auth;
-use actors_context::Context;
 use actors_context::identity_cache::IDENTITY_TTL;
-use actors_conversations::create_conversation::{self, NewConversation};
-use actors_model::command::Operation;
-use actors_store::{Append, Appended, BatchId, LogId, MessageRange, ViewWrite, message_pages};
+use actors_conversations::create_conversation;
+use actors_store::message_pages;
 use cells_store_cassandra::statement::Table;
-use proto::id::ConversationId;
-use proto::refusal::Refusal;
-use proto::v1::event::Body;
-use proto::v1::{ConversationKind, Erased, Event, MemberRow, TokenKind, UserRow};
+use proto::v1::{Erased, MemberRow, UserRow};
 use simulations::harness::sim_database::SimDatabase;
 use simulations::world::World;
 use simulations::world::machine::Hardware;
@@ -64,41 +59,29 @@ impl Site {
         Ok(self.node.system(log, operation).await?.seq)
     }
 
-    async fn channel(&self, id: &str, name: &str) -> Result<LogId, Refusal> {
-        let (channel, members) = (id.parse().unwrap(), vec![user_id("ann"), user_id("bob")]);
-        let plan = NewConversation { channel, name: name.into(), kind: ConversationKind::Public, members };
-        Box::pin(create_conversation::open(&self.node.context, &self.node.workspace, None, plan)).await?;
-        Ok(self.node.log(id))
+    async fn channel(&self, id: &str, name: &str) -> LogId {
+        self.node.open_conversation(id, name, ConversationKind::Public, &["ann", "bob"]).await;
+        self.node.log(id)
     }
 
     async fn token(&self) -> (String, String) {
         let (token, hash) = auth::new_token(&self.node.context, TokenKind::User);
-        let issue = Operation::IssueToken {
-            hash: hash.clone(),
-            kind: TokenKind::User,
-            scopes: vec!["rtm:stream".into()],
-        };
-        self.system(Context::user(&self.node.workspace, &user_id("ann")), issue).await.unwrap();
+        self.system(self.node.user_log("ann"), user_token_op(&hash, &["rtm:stream"])).await.unwrap();
         (token, hash)
     }
 
     /// Writes rows as another owner would, unknown to the node.
     async fn write_behind_owner(&self, log: &LogId, views: Vec<ViewWrite>) {
         for views in views.chunks(1000) {
-            let (bucket, head) = self.node.store.head(log).await.unwrap().unwrap();
-            let (tail, epoch, body) = (head.tail, head.epoch, Some(Body::Erased(Erased::default())));
-            let events = vec![Event { seq: tail + 1, us: head.last_us + 1, epoch, body, ..Event::default() }];
-            let (slot, batch) =
-                (actors_channel::router::Router::slot(log), BatchId(u128::from(tail).to_le_bytes()));
-            let (log, views) = (log.clone(), views.to_vec());
-            let append = Append { log, slot, bucket, tail, epoch, batch, followed: tail + 1, events, views };
+            let next = next_append(&*self.node.store, log, Some(Body::Erased(Erased::default()))).await;
+            let append = Append { followed: next.tail + 1, views: views.to_vec(), ..next };
             assert_eq!(self.node.store.append(append).await, Ok(Appended::Applied));
         }
     }
 
     /// Creates an idle channel whose members `ann` and `bob` are not on the first page.
     async fn large_channel(&self, id: &str, members: u32) {
-        let log = self.channel(id, &id.to_lowercase()).await.unwrap();
+        let log = self.channel(id, &id.to_lowercase()).await;
         self.idle().await;
         let channel: ConversationId = id.parse().unwrap();
         let mut row = self.node.store.conversation(&log.workspace, &channel).await.unwrap().unwrap();
@@ -121,7 +104,7 @@ impl Site {
 }
 
 /// Returns an id that sorts before those of the named users.
-fn filler(number: u32) -> proto::id::UserId {
+fn filler(number: u32) -> UserId {
     format!("U00000000{number:06}").parse().unwrap()
 }
 
@@ -151,24 +134,20 @@ fn members_that_were_not_loaded_are_checked_counted_and_mentioned() {
         let posts = join_all([node.post_as("ann", "C1", &text), node.post_as("ann", "C1", "next")]).await;
         assert!(posts[0].seq < posts[1].seq, "a post overtook one that waited for members");
         site.idle().await;
-        for (user, expected) in [(&bob, 1), (&eve, 0)] {
-            let events = node.store.log(&Context::user(&node.workspace, user), 0, 100).await.unwrap().events;
-            assert_eq!(
-                events.iter().filter(|event| matches!(event.body, Some(Body::Mentioned(_)))).count(),
-                expected
-            );
+        for (name, expected) in [("bob", 1), ("eve", 0)] {
+            let events = node.events(&node.user_log(name)).await;
+            let mentions = events.iter().filter(|event| matches!(event.body, Some(Body::Mentioned(_))));
+            assert_eq!(mentions.count(), expected);
         }
         assert_eq!(site.system(node.log("C1"), Operation::Invite { user: filler(1400) }).await, Ok(0));
         for user in [bob, filler(2), filler(1401)] {
             assert_ne!(site.system(node.log("C1"), Operation::Kick { user }).await, Ok(0));
         }
         for name in ["bob", "eve"] {
-            assert_eq!(
-                node.execute_as(name, "C1", post_op("no")).await.err(),
-                Some(Refusal::Named("not_in_channel"))
-            );
+            let posted = node.execute_as(name, "C1", post_op("no")).await;
+            assert_eq!(posted.err(), Some(Refusal::Named("not_in_channel")));
         }
-        node.execute_as("eve", "C1", Operation::Join).await.unwrap();
+        node.apply("eve", "C1", Operation::Join).await;
         node.post_as("eve", "C1", "yes").await;
         let row = node.store.conversation(&node.workspace, &"C1".parse().unwrap()).await.unwrap();
         assert_eq!(row.unwrap().members, 1498);
@@ -188,12 +167,8 @@ fn a_new_direct_conversation_costs_the_same_with_ten_times_the_users() {
             site.write_behind_owner(&log, users).await;
             site.reads();
             let (ann, others) = (node.login("ann"), [user_id(other)]);
-            assert!(
-                !Box::pin(create_conversation::open_direct(&node.context, &ann, &others))
-                    .await
-                    .unwrap()
-                    .already
-            );
+            let opened = Box::pin(create_conversation::open_direct(&node.context, &ann, &others)).await;
+            assert!(!opened.unwrap().already);
             costs.push(site.database.take_reads(&[Table::User]));
         }
         println!("direct conversation: {costs:?}");
@@ -202,8 +177,7 @@ fn a_new_direct_conversation_costs_the_same_with_ten_times_the_users() {
         let add =
             Operation::AddConversation { channel, name: String::new(), kind: ConversationKind::Im, members };
         assert_eq!(site.system(log.clone(), add).await, Err(Refusal::Named("user_not_found")));
-        let (name, [real_name, email, bot_id]) = ("user99999".into(), <[String; 3]>::default());
-        let add = Operation::AddUser { user: user_id("new"), name, real_name, email, bot_id, admin: false };
+        let add = add_user_op(user_id("new"), "user99999");
         assert_eq!(site.system(log, add).await, Err(Refusal::Named("name_taken")));
     });
 }
@@ -226,8 +200,7 @@ fn a_token_is_read_once_by_the_gateway_and_once_by_its_owner() {
         site.system(Context::workspace(&site.node.workspace), change).await.unwrap();
         context.host.sleep(Duration::from_millis(1)).await;
         assert!(auth::identify(context, &token).await.unwrap().login.is_guest);
-        let log = Context::user(&site.node.workspace, &user_id("ann"));
-        site.system(log, Operation::RevokeToken { hash }).await.unwrap();
+        site.system(site.node.user_log("ann"), Operation::RevokeToken { hash }).await.unwrap();
         assert_eq!(auth::identify(context, &token).await, Err(auth::REVOKED));
     });
 }
@@ -239,7 +212,7 @@ fn a_cold_login_reads_one_row_for_each_conversation_and_no_head() {
         for added in [0..2, 2..20] {
             let channels = added.end;
             for number in added {
-                site.channel(&format!("C{number}"), &format!("c{number}")).await.unwrap();
+                site.channel(&format!("C{number}"), &format!("c{number}")).await;
             }
             let (token, hash) = site.token().await;
             site.idle().await;
@@ -258,7 +231,7 @@ fn a_cold_login_reads_one_row_for_each_conversation_and_no_head() {
 fn recent_history_equals_the_store_and_costs_one_head() {
     const HEAD: (usize, usize) = (1, 1);
     simulate(|site| async move {
-        let (node, log) = (&site.node, site.channel("C1", "general").await.unwrap());
+        let (node, log) = (&site.node, site.channel("C1", "general").await);
         let first_us = node.post_as("ann", "C1", "first").await.us;
         site.idle().await;
         assert_ne!(site.history(&log, 0, 10).await, HEAD);

@@ -1,24 +1,16 @@
 //! Retention passes: which setting applies, threads, and imports in progress.
 
-use crate::prelude::*;
-use actors_channel::config::Config;
-use actors_model::command::{Command, Operation};
+use crate::prelude::in_process::*;
 use actors_retention::Retention;
-use actors_store::MessageRange;
-use actors_store::memory::MemoryStore;
-use proto::id::WorkspaceId;
-use proto::v1::{self, Content, event::Body};
-use simulations::world::hooked_store::{HookedStore, ReadCounter};
+use proto::v1;
 
 async fn set(node: &LocalNode, workspace: &str, period: &str) -> String {
     let args = json!({ "workspace": workspace, "period": period });
-    let result = actors_admin::run(&node.context, "retention.set", &args).await.unwrap();
-    result["in_force"].as_str().unwrap().to_owned()
+    node.admin("retention.set", args).await["in_force"].str().to_owned()
 }
 
 async fn messages(node: &LocalNode, channel: &str) -> usize {
-    let all = MessageRange { from_us: 0, to_us: u64::MAX, newest_first: false, limit: 1000 };
-    node.store.messages(&node.log(channel), all).await.unwrap().len()
+    node.store.messages(&node.log(channel), everything(1000)).await.unwrap().len()
 }
 
 /// Waits until everything that was written so far is older than a second.
@@ -33,16 +25,10 @@ fn only_the_workspace_with_a_period_loses_messages() {
         let (own, (other, _)) = (node.workspace.as_str(), node.user_of_other_workspace().await);
         let channel = node.channel_of("team", &["ann"]).await;
         let parent_us = node.post_as("ann", &channel, "secret").await.us;
-        let content = Content { text: "secret".into(), ..Content::default() };
-        let reply = Operation::Post {
-            content,
-            thread_us: parent_us,
-            reply_broadcast: true,
-            client_msg_id: String::new(),
-        };
+        let reply = reply_op(parent_us, "secret", true);
         let react = Operation::React { target_us: parent_us, name: "wave".into() };
         for verb in [reply, react.clone(), Operation::Archive] {
-            node.execute_as("ann", &channel, verb).await.unwrap();
+            node.apply("ann", &channel, verb).await;
         }
         age(node).await;
         let mut retention = Retention::new(node.context.clone());
@@ -64,7 +50,7 @@ fn only_the_workspace_with_a_period_loses_messages() {
         assert!(!format!("{:?}", node.store.log(&log, 0, 1000).await.unwrap()).contains("secret"));
         retention.pass().await;
         assert_eq!(node.tail(&channel).await, tail, "a pass that finds nothing writes nothing");
-        node.execute_as("ann", &channel, Operation::Unarchive).await.unwrap();
+        node.apply("ann", &channel, Operation::Unarchive).await;
         let refusal = node.execute_as("ann", &channel, react).await.unwrap_err();
         assert_eq!(refusal.code(), "message_not_found", "the owner's memory does not bring it back");
     });
@@ -74,7 +60,7 @@ fn only_the_workspace_with_a_period_loses_messages() {
 fn a_conversation_is_left_alone_while_its_import_advances() {
     LocalNode::run(async |node| {
         let channel = node.channel_of("team", &["ann"]).await;
-        node.execute_as("ann", &channel, post_op("old")).await.unwrap();
+        node.apply("ann", &channel, post_op("old")).await;
         age(node).await;
         set(node, node.workspace.as_str(), "1s").await;
         let mut retention = Retention::new(node.context.clone());
@@ -93,8 +79,7 @@ fn a_conversation_is_left_alone_while_its_import_advances() {
 #[test]
 fn a_pass_reads_nothing_for_workspaces_with_nothing_due() {
     let (reads, store) = (ReadCounter::default(), MemoryStore::new());
-    let open = |_: &cluster::host::Host| store.clone();
-    LocalNode::run_on(LocalNode::config(), open, async |node| {
+    LocalNode::run_over(LocalNode::config(), store.clone(), async |node| {
         // The node's other jobs are not counted.
         let mut context = node.context.clone();
         context.store = Arc::new(HookedStore::new(store.clone(), reads.clone()));

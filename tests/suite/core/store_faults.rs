@@ -1,21 +1,36 @@
 //! Slow, refusing and failing stores: no caller waits indefinitely, and no response is false.
 
-use super::{acked, follow, post, unfollow};
-use crate::prelude::*;
-use actors_channel::config::Config;
-use actors_model::command::Operation;
-use actors_store::{Append, Appended, Store, StoreError};
-use futures::FutureExt;
-use futures::future::{BoxFuture, poll_immediate, ready};
-use proto::refusal::Refusal;
-use proto::v1::client_frame::Frame as Ask;
+use super::{acked, follow, ping, post, post_and_receive, unfollow};
+use crate::prelude::in_process::*;
+use futures::future::poll_immediate;
+use proto::v1::Head;
 use proto::v1::server_frame::Frame as Say;
-use proto::v1::{Content, Head, Ping};
-use simulations::world::hooked_store::{AppendBlocker, AppendMode, StoreHook};
 use std::pin::pin;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use tokio::sync::watch;
+
+/// Sends two commands, and makes the append of the first one fail. The reply to the second must wait for that.
+async fn fail_first(
+    node: &LocalNode,
+    held: &AppendBlocker,
+    name: &str,
+    channel: &str,
+    verbs: [Operation; 2],
+) {
+    held.set_mode(AppendMode::Wait);
+    let [mut first, mut second] = verbs.map(|verb| Box::pin(node.execute_as(name, channel, verb)));
+    assert!(poll_immediate(first.as_mut()).await.is_none());
+    assert!(poll_immediate(second.as_mut()).await.is_none());
+    node.wait_for_mailbox(channel).await;
+    assert!(poll_immediate(second.as_mut()).await.is_none(), "the first command is not durable yet");
+    held.set_mode(AppendMode::Fail);
+    assert!(matches!(first.await, Err(Refusal::Unavailable(_))));
+    held.set_mode(AppendMode::Pass);
+    match second.await {
+        Ok(done) => assert!(done.seq > 0, "the first command failed, so the second is applied"),
+        Err(refusal) => assert!(matches!(refusal, Refusal::Unavailable(_)), "{refusal}"),
+    }
+}
 
 #[test]
 fn no_op_reply_waits_until_pending_events_are_durable() {
@@ -23,22 +38,7 @@ fn no_op_reply_waits_until_pending_events_are_durable() {
     LocalNode::run_with_hook(LocalNode::config(), &held, async |node| {
         let channel = node.channel_of("team", &["ann"]).await;
         node.post_as("ann", &channel, "here").await;
-        held.set_mode(AppendMode::Wait);
-        let (mut joins, mut again) = (
-            pin!(node.execute_as("bob", &channel, Operation::Join)),
-            pin!(node.execute_as("bob", &channel, Operation::Join)),
-        );
-        assert!(poll_immediate(joins.as_mut()).await.is_none());
-        assert!(poll_immediate(again.as_mut()).await.is_none());
-        node.wait_for_mailbox(&channel).await;
-        assert!(poll_immediate(again.as_mut()).await.is_none(), "the join is not durable yet");
-        held.set_mode(AppendMode::Fail);
-        assert!(matches!(joins.await, Err(Refusal::Unavailable(_))));
-        held.set_mode(AppendMode::Pass);
-        match again.await {
-            Ok(done) => assert!(done.seq > 0, "the first join failed, so the second is applied"),
-            Err(refusal) => assert!(matches!(refusal, Refusal::Unavailable(_)), "{refusal}"),
-        }
+        fail_first(node, &held, "bob", &channel, [Operation::Join, Operation::Join]).await;
     });
 }
 
@@ -47,35 +47,16 @@ fn refusal_waits_for_the_events_it_depends_on() {
     let held = AppendBlocker::new(|_| true);
     LocalNode::run_with_hook(LocalNode::config(), &held, async |node| {
         let channel = node.channel_of("team", &["ann"]).await;
-        held.set_mode(AppendMode::Wait);
-        let mut leaves = pin!(node.execute_as("ann", &channel, Operation::Leave));
-        let mut posts = pin!(node.execute_as("ann", &channel, post_op("hello")));
-        assert!(poll_immediate(leaves.as_mut()).await.is_none());
-        assert!(poll_immediate(posts.as_mut()).await.is_none());
-        node.wait_for_mailbox(&channel).await;
-        assert!(poll_immediate(posts.as_mut()).await.is_none(), "the leave is not durable yet");
-        held.set_mode(AppendMode::Fail);
-        assert!(matches!(leaves.await, Err(Refusal::Unavailable(_))));
-        held.set_mode(AppendMode::Pass);
-        match posts.await {
-            Ok(done) => assert!(done.seq > 0, "the leave failed, so the post is applied"),
-            Err(refusal) => assert!(matches!(refusal, Refusal::Unavailable(_)), "{refusal}"),
-        }
+        fail_first(node, &held, "ann", &channel, [Operation::Leave, post_op("hello")]).await;
     });
 }
 
 /// A store hook that applies appends but withholds their results while it is enabled.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 struct WithheldAppendResults {
     silent: watch::Sender<bool>,
     messages: Arc<AtomicUsize>,
     logs: Arc<AtomicUsize>,
-}
-
-impl WithheldAppendResults {
-    fn new() -> Self {
-        Self { silent: watch::channel(false).0, messages: Arc::default(), logs: Arc::default() }
-    }
 }
 
 impl StoreHook for WithheldAppendResults {
@@ -96,7 +77,7 @@ impl StoreHook for WithheldAppendResults {
 
 #[test]
 fn row_ahead_of_memory_waits_for_the_pending_append_without_a_second_read() {
-    let silent = WithheldAppendResults::new();
+    let silent = WithheldAppendResults::default();
     LocalNode::run_with_hook(LocalNode::config(), &silent, async |node| {
         let channel = node.channel_of("team", &["ann"]).await;
         let old = node.post_as("ann", &channel, "old").await;
@@ -119,72 +100,54 @@ fn row_ahead_of_memory_waits_for_the_pending_append_without_a_second_read() {
 
 #[test]
 fn replay_ahead_of_memory_waits_for_the_pending_append() {
-    let silent = WithheldAppendResults::new();
-    LocalNode::run_with_hook(
-        Config { channel_recent_max: 1, ..LocalNode::config() },
-        &silent,
-        async |node| {
-            let channel = node.channel_of("team", &["ann"]).await;
-            let old = node.post_as("ann", &channel, "old").await;
-            let before = silent.logs.load(Relaxed);
-            silent.silent.send_replace(true);
-            let mut posts = pin!(node.execute_as("ann", &channel, post_op("new")));
-            assert!(poll_immediate(posts.as_mut()).await.is_none());
-            node.until("the append reaches the store", async || node.tail(&channel).await > old.seq).await;
-            let log = node.log(&channel);
-            let mut replays = pin!(node.context.router.read(&log, 0, 100));
-            assert!(poll_immediate(replays.as_mut()).await.is_none());
-            node.until("the log is read", async || silent.logs.load(Relaxed) > before).await;
-            node.wait_for_mailbox(&channel).await;
-            assert!(
-                poll_immediate(replays.as_mut()).await.is_none(),
-                "the replay must not show an event that the owner does not know is durable"
-            );
-            silent.silent.send_replace(false);
-            let (new, replay) = (posts.await.unwrap(), replays.await.unwrap());
-            assert_eq!((replay.events.last().unwrap().event.seq, replay.tail), (new.seq, new.seq));
-            assert_eq!(silent.logs.load(Relaxed), before + 1);
-        },
-    );
-}
-
-/// A store hook that can hold appends and make channel loads fail.
-#[derive(Clone)]
-struct FailingLoads {
-    held: AppendBlocker,
-    down: Arc<AtomicBool>,
-}
-
-impl StoreHook for FailingLoads {
-    fn append(&self, append: &Append, store: &Arc<dyn Store>) -> AppendOverride {
-        self.held.append(append, store)
-    }
-    fn breaks(&self, name: &'static str) -> bool {
-        name == "waking" && self.down.load(Relaxed)
-    }
+    let silent = WithheldAppendResults::default();
+    let config = Config { channel_recent_max: 1, ..LocalNode::config() };
+    LocalNode::run_with_hook(config, &silent, async |node| {
+        let channel = node.channel_of("team", &["ann"]).await;
+        let old = node.post_as("ann", &channel, "old").await;
+        let before = silent.logs.load(Relaxed);
+        silent.silent.send_replace(true);
+        let mut posts = pin!(node.execute_as("ann", &channel, post_op("new")));
+        assert!(poll_immediate(posts.as_mut()).await.is_none());
+        node.until("the append reaches the store", async || node.tail(&channel).await > old.seq).await;
+        let log = node.log(&channel);
+        let mut replays = pin!(node.context.router.read(&log, 0, 100));
+        assert!(poll_immediate(replays.as_mut()).await.is_none());
+        node.until("the log is read", async || silent.logs.load(Relaxed) > before).await;
+        node.wait_for_mailbox(&channel).await;
+        assert!(
+            poll_immediate(replays.as_mut()).await.is_none(),
+            "the replay must not show an event that the owner does not know is durable"
+        );
+        silent.silent.send_replace(false);
+        let (new, replay) = (posts.await.unwrap(), replays.await.unwrap());
+        assert_eq!((replay.events.last().unwrap().event.seq, replay.tail), (new.seq, new.seq));
+        assert_eq!(silent.logs.load(Relaxed), before + 1);
+    });
 }
 
 #[test]
 fn attempt_with_a_lost_reply_is_never_reported_as_not_applied() {
-    let sick = FailingLoads { held: AppendBlocker::new(|_| true), down: Arc::default() };
+    let held = AppendBlocker::new(|_| true);
+    let sick = ReadFaults::with_appends(&held);
     LocalNode::run_with_hook(LocalNode::config(), &sick, async |node| {
         let channel = node.channel_of("team", &["ann"]).await;
         let mut ann = node.connect("ann", &[]).await;
-        sick.held.set_mode(AppendMode::Wait);
+        held.set_mode(AppendMode::Wait);
         ann.send(post(&channel, "k", "hello")).await;
-        node.until("the first attempt is in flight to the store", async || sick.held.waiting() == 1).await;
+        node.until("the first attempt is in flight to the store", async || held.waiting() == 1).await;
         // The first attempt's reply is lost with the actor, and the retry finds a channel that cannot be loaded.
-        sick.down.store(true, Relaxed);
+        sick.set(&["waking"], ReadFault::Panic);
         node.panic(&channel);
         let Say::Refused(refused) = ann.response().await else {
             panic!("expected a refusal, because the channel cannot be loaded")
         };
         assert_eq!((refused.state.as_str(), refused.code.as_str()), ("unknown", "internal_error"));
         // The first attempt does commit.
-        sick.held.set_mode(AppendMode::Pass);
-        sick.down.store(false, Relaxed);
+        held.set_mode(AppendMode::Pass);
+        sick.clear();
         acked(&mut ann, post(&channel, "k", "hello")).await;
-        let events = node.store.log(&node.log(&channel), 0, 100).await.unwrap().events;
+        let events = node.events(&node.log(&channel)).await;
         let texts: Vec<_> = events.iter().filter_map(text_of).filter(|text| text == "hello").collect();
         assert_eq!(texts.len(), 1, "the retry is deduplicated by its key");
     });
@@ -209,12 +172,11 @@ fn log_that_lost_acknowledged_events_is_not_served() {
         let channel = node.channel_of("team", &["ann"]).await;
         let other = node.channel_of("other", &["ann"]).await;
         node.post_as("ann", &channel, "acknowledged").await;
-        forgets.0.store(true, Relaxed);
-        let refused = node.execute_as("ann", &channel, post_op("in its place")).await;
-        assert!(matches!(refused, Err(Refusal::Unavailable(_))), "{refused:?}");
-        forgets.0.store(false, Relaxed);
-        let refused = node.execute_as("ann", &channel, post_op("in its place")).await;
-        assert!(matches!(refused, Err(Refusal::Unavailable(_))), "{refused:?}");
+        for is_truncated in [true, false] {
+            forgets.0.store(is_truncated, Relaxed);
+            let refused = node.execute_as("ann", &channel, post_op("in its place")).await;
+            assert!(matches!(refused, Err(Refusal::Unavailable(_))), "{refused:?}");
+        }
         let read = node.context.router.read(&node.log(&channel), 0, 10).await;
         assert!(matches!(read, Err(StoreError::Damaged(_))), "{read:?}");
         node.post_as("ann", &other, "elsewhere").await;
@@ -245,11 +207,10 @@ fn panicking_read_fails_only_the_waiting_caller() {
         *breaks.0.lock().unwrap() = Some("message");
         // The panic discards the actor's cached rows.
         node.panic(&channel);
-        let content = Content { text: "edited".into(), ..Content::default() };
-        let edit = || Operation::Edit { target_us: posted.us, content: content.clone() };
+        let edit = || edit_op(posted.us, "edited");
         let failed = node.execute_as("ann", &channel, edit()).await;
         assert!(failed.as_ref().is_err_and(is_retryable), "{failed:?}");
-        assert_eq!(node.execute_as("ann", &channel, edit()).await.unwrap().seq, posted.seq + 1);
+        assert_eq!(node.apply("ann", &channel, edit()).await.seq, posted.seq + 1);
     });
 }
 
@@ -270,66 +231,50 @@ fn a_channel_whose_loading_panics_loads_again() {
     });
 }
 
-/// A store hook that reports every log it reads as damaged while it is enabled.
-#[derive(Clone, Default)]
-struct DamagedLogs {
-    rotten: Arc<AtomicBool>,
-    found: Arc<AtomicUsize>,
-}
-
-impl StoreHook for DamagedLogs {
-    fn delay(&self, name: &'static str) -> Option<BoxFuture<'static, Result<(), StoreError>>> {
-        (["log", "waking"].contains(&name) && self.rotten.load(Relaxed)).then(|| {
-            self.found.fetch_add(1, Relaxed);
-            ready(Err(StoreError::Damaged("injected damage".into()))).boxed()
-        })
-    }
+/// Makes every read of a log report damage.
+fn damage_logs(hook: &ReadFaults) {
+    hook.set(&["log", "waking"], ReadFault::Fail(StoreError::Damaged("injected damage".into())));
 }
 
 #[test]
 fn unloadable_conversation_does_not_block_other_subscriptions() {
-    let rotten = DamagedLogs::default();
+    let rotten = ReadFaults::default();
     LocalNode::run_with_hook(LocalNode::config(), &rotten, async |node| {
         let torn = node.channel_of("torn", &["ann", "bob"]).await;
         let intact = node.channel_of("whole", &["ann", "bob"]).await;
         // The mention has a follow-up, so subscribing to the channel loads its log.
         node.post_as("ann", &torn, &format!("<@{}>", user_id("bob"))).await;
-        rotten.rotten.store(true, Relaxed);
+        damage_logs(&rotten);
         node.panic(&torn);
         let mut bob = node.welcomed("bob", &[(&torn, 1), (&intact, 1)]).await;
         assert_eq!((bob.follows(&torn), bob.follows(&intact)), (false, true));
-        let posted = node.post_as("ann", &intact, "heard").await;
-        bob.events(&intact, posted.seq).await;
+        post_and_receive(node, &mut bob, &intact, "heard").await;
     });
 }
 
 #[test]
 fn unreadable_history_ends_the_subscription_but_not_the_connection() {
-    let rotten = DamagedLogs::default();
-    LocalNode::run_with_hook(
-        Config { channel_recent_max: 4, ..LocalNode::config() },
-        &rotten,
-        async |node| {
-            let torn = node.channel_of("torn", &["ann", "bob"]).await;
-            let intact = node.channel_of("whole", &["ann", "bob"]).await;
-            let mut bob = node.connect("bob", &[]).await;
-            bob.send(unfollow(&torn)).await;
-            for _ in 0..20 {
-                node.post_as("ann", &torn, "beyond what is kept in memory").await;
-            }
-            rotten.rotten.store(true, Relaxed);
-            let followed = bob.request(follow(&torn, 1)).await;
-            assert!(matches!(followed, Say::Following(_)), "{followed:?}");
-            node.until("the damaged log is read", async || rotten.found.load(Relaxed) > 0).await;
-            // The error reaches the session a moment later, and the session survives it.
-            for _ in 0..50 {
-                node.context.host.sleep(Duration::from_millis(1)).await;
-                bob.request(Ask::Ping(Ping::default())).await;
-            }
-            node.post_as("ann", &torn, "not heard").await;
-            let posted = node.post_as("ann", &intact, "heard").await;
-            bob.events(&intact, posted.seq).await;
-            assert!(bob.received(&torn).iter().all(|event| event.seq == 1), "{:?}", bob.received(&torn));
-        },
-    );
+    let rotten = ReadFaults::default();
+    let config = Config { channel_recent_max: 4, ..LocalNode::config() };
+    LocalNode::run_with_hook(config, &rotten, async |node| {
+        let torn = node.channel_of("torn", &["ann", "bob"]).await;
+        let intact = node.channel_of("whole", &["ann", "bob"]).await;
+        let mut bob = node.connect("bob", &[]).await;
+        bob.send(unfollow(&torn)).await;
+        for _ in 0..20 {
+            node.post_as("ann", &torn, "beyond what is kept in memory").await;
+        }
+        damage_logs(&rotten);
+        let followed = bob.request(follow(&torn, 1)).await;
+        assert!(matches!(followed, Say::Following(_)), "{followed:?}");
+        node.until("the damaged log is read", async || rotten.was_hit()).await;
+        // The error reaches the session a moment later, and the session survives it.
+        for _ in 0..50 {
+            node.context.host.sleep(Duration::from_millis(1)).await;
+            ping(&mut bob).await;
+        }
+        node.post_as("ann", &torn, "not heard").await;
+        post_and_receive(node, &mut bob, &intact, "heard").await;
+        assert!(bob.received(&torn).iter().all(|event| event.seq == 1), "{:?}", bob.received(&torn));
+    });
 }

@@ -2,17 +2,10 @@
 
 use super::{acked, follow, post, refused, unfollow};
 use crate::fixtures::local_client::LocalClient;
-use crate::prelude::*;
-use actors_model::command::Operation;
-use actors_store::{Append, Store, StoreError};
-use futures::FutureExt;
-use futures::future::{BoxFuture, ready};
-use proto::refusal::Refusal;
+use crate::prelude::in_process::*;
 use proto::v1::client_frame::Frame as Ask;
 use proto::v1::server_frame::Frame as Say;
 use proto::v1::{Page, Range};
-use simulations::world::hooked_store::StoreHook;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// A store hook that fails every call while the first flag is set. If the second flag is also set, the next append has
 /// an unknown outcome.
@@ -49,14 +42,14 @@ fn members_read_and_subscribe_from_owner_memory_even_after_failed_posts() {
     LocalNode::run_with_hook(LocalNode::config(), &gone, async |node| {
         let channel = node.channel_of("general", &["ann"]).await;
         node.post_as("ann", &channel, "before bob").await;
-        let joined = node.execute_as("bob", &channel, Operation::Join).await.unwrap().seq;
+        let joined = node.apply("bob", &channel, Operation::Join).await.seq;
         node.wait_for_join("bob", &channel).await;
         let last = node.post_as("ann", &channel, "to both").await.seq;
         let mut bob = node.connect("bob", &[]).await;
         gone.0.store(true, Relaxed);
         for key in ["first", "second"] {
             let page = page(&mut bob, &channel, 0).await;
-            let seqs: Vec<u64> = page.events.iter().map(|event| event.seq).collect();
+            let seqs = seqs_of(&page.events);
             assert_eq!((seqs, page.tail), (vec![joined, last], last), "the page starts at the join");
             bob.send(unfollow(&channel)).await;
             let Say::Following(following) = bob.request(follow(&channel, joined)).await else {
@@ -72,8 +65,7 @@ fn members_read_and_subscribe_from_owner_memory_even_after_failed_posts() {
         gone.0.store(false, Relaxed);
         let again = acked(&mut bob, post(&channel, "first", "refused")).await;
         assert_eq!(again.seq, last + 1, "the refused posts were not applied");
-        let seqs: Vec<u64> = bob.events(&channel, again.seq).await.iter().map(|event| event.seq).collect();
-        assert_eq!(seqs.last(), Some(&again.seq));
+        assert_eq!(seqs_of(&bob.events(&channel, again.seq).await).last(), Some(&again.seq));
     });
 }
 
@@ -151,14 +143,12 @@ fn a_node_whose_writes_all_fail_is_not_ready_until_one_succeeds() {
             node.execute_as("ann", &channel, post_op("hello")).await
         };
         disk.0.store(true, Relaxed);
-        node.until("the node to be unready", async || {
-            post().await.is_err() && node.inner.unready().is_some()
-        })
-        .await;
+        let is_unready = async || post().await.is_err() && node.inner.unready().is_some();
+        node.until("the node to be unready", is_unready).await;
         let obstacle = node.inner.unready().unwrap();
         assert!(obstacle.reason() == "writes_fail" && obstacle.cause().contains("input/output error"));
-        let health = Box::pin(node.inner.operate("cluster.health", &serde_json::Value::Null)).await.unwrap();
-        assert_eq!(health["troubles"], serde_json::json!([obstacle.cause()]));
+        let health = Box::pin(node.inner.operate("cluster.health", &Value::Null)).await.unwrap();
+        assert_eq!(health["troubles"], json!([obstacle.cause()]));
         disk.0.store(false, Relaxed);
         node.until("a post", async || post().await.is_ok()).await;
         assert_eq!(node.inner.unready(), None);

@@ -1,16 +1,11 @@
 //! A session's behaviour on each tick of its shard's timer.
 
-use crate::prelude::*;
-use actors_channel::config::Config;
-
-/// Returns a config with a short tick interval.
-fn fast_ticks() -> Config {
-    Config { ping_interval_ms: 10, ..LocalNode::config() }
-}
+use super::post_and_receive;
+use crate::prelude::in_process::*;
 
 #[test]
 fn draining_session_is_served_until_its_drain_time() {
-    LocalNode::run_with(fast_ticks(), async |node| {
+    LocalNode::run_with(Config { ping_interval_ms: 10, ..LocalNode::config() }, async |node| {
         let channel = node.channel_of("general", &["ann"]).await;
         // The first session of each shard is drained immediately. Open enough sessions for some shard to have two.
         let mut turns = Vec::new();
@@ -30,7 +25,6 @@ fn draining_session_is_served_until_its_drain_time() {
         while ann.pings < before + 3 {
             ann.receive().await;
         }
-        let seq = node.post_as("ann", &channel, "still here").await.seq;
-        ann.events(&channel, seq).await;
+        post_and_receive(node, &mut ann, &channel, "still here").await;
     });
 }

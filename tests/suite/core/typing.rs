@@ -1,16 +1,15 @@
 //! Typing indicators are throttled, and travel only between members of a channel.
 
+use super::{ping, post_and_receive};
 use crate::fixtures::local_client::LocalClient;
 use crate::prelude::*;
 use proto::v1::client_frame::Frame as Ask;
-use proto::v1::server_frame::Frame as Say;
-use proto::v1::{Ping, Typed, Typing};
+use proto::v1::{Typed, Typing};
 
 /// Sends a typing indicator and waits until the server has read it.
 async fn send_typing(client: &mut LocalClient, channel: &str) {
     client.send(Ask::Typing(Typing { channel: channel.to_owned() })).await;
-    let pong = client.request(Ask::Ping(Ping::default())).await;
-    assert!(matches!(pong, Say::Pong(_)), "{pong:?}");
+    ping(client).await;
 }
 
 #[test]
@@ -29,8 +28,7 @@ fn typing_is_throttled_per_channel_and_accepted_only_from_members() {
         send_typing(&mut ann, &two).await;
         // A channel forwards typing indicators immediately, so they arrive before any later post.
         for channel in [&one, &two] {
-            let seq = node.post_as("ann", channel, "done").await.seq;
-            bob.events(channel, seq).await;
+            post_and_receive(node, &mut bob, channel, "done").await;
         }
         let ann_types = |channel: &str| Typed { channel: channel.into(), user: user_id("ann").to_string() };
         assert_eq!(bob.typed, [ann_types(&one), ann_types(&two)]);
