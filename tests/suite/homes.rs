@@ -9,28 +9,30 @@ mod recovery;
 mod serving;
 mod shipping;
 
+use crate::fixtures::local_api::api_ok;
+use crate::fixtures::local_node::node_named;
 use crate::fixtures::machines::PausedMachine;
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors::node::Node;
 use actors_admin::AdminError;
-use actors_channel::config::Config;
-use actors_context::Context;
-use actors_replication::{Peering, RegionLink, Replication, Services};
+use actors_files::FileLimits;
+use actors_files::memory::MemoryBlobs;
+use actors_files::pipeline::PipelineOptions;
+use actors_files::upload::{FileUpload, UploadMetadata};
+use actors_replication::{HomeRecord, Peering, RegionLink, Replication, Services};
 use actors_store::bulk::Row;
-use actors_store::memory::MemoryStore;
-use actors_store::{LogId, MessageRange, Store, replica};
+use actors_store::replica;
 use bytes::Bytes;
 use cluster::host::Host;
-use cluster::node::{BootId, Node as Me, NodeId, RegionId};
+use cluster::node::RegionId;
 use cluster::ownership::slots::Slot;
-use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::v1::MessageKind;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
+const SECOND: Duration = Duration::from_secs(1);
 const ROUND_TRIP: Duration = Duration::from_millis(100);
 /// A condition is checked this many times, one round trip apart.
 const CHECKS_MAX: usize = 1200;
@@ -113,6 +115,20 @@ impl World {
         Self::start_with(regions, |_, _| {}).await
     }
 
+    /// Starts regions, with the workspace "acme" in `a`.
+    async fn with_team(regions: usize) -> (Self, Team) {
+        let world = Box::pin(Self::start(regions)).await;
+        let team = Box::pin(world.team("a", "acme")).await;
+        (world, team)
+    }
+
+    /// Starts two regions. The home of the workspace "acme" is `a`, and its standby is `b`.
+    async fn with_standby(mode: &str) -> (Self, Team) {
+        let (world, team) = Self::with_team(2).await;
+        world.add_standby("a", &team, "b", mode).await;
+        (world, team)
+    }
+
     #[expect(clippy::disallowed_methods, reason = "the paused clock starts here")]
     async fn start_with(regions: usize, configure: fn(&mut Config, &mut Peering)) -> Self {
         let names = &["a", "b", "c"][..regions];
@@ -133,16 +149,25 @@ impl World {
             PausedMachine { started: self.started, power: Some(power), ..PausedMachine::now() }.host(boot);
         let link = Link { from: region(name), host: host.clone(), network: self.network.clone() };
         let mut peering = Peering::new(region(name), self.stores.keys().cloned().collect(), Arc::new(link));
-        let public_url = "http://127.0.0.1:8065/".to_owned();
-        let mut config = Box::new(Config { public_url, api_rate_factor: 0, ..LocalNode::config() });
+        let mut config = Box::new(LocalNode::unthrottled_config());
         (self.configure)(&mut config, &mut peering);
         self.network.lock().listeners.insert(region(name), (host.clone(), peering.services.clone()));
-        let me =
-            Me { id: NodeId::parse(name).unwrap(), boot: BootId(boot), ..crate::fixtures::local_node::me() };
-        let store = Arc::new(self.store(name));
+        let (me, store) = (node_named(name, boot), Arc::new(self.store(name)));
         let node =
             Box::pin(Node::start_peered(host, store.clone(), store, *config, me, None, Some(peering))).await;
         self.running.lock().insert(region(name), (node.unwrap(), switch));
+    }
+
+    async fn restart_on(&self, name: &str, disks: &MemoryStore) {
+        self.kill(name);
+        self.store(name).restore(disks);
+        self.restart(name).await;
+    }
+
+    fn open_files(&self, name: &str, blobs: &MemoryBlobs, limits: FileLimits, options: PipelineOptions) {
+        let context = self.context(name);
+        let attached = actors_regions::files::attach(&context, Arc::new(blobs.clone()));
+        context.files.open_with(&context, attached, limits, options);
     }
 
     fn kill(&self, name: &str) {
@@ -195,13 +220,49 @@ impl World {
         self.try_operate(name, verb, args).await.unwrap_or_else(|error| panic!("{verb} in {name}: {error}"))
     }
 
+    /// Runs an operator command on the workspace "acme".
+    async fn on_acme(&self, name: &str, verb: &str, args: Value) -> Value {
+        self.operate(name, verb, args.with(json!({ "workspace": "acme" }))).await
+    }
+
+    async fn record(&self, name: &str, team: &Team) -> HomeRecord {
+        (*self.replication(name).fresh_record(&team.id).await.unwrap().unwrap()).clone()
+    }
+
     async fn api(&self, name: &str, token: &str, method: &str, args: Value) -> Value {
         api_call(&self.context(name), api_request(method, Some(token), args)).await
     }
 
+    /// Calls a method as the team's user, and asserts that it succeeds.
+    async fn ok(&self, name: &str, team: &Team, method: &str, args: Value) -> Value {
+        api_ok(&self.context(name), &team.token, method, args).await
+    }
+
+    /// Schedules a message in `a`.
+    async fn schedule(&self, team: &Team, text: &str, after_s: u64) {
+        let post_at = self.context("a").host.now_us() / 1_000_000 + after_s;
+        let args = json!({ "channel": team.channel.as_str(), "text": text, "post_at": post_at });
+        self.ok("a", team, "chat.scheduleMessage", args).await;
+    }
+
+    /// Sends content to `a`, and returns the id of the unfinished upload.
+    async fn send_file(&self, team: &Team, content: &[u8]) -> String {
+        let a = self.context("a");
+        let upload = Box::pin(FileUpload::for_owner(&a, &team.id, &team.user, UploadMetadata::default()));
+        finish_upload(upload.await.unwrap(), content).await
+    }
+
+    /// Shares a file in the team's channel in `a`, and returns its id. `more` has further arguments.
+    async fn upload(&self, team: &Team, content: &[u8], more: Value) -> String {
+        let file = Box::pin(self.send_file(team, content)).await;
+        let args = more.with(json!({ "file": file, "channels": team.channel.as_str() }));
+        self.ok("a", team, "files.upload", args).await;
+        file
+    }
+
     async fn team(&self, home: &str, name: &str) -> Team {
         let create = async |verb: &str, args: Value, field: &str| {
-            self.operate(home, verb, args).await[field].as_str().unwrap().to_owned()
+            self.operate(home, verb, args).await[field].str().to_owned()
         };
         let id = create("workspace.create", json!({ "name": name }), "id").await;
         let user =
@@ -210,12 +271,8 @@ impl World {
         self.operate(home, "channel.join", json!({ "workspace": id, "channel": "talk", "user": "ann" }))
             .await;
         let token = create("token.create", json!({ "workspace": id, "user": "ann" }), "token").await;
-        Team {
-            id: id.parse().unwrap(),
-            user: user.parse().unwrap(),
-            token,
-            channel: channel.parse().unwrap(),
-        }
+        let (id, user, channel) = (id.parse().unwrap(), user.parse().unwrap(), channel.parse().unwrap());
+        Team { id, user, token, channel }
     }
 
     async fn try_post(&self, name: &str, team: &Team, text: &str) -> Value {
@@ -231,11 +288,9 @@ impl World {
 
     /// Returns the channel's messages in a region's store, oldest first.
     async fn texts(&self, name: &str, team: &Team) -> Vec<String> {
-        let range = MessageRange { from_us: 0, to_us: u64::MAX, newest_first: false, limit: 1000 };
-        let rows = self.store(name).messages(&team.log(), range).await.unwrap().into_iter();
-        rows.filter(|row| row.kind() == MessageKind::Plain)
-            .filter_map(|row| Some(row.content?.text))
-            .collect()
+        let mut rows = self.store(name).messages(&team.log(), everything(1000)).await.unwrap();
+        rows.retain(|row| row.kind() == MessageKind::Plain);
+        rows.into_iter().filter_map(|row| Some(row.content?.text)).collect()
     }
 
     async fn add_standby(&self, home: &str, team: &Team, standby: &str, mode: &str) {

@@ -4,10 +4,9 @@ mod commands;
 mod consumers;
 pub(crate) mod installation;
 
-use actors_access::session_key::SessionKey;
-use actors_accounts::{Accounts, CookieChange, Request};
+use crate::prelude::in_process::*;
+use actors_accounts::Accounts;
 use installation::{Costs, Installation, MINUTE, Running};
-use serde_json::{Value, json};
 
 /// The number of quiet workspaces in the smaller installation.
 const QUIET_WORKSPACES: usize = 4;
@@ -22,7 +21,7 @@ async fn create_workspace(node: &Running, name: &str) -> String {
     node.ok("user.create", json!({ "workspace": name, "name": "ann", "role": "owner" })).await;
     create_channel(node, name, "tea").await;
     let created = node.ok("token.create", json!({ "workspace": name, "user": "ann" })).await;
-    created["token"].as_str().unwrap().to_owned()
+    created["token"].str().to_owned()
 }
 
 async fn create_channel(node: &Running, workspace: &str, name: &str) {
@@ -55,24 +54,20 @@ async fn create_recent_activity(node: &Running) {
 
 async fn sign_in(node: &Running) {
     let accounts = Accounts::default();
-    let call = async |action: &str, args: Value, key: Option<SessionKey>| {
-        let args = args.as_object().unwrap().clone().into_iter().collect();
-        let request = Request { action, args, key, user_agent: "", address: None };
-        let reply = Box::pin(accounts.call(&node.node.context, &request)).await;
+    let call = async |action: &str, args: Value, mut cookie: String| {
+        let reply = web_call(&accounts, &node.node.context, &mut cookie, action, args).await;
         node.record(&format!("sign-in: {action}")).await;
-        match reply.unwrap_or_else(|failure| panic!("{action}: {failure:?}")).1 {
-            CookieChange::Set(cookie) => SessionKey::from_cookie(&cookie),
-            _ => None,
-        }
+        reply.unwrap_or_else(|failure| panic!("{action}: {failure:?}"));
+        cookie
     };
     let link = node.ok("user.link", json!({ "workspace": "acme", "user": "ann" })).await;
     let form = json!({ "workspace": "acme", "name": "ann", "password": "a long enough password" });
-    call("info", json!({}), None).await;
-    let key =
-        call("link/confirm", json!({ "code": link["url"].as_str().unwrap().rsplit('/').next() }), None).await;
-    call("password", form.clone(), key).await;
-    let key = call("signin", form, None).await;
-    call("boot", json!({}), key).await;
+    call("info", json!({}), String::new()).await;
+    let code = json!({ "code": link["url"].str().rsplit('/').next() });
+    let cookie = call("link/confirm", code, String::new()).await;
+    call("password", form.clone(), cookie).await;
+    let cookie = call("signin", form, String::new()).await;
+    call("boot", json!({}), cookie).await;
 }
 
 fn measure(quiet_workspaces: usize) -> Costs {

@@ -2,33 +2,18 @@
 
 use super::serving::{add_user, fail_over, move_to};
 use super::{Team, World};
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_context::http_client::{DeliveryError, OutboundHttpClient, WebhookRequest, WebhookResponse};
 use actors_deletion::Subject;
-use actors_model::command::{Command, Operation};
-use actors_model::item_table::PutCondition;
-use actors_notifications::transport::{Mail, Mailer, SendError};
-use actors_notifications::{Notifier, Settings, unsubscribe};
-use actors_store::{Append, BatchId, LogId, row_keys};
-use futures::future::{BoxFuture, ready};
+use actors_notifications::unsubscribe;
 use parking_lot::Mutex;
-use proto::id::UserId;
-use proto::v1::event::Body;
-use proto::v1::item_row::What;
-use proto::v1::{Event, Heard, HeardLog, ItemRow, Joined, Preference};
+use proto::v1::{Heard, HeardLog, Joined, Preference};
 
 /// The emails and app requests that one region has sent.
 #[derive(Default)]
 struct Sent {
-    mails: Mutex<Vec<Mail>>,
+    mails: Arc<Outbox>,
     requests: Mutex<Vec<String>>,
-}
-
-impl Mailer for Sent {
-    fn send(&self, mail: Mail) -> BoxFuture<'_, Result<(), SendError>> {
-        self.mails.lock().push(mail);
-        Box::pin(ready(Ok(())))
-    }
 }
 
 impl OutboundHttpClient for Sent {
@@ -40,18 +25,15 @@ impl OutboundHttpClient for Sent {
 
 impl Sent {
     fn attach(world: &World, region: &str) -> Arc<Self> {
-        let (this, context, delay) =
-            (Arc::new(Self::default()), world.context(region), Duration::from_secs(20));
-        let settings =
-            Settings { mailer: Some(this.clone()), mail_delay: delay, pusher: None, push_delay: delay };
-        Notifier::start(&context, settings, true);
+        let (this, context) = (Arc::new(Self::default()), world.context(region));
+        start_notifier(&context, Some(this.mails.clone()), Duration::from_secs(20));
         context.courier.set(this.clone());
         this
     }
 
     /// Returns the numbers of emails and of app requests with this text.
     fn count(&self, text: &str) -> (usize, usize) {
-        let mails = self.mails.lock().iter().filter(|mail| mail.text.contains(text)).count();
+        let mails = self.mails.0.lock().iter().filter(|mail| mail.text.contains(text)).count();
         (mails, self.requests.lock().iter().filter(|body| body.contains(text)).count())
     }
 }
@@ -65,10 +47,10 @@ async fn add_recipients(world: &World, team: &Team) -> (String, String) {
         "oauth_config": { "scopes": { "bot": ["channels:history"] } },
         "settings": { "event_subscriptions": events },
     });
-    let app = world.operate("a", "app.create", json!({ "workspace": "acme", "manifest": manifest })).await;
-    let bot = app["user"].as_str().unwrap().to_owned();
+    let app = world.on_acme("a", "app.create", json!({ "manifest": manifest })).await;
+    let bot = app["user"].str().to_owned();
     let args = json!({ "channel": team.channel.as_str(), "users": format!("{guest},{bot}") });
-    assert_eq!(world.api("a", &team.token, "conversations.invite", args).await["ok"], true);
+    world.ok("a", team, "conversations.invite", args).await;
     // The app's deliveries begin with its first timer.
     sleep(Duration::from_secs(3)).await;
     (guest, bot)
@@ -89,9 +71,7 @@ async fn pending_work_moves_with_the_workspace_and_is_done_once() {
     world.post("a", &team, &format!("<@{guest}> earlier")).await;
     world.until("the first email", async || at_a.count("earlier") == (1, 1)).await;
     world.add_standby("a", &team, "b", "async").await;
-    let post_at = world.context("a").host.now_us() / 1_000_000 + 30;
-    let args = json!({ "channel": team.channel.as_str(), "text": "punctual", "post_at": post_at });
-    assert_eq!(world.api("a", &team.token, "chat.scheduleMessage", args).await["ok"], true);
+    world.schedule(&team, "punctual", 30).await;
     world.post("a", &team, &format!("<@{guest}> pending")).await;
     sleep(Duration::from_secs(6)).await;
     assert_eq!(at_b.count(""), (0, 0));
@@ -102,7 +82,7 @@ async fn pending_work_moves_with_the_workspace_and_is_done_once() {
     let counts = |sent: &Sent| ["earlier", "pending", "punctual"].map(|text| sent.count(text));
     assert_eq!(counts(&at_a), [(1, 1), (0, 1), (0, 0)]);
     assert_eq!(counts(&at_b), [(0, 0), (1, 0), (0, 1)]);
-    let link = at_a.mails.lock()[0].unsubscribe_url.split_once("/unsubscribe/").unwrap().1.to_owned();
+    let link = at_a.mails.0.lock()[0].unsubscribe_url.split_once("/unsubscribe/").unwrap().1.to_owned();
     unsubscribe::apply(&world.context("b"), &link).await.unwrap();
     ["a", "b"].iter().for_each(|region| assert_no_job_failed(&world, region));
 }
@@ -117,9 +97,8 @@ async fn cursors_beyond_the_cut_hide_no_event_after_a_failover() {
     let seq = context.router.tail(&team.log()).await.unwrap() + 2;
     let heard = What::Heard(Heard { logs: vec![HeardLog { channel: channel.clone(), seq }] });
     let notified = What::Preference(Preference { value: seq.to_string() });
-    for (user, id, what) in [(bot.as_str(), "0".to_owned(), heard), ("UNOTIFYCURSORS", channel, notified)] {
-        let item = ItemRow { what: Some(what), ..ItemRow::default() };
-        let keep = Command::system("", Operation::Keep { id, item, when: PutCondition::Either });
+    for (user, id, what) in [(bot.as_str(), "0", heard), ("UNOTIFYCURSORS", channel.as_str(), notified)] {
+        let keep = Command::system("", keep_op(id, what, PutCondition::Either));
         context.execute(LogId::of_user(&team.id, &UserId::parse(user).unwrap()), keep).await.unwrap();
     }
     world.add_standby("a", &team, "b", "async").await;
@@ -133,12 +112,8 @@ async fn cursors_beyond_the_cut_hide_no_event_after_a_failover() {
 
 #[tokio::test(start_paused = true)]
 async fn a_restarted_home_fires_its_timers_once_the_standby_answers() {
-    let world = World::start(2).await;
-    let team = world.team("a", "acme").await;
-    world.add_standby("a", &team, "b", "async").await;
-    let post_at = world.context("a").host.now_us() / 1_000_000 + 15;
-    let args = json!({ "channel": team.channel.as_str(), "text": "late", "post_at": post_at });
-    assert_eq!(world.api("a", &team.token, "chat.scheduleMessage", args).await["ok"], true);
+    let (world, team) = World::with_standby("async").await;
+    world.schedule(&team, "late", 15).await;
     world.kill("a");
     world.cut("a", "b");
     world.restart("a").await;
@@ -155,9 +130,9 @@ async fn retention_and_an_unfinished_erasure_continue_in_the_new_home() {
     let (team, a, b) = (world.team("a", "acme").await, world.context("a"), world.context("b"));
     b.host.spawn("retention", actors_retention::run_periodically(b.clone()));
     world.post("a", &team, "expired").await;
-    world.operate("a", "retention.set", json!({ "workspace": "acme", "period": "1s" })).await;
+    world.on_acme("a", "retention.set", json!({ "period": "1s" })).await;
     let user = UserId::parse(&add_user(&world, &team, "deirdre", false).await.0).unwrap();
-    world.operate("a", "user.deactivate", json!({ "workspace": "acme", "user": "deirdre" })).await;
+    world.on_acme("a", "user.deactivate", json!({ "user": "deirdre" })).await;
     // Without file storage, the first home cannot finish.
     let subject = Subject::User { user, messages: true, files: true };
     Box::pin(actors_deletion::start(&a, &team.id, &subject, vec!["deirdre".to_owned()])).await.unwrap();
@@ -190,25 +165,15 @@ async fn the_new_home_completes_a_follow_up_without_a_request() {
     let (user, _) = add_user(&world, &team, "gus", true).await;
     world.add_standby("a", &team, "b", "sync").await;
     // The join bypasses the channel, so the first home never tells the user's log.
-    let (bucket, head) = a.store.head(&team.log()).await.unwrap().unwrap();
-    let (tail, epoch, slot) = (head.tail, head.epoch, row_keys::home_slot(&team.log()));
     let body = Some(Body::Joined(Joined { user: user.clone(), ..Joined::default() }));
-    let events = vec![Event { seq: tail + 1, us: a.host.now_us(), epoch, body, ..Event::default() }];
-    let (log, batch, views) = (team.log(), BatchId([7; 16]), Vec::new());
-    a.store
-        .append(Append { log, slot, bucket, tail, epoch, batch, followed: tail, events, views })
-        .await
-        .unwrap();
+    let mut append = next_append(&*a.store, &team.log(), body).await;
+    (append.followed, append.events[0].us) = (append.tail, a.host.now_us());
+    a.store.append(append).await.unwrap();
     world.kill("a");
     let user = UserId::parse(&user).unwrap();
     let has_joined = async || {
-        b.store
-            .joined(&team.id, &user, None, 10)
-            .await
-            .unwrap()
-            .rows
-            .iter()
-            .any(|(id, _)| *id == team.channel)
+        let joined = b.store.joined(&team.id, &user, None, 10).await.unwrap();
+        joined.rows.iter().any(|(id, _)| *id == team.channel)
     };
     assert!(!has_joined().await);
     fail_over(&world, &team).await;

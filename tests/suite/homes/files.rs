@@ -1,17 +1,14 @@
 //! File content follows a workspace to its standby and its next home, and the list of its logs is complete.
 
 use super::{Team, World};
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_files::blobs::BlobReader;
 use actors_files::download::Download;
 use actors_files::memory::MemoryBlobs;
 use actors_files::pipeline::PipelineOptions;
 use actors_files::scan::{ScanError, Scanner, Verdict};
-use actors_files::upload::{FileUpload, UploadMetadata};
 use actors_files::{FileLimits, emoji};
-use actors_store::Store;
 use cluster::ownership::slots::Slot;
-use futures::future::BoxFuture;
 
 const LIMITS: FileLimits = FileLimits { size_max: 1 << 23, upload_ms: 15_000 };
 
@@ -20,11 +17,7 @@ struct FixedScanner(bool);
 
 impl Scanner for FixedScanner {
     fn scan(&self, _: BlobReader) -> BoxFuture<'static, Result<Verdict, ScanError>> {
-        Box::pin(std::future::ready(if self.0 {
-            Ok(Verdict::Clean)
-        } else {
-            Err(ScanError::Failed("down".into()))
-        }))
+        ready(if self.0 { Ok(Verdict::Clean) } else { Err(ScanError::Failed("down".into())) }).boxed()
     }
 }
 
@@ -36,7 +29,7 @@ struct Fixture {
 }
 
 fn kept(blobs: &MemoryBlobs) -> Vec<String> {
-    blobs.names().into_iter().filter(|name| name.starts_with("kept/")).collect()
+    names_in(blobs, "kept/")
 }
 
 fn png() -> Vec<u8> {
@@ -48,8 +41,7 @@ fn png() -> Vec<u8> {
 impl Fixture {
     /// If there are scanners, that of region a is down.
     async fn start(has_scanners: bool) -> Self {
-        let world = World::start(2).await;
-        let team = world.team("a", "acme").await;
+        let (world, team) = World::with_team(2).await;
         let fixture = Self { world, team, a: MemoryBlobs::default(), b: MemoryBlobs::default() };
         fixture.open("a", has_scanners);
         fixture.open("b", has_scanners);
@@ -57,21 +49,13 @@ impl Fixture {
     }
 
     fn open(&self, region: &str, has_scanner: bool) {
-        let (context, blobs) = (self.world.context(region), if region == "a" { &self.a } else { &self.b });
         let scanner = has_scanner.then(|| Arc::new(FixedScanner(region == "b")) as Arc<dyn Scanner>);
         let options = PipelineOptions { scanner, deduplicate: true, ..PipelineOptions::default() };
-        context.files.open_with(
-            &context,
-            actors_regions::files::attach(&context, Arc::new(blobs.clone())),
-            LIMITS,
-            options,
-        );
+        self.world.open_files(region, if region == "a" { &self.a } else { &self.b }, LIMITS, options);
     }
 
     async fn ok(&self, region: &str, method: &str, args: Value) -> Value {
-        let answer = self.world.api(region, &self.team.token, method, args).await;
-        assert_eq!(answer["ok"], true, "{method}: {answer}");
-        answer
+        self.world.ok(region, &self.team, method, args).await
     }
 
     async fn operate(&self, region: &str, verb: &str, mut args: Value) -> Value {
@@ -79,18 +63,8 @@ impl Fixture {
         self.world.operate(region, verb, args).await
     }
 
-    /// Sends content to region a, and returns the id of the upload.
-    async fn send(&self, content: &[u8]) -> String {
-        let (context, Team { id, user, .. }) = (self.world.context("a"), &self.team);
-        let mut upload = FileUpload::for_owner(&context, id, user, UploadMetadata::default()).await.unwrap();
-        upload.write(content.to_vec().into()).await.unwrap();
-        Box::pin(upload.finish()).await.unwrap().0.to_string()
-    }
-
     async fn upload(&self, content: &[u8]) -> String {
-        let id = Box::pin(self.send(content)).await;
-        self.ok("a", "files.upload", json!({ "file": id, "channels": self.team.channel.as_str() })).await;
-        id
+        self.world.upload(&self.team, content, json!({})).await
     }
 
     async fn has(&self, region: &str, id: &str, content: &[u8]) -> bool {
@@ -224,22 +198,15 @@ async fn regions_that_share_a_storage_do_not_move_a_workspace() {
 #[tokio::test(start_paused = true)]
 async fn every_log_of_a_workspace_is_listed() {
     let f = Box::pin(Fixture::start(false)).await;
-    let delay = Duration::ZERO;
-    let settings =
-        actors_notifications::Settings { mailer: None, mail_delay: delay, pusher: None, push_delay: delay };
-    actors_notifications::Notifier::start(&f.world.context("a"), settings, true);
+    start_notifier(&f.world.context("a"), None, Duration::ZERO);
     for n in 0..60 {
         f.operate("a", "user.create", json!({ "name": format!("user{n}") })).await;
         f.ok("a", "conversations.create", json!({ "name": format!("room{n}") })).await;
     }
     f.upload(b"minutes").await;
     let parent = f.world.post("a", &f.team, "<!channel> hello").await;
-    f.ok(
-        "a",
-        "chat.postMessage",
-        json!({ "channel": parent["channel"], "thread_ts": parent["ts"], "text": "hi" }),
-    )
-    .await;
+    let reply = json!({ "channel": parent["channel"], "thread_ts": parent["ts"], "text": "hi" });
+    f.ok("a", "chat.postMessage", reply).await;
     f.ok("a", "conversations.open", json!({ "users": f.team.user.as_str() })).await;
     f.ok("a", "reminders.add", json!({ "text": "tea", "time": "2" })).await;
     f.operate("a", "retention.set", json!({ "period": "1y" })).await;
@@ -254,12 +221,8 @@ async fn every_log_of_a_workspace_is_listed() {
         (logs, next) = actors_regions::logs::page(&*store, &f.team.id, &cursor).await.unwrap();
         assert!(logs.len() <= 256 && logs.into_iter().all(|log| listed.insert(log)));
     }
-    let mut written = f
-        .world
-        .store("a")
-        .changed_logs(&Slot::all().map(|slot| (slot, 0)).collect(), None, 1000)
-        .await
-        .unwrap();
+    let from = Slot::all().map(|slot| (slot, 0)).collect();
+    let mut written = f.world.store("a").changed_logs(&from, None, 1000).await.unwrap();
     written.rows.retain(|(_, log)| actors_replication::workspace_of(log).as_ref() == Some(&f.team.id));
     assert!(written.rows.len() > 65 && !written.more);
     written.rows.retain(|(_, log)| !listed.contains(log));

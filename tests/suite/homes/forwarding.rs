@@ -1,14 +1,12 @@
 //! Gateways of several storing regions, which forward requests to each other over in-memory streams.
 
 use super::{World, region};
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use cells_http::Gateway;
 use cells_http::forwarding::{PeerRegions, RegionStream};
 use cluster::host::Host;
 use cluster::node::{NodeId, RegionId};
-use futures::future::{BoxFuture, join};
 use parking_lot::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio_util::sync::CancellationToken;
 
@@ -77,14 +75,10 @@ impl Network {
 
     /// Calls a method with a form, as a client that states a false address.
     async fn call(&self, at: &str, method: &str, form: &str) -> Value {
-        self.request(at, &format!("POST /api/{method}"), form).await
+        self.request(at, &format!("POST /api/{method}"), "", form).await
     }
 
-    async fn request(&self, at: &str, target: &str, form: &str) -> Value {
-        self.request_with(at, target, "", form).await
-    }
-
-    async fn request_with(&self, at: &str, target: &str, headers: &str, form: &str) -> Value {
+    async fn request(&self, at: &str, target: &str, headers: &str, form: &str) -> Value {
         let ((mut client, server), gateway) = (duplex(BUFFER_BYTES), self.gateways[&region(at)].clone());
         self.host.spawn("client", gateway.serve(Box::new(server) as RegionStream, [192, 0, 2, 7].into()));
         let request = format!(
@@ -164,7 +158,7 @@ async fn posts_in_all_regions_succeed_once_while_the_workspace_moves_and_returns
         }
         is_done.store(true, Relaxed);
     };
-    Box::pin(join(futures::future::join_all(["a", "b", "c"].map(|at| Box::pin(post(at)))), moves)).await;
+    Box::pin(join(join_all(["a", "b", "c"].map(|at| Box::pin(post(at)))), moves)).await;
     let (mut stored, mut posted) = (world.texts("a", &team).await, posted.into_inner());
     stored.sort();
     posted.sort();
@@ -173,16 +167,14 @@ async fn posts_in_all_regions_succeed_once_while_the_workspace_moves_and_returns
 
 #[tokio::test(start_paused = true)]
 async fn a_restarted_home_opens_no_public_link_until_its_standby_answers() {
-    let world = World::start(2).await;
-    let team = world.team("a", "acme").await;
-    world.add_standby("a", &team, "b", "async").await;
+    let (world, team) = World::with_standby("async").await;
     world.cut("a", "b");
     sleep(Duration::from_secs(1)).await;
     world.restart("a").await;
     let (network, link) = (Network::of(&world, &["a", "b"]), format!("GET /files-pub/{}-F1/secret", team.id));
-    assert_eq!(network.request("a", &link, "").await["error"], "service_unavailable");
+    assert_eq!(network.request("a", &link, "", "").await["error"], "service_unavailable");
     world.heal("a", "b");
-    let is_served = async || network.request("a", &link, "").await["error"] == "file_not_found";
+    let is_served = async || network.request("a", &link, "", "").await["error"] == "file_not_found";
     world.until("the standby's answer", is_served).await;
 }
 
@@ -194,7 +186,7 @@ async fn a_call_that_a_balancer_repeats_waits_for_the_failover_and_takes_effect_
     let form = format!("token={}&channel={}&text=once", team.token, team.channel);
     let headers = "waggle-await-home: 1\r\nidempotency-key: first\r\n";
     let call = async |at: &str, method: &str| {
-        network.request_with(at, &format!("POST /api/{method}"), headers, &form).await
+        network.request(at, &format!("POST /api/{method}"), headers, &form).await
     };
     let first = call("a", "chat.postMessage").await;
     world.cut("a", "b");

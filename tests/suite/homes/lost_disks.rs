@@ -1,25 +1,14 @@
 //! Regions that come back on empty disks or on older snapshots.
 
-use super::orders::{home, refusal, shows};
-use super::{Team, World};
-use crate::prelude::*;
-use actors_store::memory::MemoryStore;
-
-const SECOND: Duration = Duration::from_secs(1);
+use super::orders::{self, home, refusal, shows};
+use super::{SECOND, Team, World};
+use crate::prelude::in_process::*;
 
 /// Starts two regions. The workspace has one message, its home is `a`, and its standby `b`.
 async fn start(mode: &str) -> (World, Team) {
-    let world = Box::pin(World::start(2)).await;
-    let team = Box::pin(world.team("a", "acme")).await;
-    world.post("a", &team, "one").await;
+    let (world, team) = orders::start(2).await;
     world.add_standby("a", &team, "b", mode).await;
     (world, team)
-}
-
-async fn restart_on(world: &World, region: &str, disks: &MemoryStore) {
-    world.kill(region);
-    world.store(region).restore(disks);
-    world.restart(region).await;
 }
 
 async fn troubles(world: &World, region: &str) -> String {
@@ -27,7 +16,7 @@ async fn troubles(world: &World, region: &str) -> String {
 }
 
 async fn move_to(world: &World, from: &str, to: &str, team: &Team) {
-    world.operate(from, "workspace.move", json!({ "workspace": "acme", "to": to })).await;
+    world.on_acme(from, "workspace.move", json!({ "to": to })).await;
     for region in [to, from] {
         shows(world, region, team, json!({ "home": to, "state": "ready" })).await;
     }
@@ -54,7 +43,7 @@ async fn fail_over_as_advised(world: &World, from: &str, to: &str, team: &Team, 
 async fn an_emptied_standby_is_not_promoted_and_is_filled_again() {
     let (world, team) = start("sync").await;
     world.kill("a");
-    restart_on(&world, "b", &MemoryStore::new()).await;
+    world.restart_on("b", &MemoryStore::new()).await;
     // Only the standby's own calls get through, so it learns the record and the home learns nothing.
     world.network.lock().cuts.insert((super::region("a"), super::region("b")));
     world.restart("a").await;
@@ -82,7 +71,7 @@ async fn a_standby_on_a_snapshot_gets_its_idle_logs_back() {
     let snapshot = world.store("b").snapshot();
     world.post("a", &team, "two").await;
     sleep(90 * SECOND).await;
-    restart_on(&world, "b", &snapshot).await;
+    world.restart_on("b", &snapshot).await;
     world.assert_same("a", "b", &team.id).await;
     shows(&world, "b", &team, json!({ "state": "ready" })).await;
     assert_eq!(world.texts("b", &team).await, ["one", "two"]);
@@ -95,7 +84,7 @@ async fn a_snapshot_that_takes_over_promises_no_zero_loss_and_recovers_the_rest(
     world.post("a", &team, "two").await;
     sleep(10 * SECOND).await;
     world.kill("a");
-    restart_on(&world, "b", &snapshot).await;
+    world.restart_on("b", &snapshot).await;
     let report = world.operate("b", "region.failover", json!({ "from": "a" })).await;
     assert!(report["workspaces"][0]["loss_ms_max"].as_u64() >= Some(10_000), "{report}");
     world.restart("a").await;
@@ -111,7 +100,7 @@ async fn an_emptied_home_leaves_its_standby_alone_in_any_generation() {
         if has_moved {
             Box::pin(move_to(&world, "a", "b", &team)).await;
         }
-        restart_on(&world, from, &MemoryStore::new()).await;
+        world.restart_on(from, &MemoryStore::new()).await;
         assert_eq!(Box::pin(actors_admin::bootstrap(&world.context(from))).await, Ok(None));
         Box::pin(fail_over_as_advised(&world, from, to, &team, &["one"])).await;
     }
@@ -128,7 +117,7 @@ async fn a_home_that_bootstraps_a_twin_on_empty_disks_does_not_copy_it_over_the_
     world.assert_same("a", "b", &id).await;
     let before = world.rows("b", &id).await;
     world.cut("a", "b");
-    restart_on(&world, "a", &MemoryStore::new()).await;
+    world.restart_on("a", &MemoryStore::new()).await;
     assert_eq!(Box::pin(actors_admin::bootstrap(&world.context("a"))).await.unwrap().unwrap().workspace, id);
     world.heal("a", "b");
     world.until("the report", async || state().await == "diverged").await;
@@ -147,7 +136,7 @@ async fn a_home_on_a_snapshot_is_noticed_without_a_write_in_any_generation() {
             Box::pin(move_to(&world, "b", "a", &team)).await;
         }
         sleep(5 * SECOND).await;
-        restart_on(&world, "a", &snapshot).await;
+        world.restart_on("a", &snapshot).await;
         Box::pin(fail_over_as_advised(&world, "a", "b", &team, &["one", "two"])).await;
     }
 }
@@ -157,9 +146,9 @@ async fn a_home_that_has_lost_nothing_or_gets_its_disks_back_needs_no_command() 
     let (world, team) = start("sync").await;
     sleep(5 * SECOND).await;
     let disks = world.store("a").snapshot();
-    restart_on(&world, "a", &MemoryStore::new()).await;
+    world.restart_on("a", &MemoryStore::new()).await;
     shows(&world, "b", &team, json!({ "state": "diverged" })).await;
-    restart_on(&world, "a", &disks).await;
+    world.restart_on("a", &disks).await;
     shows(&world, "b", &team, json!({ "home": "a", "state": "ready" })).await;
     world.post("a", &team, "two").await;
     assert_eq!(world.texts("b", &team).await, ["one", "two"]);
@@ -172,7 +161,7 @@ async fn only_an_informed_removal_deletes_a_standby_that_is_ahead() {
     // The snapshot is too recent for the count of contacts to show it.
     world.post("a", &team, "two").await;
     world.assert_same("a", "b", &team.id).await;
-    restart_on(&world, "a", &snapshot).await;
+    world.restart_on("a", &snapshot).await;
     let removal = json!({ "workspace": "acme", "remove": true });
     assert!(world.operate("a", "workspace.standby", removal.clone()).await["warnings"].is_null());
     shows(&world, "a", &team, json!({ "state": "diverged" })).await;
@@ -188,13 +177,11 @@ async fn only_an_informed_removal_deletes_a_standby_that_is_ahead() {
 #[tokio::test(start_paused = true)]
 async fn a_move_keeps_the_old_copy_if_the_new_home_loses_its_disks() {
     for step in ["stop shipping to a", "remove the copy in a"] {
-        let world = Box::pin(World::start(2)).await;
-        let team = Box::pin(world.team("a", "acme")).await;
-        world.post("a", &team, "one").await;
-        world.operate("a", "workspace.move", json!({ "workspace": "acme", "to": "b" })).await;
+        let (world, team) = orders::start(2).await;
+        world.on_acme("a", "workspace.move", json!({ "to": "b" })).await;
         shows(&world, "b", &team, json!({ "step": step })).await;
         world.replication("a").pull(&super::region("b")).await.unwrap();
-        restart_on(&world, "b", &MemoryStore::new()).await;
+        world.restart_on("b", &MemoryStore::new()).await;
         shows(&world, "a", &team, json!({ "state": "diverged" })).await;
         assert!(troubles(&world, "a").await.contains("--incomplete"));
         assert_eq!(world.operate("a", "region.failover", json!({ "from": "b" })).await["not_ready"], 1);
@@ -212,7 +199,7 @@ async fn an_override_serves_a_restored_home_and_still_protects_the_standby() {
     world.post("a", &team, "two").await;
     sleep(5 * SECOND).await;
     world.cut("a", "b");
-    restart_on(&world, "a", &snapshot).await;
+    world.restart_on("a", &snapshot).await;
     world.replication("a").renew_store_id("a restore").await.unwrap();
     assert!(actors_regions::blocked_writes(&world.context("a")).await.unwrap().is_some());
     assert_eq!(world.operate("a", "region.override", json!({ "lost": "b" })).await["changed"], 1);

@@ -1,8 +1,7 @@
 //! The operators' commands on storing regions, and the job that carries them out.
 
 use super::{Team, World};
-use crate::prelude::*;
-use actors_store::Store;
+use crate::prelude::in_process::*;
 
 pub(super) async fn home(world: &World, region: &str, team: &Team) -> Value {
     world.operate(region, "workspace.home", json!({ "workspace": team.id.as_str() })).await
@@ -26,7 +25,7 @@ pub(super) async fn refusal(world: &World, region: &str, verb: &str, args: Value
 }
 
 async fn start_move(world: &World, from: &str, to: &str) -> Value {
-    world.operate(from, "workspace.move", json!({ "workspace": "acme", "to": to })).await
+    world.on_acme(from, "workspace.move", json!({ "to": to })).await
 }
 
 async fn assert_no_copy(world: &World, region: &str, team: &Team) {
@@ -36,9 +35,8 @@ async fn assert_no_copy(world: &World, region: &str, team: &Team) {
 }
 
 /// Starts regions, with a workspace in `a` that has one message.
-async fn start(regions: usize) -> (World, Team) {
-    let world = Box::pin(World::start(regions)).await;
-    let team = Box::pin(world.team("a", "acme")).await;
+pub(super) async fn start(regions: usize) -> (World, Team) {
+    let (world, team) = World::with_team(regions).await;
     world.post("a", &team, "one").await;
     (world, team)
 }
@@ -50,31 +48,22 @@ async fn a_workspace_is_created_anywhere_and_managed_only_in_its_home() {
     assert!(world.store("a").workspaces_named("far").await.unwrap().is_empty());
     assert_eq!(world.operate("a", "workspace.home", json!({ "workspace": "far" })).await["home"], "b");
     world.add_standby("a", &team, "b", "async").await;
+    let acme = |args: Value| args.with(json!({ "workspace": "acme" }));
     for (region, verb, args, expected) in [
         ("a", "workspace.create", json!({ "name": "far" }), "name_taken"),
         ("a", "workspace.create_in", json!({ "name": "acme", "region": "b" }), "name_taken"),
-        ("a", "workspace.rename", json!({ "workspace": "acme", "name": "far" }), "name_taken"),
+        ("a", "workspace.rename", acme(json!({ "name": "far" })), "name_taken"),
         ("a", "workspace.create_in", json!({ "name": "x", "region": "z" }), "not another storing region"),
-        (
-            "a",
-            "workspace.standby",
-            json!({ "workspace": "acme", "region": "a" }),
-            "not another storing region",
-        ),
-        (
-            "a",
-            "workspace.standby",
-            json!({ "workspace": "acme", "region": "b", "mode": "x" }),
-            "async or sync",
-        ),
+        ("a", "workspace.standby", acme(json!({ "region": "a" })), "not another storing region"),
+        ("a", "workspace.standby", acme(json!({ "region": "b", "mode": "x" })), "async or sync"),
         ("a", "user.create", json!({ "workspace": "far", "name": "bob" }), "homed in the region b"),
-        ("b", "user.create", json!({ "workspace": "acme", "name": "bob" }), "homed in the region a"),
-        ("b", "workspace.move", json!({ "workspace": "acme", "to": "b" }), "homed in the region a"),
+        ("b", "user.create", acme(json!({ "name": "bob" })), "homed in the region a"),
+        ("b", "workspace.move", acme(json!({ "to": "b" })), "homed in the region a"),
         ("a", "region.failover", json!({ "workspace": "far", "from": "b" }), "its standby none"),
         ("a", "region.override", json!({ "lost": "b" }), "the region b answers"),
         ("a", "region.failover", json!({ "from": "a" }), "this is a; give the command in its standby"),
         ("a", "region.failover", json!({ "from": "b" }), "b is a standby of a"),
-        ("a", "region.failover", json!({ "workspace": "acme", "from": "b" }), "its home is a"),
+        ("a", "region.failover", acme(json!({ "from": "b" })), "its home is a"),
         ("b", "token.revoke", json!({ "token": team.token }), "homed in the region a"),
         ("b", "token.revoke", json!({ "token": "xoxp-unknown" }), "token"),
     ] {
@@ -154,12 +143,8 @@ async fn moves_to_a_third_region_and_to_the_standby_keep_the_mode() {
     let (world, team) = start(3).await;
     world.add_standby("a", &team, "b", "sync").await;
     let before = home(&world, "a", &team).await;
-    let plan = world
-        .operate("a", "workspace.move", json!({ "workspace": "acme", "to": "c", "dry_run": true }))
-        .await;
-    assert!(
-        plan["steps"].as_array().unwrap().contains(&json!("make c the home")) && plan["warnings"].is_array()
-    );
+    let plan = world.on_acme("a", "workspace.move", json!({ "to": "c", "dry_run": true })).await;
+    assert!(plan["steps"].array().contains(&json!("make c the home")) && plan["warnings"].is_array());
     assert_eq!(home(&world, "a", &team).await, before);
     for (from, to, standby) in [("a", "c", "b"), ("c", "b", "c")] {
         start_move(&world, from, to).await;
@@ -202,7 +187,7 @@ async fn a_failover_reports_each_workspace_and_the_old_home_becomes_the_standby(
     sleep(Duration::from_secs(5)).await;
     for dry_run in [true, false] {
         let report = world.operate("b", "region.failover", json!({ "from": "a", "dry_run": dry_run })).await;
-        let rows = report["workspaces"].as_array().unwrap();
+        let rows = report["workspaces"].array();
         let row = |team: &Team| rows.iter().find(|row| row["workspace"] == team.id.as_str()).unwrap();
         assert!(report["promoted"] == 2 && row(&late)["outcome"] == "not_ready", "{report}");
         assert!(
@@ -221,10 +206,7 @@ async fn a_failover_reports_each_workspace_and_the_old_home_becomes_the_standby(
         world.assert_same("b", "a", &team.id).await;
     }
     assert_eq!(world.texts("a", &team).await, ["one", "two", "orphan"]);
-    assert_eq!(
-        world.operate("b", "workspace.recovery", json!({ "workspace": "acme" })).await["entries"],
-        json!([])
-    );
+    assert_eq!(world.on_acme("b", "workspace.recovery", json!({})).await["entries"], json!([]));
 }
 
 #[tokio::test(start_paused = true)]
@@ -266,7 +248,7 @@ async fn deleting_a_workspace_deletes_it_in_a_standby_that_was_cut_off() {
     actors_deletion::attach_file_storage(&world.context("a"));
     world.add_standby("a", &team, "b", "async").await;
     world.cut("a", "b");
-    world.operate("a", "workspace.delete", json!({ "workspace": "acme", "confirm": "acme" })).await;
+    world.on_acme("a", "workspace.delete", json!({ "confirm": "acme" })).await;
     sleep(Duration::from_secs(20)).await;
     world.heal("a", "b");
     let is_done =
@@ -296,7 +278,7 @@ async fn a_standby_keeps_its_mode_unless_another_is_given() {
     let (world, team) = start(3).await;
     world.add_standby("a", &team, "b", "sync").await;
     for (verb, to) in [("workspace.standby", "b"), ("workspace.standby", "c"), ("region.standby", "b")] {
-        world.operate("a", verb, json!({ "workspace": "acme", "region": to })).await;
+        world.on_acme("a", verb, json!({ "region": to })).await;
         shows(&world, "a", &team, json!({ "standby": to, "mode": "sync", "state": "ready" })).await;
     }
     world.operate("a", "region.standby", json!({ "region": "b", "mode": "sync" })).await;
@@ -320,10 +302,8 @@ async fn a_node_is_unready_while_a_lost_standby_blocks_every_write_and_an_overri
         world.operate("a", "workspace.create", json!({ "name": "unprotected" })).await;
         world.until("a ready node", async || reason().is_none()).await;
         for changed in [1, 0] {
-            assert_eq!(
-                world.operate("a", "region.override", json!({ "lost": "b" })).await["changed"],
-                changed
-            );
+            let report = world.operate("a", "region.override", json!({ "lost": "b" })).await;
+            assert_eq!(report["changed"], changed);
         }
         world.post("a", &team, "two").await;
     }

@@ -8,16 +8,13 @@ mod revocations;
 
 use super::{Team, World};
 use crate::fixtures::local_client::ChannelSocket;
-use crate::prelude::*;
-use actors_context::Context;
-use actors_model::command::{Command, CommandResult, Operation};
+use crate::prelude::in_process::*;
+use actors_model::command::CommandResult;
 use actors_regions::recovery;
 use actors_session::session::{self, Incoming};
-use actors_store::{LogId, MessageRange};
 use proto::frame::{self, WireForm};
-use proto::id::ConversationId;
 use proto::v1::server_frame::Frame as Say;
-use proto::v1::{self, ConversationKind, Cursor, MessageKind, MessageRow, TokenKind};
+use proto::v1::{self, Cursor, MessageKind, MessageRow};
 
 async fn run(context: &Context, log: &LogId, command: Command) -> CommandResult {
     Box::pin(context.execute(log.clone(), command)).await.unwrap()
@@ -25,19 +22,10 @@ async fn run(context: &Context, log: &LogId, command: Command) -> CommandResult 
 
 /// Returns a workspace that is homed in `a` and has a standby in `b`. Bob and Eve are in its channel.
 async fn replicated() -> (World, Team) {
-    let world = World::start(2).await;
-    let (team, a) = (world.team("a", "acme").await, world.context("a"));
+    let (world, team) = World::with_team(2).await;
+    let a = world.context("a");
     for name in ["bob", "eve"] {
-        let (real_name, email, bot_id) = Default::default();
-        let add = Operation::AddUser {
-            user: user_id(name),
-            name: name.into(),
-            real_name,
-            email,
-            bot_id,
-            admin: false,
-        };
-        run(&a, &LogId::of_workspace(&team.id), Command::system("", add)).await;
+        run(&a, &LogId::of_workspace(&team.id), Command::system("", add_user_op(user_id(name), name))).await;
         run(&a, &team.log(), Command::by(&user_id(name), Operation::Join)).await;
     }
     world.add_standby("a", &team, "b", "async").await;
@@ -57,8 +45,7 @@ async fn promote(world: &World) {
 /// Lets the old home return, and returns each report entry's kind and reason.
 async fn report_after_return(world: &World, team: &Team) -> Vec<String> {
     world.heal("a", "b");
-    let is_ready = async || world.replication("b").fresh_record(&team.id).await.unwrap().unwrap().is_ready();
-    world.until("the old home to be the standby", is_ready).await;
+    world.until("the old home to be the standby", async || world.record("b", team).await.is_ready()).await;
     reasons(world, team).await
 }
 
@@ -75,23 +62,16 @@ async fn reasons(world: &World, team: &Team) -> Vec<String> {
 }
 
 async fn posts(context: &Context, log: &LogId) -> (Vec<String>, Vec<MessageRow>) {
-    let range = MessageRange { from_us: 0, to_us: u64::MAX, newest_first: false, limit: 100 };
-    let mut rows = context.store.messages(log, range).await.unwrap();
+    let mut rows = context.store.messages(log, everything(100)).await.unwrap();
     rows.retain(|row| row.kind() == MessageKind::Plain);
     (rows.iter().map(|row| row.content.clone().unwrap().text).collect(), rows)
-}
-
-fn content(text: &str) -> v1::Content {
-    v1::Content { text: text.into(), ..v1::Content::default() }
 }
 
 /// Cancels the recovery after ever more steps, until it finishes. Returns the number of cancellations too.
 async fn recover_with_interruptions(world: &World, team: &Team) -> (recovery::Summary, usize) {
     let (a, b) = (world.context("a"), world.context("b"));
     // The link stays cut, so that only this test runs the recovery.
-    let record =
-        async |region| (*world.replication(region).fresh_record(&team.id).await.unwrap().unwrap()).clone();
-    let change = (team.id.clone(), Some(record("a").await), record("b").await);
+    let change = (team.id.clone(), Some(world.record("a", team).await), world.record("b", team).await);
     world.replication("a").replace(vec![change]).await.unwrap();
     world.replication("a").wait_out_lease().await;
     let mut interruptions = 0;
@@ -121,36 +101,25 @@ async fn posts_return_once_with_their_threads_however_often_the_recovery_is_inte
     run(&a, &log, late.clone()).await;
     let us = run(&a, &log, ann(post_op("draft"))).await.us;
     for verb in [
-        Operation::Edit { target_us: us, content: content("parent") },
-        Operation::Post {
-            content: content("reply"),
-            thread_us: us,
-            reply_broadcast: false,
-            client_msg_id: String::new(),
-        },
+        edit_op(us, "parent"),
+        reply_op(us, "reply", false),
         Operation::React { target_us: us, name: "bee".into() },
-        Operation::Edit { target_us: shared_us, content: content("secret") },
+        edit_op(shared_us, "secret"),
     ] {
         run(&a, &log, ann(verb)).await;
     }
-    let created = world
-        .api("a", &team.token, "conversations.create", json!({ "name": "plans", "is_private": true }))
-        .await;
-    let new = LogId::new(
-        team.id.clone(),
-        ConversationId::parse(created["channel"]["id"].as_str().unwrap()).unwrap(),
-    );
+    let private = json!({ "name": "plans", "is_private": true });
+    let created = world.ok("a", &team, "conversations.create", private).await;
+    let new = LogId::of_conversation(&team.id, &created["channel"]["id"].str().parse().unwrap());
     let id = proto::id::FileId::new(us, 1, &team.user);
     let file = v1::File { id: id.to_string(), ..v1::File::default() };
     let kept = v1::KeptFile { file: Some(file), channels: Vec::new(), public: "link".into() };
-    let item = v1::ItemRow { what: Some(v1::item_row::What::KeptFile(kept)), ..v1::ItemRow::default() };
-    let keep =
-        Operation::Keep { id: id.to_string(), item, when: actors_model::item_table::PutCondition::Absent };
+    let keep = keep_op(id.as_str(), What::KeptFile(kept), PutCondition::Absent);
     run(&a, &LogId::of_user(&team.id, &team.user), ann(keep)).await;
     run(&a, &new, ann(post_op("in a new log"))).await;
     promote(&world).await;
     run(&b, &log, resent).await;
-    run(&b, &log, ann(Operation::Edit { target_us: shared_us, content: content("newer") })).await;
+    run(&b, &log, ann(edit_op(shared_us, "newer"))).await;
 
     let (summary, interruptions) = Box::pin(recover_with_interruptions(&world, &team)).await;
     assert_eq!((summary.recovered, summary.reported, interruptions > 7), (9, 2, true));
@@ -160,9 +129,8 @@ async fn posts_return_once_with_their_threads_however_often_the_recovery_is_inte
     assert_eq!(texts, ["newer", "resent", "late", "parent"]);
     assert_eq!((rows[3].reply_count, &rows[3].emoji[..]), (1, &["bee".to_owned()][..]));
     assert_eq!(posts(&b, &new).await.0, ["in a new log"]);
-    let history = world
-        .api("b", &team.token, "conversations.history", json!({ "channel": team.channel.as_str() }))
-        .await;
+    let history =
+        world.ok("b", &team, "conversations.history", json!({ "channel": team.channel.as_str() })).await;
     assert_eq!(history["messages"][0]["original_ts"], proto::ts::format(us));
     assert_eq!(reasons(&world, &team).await, ["edited conflict", "edited no_effect"]);
 }
@@ -175,7 +143,7 @@ async fn restrictions_come_first_and_grants_are_only_reported() {
     let (bob, eve, ann) = (user_id("bob"), user_id("eve"), |verb| Command::by(&team.user, verb));
     let target_us = run(&a, &log, ann(post_op("regretted"))).await.us;
     let doomed = world.api("a", &team.token, "conversations.create", json!({ "name": "doomed" })).await;
-    let doomed = ConversationId::parse(doomed["channel"]["id"].as_str().unwrap()).unwrap();
+    let doomed = ConversationId::parse(doomed["channel"]["id"].str()).unwrap();
     isolate(&world, &team).await;
     run(&a, &log, ann(post_op("kept"))).await;
     for user in [&bob, &eve] {
@@ -185,8 +153,7 @@ async fn restrictions_come_first_and_grants_are_only_reported() {
     run(&a, &log, ann(Operation::Delete { target_us })).await;
     Box::pin(actors_access::deactivation::deactivate(&a, &team.id, &eve)).await.unwrap();
     let (old, new) = (actors_access::auth::hash(&team.token), actors_access::auth::hash("new"));
-    run(&a, &own, ann(Operation::IssueToken { hash: new.clone(), kind: TokenKind::User, scopes: vec![] }))
-        .await;
+    run(&a, &own, ann(user_token_op(&new, &[]))).await;
     run(&a, &own, ann(Operation::RevokeToken { hash: old.clone() })).await;
     let subject = actors_deletion::Subject::Channel(doomed.clone());
     Box::pin(actors_deletion::start(&a, &team.id, &subject, Vec::new())).await.unwrap();
@@ -212,9 +179,7 @@ async fn restrictions_come_first_and_grants_are_only_reported() {
 async fn neither_a_timer_that_fired_in_both_regions_nor_a_resend_outside_the_window_repeats() {
     let (world, team) = Box::pin(replicated()).await;
     let (a, b, log) = (world.context("a"), world.context("b"), team.log());
-    let post_at = a.host.now_us() / 1_000_000 + 30;
-    let args = json!({ "channel": team.channel.as_str(), "text": "timed", "post_at": post_at });
-    assert_eq!(world.api("a", &team.token, "chat.scheduleMessage", args).await["ok"], true);
+    world.schedule(&team, "timed", 30).await;
     isolate(&world, &team).await;
     world.until("the timer in a", async || posts(&a, &log).await.0 == ["timed"]).await;
     let resent = Command::by(&team.user, post_op("resent")).keyed("no-time-in-it");
@@ -224,7 +189,7 @@ async fn neither_a_timer_that_fired_in_both_regions_nor_a_resend_outside_the_win
     run(&b, &log, resent).await;
     for _ in 0..2 * actors_store::BUCKET_ROWS / 64 {
         let filler = |_| run(&b, &log, actors_model::deletion::erase(v1::Erased::default()));
-        futures::future::join_all((0..64).map(filler)).await;
+        join_all((0..64).map(filler)).await;
     }
     assert_eq!(report_after_return(&world, &team).await, ["posted fired_again"]);
     assert_eq!(posts(&b, &log).await.0, ["timed", "resent"]);
@@ -237,17 +202,10 @@ async fn a_failover_lowers_read_marks_beyond_the_cut_and_reports_lost_membership
     let last = run(&a, &team.log(), Command::by(&team.user, post_op("read"))).await;
     // These refer to events that the conversations' copies lack, as if only the users' logs had been shipped.
     let (seq, lost) = (last.seq + 5, ConversationId::parse("CLOST").unwrap());
+    let target_us = last.us + 5;
+    let mark = Operation::Mark { channel: channel.clone(), target_us, seq, countable: 6, broadcast: 0 };
     for (user, verb) in [
-        (
-            team.user.clone(),
-            Operation::Mark {
-                channel: channel.clone(),
-                target_us: last.us + 5,
-                seq,
-                countable: 6,
-                broadcast: 0,
-            },
-        ),
+        (team.user.clone(), mark),
         (user_id("bob"), Operation::NoteLeft { channel, seq }),
         (user_id("eve"), Operation::NoteJoined { channel: lost, seq: 1, kind: ConversationKind::Public }),
     ] {
@@ -273,12 +231,8 @@ async fn resume(world: &World, region: &str, team: &Team, generation: Option<u32
     let hello = v1::ClientFrame { id: 1, frame: Some(v1::client_frame::Frame::Hello(hello)) };
     let (socket, to_server, mut frames) = ChannelSocket::new(64);
     to_server.send(Incoming::Binary(frame::encode_client(&hello, WireForm::Proto).into())).await.unwrap();
-    let permit = world.node(region).gateway.try_admit().unwrap();
-    world.context(region).host.spawn_on(
-        permit.shard(),
-        "session",
-        session::run(permit, socket, WireForm::Proto, None),
-    );
+    let (host, permit) = (world.context(region).host, world.node(region).gateway.try_admit().unwrap());
+    host.spawn_on(permit.shard(), "session", session::run(permit, socket, WireForm::Proto, None));
     sleep(Duration::from_secs(1)).await;
     let describe = |frame| match frame {
         Say::Welcome(welcome) => {
@@ -322,7 +276,7 @@ async fn a_cursor_beyond_the_cut_is_rewound_and_a_planned_move_keeps_cursors_val
     assert_eq!(resume(&world, "a", &team, Some(1), 7).await, "service_unavailable");
 
     assert!(report_after_return(&world, &team).await.is_empty());
-    world.operate("b", "workspace.move", json!({ "workspace": "acme", "to": "a" })).await;
+    world.on_acme("b", "workspace.move", json!({ "to": "a" })).await;
     world.until("the move", async || world.context("a").router.require_home(&team.id).await == Ok(2)).await;
     post("a").await;
     assert_eq!(resume(&world, "a", &team, Some(1), 7).await, "g2 at 7; 8");

@@ -1,26 +1,24 @@
 //! A node acts for a workspace only in its home: logins, connections, epochs, journals and search.
 
 use super::{Team, World};
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_access::auth;
 use actors_channel::home;
 use actors_channel::router::Router;
-use actors_model::command::{Command, Operation};
 use actors_search::index::Index;
 use actors_search::memory::MemoryIndex;
 use actors_session::session::{self, FrameSocket, Incoming, SocketError};
 use actors_store::journal::{Journal, JournalChange};
 use actors_store::{StoreFuture, audit_log};
 use bytes::Bytes;
-use futures::FutureExt;
 use parking_lot::Mutex;
 use proto::frame::WireForm;
-use proto::v1::{Content, JournalRow};
+use proto::v1::JournalRow;
 
 /// Waits until a region serves the workspace, and nothing is being copied or removed.
 async fn settled_in(world: &World, team: &Team, region: &str) {
     let is_settled = async || {
-        let row = world.operate(region, "workspace.home", json!({ "workspace": team.id.as_str() })).await;
+        let row = super::orders::home(world, region, team).await;
         row["home"] == region && (row["state"] == "ready" || row["state"] == "none")
     };
     world.until("the workspace has settled", is_settled).await;
@@ -43,7 +41,7 @@ pub(super) async fn add_user(world: &World, team: &Team, name: &str, guest: bool
     let args = json!({ "workspace": workspace, "name": name, "guest": guest, "email": email });
     let user = world.operate("a", "user.create", args).await;
     let token = world.operate("a", "token.create", json!({ "workspace": workspace, "user": name })).await;
-    (user["id"].as_str().unwrap().to_owned(), token["token"].as_str().unwrap().to_owned())
+    (user["id"].str().to_owned(), token["token"].str().to_owned())
 }
 
 /// A client that sends at most one frame, and keeps what it receives.
@@ -101,7 +99,7 @@ async fn only_the_home_authenticates_and_runs_channels() {
     let (team, other) = (world.team("a", "acme").await, world.team("a", "stays").await);
     let (_, guest) = add_user(&world, &team, "gus", true).await;
     let (_, gone) = add_user(&world, &team, "dee", false).await;
-    world.operate("a", "user.deactivate", json!({ "workspace": "acme", "user": "dee" })).await;
+    world.on_acme("a", "user.deactivate", json!({ "user": "dee" })).await;
     world.add_standby("a", &team, "b", "async").await;
     for (generation, from, to) in [(1, "a", "b"), (2, "b", "a")] {
         let context = world.context(to);
@@ -134,12 +132,12 @@ async fn a_command_waits_for_the_end_of_a_pause_and_holds_up_no_other_workspace(
     let world = World::start(2).await;
     let (team, other) = (world.team("a", "acme").await, world.team("a", "stays").await);
     let context = world.context("a");
-    world.operate("a", "workspace.move", json!({ "workspace": "acme", "to": "b" })).await;
+    world.on_acme("a", "workspace.move", json!({ "to": "b" })).await;
     world.until("the pause", async || context.router.serves(&team.id).await == Ok(false)).await;
     let mut waiting = Box::pin(context.execute(team.log(), topic(&team)));
     assert!(context.host.timeout(Duration::from_millis(200), &mut waiting).await.is_err());
     world.post("a", &other, "meanwhile").await;
-    world.operate("a", "workspace.move", json!({ "workspace": "acme", "to": "a" })).await;
+    world.on_acme("a", "workspace.move", json!({ "to": "a" })).await;
     assert!(!waiting.await.unwrap().retried);
 }
 
@@ -148,8 +146,8 @@ async fn connections_leave_with_their_workspace() {
     let world = without_pings().await;
     let (team, other) = (world.team("a", "acme").await, world.team("a", "stays").await);
     let manifest = json!({ "display_information": { "name": "bee" } });
-    let app = world.operate("a", "app.create", json!({ "workspace": "acme", "manifest": manifest })).await;
-    let app = Listener::connect(&world, app["environment"]["SLACK_APP_TOKEN"].as_str().unwrap(), None).await;
+    let app = world.on_acme("a", "app.create", json!({ "manifest": manifest })).await;
+    let app = Listener::connect(&world, app["environment"]["SLACK_APP_TOKEN"].str(), None).await;
     let native = Listener::connect(&world, &team.token, Some(WireForm::Json)).await;
     let rtm = Listener::connect(&world, &team.token, Some(WireForm::Rtm)).await;
     let stays = Listener::connect(&world, &other.token, Some(WireForm::Rtm)).await;
@@ -203,12 +201,12 @@ async fn a_running_node_serves_rewound_logs_and_its_index_follows_the_copy() {
     let found = world.api("a", &team.token, "search.messages", json!({ "query": "word" })).await;
     let history = world.api("a", &team.token, "conversations.history", json!({ "channel": channel })).await;
     for messages in [&found["messages"]["matches"], &history["messages"]] {
-        let texts = messages.as_array().unwrap().iter().filter_map(|message| message["text"].as_str());
+        let texts = messages.array().iter().filter_map(|message| message["text"].as_str());
         let mut texts: Vec<&str> = texts.filter_map(|text| text.strip_prefix("word ")).collect();
         texts.sort_unstable();
         assert_eq!(texts, ["copied", "orphaned", "promoted", "returned", "shipped"]);
     }
-    world.operate("a", "workspace.standby", json!({ "workspace": "acme", "remove": true })).await;
+    world.on_acme("a", "workspace.standby", json!({ "remove": true })).await;
     holds(&world, &at_b, 0).await;
 }
 
@@ -224,21 +222,18 @@ impl Journal for LeftJournal {
     }
 }
 
+fn journal_row(team: &Team, key: String, text: &str) -> JournalRow {
+    let (workspace, channel, sender) = (team.id.to_string(), team.channel.to_string(), team.user.to_string());
+    JournalRow { workspace, channel, sender, key, content: Some(text_content(text)), ..JournalRow::default() }
+}
+
 #[tokio::test(start_paused = true)]
 async fn journaled_posts_reach_the_new_home_once_and_in_order() {
-    let world = World::start(2).await;
-    let team = world.team("a", "acme").await;
+    let (world, team) = World::with_team(2).await;
     move_to(&world, &team, "a", "b").await;
     let (mut expected, gateway) = (world.texts("b", &team).await, world.node("a").gateway);
     let now_us = gateway.context().host.now_us();
-    let rows = [1u128, 2, 1].map(|number| JournalRow {
-        workspace: team.id.to_string(),
-        channel: team.channel.to_string(),
-        sender: team.user.to_string(),
-        key: proto::key::mint(now_us, number << 64),
-        content: Some(Content { text: number.to_string(), ..Content::default() }),
-        ..JournalRow::default()
-    });
+    let rows = [1u128, 2, 1].map(|n| journal_row(&team, proto::key::mint(now_us, n << 64), &n.to_string()));
     world.cut("a", "b");
     gateway.open_journal(Arc::new(LeftJournal(rows.into()))).await.unwrap();
     sleep(Duration::from_secs(15)).await;
@@ -250,21 +245,11 @@ async fn journaled_posts_reach_the_new_home_once_and_in_order() {
 
 #[tokio::test(start_paused = true)]
 async fn a_journaled_post_outlasts_a_store_that_lacks_its_workspace() {
-    let world = World::start(2).await;
-    let team = world.team("a", "acme").await;
+    let (world, team) = World::with_team(2).await;
     let (disks, key) = (world.store("a").snapshot(), proto::key::mint(world.context("a").host.now_us(), 1));
-    let row = JournalRow {
-        workspace: team.id.to_string(),
-        channel: team.channel.to_string(),
-        sender: team.user.to_string(),
-        key,
-        content: Some(Content { text: "accepted".into(), ..Content::default() }),
-        ..JournalRow::default()
-    };
+    let row = journal_row(&team, key, "accepted");
     for (store, is_kept) in [(Default::default(), true), (disks, false)] {
-        world.kill("a");
-        world.store("a").restore(&store);
-        world.restart("a").await;
+        world.restart_on("a", &store).await;
         let gateway = world.node("a").gateway;
         gateway.open_journal(Arc::new(LeftJournal(vec![row.clone()]))).await.unwrap();
         sleep(Duration::from_secs(5)).await;

@@ -1,20 +1,9 @@
 //! Home records, shipping and copies.
 
-use super::{ROUND_TRIP, Team, World, region};
-use crate::prelude::*;
+use super::{ROUND_TRIP, SECOND, Team, World, region};
+use crate::prelude::in_process::*;
 use actors_replication::{HomeRecord, Stage};
 use actors_store::replica;
-use futures::future::join;
-use proto::id::WorkspaceId;
-
-const SECOND: Duration = Duration::from_secs(1);
-
-async fn replicated(mode: &str) -> (World, Team) {
-    let world = World::start(2).await;
-    let team = world.team("a", "acme").await;
-    world.add_standby("a", &team, "b", mode).await;
-    (world, team)
-}
 
 fn calls(world: &World, service: &str) -> usize {
     world.network.lock().calls.iter().filter(|call| call.1 == service).count()
@@ -23,10 +12,6 @@ fn calls(world: &World, service: &str) -> usize {
 async fn until_the_outbox_is_empty(world: &World, team: &Team) {
     let is_empty = async || replica::outbox(&world.store("a"), &team.log(), 0, 1).await.unwrap().is_empty();
     world.until("an empty outbox", is_empty).await;
-}
-
-async fn record(world: &World, name: &str, team: &Team) -> HomeRecord {
-    (*world.replication(name).fresh_record(&team.id).await.unwrap().unwrap()).clone()
 }
 
 #[tokio::test(start_paused = true)]
@@ -58,7 +43,7 @@ async fn a_copy_of_several_pages_meets_the_writes_that_go_on_and_leaves_other_wo
         {
             let channel = team.channel.as_str();
             let args = json!({ "channel": channel, "ts": ts, "timestamp": ts, "text": "new", "name": "bee" });
-            assert_eq!(world.api("a", &team.token, method, args).await["ok"], true, "{method}");
+            world.ok("a", &team, method, args).await;
             sleep(ROUND_TRIP / 2).await;
         }
     };
@@ -71,7 +56,7 @@ async fn a_copy_of_several_pages_meets_the_writes_that_go_on_and_leaves_other_wo
 #[tokio::test(start_paused = true)]
 async fn a_post_waits_for_one_round_trip_in_sync_and_for_none_in_async() {
     for (mode, round_trips) in [("async", 0), ("sync", 1)] {
-        let (world, team) = replicated(mode).await;
+        let (world, team) = World::with_standby(mode).await;
         let before = world.started.elapsed();
         world.post("a", &team, "hello").await;
         assert_eq!((world.started.elapsed() - before).as_millis() / ROUND_TRIP.as_millis(), round_trips);
@@ -83,7 +68,7 @@ async fn a_post_waits_for_one_round_trip_in_sync_and_for_none_in_async() {
 
 #[tokio::test(start_paused = true)]
 async fn a_restarted_home_ships_its_outbox_and_its_prunings_without_a_copy() {
-    let (world, team) = replicated("async").await;
+    let (world, team) = World::with_standby("async").await;
     world.post("a", &team, "expired").await;
     world.assert_same("a", "b", &team.id).await;
     let (pages, cut_us) = (calls(&world, "replication.pages"), world.context("a").host.now_us());
@@ -96,11 +81,8 @@ async fn a_restarted_home_ships_its_outbox_and_its_prunings_without_a_copy() {
     let complete_us = world.replication("b").complete_until(&region("a")).await.unwrap().unwrap();
     assert!((cut_us - 2_000_000..=cut_us).contains(&complete_us), "{complete_us} for a cut at {cut_us}");
     world.restart("a").await;
-    assert_eq!(
-        world.try_post("a", &team, "unheard").await["ok"],
-        false,
-        "the standby may have been promoted"
-    );
+    let unheard = world.try_post("a", &team, "unheard").await;
+    assert_eq!(unheard["ok"], false, "the standby may have been promoted");
     world.heal("a", "b");
     world.assert_same("a", "b", &team.id).await;
     assert_eq!((world.texts("b", &team).await.len(), calls(&world, "replication.pages")), (300, pages));
@@ -109,7 +91,7 @@ async fn a_restarted_home_ships_its_outbox_and_its_prunings_without_a_copy() {
 
 #[tokio::test(start_paused = true)]
 async fn sync_acknowledges_nothing_that_the_standby_lacks() {
-    let (world, team) = replicated("sync").await;
+    let (world, team) = World::with_standby("sync").await;
     world.cut("a", "b");
     assert_eq!(world.try_post("a", &team, "unconfirmed").await["ok"], false);
     assert!(
@@ -123,8 +105,8 @@ async fn sync_acknowledges_nothing_that_the_standby_lacks() {
 
 #[tokio::test(start_paused = true)]
 async fn a_promoted_standby_confirms_nothing_of_a_home_that_has_not_noticed() {
-    let (world, team) = replicated("sync").await;
-    let before = record(&world, "b", &team).await;
+    let (world, team) = World::with_standby("sync").await;
+    let before = world.record("b", &team).await;
     let mut promoted = before.clone();
     (promoted.generation, promoted.failed_over, promoted.stage) = (1, true, Stage::Returning);
     (promoted.home, promoted.standby) = (region("b"), Some(region("a")));
@@ -156,7 +138,7 @@ async fn the_lag_limit_refuses_writes_until_the_standby_has_caught_up() {
 
 #[tokio::test(start_paused = true)]
 async fn a_missing_outbox_row_is_repaired_by_a_copy_of_that_log() {
-    let (world, team) = replicated("async").await;
+    let (world, team) = World::with_standby("async").await;
     let pages = calls(&world, "replication.pages");
     world.cut("a", "b");
     world.post("a", &team, "only in the log").await;
@@ -165,19 +147,19 @@ async fn a_missing_outbox_row_is_repaired_by_a_copy_of_that_log() {
     world.heal("a", "b");
     world.assert_same("a", "b", &team.id).await;
     assert!(calls(&world, "replication.pages") > pages);
-    world.until("a ready standby", async || record(&world, "b", &team).await.is_ready()).await;
+    world.until("a ready standby", async || world.record("b", &team).await.is_ready()).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn repeated_requests_change_nothing_even_during_a_later_copy() {
-    let (world, team) = replicated("sync").await;
+    let (world, team) = World::with_standby("sync").await;
     let ts = world.post("a", &team, "secret").await["ts"].clone();
     world.api("a", &team.token, "chat.delete", json!({ "channel": team.channel.as_str(), "ts": ts })).await;
     world.assert_same("a", "b", &team.id).await;
     world.kill("a");
     let (b, sent) = (world.replication("b"), world.network.lock().calls.clone());
     for stage in [Stage::Ready, Stage::Copying] {
-        let before = record(&world, "b", &team).await;
+        let before = world.record("b", &team).await;
         let mut after = before.clone();
         after.stage = stage;
         b.replace(vec![(team.id.clone(), Some(before), after)]).await.unwrap();
@@ -192,13 +174,13 @@ async fn repeated_requests_change_nothing_even_during_a_later_copy() {
 
 #[tokio::test(start_paused = true)]
 async fn a_home_that_has_lost_events_does_not_overwrite_its_standby() {
-    let (world, team) = replicated("sync").await;
+    let (world, team) = World::with_standby("sync").await;
     world.post("a", &team, "only in the standby").await;
     replica::reset(&world.store("a"), &team.log()).await.unwrap();
     let error = world.replication("a").confirm_logs(&team.id, vec![team.log()]).await.unwrap_err();
     assert!(error.to_string().contains("its home lacks"), "{error}");
     sleep(5 * SECOND).await;
-    assert!(record(&world, "b", &team).await.is_ready());
+    assert!(world.record("b", &team).await.is_ready());
     assert_eq!(world.texts("b", &team).await, ["only in the standby"]);
     let is_reported =
         async || world.operate("a", "cluster.health", json!({})).await.to_string().contains("its home lacks");

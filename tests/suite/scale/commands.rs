@@ -1,12 +1,12 @@
 //! Runs every operator command, with the arguments in `commands.txt`.
 
 use super::installation::Running;
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 
 pub(super) async fn run_all(node: &Running, token: &str) {
     let posted = node.api("chat.postMessage", token, json!({ "channel": "tea", "text": "hello" })).await;
     let uploaded = node.api("files.upload", token, json!({ "content": "text", "filename": "a.txt" })).await;
-    let link = format!("tea/{}", posted["ts"].as_str().unwrap());
+    let link = format!("tea/{}", posted["ts"].str());
     let mut results = json!({ "post": posted, "upload": uploaded, "link": link });
     let mut missing: BTreeSet<&str> =
         actors::node::commands::descriptions().map(|command| command.verb).collect();

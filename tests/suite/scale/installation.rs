@@ -1,19 +1,14 @@
 //! A store, an index and files that outlive their nodes. The nodes run on a paused clock, and their reads are counted.
 
+use crate::fixtures::local_api::api_ok;
+use crate::fixtures::local_node::node_named;
 use crate::fixtures::machines::PausedMachine;
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors::node::Node;
-use actors_channel::config::Config;
 use actors_files::FileLimits;
 use actors_files::memory::MemoryBlobs;
-use actors_notifications::{Notifier, Settings};
 use actors_search::memory::MemoryIndex;
-use actors_store::memory::MemoryStore;
-use actors_store::{Append, Store};
-use cluster::node::{BootId, Node as Me, NodeId};
-use futures::future::ready;
 use parking_lot::Mutex;
-use simulations::world::hooked_store::{HookedStore, StoreHook};
 
 pub(super) const MINUTE: Duration = Duration::from_secs(60);
 /// The time on the wall clock from each start to the next.
@@ -68,13 +63,7 @@ impl Installation {
         machine.wall_clock += START_INTERVAL * self.starts;
         self.starts += 1;
         let host = machine.host(self.starts.into());
-        let me = Me {
-            id: NodeId::parse(name).unwrap(),
-            boot: BootId(self.starts.into()),
-            ..crate::fixtures::local_node::me()
-        };
-        let public_url = "http://127.0.0.1:8065/".to_owned();
-        let config = Config { public_url, api_rate_factor: 0, ..LocalNode::config() };
+        let (me, config) = (node_named(name, self.starts.into()), LocalNode::unthrottled_config());
         let counter = Counter::default();
         let store = Arc::new(HookedStore::new(self.store.clone(), counter.clone()));
         let node = Node::start(host, store.clone(), store, config, me).await.unwrap();
@@ -82,8 +71,7 @@ impl Installation {
         if self.starts > 1 {
             assert!(Box::pin(actors_admin::bootstrap(context)).await.unwrap().is_none());
         }
-        let settings = Settings { mailer: None, mail_delay: MINUTE, pusher: None, push_delay: MINUTE };
-        Notifier::start(context, settings, true);
+        start_notifier(context, None, MINUTE);
         node.start_search(Some(self.index.get_or_insert_with(|| Arc::new(MemoryIndex::new(true))).clone()));
         let limits = FileLimits { size_max: 1 << 20, upload_ms: 3_600_000 };
         context.files.open(context, Arc::new(self.blobs.clone()), limits);
@@ -119,8 +107,6 @@ impl Running {
     }
 
     pub(super) async fn api(&self, method: &str, token: &str, args: Value) -> Value {
-        let reply = api_call(&self.node.context, api_request(method, Some(token), args)).await;
-        assert_eq!(reply["ok"], true, "{method}: {reply}");
-        reply
+        api_ok(&self.node.context, token, method, args).await
     }
 }

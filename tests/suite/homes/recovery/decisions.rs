@@ -2,30 +2,20 @@
 
 use super::{isolate, posts, promote, replicated, report_after_return, run};
 use crate::homes::World;
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_context::app_registry::app_settings;
 use actors_model::access::Role;
-use actors_model::command::{Command, Operation};
-use actors_model::item_table::PutCondition;
-use actors_store::LogId;
-use proto::id::{ConversationId, UserId};
-use proto::v1::item_row::What;
-use proto::v1::{ConversationKind, Credential, ItemRow, TokenKind};
-
-pub(super) async fn operate(world: &World, region: &str, verb: &str, mut args: Value) -> Value {
-    args["workspace"] = "acme".into();
-    world.operate(region, verb, args).await
-}
+use proto::v1::Credential;
 
 /// Describes the entries of the report that need action.
 pub(super) async fn actions(world: &World) -> Vec<String> {
-    let report = operate(world, "b", "workspace.recovery", json!({})).await;
+    let report = world.on_acme("b", "workspace.recovery", json!({})).await;
     let describe = |entry: &Value| {
         let fields = ["log_name", "what", "target_name", "sender_name", "reason"];
-        let words = fields.map(|name| entry[name].as_str().unwrap());
+        let words = fields.map(|name| entry[name].str());
         words.into_iter().filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" | ")
     };
-    let entries = report["entries"].as_array().unwrap().iter();
+    let entries = report["entries"].array().iter();
     let mut all: Vec<_> = entries.filter(|entry| entry["needs_action"] == true).map(describe).collect();
     all.sort();
     all
@@ -36,24 +26,21 @@ async fn replaced_credentials_stay_replaced_and_a_removed_app_stays_removed() {
     let (world, team) = Box::pin(replicated()).await;
     let create = async |name: &str| {
         let manifest = json!({ "display_information": { "name": name } });
-        operate(&world, "a", "app.create", json!({ "manifest": manifest })).await
+        world.on_acme("a", "app.create", json!({ "manifest": manifest })).await
     };
     let rotate = async |region: &str, user: &str, kind: &str| {
-        operate(&world, region, "app.rotate", json!({ "user": user, "kind": kind })).await
+        world.on_acme(region, "app.rotate", json!({ "user": user, "kind": kind })).await
     };
     let (rotated, removed) = (create("rotated").await, create("removed").await);
-    operate(&world, "a", "two_factor.set", json!({ "mode": "required" })).await;
+    world.on_acme("a", "two_factor.set", json!({ "mode": "required" })).await;
     isolate(&world, &team).await;
     rotate("a", "rotated", "tokens").await;
     let secret = rotate("a", "rotated", "signing-secret").await["environment"]["SLACK_SIGNING_SECRET"].take();
-    operate(&world, "a", "app.remove", json!({ "user": "removed" })).await;
-    operate(&world, "a", "two_factor.set", json!({ "mode": "optional" })).await;
+    world.on_acme("a", "app.remove", json!({ "user": "removed" })).await;
+    world.on_acme("a", "two_factor.set", json!({ "mode": "optional" })).await;
     // A lost session needs no action.
-    let item = ItemRow { what: Some(What::Credential(Credential::default())), ..ItemRow::default() };
-    for verb in [
-        Operation::Keep { id: "session:hash".into(), item, when: PutCondition::Absent },
-        Operation::IssueToken { hash: "hash".into(), kind: TokenKind::User, scopes: Vec::new() },
-    ] {
+    let session = keep_op("session:hash", What::Credential(Credential::default()), PutCondition::Absent);
+    for verb in [session, user_token_op("hash", &[])] {
         run(&world.context("a"), &LogId::of_user(&team.id, &team.user), Command::system("", verb)).await;
     }
     promote(&world).await;
@@ -61,15 +48,13 @@ async fn replaced_credentials_stay_replaced_and_a_removed_app_stays_removed() {
     report_after_return(&world, &team).await;
 
     for app in [&rotated, &removed, &reissued] {
-        let token = app["environment"]["SLACK_BOT_TOKEN"].as_str().unwrap();
+        let token = app["environment"]["SLACK_BOT_TOKEN"].str();
         assert_eq!(world.api("b", token, "auth.test", json!({})).await["error"], "token_revoked", "{app}");
     }
-    let log = LogId::of_user(&team.id, &UserId::parse(rotated["user"].as_str().unwrap()).unwrap());
+    let log = LogId::of_user(&team.id, &UserId::parse(rotated["user"].str()).unwrap());
     assert_eq!(secret, app_settings(&world.context("b"), &log).await.unwrap().unwrap().signing_secret);
-    let apps = operate(&world, "b", "app.list", json!({})).await;
-    assert!(
-        apps["apps"].as_array().unwrap().iter().all(|app| app["installed"] == (app["name"] == "rotated"))
-    );
+    let apps = world.on_acme("b", "app.list", json!({})).await;
+    assert!(apps["apps"].array().iter().all(|app| app["installed"] == (app["name"] == "rotated")));
     let token = "@rotated | a new token or webhook | grants_access";
     let loosened = "the workspace | the end of requiring a second factor | grants_access";
     assert_eq!(actions(&world).await, [token, token, loosened]);
@@ -79,9 +64,9 @@ async fn replaced_credentials_stay_replaced_and_a_removed_app_stays_removed() {
 async fn the_last_role_counts_and_a_profile_change_does_not_keep_a_higher_one() {
     let (world, team) = Box::pin(replicated()).await;
     let assign = async |region: &str, user: &str, role: &str| {
-        operate(&world, region, "user.role", json!({ "user": user, "role": role })).await;
+        world.on_acme(region, "user.role", json!({ "user": user, "role": role })).await;
     };
-    operate(&world, "a", "user.create", json!({ "name": "kim" })).await;
+    world.on_acme("a", "user.create", json!({ "name": "kim" })).await;
     assign("a", "eve", "admin").await;
     isolate(&world, &team).await;
     for (user, role) in [("bob", "admin"), ("eve", "guest"), ("eve", "member"), ("kim", "admin")] {
@@ -89,7 +74,7 @@ async fn the_last_role_counts_and_a_profile_change_does_not_keep_a_higher_one() 
     }
     promote(&world).await;
     assign("b", "bob", "owner").await;
-    operate(&world, "b", "user.rename", json!({ "user": "eve", "real_name": "Eve Day" })).await;
+    world.on_acme("b", "user.rename", json!({ "user": "eve", "real_name": "Eve Day" })).await;
     report_after_return(&world, &team).await;
 
     for (user, role) in [("bob", Role::Owner), ("eve", Role::Member)] {
@@ -110,12 +95,11 @@ async fn a_channel_returns_with_its_posts_despite_its_name_and_its_missing_creat
     let (world, team) = Box::pin(replicated()).await;
     let (a, b) = (world.context("a"), world.context("b"));
     isolate(&world, &team).await;
-    let kim = operate(&world, "a", "user.create", json!({ "name": "kim" })).await;
-    let (kim, channel) =
-        (UserId::parse(kim["id"].as_str().unwrap()).unwrap(), ConversationId::parse("COUTAGE").unwrap());
+    let kim = world.on_acme("a", "user.create", json!({ "name": "kim" })).await;
+    let (kim, channel) = (UserId::parse(kim["id"].str()).unwrap(), ConversationId::parse("COUTAGE").unwrap());
     let (log, members) = (LogId::of_conversation(&team.id, &channel), vec![kim.clone(), team.user.clone()]);
     let add = Operation::AddConversation {
-        channel: channel.clone(),
+        channel,
         name: "outage".into(),
         kind: ConversationKind::Public,
         members,
@@ -126,7 +110,7 @@ async fn a_channel_returns_with_its_posts_despite_its_name_and_its_missing_creat
     run(&a, &log, Command::by(&kim, post_op("on it"))).await;
     promote(&world).await;
     for name in ["outage", "outage-recovered"] {
-        operate(&world, "b", "channel.create", json!({ "name": name })).await;
+        world.on_acme("b", "channel.create", json!({ "name": name })).await;
     }
     report_after_return(&world, &team).await;
 
@@ -139,11 +123,8 @@ async fn a_channel_returns_with_its_posts_despite_its_name_and_its_missing_creat
             "the workspace | a new conversation | #outage-recovered-2 | @kim | renamed",
         ]
     );
-    let kept = &operate(&world, "b", "archive.unrecovered", json!({})).await["messages"][0];
-    assert_eq!(
-        [&kept["text"], &kept["user_name"], &kept["channel_name"]],
-        ["on it", "kim", "outage-recovered-2"]
-    );
+    let kept = &world.on_acme("b", "archive.unrecovered", json!({})).await["messages"][0];
+    assert_fields(kept, json!({ "text": "on it", "user_name": "kim", "channel_name": "outage-recovered-2" }));
     let left_s = kept["available_until"].as_u64().unwrap() - b.host.now_us() / 1_000_000;
     assert_eq!(left_s.div_ceil(24 * 3600), 30);
 }

@@ -1,16 +1,13 @@
 //! An account whose own log has reached the standby, although its creation has not.
 
-use super::decisions::operate;
-use super::erasure::{delete, names_in, open_files, send};
+use super::erasure::{delete, open_files};
 use super::{isolate, promote, replicated, report_after_return, run};
 use crate::homes::{Team, World};
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_files::blobs::BlobStore;
 use actors_files::memory::MemoryBlobs;
-use actors_model::command::{Command, Operation};
-use actors_model::item_table::PutCondition;
-use actors_store::{LogId, replica};
-use proto::v1::{FileRecord, ItemRow, item_row::What};
+use actors_store::replica;
+use proto::v1::FileRecord;
 
 /// The title of the account's file, its draft and its reminder.
 const TEXTS: [&str; 3] = ["quince", "medlar", "damson"];
@@ -20,24 +17,17 @@ async fn lose_account(join_arrives: bool) -> (World, Team, [MemoryBlobs; 2]) {
     let (world, team) = Box::pin(replicated()).await;
     let (a, blobs) = (world.context("a"), open_files(&world));
     isolate(&world, &team).await;
-    let user = operate(&world, "a", "user.create", json!({ "name": "kim" })).await;
-    operate(&world, "a", "channel.join", json!({ "channel": "talk", "user": "kim" })).await;
-    let token = operate(&world, "a", "token.create", json!({ "user": "kim" })).await;
-    let (user, token) =
-        (user["id"].as_str().unwrap().parse().unwrap(), token["token"].as_str().unwrap().into());
+    let user = world.on_acme("a", "user.create", json!({ "name": "kim" })).await;
+    world.on_acme("a", "channel.join", json!({ "channel": "talk", "user": "kim" })).await;
+    let token = world.on_acme("a", "token.create", json!({ "user": "kim" })).await;
+    let (user, token) = (user["id"].str().parse().unwrap(), token["token"].str().into());
     let kim = Team { user, token, ..team };
     let own = LogId::of_user(&kim.id, &kim.user);
-    let file = Box::pin(send(&world, &kim, "content")).await;
-    for (method, args) in [
-        ("files.upload", json!({ "file": file, "title": TEXTS[0], "channels": kim.channel.as_str() })),
-        ("reminders.add", json!({ "text": TEXTS[2], "time": "in 5 hours" })),
-    ] {
-        assert_eq!(world.api("a", &kim.token, method, args).await["ok"], true, "{method}");
-    }
+    world.upload(&kim, b"content", json!({ "title": TEXTS[0] })).await;
+    world.ok("a", &kim, "reminders.add", json!({ "text": TEXTS[2], "time": "in 5 hours" })).await;
     let draft = What::FileRecord(FileRecord { text: TEXTS[1].into(), ..FileRecord::default() });
-    let (id, item) =
-        (format!("draft:{}:0", kim.channel), ItemRow { what: Some(draft), ..ItemRow::default() });
-    run(&a, &own, Command::by(&kim.user, Operation::Keep { id, item, when: PutCondition::Either })).await;
+    let keep = keep_op(&format!("draft:{}:0", kim.channel), draft, PutCondition::Either);
+    run(&a, &own, Command::by(&kim.user, keep)).await;
 
     for (log, rows) in world.rows("a", &kim.id).await {
         if log == own || (join_arrives && log == kim.log()) {
@@ -74,7 +64,7 @@ async fn a_lost_account_leaves_both_regions_whenever_its_workspace_is_deleted() 
         if when == "after the return" {
             delete(&world, "workspace.delete", order.clone()).await;
         }
-        sleep(std::time::Duration::from_secs(60)).await;
+        sleep(Duration::from_secs(60)).await;
         for (region, blobs) in ["a", "b"].into_iter().zip(&blobs) {
             assert_eq!(stored(&world, region, &kim).await, [""; 0], "in {region}, deleted {when}");
             assert_eq!(names_in(blobs, "kept/"), [""; 0], "in {region}, deleted {when}");

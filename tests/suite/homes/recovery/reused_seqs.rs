@@ -1,10 +1,7 @@
 //! Follow-ups whose results reached the standby, while the events that caused them did not.
 
 use super::{isolate, promote, replicated, report_after_return, run};
-use crate::prelude::*;
-use actors_model::command::{Command, Operation};
-use actors_store::{Append, BatchId, LogId, Store, ViewWrite, row_keys};
-use proto::v1::ConversationKind;
+use crate::prelude::in_process::*;
 
 #[tokio::test(start_paused = true)]
 async fn of_two_equal_scheduled_messages_only_the_unshipped_one_is_posted_again() {
@@ -13,16 +10,15 @@ async fn of_two_equal_scheduled_messages_only_the_unshipped_one_is_posted_again(
     let post_at = world.context("a").host.now_us() / 1_000_000 + 30;
     for _ in 0..2 {
         let args = json!({ "channel": team.channel.as_str(), "text": "timed", "post_at": post_at });
-        assert_eq!(world.api("a", &team.token, "chat.scheduleMessage", args).await["ok"], true);
+        world.ok("a", &team, "chat.scheduleMessage", args).await;
     }
     isolate(&world, &team).await;
     world.until("the timers in a", async || world.texts("a", &team).await.len() == 2).await;
-    let (bucket, head) = b.head(&log).await.unwrap().unwrap();
-    let (tail, slot, batch) = (head.tail, row_keys::home_slot(&log), BatchId([7; 16]));
-    let events = a.log(&log, tail, 1).await.unwrap().events;
+    let next = next_append(&b, &log, None).await;
+    let events = a.log(&log, next.tail, 1).await.unwrap().events;
     let (epoch, us) = (events[0].epoch, events[0].us);
     let views = vec![ViewWrite::Message(a.message(&log, us).await.unwrap().unwrap())];
-    b.append(Append { log, slot, bucket, tail, epoch, batch, followed: tail, events, views }).await.unwrap();
+    b.append(Append { epoch, followed: next.tail, events, views, ..next }).await.unwrap();
     assert_eq!(world.texts("b", &team).await, ["timed"]);
 
     promote(&world).await;

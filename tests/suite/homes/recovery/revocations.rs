@@ -2,16 +2,11 @@
 
 use super::{isolate, promote, replicated, report_after_return, run};
 use crate::homes::{Team, World};
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_files::FileLimits;
 use actors_files::memory::MemoryBlobs;
 use actors_files::pipeline::PipelineOptions;
-use actors_files::upload::{FileUpload, UploadMetadata};
-use actors_model::command::{Command, Operation};
-use actors_model::item_table::PutCondition;
-use actors_store::{LogId, Store};
-use proto::v1::item_row::What;
-use proto::v1::{Credential, ItemKind, ItemRow};
+use proto::v1::{Credential, ItemKind};
 
 fn credential(value: &str) -> Option<What> {
     (!value.is_empty()).then(|| What::Credential(Credential { data: value.into(), ..Credential::default() }))
@@ -30,12 +25,10 @@ async fn changed_passwords_and_second_factors_return_unless_the_new_home_has_cha
     ];
     for (step, region) in ["a", "a", "b"].into_iter().enumerate() {
         for (user, id, values) in &cases {
-            let (id, item) =
-                ((*id).to_owned(), ItemRow { what: credential(values[step]), ..ItemRow::default() });
-            let verb = match (values[0], values[step]) {
-                ("", "") => continue,
-                (_, "") => Operation::Drop { kind: ItemKind::Credential, id },
-                _ => Operation::Keep { id, item, when: PutCondition::Either },
+            let verb = match (values[0], credential(values[step])) {
+                ("", None) => continue,
+                (_, None) => Operation::Drop { kind: ItemKind::Credential, id: (*id).to_owned() },
+                (_, Some(what)) => keep_op(id, what, PutCondition::Either),
             };
             run(&world.context(region), &LogId::of_user(&team.id, user), Command::system("", verb)).await;
         }
@@ -68,17 +61,11 @@ impl Outage {
         let (world, team) = Box::pin(replicated()).await;
         let (a, blobs) = (world.context("a"), <[MemoryBlobs; 2]>::default());
         for (region, blobs) in ["a", "b"].into_iter().zip(&blobs) {
-            let (context, limits) = (world.context(region), FileLimits { size_max: 1024, upload_ms: 15_000 });
-            let blobs = actors_regions::files::attach(&context, Arc::new(blobs.clone()));
-            context.files.open_with(&context, blobs, limits, PipelineOptions::default());
+            let limits = FileLimits { size_max: 1024, upload_ms: 15_000 };
+            world.open_files(region, blobs, limits, PipelineOptions::default());
         }
         run(&a, &team.log(), Command::by(&user_id("bob"), post_op("secret plan"))).await;
-        let mut upload =
-            FileUpload::for_owner(&a, &team.id, &team.user, UploadMetadata::default()).await.unwrap();
-        upload.write(b"content".to_vec().into()).await.unwrap();
-        let file = Box::pin(upload.finish()).await.unwrap().0.to_string();
-        let args = json!({ "file": file, "channels": team.channel.as_str(), "title": "minutes" });
-        assert_eq!(world.api("a", &team.token, "files.upload", args).await["ok"], true);
+        let file = world.upload(&team, b"content", json!({ "title": "minutes" })).await;
         let outage = Self { world, team, file, blobs };
         outage.world.until("the copy of the file", async || outage.copies() == 2).await;
         let events = outage.events().await;
@@ -118,7 +105,7 @@ impl Outage {
 async fn a_deleted_file_leaves_both_regions() {
     let outage = Box::pin(Outage::start()).await;
     let (Outage { world, team, .. }, args) = (&outage, json!({ "file": outage.file }));
-    assert_eq!(world.api("a", &team.token, "files.delete", args.clone()).await["ok"], true);
+    world.ok("a", team, "files.delete", args.clone()).await;
     outage.recover().await;
     assert_eq!(outage.copies(), 0);
     assert_eq!(world.api("b", &team.token, "files.info", args).await["error"], "file_not_found");
@@ -147,7 +134,7 @@ async fn an_erased_person_leaves_both_regions() {
 async fn a_deleted_workspace_leaves_both_regions() {
     let outage = Box::pin(Outage::start()).await;
     let Outage { world, team, .. } = &outage;
-    world.operate("a", "workspace.delete", json!({ "workspace": "acme", "confirm": "acme" })).await;
+    world.on_acme("a", "workspace.delete", json!({ "confirm": "acme" })).await;
     outage.until_deleted("a").await;
     outage.recover().await;
     outage.until_deleted("b").await;
@@ -165,7 +152,7 @@ async fn a_channel_that_became_private_is_private_before_its_posts_return() {
     let (a, b, mut logs) = (world.context("a"), world.context("b"), Vec::new());
     for name in ["shipped", "old", "new"] {
         let made = world.api("a", &team.token, "conversations.create", json!({ "name": name })).await;
-        let log = LogId::of_conversation(&team.id, &made["channel"]["id"].as_str().unwrap().parse().unwrap());
+        let log = LogId::of_conversation(&team.id, &made["channel"]["id"].str().parse().unwrap());
         if name == "old" {
             isolate(&world, &team).await;
         }
@@ -187,8 +174,5 @@ async fn a_channel_that_became_private_is_private_before_its_posts_return() {
     let search = json!({ "query": "secret", "include_public": true });
     let eve =
         actors_admin::run(&b, "token.create", &json!({ "workspace": "acme", "user": "eve" })).await.unwrap();
-    assert_eq!(
-        world.api("b", eve["token"].as_str().unwrap(), "search.messages", search).await["messages"]["total"],
-        0
-    );
+    assert_eq!(world.api("b", eve["token"].str(), "search.messages", search).await["messages"]["total"], 0);
 }
