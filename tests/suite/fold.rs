@@ -4,25 +4,19 @@
 
 mod history;
 
-use crate::prelude::*;
-use actors_channel::config::Config;
-use actors_context::Context;
+use crate::fixtures::local_api::api_ok;
+use crate::prelude::in_process::*;
 use actors_conversations::read_marks;
-use actors_model::command::{Command, Operation};
 use actors_model::login::Login;
 use actors_model::scopes::Scopes;
-use actors_store::memory::MemoryStore;
-use actors_store::{LogId, MessageRange, Store};
 use cells_store_redb::{RedbStore, StorageConfig};
 use cluster::host::{Entropy, Host};
 use cluster::ownership::claims::Claims;
 use history::RandomHistory;
-use proto::ts::{self, Micros};
-use proto::v1::event::Body;
-use proto::v1::{Content, Event, ItemKind, TokenKind};
+use proto::ts;
+use proto::v1::ItemKind;
 use simulations::fold::compare::{self, Effort};
 use simulations::fold::{ConversationFold, UserFold, WorkspaceFold};
-use simulations::world::hooked_store::{HookedStore, ReadCounter};
 
 /// The number of users in a random history. A thread summary can list more than this.
 const USERS: usize = 14;
@@ -116,23 +110,13 @@ async fn compare_user_logs(
 ) {
     let channel = log.channel.conversation().unwrap();
     let rng = Entropy::from_u64(fold.tail());
-    node.until("every user log has the latest membership", async || {
-        compare::joined(&*node.store, log, fold).await.is_ok()
-    })
-    .await;
+    let has_followed = async || compare::joined(&*node.store, log, fold).await.is_ok();
+    node.until("every user log has the latest membership", has_followed).await;
     for user in fold.members.keys() {
         let shown = fold.timeline();
         let us = shown[rng.below(shown.len() as u64) as usize].us;
-        let login = Login {
-            workspace: node.workspace.clone(),
-            user: user.clone(),
-            token_hash: String::new(),
-            scopes: Scopes::default_for(TokenKind::User),
-            bot_id: String::new(),
-            app_id: String::new(),
-            batches_presence: false,
-            is_guest: false,
-        };
+        let scopes = Scopes::default_for(TokenKind::User);
+        let login = Login { user: user.clone(), scopes, ..node.login("ann") };
         read_marks::mark(&node.context, &login, channel, String::new(), us).await.unwrap();
     }
     for user in history.people() {
@@ -149,10 +133,8 @@ async fn compare_workspace(node: &LocalNode) {
     let log = Context::workspace(&node.workspace);
     let workspace_fold = WorkspaceFold::of(&whole_log(node, &log, &Entropy::from_u64(1)).await).unwrap();
     compare::workspace_views(&*node.store, &node.workspace, &workspace_fold).await.unwrap();
-    node.until("every conversation has its name", async || {
-        compare::names(&*node.store, &node.workspace, &workspace_fold).await.is_ok()
-    })
-    .await;
+    let has_names = async || compare::names(&*node.store, &node.workspace, &workspace_fold).await.is_ok();
+    node.until("every conversation has its name", has_names).await;
 }
 
 #[test]
@@ -193,67 +175,37 @@ fn a_page_of_the_embedded_store_is_two_reads_also_after_five_thousand_reactions(
 /// Makes 100 users react to one message with 50 emoji each, and counts the reads of a page before and after.
 fn reads_of_a_page<S: Store + Claims>(open: impl FnOnce(&Host) -> S) {
     let counts = ReadCounter::default();
-    LocalNode::run_on(
-        LocalNode::config(),
-        |host| HookedStore::new(open(host), counts.clone()),
-        async |node| {
-            let members: Vec<String> = (0..100).map(|number| format!("p{number}")).collect();
-            let members: Vec<&str> = members.iter().map(String::as_str).collect();
-            node.create_workspace(&node.workspace, &members).await;
-            let channel = node.channel_of("general", &members).await;
-            let log = node.log(&channel);
-            let mut posts = Vec::new();
-            for number in 0..30 {
-                posts.push(post(node, &log, "p0", &format!("m{number}"), 0).await);
-            }
-            for number in 0..30 {
-                post(node, &log, "p1", &format!("r{number}"), posts[7]).await;
-            }
-            let token = token(node, "p1").await;
-            counts.take();
-            let before = page(node, &token, &channel, &counts).await;
-            let emoji: Vec<String> = (0..50).map(|number| format!("emoji{number}")).collect();
-            for name in &emoji {
-                let react = members.iter().map(|user| {
-                    let verb = Operation::React { target_us: posts[7], name: name.clone() };
-                    node.context.execute(log.clone(), Command::by(&user_id(user), verb))
-                });
-                futures::future::try_join_all(react).await.unwrap();
-            }
-            counts.take();
-            let after = page(node, &token, &channel, &counts).await;
-            assert_eq!(before.as_array().unwrap().len(), after.as_array().unwrap().len());
-            let liked = after.as_array().unwrap().iter().find(|m| m["ts"] == ts::format(posts[7])).unwrap();
-            let reactions = liked["reactions"].as_array().unwrap();
-            assert_eq!(reactions.len(), 50);
-            assert!(reactions.iter().all(|reaction| reaction["count"] == 100));
-            let rows = node
-                .store
-                .messages(
-                    &log,
-                    MessageRange { from_us: 0, to_us: Micros::MAX, newest_first: true, limit: 1000 },
-                )
-                .await
-                .unwrap();
-            assert_eq!(rows.len(), 30, "a reaction rewrites no message and makes none");
-        },
-    );
-}
-
-async fn post(node: &LocalNode, log: &LogId, user: &str, text: &str, thread_us: Micros) -> Micros {
-    let verb = Operation::Post {
-        content: Content { text: text.into(), ..Content::default() },
-        thread_us,
-        reply_broadcast: false,
-        client_msg_id: String::new(),
-    };
-    node.context.execute(log.clone(), Command::by(&user_id(user), verb)).await.unwrap().us
-}
-
-async fn token(node: &LocalNode, user: &str) -> String {
-    let args = json!({ "workspace": node.workspace.as_str(), "user": user_id(user).as_str() });
-    let made = actors_admin::run(&node.context, "token.create", &args).await.unwrap();
-    made["token"].as_str().unwrap().to_owned()
+    let counted = |host: &Host| HookedStore::new(open(host), counts.clone());
+    LocalNode::run_on(LocalNode::config(), counted, async |node| {
+        let members: Vec<String> = (0..100).map(|number| format!("p{number}")).collect();
+        let members: Vec<&str> = members.iter().map(String::as_str).collect();
+        node.create_workspace(&node.workspace, &members).await;
+        let channel = node.channel_of("general", &members).await;
+        let mut posts = Vec::new();
+        for number in 0..30 {
+            posts.push(node.post_as("p0", &channel, &format!("m{number}")).await.us);
+        }
+        for number in 0..30 {
+            node.apply("p1", &channel, reply_op(posts[7], &format!("r{number}"), false)).await;
+        }
+        let token = node.token(node.workspace.as_str(), user_id("p1").as_str(), json!({})).await;
+        counts.take();
+        let before = page(node, &token, &channel, &counts).await;
+        for number in 0..50 {
+            let react = Operation::React { target_us: posts[7], name: format!("emoji{number}") };
+            join_all(members.iter().map(|user| node.apply(user, &channel, react.clone()))).await;
+        }
+        counts.take();
+        let after = page(node, &token, &channel, &counts).await;
+        assert_eq!(before.array().len(), after.array().len());
+        let liked = after.array().iter().find(|m| m["ts"] == ts::format(posts[7])).unwrap();
+        let reactions = liked["reactions"].array();
+        assert_eq!(reactions.len(), 50);
+        assert!(reactions.iter().all(|reaction| reaction["count"] == 100));
+        let newest = MessageRange { newest_first: true, ..everything(1000) };
+        let rows = node.store.messages(&node.log(&channel), newest).await.unwrap();
+        assert_eq!(rows.len(), 30, "a reaction rewrites no message and makes none");
+    });
 }
 
 /// Fetches a page of history and a page of the thread through the Web API, and asserts how many store reads each takes.
@@ -267,8 +219,7 @@ async fn page(node: &LocalNode, token: &str, channel: &str, counts: &ReadCounter
     for (method, args, most) in [("conversations.replies", replies, 3), ("conversations.history", history, 2)]
     {
         counts.take();
-        let answer = api_call(&node.context, api_request(method, Some(token), args)).await;
-        assert_eq!(answer["ok"], true, "{answer}");
+        let answer = api_ok(&node.context, token, method, args).await;
         let ignored = ["token", "user", "conversation", "member", "workspaces"];
         let mut reads = counts.take();
         reads.retain(|name, _| !ignored.contains(name));

@@ -57,11 +57,14 @@ pub struct Clock(Weak<InlineMachine>);
 
 impl Clock {
     pub fn advance(&self, by: Duration) {
-        let seam = self.0.upgrade().expect("the runtime is alive");
-        seam.elapsed_us.fetch_add(
-            u64::try_from(by.as_micros()).expect("the duration fits in u64 microseconds"),
-            Relaxed,
-        );
+        self.0.upgrade().expect("the runtime is alive").advance(by);
+    }
+}
+
+impl InlineMachine {
+    fn advance(&self, by: Duration) {
+        let us = u64::try_from(by.as_micros()).expect("the duration fits in u64 microseconds");
+        self.elapsed_us.fetch_add(us, Relaxed);
     }
 }
 
@@ -73,10 +76,7 @@ impl Machine for InlineMachine {
         Duration::from_micros(self.elapsed_us.load(Relaxed))
     }
     fn sleep(&self, delay: Duration) -> BoxFuture<'static, ()> {
-        self.elapsed_us.fetch_add(
-            u64::try_from(delay.as_micros()).expect("the duration fits in u64 microseconds"),
-            Relaxed,
-        );
+        self.advance(delay);
         Box::pin(tokio::task::yield_now())
     }
     fn spawn(&self, _label: &'static str, task: BoxFuture<'static, ()>) {

@@ -20,8 +20,7 @@ mod views;
 mod wal;
 
 use crate::inline::InlineRuntime;
-use actors_store::Store;
-use actors_store::memory::MemoryStore;
+use crate::prelude::in_process::*;
 use actors_store::remote::{RemoteStore, StoreTransport, TransportError};
 use actors_store::service::StoreService;
 use bytes::Bytes;
@@ -29,13 +28,9 @@ use cells_machine::{Machine, Threads};
 use cells_store_redb::{RedbStore, StorageConfig};
 use cluster::host::Host;
 use cluster::ownership::claims::Claims;
-use futures::FutureExt;
-use futures::future::BoxFuture;
 use simulations::world::disk::SimDisk;
 use simulations::world::partitions::open_store;
-use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::sync::atomic::AtomicU32;
 
 /// A storage engine under test.
 trait Engine: Store + Claims + Clone {}
@@ -44,6 +39,13 @@ impl<T: Store + Claims + Clone> Engine for T {}
 /// Returns a config whose cache is small enough that some pages are read from disk.
 fn config() -> StorageConfig {
     StorageConfig { cache_bytes: 4 * 1024 * 1024, ..StorageConfig::default() }
+}
+
+/// Opens the embedded engine, without a write-ahead log, on a new runtime and an empty disk.
+fn new_redb(config: StorageConfig) -> (InlineRuntime, SimDisk, RedbStore) {
+    let (machine, disk) = (InlineRuntime::new(), SimDisk::new());
+    let store = RedbStore::open(machine.host(), disk.clone(), config).expect("an empty disk");
+    (machine, disk, store)
 }
 
 fn on_memory(test: impl AsyncFnOnce(MemoryStore)) {

@@ -1,18 +1,12 @@
 //! Random histories: users send bursts of commands to one channel, whose actor occasionally panics. Some commands are
 //! refused; the accepted ones form the log.
 
-use crate::prelude::*;
+use crate::prelude::in_process::*;
 use actors_conversations::create_conversation;
-use actors_model::command::{Command, Operation};
 use actors_model::conversation::files::share_id;
-use actors_model::item_table::PutCondition;
-use actors_store::LogId;
 use cluster::host::Entropy;
-use proto::id::UserId;
-use proto::refusal::Refusal;
 use proto::ts::Micros;
-use proto::v1::item_row::What;
-use proto::v1::{Bookmark, Content, File, ItemKind, ItemRow};
+use proto::v1::{Bookmark, File, ItemKind};
 
 /// The refusals that random commands are expected to cause.
 const EXPECTED_REFUSALS: [&str; 16] = [
@@ -92,10 +86,8 @@ impl<'a> RandomHistory<'a> {
         if self.rng.chance(1, 12) {
             self.node.panic(&self.channel);
         }
-        let results = futures::future::join_all(commands.iter().map(|command| {
-            let log = self.log.clone();
-            self.node.context.execute(log, command.clone())
-        }));
+        let results =
+            join_all(commands.iter().map(|one| self.node.context.execute(self.log.clone(), one.clone())));
         for (command, result) in commands.iter().zip(results.await) {
             match result {
                 Ok(done) if done.seq > 0 => self.accepted(command, done.seq, done.us),
@@ -129,10 +121,10 @@ impl<'a> RandomHistory<'a> {
 
     async fn rename(&mut self) {
         self.names += 1;
-        let (name, log) = (format!("general-{}", self.names), workspace_log(self.node));
+        let (name, log) = (format!("general-{}", self.names), Context::workspace(&self.node.workspace));
         let channel = self.log.channel.conversation().expect("a conversation").clone();
-        let rename = Command::system("", Operation::RenameConversation { channel, name });
-        let done = self.node.context.execute(log.clone(), rename).await.unwrap();
+        let done =
+            self.node.system(log.clone(), Operation::RenameConversation { channel, name }).await.unwrap();
         create_conversation::run_follow_ups(&self.node.context, log.clone(), done).await.unwrap();
         let user = user_id("ann");
         let fields = vec![("title".to_owned(), format!("title {}", self.names))];
@@ -193,8 +185,7 @@ impl<'a> RandomHistory<'a> {
             _ => PutCondition::Either,
         };
         let title = format!("title {}", self.rng.below(3));
-        let what = Some(What::Bookmark(Bookmark { title, ..Bookmark::default() }));
-        Operation::Keep { id, item: ItemRow { what, ..ItemRow::default() }, when }
+        keep_op(&id, What::Bookmark(Bookmark { title, ..Bookmark::default() }), when)
     }
 
     fn content(&mut self) -> Content {
@@ -230,8 +221,4 @@ impl<'a> RandomHistory<'a> {
         let reach = if self.rng.chance(2, 3) { count.min(12) } else { count };
         self.known[(count - 1 - self.rng.below(reach)) as usize].clone()
     }
-}
-
-fn workspace_log(node: &LocalNode) -> LogId {
-    actors_context::Context::workspace(&node.workspace)
 }

@@ -1,9 +1,9 @@
 //! The append condition, and the atomicity of appends.
 
 use super::Engine;
-use super::builders::{LogBuilder, STEP_US, everything, log_id, text};
-use actors_store::{Append, Appended, BatchId};
-use futures::future::join_all;
+use super::builders::{LogBuilder, STEP_US, log_id};
+use crate::prelude::in_process::*;
+use actors_store::BatchId;
 use proto::v1::Head;
 
 fn refused_head(outcome: Appended) -> Head {
@@ -86,10 +86,8 @@ pub async fn bucket_opens_only_on_the_previous_buckets_tail(store: impl Engine) 
         assert_eq!(store.append(append).await, Ok(Appended::Refused(None)), "{guess:?}");
     }
     log.post(&store, &["three"]).await;
-    assert_eq!(
-        store.head(&log.id).await.expect("a head").map(|(bucket, head)| (bucket, head.tail)),
-        Some((1, 3))
-    );
+    let (bucket, head) = store.head(&log.id).await.expect("a head").expect("rows");
+    assert_eq!((bucket, head.tail), (1, 3));
 }
 
 pub async fn a_closed_bucket_takes_nothing_more(store: impl Engine) {
@@ -102,8 +100,7 @@ pub async fn a_closed_bucket_takes_nothing_more(store: impl Engine) {
     let head = refused_head(store.append(late.posts(&["late"])).await.expect("an answer"));
     assert_eq!(head.tail, 1);
     assert_eq!(store.append(first).await, Ok(Appended::Already));
-    let page = store.log(&log.id, 0, 10).await.expect("a page");
-    assert_eq!(page.events.iter().map(text).collect::<Vec<_>>(), ["one", "two"]);
+    assert_eq!(log.logged(&store, 10).await, ["one", "two"]);
 }
 
 pub async fn a_refused_append_leaves_no_trace(store: impl Engine) {
@@ -113,8 +110,7 @@ pub async fn a_refused_append_leaves_no_trace(store: impl Engine) {
     let before = store.log(&log.id, 0, 10).await.expect("a page");
     refused_head(store.append(stale).await.expect("an answer"));
     assert_eq!(store.log(&log.id, 0, 10).await.expect("a page"), before);
-    let shown = store.messages(&log.id, everything(10)).await.expect("a page");
-    assert_eq!(shown.len(), 1);
+    assert_eq!(log.shown(&store, 10).await.len(), 1);
     assert_eq!(store.directory(&log.id, 10).await.expect("buckets").len(), 1);
 }
 
@@ -126,8 +122,7 @@ pub async fn of_racing_appends_on_one_tail_exactly_one_is_applied(store: impl En
     let applied: Vec<usize> =
         (0..20).filter(|n| outcomes[*n].as_ref().expect("an answer") == &Appended::Applied).collect();
     assert_eq!(applied.len(), 1, "{outcomes:?}");
-    let page = store.log(&log.id, 0, 10).await.expect("a page");
-    assert_eq!(page.events.iter().map(text).collect::<Vec<_>>(), ["one", &applied[0].to_string()]);
+    assert_eq!(log.logged(&store, 10).await, ["one", &applied[0].to_string()]);
 }
 
 pub async fn appends_that_wait_together_see_each_other_in_order(store: impl Engine) {
@@ -145,10 +140,7 @@ pub async fn appends_that_wait_together_see_each_other_in_order(store: impl Engi
     }
     for log in &logs {
         let page = store.log(&log.id, 0, 100).await.expect("a page");
-        assert_eq!(
-            page.events.iter().map(|event| event.seq).collect::<Vec<_>>(),
-            (1..=20).collect::<Vec<_>>()
-        );
+        assert_eq!(seqs_of(&page.events), Vec::from_iter(1..=20));
     }
 }
 

@@ -1,11 +1,12 @@
 //! Large message bodies are stored separately, and are deleted together with their row.
 
-use super::builders::{LogBuilder, STEP_US};
-use super::config;
+use super::builders::{LogBuilder, STEP_US, message};
+use super::{config, new_redb};
 use crate::inline::InlineRuntime;
-use actors_store::{INLINE_BODY_MAX, Store, ViewWrite};
+use crate::prelude::in_process::*;
+use actors_store::INLINE_BODY_MAX;
 use cells_store_redb::RedbStore;
-use proto::v1::{Content, MessageRow};
+use proto::v1::MessageRow;
 use redb::{ReadableDatabase, ReadableTableMetadata};
 use simulations::world::disk::SimDisk;
 
@@ -28,8 +29,7 @@ struct BodyFixture {
 impl BodyFixture {
     /// Creates a log with one large and one small post, each with a message row.
     fn new() -> Self {
-        let (machine, disk) = (InlineRuntime::new(), SimDisk::new());
-        let store = RedbStore::open(machine.host(), disk.clone(), config()).expect("an empty disk");
+        let (machine, disk, store) = new_redb(config());
         let mut log = LogBuilder::new("C1");
         machine.run(log.post(&store, &[&large(), "small"]));
         Self { machine, disk, store, log }
@@ -41,11 +41,6 @@ impl BodyFixture {
 
 fn large() -> String {
     "x".repeat(INLINE_BODY_MAX + 1)
-}
-
-fn message(us: u64, text: &str) -> MessageRow {
-    let content = Some(Content { text: text.into(), ..Content::default() });
-    MessageRow { us, content, ..MessageRow::default() }
 }
 
 #[test]

@@ -1,9 +1,9 @@
 //! Builders for test appends.
 
-use actors_store::{Append, Appended, BatchId, LogId, MessageRange, Store, ViewWrite};
+use crate::prelude::in_process::*;
+use actors_store::BatchId;
 use cluster::ownership::slots::{Slot, slot_of};
-use proto::id::{ChannelId, ConversationId, UserId, WorkspaceId};
-use proto::v1::{Content, Event, MessageKind, MessageRow, Posted, event::Body};
+use proto::v1::{MemberRow, MessageKind, MessageRow, Posted};
 
 /// The timestamp of the event with `seq` 1.
 pub const START_US: u64 = crate::inline::START_US;
@@ -53,14 +53,10 @@ impl LogBuilder {
         let mut batch = [self.batches; 16];
         batch[..8].copy_from_slice(&self.tail.to_le_bytes());
         batch[8..12].copy_from_slice(&self.bucket.to_le_bytes());
+        let channel = self.id.channel.to_string();
         Append {
             log: self.id.clone(),
-            slot: slot_of(
-                self.id.workspace.as_str().as_bytes(),
-                self.id.channel.to_string().as_bytes(),
-                1,
-                None,
-            ),
+            slot: slot_of(self.id.workspace.as_str().as_bytes(), channel.as_bytes(), 1, None),
             bucket: self.bucket,
             tail: self.tail,
             epoch: self.epoch,
@@ -73,7 +69,7 @@ impl LogBuilder {
 
     fn event(&self, n: u64, text: &str) -> Event {
         let seq = self.tail + n;
-        let content = Some(Content { text: text.into(), ..Content::default() });
+        let content = Some(text_content(text));
         Event {
             seq,
             us: self.last_us + n * STEP_US,
@@ -116,6 +112,27 @@ impl LogBuilder {
     pub async fn post(&mut self, store: &impl Store, texts: &[&str]) {
         let append = self.posts_with_rows(texts);
         self.apply(store, append).await;
+    }
+
+    /// Appends one post, and makes the log active in this slot.
+    pub async fn post_in_slot(&mut self, store: &impl Store, number: u16) {
+        let append = Append { slot: slot(number), ..self.posts(&["x"]) };
+        self.apply(store, append).await;
+    }
+
+    /// Returns the texts of the log's first events in the store.
+    pub async fn logged(&self, store: &dyn Store, limit: usize) -> Vec<String> {
+        store.log(&self.id, 0, limit).await.expect("a page").events.iter().map(text).collect()
+    }
+
+    /// Returns the log's first message rows in the store.
+    pub async fn shown(&self, store: &dyn Store, limit: usize) -> Vec<MessageRow> {
+        store.messages(&self.id, everything(limit)).await.expect("a page")
+    }
+
+    /// Returns the log's tail in the store, or 0 if it has no head.
+    pub async fn stored_tail(&self, store: &dyn Store) -> u64 {
+        store.head(&self.id).await.expect("a read").map_or(0, |(_, head)| head.tail)
     }
 
     /// Appends `count` posts.
@@ -162,9 +179,17 @@ pub fn row(event: &Event, bucket: u32) -> MessageRow {
     }
 }
 
-/// Returns a range that covers a whole view.
-pub fn everything(limit: usize) -> MessageRange {
-    MessageRange { from_us: 0, to_us: u64::MAX, newest_first: false, limit }
+pub fn message(us: u64, text: &str) -> MessageRow {
+    MessageRow { us, content: Some(text_content(text)), ..MessageRow::default() }
+}
+
+pub fn member(name: &str, seq: u64) -> ViewWrite {
+    ViewWrite::Member { user: user(name), row: MemberRow { seq, ..MemberRow::default() } }
+}
+
+/// Returns the timestamp of the event with this `seq`.
+pub fn at(seq: u64) -> u64 {
+    START_US + (seq - 1) * STEP_US
 }
 
 /// Returns the texts of rows, in order.

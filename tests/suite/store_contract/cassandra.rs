@@ -5,7 +5,9 @@ mod journal;
 mod resets;
 mod writes;
 
+use super::builders::LogBuilder;
 use super::differential;
+use actors_store::Store;
 use cells_machine::{Machine, Threads};
 use cells_store_cassandra::statement::{
     Batch, Change, Get, ReadMode, Register, Row, Select, StatementError, StatementFuture, Statements, Swap,
@@ -178,12 +180,12 @@ impl Statements for Connection {
         let prefix = self.prefix.clone();
         let keys = SERVER.statements.list(register, after.map(|key| format!("{prefix}{key}")), usize::MAX);
         Box::pin(async move {
+            let keys = keys.await?;
             Ok(keys
-                .await?
                 .iter()
                 .filter_map(|key| key.strip_prefix(&prefix))
                 .take(limit)
-                .map(str::to_owned)
+                .map(String::from)
                 .collect())
         })
     }
@@ -199,9 +201,7 @@ pub fn on_engine(test: impl AsyncFnOnce(CassandraStore)) {
         let store = connection.engine();
         store.enable_journals().await.unwrap();
         for name in ["C1", "user:U1", "ws:T1"] {
-            actors_store::Store::activation_snapshot(&store, &super::builders::LogBuilder::new(name).id)
-                .await
-                .unwrap();
+            store.activation_snapshot(&LogBuilder::new(name).id).await.unwrap();
         }
         Box::pin(test(store)).await;
     });
@@ -226,7 +226,6 @@ fn changes_are_listed_after_the_migration() {
 
 #[test]
 fn lookups_take_few_statements_after_the_migration() {
-    use actors_store::Store;
     on_connection(async |connection| {
         let (store, id) = (connection.engine(), super::builders::workspace("T2"));
         store.build_indexes().await.unwrap();
@@ -248,7 +247,7 @@ fn lookups_take_few_statements_after_the_migration() {
 fn retention_erases_the_old_versions_of_the_previous_release() {
     on_engine(async |store| {
         let log = super::erasure::write_unerased(&store).await;
-        assert_eq!(actors_store::Store::retain_log(&store, &log.id, 0, 2).await, Ok(0));
+        assert_eq!(store.retain_log(&log.id, 0, 2).await, Ok(0));
         super::erasure::assert_erased(&store, &log).await;
     });
 }

@@ -14,14 +14,12 @@ fn claim(number: u16, from_epoch: u64, to: SlotRow) -> Claim {
 }
 
 pub async fn a_slot_is_claimed_once_and_then_by_its_epoch(store: impl Engine) {
-    let first = store.claim(vec![claim(5, 0, row(1, "n1"))]).await.expect("outcomes");
-    assert_eq!(first, [ClaimOutcome::Applied]);
-    let second = store.claim(vec![claim(5, 0, row(1, "n2"))]).await.expect("outcomes");
-    assert_eq!(second, [ClaimOutcome::Refused(row(1, "n1"))]);
-    let moved = store.claim(vec![claim(5, 1, row(2, "n2"))]).await.expect("outcomes");
-    assert_eq!(moved, [ClaimOutcome::Applied]);
-    let raised = store.claim(vec![claim(5, 2, row(9, "n2"))]).await.expect("outcomes");
-    assert_eq!(raised, [ClaimOutcome::Applied]);
+    let outcomes =
+        async |from_epoch, to| store.claim(vec![claim(5, from_epoch, to)]).await.expect("outcomes");
+    assert_eq!(outcomes(0, row(1, "n1")).await, [ClaimOutcome::Applied]);
+    assert_eq!(outcomes(0, row(1, "n2")).await, [ClaimOutcome::Refused(row(1, "n1"))]);
+    assert_eq!(outcomes(1, row(2, "n2")).await, [ClaimOutcome::Applied]);
+    assert_eq!(outcomes(2, row(9, "n2")).await, [ClaimOutcome::Applied]);
     assert_eq!(store.read(0).await.expect("rows"), [(slot(5), row(9, "n2"))]);
 }
 

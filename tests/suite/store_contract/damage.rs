@@ -1,16 +1,14 @@
 //! Damaged files. The error names the damage and its location, the file is never overwritten, and no wrong row is ever
 //! returned.
 
-use super::builders::{LogBuilder, STEP_US, everything, text, texts, user};
-use super::{TempFolder, config, with_machine};
+use super::builders::{LogBuilder, STEP_US, member, text, texts, user};
+use super::{TempFolder, config, new_redb, with_machine};
 use crate::inline::InlineRuntime;
-use actors_store::{LogId, MessageRange, Store, StoreError, ViewWrite};
+use crate::prelude::in_process::*;
 use cells_store_redb::{OpenError, RedbStore, StorageConfig};
 use cluster::host::Entropy;
-use proto::id::UserId;
-use proto::v1::{Due, DueRow, Event, MemberRow, MessageRow};
+use proto::v1::{Due, DueRow, MemberRow, MessageRow};
 use simulations::world::disk::SimDisk;
-use std::collections::BTreeMap;
 
 const LOGS: usize = 12;
 const POSTS: usize = 40;
@@ -30,20 +28,16 @@ struct PopulatedStore {
 }
 
 fn populated_store(closed: bool) -> PopulatedStore {
-    let machine = InlineRuntime::new();
-    let disk = SimDisk::new();
-    let store = RedbStore::open(machine.host(), disk.clone(), config()).expect("an empty disk");
+    let (machine, disk, store) = new_redb(config());
     let members: Vec<UserId> = (0..20).map(|n| user(&format!("U{n}"))).collect();
     machine.run(async {
         let (mut events, mut messages, mut logs) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
         for n in 0..LOGS {
             let mut log = LogBuilder::new(&format!("C{n}"));
             log.fill(&store, POSTS).await;
-            let member =
-                |m: usize| ViewWrite::Member { user: user(&format!("U{m}")), row: MemberRow::default() };
-            log.view(&store, (0..20).map(member).collect()).await;
+            log.view(&store, members.iter().map(|id| member(id.as_str(), 0)).collect()).await;
             events.insert(log.id.clone(), store.log(&log.id, 0, 100).await.expect("a page").events);
-            messages.insert(log.id.clone(), store.messages(&log.id, everything(100)).await.expect("a page"));
+            messages.insert(log.id.clone(), log.shown(&store, 100).await);
             logs.push(log.id);
         }
         if closed {
@@ -60,9 +54,7 @@ fn find(bytes: &[u8], needle: &str) -> usize {
 
 #[test]
 fn damaged_row_is_named_in_the_error_and_others_stay_readable() {
-    let machine = InlineRuntime::new();
-    let disk = SimDisk::new();
-    let store = RedbStore::open(machine.host(), disk.clone(), config()).expect("an empty disk");
+    let (machine, disk, store) = new_redb(config());
     let mut log = LogBuilder::new("C1");
     let first = log.next_us();
     machine.run(async {

@@ -4,14 +4,14 @@
 use super::builders::{LogBuilder, STEP_US, conversation, row, slot, user, workspace};
 use super::{Engine, config};
 use crate::inline::InlineRuntime;
-use actors_store::memory::MemoryStore;
-use actors_store::{Append, Appended, INLINE_BODY_MAX, MessageRange, Store, ViewWrite};
+use crate::prelude::in_process::*;
+use actors_store::INLINE_BODY_MAX;
 use cells_store_redb::RedbStore;
 use cluster::host::Entropy;
 use cluster::ownership::claims::{Claim, Claims};
 use proto::v1::{
-    ConversationRow, Due, DueRow, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow, Pin, SlotRow,
-    TokenRow, UserRow, item_row::What,
+    ConversationRow, Due, DueRow, ItemKind, JoinedRow, MarkRow, MemberRow, MessageRow, Pin, SlotRow,
+    TokenRow, UserRow,
 };
 use simulations::world::disk::SimDisk;
 
@@ -21,6 +21,14 @@ const STEPS: usize = 120;
 const COMPARED_EVERY: usize = 30;
 const CHANNELS: [(&str, &str); 5] =
     [("T1", "C1"), ("T1", "C2"), ("T2", "C1"), ("T1", "user:U1"), ("T1", "ws:T1")];
+
+/// Makes the same call on two stores, and asserts that the results are equal.
+macro_rules! assert_agree {
+    ($one:ident, $other:ident, $method:ident($($argument:expr),*)) => {
+        assert_eq!($one.$method($($argument),*).await, $other.$method($($argument),*).await)
+    };
+}
+pub(super) use assert_agree;
 
 struct RandomWrites {
     entropy: Entropy,
@@ -35,12 +43,8 @@ impl RandomWrites {
     fn new(seed: u64) -> Self {
         let logs: Vec<LogBuilder> =
             CHANNELS.iter().map(|(workspace, channel)| LogBuilder::of(workspace, channel)).collect();
-        Self {
-            entropy: Entropy::from_u64(seed),
-            times: vec![Vec::new(); logs.len()],
-            logs,
-            revives_expired: true,
-        }
+        let times = vec![Vec::new(); logs.len()];
+        Self { entropy: Entropy::from_u64(seed), times, logs, revives_expired: true }
     }
 
     fn pick(&self, below: usize) -> usize {
@@ -113,11 +117,8 @@ impl RandomWrites {
             (9, _) => ViewWrite::Member { user: who, row: MemberRow { seq, ..MemberRow::default() } },
             (10, _) => ViewWrite::MemberGone { user: who },
             (12, _) => {
-                let what = Some(What::Pin(Pin { target_us: us }));
-                ViewWrite::Item {
-                    id: format!("{}", self.pick(6)),
-                    row: ItemRow { what, ..ItemRow::default() },
-                }
+                let row = item_row(What::Pin(Pin { target_us: us }));
+                ViewWrite::Item { id: format!("{}", self.pick(6)), row }
             }
             (13, _) => ViewWrite::ItemGone { kind: ItemKind::Pin, id: format!("{}", self.pick(6)) },
             (14, _) => {
@@ -135,16 +136,10 @@ impl RandomWrites {
         match self.pick(20) {
             0 => {
                 let keep = self.pick(3);
-                assert_eq!(
-                    engine.retain_log(&log, before_us, keep).await,
-                    memory.retain_log(&log, before_us, keep).await
-                );
+                assert_agree!(engine, memory, retain_log(&log, before_us, keep));
             }
             1 => {
-                assert_eq!(
-                    engine.retain_views(&log, before_us).await,
-                    memory.retain_views(&log, before_us).await
-                );
+                assert_agree!(engine, memory, retain_views(&log, before_us));
                 self.times[n].retain(|(us, _)| self.revives_expired || *us >= before_us);
             }
             2 => {
@@ -173,32 +168,23 @@ impl RandomWrites {
         for name in ["T1", "T2"] {
             let (here, who) = (workspace(name), user("U1"));
             let all = usize::MAX;
-            assert_eq!(engine.users(&here, None, all).await, memory.users(&here, None, all).await);
-            assert_eq!(
-                engine.conversations(&here, None, all).await,
-                memory.conversations(&here, None, all).await
-            );
-            assert_eq!(
-                engine.joined(&here, &who, None, all).await,
-                memory.joined(&here, &who, None, all).await
-            );
-            assert_eq!(engine.marks(&here, &who).await, memory.marks(&here, &who).await);
+            assert_agree!(engine, memory, users(&here, None, all));
+            assert_agree!(engine, memory, conversations(&here, None, all));
+            assert_agree!(engine, memory, joined(&here, &who, None, all));
+            assert_agree!(engine, memory, marks(&here, &who));
         }
         let first = memory.all_due(None, 1).await.expect("a page").rows.pop().map(|(log, _)| log);
         for after in [None, first] {
             let slots = cluster::ownership::slots::Slot::all().collect();
-            assert_eq!(
-                engine.last_active(&slots, after.clone(), 2).await,
-                memory.last_active(&slots, after.clone(), 2).await
-            );
+            assert_agree!(engine, memory, last_active(&slots, after.clone(), 2));
             assert_eq!(engine.all_due(after.clone(), 2).await, memory.all_due(after, 2).await);
         }
-        assert_eq!(engine.token("a\0b").await, memory.token("a\0b").await);
+        assert_agree!(engine, memory, token("a\0b"));
         let logs = || self.logs.iter().map(|log| log.id.clone()).collect();
-        assert_eq!(engine.heads(logs()).await, memory.heads(logs()).await);
+        assert_agree!(engine, memory, heads(logs()));
         let hashes = || vec!["a\0b".into(), "nobody's".into()];
-        assert_eq!(engine.login_snapshots(hashes()).await, memory.login_snapshots(hashes()).await);
-        assert_eq!(engine.read(0).await, memory.read(0).await);
+        assert_agree!(engine, memory, login_snapshots(hashes()));
+        assert_agree!(engine, memory, read(0));
     }
 
     async fn compare_log(
@@ -209,31 +195,29 @@ impl RandomWrites {
         times: &[(u64, u32)],
     ) {
         let id = &log.id;
-        assert_eq!(engine.activation_snapshot(id).await, memory.activation_snapshot(id).await);
+        assert_agree!(engine, memory, activation_snapshot(id));
         let (after, limit) = (self.entropy.below(log.tail + 1), 1 + self.pick(50));
-        assert_eq!(engine.head(id).await, memory.head(id).await);
-        assert_eq!(engine.due(id).await, memory.due(id).await);
-        assert_eq!(engine.log(id, after, limit).await, memory.log(id, after, limit).await);
-        assert_eq!(engine.log(id, 0, 1000).await, memory.log(id, 0, 1000).await);
-        assert_eq!(engine.directory(id, limit).await, memory.directory(id, limit).await);
-        assert_eq!(engine.keys(id, log.bucket).await, memory.keys(id, log.bucket).await);
-        assert_eq!(engine.members(id, None, 2).await, memory.members(id, None, 2).await);
+        assert_agree!(engine, memory, head(id));
+        assert_agree!(engine, memory, due(id));
+        assert_agree!(engine, memory, log(id, after, limit));
+        assert_agree!(engine, memory, log(id, 0, 1000));
+        assert_agree!(engine, memory, directory(id, limit));
+        assert_agree!(engine, memory, keys(id, log.bucket));
+        assert_agree!(engine, memory, members(id, None, 2));
         for newest_first in [true, false] {
             let range = MessageRange { from_us: 0, to_us: log.last_us, newest_first, limit };
-            assert_eq!(engine.messages(id, range).await, memory.messages(id, range).await);
+            assert_agree!(engine, memory, messages(id, range));
             for (us, _) in times {
-                assert_eq!(engine.thread(id, *us, range).await, memory.thread(id, *us, range).await);
+                assert_agree!(engine, memory, thread(id, *us, range));
             }
         }
         for (us, _) in times {
-            assert_eq!(engine.message(id, *us).await, memory.message(id, *us).await);
+            assert_agree!(engine, memory, message(id, *us));
         }
-        let pins = |after: Option<&str>| (ItemKind::Pin, after.map(str::to_owned), 2);
-        for (kind, after, limit) in [pins(None), pins(Some("2"))] {
-            let found = memory.items(id, kind, after.clone(), limit).await;
-            assert_eq!(engine.items(id, kind, after, limit).await, found);
+        for after in [None, Some("2")] {
+            assert_agree!(engine, memory, items(id, ItemKind::Pin, after.map(str::to_owned), 2));
         }
-        assert_eq!(engine.reactions(id, 0, u64::MAX).await, memory.reactions(id, 0, u64::MAX).await);
+        assert_agree!(engine, memory, reactions(id, 0, u64::MAX));
     }
 }
 

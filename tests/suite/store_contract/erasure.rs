@@ -1,14 +1,12 @@
 //! Edits erase earlier versions from the log, and a rewrite of the embedded store removes them from its file.
 
-use super::builders::{LogBuilder, row, text};
+use super::builders::{LogBuilder, row};
 use super::{Engine, TempFolder, config, with_machine};
 use crate::inline::InlineRuntime;
-use crate::prelude::*;
-use actors_store::{Append, INLINE_BODY_MAX, Store, ViewWrite};
+use crate::prelude::in_process::*;
+use actors_store::INLINE_BODY_MAX;
 use cells_store_redb::{RedbStore, StorageConfig};
-use proto::v1::event::Body;
-use proto::v1::item_row::What;
-use proto::v1::{Edited, File, ItemDropped, ItemKept, ItemKind, ItemRow, KeptFile, MessageRow};
+use proto::v1::{Edited, File, ItemDropped, ItemKept, ItemKind, KeptFile, MessageRow};
 use simulations::world::disk::SimDisk;
 use std::os::unix::fs::MetadataExt;
 
@@ -30,10 +28,6 @@ fn make_edit(append: &mut Append, message: &MessageRow, body_seqs: &[u64]) {
     append.views.push(ViewWrite::Message(edited));
 }
 
-async fn logged(store: &impl Store, log: &LogBuilder) -> Vec<String> {
-    store.log(&log.id, 0, 100).await.unwrap().events.iter().map(text).collect()
-}
-
 pub async fn listed_events_take_the_content_of_their_message(store: impl Engine) {
     let (mut log, large) = (LogBuilder::new("C1"), "x".repeat(2 * INLINE_BODY_MAX));
     let mut append = log.posts(&["first", &large]);
@@ -41,14 +35,14 @@ pub async fn listed_events_take_the_content_of_their_message(store: impl Engine)
     make_edit(&mut append, &message, &[1, 2]);
     append.views.push(redaction(&[1]));
     log.apply(&store, append).await;
-    assert_eq!(logged(&store, &log).await, [large.as_str(), &large]);
+    assert_eq!(log.logged(&store, 100).await, [large.as_str(), &large]);
     let keys = store.keys(&log.id, 0).await.unwrap();
 
     let mut append = log.posts(&["third"]);
     append.views.push(redaction(&[1, 2]));
     make_edit(&mut append, &message, &[1, 1, 3]);
     log.apply(&store, append).await;
-    assert_eq!(logged(&store, &log).await, ["third", "", "third"]);
+    assert_eq!(log.logged(&store, 100).await, ["third", "", "third"]);
     assert_eq!(store.keys(&log.id, 0).await.unwrap()[..2], keys, "retries are still recognised");
 
     // An edit and a deletion share an append.
@@ -56,7 +50,7 @@ pub async fn listed_events_take_the_content_of_their_message(store: impl Engine)
     make_edit(&mut append, &message, &[1, 1, 1, 4]);
     append.views.extend([redaction(&[1, 3, 4]), ViewWrite::MessageGone { bucket: 0, us: message.us }]);
     log.apply(&store, append).await;
-    assert_eq!(logged(&store, &log).await, [""; 4]);
+    assert_eq!(log.logged(&store, 100).await, [""; 4]);
 }
 
 /// Writes a log as the previous release did: a message with three edits, a deleted file and a kept one.
@@ -72,7 +66,7 @@ pub(super) async fn write_unerased(store: &impl Store) -> LogBuilder {
     }
     let item = |id: &str, name: &str| {
         let file = Some(File { id: id.into(), name: name.into(), ..File::default() });
-        ItemRow { what: Some(What::KeptFile(KeptFile { file, ..KeptFile::default() })), ..ItemRow::default() }
+        item_row(What::KeptFile(KeptFile { file, ..KeptFile::default() }))
     };
     let kept = |id: &str, name| {
         Body::ItemKept(ItemKept { id: id.into(), item: Some(item(id, name)), ..ItemKept::default() })
@@ -90,7 +84,7 @@ pub(super) async fn write_unerased(store: &impl Store) -> LogBuilder {
 }
 
 pub(super) async fn assert_erased(store: &impl Store, log: &LogBuilder) {
-    assert_eq!(logged(store, log).await[..4], ["current", "current", "", "current"]);
+    assert_eq!(log.logged(store, 100).await[..4], ["current", "current", "", "current"]);
     let page = format!("{:?}", store.log(&log.id, 0, 100).await.unwrap());
     assert!(!page.contains("secret") && page.contains("kept.txt"), "{page}");
 }
@@ -127,7 +121,7 @@ fn rewrites_keep_every_write_and_wait_for_a_backup() {
         machine.block_on(Box::pin(async {
             let (mut seen, mut rewrites) = (inode(), 0);
             while rewrites < REWRITES {
-                futures::future::join_all(logs.iter_mut().map(|log| log.fill(&store, 2))).await;
+                join_all(logs.iter_mut().map(|log| log.fill(&store, 2))).await;
                 rewrites += usize::from(std::mem::replace(&mut seen, inode()) != seen);
             }
             assert!(

@@ -3,13 +3,12 @@
 use super::builders::LogBuilder;
 use super::config;
 use crate::inline::InlineRuntime;
-use actors_store::{Append, Appended, Store, StoreError};
+use crate::prelude::in_process::*;
 use cells_store_redb::RedbStore;
 use cluster::ownership::claims::{Claim, Claims};
 use proto::v1::SlotRow;
 use simulations::world::disk::SimDisk;
 use simulations::world::partitions::open_store;
-use std::time::Duration;
 
 struct DiskFixture {
     machine: InlineRuntime,

@@ -1,18 +1,16 @@
 //! Group commit: many concurrent senders share one sync.
 
 use super::builders::LogBuilder;
-use super::{TempFolder, config, with_machine};
+use super::{TempFolder, config, new_redb, with_machine};
 use crate::inline::InlineRuntime;
-use actors_store::{Appended, Store, StoreError};
+use crate::prelude::in_process::*;
 use cells_store_redb::{OpenError, RedbStore, StorageConfig};
 use cluster::host::{FaultPoint, Host};
-use futures::future::join_all;
 use redb::StorageBackend;
 use simulations::world::World;
 use simulations::world::disk::SimDisk;
 use simulations::world::machine::Hardware;
 use simulations::world::trace::TraceLevel;
-use std::sync::atomic::Ordering::Relaxed;
 
 const SENDERS: usize = 64;
 const ROUNDS: u64 = 32;
@@ -59,9 +57,7 @@ fn sixty_four_senders_share_syncs_on_a_real_machine() {
 
 #[test]
 fn sixty_four_senders_share_syncs_in_one_thread() {
-    let machine = InlineRuntime::new();
-    let disk = SimDisk::new();
-    let store = RedbStore::open(machine.host(), disk.clone(), config()).expect("an empty disk");
+    let (machine, disk, store) = new_redb(config());
     let before = disk.syncs();
     machine.run(send_all(&machine.host(), &store));
     assert_grouped(&store, disk.syncs() - before);
@@ -84,17 +80,14 @@ fn close_commits_queued_appends_and_refuses_later_ones() {
         assert!(matches!(machine.block_on(store.head(&logs[0].id)), Err(StoreError::Unavailable(_))));
         machine.block_on(store.close());
         let again = RedbStore::open_file(host, &folder.file(), config()).expect("the lock is gone");
-        let head = machine.block_on(again.head(&logs[99].id)).expect("a head");
-        assert_eq!(head.map(|(_, head)| head.tail), Some(1));
+        assert_eq!(machine.block_on(logs[99].stored_tail(&again)), 1);
         machine.block_on(again.close());
     });
 }
 
 #[test]
 fn a_full_queue_answers_busy_and_the_rest_is_applied() {
-    let machine = InlineRuntime::new();
-    let config = StorageConfig { queue_jobs_max: 8, ..config() };
-    let store = RedbStore::open(machine.host(), SimDisk::new(), config).expect("an empty disk");
+    let (machine, _, store) = new_redb(StorageConfig { queue_jobs_max: 8, ..config() });
     let queued: Vec<_> =
         (0..12).map(|n| store.append(LogBuilder::new(&format!("C{n}")).posts(&["x"]))).collect();
     let outcomes = machine.run(join_all(queued));
@@ -130,9 +123,7 @@ fn writer_panic_leaves_one_commit_unknown_and_the_next_succeeds() {
 
 #[test]
 fn a_queue_full_of_bytes_answers_busy() {
-    let machine = InlineRuntime::new();
-    let config = StorageConfig { queue_bytes_max: 100_000, ..config() };
-    let store = RedbStore::open(machine.host(), SimDisk::new(), config).expect("an empty disk");
+    let (machine, _, store) = new_redb(StorageConfig { queue_bytes_max: 100_000, ..config() });
     let large = "x".repeat(40_000);
     let queued: Vec<_> =
         (0..3).map(|n| store.append(LogBuilder::new(&format!("C{n}")).posts(&[&large]))).collect();
@@ -151,8 +142,7 @@ fn second_open_of_a_locked_file_is_refused_and_the_first_continues() {
         assert!(why.to_string().contains("store.redb"), "{why}");
         let mut log = LogBuilder::new("C1");
         machine.block_on(log.post(&store, &["still here"]));
-        let head = machine.block_on(store.head(&log.id)).expect("a head");
-        assert_eq!(head.map(|(_, head)| head.tail), Some(1));
+        assert_eq!(machine.block_on(log.stored_tail(&store)), 1);
         machine.block_on(store.close());
     });
 }
@@ -164,8 +154,7 @@ fn everything_is_there_after_closing_and_opening_again() {
     let mut log = LogBuilder::new("C1");
     for round in 0..3 {
         let store = RedbStore::open(machine.host(), disk.clone(), config()).expect("a store");
-        let tail = machine.run(store.head(&log.id)).expect("a head").map_or(0, |(_, head)| head.tail);
-        assert_eq!(tail, round * 10);
+        assert_eq!(machine.run(log.stored_tail(&store)), round * 10);
         machine.run(log.fill(&store, 10));
         machine.run(store.close());
     }

@@ -3,17 +3,15 @@
 use super::builders::{LogBuilder, slot, workspace};
 use super::{Engine, InProcessTransport, config};
 use crate::inline::InlineRuntime;
-use crate::prelude::*;
-use actors_store::memory::MemoryStore;
+use crate::prelude::in_process::*;
 use actors_store::remote::{RemoteStore, StoreTransport, TransportError};
 use actors_store::row_keys::home_slot;
 use actors_store::service::StoreService;
-use actors_store::{Append, ListPage, Store, StoreError, ViewWrite, live};
+use actors_store::{ListPage, live};
 use bytes::Bytes;
 use cells_store_redb::RedbStore;
 use cluster::host::Entropy;
 use cluster::ownership::slots::Slot;
-use futures::future::BoxFuture;
 use prost::Message;
 use proto::v1::{Due, DueRow, StoreCall, TokenRow, WorkspaceRow, store_call::Call};
 use simulations::world::disk::{POWER_LOSS_MODES, SimDisk};
@@ -55,10 +53,9 @@ pub async fn assert_indexed(store: &dyn Store) -> [usize; 3] {
     for (step, until_us) in [(1, u64::MAX), (13, u64::MAX), (2, 30)] {
         let (slots, mut due) = (Slot::all().step_by(step).collect::<BTreeSet<_>>(), all.clone());
         due.retain(|(log, at_us)| slots.contains(&home_slot(log)) && *at_us <= until_us);
-        assert_eq!(
-            paged(async |last| store.due_in(&slots, until_us, last.map(|row| row.0), 25).await).await,
-            due
-        );
+        let listed =
+            paged(async |last| store.due_in(&slots, until_us, last.map(|row| row.0), 25).await).await;
+        assert_eq!(listed, due);
     }
     [workspaces.len(), tokens.len(), all.len()]
 }
@@ -111,8 +108,7 @@ pub async fn changes_are_listed_from_a_minute_of_each_slot(store: impl Engine) {
     for (number, (at, minute, listed)) in (10..).zip(changes) {
         let mut log =
             LogBuilder { last_us: (START + minute) * 60_000_000, ..LogBuilder::new(&format!("C{number}")) };
-        let append = Append { slot: slot(at), ..log.posts(&["tea"]) };
-        log.apply(&store, append).await;
+        log.post_in_slot(&store, at).await;
         all.push(((slot(at), START + listed), log.id));
     }
     let slots = [0, 5, 4095].map(slot);

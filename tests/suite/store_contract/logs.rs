@@ -2,19 +2,19 @@
 
 use super::Engine;
 use super::builders::{
-    LogBuilder, START_US, STEP_US, conversation, everything, log_id, slot, text, texts, user, workspace,
+    LogBuilder, START_US, at, conversation, log_id, member, slot, text, texts, user, workspace,
 };
+use crate::prelude::in_process::*;
 use actors_channel::channel::load;
 use actors_store::fence::ACTIVE_MINUTES_MAX;
 use actors_store::page::LOG_PAGE_BYTES;
-use actors_store::{Append, ListPage, LogId, READ_ROWS_MAX, Store, ViewWrite, key_hash};
+use actors_store::{ListPage, READ_ROWS_MAX, key_hash};
 use cluster::ownership::slots::Slot;
 use prost::Message;
 use proto::v1::{MemberRow, UserRow};
 
 async fn seqs(store: &impl Store, log: &LogBuilder, after: u64, limit: usize) -> Vec<u64> {
-    let page = store.log(&log.id, after, limit).await.expect("a page");
-    page.events.iter().map(|event| event.seq).collect()
+    seqs_of(&store.log(&log.id, after, limit).await.expect("a page").events)
 }
 
 pub async fn a_log_is_read_in_ranges_with_limits(store: impl Engine) {
@@ -36,13 +36,8 @@ pub async fn one_read_never_returns_more_than_the_limit_of_rows(store: impl Engi
     let mut log = LogBuilder::new("C1");
     log.fill(&store, READ_ROWS_MAX + 5).await;
     assert_eq!(seqs(&store, &log, 0, usize::MAX).await.len(), READ_ROWS_MAX);
-    let shown = store.messages(&log.id, everything(usize::MAX)).await.expect("a page");
-    assert_eq!(shown.len(), READ_ROWS_MAX);
-    let views = (0..READ_ROWS_MAX + 1).map(|n| ViewWrite::Member {
-        user: user(&format!("U{n:05}")),
-        row: MemberRow { seq: 1, ..MemberRow::default() },
-    });
-    log.view(&store, views.collect()).await;
+    assert_eq!(log.shown(&store, usize::MAX).await.len(), READ_ROWS_MAX);
+    log.view(&store, (0..=READ_ROWS_MAX).map(|n| member(&format!("U{n:05}"), 1)).collect()).await;
     let members = store.members(&log.id, None, usize::MAX).await.expect("a page");
     assert_eq!((members.rows.len(), members.more), (READ_ROWS_MAX, true));
 }
@@ -71,7 +66,6 @@ pub async fn the_directory_names_buckets_with_their_times(store: impl Engine) {
         log.roll();
     }
     let buckets = store.directory(&log.id, 10).await.expect("buckets");
-    let at = |seq: u64| START_US + (seq - 1) * STEP_US;
     let seen: Vec<_> =
         buckets.iter().map(|(n, row)| (*n, row.first_seq, row.last_seq, row.first_us, row.last_us)).collect();
     assert_eq!(seen, [(0, 1, 3, at(1), at(3)), (1, 4, 5, at(4), at(5)), (2, 6, 9, at(6), at(9))]);
@@ -88,7 +82,6 @@ pub async fn keys_of_a_bucket_are_listed_in_order(store: impl Engine) {
     log.apply(&store, append).await;
     let keys = store.keys(&log.id, 1).await.expect("keys");
     let seen: Vec<_> = keys.iter().map(|seen| (seen.key, seen.seq, seen.us, seen.body)).collect();
-    let at = |seq: u64| START_US + (seq - 1) * STEP_US;
     assert_eq!(seen, [(key_hash("U1", "key-2"), 2, at(2), 14), (key_hash("U1", "key-4"), 4, at(4), 28)]);
     assert!(store.keys(&log.id, 2).await.expect("keys").is_empty());
 }
@@ -97,8 +90,7 @@ pub async fn active_channels_are_found_by_slot_and_minute(store: impl Engine) {
     let minute = START_US / 60_000_000;
     let mut logs: Vec<LogBuilder> = ["C1", "user:U1", "ws:T1"].into_iter().map(LogBuilder::new).collect();
     for log in &mut logs {
-        let append = Append { slot: slot(7), ..log.posts(&["x"]) };
-        log.apply(&store, append).await;
+        log.post_in_slot(&store, 7).await;
     }
     let mut found = store.active(slot(7), minute).await.expect("channels");
     found.sort();
@@ -143,8 +135,7 @@ pub async fn the_last_active_channels_of_every_slot_are_found(store: impl Engine
     ];
     for (number, channel, minute) in appends {
         let mut log = LogBuilder { last_us: START_US + minute * minute_us, ..LogBuilder::new(channel) };
-        let append = Append { slot: slot(number), ..log.posts(&["x"]) };
-        log.apply(&store, append).await;
+        log.post_in_slot(&store, number).await;
     }
     let found = last_active(&store, Slot::all()).await;
     let mut expected = ["C1", "C2", "C3", "C4", "C5", "user:U1"].map(|channel| log_id("T1", channel));
@@ -159,15 +150,12 @@ pub async fn append_after_a_clock_rollback_counts_as_recently_active(store: impl
     let minute_us = 60_000_000;
     let newest = START_US / minute_us + 44;
     let mut first = LogBuilder::new("C1");
-    let append = Append { slot: slot(7), ..first.posts(&["x"]) };
-    first.apply(&store, append).await;
+    first.post_in_slot(&store, 7).await;
     let mut ahead = LogBuilder { last_us: newest * minute_us, ..LogBuilder::new("C2") };
-    let append = Append { slot: slot(7), ..ahead.posts(&["x"]) };
-    ahead.apply(&store, append).await;
+    ahead.post_in_slot(&store, 7).await;
     // This includes a channel that was already recorded under this minute, before the clock jumped ahead.
     for log in [&mut first, &mut LogBuilder::new("C3")] {
-        let append = Append { slot: slot(7), ..log.posts(&["x"]) };
-        log.apply(&store, append).await;
+        log.post_in_slot(&store, 7).await;
     }
     let found = last_active(&store, Slot::all()).await;
     assert_eq!(found, ["C1", "C2", "C3"].map(|channel| log_id("T1", channel)));
@@ -178,15 +166,11 @@ pub async fn old_active_rows_make_room_for_new_ones(store: impl Engine) {
     let minute = START_US / 60_000_000;
     let mut log = LogBuilder::new("C1");
     for age in [0, 1] {
-        let append = Append {
-            slot: slot(7),
-            ..LogBuilder { last_us: START_US + age * 60_000_000, ..log.clone() }.posts(&["x"])
-        };
-        log.apply(&store, append).await;
+        log.last_us = START_US + age * 60_000_000;
+        log.post_in_slot(&store, 7).await;
     }
     log.last_us += ACTIVE_MINUTES_MAX * 60_000_000;
-    let append = Append { slot: slot(7), ..log.posts(&["x"]) };
-    log.apply(&store, append).await;
+    log.post_in_slot(&store, 7).await;
     let mut left = Vec::new();
     for at in [minute, minute + 1, minute + ACTIVE_MINUTES_MAX + 1] {
         left.push(store.active(slot(7), at).await.expect("channels").len());
@@ -200,34 +184,25 @@ pub async fn workspaces_never_mix(store: impl Engine) {
         let append = log.posts_with_rows(&[&format!("secret of {name}")]);
         let us = append.events[0].us;
         log.apply(&store, append).await;
-        let member = ViewWrite::Member { user: user(&format!("U{name}")), row: MemberRow::default() };
         let reaction = ViewWrite::Reaction { bucket: 0, us, name: name.into(), user: user("U1"), seq: 2 };
-        log.view(&store, vec![member, reaction]).await;
+        log.view(&store, vec![member(&format!("U{name}"), 0), reaction]).await;
         let mut ws = LogBuilder::of(name, &format!("ws:{name}"));
         let row = UserRow { name: name.to_lowercase(), ..UserRow::default() };
         ws.view(&store, vec![ViewWrite::User { user: user("U1"), row }]).await;
     }
     for name in ["T1", "T2", "T11"] {
-        let log = log_id(name, "C1");
-        let shown = store.messages(&log, everything(10)).await.expect("a page");
-        assert_eq!(texts(&shown), [format!("secret of {name}")]);
-        assert_eq!(
-            text(&store.log(&log, 0, 1).await.expect("a page").events[0]),
-            format!("secret of {name}")
-        );
+        let (built, secret) = (LogBuilder::of(name, "C1"), [format!("secret of {name}")]);
+        assert_eq!(texts(&built.shown(&store, 10).await), secret);
+        assert_eq!(built.logged(&store, 1).await, secret);
+        let log = built.id;
         let members = store.members(&log, None, 10).await.expect("members").rows;
-        assert_eq!(
-            members.into_iter().map(|(user, _)| user).collect::<Vec<_>>(),
-            [user(&format!("U{name}"))]
-        );
+        assert_eq!(members, [(user(&format!("U{name}")), MemberRow::default())]);
         let reactions = store.reactions(&log, 0, u64::MAX).await.expect("reactions");
         assert_eq!(reactions.iter().map(|count| count.name.as_str()).collect::<Vec<_>>(), [name]);
         let users = store.users(&workspace(name), None, 10).await.expect("users").rows;
         assert_eq!(users.len(), 1);
         assert_eq!(users[0].1.name, name.to_lowercase());
-        assert!(
-            store.conversation(&workspace(name), &conversation("C1")).await.expect("an answer").is_none()
-        );
+        assert_eq!(store.conversation(&workspace(name), &conversation("C1")).await, Ok(None));
     }
     assert_eq!(store.messages(&log_id("T3", "C1"), everything(10)).await, Ok(Vec::new()));
 }

@@ -4,22 +4,21 @@
 //! arrived. It then cuts the power at hundreds of points in that history, with every pattern in which unsynced writes
 //! can survive, and opens the store on the result.
 
-use super::builders::{LogBuilder, everything, row, text, user};
+use super::builders::{LogBuilder, row, text, user};
 use super::config;
 use crate::inline::InlineRuntime;
-use actors_store::{Append, Appended, INLINE_BODY_MAX, LogId, READ_ROWS_MAX, Store, ViewWrite};
+use crate::prelude::in_process::*;
+use actors_store::{INLINE_BODY_MAX, READ_ROWS_MAX};
 use cells_store_redb::RedbStore;
 use cluster::host::Entropy;
 use cluster::ownership::claims::{Claim, Claims};
-use futures::future::join_all;
-use proto::v1::{Event, SlotRow};
+use proto::v1::SlotRow;
 use redb::StorageBackend;
 use simulations::world::disk::{DiskHistory, POWER_LOSS_MODES, SimDisk};
 use simulations::world::partitions::open_store;
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::io;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
 
 const CHANNELS: usize = 220;
 /// The number of channels that post concurrently.

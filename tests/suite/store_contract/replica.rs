@@ -1,16 +1,15 @@
 //! What replication needs from an engine: the outbox, and the export, import and reset of one log.
 
-use super::builders::{LogBuilder, START_US, conversation, everything, user, workspace};
+use super::builders::{LogBuilder, START_US, conversation, user, workspace};
 use super::{Engine, config};
 use crate::inline::InlineRuntime;
+use crate::prelude::in_process::*;
 use actors_store::bulk::Row;
-use actors_store::memory::MemoryStore;
 use actors_store::replica::{self, with_outbox};
 use actors_store::row_keys::home_slot;
-use actors_store::{Append, Appended, LogId, Store, ViewWrite};
 use cells_store_redb::RedbStore;
 use cluster::host::Entropy;
-use proto::v1::{self, event::Body, item_row::What};
+use proto::v1;
 use simulations::world::disk::{POWER_LOSS_MODES, SimDisk};
 
 /// The time of imports, which is later than all events.
@@ -126,12 +125,12 @@ fn every_view(log: &mut LogBuilder, n: u64) -> Append {
         ViewWrite::Due(v1::DueRow { dues: vec![v1::Due { at_us: n, ..Default::default() }] }),
     ]);
     append.views.extend(match &log.id.channel {
-        proto::id::ChannelId::Conversation(_) => [
+        ChannelId::Conversation(_) => [
             ViewWrite::Reply(v1::MessageRow { thread_us: START_US, ..reply }),
             ViewWrite::Reaction { bucket: 0, us: START_US, name: "tada".into(), user: who.clone(), seq: n },
             ViewWrite::Member { user: who, row: Default::default() },
         ],
-        proto::id::ChannelId::User(owner) => {
+        ChannelId::User(owner) => {
             let hash = format!("{owner}-{n}");
             append.events[1].body =
                 Some(Body::TokenIssued(v1::TokenIssued { hash: hash.clone(), ..Default::default() }));
@@ -142,7 +141,7 @@ fn every_view(log: &mut LogBuilder, n: u64) -> Append {
                 ViewWrite::Token { hash, row },
             ]
         }
-        proto::id::ChannelId::Workspace(_) => [
+        ChannelId::Workspace(_) => [
             ViewWrite::User { user: who, row: Default::default() },
             ViewWrite::Conversation { channel, row: Default::default() },
             ViewWrite::Workspace(v1::WorkspaceRow { name: format!("name{n}"), ..Default::default() }),

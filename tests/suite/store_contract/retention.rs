@@ -1,13 +1,10 @@
 //! Retention drops the rows of closed buckets and old view rows, but never heads.
 
 use super::Engine;
-use super::builders::{LogBuilder, START_US, STEP_US, everything, text, texts, user};
-use actors_store::{Appended, INLINE_BODY_MAX, MessageRange, Store, ViewWrite};
+use super::builders::{LogBuilder, START_US, STEP_US, at, text, texts, user};
+use crate::prelude::in_process::*;
+use actors_store::INLINE_BODY_MAX;
 use proto::v1::MessageRow;
-
-fn at(seq: u64) -> u64 {
-    START_US + (seq - 1) * STEP_US
-}
 
 /// Creates a log with three closed buckets and one open bucket, of two rows each.
 async fn four_buckets(store: &impl Store) -> LogBuilder {
@@ -29,13 +26,13 @@ pub async fn closed_buckets_are_dropped_by_age_and_heads_stay(store: impl Engine
     assert_eq!(store.retain_log(&log.id, at(5), 1).await, Ok(0), "nothing is dropped twice");
     let page = store.log(&log.id, 0, 100).await.expect("a page");
     assert_eq!((page.first, page.tail), (5, 8));
-    assert_eq!(page.events.iter().map(|event| event.seq).collect::<Vec<_>>(), [5, 6, 7, 8]);
+    assert_eq!(seqs_of(&page.events), [5, 6, 7, 8]);
     assert_eq!(store.log(&log.id, 6, 100).await.expect("a page").events.len(), 2);
     let stale = LogBuilder { bucket: 0, tail: 2, last_us: at(2), ..log.clone() }.posts(&["late"]);
     let Ok(Appended::Refused(Some(head))) = store.append(stale).await else { panic!("the head is gone") };
     assert_eq!(head.tail, 2);
     log.post(&store, &["and on"]).await;
-    assert_eq!(store.messages(&log.id, everything(100)).await.expect("a page").len(), 9, "views stay");
+    assert_eq!(log.shown(&store, 100).await.len(), 9, "views stay");
 }
 
 pub async fn the_newest_buckets_are_kept_whatever_their_age(store: impl Engine) {
@@ -75,7 +72,7 @@ pub async fn views_are_dropped_by_age(store: impl Engine) {
     log.view(&store, views).await;
     assert_eq!(store.retain_views(&log.id, at(4)).await, Ok(3));
     assert_eq!(store.retain_views(&log.id, at(4)).await, Ok(0));
-    let shown = store.messages(&log.id, everything(100)).await.expect("a page");
+    let shown = log.shown(&store, 100).await;
     assert_eq!(shown.iter().map(|row| row.seq).collect::<Vec<_>>(), [4, 5, 6, 7, 8]);
     assert_eq!(texts(&shown[..1]), ["small"]);
     let thread = store.thread(&log.id, at(1), everything(100)).await.expect("a page");

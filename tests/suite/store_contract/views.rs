@@ -1,24 +1,17 @@
 //! Every view is written together with its append, and is read back in a single read.
 
 use super::Engine;
-use super::builders::{
-    LogBuilder, STEP_US, conversation, everything, log_id, row, text, texts, user, workspace,
-};
+use super::builders::{LogBuilder, STEP_US, conversation, message, row, text, texts, user, workspace};
+use crate::prelude::in_process::*;
 use actors_store::message_pages::{self, MESSAGE_PAGE_BYTES};
 use actors_store::{
-    APPEND_ROWS_MAX, INLINE_BODY_MAX, ListPage, LoginSnapshot, MembershipSnapshot, MessageRange,
-    REACTION_USERS_MAX, ViewWrite, fence,
+    APPEND_ROWS_MAX, INLINE_BODY_MAX, ListPage, LoginSnapshot, MembershipSnapshot, REACTION_USERS_MAX, fence,
 };
-use proto::id::UserId;
 use proto::v1::{
-    Away, Content, ConversationKind, ConversationRow, Due, DueRow, Emoji, ItemKind, ItemRow, JoinedRow,
-    MarkRow, MemberRow, MessageRow, TokenRow, UserRow, WorkspaceRow, item_row::What,
+    Away, ConversationRow, Due, DueRow, Emoji, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow,
+    TokenRow, UserRow, WorkspaceRow,
 };
 
-fn message(us: u64, text: &str) -> MessageRow {
-    let content = Some(Content { text: text.into(), ..Content::default() });
-    MessageRow { us, content, ..MessageRow::default() }
-}
 fn reply(parent_us: u64, us: u64, text: &str) -> MessageRow {
     MessageRow { thread_us: parent_us, ..message(us, text) }
 }
@@ -106,7 +99,7 @@ pub async fn replies_are_paged_by_parent_and_found_by_their_own_time(store: impl
     assert_eq!(texts(&store.thread(&log.id, parents[1], everything(10)).await.expect("a page")), ["b1"]);
     let found = store.message(&log.id, base + 101).await.expect("a reply").expect("it exists");
     assert_eq!((found.thread_us, texts(&[found])), (parents[1], vec!["b1"]));
-    assert_eq!(store.messages(&log.id, everything(10)).await.expect("a page").len(), 2);
+    assert_eq!(log.shown(&store, 10).await.len(), 2);
     log.view(&store, vec![ViewWrite::ReplyGone { parent_us: parents[0], us: base + 102 }]).await;
     assert_eq!(store.message(&log.id, base + 102).await, Ok(None));
     let thread = store.thread(&log.id, parents[0], everything(10)).await.expect("a page");
@@ -277,8 +270,7 @@ pub async fn token_lookup_returns_the_user_and_their_subscriptions_in_one_read(s
     for (id, member) in [("C1", "U1"), ("C2", "U1"), ("C3", "U2"), ("C4", "U1")] {
         let mut log = LogBuilder::new(id);
         log.post(&store, &["one", "two"]).await;
-        let row = MemberRow { seq: 2, ..MemberRow::default() };
-        log.view(&store, vec![ViewWrite::Member { user: user(member), row }]).await;
+        log.view(&store, vec![super::builders::member(member, 2)]).await;
         // The embedded engine defers this post.
         log.post(&store, &["three"]).await;
     }
@@ -299,20 +291,14 @@ pub async fn token_lookup_returns_the_user_and_their_subscriptions_in_one_read(s
 }
 
 pub async fn items_are_kept_and_listed_by_kind_and_id(store: impl Engine) {
-    let emoji = |alias: &str| ItemRow {
-        what: Some(What::Emoji(Emoji { alias_for: alias.into(), ..Emoji::default() })),
-        ..ItemRow::default()
-    };
+    let emoji = |alias: &str| item_row(What::Emoji(Emoji { alias_for: alias.into(), ..Emoji::default() }));
     let keep = |id: &str, row| ViewWrite::Item { id: id.into(), row };
-    let away = ItemRow { what: Some(What::Away(Away {})), ..ItemRow::default() };
+    let away = item_row(What::Away(Away {}));
     let mut log = LogBuilder::new("ws:T1");
     let all = [keep("b", emoji("two")), keep("a", emoji("one")), keep("c", emoji("three"))];
     log.view(&store, [&all[..], &[keep("a", away.clone())]].concat()).await;
-    log.view(
-        &store,
-        vec![keep("b", emoji("2")), ViewWrite::ItemGone { kind: ItemKind::Emoji, id: "c".into() }],
-    )
-    .await;
+    let gone = ViewWrite::ItemGone { kind: ItemKind::Emoji, id: "c".into() };
+    log.view(&store, vec![keep("b", emoji("2")), gone]).await;
     let items =
         |kind, after: Option<&str>, limit| store.items(&log.id, kind, after.map(str::to_owned), limit);
     let listed = |rows: Vec<(&str, ItemRow)>, more| {
@@ -357,18 +343,15 @@ pub async fn large_contents_come_back_whole_wherever_they_are_read(store: impl E
     let large = ["x".repeat(INLINE_BODY_MAX + 1), "y".repeat(40_000)];
     let us = log.next_us();
     log.post(&store, &[&large[0], "small", &large[1]]).await;
-    let page = store.log(&log.id, 0, 10).await.expect("a page");
-    assert_eq!(page.events.iter().map(text).collect::<Vec<_>>(), [&large[0], "small", &large[1]]);
-    let shown = store.messages(&log.id, everything(10)).await.expect("a page");
-    assert_eq!(texts(&shown), [&large[0], "small", &large[1]]);
+    assert_eq!(log.logged(&store, 10).await, [&large[0], "small", &large[1]]);
+    assert_eq!(texts(&log.shown(&store, 10).await), [&large[0], "small", &large[1]]);
     assert_eq!(store.keys(&log.id, 0).await.expect("keys").len(), 3);
     let edit = ViewWrite::Message(message(us, "short now"));
     let parent_us = us + STEP_US;
     let answer = ViewWrite::Reply(reply(parent_us, log.next_us(), &large[0]));
     let reply_us = log.next_us();
     log.view(&store, vec![edit, answer]).await;
-    let shown = store.messages(&log.id, everything(10)).await.expect("a page");
-    assert_eq!(texts(&shown), ["short now", "small", &large[1]]);
+    assert_eq!(texts(&log.shown(&store, 10).await), ["short now", "small", &large[1]]);
     let found = store.message(&log.id, reply_us).await.expect("a reply").expect("it exists");
     assert_eq!(texts(&[found]), [&large[0]]);
     assert_eq!(text(&store.log(&log.id, 0, 1).await.expect("a page").events[0]), large[0]);
@@ -392,8 +375,7 @@ pub async fn redaction_removes_only_the_content(store: impl Engine) {
         assert_eq!((after.seq, after.us, &after.key), (before.seq, before.us, &before.key));
     }
     assert_eq!(store.keys(&log.id, 0).await.expect("keys").len(), 4);
-    let shown = store.messages(&log.id, everything(10)).await.expect("a page");
-    assert_eq!(texts(&shown), ["keep", "gone"]);
+    assert_eq!(texts(&log.shown(&store, 10).await), ["keep", "gone"]);
 }
 
 pub async fn append_can_redact_its_own_row(store: impl Engine) {
@@ -402,7 +384,6 @@ pub async fn append_can_redact_its_own_row(store: impl Engine) {
     let shown = row(&append.events[1], 0);
     append.views = vec![ViewWrite::Redact { rows: vec![(0, 1)] }, ViewWrite::Message(shown)];
     log.apply(&store, append).await;
-    let page = store.log(&log.id, 0, 3).await.expect("a page");
-    assert_eq!(page.events.iter().map(text).collect::<Vec<_>>(), ["", "kept"]);
-    assert_eq!(store.head(&log_id("T1", "C1")).await.expect("a head").map(|(_, head)| head.tail), Some(2));
+    assert_eq!(log.logged(&store, 3).await, ["", "kept"]);
+    assert_eq!(log.stored_tail(&store).await, 2);
 }

@@ -1,16 +1,15 @@
 //! The embedded engine's write-ahead log: its cost in syncs and writes, recovery, and a log that is damaged or missing.
 
-use super::builders::{LogBuilder, everything};
+use super::builders::LogBuilder;
+use super::differential::assert_agree;
 use super::{TempFolder, config};
 use crate::inline::InlineRuntime;
-use actors_store::memory::MemoryStore;
-use actors_store::{Appended, Store};
+use crate::prelude::in_process::*;
 use cells_store_redb::dump::OfflineStore;
 use cells_store_redb::{OpenError, RedbStore, StorageConfig};
 use cluster::host::Entropy;
 use cluster::ownership::slots::Slot;
 use simulations::world::disk::{POWER_LOSS_MODES, SimDisk};
-use std::fs;
 
 fn open(machine: &InlineRuntime, disks: &(SimDisk, SimDisk)) -> Result<RedbStore, OpenError> {
     RedbStore::open_with_wal(machine.host(), disks.clone(), config())
@@ -88,21 +87,16 @@ async fn write_and_compare(rng: &Entropy, log: &mut LogBuilder, store: &RedbStor
         assert!(matches!(store.append(append.clone()).await, Ok(Appended::Applied | Appended::Already)));
     }
     let (id, after, limit) = (&log.id, log.tail.saturating_sub(rng.below(12)), rng.below(12) as usize);
-    assert_eq!(store.head(id).await, memory.head(id).await);
-    assert_eq!(store.log(id, after, limit).await, memory.log(id, after, limit).await);
+    assert_agree!(store, memory, head(id));
+    assert_agree!(store, memory, log(id, after, limit));
     let (slots, minute) = (Slot::all().collect(), log.last_us / 60_000_000);
     match rng.below(40) {
-        0 => assert_eq!(
-            store.messages(id, everything(1000)).await,
-            memory.messages(id, everything(1000)).await
-        ),
-        1 => assert_eq!(store.message(id, log.last_us).await, memory.message(id, log.last_us).await),
-        2 => assert_eq!(store.activation_snapshot(id).await, memory.activation_snapshot(id).await),
-        3 => assert_eq!(store.active(append.slot, minute).await, memory.active(append.slot, minute).await),
-        4 => assert_eq!(store.last_active(&slots, None, 9).await, memory.last_active(&slots, None, 9).await),
-        5 => {
-            assert_eq!(store.retain_views(id, log.last_us).await, memory.retain_views(id, log.last_us).await)
-        }
+        0 => assert_agree!(store, memory, messages(id, everything(1000))),
+        1 => assert_agree!(store, memory, message(id, log.last_us)),
+        2 => assert_agree!(store, memory, activation_snapshot(id)),
+        3 => assert_agree!(store, memory, active(append.slot, minute)),
+        4 => assert_agree!(store, memory, last_active(&slots, None, 9)),
+        5 => assert_agree!(store, memory, retain_views(id, log.last_us)),
         _ => {}
     }
 }

@@ -1,16 +1,14 @@
 //! What the Cassandra engine adds to the contract: repair, the circuit breaker, shared reads and bounded work.
 
-use super::super::builders::{LogBuilder, START_US, STEP_US, everything, text, texts, user};
+use super::super::builders::{LogBuilder, START_US, STEP_US, texts, user};
 use super::{Connection, Fault, SERVER, on_connection};
-use crate::prelude::*;
-use actors_store::{Appended, BUCKET_ROWS, MessageRange, Store, StoreError, ViewWrite};
+use crate::prelude::in_process::*;
+use actors_store::BUCKET_ROWS;
 use cells_store_cassandra::statement::{
     Batch, Change, Get, KEY_END, KEY_MIN, Partition, ReadMode, Register, Row, Select, Statements, Swap,
-    Table, Write,
+    Table, Versioned, Write,
 };
 use cluster::ownership::claims::{Claim, ClaimOutcome, Claims};
-use futures::FutureExt;
-use futures::future::join;
 use proto::v1::{MemberRow, SlotRow};
 
 /// The name of the log of `LogBuilder::new("C1")` in the database.
@@ -28,16 +26,15 @@ impl Connection {
         observed.sent.clear();
         observed.answered = 0;
     }
-    async fn stored(&self, table: Table, part: u64) -> Vec<Row> {
-        let partition = Partition { table, scope: LOG.into(), part };
-        let all = Select {
-            partition,
-            from: KEY_MIN.into(),
-            before: KEY_END.into(),
-            descending: false,
-            limit: 9999,
-        };
-        self.select(all).await.expect("rows")
+    pub(super) async fn stored(&self, table: Table, scope: &str, part: u64) -> Vec<Row> {
+        let partition = Partition { table, scope: scope.into(), part };
+        let (from, before) = (KEY_MIN.into(), KEY_END.into());
+        self.select(Select { partition, from, before, descending: false, limit: 9999 }).await.expect("rows")
+    }
+    /// Returns the head of [`LOG`], with its redo record.
+    pub(super) async fn stored_head(&self) -> Versioned {
+        let get = Get { register: Register::Head, key: LOG.into(), mode: ReadMode::WithRedo };
+        self.get(get).await.expect("a read").expect("a head")
     }
     async fn overwrite(&self, table: Table, change: Change) {
         let writes = vec![Write { table, stamp: LATEST, change }];
@@ -60,7 +57,7 @@ fn an_abandoned_append_is_completed_by_the_next_owner() {
         assert_eq!(successor.messages(&log.id, everything(9)).await, Ok(Vec::new()));
         let found = successor.last_active(&[append.slot].into(), None, 9).await.expect("logs").rows;
         assert_eq!(found.iter().map(|(log, head)| (log, head.tail)).collect::<Vec<_>>(), [(&log.id, 2)]);
-        assert_eq!(texts(&successor.messages(&log.id, everything(9)).await.expect("rows")), ["one", "two"]);
+        assert_eq!(texts(&log.shown(&successor, 9).await), ["one", "two"]);
         assert_eq!(successor.append(append).await, Ok(Appended::Already));
     });
 }
@@ -72,8 +69,7 @@ fn a_repair_waits_for_a_redo_record_that_read_repair_left_behind() {
         connection.observed().fault = Fault::DownAfterSwap;
         connection.engine().append(log.posts(&["one"])).await.expect_err("its writes fail");
         other.observed().fault = Fault::RedoNotReplicated;
-        let page = other.engine().log(&log.id, 0, 9).await.expect("a page");
-        assert_eq!(page.events.iter().map(text).collect::<Vec<_>>(), ["one"]);
+        assert_eq!(log.logged(&other.engine(), 9).await, ["one"]);
     });
 }
 
@@ -87,8 +83,7 @@ fn an_append_on_a_guessed_tail_completes_its_predecessor_first() {
         connection.observed().fault = Fault::DownAfterSwap;
         owner.append(append).await.expect_err("its writes fail");
         log.post(&successor, &["two"]).await;
-        let page = successor.log(&log.id, 0, 9).await.expect("a page");
-        assert_eq!(page.events.iter().map(text).collect::<Vec<_>>(), ["one", "two"]);
+        assert_eq!(log.logged(&successor, 9).await, ["one", "two"]);
     });
 }
 
@@ -104,7 +99,7 @@ fn a_swap_without_a_response_is_unknown_and_takes_effect_once() {
         assert_eq!(store.claim(vec![claim]).await, Ok(vec![ClaimOutcome::Applied]));
         connection.observed().fault = Fault::None;
         assert_eq!(store.append(append).await, Ok(Appended::Already));
-        assert_eq!(texts(&store.messages(&log.id, everything(9)).await.expect("rows")), ["one"]);
+        assert_eq!(texts(&log.shown(&store, 9).await), ["one"]);
     });
 }
 
@@ -207,7 +202,7 @@ fn deletions_are_live_rows_that_lists_skip() {
         let joins = (0..=500).map(|n| ViewWrite::Member { user: id(n), row: MemberRow::default() });
         log.view(&store, joins.collect()).await;
         log.view(&store, (0..500).map(|n| ViewWrite::MemberGone { user: id(n) }).collect()).await;
-        let stored = connection.stored(Table::Member, 0).await;
+        let stored = connection.stored(Table::Member, LOG, 0).await;
         assert_eq!(stored.iter().filter(|row| row.value.is_empty()).count(), 500);
         connection.reset();
         let page = store.members(&log.id, None, 1).await.expect("a page");
@@ -231,11 +226,9 @@ fn retention_empties_whole_partitions_and_the_redo_record() {
         assert_eq!(store.retain_views(&log.id, end).await, Ok(BUCKET_ROWS as usize + 1));
         assert!(connection.count("write") <= 7, "{:?}", connection.observed().sent);
         for table in [Table::Log, Table::IdempotencyKey, Table::Message] {
-            assert_eq!(connection.stored(table, 0).await, [], "{table:?}");
+            assert_eq!(connection.stored(table, LOG, 0).await, [], "{table:?}");
         }
-        let head =
-            connection.get(Get { register: Register::Head, key: LOG.into(), mode: ReadMode::WithRedo });
-        assert!(head.await.expect("a read").expect("a head").redo.is_empty());
+        assert!(connection.stored_head().await.redo.is_empty());
         log.post(&connection.engine(), &["and on"]).await;
     });
 }
@@ -252,29 +245,23 @@ fn damaged_rows_are_named_and_left_unchanged() {
                 "{why}"
             );
         };
-        let mut row = connection.stored(Table::Message, 0).await.remove(0);
+        let mut row = connection.stored(Table::Message, LOG, 0).await.remove(0);
         *row.value.last_mut().expect("a record") ^= 1;
         connection.overwrite(Table::Message, Change::Put(row.clone())).await;
-        assert_damaged(
-            store.messages(&log.id, everything(9)).await.expect_err("a wrong checksum"),
-            "message",
-        );
-        assert_eq!(connection.stored(Table::Message, 0).await[0], row);
+        let wrong_checksum = store.messages(&log.id, everything(9)).await;
+        assert_damaged(wrong_checksum.expect_err("a wrong checksum"), "message");
+        assert_eq!(connection.stored(Table::Message, LOG, 0).await[0], row);
 
         let [from, before] = [2u64, 3].map(|seq| seq.to_be_bytes().to_vec());
         connection.overwrite(Table::Log, Change::DeleteRange { from, before }).await;
         assert_damaged(store.log(&log.id, 0, 9).await.expect_err("a gap"), "log");
 
-        let get = Get { register: Register::Head, key: LOG.into(), mode: ReadMode::WithRedo };
-        let mut to = connection.get(get.clone()).await.expect("a read").expect("a head");
+        let mut to = connection.stored_head().await;
         *to.record.last_mut().expect("a record") ^= 1;
         let swap = Swap { register: Register::Head, key: LOG.into(), expected: Some(3), to: to.clone() };
         assert_eq!(connection.swap(swap).await, Ok(true));
-        assert_damaged(
-            connection.engine().append(log.posts(&["four"])).await.expect_err("a bad head"),
-            "head",
-        );
-        assert_eq!(connection.get(get).await, Ok(Some(to)));
+        assert_damaged(connection.engine().append(log.posts(&["four"])).await.unwrap_err(), "head");
+        assert_eq!(connection.stored_head().await, to);
     });
 }
 

@@ -1,12 +1,11 @@
 //! Journals: shared swaps, takeovers, readers in other processes, and erasure.
 
-use super::super::builders::{LogBuilder, everything, texts};
+use super::super::builders::{LogBuilder, texts};
 use super::{Connection, Fault, on_connection};
-use actors_store::{Appended, Store, StoreError, replica};
+use crate::prelude::in_process::*;
+use actors_store::replica;
 use cells_store_cassandra::CassandraStore;
 use cells_store_cassandra::statement::{Get, ReadMode, Register, Statements};
-use futures::FutureExt;
-use futures::future::{join, join_all};
 use std::cell::Cell;
 
 /// Returns an engine, and logs of two posts that are attached to its journal.
@@ -21,10 +20,6 @@ async fn owner_of(connection: &Connection, count: usize) -> (CassandraStore, Vec
     }
     connection.reset();
     (store, logs)
-}
-
-async fn tail(store: &CassandraStore, log: &LogBuilder) -> u64 {
-    store.head(&log.id).await.unwrap().map_or(0, |(_, head)| head.tail)
 }
 
 /// Returns the redo records of all heads and journals, as lossy text.
@@ -77,7 +72,8 @@ fn another_process_reads_across_buckets_without_closing_the_journal() {
                 log.post(&store, &["more"]).await;
             }
             for log in &logs {
-                assert_eq!([tail(&reader, log).await, tail(&other.engine(), log).await], [log.tail; 2]);
+                let tails = [log.stored_tail(&reader).await, log.stored_tail(&other.engine()).await];
+                assert_eq!(tails, [log.tail; 2]);
             }
         }
         assert_eq!(other.count("close") + other.count("swap"), 0);
@@ -112,7 +108,7 @@ fn a_log_is_taken_from_a_busy_owner_that_keeps_its_other_logs() {
         Box::pin(join(busy, takeover)).await;
         assert!(matches!(owner.append(stale).await, Ok(Appended::Refused(Some(head))) if head.tail == 3));
         kept.post(&owner, &["last"]).await;
-        assert_eq!(tail(&successor, &kept).await, kept.tail);
+        assert_eq!(kept.stored_tail(&successor).await, kept.tail);
     });
 }
 
@@ -124,8 +120,7 @@ fn the_next_append_completes_an_abandoned_batch_and_removes_its_text() {
             abandon(&connection, &owner, &mut logs[0]).await;
             other.observed().fault = fault;
             logs[0].post(&other.engine(), &["next"]).await;
-            let rows = other.engine().messages(&logs[0].id, everything(9)).await.unwrap();
-            assert_eq!(texts(&rows), ["attaches", "abandoned", "next"]);
+            assert_eq!(texts(&logs[0].shown(&other.engine(), 9).await), ["attaches", "abandoned", "next"]);
             assert!(!redo_records(&other).await.contains("abandoned"));
         });
     }
@@ -143,7 +138,7 @@ fn retention_and_a_reset_remove_the_text_from_a_dead_owners_journal() {
                 false => assert_eq!(store.retain_views(&log.id, log.last_us + 1).await, Ok(2)),
             }
             assert_eq!(redo_records(&connection).await, "");
-            assert_eq!(tail(&connection.another().engine(), log).await, if resets { 0 } else { 3 });
+            assert_eq!(log.stored_tail(&connection.another().engine()).await, if resets { 0 } else { 3 });
             assert_eq!(store.messages(&log.id, everything(9)).await, Ok(Vec::new()));
         });
     }

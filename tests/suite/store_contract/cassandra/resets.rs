@@ -1,12 +1,12 @@
 //! Outboxes, resets and copies with crashes, late writes and other processes' caches.
 
-use super::super::builders::{LogBuilder, START_US, conversation, everything, texts, workspace};
-use super::{Connection, Fault, on_connection};
+use super::super::builders::{LogBuilder, START_US, conversation, texts, workspace};
+use super::{Fault, on_connection};
+use crate::prelude::in_process::*;
+use actors_store::BUCKET_ROWS;
 use actors_store::bulk::Row;
-use actors_store::memory::MemoryStore;
 use actors_store::replica::{self, with_outbox};
-use actors_store::{Appended, BUCKET_ROWS, LogId, Store, StoreError, ViewWrite};
-use cells_store_cassandra::statement::{Get, ReadMode, Register, Statements};
+use cells_store_cassandra::statement::Statements;
 use proto::v1::MessageRow;
 
 async fn rows(store: &dyn Store, log: &LogId) -> Vec<Row> {
@@ -18,11 +18,6 @@ async fn replace(store: &dyn Store, log: &LogId, rows: &[Row]) -> Result<(), Sto
     replica::import(store, log, rows.to_vec(), START_US).await
 }
 
-async fn redo_record(connection: &Connection) -> Vec<u8> {
-    let get = Get { register: Register::Head, key: "T1/0000/00000000/C1".into(), mode: ReadMode::WithRedo };
-    connection.get(get).await.expect("a read").expect("a head").redo
-}
-
 #[test]
 fn a_repair_fills_the_outbox_of_the_largest_append() {
     on_connection(async |connection| {
@@ -30,15 +25,13 @@ fn a_repair_fills_the_outbox_of_the_largest_append() {
         let mut append = log.posts_with_rows(&["x".repeat(128 * 1024).as_str(); 16]);
         append.views.push(ViewWrite::Redact { rows: vec![(0, 1)] });
         connection.observed().fault = Fault::DownAfterSwap;
-        assert!(matches!(
-            connection.engine().append(with_outbox(append.clone())).await,
-            Err(StoreError::Unknown(_))
-        ));
+        let outcome = connection.engine().append(with_outbox(append.clone())).await;
+        assert!(matches!(outcome, Err(StoreError::Unknown(_))));
         let store = other.engine();
         assert!(replica::outbox(&store, &log.id, 0, 9).await.unwrap() == [append]);
-        assert_eq!(store.messages(&log.id, everything(99)).await.unwrap().len(), 16);
+        assert_eq!(log.shown(&store, 99).await.len(), 16);
         replica::drop_outbox(&store, vec![(log.id.clone(), 16)]).await.unwrap();
-        assert!(redo_record(&other).await.is_empty(), "the head keeps erased text");
+        assert!(other.stored_head().await.redo.is_empty(), "the head keeps erased text");
     });
 }
 
@@ -87,9 +80,7 @@ fn a_copy_outlasts_interruptions_late_writes_and_cached_heads() {
             replace(&store, &log.id, &copy).await.expect("the second attempt");
             for late in [&connection, &crashing] {
                 let batches = late.observed().batches.replace(Vec::new()).expect("they are recorded");
-                futures::future::try_join_all(batches.into_iter().map(|batch| other.write(batch)))
-                    .await
-                    .unwrap();
+                try_join_all(batches.into_iter().map(|batch| other.write(batch))).await.unwrap();
             }
             assert_eq!(rows(&store, &log.id).await, copy, "after {statements} statements");
             assert_eq!(store.thread(&log.id, START_US, everything(9)).await, Ok(Vec::new()));
@@ -101,7 +92,7 @@ fn a_copy_outlasts_interruptions_late_writes_and_cached_heads() {
         owner.head(&log.id).await.unwrap();
         replace(&connection.another().engine(), &log.id, &copy).await.unwrap();
         log.post(&owner, &["next"]).await;
-        assert_eq!(texts(&owner.messages(&log.id, everything(9)).await.unwrap()), ["kept", "next"]);
+        assert_eq!(texts(&log.shown(&owner, 9).await), ["kept", "next"]);
     });
 }
 
@@ -114,20 +105,15 @@ fn a_conversation_that_was_reset_is_created_again() {
                 (connection.engine(), LogBuilder::new("ws:T1"), LogBuilder::new("D1"));
             for (log, members) in [(&mut listing, 0), (&mut own, 2)] {
                 let row = proto::v1::ConversationRow { members, ..Default::default() };
-                log.view(
-                    &store,
-                    vec![ViewWrite::Conversation { channel: channel.clone(), row: row.clone() }],
-                )
-                .await;
+                let view = ViewWrite::Conversation { channel: channel.clone(), row: row.clone() };
+                log.view(&store, vec![view]).await;
                 assert_eq!(store.conversation(&team, &channel).await, Ok(Some(row)));
             }
             let mut unfinished = rows(&store, &own.id).await;
             unfinished.pop();
             replace(&store, &own.id, &unfinished).await.unwrap();
-            assert_eq!(
-                store.append(LogBuilder::new("D1").posts(&["early"])).await,
-                Ok(Appended::Refused(None))
-            );
+            let early = store.append(LogBuilder::new("D1").posts(&["early"])).await;
+            assert_eq!(early, Ok(Appended::Refused(None)));
             for log in [own, listing] {
                 replica::reset(&store, &log.id).await.unwrap();
             }

@@ -1,14 +1,10 @@
 //! The statements of an append, watermarks, and the `active` rows of a busy slot.
 
 use super::super::builders::{LogBuilder, START_US, slot};
-use super::{Connection, Fault, on_connection};
-use crate::prelude::*;
+use super::{Fault, on_connection};
+use crate::prelude::in_process::*;
 use actors_store::fence::ACTIVE_MINUTES_MAX;
-use actors_store::memory::MemoryStore;
-use actors_store::{Append, Appended, Store, StoreError};
-use cells_store_cassandra::statement::{
-    Get, KEY_END, KEY_MIN, Partition, ReadMode, Register, Select, Statements, Swap, Table,
-};
+use cells_store_cassandra::statement::{Register, Statements, Swap, Table};
 
 const MINUTE_US: u64 = 60_000_000;
 
@@ -51,21 +47,13 @@ fn a_log_with_an_outdated_head_is_not_activated() {
     on_connection(async |connection| {
         let (store, mut log, key) = (connection.engine(), LogBuilder::new("C1"), "T1/0000/00000000/C1");
         log.post(&store, &["one"]).await;
-        let get = Get { register: Register::Head, key: key.into(), mode: ReadMode::WithRedo };
-        let to = connection.get(get).await.expect("a read").expect("a head");
+        let to = connection.stored_head().await;
         log.post(&store, &["two"]).await;
         let back = Swap { register: Register::Head, key: key.into(), expected: Some(2), to };
         assert_eq!(connection.swap(back).await, Ok(true));
         let error = connection.engine().activation_snapshot(&log.id).await.err();
         assert!(matches!(&error, Some(StoreError::Damaged(why)) if why.contains("outdated")), "{error:?}");
     });
-}
-
-async fn active_rows(connection: &Connection, scope: &str) -> usize {
-    let partition = Partition { table: Table::Active, scope: scope.into(), part: 7 };
-    let all =
-        Select { partition, from: KEY_MIN.into(), before: KEY_END.into(), descending: false, limit: 999 };
-    connection.select(all).await.expect("rows").len()
 }
 
 #[test]
@@ -84,7 +72,7 @@ fn a_busy_slot_overflows_into_hourly_partitions_once_the_keyspace_is_migrated() 
         let rows = async || {
             let mut rows = Vec::new();
             for scope in ["all".to_owned(), format!("hour/{}", start / 60), "hours".to_owned()] {
-                rows.push(active_rows(&connection, &scope).await);
+                rows.push(connection.stored(Table::Active, &scope, 7).await.len());
             }
             rows
         };
