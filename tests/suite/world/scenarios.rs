@@ -28,11 +28,32 @@ fn printed(child: Child) -> Vec<String> {
     String::from_utf8(output.stdout).expect("text").lines().map(str::to_owned).collect()
 }
 
+/// Returns the sum of a count over all runs.
+fn total(runs: &[Value], name: &str) -> u64 {
+    runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum()
+}
+
+/// Asserts that the runs together have counted each `PREFIX.NAME` at least `least` times.
+#[track_caller]
+fn assert_counted(runs: &[Value], prefix: &str, names: &[&str], least: u64) {
+    for name in names {
+        assert!(total(runs, &format!("{prefix}.{name}")) >= least, "too few {prefix}.{name} in {runs:?}");
+    }
+}
+
+/// Runs the seeds, asserts how many pass, and returns their lines.
+#[track_caller]
+fn assert_pass(scenario: &str, seeds: &str, count: usize) -> Vec<String> {
+    let lines = printed(start(&simulator_path(), scenario, "", seeds, &[]));
+    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), count, "{lines:?}");
+    lines
+}
+
 #[test]
 fn write_behind_loses_no_accepted_post() {
     let runs = simulate("write-behind", "0.02", "1..2");
-    let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
-    assert!(total("write_behind.accepted") >= 50 && total("write_behind.crashes") >= 2, "{runs:?}");
+    assert_counted(&runs, "write_behind", &["accepted"], 50);
+    assert_counted(&runs, "write_behind", &["crashes"], 2);
 }
 
 #[test]
@@ -44,24 +65,15 @@ fn every_surface_succeeds_and_is_refused_in_a_batch_of_generated_calls() {
     runs.extend(simulate("surfaces", "", &format!("3..{}", surfaces::BATCH_SEEDS)));
     // A move, a `sync` and an `async` failover, and a move with crashes on Cassandra.
     runs.extend(["2..4", "13"].into_iter().flat_map(|seeds| simulate("surfaces-regions", "", seeds)));
-    let lacks = |name: String| runs.iter().all(|run| run["counts"][&name].as_u64().unwrap_or(0) == 0);
+    let lacks = |name: String| total(&runs, &name) == 0;
     let without = |outcome: &str| -> Vec<String> {
         surfaces::all().into_iter().filter(|surface| lacks(format!("{outcome}.{surface}"))).collect()
     };
     let never_done = without("done");
     assert!(never_done.iter().all(|surface| NEEDS_A_LOSS.contains(&surface.as_str())), "{never_done:?}");
     assert_eq!(without("refused"), [""; 0]);
-    for name in [
-        "app_requests",
-        "mails",
-        "markers_erased",
-        "unknown_outcomes",
-        "id.foreign",
-        "id.deleted",
-        "id.missing",
-    ] {
-        assert!(!lacks(format!("surfaces.{name}")), "no {name}");
-    }
+    assert_counted(&runs, "surfaces", &["app_requests", "mails", "markers_erased", "unknown_outcomes"], 1);
+    assert_counted(&runs, "surfaces.id", &["foreign", "deleted", "missing"], 1);
 }
 
 /// In seed 437 an account is lost although its own log has arrived. In 527 a deletion's redactions are lost.
@@ -75,27 +87,20 @@ fn erasure_survives_logs_that_a_failover_cuts_unevenly() {
 #[test]
 fn credentials_and_roles_hold_through_failovers() {
     let runs = simulate("administration", "0.01", "1..2");
-    let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
-    assert!(total("administration.sessions") > 0 && total("administration.demotions") > 0, "{runs:?}");
+    assert_counted(&runs, "administration", &["sessions", "demotions"], 1);
 }
 
 #[test]
 fn a_link_opens_one_session_and_a_post_gets_one_trace() {
     for run in simulate("console", "0.01", "1..2") {
-        for name in ["sessions", "traces", "traces_during_faults"] {
-            assert!(run["counts"][format!("console.{name}")].as_u64() > Some(0), "no {name} in {run}");
-        }
+        assert_counted(&[run], "console", &["sessions", "traces", "traces_during_faults"], 1);
     }
 }
 
 #[test]
 fn indexes_end_up_with_exactly_the_existing_messages() {
-    let runs = simulate("consumers", "0.02", "1..4");
-    for name in ["crashes", "failed_requests", "records", "reindexed", "resumed", "searches"] {
-        let is_counted =
-            |run: &serde_json::Value| run["counts"][format!("consumers.{name}")].as_u64() > Some(0);
-        assert!(runs.iter().any(is_counted), "no {name} in {runs:?}");
-    }
+    let names = ["crashes", "failed_requests", "records", "reindexed", "resumed", "searches"];
+    assert_counted(&simulate("consumers", "0.02", "1..4"), "consumers", &names, 1);
 }
 
 #[test]
@@ -106,57 +111,40 @@ fn indexes_from_a_later_history_are_rebuilt() {
 
 #[test]
 fn notifications_survive_failovers() {
-    let runs = simulate("notifications", "", "1..1");
-    let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
-    for name in ["mails", "refused", "deleted", "crashes", "repeated", "cursor_writes"] {
-        assert!(total(&format!("notifications.{name}")) > 0, "no {name} in {runs:?}");
-    }
+    let names = ["mails", "refused", "deleted", "crashes", "repeated", "cursor_writes"];
+    assert_counted(&simulate("notifications", "", "1..1"), "notifications", &names, 1);
 }
 
 #[test]
 fn cached_tokens_and_history_stay_current_under_faults() {
-    let runs = simulate("read-caches", "0.006", "1..1");
-    let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
-    for name in ["identity_hits", "current_tokens", "history_hits", "view_hits", "views", "pages"] {
-        assert!(total(&format!("read_caches.{name}")) >= 20, "{name}: {runs:?}");
-    }
+    let names = ["identity_hits", "current_tokens", "history_hits", "view_hits", "views", "pages"];
+    assert_counted(&simulate("read-caches", "0.006", "1..1"), "read_caches", &names, 20);
 }
 
 #[test]
 fn edge_caches_stay_current_across_failovers_and_dormant_workspaces_leave_memory() {
     let runs = simulate("edge-cache", "0.004", "1..1");
-    let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
-    assert!(total("edge_cache.checked") >= 100 && total("edge_cache.failovers") >= 1, "{runs:?}");
-    assert_eq!(total("edge_cache.woken"), 1, "{runs:?}");
+    assert_counted(&runs, "edge_cache", &["checked"], 100);
+    assert_counted(&runs, "edge_cache", &["failovers"], 1);
+    assert_eq!(total(&runs, "edge_cache.woken"), 1, "{runs:?}");
 }
 
 #[test]
 fn crashes_during_scans_serve_no_malware_and_lose_no_content() {
-    let runs = simulate("files", "0.008", "1..2");
-    for name in
-        ["crashes_during_scans", "downloads", "refused_pending", "quarantined", "deleted", "shared_content"]
-    {
-        let is_counted = |run: &serde_json::Value| run["counts"][format!("files.{name}")].as_u64() > Some(0);
-        assert!(runs.iter().any(is_counted), "no {name} in {runs:?}");
-    }
+    let names =
+        ["crashes_during_scans", "downloads", "refused_pending", "quarantined", "deleted", "shared_content"];
+    assert_counted(&simulate("files", "0.008", "1..2"), "files", &names, 1);
 }
 
 #[test]
 fn the_engine_on_a_simulated_database_replays_to_the_byte() {
     let runs = run_twice("cassandra", "", "1..2");
-    let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
-    for statement in ["write", "swap"] {
-        for outcome in ["applied_at_once", "applied_later", "applied_in_part", "dropped"] {
-            assert!(
-                total(&format!("cassandra.{statement}.{outcome}")) > 0,
-                "{statement} {outcome}: {runs:?}"
-            );
-        }
-    }
-    for name in ["deleted", "tails_checked", "snapshots_checked", "rivals.unknown", "rivals.not_applied"] {
-        assert!(total(&format!("cassandra.{name}")) > 0, "no {name} in {runs:?}");
-    }
-    let count = |name: &str| total(&format!("cassandra.{name}"));
+    let outcomes = ["applied_at_once", "applied_later", "applied_in_part", "dropped"];
+    assert_counted(&runs, "cassandra.write", &outcomes, 1);
+    assert_counted(&runs, "cassandra.swap", &outcomes, 1);
+    assert_counted(&runs, "cassandra", &["deleted", "tails_checked", "snapshots_checked", "feed_checked"], 1);
+    assert_counted(&runs, "cassandra.rivals", &["unknown", "not_applied"], 1);
+    let count = |name: &str| total(&runs, &format!("cassandra.{name}"));
     let sent = |phase: &str| -> u64 {
         ["swap", "write", "get", "select"].iter().map(|kind| count(&format!("{phase}.{kind}"))).sum()
     };
@@ -167,8 +155,8 @@ fn the_engine_on_a_simulated_database_replays_to_the_byte() {
     );
     assert!(2 * count("marking.swap") < count("counted_marks"), "appends per read mark: {runs:?}");
     assert!(count("journal.swaps") > count("journal.closes") && count("journal.closes") > 0, "{runs:?}");
-    assert!(count("feed_checked") > 0, "{runs:?}");
-    assert!(total("messages") >= 50 && total("world.crash") > 0 && total("world.pause") > 0, "{runs:?}");
+    assert!(total(&runs, "messages") >= 50, "{runs:?}");
+    assert_counted(&runs, "world", &["crash", "pause"], 1);
 }
 
 #[test]
@@ -180,31 +168,25 @@ fn gateway_without_the_channels_role_is_drained_within_the_limits() {
 #[test]
 fn moves_and_failovers_between_regions_keep_acknowledged_commands() {
     let runs = simulate("storing-regions", "", "1..4");
-    let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
-    assert_eq!((total("homes.moves"), total("homes.failovers")), (2, 2));
-    assert!(total("homes.recovered") > 0 && total("homes.prefix_checks") > 0, "{runs:?}");
+    assert_eq!((total(&runs, "homes.moves"), total(&runs, "homes.failovers")), (2, 2));
+    assert_counted(&runs, "homes", &["recovered", "prefix_checks"], 1);
 }
 
 #[test]
 fn a_region_on_empty_or_older_disks_destroys_nothing() {
-    let lines = printed(start(&simulator_path(), "lost-disks", "", "0..7", &[]));
-    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 8, "{lines:?}");
+    let lines = assert_pass("lost-disks", "0..7", 8);
     assert!(lines.iter().any(|line| line.contains("disks.divergences")), "{lines:?}");
 }
 
 #[test]
 fn a_witness_lets_exactly_one_region_continue() {
-    let lines = printed(start(&simulator_path(), "witness", "", "4..7", &[]));
-    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 4, "{lines:?}");
+    assert_pass("witness", "4..7", 4);
 }
 
 #[test]
 fn hot_channel_moves_automatically_and_only_once() {
-    let lines = printed(start(&simulator_path(), "placement", "", "2..2", &[]));
-    assert!(
-        lines[0].contains("\"ok\":true") && lines[0].contains("placement.moved_automatically"),
-        "{lines:?}"
-    );
+    let lines = assert_pass("placement", "2..2", 1);
+    assert!(lines[0].contains("placement.moved_automatically"), "{lines:?}");
 }
 
 #[test]
@@ -280,37 +262,30 @@ fn a_cell_whose_owners_die_and_freeze_replays_to_the_byte() {
     for line in &lines {
         assert!(field(line, "ok").as_bool() == Some(true), "{line}");
     }
-    for name in ["company.traced_minutes_later", "company.last_words"] {
-        let has = |line| field(line, "counts")[name].as_u64() > Some(0);
-        assert!(lines.iter().any(has), "no {name} in {lines:?}");
-    }
+    assert_counted(&lines, "company", &["traced_minutes_later", "last_words"], 1);
 }
 
 /// Six consecutive seeds cover the bridge, each kind of gray cell, and a loaded cell.
 #[test]
 fn bridges_survive_faults_and_gray_cells_are_drained() {
-    let lines = printed(start(&simulator_path(), "cell-traffic", "", "1..6", &[]));
-    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 6, "{lines:?}");
+    assert_pass("cell-traffic", "1..6", 6);
 }
 
 /// In this seed, a regular beacon falls between a bridge's death and the moment when the owner notices it.
 #[test]
 fn events_lost_by_a_bridge_do_not_wait_for_the_next_beacon() {
-    let lines = printed(start(&simulator_path(), "cell-traffic", "", "189083290124454", &[]));
-    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 1, "{lines:?}");
+    assert_pass("cell-traffic", "189083290124454", 1);
 }
 
 /// This seed has round trips of 30 and 200 ms, and cuts a region off. The nightly run tries other distances and faults.
 #[test]
 fn three_regions_deliver_on_time_through_floods_drains_and_the_loss_of_one() {
-    let lines = printed(start(&simulator_path(), "regions", "", "4..4", &[]));
-    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 1, "{lines:?}");
+    assert_pass("regions", "4..4", 1);
 }
 
 #[test]
 fn presence_follows_activity_and_does_not_flicker() {
-    let lines = printed(start(&simulator_path(), "presence", "", "1..1", &[]));
-    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 1, "{lines:?}");
+    assert_pass("presence", "1..1", 1);
 }
 
 #[test]
