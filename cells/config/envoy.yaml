@@ -56,7 +56,7 @@ static_resources:
                         - match:
                             safe_regex:
                               regex: '/+(upload/|(api/+)?(files\.upload|oauth\.|auth\.revoke|apps\.uninstall)).*'
-                          route:
+                          route: &send_once
                             cluster: waggle
                             timeout: 0s
                             retry_policy:
@@ -67,6 +67,23 @@ static_resources:
                                 - name: envoy.retry_host_predicates.previous_hosts
                                   typed_config:
                                     "@type": type.googleapis.com/envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate
+                        # The web client, the console, SCIM and the consent page ignore the key. Retry only their reads.
+                        - match:
+                            safe_regex: { regex: "/+(web|scim|oauth)/.*" }
+                            headers:
+                              - name: ":method"
+                                invert_match: true
+                                string_match:
+                                  safe_regex: { regex: "GET|HEAD|OPTIONS" }
+                              - name: ":path"
+                                invert_match: true
+                                string_match:
+                                  safe_regex: { regex: "/web/(account|boot|info|people|token|workspaces)" }
+                              - name: ":path"
+                                invert_match: true
+                                string_match:
+                                  safe_regex: { regex: "/web/[a-z]+/(absent|check|info|list|session|status|thread)" }
+                          route: *send_once
                         - match:
                             prefix: /
                             headers: [{ name: Idempotency-Key, string_match: { safe_regex: { regex: ".+" } } }]

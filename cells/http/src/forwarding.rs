@@ -1,8 +1,8 @@
 //! Sends each request to the storing region that is its workspace's home. It runs in front of the routes.
 //!
 //! Owns: a cache of homes, and connections to other regions' gateways.
-//! Promises: a request is repeated only if it had no effect, or under the same `Idempotency-Key`. An unreachable region
-//! never makes a token invalid.
+//! Promises: a request is repeated only if it had no effect, honours its `Idempotency-Key`, or is harmless to repeat.
+//! An unreachable region never makes a token invalid.
 //! May lose: forwarded sockets when a link ends or this node drains; clients reconnect.
 //! Never does: store anything, or forward a request that was forwarded to it.
 
@@ -14,7 +14,7 @@ pub(crate) mod routing_key;
 pub(crate) mod tunnel;
 
 use crate::movable_stream::MovableStream;
-use crate::proxy::{self, Policy, SendError, SendResult};
+use crate::proxy::{self, Policy, SendError, SendResult, is_repeatable};
 use crate::request_body::RequestBody;
 use crate::route::Route;
 use crate::web::cookie::Site;
@@ -28,7 +28,7 @@ use connections::Connections;
 use futures::future::BoxFuture;
 use hyper::header::{self, HeaderName, HeaderValue};
 use hyper::http::request::Parts;
-use hyper::{Method, Request, StatusCode};
+use hyper::{Request, StatusCode};
 use locator::{Home, Place, PlaceCache};
 use proto::id::WorkspaceId;
 use routing_key::RoutingKey;
@@ -127,14 +127,6 @@ impl Gateway {
 /// Returns the address of the client whose request another region has forwarded.
 pub(crate) fn client_address(request: &Request<RequestBody>) -> Option<IpAddr> {
     request.headers().get(CLIENT)?.to_str().ok()?.parse().ok()
-}
-
-/// Returns whether a request whose outcome is unknown may be sent again.
-fn is_repeatable(head: &Parts) -> bool {
-    match Route::of(head.uri.path()) {
-        route @ (Route::Api(_) | Route::Webhook(_) | Route::Respond(_)) => route.is_safe_to_retry(),
-        _ => head.method == Method::GET || head.method == Method::HEAD,
-    }
 }
 
 /// Builds the response to a request that no home has answered.

@@ -10,6 +10,7 @@ pub use connection::{Connection, is_upgrade, tunnel};
 
 use crate::HttpResponse;
 use crate::api::IDEMPOTENCY_KEY;
+use crate::route::Route;
 use cluster::host::Host;
 use futures::FutureExt;
 use http_body_util::{BodyExt, Either};
@@ -96,6 +97,13 @@ pub async fn deliver(host: &Host, policy: &mut impl Policy, mut body: RequestBod
         }
     }
     Err(if may_have_applied { SendError::Unknown } else { SendError::NotApplied })
+}
+
+/// Returns whether a request whose outcome is unknown may be sent again: it honours its key, or repeating it is
+/// harmless. A Web API method can write although it is called with GET.
+pub fn is_repeatable(head: &Parts) -> bool {
+    let route = Route::of(head.uri.path());
+    route.is_safe_to_retry() || (head.method.is_safe() && !matches!(route, Route::Api(_)))
 }
 
 /// Gives a request an `Idempotency-Key`, unless its client has.

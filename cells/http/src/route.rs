@@ -3,6 +3,28 @@
 use crate::web::assets;
 use actors::methods;
 
+/// The actions under `/web/` that change nothing. The balancers' files in `cells/config` match them too.
+const WEB_READS: &[&str] = &[
+    "account",
+    "boot",
+    "console/session",
+    "drafts/list",
+    "info",
+    "invitation/check",
+    "invitations/list",
+    "link/check",
+    "members/absent",
+    "notifications/info",
+    "notifications/thread",
+    "people",
+    "previews/list",
+    "sessions/list",
+    "sso/info",
+    "sso/status",
+    "token",
+    "workspaces",
+];
+
 /// An endpoint of the gateway.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Route<'a> {
@@ -80,10 +102,12 @@ impl<'a> Route<'a> {
             _ => Self::Unknown,
         }
     }
-    /// Returns whether a call that is retried under its key takes effect once.
+    /// Returns whether a call that is retried under its key takes effect once, whatever its HTTP method.
     pub fn is_safe_to_retry(self) -> bool {
         match self {
-            Self::Upload(_) => false,
+            // The paths of SCIM are among the unknown ones.
+            Self::Upload(_) | Self::Authorize | Self::Unknown => false,
+            Self::Web(action) => WEB_READS.contains(&action),
             Self::Api(method) => actors_api::retries::is_repeatable(method),
             _ => true,
         }

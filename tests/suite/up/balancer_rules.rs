@@ -41,7 +41,31 @@ async fn post_with_late_body(base: &str, path: &str) -> Result<()> {
     Ok(())
 }
 
+async fn retries_only_the_reads_of_routes_that_ignore_the_key(program: &str) -> Result<()> {
+    fn dies(request: &Received) -> Option<Response<String>> {
+        let ignores_key = ["/web/", "/scim/", "/oauth/"].iter().any(|start| request.path.starts_with(start));
+        MockServer::status(200).filter(|_| !ignores_key)
+    }
+    let (nodes, urls) = start_nodes([dies; 3]).await?;
+    let scratch = ScratchDir::new()?;
+    let (_balancer, base) = start_shipped(program, &scratch, &urls).await?;
+    received(&nodes);
+    for (method, path, expected) in [
+        ("POST", "web/invitations/create", 1),
+        ("PUT", "scim/v2/Users/U1", 1),
+        ("POST", "oauth/v2/authorize", 1),
+        ("POST", "web/token", 2),
+        ("POST", "web/drafts/list", 2),
+        ("GET", "scim/v2/Users", 2),
+    ] {
+        status(method, &base, path).await?;
+        assert_eq!(received(&nodes).len().min(2), expected, "the attempts of {path}, counted up to two");
+    }
+    Ok(())
+}
+
 async fn follows_the_rules(program: &str) -> Result<()> {
+    Box::pin(retries_only_the_reads_of_routes_that_ignore_the_key(program)).await?;
     let (nodes, urls) = start_nodes([node; 3]).await?;
     let scratch = ScratchDir::new()?;
     let (_balancer, base) = start_shipped(program, &scratch, &urls).await?;

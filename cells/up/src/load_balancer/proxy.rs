@@ -1,7 +1,7 @@
 //! Proxies clients' calls to nodes.
 //!
 //! If a node dies or pauses with a call in flight, the call is retried on another node with the same `Idempotency-Key`.
-//! It takes effect once, and the client sees only a delay.
+//! It takes effect once, and the client sees only a delay. [`proxy::is_repeatable`] decides which calls allow that.
 
 use super::{Backend, BalancePolicy, ConnectionGuard, LoadBalancer, PROBE_TIMEOUT, request_readiness};
 use cells_http::HttpResponse;
@@ -138,13 +138,14 @@ impl ClientConnection<'_> {
         })
     }
 
-    /// Reserves buffer space for retrying a call. Returns `None` if the call does not fit or is not safe to retry.
+    /// Reserves buffer space for retrying a call. Returns `None` if the call does not fit or is streamed.
     fn reserve_buffer(&self, head: &Parts, body: &RequestBody) -> Option<OwnedSemaphorePermit> {
         let size = u32::try_from(body.size_hint().exact()?)
             .ok()
             .filter(|size| *size <= BUFFERED_REQUEST_BYTES_MAX)?;
-        let is_retryable = Route::of(head.uri.path()).is_safe_to_retry();
-        if is_retryable { self.balancer.retry_buffer.clone().try_acquire_many_owned(size).ok() } else { None }
+        let route = Route::of(head.uri.path());
+        let is_streamed = matches!(route, Route::Upload(_) | Route::Api(_)) && !route.is_safe_to_retry();
+        if is_streamed { None } else { self.balancer.retry_buffer.clone().try_acquire_many_owned(size).ok() }
     }
 
     /// Forwards an upgrade request on a dedicated connection.
@@ -164,7 +165,7 @@ impl ClientConnection<'_> {
 /// How a request is retried.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
-    /// With backoff, under its key.
+    /// With backoff, under its key. If it is not repeatable, only until a node has received it.
     Buffered,
     /// Only by its client.
     Streamed,
@@ -247,7 +248,7 @@ impl Policy for ToAnyNode<'_> {
     }
 
     fn is_repeatable(&self) -> bool {
-        self.kind != Kind::Streamed
+        self.kind != Kind::Streamed && proxy::is_repeatable(&self.head)
     }
 
     fn refused_after_unknown(&mut self, refusal: HttpResponse) -> Option<HttpResponse> {

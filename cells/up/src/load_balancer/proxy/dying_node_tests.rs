@@ -95,3 +95,20 @@ fn a_call_that_is_not_safe_to_repeat_is_sent_once_even_if_it_asks_for_an_upgrade
         assert_eq!(status(&call, &[Mock::Dying, Mock::Answers(&[200])]), 500, "{call}");
     }
 }
+
+#[test]
+fn a_request_that_ignores_its_key_is_repeated_only_if_that_is_harmless() {
+    for (request, expected) in [
+        ("POST /web/invitations/create", 500),
+        ("POST /web/admin/user.create", 500),
+        ("POST /web/console/run", 500),
+        ("POST /oauth/v2/authorize", 500),
+        ("DELETE /scim/v2/Users/U1", 500),
+        ("GET /scim/v2/Users", 200),
+        ("POST /web/token", 200),
+        ("POST /unsubscribe/T1/U1/a", 200),
+    ] {
+        let call = CALL.replace("POST /api/chat.postMessage", request);
+        assert_eq!(status(&call, &[Mock::Dying, Mock::Answers(&[200])]), expected, "{request}");
+    }
+}
