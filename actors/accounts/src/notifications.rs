@@ -32,8 +32,10 @@ async fn info(call: &Call) -> ApiResult {
     let notifier = Notifier::of(&call.context).ok_or_else(|| Failure::named("service_unavailable"))?;
     let push_key = notifier.push_key_of(call.workspace()).await?;
     let devices = devices::list(&call.context, call.workspace(), call.user()).await?.len();
-    let address = account::address(&call.context, (call.workspace(), call.user()), &call.me.user).await?;
-    let email = if call.me.user.email.is_empty() { String::new() } else { address.text };
+    // A browser needs the key to subscribe, so a damaged address must not fail this call.
+    let address =
+        account::address_if_intact(&call.context, (call.workspace(), call.user()), &call.me.user).await?;
+    let email = if call.me.user.email.is_empty() { String::new() } else { address.unwrap_or_default().text };
     Ok(json::object(json!({
         "has_mail": notifier.has_mail(),
         "email": email,

@@ -45,8 +45,8 @@ pub async fn address(context: &Context, person: Person<'_>, row: &UserRow) -> Re
     address.ok_or_else(|| Refusal::Unavailable("the stored email address is damaged".to_owned()))
 }
 
-/// Like [`address`], but only logs damage. It serves the steps that replace the address, and those whose failure would
-/// show an outsider that the account exists.
+/// Like [`address`], but only logs damage. It serves the steps that replace the address or can go on without it, and
+/// those whose failure would show an outsider that the account exists.
 pub async fn address_if_intact(
     context: &Context,
     person: Person<'_>,

@@ -44,6 +44,8 @@ impl<E: Into<Refusal>> From<E> for Failed {
 
 enum Destination {
     Mail,
+    /// The stored address cannot be read. Mail waits for its repair as it does for a server, until it expires.
+    DamagedAddress,
     Push(PushDevice),
 }
 
@@ -135,12 +137,16 @@ impl Attempt<'_> {
             return Ok(self.drop_rest("no_access"));
         };
         let prefs = Prefs::read(context, workspace, &user).await?;
-        if !self.id.starts_with(PUSH_QUEUE) && !row.email.is_empty() {
-            row.email = crate::account::address(context, (workspace, &user), &row).await?.text;
-        }
         let destination = match self.id.strip_prefix(PUSH_QUEUE) {
             Some(id) => Box::pin(devices::find(context, workspace, &user, id)).await?.map(Destination::Push),
-            None => (!prefs.refuses_mail && !row.email.is_empty()).then_some(Destination::Mail),
+            None if prefs.refuses_mail || row.email.is_empty() => None,
+            None => match crate::account::address_if_intact(context, (workspace, &user), &row).await? {
+                Some(address) => {
+                    row.email = address.text;
+                    (!row.email.is_empty()).then_some(Destination::Mail)
+                }
+                None => Some(Destination::DamagedAddress),
+            },
         };
         let Some(destination) = destination else { return Ok(self.drop_rest("no_destination")) };
         // This comes first, because a user may read a message just before they resume or disconnect.
@@ -208,6 +214,9 @@ impl Attempt<'_> {
         let settings = &notifier.0.settings;
         let exchange: BoxFuture<'_, Result<(), SendError>> =
             match (destination, &settings.mailer, &settings.pusher) {
+                (Destination::DamagedAddress, ..) => {
+                    return Err(Failed("address", "the stored email address is damaged".to_owned()));
+                }
                 (Destination::Mail, Some(mailer), _) => {
                     mailer.send(compose::mail(notifier, workspace, (&user, row), unread).await?)
                 }

@@ -3,11 +3,12 @@
 use super::serving::{add_user, fail_over, move_to};
 use super::{Team, World};
 use crate::prelude::in_process::*;
+use actors_access::deactivation::ADDRESS_ITEM_ID;
 use actors_context::http_client::{DeliveryError, OutboundHttpClient, WebhookRequest, WebhookResponse};
 use actors_deletion::Subject;
-use actors_notifications::unsubscribe;
+use actors_notifications::{account, unsubscribe};
 use parking_lot::Mutex;
-use proto::v1::{Heard, HeardLog, Joined, Preference};
+use proto::v1::{Credential, Heard, HeardLog, ItemKind, Joined, Preference};
 
 /// The emails and app requests that one region has sent.
 #[derive(Default)]
@@ -178,4 +179,30 @@ async fn the_new_home_completes_a_follow_up_without_a_request() {
     assert!(!has_joined().await);
     fail_over(&world, &team).await;
     world.until("the follow-up", has_joined).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn mail_to_a_damaged_address_is_still_checked_and_waits_for_the_repair() {
+    let world = World::start(2).await;
+    let (sent, team) = (Sent::attach(&world, "a"), world.team("a", "acme").await);
+    let (context, guest) =
+        (world.context("a"), UserId::parse(&add_recipients(&world, &team).await.0).unwrap());
+    let (own, damaged) = (LogId::of_user(&team.id, &guest), What::Credential(Credential::default()));
+    actors_api::items::put(&context, &own, ADDRESS_ITEM_ID, damaged, PutCondition::Either).await.unwrap();
+    let queues = actors_notifications::user_log(&team.id, &guest);
+    let queued = async || {
+        let item = context.store.item(&queues, ItemKind::NotificationQueue, "mail").await.unwrap();
+        let Some(What::NotificationQueue(queue)) = item.and_then(|item| item.what) else { return 0 };
+        queue.messages.len()
+    };
+    world.post("a", &team, &format!("<@{guest}> kept")).await;
+    let mut args = json!({ "channel": team.channel.as_str(), "text": format!("<@{guest}> deleted") });
+    args["ts"] = world.api("a", &team.token, "chat.postMessage", args.clone()).await["ts"].take();
+    world.until("both messages to be queued", async || queued().await == 2).await;
+    assert_eq!(world.api("a", &team.token, "chat.delete", args).await["ok"], true);
+    // The same check drops expired messages.
+    world.until("the deleted message to leave the queue", async || queued().await == 1).await;
+    assert_eq!(sent.count("kept").0, 0);
+    account::mark_verified(&context, (&team.id, &guest), "gus@example.org").await.unwrap();
+    world.until("the email", async || sent.count("kept").0 == 1).await;
 }
