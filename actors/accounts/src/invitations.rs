@@ -106,6 +106,34 @@ impl Details {
     }
 }
 
+/// A new invitation. It has no link if that was mailed.
+#[derive(Serialize)]
+#[non_exhaustive]
+pub struct Issued {
+    id: String,
+    expires_us: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    url: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    path: Option<String>,
+}
+
+/// An open invitation, with the channels that the viewer may see.
+#[derive(Serialize)]
+#[non_exhaustive]
+pub struct Listed {
+    id: String,
+    note: String,
+    inviter: String,
+    email: String,
+    reusable: bool,
+    domains: Vec<String>,
+    guest: bool,
+    channels: Vec<String>,
+    created_us: u64,
+    expires_us: u64,
+}
+
 fn invitations<'a>(context: &'a Context, workspace: &WorkspaceId) -> Credentials<'a> {
     Credentials::new(context, Context::workspace(workspace), "invitation:")
 }
@@ -153,9 +181,9 @@ async fn deliver(
     mut invitation: Credential,
     details: &Details,
     opening: &str,
-) -> ApiResult {
+) -> Result<Issued, Failure> {
     let secret = auth::secret::<SECRET_BYTES>(context);
-    let (id, until_us) = (auth::hash(&secret), invitation.until_us);
+    let (id, expires_us) = (auth::hash(&secret), invitation.until_us);
     invitation.data = json!(details).to_string();
     if !details.reusable {
         invitation.invitee = context.mint('U');
@@ -164,27 +192,25 @@ async fn deliver(
     let path = format!("invite/{workspace}-{secret}");
     let url = format!("{}{path}", account::base_url(context));
     if details.email.is_empty() {
-        return Ok(json::object(
-            json!({ "id": id, "url": url, "path": format!("/{path}"), "expires_us": until_us }),
-        ));
+        return Ok(Issued { id, expires_us, url: Some(url), path: Some(format!("/{path}")) });
     }
     let text = format!("{opening}\n\n{url}\n\nIf you do not want to join, ignore this email.");
     if let Err(refusal) = mail::send(context, workspace, &details.email, "Your invitation", &text).await {
         invitations(context, workspace).remove(&id).await?;
         return Err(refusal.into());
     }
-    Ok(json::object(json!({ "id": id, "expires_us": until_us })))
+    Ok(Issued { id, expires_us, url: None, path: None })
 }
 
 /// Creates an invitation that is valid for `days`. Without an inviter, it is an operator's. The caller audits it.
-pub async fn create(
+pub async fn issue(
     context: &Context,
     workspace: &WorkspaceId,
     inviter: Option<&Identity>,
     details: Details,
     note: String,
     days: Option<u64>,
-) -> ApiResult {
+) -> Result<Issued, Failure> {
     let (mut details, days) = (details.checked(context)?, days.unwrap_or(DAYS_DEFAULT));
     if note.chars().count() > NOTE_CHARS_MAX {
         return Err(Failure::named("note_too_long"));
@@ -229,6 +255,20 @@ pub async fn create(
     deliver(context, workspace, invitation, &details, &opening).await
 }
 
+/// Like [`issue`], with the result as JSON.
+pub async fn create(
+    context: &Context,
+    workspace: &WorkspaceId,
+    inviter: Option<&Identity>,
+    details: Details,
+    note: String,
+    days: Option<u64>,
+) -> ApiResult {
+    Box::pin(issue(context, workspace, inviter, details, note, days))
+        .await
+        .map(|issued| json::object(json!(issued)))
+}
+
 /// Returns the open invitations that a member made, or all of them for an administrator or an operator.
 async fn managed_by(
     context: &Context,
@@ -244,7 +284,11 @@ async fn managed_by(
 }
 
 /// Lists the open invitations that a user manages, or all of them.
-pub async fn list(context: &Context, workspace: &WorkspaceId, user: Option<&Identity>) -> ApiResult {
+pub async fn listed(
+    context: &Context,
+    workspace: &WorkspaceId,
+    user: Option<&Identity>,
+) -> Result<Vec<Listed>, Failure> {
     let (all, mut visible) = (managed_by(context, workspace, user).await?, BTreeSet::new());
     let named: BTreeSet<String> = all.iter().flat_map(|one| Details::of(&one.credential).channels).collect();
     for id in named {
@@ -255,17 +299,18 @@ pub async fn list(context: &Context, workspace: &WorkspaceId, user: Option<&Iden
             visible.insert(id);
         }
     }
-    let shown = |stored: &Stored| {
-        let Credential { note, inviter, until_us, .. } = &stored.credential;
-        let Details { email, reusable, domains, guest, mut channels, .. } = Details::of(&stored.credential);
+    let shown = |Stored { name: id, created_us, credential, .. }| {
+        let Details { email, reusable, domains, guest, mut channels, .. } = Details::of(&credential);
+        let Credential { note, inviter, until_us: expires_us, .. } = credential;
         channels.retain(|id| visible.contains(id));
-        json!({
-            "id": stored.name, "note": note, "inviter": inviter,
-            "email": email, "reusable": reusable, "domains": domains, "guest": guest, "channels": channels,
-            "created_us": stored.created_us, "expires_us": until_us,
-        })
+        Listed { id, note, inviter, email, reusable, domains, guest, channels, created_us, expires_us }
     };
-    let invitations: Vec<_> = all.iter().map(shown).collect();
+    Ok(all.into_iter().map(shown).collect())
+}
+
+/// Like [`listed`], with the result as JSON.
+pub async fn list(context: &Context, workspace: &WorkspaceId, user: Option<&Identity>) -> ApiResult {
+    let invitations = listed(context, workspace, user).await?;
     Ok(json::object(json!({ "invitations": invitations })))
 }
 
@@ -293,15 +338,14 @@ pub(crate) async fn call(call: &Call, action: &str) -> ApiResult {
         "invitations/create" => {
             let args = args::Invite(&call.args);
             let details = Details { email: args.email(), channels: args.channels()?, ..Details::default() };
-            let created = Box::pin(create(context, workspace, me, details, args.note(), None)).await?;
+            let created = Box::pin(issue(context, workspace, me, details, args.note(), None)).await?;
             // Only an invitation that was made is recorded, and only one that was recorded stays.
             if let Err(failure) = audit(context, sessions::caller(call), "invitation.create", json!({})).await
             {
-                let id = created["id"].as_str().unwrap_or_default();
-                invitations(context, workspace).remove(id).await.map_err(crate::after_change)?;
+                invitations(context, workspace).remove(&created.id).await.map_err(crate::after_change)?;
                 return Err(failure);
             }
-            Ok(created)
+            Ok(json::object(json!(created)))
         }
         "invitations/list" => list(context, workspace, me).await,
         "invitations/revoke" => revoke(context, workspace, me, &args::Id(&call.args).id()).await,

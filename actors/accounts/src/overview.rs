@@ -7,21 +7,43 @@ use actors_api::{ApiResult, Call};
 use actors_context::Context;
 use actors_model::idempotency::Args;
 use actors_notifications::account as mail;
+use actors_slack::failure::Failure;
 use actors_slack::json;
 use proto::id::ConversationId;
+use serde::Serialize;
 use serde_json::json;
 
-/// Returns what an administrator may know about a person's means of signing in.
+/// What an administrator may know about a person's means of signing in.
+#[derive(Serialize)]
+#[non_exhaustive]
+pub struct Account {
+    email: String,
+    mail_to: String,
+    email_verified: bool,
+    has_password: bool,
+    two_factor: bool,
+    sessions: usize,
+}
+
+impl Account {
+    /// Reads a person's account.
+    pub async fn read(context: &Context, person: Person<'_>) -> Result<Self, Failure> {
+        let row = context.store.user(person.0, person.1).await?.unwrap_or_default();
+        let address = mail::address_if_intact(context, person, &row).await?.unwrap_or_default();
+        Ok(Self {
+            email: row.email,
+            mail_to: address.text,
+            email_verified: address.is_verified,
+            has_password: passwords::exists(context, person.0, person.1).await?,
+            two_factor: two_factor::is_enrolled(context, person).await?,
+            sessions: sessions::valid(context, person).await?.len(),
+        })
+    }
+}
+
+/// Returns a person's [`Account`] as JSON.
 pub async fn account(context: &Context, person: Person<'_>) -> ApiResult {
-    let row = context.store.user(person.0, person.1).await?.unwrap_or_default();
-    let address = mail::address_if_intact(context, person, &row).await?.unwrap_or_default();
-    let has_password = passwords::exists(context, person.0, person.1).await?;
-    let two_factor = two_factor::is_enrolled(context, person).await?;
-    let sessions = sessions::valid(context, person).await?.len();
-    Ok(json::object(json!({
-        "email": row.email, "mail_to": address.text, "email_verified": address.is_verified,
-        "has_password": has_password, "two_factor": two_factor, "sessions": sessions,
-    })))
+    Account::read(context, person).await.map(|account| json::object(json!(account)))
 }
 
 /// Returns the same for the caller, and what only the caller may know.

@@ -2,11 +2,11 @@
 
 use crate::manager::{Changed, Manager};
 use crate::{AdminError, arguments, define_commands, find, usage};
+use actors_accounts::overview::Account;
 use actors_accounts::two_factor::{self, policy};
-use actors_accounts::{overview, recovery, sessions};
+use actors_accounts::{recovery, sessions};
 use actors_context::Context;
 use actors_slack::failure::Failure;
-use actors_slack::json::Object;
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use serde::Serialize;
@@ -14,7 +14,7 @@ use serde_json::Value;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Show(Workspace) -> Object = "user.account" as "user account", ManageWorkspace, Read, Administer;
+    Show(Workspace) -> Account = "user.account" as "user account", ManageWorkspace, Read, Administer;
     SendLink(Manager) -> Changed = "user.send_link" as "user send-link", ManageWorkspace, Change, Administer;
     EndSessions(Manager) -> Ended = "user.end_sessions" as "user end-sessions", ManageWorkspace, Change, Administer;
     ResetTwoFactor(Manager) -> Changed = "user.reset_two_factor" as "user reset-two-factor",
@@ -58,9 +58,9 @@ pub(crate) fn explained(failure: Failure) -> AdminError {
 }
 
 impl Show {
-    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Object, AdminError> {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Account, AdminError> {
         let user = find::user(context, &workspace, &self.user).await?;
-        Box::pin(overview::account(context, (&workspace, &user))).await.map_err(explained)
+        Box::pin(Account::read(context, (&workspace, &user))).await.map_err(explained)
     }
 }
 

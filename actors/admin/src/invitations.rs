@@ -3,16 +3,16 @@
 use crate::accounts::explained;
 use crate::command::Secret;
 use crate::manager::{Changed, Manager};
+use crate::page::Page;
 use crate::{AdminError, arguments, define_commands};
-use actors_accounts::invitations::{self, Details};
+use actors_accounts::invitations::{self, Details, Issued, Listed};
 use actors_context::Context;
-use actors_slack::json::Object;
 use proto::id::WorkspaceId;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Create(Manager) -> Object = "invitation.create" as "invitation create", ManageWorkspace, Change, Administer;
-    List(Manager) -> Object = "invitation.list" as "invitation list", ManageWorkspace, Read, Administer;
+    Create(Manager) -> Issued = "invitation.create" as "invitation create", ManageWorkspace, Change, Administer;
+    List(Manager) -> Page<Listed> = "invitation.list" as "invitation list", ManageWorkspace, Read, Administer;
     Revoke(Workspace) -> Changed = "invitation.revoke" as "invitation revoke", ManageWorkspace, Change, Administer;
 }
 
@@ -55,20 +55,21 @@ arguments! {
 }
 
 impl Create {
-    async fn apply(self, manager: &Manager<'_>) -> Result<Object, AdminError> {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Issued, AdminError> {
         let (context, workspace, inviter) = (manager.context, &manager.workspace, manager.admin);
         let text = |secret: Option<Secret>| secret.unwrap_or_default().expose().to_owned();
         let mut details = Details::default();
         (details.email, details.domains) = (text(self.email), self.domain);
         (details.reusable, details.guest, details.channels) = (self.reusable, self.guest, self.channel);
-        let created = invitations::create(context, workspace, inviter, details, text(self.note), self.days);
+        let created = invitations::issue(context, workspace, inviter, details, text(self.note), self.days);
         Box::pin(created).await.map_err(explained)
     }
 }
 
 impl List {
-    async fn apply(self, manager: &Manager<'_>) -> Result<Object, AdminError> {
-        invitations::list(manager.context, &manager.workspace, manager.admin).await.map_err(explained)
+    async fn apply(self, manager: &Manager<'_>) -> Result<Page<Listed>, AdminError> {
+        let listed = invitations::listed(manager.context, &manager.workspace, manager.admin).await;
+        Ok(Page::whole("invitations", listed.map_err(explained)?))
     }
 }
 

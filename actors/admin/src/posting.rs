@@ -8,7 +8,8 @@ use actors_model::access::posting;
 use actors_model::command::{Command as LogCommand, Operation};
 use actors_model::item_table::PutCondition;
 use proto::v1::item_row::What;
-use proto::v1::{ConversationKind, ItemRow, Preference};
+use proto::v1::{ConversationKind, ItemRow, PostingRule, Preference};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -17,8 +18,8 @@ const USERS_MAX: usize = 100;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Show(Manager) -> Value = "channel.posting.show", ManageWorkspace, Read, Act;
-    Set(Manager) -> Value = "channel.posting" as "channel posting", ManageWorkspace, Change, Administer with to_request;
+    Show(Manager) -> Rule = "channel.posting.show", ManageWorkspace, Read, Act;
+    Set(Manager) -> Rule = "channel.posting" as "channel posting", ManageWorkspace, Change, Administer with to_request;
 }
 
 arguments! {
@@ -45,11 +46,24 @@ arguments! {
     }
 }
 
+#[derive(Serialize, Deserialize)]
+struct Rule {
+    mode: String,
+    users: Vec<String>,
+    threads: bool,
+}
+
+impl Rule {
+    fn of(stored: Option<&PostingRule>) -> Self {
+        Self::deserialize(posting::to_json(stored)).expect("a rule's JSON has these fields")
+    }
+}
+
 impl Show {
-    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Rule, AdminError> {
         let channel = manager.channel(&self.channel).await?;
         let row = manager.context.store.conversation(&manager.workspace, &channel).await?.unwrap_or_default();
-        Ok(posting::to_json(row.posting.as_ref()))
+        Ok(Rule::of(row.posting.as_ref()))
     }
 }
 
@@ -58,7 +72,7 @@ impl Set {
         (if self.mode.is_some() { Self::VERB } else { Show::VERB }, self.to_json())
     }
 
-    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Rule, AdminError> {
         let (context, workspace) = (manager.context, &manager.workspace);
         let channel = &manager.channel(&self.channel).await?;
         let mode = permissions::audience("mode", posting::MODES, &String::read("mode", &self.mode.write())?)?;
@@ -85,6 +99,6 @@ impl Set {
         };
         let keep = Operation::Keep { id: posting::ITEM_ID.to_owned(), item, when: PutCondition::Either };
         context.execute(Context::conversation(workspace, channel), LogCommand::system("", keep)).await?;
-        Ok(posting::to_json(rule.as_ref()))
+        Ok(Rule::of(rule.as_ref()))
     }
 }
