@@ -56,7 +56,7 @@ enum SpecialCommand {
 impl SpecialCommand {
     fn run(self, node: Option<std::path::PathBuf>, json: bool) -> ExitCode {
         match self {
-            Self::Audit(audit) => audit.run(node, json),
+            Self::Audit(audit) => audit.run(node, json).unwrap_or_else(|code| code),
             Self::Store(command) => command.run(json),
             Self::Cluster(cluster) => run_offline(cluster, json),
             Self::Import(import) => import.run(node, json),

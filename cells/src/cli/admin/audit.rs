@@ -1,8 +1,8 @@
 //! `waggle admin audit`: lists the audit log, newest entry first.
 
 use crate::cli::output;
-use crate::cli::request::request_or_exit_code;
-use crate::cli::table::{cell, table};
+use crate::cli::request::{parse, request_or_exit_code};
+use crate::cli::table::{cell, row, table};
 use crate::cli::terminal::escape;
 use actors_admin::audit::List;
 use actors_admin::audit::workspace::Entries;
@@ -10,7 +10,8 @@ use actors_admin::command::Command;
 use cells_operator::Request;
 use clap::Args;
 use jiff::Timestamp;
-use serde_json::Value;
+use serde::Deserialize;
+use serde_json::{Map, Value};
 use std::{path::PathBuf, process::ExitCode};
 
 #[derive(Debug, Args)]
@@ -25,53 +26,68 @@ pub(super) struct Audit {
     all: bool,
 }
 
+/// Each entry is parsed by itself, so that a damaged one hides no other.
+#[derive(Deserialize)]
+struct Page {
+    entries: Vec<Value>,
+    next: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+struct Entry {
+    at_us: Option<i64>,
+    who: Option<String>,
+    via: Option<String>,
+    node: Option<String>,
+    verb: Option<String>,
+    outcome: Option<String>,
+    args: Option<Map<String, Value>>,
+    id: Option<String>,
+    error: Option<String>,
+}
+
 impl Audit {
-    pub(super) fn run(self, node: Option<PathBuf>, is_json: bool) -> ExitCode {
+    pub(super) fn run(self, node: Option<PathBuf>, is_json: bool) -> Result<ExitCode, ExitCode> {
         let mut request = Request::of(&self.list);
         if let Some(workspace) = self.workspace {
             request.verb = Entries::VERB.to_owned();
             request.args["workspace"] = workspace.into();
         }
+        let failed = |error: anyhow::Error| {
+            eprintln!("waggle: cannot print the audit log: {error}");
+            ExitCode::FAILURE
+        };
         loop {
-            let page = match request_or_exit_code(node.clone(), &request) {
-                Ok(page) => page,
-                Err(code) => return code,
-            };
-            let printed = if is_json { escape(&page.to_string()) } else { text(&page["entries"]) };
-            let has_reader = match output::print(format!("{printed}\n").as_bytes()) {
-                Ok(has_reader) => has_reader,
-                Err(error) => {
-                    eprintln!("waggle: cannot print the audit log: {error}");
-                    return ExitCode::FAILURE;
-                }
-            };
-            if page["next"].is_null() || !has_reader {
-                return ExitCode::SUCCESS;
-            }
+            let page = request_or_exit_code(node.clone(), &request)?;
+            let Page { entries, next } = parse(&page).map_err(failed)?;
+            let printed = if is_json { escape(&page.to_string()) } else { text(&entries) };
+            let has_reader =
+                output::print(format!("{printed}\n").as_bytes()).map_err(|error| failed(error.into()))?;
+            let Some(next) = next.filter(|_| has_reader) else { return Ok(ExitCode::SUCCESS) };
             if !self.all {
                 if !is_json {
-                    eprintln!("waggle: for older entries, add: --before {}", cell(&page["next"]));
+                    eprintln!("waggle: for older entries, add: --before {}", cell(&next));
                 }
-                return ExitCode::SUCCESS;
+                return Ok(ExitCode::SUCCESS);
             }
-            request.args["before"] = page["next"].clone();
+            request.args["before"] = next.into();
         }
     }
 }
 
-fn text(entries: &Value) -> String {
-    let Some(entries) = entries.as_array().filter(|entries| !entries.is_empty()) else {
+fn text(entries: &[Value]) -> String {
+    if entries.is_empty() {
         return "none".to_owned();
-    };
+    }
     let row = |entry: &Value| {
-        let [who, via, node, verb, outcome] =
-            ["who", "via", "node", "verb", "outcome"].map(|key| cell(&entry[key]));
-        let args = entry["args"].as_object().into_iter().flatten().filter(|(_, value)| **value != false);
+        let damaged = |_| Entry { error: Some(entry.to_string()), ..Entry::default() };
+        let Entry { at_us, who, via, node, verb, outcome, args, id, error } =
+            parse(entry).unwrap_or_else(damaged);
+        let args = args.iter().flatten().filter(|(_, value)| **value != false);
         let mut details: Vec<_> =
             args.map(|(name, value)| format!("{}={}", escape(name), cell(value))).collect();
-        let results = [&entry["id"], &entry["error"]].into_iter().filter(|value| !value.is_null());
-        details.extend(results.map(|value| format!("-> {}", cell(value))));
-        vec![utc(&entry["at_us"]), who, via, node, verb, outcome, details.join(" ")]
+        details.extend(id.iter().chain(&error).map(|result| format!("-> {}", cell(result))));
+        [row![at_us.and_then(utc), who, via, node, verb, outcome], vec![details.join(" ")]].concat()
     };
     table(
         &["TIME (UTC)", "WHO", "VIA", "NODE", "ACTION", "OUTCOME", "DETAILS"],
@@ -79,11 +95,8 @@ fn text(entries: &Value) -> String {
     )
 }
 
-fn utc(at_us: &Value) -> String {
-    match at_us.as_i64().and_then(|us| Timestamp::from_second(us / 1_000_000).ok()) {
-        Some(at) => at.strftime("%Y-%m-%d %H:%M:%S").to_string(),
-        None => "-".to_owned(),
-    }
+fn utc(at_us: i64) -> Option<String> {
+    Some(Timestamp::from_second(at_us / 1_000_000).ok()?.strftime("%Y-%m-%d %H:%M:%S").to_string())
 }
 
 #[cfg(test)]
@@ -93,10 +106,10 @@ mod tests {
 
     #[test]
     fn an_entry_is_one_line_whatever_its_arguments_contain() {
-        let entries = json!([{
+        let entries = [json!({
             "at_us": 1_767_225_661_000_100_u64, "who": "ada", "via": "tls", "node": "n", "verb": "user.create",
             "args": { "bot": false, "name": "a\n\u{1b}" }, "outcome": "done", "id": "U1",
-        }]);
+        })];
         let line = "2026-01-01 00:01:01  ada  tls  n     user.create  done     name=a\\u000a\\u001b -> U1";
         assert_eq!(text(&entries).lines().skip(1).collect::<Vec<_>>(), [line]);
     }

@@ -5,20 +5,32 @@ use crate::cli::request::{parse, request_or_exit_code};
 use crate::cli::table::{self, cell, row};
 use actors_regions::results::{FailoverReport, HomeRow, Peer, RegionStatus};
 use cells_operator::Request;
+use serde::Deserialize;
 use serde_json::{Value, json};
 use std::{path::PathBuf, process::ExitCode, time::Duration};
 
 /// The delay between two requests for a move's progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
+/// The arguments of `workspace.move` that decide the wait.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct MoveOrder {
+    to: String,
+    dry_run: bool,
+    no_wait: bool,
+}
+
 /// After a move's order, waits for its end and returns the last state. Returns any other command's result unchanged.
 #[allow(clippy::disallowed_methods, reason = "a CLI process has no `Host` to provide a clock")]
 pub(super) fn wait(node: Option<PathBuf>, order: &Request, mut result: Value) -> Result<Value, ExitCode> {
-    if order.verb != "workspace.move" || order.args["dry_run"] == true || order.args["no_wait"] == true {
+    let ("workspace.move", Ok(MoveOrder { to, dry_run: false, no_wait: false })) =
+        (order.verb.as_str(), parse(&order.args))
+    else {
         return Ok(result);
-    }
+    };
     let read = |result: &Value| parse::<HomeRow>(result).map_err(|_| cannot_follow());
-    let (mut row, mut shown, to) = (read(&result)?, String::new(), &order.args["to"]);
+    let (mut row, mut shown) = (read(&result)?, String::new());
     let request = Request { verb: "workspace.home".to_owned(), args: json!({ "workspace": row.workspace }) };
     while row.moving_to.as_ref().is_some_and(|region| to == region.as_str()) {
         let line = match row.logs_done {
@@ -33,7 +45,7 @@ pub(super) fn wait(node: Option<PathBuf>, order: &Request, mut result: Value) ->
         result = request_or_exit_code(node.clone(), &request).map_err(|_| cannot_follow())?;
         row = read(&result)?;
     }
-    if *to != row.home {
+    if to != row.home {
         eprintln!("waggle: another order has ended the move; the home is {}", cell(&row.home));
         return Err(ExitCode::FAILURE);
     }
