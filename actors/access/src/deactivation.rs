@@ -5,7 +5,7 @@
 
 use crate::roles::change_user;
 use actors_channel::channel::load;
-use actors_context::Context;
+use actors_context::{Context, items};
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
@@ -16,7 +16,7 @@ use proto::id::{ChannelId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
-use proto::v1::{ItemKind, ItemRow, KeptFile, Settled};
+use proto::v1::{ItemKind, KeptFile, Settled};
 
 /// The id of the credential that says where a user's email goes. Deactivation keeps it, because the profile's address,
 /// which an administrator can change, would otherwise receive the user's sign-in links.
@@ -140,10 +140,9 @@ async fn revoke_public_links(context: &Context, log: &LogId, owner: &UserId) -> 
         if let What::KeptFile(kept) = what
             && !kept.public.is_empty()
         {
-            let what = Some(What::KeptFile(KeptFile { public: String::new(), ..kept }));
-            let item = ItemRow { what, ..ItemRow::default() };
+            let private = What::KeptFile(KeptFile { public: String::new(), ..kept });
             // Only a file's owner changes who can access it.
-            let keep = Command::by(owner, Operation::Keep { id, item, when: PutCondition::Present });
+            let keep = Command::by(owner, items::keep(id, private, PutCondition::Present));
             change_item(context, log, keep).await?;
         }
     }
@@ -158,7 +157,7 @@ async fn remove_items(
 ) -> Result<(), Refusal> {
     for (id, what) in items(context, log, kind).await? {
         if is_wanted(&what) && (kind, id.as_str()) != (ItemKind::Credential, ADDRESS_ITEM_ID) {
-            change_item(context, log, Command::system("", Operation::Drop { kind, id })).await?;
+            context.remove_item(log, kind, id).await?;
         }
     }
     Ok(())

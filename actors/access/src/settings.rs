@@ -17,8 +17,10 @@ pub async fn read(context: &Context, workspace: &WorkspaceId) -> Result<Settings
 
 /// Reads the setting with this item id, whose value is a text. It is empty if it was never set.
 pub async fn text(context: &Context, workspace: &WorkspaceId, id: &str) -> Result<String, StoreError> {
-    let item = context.store.item(&Context::workspace(workspace), ItemKind::Preference, id).await?;
-    let Some(What::Preference(stored)) = item.and_then(|item| item.what) else { return Ok(String::new()) };
+    let item = context.item(&Context::workspace(workspace), ItemKind::Preference, id).await?;
+    let Some(What::Preference(stored)) = item else {
+        return Ok(String::new());
+    };
     Ok(actors_slack::json::preference(&stored).as_str().unwrap_or_default().to_owned())
 }
 

@@ -1,7 +1,6 @@
 //! Reads and writes `Credential` items. The id of an item is its kind's prefix and a name.
 
 use crate::sessions::Person;
-use actors_api::items;
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
@@ -131,12 +130,12 @@ impl<'a> Credentials<'a> {
 
     /// Stores a credential. Refusals: `item_exists` or `item_not_found` if the condition does not hold.
     pub async fn put(&self, name: &str, credential: Credential, when: PutCondition) -> Result<(), Refusal> {
-        items::put(self.context, &self.log, &self.id(name), What::Credential(credential), when).await
+        self.context.put_item(&self.log, &self.id(name), What::Credential(credential), when).await
     }
 
     /// Removes a credential. The log's owner orders concurrent calls, so exactly one of them returns true.
     pub async fn remove(&self, name: &str) -> Result<bool, Refusal> {
-        items::remove(self.context, &self.log, ItemKind::Credential, self.id(name)).await
+        self.context.remove_item(&self.log, ItemKind::Credential, self.id(name)).await
     }
 }
 

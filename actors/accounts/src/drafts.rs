@@ -4,9 +4,9 @@
 //! without content. Its `saves` tell a browser that missed an answer that its text did arrive, and has been sent.
 
 use crate::args;
-use actors_api::{ApiResult, Call, items};
+use actors_api::{ApiResult, Call};
 use actors_channel::channel::load;
-use actors_context::Context;
+use actors_context::{Context, items};
 use actors_model::command::Command;
 use actors_model::item_table::{DRAFT_PREFIX, PutCondition};
 use actors_slack::failure::Failure;

@@ -5,14 +5,14 @@ use crate::command::Argument;
 use crate::{AdminError, find, usage};
 use actors_access::auth::Identity;
 use actors_channel::channel::load;
-use actors_context::Context;
+use actors_context::{Context, items};
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::item_table::PutCondition;
 use actors_store::{LogId, READ_ROWS_MAX};
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
+use proto::v1::ItemKind;
 use proto::v1::item_row::What;
-use proto::v1::{ItemKind, ItemRow};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -66,8 +66,7 @@ impl<'a> Manager<'a> {
 
     /// Stores an item in the workspace's log.
     pub(crate) async fn put(&self, id: &str, what: What, when: PutCondition) -> Result<(), Refusal> {
-        let item = ItemRow { what: Some(what), ..ItemRow::default() };
-        self.execute(Operation::Keep { id: id.to_owned(), item, when }).await.map(drop)
+        self.execute(items::keep(id, what, when)).await.map(drop)
     }
 
     /// Reads all of the workspace's items of one kind.

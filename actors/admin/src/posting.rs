@@ -3,12 +3,9 @@
 use crate::command::{Argument, Arguments, Command};
 use crate::manager::Manager;
 use crate::{AdminError, arguments, define_commands, find, permissions, usage};
-use actors_context::Context;
+use actors_context::{Context, items};
 use actors_model::access::posting;
-use actors_model::command::{Command as LogCommand, Operation};
-use actors_model::item_table::PutCondition;
-use proto::v1::item_row::What;
-use proto::v1::{ConversationKind, ItemRow, PostingRule, Preference};
+use proto::v1::{ConversationKind, PostingRule};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -93,12 +90,8 @@ impl Set {
         let mut frame = posting::to_json(rule.as_ref());
         frame["type"] = "channel_posting_change".into();
         frame["channel"] = channel.as_str().into();
-        let item = ItemRow {
-            what: Some(What::Preference(Preference { value: frame.to_string() })),
-            ..ItemRow::default()
-        };
-        let keep = Operation::Keep { id: posting::ITEM_ID.to_owned(), item, when: PutCondition::Either };
-        context.execute(Context::conversation(workspace, channel), LogCommand::system("", keep)).await?;
+        let set = items::set_value(posting::ITEM_ID, frame.to_string());
+        context.execute(Context::conversation(workspace, channel), set).await?;
         Ok(Rule::of(rule.as_ref()))
     }
 }

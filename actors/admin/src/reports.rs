@@ -13,7 +13,6 @@ use actors_access::auth::{self, Identity};
 use actors_access::visibility;
 use actors_context::Context;
 use actors_model::access::InConversation;
-use actors_model::command::{Command as LogCommand, Operation};
 use actors_model::item_table::PutCondition;
 use actors_store::{LogId, StoreError};
 use proto::id::{ConversationId, UserId};
@@ -92,12 +91,10 @@ async fn put(
     data: &Stored,
     when: PutCondition,
 ) -> Result<(), Refusal> {
-    let what = Some(What::Credential(Credential { data: json!(data).to_string(), ..Credential::default() }));
-    let keep =
-        Operation::Keep { id: format!("{PREFIX}{id}"), item: ItemRow { what, ..ItemRow::default() }, when };
-    match context.execute(log, LogCommand::system("", keep)).await {
+    let what = What::Credential(Credential { data: json!(data).to_string(), ..Credential::default() });
+    match context.put_item(&log, &format!("{PREFIX}{id}"), what, when).await {
         Err(Refusal::Named("item_exists")) => Err(Refusal::Named("already_reported")),
-        done => done.map(drop),
+        done => done,
     }
 }
 
@@ -259,11 +256,7 @@ impl Resolve {
             }
         }
         for log in [Context::user(workspace, &reporter), manager.log()] {
-            let remove = Operation::Drop { kind: ItemKind::Credential, id: format!("{PREFIX}{}", self.id) };
-            match context.execute(log, LogCommand::system("", remove)).await {
-                Err(Refusal::Named("item_not_found")) => {}
-                done => _ = done?,
-            }
+            context.remove_item(&log, ItemKind::Credential, format!("{PREFIX}{}", self.id)).await?;
         }
         Ok(Changed { id: self.id })
     }

@@ -1,12 +1,9 @@
 //! Stores a workspace's setting in its log.
 
-use actors_context::Context;
-use actors_model::command::{Command, CommandResult, Operation};
-use actors_model::item_table::PutCondition;
+use actors_context::{Context, items};
+use actors_model::command::CommandResult;
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
-use proto::v1::item_row::What;
-use proto::v1::{ItemRow, Preference};
 use serde_json::Value;
 
 /// Replaces the setting with this id.
@@ -16,8 +13,5 @@ pub(crate) async fn put(
     id: &str,
     value: Value,
 ) -> Result<CommandResult, Refusal> {
-    let what = Some(What::Preference(Preference { value: value.to_string() }));
-    let item = ItemRow { what, ..ItemRow::default() };
-    let keep = Operation::Keep { id: id.to_owned(), item, when: PutCondition::Either };
-    context.execute(Context::workspace(workspace), Command::system("", keep)).await
+    context.execute(Context::workspace(workspace), items::set_value(id, value.to_string())).await
 }

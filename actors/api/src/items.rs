@@ -2,7 +2,7 @@
 
 use crate::{Call, args, chat, history, page};
 use actors_channel::channel::load;
-use actors_context::Context;
+use actors_context::items::keep;
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
@@ -10,7 +10,6 @@ use actors_slack::json::Object;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
 use prost::Message;
-use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, ItemRow};
@@ -67,30 +66,6 @@ impl ItemErrors {
     pub async fn get(&self, call: &Call, log: &LogId, kind: ItemKind, id: &str) -> Result<ItemRow, Failure> {
         let found = call.context.store.item(log, kind, id).await?;
         found.ok_or_else(|| Failure::named(self.missing))
-    }
-}
-
-/// Returns the operation that stores an item.
-pub fn keep(id: impl Into<String>, what: What, when: PutCondition) -> Operation {
-    Operation::Keep { id: id.into(), item: ItemRow { what: Some(what), ..ItemRow::default() }, when }
-}
-
-/// Stores an item in the server's name. Refusals: `item_exists` or `item_not_found` if the condition does not hold.
-pub async fn put(
-    context: &Context,
-    log: &LogId,
-    id: &str,
-    what: What,
-    when: PutCondition,
-) -> Result<(), Refusal> {
-    Box::pin(context.execute(log.clone(), Command::system("", keep(id, what, when)))).await.map(drop)
-}
-
-/// Removes an item in the server's name, if it exists. Of concurrent calls, exactly one returns true.
-pub async fn remove(context: &Context, log: &LogId, kind: ItemKind, id: String) -> Result<bool, Refusal> {
-    match Box::pin(context.execute(log.clone(), Command::system("", Operation::Drop { kind, id }))).await {
-        Err(Refusal::Named("item_not_found")) => Ok(false),
-        removed => removed.map(|_| true),
     }
 }
 

@@ -101,8 +101,7 @@ pub async fn close(call: &Call) -> ApiResult {
 /// Returns whether a direct conversation is open for the caller.
 pub async fn is_open(call: &Call, conversation: &VisibleConversation) -> Result<bool, Failure> {
     let log = Context::user(call.workspace(), call.user());
-    let row = call.context.store.item(&log, ItemKind::Closed, conversation.id.as_str()).await?;
-    match row.and_then(|row| row.what) {
+    match call.context.item(&log, ItemKind::Closed, conversation.id.as_str()).await? {
         Some(What::Closed(Closed { last_us: at_us })) => {
             Ok(last_us(call, conversation, Micros::MAX).await? > at_us)
         }

@@ -1,7 +1,7 @@
 //! Sets a user's time zone, and updates the reminders and the Do Not Disturb schedule that follow it.
 
 use crate::Call;
-use actors_context::Context;
+use actors_context::{Context, items};
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_model::schedule::recurrence;
@@ -11,8 +11,8 @@ use actors_slack::failure::Failure;
 use actors_store::READ_ROWS_MAX;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
+use proto::v1::ItemKind;
 use proto::v1::item_row::What;
-use proto::v1::{ItemKind, ItemRow};
 
 /// Fails with this code unless the value is a zone's name or empty.
 pub(crate) fn check(code: &'static str, name: &str) -> Result<(), Failure> {
@@ -43,11 +43,8 @@ pub async fn follow(context: &Context, workspace: &WorkspaceId, user: &UserId) -
             && reminder.channel.is_empty()
             && !["", tz].contains(&reminder.tz.as_str())
         {
-            let item = ItemRow {
-                what: Some(What::Reminder(recurrence::moved(&reminder, tz))),
-                ..ItemRow::default()
-            };
-            changes.push(Operation::Keep { id, item, when: PutCondition::Present });
+            let moved = What::Reminder(recurrence::moved(&reminder, tz));
+            changes.push(items::keep(id, moved, PutCondition::Present));
         }
     }
     for change in changes {

@@ -3,7 +3,6 @@
 
 use crate::install::remove_expired;
 use crate::view::find_open;
-use actors_api::items;
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
@@ -24,7 +23,7 @@ pub(super) async fn reserve(context: &Context, bot: &LogId, id: &str, view: &Vie
     let Some(name) = body["external_id"].as_str().filter(|name| !name.is_empty()) else { return Ok(()) };
     let put = async |when: PutCondition| {
         let meant = View { bot: view.bot.clone(), root: id.to_owned(), ..View::default() };
-        items::put(context, bot, &key(name), What::View(meant), when).await
+        context.put_item(bot, &key(name), What::View(meant), when).await
     };
     match put(PutCondition::Absent).await {
         Err(Refusal::Named("item_exists")) => {}
@@ -45,8 +44,7 @@ pub(super) async fn reserve(context: &Context, bot: &LogId, id: &str, view: &Vie
 
 /// Returns the id of the view that has, or last had, this external id.
 pub(super) async fn resolve(context: &Context, bot: &LogId, name: &str) -> Result<String, Failure> {
-    let item = context.store.item(bot, ItemKind::View, &key(name)).await?;
-    match item.and_then(|row| row.what) {
+    match context.item(bot, ItemKind::View, &key(name)).await? {
         Some(What::View(View { root, .. })) => Ok(root),
         _ => Err(Failure::named("not_found")),
     }

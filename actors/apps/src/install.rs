@@ -2,7 +2,6 @@
 //! users are identified by workspace and id together.
 
 use crate::manifest;
-use actors_api::items;
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_context::app_registry::APP;
@@ -129,7 +128,7 @@ pub(super) async fn remove_expired(
     let page =
         context.store.items(log, kind, None, READ_ROWS_MAX).await.map_err(actors_model::login::refusal)?;
     for (id, _) in page.rows.into_iter().filter(|(_, row)| is_old(row)) {
-        items::remove(context, log, kind, id).await?;
+        context.remove_item(log, kind, id).await?;
     }
     Ok(())
 }
@@ -142,7 +141,7 @@ pub(super) async fn put_item(
     what: What,
     when: PutCondition,
 ) -> Result<(), Refusal> {
-    match items::put(context, log, id, what, when).await {
+    match context.put_item(log, id, what, when).await {
         Err(Refusal::Named("item_exists")) => Ok(()),
         stored => stored,
     }

@@ -43,8 +43,8 @@ pub async fn command(call: &Call) -> ApiResult {
     let (word, text) = (names::compose(&Slash(&call.args).command()?), Slash(&call.args).text());
     let conversation = access::visible_channel(call).await?;
     call.require_in(&conversation, InConversation::Attend)?;
-    let known = call.context.store.item(&Context::workspace(call.workspace()), ItemKind::Command, &word);
-    let known = match known.await?.and_then(|row| row.what) {
+    let item = call.context.item(&Context::workspace(call.workspace()), ItemKind::Command, &word).await?;
+    let known = match item {
         Some(What::Command(known)) if known.callback_id.is_empty() => known,
         _ => return Err(Failure::named("command_not_found")),
     };
@@ -88,7 +88,7 @@ async fn notify_if_expired(context: Context, bot: LogId, seq: u64, word: String,
     let taken = context.store.item(&bot, kind, &id).await;
     if let Ok(Some(_)) = taken {
         // No other task reads this marker.
-        let _ = context.execute(bot, Command::system("", Operation::Drop { kind, id })).await;
+        let _ = context.remove_item(&bot, kind, id).await;
     } else if taken.is_ok() {
         let text = format!("{word} failed with the error \"dispatch_failed\"");
         let response_args = [("text".to_owned(), text.into())].into_iter().collect();

@@ -8,17 +8,17 @@ use crate::install::{Installation, put_item, remove_expired};
 use crate::other_workspaces;
 use actors_access::auth::Identity;
 use actors_access::{auth, session_key, visibility};
-use actors_api::{items, provision, webhook};
+use actors_api::{provision, webhook};
 use actors_channel::channel::load;
-use actors_context::Context;
 use actors_context::app_registry::{APP, UNINSTALLED, app_settings, is_uninstalled};
+use actors_context::{Context, items};
 use actors_model::access::{Actor, InConversation, InWorkspace};
 use actors_model::command::Command;
 use actors_model::idempotency::Args;
 use actors_model::item_table::PutCondition;
 use actors_model::login;
 use actors_slack::failure::Failure;
-use actors_store::{READ_ROWS_MAX, StoreError};
+use actors_store::READ_ROWS_MAX;
 use form_urlencoded::Serializer;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
@@ -131,7 +131,7 @@ impl OauthClient {
         let installation = Installation { bot, bot_id, name, real_name, app, commands };
         installation.put(context, workspace).await?;
         if was_uninstalled {
-            items::remove(context, &log, ItemKind::App, UNINSTALLED.to_owned()).await?;
+            context.remove_item(&log, ItemKind::App, UNINSTALLED.to_owned()).await?;
         }
         Ok(())
     }
@@ -284,13 +284,12 @@ pub async fn redeem(context: &Context, code: &str, client: &str) -> Result<Optio
         return Ok(None);
     };
     let (log, id) = (Context::user(&workspace, &user), auth::hash(secret));
-    let row: Result<_, StoreError> = context.store.item(&log, ItemKind::Grant, &id).await;
-    let Some(What::Grant(grant)) = row?.and_then(|row| row.what) else { return Ok(None) };
+    let Some(What::Grant(grant)) = context.item(&log, ItemKind::Grant, &id).await? else { return Ok(None) };
     if grant.client != client || grant.until_us <= context.host.now_us() {
         return Ok(None);
     }
     // A concurrent request may have redeemed the code first.
-    let is_first = items::remove(context, &log, ItemKind::Grant, id).await?;
+    let is_first = context.remove_item(&log, ItemKind::Grant, id).await?;
     Ok(is_first.then_some(Authorization { workspace, user, grant }))
 }
 

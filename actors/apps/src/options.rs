@@ -63,8 +63,8 @@ pub(super) async fn request(call: &Call, bot: &UserId, channel: String, payload:
 async fn wait_for_options(call: &Call, log: &LogId, seq: u64) -> ApiResult {
     let mut polls = 0;
     loop {
-        let stored = call.context.store.item(log, ItemKind::Answered, &id(seq)).await?;
-        if let Some(What::Answered(Answered { options })) = stored.and_then(|row| row.what) {
+        let item = call.context.item(log, ItemKind::Answered, &id(seq)).await?;
+        if let Some(What::Answered(Answered { options })) = item {
             let drop = Operation::Drop { kind: ItemKind::Answered, id: id(seq) };
             call.execute(log.clone(), Command::system("", drop)).await?;
             return match serde_json::from_str(&options) {

@@ -1,6 +1,5 @@
 //! Persists an app's delivery progress as items in its bot's log. Each item holds the positions of many logs.
 
-use actors_api::items;
 use actors_channel::channel::load;
 use actors_channel::home::Position;
 use actors_context::Context;
@@ -86,7 +85,7 @@ impl ProgressCheckpoint {
                 logs.push(HeardLog { channel: GENERATION.to_owned(), seq: self.generation.into() });
             }
             let what = What::Heard(Heard { logs });
-            items::put(&self.context, &self.log, &number.to_string(), what, PutCondition::Either).await?;
+            self.context.put_item(&self.log, &number.to_string(), what, PutCondition::Either).await?;
         }
         Ok(())
     }

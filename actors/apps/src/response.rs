@@ -5,7 +5,7 @@ use crate::install::remove_expired;
 use crate::interaction::StoredInteraction;
 use crate::{attachment_actions, ephemeral, interaction, options, view};
 use actors_access::auth::Identity;
-use actors_api::{Call, Response, chat, items};
+use actors_api::{Call, Response, chat};
 use actors_context::Context;
 use actors_context::app_registry::app_settings;
 use actors_model::access;
@@ -90,7 +90,7 @@ pub(super) fn handled_item_id(seq: u64) -> String {
 }
 
 async fn put_marker(context: &Context, log: &LogId, id: String, when: PutCondition) -> Result<(), Refusal> {
-    items::put(context, log, &id, What::Answered(Answered::default()), when).await
+    context.put_item(log, &id, What::Answered(Answered::default()), when).await
 }
 
 /// Removes the records of responses whose URLs have expired.

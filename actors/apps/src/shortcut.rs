@@ -69,8 +69,8 @@ fn action(id: &str, known: &SlashCommand) -> Value {
 /// `apps.actions.v2.execute`: runs a shortcut. A message shortcut requires `context`, which identifies the message.
 pub async fn run(call: &Call) -> ApiResult {
     let id = Run(&call.args).action_id()?;
-    let item = call.context.store.item(&Context::workspace(call.workspace()), ItemKind::Command, &id).await?;
-    let known = match item.and_then(|row| row.what) {
+    let item = call.context.item(&Context::workspace(call.workspace()), ItemKind::Command, &id).await?;
+    let known = match item {
         Some(What::Command(known)) if !known.callback_id.is_empty() => known,
         _ => return Err(Failure::named("action_not_found")),
     };

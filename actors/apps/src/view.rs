@@ -4,8 +4,8 @@
 use crate::block_actions::checked_json;
 use crate::{external_id, interaction};
 use actors_api::app_home::{view_id, view_json, view_payload};
-use actors_api::{ApiResult, Call, app_home, args, files, items};
-use actors_context::Context;
+use actors_api::{ApiResult, Call, app_home, args, files};
+use actors_context::{Context, items};
 use actors_model::command::{Command, Operation};
 use actors_model::idempotency::Args;
 use actors_model::item_table::PutCondition;
@@ -155,13 +155,12 @@ pub(super) async fn handle_response(
     let sent = payload["view"]["id"].as_str().unwrap_or_default().to_owned();
     let user = user(&asked.user)?;
     let log = Context::user(workspace, &user);
-    let existing = context.store.item(&log, ItemKind::View, &sent).await?.and_then(|row| row.what);
-    let Some(What::View(existing)) = existing else { return Ok(()) };
+    let Some(What::View(existing)) = context.item(&log, ItemKind::View, &sent).await? else { return Ok(()) };
     let own = Context::user(workspace, bot);
     let put = async |id: &str, view: View, when: PutCondition| {
         external_id::reserve(context, &own, id, &view).await?;
         let view = View { hash: hash(&view), ..view };
-        match items::put(context, &log, id, What::View(view), when).await {
+        match context.put_item(&log, id, What::View(view), when).await {
             // The response to another submission has closed the view in the meantime.
             Ok(_) | Err(Refusal::Named("item_not_found")) => Ok(()),
             Err(refusal) => Err(Failure::from(refusal)),
@@ -189,10 +188,10 @@ pub(super) async fn handle_response(
             // Close the view, which reveals the one below. The "clear" action closes the whole stack.
             let mut closes = Some((sent, existing));
             while let Some((id, view)) = closes.take() {
-                items::remove(context, &log, ItemKind::View, id).await?;
+                context.remove_item(&log, ItemKind::View, id).await?;
                 if action == Some("clear") && !view.previous.is_empty() {
-                    let below = context.store.item(&log, ItemKind::View, &view.previous).await?;
-                    if let Some(What::View(below)) = below.and_then(|row| row.what) {
+                    let below = context.item(&log, ItemKind::View, &view.previous).await?;
+                    if let Some(What::View(below)) = below {
                         closes = Some((view.previous, below));
                     }
                 }
@@ -241,8 +240,7 @@ pub(super) async fn find_open(
     let missing = || Failure::named("not_found");
     let user = id.get(1 + ID_RANDOM_CHARS..).map(|rest| format!("U{rest}")).ok_or_else(missing)?;
     let user = UserId::parse(&user).map_err(|_| missing())?;
-    let item = context.store.item(&Context::user(workspace, &user), ItemKind::View, id).await?;
-    match item.and_then(|row| row.what) {
+    match context.item(&Context::user(workspace, &user), ItemKind::View, id).await? {
         Some(What::View(view)) => Ok((id.to_owned(), user, view)),
         _ => Err(missing()),
     }

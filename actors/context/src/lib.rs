@@ -10,6 +10,7 @@ pub mod dormancy;
 mod file_store;
 pub mod http_client;
 pub mod identity_cache;
+pub mod items;
 pub mod placement;
 pub mod rate_limits;
 pub mod resume_cache;

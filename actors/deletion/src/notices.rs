@@ -7,12 +7,12 @@
 use crate::{StepResult, logs, records};
 use actors_access::auth;
 use actors_context::Context;
-use actors_model::command::{Command, Operation};
+use actors_model::command::Operation;
 use actors_model::item_table::PutCondition;
 use futures::FutureExt;
 use proto::id::WorkspaceId;
 use proto::v1::item_row::What;
-use proto::v1::{Deletion, FileRecord, ItemKind, ItemRow};
+use proto::v1::{Deletion, FileRecord, ItemKind};
 
 fn hash(record: &Deletion, name: &str) -> String {
     auth::hash(&format!("{} {name}", record.subject))
@@ -25,11 +25,9 @@ pub(crate) async fn add(context: &Context, record: &Deletion) -> StepResult {
     }
     let names = record.names.iter().map(|name| hash(record, name)).collect();
     let text = serde_json::to_string(&Deletion { names, ..record.clone() })?;
-    let what = Some(What::FileRecord(FileRecord { text, ..FileRecord::default() }));
+    let what = What::FileRecord(FileRecord { text, ..FileRecord::default() });
     let id = auth::hash(&format!("{} {}", records::id_of(record), record.started_us));
-    let keep =
-        Operation::Keep { id, item: ItemRow { what, ..ItemRow::default() }, when: PutCondition::Either };
-    logs::execute(context, &records::log(), Command::system("", keep)).await
+    Ok(context.put_item(&records::log(), &id, what, PutCondition::Either).await?)
 }
 
 /// Returns the notices after this id, each with its id. The list is empty at the end.

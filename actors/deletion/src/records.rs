@@ -6,7 +6,6 @@
 use crate::{StepResult, logs};
 use actors_access::auth;
 use actors_context::Context;
-use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_store::system_logs::SystemLog;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
@@ -60,10 +59,7 @@ pub(crate) async fn advance(context: &Context, from: &Deletion, to: Deletion) ->
 }
 
 async fn write(context: &Context, log: &LogId, record: Deletion) -> Result<(), Refusal> {
-    let id = id_of(&record);
-    let item = ItemRow { what: Some(What::Deletion(record)), ..ItemRow::default() };
-    let keep = Command::system("", Operation::Keep { id, item, when: PutCondition::Either });
-    Box::pin(context.execute(log.clone(), keep)).await.map(drop)
+    context.put_item(log, &id_of(&record), What::Deletion(record), PutCondition::Either).await
 }
 
 /// Removes the subject's names from the earlier versions of a record.

@@ -1,9 +1,8 @@
 //! Reads the facts about a file that the access policy needs, and asks it.
 
 use actors_access::visibility;
-use actors_context::Context;
+use actors_context::{Context, items};
 use actors_model::access::{InConversation, InWorkspace, OnFile};
-use actors_model::command::Operation;
 use actors_model::conversation::files::parse_share_id;
 use actors_model::item_table::PutCondition;
 use actors_model::login::Login;
@@ -66,8 +65,8 @@ pub async fn find(
 
 /// Lets a bot read a file of this login for as long as the file exists.
 pub async fn grant(context: &Context, owner: &Login, id: &FileId, bot: &UserId) -> Result<(), Refusal> {
-    let item = ItemRow { what: Some(What::FileRecord(FileRecord::default())), ..ItemRow::default() };
-    let keep = Operation::Keep { id: grant_id(&owner.user, id), item, when: PutCondition::Either };
+    let keep =
+        items::keep(grant_id(&owner.user, id), What::FileRecord(FileRecord::default()), PutCondition::Either);
     super::records::execute(context, &Context::user(&owner.workspace, bot), keep).await.map(drop)
 }
 
@@ -107,11 +106,8 @@ pub async fn stored_metadata(
     id: &FileId,
 ) -> Result<Option<KeptFile>, StoreError> {
     let Some(owner) = id.owner() else { return Ok(None) };
-    let row = context.store.item(&Context::user(workspace, &owner), ItemKind::File, id.as_str()).await?;
-    Ok(row.and_then(|row| match row.what {
-        Some(What::KeptFile(metadata)) => Some(metadata),
-        _ => None,
-    }))
+    let item = context.item(&Context::user(workspace, &owner), ItemKind::File, id.as_str()).await?;
+    Ok(if let Some(What::KeptFile(metadata)) = item { Some(metadata) } else { None })
 }
 
 /// Returns the messages in one conversation that contain a file, oldest first.

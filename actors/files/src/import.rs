@@ -8,8 +8,8 @@ use super::shares::{self, Share};
 use super::upload::{FileUpload, FileUploadError, UploadMetadata};
 use super::{BlobNames, FileStore, access, pipeline, quota};
 use crate::pipeline::Pipeline;
-use actors_context::Context;
-use actors_model::command::{Command, Operation};
+use actors_context::{Context, items};
+use actors_model::command::Command;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_store::StoreError;
@@ -19,7 +19,7 @@ use parking_lot::{Mutex, MutexGuard};
 use proto::id::{ConversationId, FileId, UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::item_row::What;
-use proto::v1::{File, FileRecord, ItemRow, KeptFile};
+use proto::v1::{File, FileRecord, KeptFile};
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -294,8 +294,7 @@ impl Link {
         when: PutCondition,
     ) -> Result<(), Failure> {
         let owner = id.owner().ok_or_else(|| Failure::named("file_no_owner"))?;
-        let item = ItemRow { what: Some(What::KeptFile(kept)), ..ItemRow::default() };
-        let command = Command::by(&owner, Operation::Keep { id: id.to_string(), item, when });
+        let command = Command::by(&owner, items::keep(id.as_str(), What::KeptFile(kept), when));
         context.execute(Context::user(&self.workspace, &owner), command).await?;
         Ok(())
     }

@@ -5,8 +5,6 @@ use actors_context::Context;
 use actors_slack::failure::Failure;
 use actors_store::StoreError;
 use proto::id::{FileId, UserId, WorkspaceId};
-use proto::v1::ItemKind;
-use proto::v1::item_row::What;
 
 /// Slack's error code for an upload that does not fit.
 pub const EXCEEDED: &str = "storage_limit_reached";
@@ -37,12 +35,8 @@ impl Quota<'_> {
 
     /// Returns the quota in bytes, if it is set.
     pub async fn read(self, context: &Context, workspace: &WorkspaceId) -> Result<Option<u64>, StoreError> {
-        let row =
-            context.store.item(&Context::workspace(workspace), ItemKind::Preference, &self.item_id()).await?;
-        Ok(match row.and_then(|row| row.what) {
-            Some(What::Preference(preference)) => preference.value.parse().ok(),
-            _ => None,
-        })
+        let value = context.value(&Context::workspace(workspace), &self.item_id()).await?;
+        Ok(value.and_then(|value| value.parse().ok()))
     }
 }
 

@@ -4,7 +4,7 @@
 //! no client subscribes to their changes.
 
 use actors_access::auth;
-use actors_context::Context;
+use actors_context::{Context, items};
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_store::system_logs::SystemLog;
@@ -144,8 +144,7 @@ impl Rows {
         record: FileRecord,
         when: PutCondition,
     ) -> Result<bool, Refusal> {
-        let item = ItemRow { what: Some(What::FileRecord(record)), ..ItemRow::default() };
-        execute(context, &self.log, Operation::Keep { id: self.id(suffix), item, when }).await
+        execute(context, &self.log, items::keep(self.id(suffix), What::FileRecord(record), when)).await
     }
 
     /// Removes a row if it exists.

@@ -53,8 +53,8 @@ pub async fn address_if_intact(
     row: &UserRow,
 ) -> Result<Option<Address>, Refusal> {
     let log = Context::user(person.0, person.1);
-    let item = context.store.item(&log, ItemKind::Credential, ADDRESS_ITEM_ID).await?;
-    let Some(What::Credential(stored)) = item.and_then(|item| item.what) else {
+    let item = context.item(&log, ItemKind::Credential, ADDRESS_ITEM_ID).await?;
+    let Some(What::Credential(stored)) = item else {
         return Ok(Some(Address { text: row.email.clone(), is_verified: false }));
     };
     let address: Option<Address> = serde_json::from_str(&stored.data).ok();

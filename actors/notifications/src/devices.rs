@@ -82,8 +82,8 @@ pub(super) async fn find(
     user: &UserId,
     id: &str,
 ) -> Result<Option<PushDevice>, Refusal> {
-    let item = context.store.item(&logs::of_user(workspace, user), ItemKind::PushDevice, id).await?;
-    if let Some(What::PushDevice(device)) = item.and_then(|item| item.what) {
+    let item = context.item(&logs::of_user(workspace, user), ItemKind::PushDevice, id).await?;
+    if let Some(What::PushDevice(device)) = item {
         let is_issued = context.store.token(&device.session).await?.is_some_and(|token| !token.revoked);
         let (log, name) = (Context::user(workspace, user), format!("session:{}", device.session));
         let session = context.store.item(&log, ItemKind::Credential, &name).await?.and_then(|item| item.what);

@@ -46,7 +46,7 @@ impl Directory {
         tail: u64,
     ) -> Result<Self, StoreError> {
         let log = logs::listeners(workspace);
-        let is_complete = logs::get(context, &log, COMPLETE).await?.is_some();
+        let is_complete = context.value(&log, COMPLETE).await?.is_some();
         let mut directory = Self { tail, is_complete, ..Self::default() };
         let rows =
             load::all_pages(|after| context.store.items(&log, ItemKind::Listener, after, READ_ROWS_MAX));

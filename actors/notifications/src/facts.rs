@@ -111,7 +111,9 @@ pub(super) async fn usergroup(
     workspace: &WorkspaceId,
     id: &str,
 ) -> Result<Option<Usergroup>, StoreError> {
-    let item = context.store.item(&Context::workspace(workspace), ItemKind::Usergroup, id).await?;
-    let Some(What::Usergroup(group)) = item.and_then(|item| item.what) else { return Ok(None) };
+    let item = context.item(&Context::workspace(workspace), ItemKind::Usergroup, id).await?;
+    let Some(What::Usergroup(group)) = item else {
+        return Ok(None);
+    };
     Ok(Some(group))
 }

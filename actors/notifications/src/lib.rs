@@ -151,7 +151,7 @@ impl Notifier {
     async fn key(&self, workspace: Option<&WorkspaceId>, purpose: &str) -> Result<[u8; 32], Refusal> {
         let context = &self.0.context;
         let carried = match workspace.filter(|_| context.router.has_homes()) {
-            Some(workspace) => logs::get(context, &logs::cursors(workspace), SECRET_ITEM_ID).await?,
+            Some(workspace) => context.value(&logs::cursors(workspace), SECRET_ITEM_ID).await?,
             None => None,
         };
         let secret = match &carried {

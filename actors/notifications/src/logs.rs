@@ -4,15 +4,15 @@
 //! them like any other log.
 
 use actors_access::auth;
-use actors_context::Context;
+use actors_context::{Context, items};
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
+use actors_store::LogId;
 use actors_store::system_logs::SystemLog;
-use actors_store::{LogId, StoreError};
 use proto::id::{ChannelId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
-use proto::v1::{ItemKind, ItemRow, Preference};
+use proto::v1::{ItemKind, Preference};
 
 /// The workspace part of the cluster's log. No workspace has this id, because generated ids are longer.
 const CLUSTER: &str = "TNOTIFY";
@@ -61,11 +61,6 @@ pub(super) fn is_internal(log: &LogId) -> bool {
         && user.as_str().len() > 1 + proto::id::ID_RANDOM_CHARS
 }
 
-/// Returns the operation that stores an item.
-pub(super) fn keep(id: &str, what: What, when: PutCondition) -> Operation {
-    Operation::Keep { id: id.to_owned(), item: ItemRow { what: Some(what), ..ItemRow::default() }, when }
-}
-
 /// Stores an item, unless its condition is that the item is absent and it is not.
 pub(super) async fn put(
     context: &Context,
@@ -74,7 +69,7 @@ pub(super) async fn put(
     what: What,
     when: PutCondition,
 ) -> Result<(), Refusal> {
-    let command = Command::system("", keep(id, what, when));
+    let command = Command::system("", items::keep(id, what, when));
     match Box::pin(context.router.execute(log.clone(), command)).await {
         Ok(_) | Err(Refusal::Named("item_exists")) => Ok(()),
         Err(refusal) => Err(refusal),
@@ -95,22 +90,12 @@ pub(super) async fn set(context: &Context, log: &LogId, id: &str, value: String)
     put(context, log, id, What::Preference(Preference { value }), PutCondition::Either).await
 }
 
-/// Returns the text of a named value's item.
-pub(super) fn value_of(item: ItemRow) -> Option<String> {
-    if let Some(What::Preference(Preference { value })) = item.what { Some(value) } else { None }
-}
-
-/// Reads a named value.
-pub(super) async fn get(context: &Context, log: &LogId, id: &str) -> Result<Option<String>, StoreError> {
-    Ok(context.store.item(log, ItemKind::Preference, id).await?.and_then(value_of))
-}
-
 /// Returns a value that all nodes share. The first proposal that is stored becomes the value, and never changes.
 pub(super) async fn cluster_value(context: &Context, id: &str, proposal: String) -> Result<String, Refusal> {
     let log = named(&WorkspaceId::parse(CLUSTER).expect("the constant is a valid id"), "CLUSTER");
-    if let Some(value) = get(context, &log, id).await? {
+    if let Some(value) = context.value(&log, id).await? {
         return Ok(value);
     }
     put(context, &log, id, What::Preference(Preference { value: proposal }), PutCondition::Absent).await?;
-    get(context, &log, id).await?.ok_or(Refusal::Unknown)
+    context.value(&log, id).await?.ok_or(Refusal::Unknown)
 }

@@ -2,10 +2,9 @@
 //! whether a message notifies the user. An invalid setting has its default.
 
 use super::facts::Facts;
-use super::logs;
 use super::quiet_hours::QuietHours;
 use actors_channel::views::Views;
-use actors_context::Context;
+use actors_context::{Context, items};
 use actors_model::time_zone::Zone;
 use actors_model::words::keyword::Keyword;
 use actors_store::StoreError;
@@ -88,7 +87,7 @@ impl Prefs {
         let mut values = Map::new();
         for (name, item) in rows {
             if NAMES.contains(&name.as_str()) {
-                let value = logs::value_of(item).and_then(|value| serde_json::from_str(&value).ok());
+                let value = items::value_of(item).and_then(|value| serde_json::from_str(&value).ok());
                 values.insert(name, value.unwrap_or_default());
             }
         }
@@ -232,8 +231,7 @@ pub async fn snoozed_until(
     workspace: &WorkspaceId,
     user: &UserId,
 ) -> Result<Micros, StoreError> {
-    let row = context.store.item(&Context::user(workspace, user), ItemKind::Snooze, SNOOZE).await?;
-    match row.and_then(|row| row.what) {
+    match context.item(&Context::user(workspace, user), ItemKind::Snooze, SNOOZE).await? {
         Some(What::Snooze(Snooze { until_us })) if until_us > context.host.now_us() => Ok(until_us),
         _ => Ok(0),
     }

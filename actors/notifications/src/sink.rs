@@ -10,7 +10,7 @@ use actors_channel::channel::load;
 use actors_channel::consumer::stored::StoredCursors;
 use actors_channel::consumer::{Batch, ConsumerError, Sink, SinkFuture};
 use actors_channel::views::Views;
-use actors_context::Context;
+use actors_context::{Context, items};
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::command::Command;
 use actors_model::item_table::PutCondition;
@@ -291,7 +291,7 @@ impl NotificationSink {
             ..NotificationQueue::default()
         };
         let command =
-            Command::system(key, logs::keep(queue, What::NotificationQueue(change), PutCondition::Either));
+            Command::system(key, items::keep(queue, What::NotificationQueue(change), PutCondition::Either));
         match self.context().execute(logs::of_user(workspace, user), command).await {
             Ok(done) if !done.retried => {
                 metrics::counter!("waggle_notifications_queued_total", "medium" => medium(queue))

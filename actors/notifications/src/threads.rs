@@ -7,7 +7,7 @@
 use super::inbox::references;
 use super::logs;
 use actors_channel::views::Views;
-use actors_context::Context;
+use actors_context::{Context, items};
 use actors_model::message_text::Mentions;
 use actors_model::user_log::reference::{Reference, Role};
 use actors_store::{LogId, MessageRange, StoreError, message_pages};
@@ -99,7 +99,7 @@ pub(super) async fn has_left(
 ) -> Result<bool, StoreError> {
     let id = follow_id(log, parent.us, user);
     let item = views.item(&logs::threads(&log.workspace), ItemKind::Preference, &id).await?;
-    Ok(is_left(item.and_then(logs::value_of), parent, user))
+    Ok(is_left(item.and_then(items::value_of), parent, user))
 }
 
 /// Returns whether a user has left a thread after this reply was posted.
@@ -113,7 +113,7 @@ pub(super) async fn has_left_since(
     let item = context.store.item(&logs::threads(&log.workspace), ItemKind::Preference, &id).await?;
     Ok(item
         .filter(|item| item.updated_us > reply.us)
-        .and_then(logs::value_of)
+        .and_then(items::value_of)
         .is_some_and(|value| value != FOLLOWING))
 }
 
@@ -142,7 +142,7 @@ pub(super) async fn read_us(
     }
     let id = format!("{}{user}", prefix("read", log, thread_us));
     let item = views.uncached().item(&shared, ItemKind::Preference, &id).await?;
-    Ok(item.and_then(logs::value_of).and_then(|value| value.parse().ok()).unwrap_or(0))
+    Ok(item.and_then(items::value_of).and_then(|value| value.parse().ok()).unwrap_or(0))
 }
 
 /// Returns the users who follow a thread. Some may have left the conversation.
@@ -171,7 +171,7 @@ pub(super) async fn followers_in(
         let is_last = !page.more || page.rows.is_empty();
         for (id, item) in page.rows {
             let Some(Ok(user)) = id.strip_prefix(&prefix).map(UserId::parse) else { return Ok(users) };
-            match is_left(logs::value_of(item), &parent, &user) {
+            match is_left(items::value_of(item), &parent, &user) {
                 true => users.remove(&user),
                 false => users.insert(user),
             };

@@ -1,7 +1,7 @@
 //! Unsubscribe links. A link names a user and is signed with the cluster's secret. It can only turn email off.
 
-use super::{Notifier, logs, prefs};
-use actors_context::Context;
+use super::{Notifier, prefs};
+use actors_context::{Context, items};
 use actors_model::command::Command;
 use actors_model::item_table::PutCondition;
 use proto::id::{UserId, WorkspaceId};
@@ -43,6 +43,6 @@ pub async fn verify(context: &Context, given: &str) -> Result<(WorkspaceId, User
 pub async fn apply(context: &Context, given: &str) -> Result<(), Refusal> {
     let (workspace, user) = verify(context, given).await?;
     let off = What::Preference(Preference { value: "\"none\"".to_owned() });
-    let command = Command::by(&user, logs::keep(prefs::EMAIL, off, PutCondition::Either));
+    let command = Command::by(&user, items::keep(prefs::EMAIL, off, PutCondition::Either));
     Box::pin(context.execute(Context::user(&workspace, &user), command)).await.map(drop)
 }

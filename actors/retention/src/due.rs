@@ -5,9 +5,8 @@
 //! on a node that has lost the slot.
 
 use crate::{Period, scan};
-use actors_context::Context;
+use actors_context::{Context, items};
 use actors_model::command::{Command, CommandResult, Operation};
-use actors_model::item_table::PutCondition;
 use actors_store::system_logs::SystemLog;
 use actors_store::{LogId, StoreError};
 use futures::FutureExt;
@@ -15,8 +14,7 @@ use futures::future::BoxFuture;
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
-use proto::v1::item_row::What;
-use proto::v1::{Due, ItemKind, ItemRow, Preference};
+use proto::v1::{Due, ItemKind};
 
 /// A time that has passed on every clock. 0 would keep the log's actor active.
 const AT_ONCE: Micros = 1;
@@ -130,9 +128,7 @@ pub(crate) fn shared_log(suffix: &str) -> LogId {
 
 /// Stores an item, outside the idempotency scope of any call.
 pub(crate) async fn put(context: &Context, log: LogId, id: &str, value: String) -> Result<(), Refusal> {
-    let item = ItemRow { what: Some(What::Preference(Preference { value })), ..ItemRow::default() };
-    let keep = Command::system("", Operation::Keep { id: id.to_owned(), item, when: PutCondition::Either });
-    context.router.execute(log, keep).boxed().await.map(drop)
+    context.router.execute(log, items::set_value(id, value)).boxed().await.map(drop)
 }
 
 /// Removes an item. Returns whether it existed.

@@ -9,11 +9,9 @@ use actors_channel::channel::load::all_pages;
 use actors_channel::router::Router;
 use actors_context::Context;
 use actors_files::{BlobNames, FileStore, access, content};
-use actors_model::command::{Command, Operation};
 use actors_store::{LogId, READ_ROWS_MAX};
 use futures::FutureExt;
 use proto::id::{ConversationId, FileId, WorkspaceId};
-use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::ItemKind;
 use proto::v1::item_row::What;
@@ -99,11 +97,8 @@ async fn expire_in(context: &Context, log: &LogId, before_us: Micros) -> PassRes
 async fn delete(context: &Context, files: &FileStore, log: &LogId, file: &FileId) -> PassResult {
     let names = BlobNames::new(&log.workspace, file);
     files.record_deletion(&names).await?;
-    let drop = Command::system("", Operation::Drop { kind: ItemKind::File, id: file.to_string() });
-    match context.execute(log.clone(), drop).await {
-        Ok(_) => metrics::counter!("waggle_retention_deleted_total", "kind" => "file").increment(1),
-        Err(Refusal::Named("item_not_found")) => {}
-        Err(refusal) => return Err(refusal.into()),
+    if context.remove_item(log, ItemKind::File, file.to_string()).await? {
+        metrics::counter!("waggle_retention_deleted_total", "kind" => "file").increment(1);
     }
     Box::pin(content::release(context, files, &log.workspace, file)).await?;
     Ok(files.blobs.remove(&names.deletion_record()).await?)

@@ -4,8 +4,6 @@ use actors_context::Context;
 use actors_store::StoreError;
 use proto::id::WorkspaceId;
 use proto::ts::Micros;
-use proto::v1::ItemKind;
-use proto::v1::item_row::What;
 use std::{fmt, str::FromStr};
 
 /// The id of the preference in the workspace's log. Its value is the period's text as a JSON string.
@@ -54,12 +52,9 @@ impl Period {
     }
 
     async fn read(context: &Context, workspace: &WorkspaceId, id: &str) -> Result<Self, StoreError> {
-        let item = context.store.item(&Context::workspace(workspace), ItemKind::Preference, id).await?;
-        Ok(match item.and_then(|item| item.what) {
-            Some(What::Preference(setting)) => {
-                setting.value.trim_matches('"').parse().unwrap_or(Self::Forever)
-            }
-            _ => Self::Default,
+        Ok(match context.value(&Context::workspace(workspace), id).await? {
+            Some(value) => value.trim_matches('"').parse().unwrap_or(Self::Forever),
+            None => Self::Default,
         })
     }
 

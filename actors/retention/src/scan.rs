@@ -12,8 +12,6 @@ use futures::FutureExt;
 use futures::future::try_join_all;
 use proto::id::WorkspaceId;
 use proto::ts::Micros;
-use proto::v1::ItemKind;
-use proto::v1::item_row::What;
 
 const ITEM_ID: &str = "scan";
 /// Number of workspaces that are checked concurrently, before the progress is stored.
@@ -32,9 +30,7 @@ struct Progress {
 
 impl Progress {
     async fn read(context: &Context) -> Result<Option<Self>, StoreError> {
-        let item = context.store.item(&due::shared_log(""), ItemKind::Preference, ITEM_ID).await?;
-        let Some(What::Preference(stored)) = item.and_then(|item| item.what) else { return Ok(None) };
-        Ok(Self::parse(&stored.value))
+        Ok(context.value(&due::shared_log(""), ITEM_ID).await?.as_deref().and_then(Self::parse))
     }
 
     fn parse(text: &str) -> Option<Self> {

@@ -4,7 +4,7 @@
 //! its event. Readers never get a text that has expired or was erased, even before [`purge`] has removed it.
 
 use crate::{PassResult, due, period};
-use actors_context::Context;
+use actors_context::{Context, items};
 use actors_model::calendar::DAY_US;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
@@ -174,9 +174,8 @@ pub async fn keep(
         let part =
             Part { source: source.clone(), count: chunks.len(), thread_us, chunk: (*chunk).to_owned() };
         let record = FileRecord { text: serde_json::to_string(&part)?, ..FileRecord::default() };
-        let item = ItemRow { what: Some(What::FileRecord(record)), ..ItemRow::default() };
-        let keep =
-            Operation::Keep { id: format!("{}{number}", source.prefix()), item, when: PutCondition::Either };
+        let id = format!("{}{number}", source.prefix());
+        let keep = items::keep(id, What::FileRecord(record), PutCondition::Either);
         context.router.execute(log(workspace), Command::system("", keep)).boxed().await?;
     }
     schedule(context, workspace).boxed().await?;

@@ -11,7 +11,6 @@ pub(crate) mod indexer;
 use crate::control::Control;
 use crate::words::language::Language;
 use actors_context::Context;
-use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_store::{LogId, Store, StoreError};
 use proto::id::WorkspaceId;
@@ -87,10 +86,8 @@ pub async fn set(context: &Context, workspace: &WorkspaceId, language: Language)
     let current = Generation::read(&*context.store, workspace).await?;
     if current.language != language {
         let id = format!("{ITEM_PREFIX}{:05}", GENERATION_MAX.saturating_sub(current.number + 1));
-        let what = Some(What::Preference(Preference { value: format!("\"{}\"", language.name()) }));
-        let keep =
-            Operation::Keep { id, item: ItemRow { what, ..ItemRow::default() }, when: PutCondition::Absent };
-        context.execute(Context::workspace(workspace), Command::system("", keep)).await?;
+        let what = What::Preference(Preference { value: format!("\"{}\"", language.name()) });
+        context.put_item(&Context::workspace(workspace), &id, what, PutCondition::Absent).await?;
     }
     if let Some(control) = context.router.extensions().get::<Control>() {
         context.host.spawn("search language", control.announce_language(workspace.clone()));

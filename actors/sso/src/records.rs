@@ -1,6 +1,5 @@
 //! Typed records, stored as the JSON of `Credential` items.
 
-use actors_api::items;
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_model::login::refusal;
@@ -94,14 +93,14 @@ impl<'a, T: Serialize + DeserializeOwned> Records<'a, T> {
 
     /// Removes a record. Of concurrent calls, exactly one returns true.
     pub(crate) async fn remove(&self, name: &str) -> Result<bool, Refusal> {
-        items::remove(self.context, &self.log, ItemKind::Credential, self.id(name)).await
+        self.context.remove_item(&self.log, ItemKind::Credential, self.id(name)).await
     }
 
     async fn keep(&self, name: &str, record: &T, when: PutCondition) -> Result<(), Refusal> {
         let data =
             serde_json::to_string(record).expect("a record has only text keys, so it converts to JSON");
         let credential = Credential { data, note: self.person.clone(), ..Credential::default() };
-        items::put(self.context, &self.log, &self.id(name), What::Credential(credential), when).await
+        self.context.put_item(&self.log, &self.id(name), What::Credential(credential), when).await
     }
 }
 

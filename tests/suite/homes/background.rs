@@ -188,7 +188,7 @@ async fn mail_to_a_damaged_address_is_still_checked_and_waits_for_the_repair() {
     let (context, guest) =
         (world.context("a"), UserId::parse(&add_recipients(&world, &team).await.0).unwrap());
     let (own, damaged) = (LogId::of_user(&team.id, &guest), What::Credential(Credential::default()));
-    actors_api::items::put(&context, &own, ADDRESS_ITEM_ID, damaged, PutCondition::Either).await.unwrap();
+    context.put_item(&own, ADDRESS_ITEM_ID, damaged, PutCondition::Either).await.unwrap();
     let queues = actors_notifications::user_log(&team.id, &guest);
     let queued = async || {
         let item = context.store.item(&queues, ItemKind::NotificationQueue, "mail").await.unwrap();

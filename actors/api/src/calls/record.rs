@@ -1,7 +1,7 @@
 //! A stored call. It is an item in the log of its owner, with whose id the call's id ends.
 
 use crate::Call;
-use actors_context::Context;
+use actors_context::{Context, items};
 use actors_model::calendar::DAY_US;
 use actors_model::command::{Command, Operation};
 use actors_model::conversation::calls;
@@ -13,7 +13,7 @@ use proto::id::{ConversationId, ID_RANDOM_CHARS, UserId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
-use proto::v1::{FileRecord, ItemKind, ItemRow};
+use proto::v1::{FileRecord, ItemKind};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -103,8 +103,10 @@ impl Record {
 
     pub(super) async fn read(call: &Call, id: &str) -> Result<Self, Failure> {
         let (log, id) = address(call, id)?;
-        let item = call.context.store.item(&log, ItemKind::FileRecord, &id).await?;
-        let Some(What::FileRecord(stored)) = item.and_then(|item| item.what) else { return Err(not_found()) };
+        let item = call.context.item(&log, ItemKind::FileRecord, &id).await?;
+        let Some(What::FileRecord(stored)) = item else {
+            return Err(not_found());
+        };
         Ok(Self { version: stored.text_seq, ..serde_json::from_str(&stored.text).map_err(|_| not_found())? })
     }
 
@@ -128,8 +130,7 @@ impl Record {
         let (log, id) = address(call, &self.id)?;
         let stored =
             FileRecord { text: json!(self).to_string(), text_seq: self.version, ..FileRecord::default() };
-        let item = ItemRow { what: Some(What::FileRecord(stored)), ..ItemRow::default() };
-        let keep = Command::system("", Operation::Keep { id, item, when: PutCondition::Either });
+        let keep = Command::system("", items::keep(id, What::FileRecord(stored), PutCondition::Either));
         match Box::pin(call.execute(log, keep)).await {
             Err(failure) if failure.code == "item_exists" => Ok(false),
             done => done.map(|_| true),

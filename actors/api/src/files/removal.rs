@@ -1,7 +1,6 @@
 //! Deletes files and revokes their public links, for the Web API and for commands. The caller checks the access.
 
-use crate::items;
-use actors_context::Context;
+use actors_context::{Context, items};
 use actors_files::upload::FileUploadError;
 use actors_files::{BlobNames, access, content};
 use actors_model::command::{Command, Operation};
@@ -28,7 +27,7 @@ pub async fn delete(
     for channel in channels {
         for share in access::sharing_messages(context, workspace, channel, id).await? {
             let log = Context::conversation(workspace, channel);
-            items::remove(context, &log, ItemKind::SharedFile, share_id(id.as_str(), share.us)).await?;
+            context.remove_item(&log, ItemKind::SharedFile, share_id(id.as_str(), share.us)).await?;
         }
     }
     as_owner(context, workspace, id, Operation::Drop { kind: ItemKind::File, id: id.to_string() }).await?;

@@ -7,7 +7,7 @@ use crate::scan;
 use crate::scan::{ScanError, Verdict};
 use crate::shares::Share;
 use crate::{BlobNames, FileStore, access, content, sweep, text, thumbs};
-use actors_context::Context;
+use actors_context::{Context, items};
 use actors_conversations::create_conversation;
 use actors_conversations::create_conversation::NewConversation;
 use actors_model::command::{Command, Operation};
@@ -17,7 +17,7 @@ use actors_store::LogId;
 use proto::id::{self, ConversationId, FileId, UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::item_row::What;
-use proto::v1::{Content, ConversationKind, File, FileScan, ItemRow, KeptFile};
+use proto::v1::{Content, ConversationKind, File, FileScan, KeptFile};
 
 pub(super) struct Job {
     pub(super) context: Context,
@@ -88,9 +88,8 @@ impl Job {
         }
         if let Some(owner) = self.id.owner().filter(|_| file != stored) {
             // The log takes only the metadata from the system, and keeps the file's conversations and public URL.
-            let what = Some(What::KeptFile(KeptFile { file: Some(file), ..KeptFile::default() }));
-            let item = ItemRow { what, ..ItemRow::default() };
-            let verb = Operation::Keep { id: self.id.to_string(), item, when: PutCondition::Present };
+            let what = What::KeptFile(KeptFile { file: Some(file), ..KeptFile::default() });
+            let verb = items::keep(self.id.as_str(), what, PutCondition::Present);
             records::execute(&self.context, &Context::user(&self.workspace, &owner), verb).await?;
         }
         Ok(())

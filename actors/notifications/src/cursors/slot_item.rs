@@ -6,7 +6,7 @@
 use crate::{logs, run_all};
 use actors_channel::home::Position;
 use actors_channel::router::Router;
-use actors_context::Context;
+use actors_context::{Context, items};
 use actors_store::{LogId, StoreError};
 use cluster::ownership::slots::Slot;
 use futures::FutureExt;
@@ -26,12 +26,8 @@ fn item_id(slot: Slot) -> String {
 }
 
 async fn value(context: &Context, holder: &LogId, id: &str) -> Result<String, StoreError> {
-    Ok(context
-        .views()
-        .item(holder, ItemKind::Preference, id)
-        .await?
-        .and_then(logs::value_of)
-        .unwrap_or_default())
+    let item = context.views().item(holder, ItemKind::Preference, id).await?;
+    Ok(item.and_then(items::value_of).unwrap_or_default())
 }
 
 async fn of_slot(context: &Context, holder: &LogId, slot: Slot) -> Result<Positions, StoreError> {

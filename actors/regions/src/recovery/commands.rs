@@ -6,6 +6,7 @@ use super::change::Change;
 use super::decision::{Action, Addition, BelongsTo};
 use super::tail::Tail;
 use super::{Outcome, Recovery, Result, audit, entries, execute};
+use actors_context::items;
 use actors_files::access::stored_metadata;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
@@ -17,7 +18,7 @@ use futures::FutureExt;
 use proto::id::{ConversationId, FileId, UserId};
 use proto::ts::Micros;
 use proto::v1::item_row::What;
-use proto::v1::{self, Content, ConversationKind, Event, ItemKind, ItemRow, Reach, UserRow};
+use proto::v1::{self, Content, ConversationKind, Event, ItemKind, Reach, UserRow};
 
 /// Maximum number of names that are tried for a channel whose name the new home has given to another one.
 const NAMES_MAX: usize = 100;
@@ -55,8 +56,7 @@ pub(super) fn send(event: &Event, verb: Operation) -> Plan {
 }
 
 pub(super) fn keep(event: &Event, id: &str, what: What, when: PutCondition) -> Plan {
-    let item = ItemRow { what: Some(what), ..ItemRow::default() };
-    send(event, Operation::Keep { id: id.to_owned(), item, when })
+    send(event, items::keep(id, what, when))
 }
 
 /// Returns a channel's name at an attempt, of which the first is 0.

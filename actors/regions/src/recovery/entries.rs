@@ -1,14 +1,11 @@
 //! The report. It holds only the ids that a redacted event keeps too, so no erasure has to visit it.
 
 use super::{Result, execute};
-use actors_context::Context;
-use actors_model::command::{Command, Operation};
-use actors_model::item_table::PutCondition;
+use actors_context::{Context, items};
 use actors_retention::unrecovered::log;
 use actors_store::{StoreError, key_hash};
 use proto::id::{UserId, WorkspaceId};
-use proto::v1::item_row::What;
-use proto::v1::{ItemKind, ItemRow, Preference};
+use proto::v1::{ItemKind, ItemRow};
 use serde::{Deserialize, Serialize};
 
 /// The start of an entry's id. The log's other items sort before it.
@@ -59,7 +56,7 @@ impl Entry {
 }
 
 fn value(item: ItemRow) -> String {
-    if let Some(What::Preference(preference)) = item.what { preference.value } else { String::new() }
+    items::value_of(item).unwrap_or_default()
 }
 
 pub(super) async fn get(context: &Context, workspace: &WorkspaceId, id: &str) -> Result<Option<String>> {
@@ -67,9 +64,7 @@ pub(super) async fn get(context: &Context, workspace: &WorkspaceId, id: &str) ->
 }
 
 pub(super) async fn put(context: &Context, workspace: &WorkspaceId, id: String, value: String) -> Result {
-    let item = ItemRow { what: Some(What::Preference(Preference { value })), ..ItemRow::default() };
-    let keep = Command::system("", Operation::Keep { id, item, when: PutCondition::Either });
-    execute(context, &log(workspace), keep).await?;
+    execute(context, &log(workspace), items::set_value(id, value)).await?;
     Ok(())
 }
 

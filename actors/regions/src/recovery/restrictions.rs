@@ -99,8 +99,8 @@ impl Tail<'_> {
 
     /// Returns the stored settings of the app whose bot has this log.
     async fn app(&self) -> Result<Option<App>> {
-        let item = self.recovery.context.store.item(&self.log, ItemKind::App, APP).await?;
-        Ok(if let Some(What::App(app)) = item.and_then(|item| item.what) { Some(app) } else { None })
+        let item = self.recovery.context.item(&self.log, ItemKind::App, APP).await?;
+        Ok(if let Some(What::App(app)) = item { Some(app) } else { None })
     }
 
     async fn replace_credential(

@@ -6,7 +6,7 @@ use super::schema::Kind;
 use super::{Change, Tenant, items, text};
 use crate::people;
 use crate::records::Records;
-use actors_api::items::{self, ITEMS_MAX};
+use actors_api::items::ITEMS_MAX;
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_edge::edge_cache;
@@ -203,7 +203,7 @@ async fn save(
 
 async fn store(tenant: Tenant<'_>, id: &str, group: Usergroup) -> Result<(), Error> {
     let log = Context::workspace(tenant.workspace);
-    Ok(items::put(tenant.context, &log, id, What::Usergroup(group), PutCondition::Either).await?)
+    Ok(tenant.context.put_item(&log, id, What::Usergroup(group), PutCondition::Either).await?)
 }
 
 /// Runs one change of the workspace's groups at a time, on all nodes. A group is stored as a whole, and directories
