@@ -4,14 +4,13 @@
 //! account and its memberships, but nothing that was issued to it or scheduled by it before.
 
 use crate::roles::change_user;
-use actors_channel::channel::load;
 use actors_context::{Context, items};
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_model::login::refusal;
 use actors_model::workspace_log::profile::{CREDENTIALS_SINCE, DEACTIVATED, LAST_OWNER};
-use actors_store::{LogId, READ_ROWS_MAX};
+use actors_store::LogId;
 use proto::id::{ChannelId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -164,8 +163,7 @@ async fn remove_items(
 }
 
 async fn items(context: &Context, log: &LogId, kind: ItemKind) -> Result<Vec<(String, What)>, Refusal> {
-    let read = |after| context.store.items(log, kind, after, READ_ROWS_MAX);
-    let rows = load::all_pages(read).await.map_err(refusal)?;
+    let rows = context.all_items(log, kind).await.map_err(refusal)?;
     Ok(rows.into_iter().filter_map(|(id, row)| Some((id, row.what?))).collect())
 }
 

@@ -1,10 +1,9 @@
 //! Reads and writes `Credential` items. The id of an item is its kind's prefix and a name.
 
 use crate::sessions::Person;
-use actors_channel::channel::load;
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
-use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use actors_store::{LogId, StoreError};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
@@ -94,8 +93,7 @@ impl<'a> Credentials<'a> {
 
     /// Returns all credentials, expired ones included, newest first.
     pub async fn all(&self) -> Result<Vec<Stored>, StoreError> {
-        let read = |after| self.context.store.items(&self.log, ItemKind::Credential, after, READ_ROWS_MAX);
-        let rows = load::all_pages(read).await?.into_iter();
+        let rows = self.context.all_items(&self.log, ItemKind::Credential).await?.into_iter();
         let mut all: Vec<_> =
             rows.filter_map(|(id, row)| Stored::of(id.strip_prefix(self.prefix)?, row)).collect();
         all.sort_by_key(|stored| std::cmp::Reverse(stored.created_us));

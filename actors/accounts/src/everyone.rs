@@ -2,7 +2,7 @@
 
 use crate::sessions::Person;
 use crate::{after_change, is_active_person};
-use actors_context::Context;
+use actors_context::{Context, Pages};
 use actors_slack::failure::Failure;
 use futures::channel::oneshot;
 use futures::future::{BoxFuture, try_join_all};
@@ -34,19 +34,16 @@ pub(crate) async fn apply(
 }
 
 async fn run(context: &Context, workspace: &WorkspaceId, step: Step) -> Result<usize, Failure> {
-    let (mut after, mut sum) = (None, 0);
-    loop {
-        let page = context.store.users(workspace, after, CONCURRENT_PEOPLE).await?;
+    let mut sum = 0;
+    let mut pages = Pages::new(|after| context.store.users(workspace, after, CONCURRENT_PEOPLE));
+    while let Some(rows) = pages.next_rows().await? {
         let mut steps = Vec::new();
-        for (user, row) in &page.rows {
+        for (user, row) in &rows {
             if is_active_person(row) {
                 steps.push(step(context, (workspace, user), row));
             }
         }
         sum += try_join_all(steps).await?.into_iter().sum::<usize>();
-        if !page.more {
-            return Ok(sum);
-        }
-        after = page.rows.last().map(|(user, _)| user.clone());
     }
+    Ok(sum)
 }

@@ -4,11 +4,10 @@
 use crate::command::Argument;
 use crate::{AdminError, find, usage};
 use actors_access::auth::Identity;
-use actors_channel::channel::load;
 use actors_context::{Context, items};
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::item_table::PutCondition;
-use actors_store::{LogId, READ_ROWS_MAX};
+use actors_store::LogId;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::ItemKind;
@@ -72,8 +71,7 @@ impl<'a> Manager<'a> {
     /// Reads all of the workspace's items of one kind.
     pub(crate) async fn items(&self, kind: ItemKind) -> Result<Vec<(String, What)>, AdminError> {
         let log = self.log();
-        let rows =
-            load::all_pages(|after| self.context.store.items(&log, kind, after, READ_ROWS_MAX)).await?;
+        let rows = self.context.all_items(&log, kind).await?;
         Ok(rows.into_iter().filter_map(|(id, row)| Some((id, row.what?))).collect())
     }
 }

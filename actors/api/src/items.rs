@@ -1,7 +1,7 @@
 //! Helpers for methods on items that logs store by id: pins, bookmarks, saved messages, emoji and user groups.
 
 use crate::{Call, args, chat, history, page};
-use actors_channel::channel::load;
+use actors_context::Pages;
 use actors_context::items::keep;
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::item_table::PutCondition;
@@ -71,7 +71,7 @@ impl ItemErrors {
 
 /// Reads all items of a kind, in id order.
 pub async fn all(call: &Call, log: &LogId, kind: ItemKind) -> Result<Vec<(String, ItemRow)>, StoreError> {
-    load::all_pages(|after| call.context.store.items(log, kind, after, READ_ROWS_MAX)).await
+    call.context.all_items(log, kind).await
 }
 
 /// Passes all items of a kind to `visit`, in id order. Holds only a few at a time if they can be large.
@@ -83,15 +83,11 @@ pub async fn each(
 ) -> Result<(), StoreError> {
     let limit =
         if matches!(kind, ItemKind::Pin | ItemKind::Star) { READ_ROWS_MAX } else { LARGE_ITEMS_PER_READ };
-    let mut after = None;
-    loop {
-        let page = call.context.store.items(log, kind, after, limit).await?;
-        after = page.rows.last().filter(|_| page.more).map(|(id, _)| id.clone());
-        page.rows.into_iter().for_each(|(id, row)| visit(id, row));
-        if after.is_none() {
-            return Ok(());
-        }
+    let mut pages = Pages::new(|after| call.context.store.items(log, kind, after, limit));
+    while let Some(rows) = pages.next_rows().await? {
+        rows.into_iter().for_each(|(id, row)| visit(id, row));
     }
+    Ok(())
 }
 
 /// A page of items in an order of the caller's choice.

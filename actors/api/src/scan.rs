@@ -2,7 +2,6 @@
 //! conversation at a time.
 
 use crate::Call;
-use actors_channel::channel::load;
 use actors_model::access::InConversation;
 use actors_slack::failure::Failure;
 use actors_slack::json::conversation::VisibleConversation;
@@ -25,11 +24,9 @@ pub struct MessageScan {
 impl MessageScan {
     /// Starts a scan of the caller's conversations.
     pub async fn start(call: &Call) -> Result<Self, Failure> {
-        let store = &call.context.store;
-        let read = |after| store.joined(call.workspace(), call.user(), after, READ_ROWS_MAX);
-        let joined = load::all_pages(read).await?.into_iter().filter(|(_, row)| !row.left);
+        let joined = call.context.all_joined(call.workspace(), call.user()).await?;
         Ok(Self {
-            conversations: joined.map(|(id, _)| id).rev().collect(),
+            conversations: joined.into_iter().filter(|(_, row)| !row.left).map(|(id, _)| id).rev().collect(),
             current: None,
             remaining: SCANNED_MAX,
         })

@@ -8,7 +8,6 @@ use actors_model::schedule::recurrence;
 use actors_model::time_zone::{self, Zone};
 use actors_notifications::prefs::DND_OFFSET;
 use actors_slack::failure::Failure;
-use actors_store::READ_ROWS_MAX;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::ItemKind;
@@ -37,8 +36,7 @@ pub async fn follow(context: &Context, workspace: &WorkspaceId, user: &UserId) -
     let row = context.store.user(workspace, user).await?.unwrap_or_default();
     let (log, tz) = (Context::user(workspace, user), time_zone::name_of(&row));
     let mut changes = vec![Operation::Drop { kind: ItemKind::Preference, id: DND_OFFSET.to_owned() }];
-    let read = |after| context.store.items(&log, ItemKind::Reminder, after, READ_ROWS_MAX);
-    for (id, item) in actors_channel::channel::load::all_pages(read).await? {
+    for (id, item) in context.all_items(&log, ItemKind::Reminder).await? {
         if let Some(What::Reminder(reminder)) = item.what
             && reminder.channel.is_empty()
             && !["", tz].contains(&reminder.tz.as_str())

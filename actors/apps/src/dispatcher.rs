@@ -16,7 +16,6 @@ use crate::outbox::{ACK_TIMEOUT, Envelope, Lane, Outbox};
 use crate::progress::ProgressCheckpoint;
 use crate::socket_mode::ToAppConnection;
 use crate::{progress, response};
-use actors_channel::channel::load;
 use actors_channel::router;
 use actors_channel::router::Router;
 use actors_context::Context;
@@ -27,7 +26,7 @@ use actors_session::gateway::Gateway;
 use actors_session::session;
 use actors_slack::json::stored::StoredJson;
 use actors_slack::json::{Object, object};
-use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use actors_store::{LogId, StoreError};
 use proto::close::CloseCode;
 use proto::frame::{self, WireForm};
 use proto::id::ChannelId;
@@ -333,8 +332,7 @@ impl AppDispatcher {
 
     /// Adds the conversations that the bot joined while the app was offline, each starting at the join.
     async fn add_joined_conversations(&mut self) -> Result<(), StoreError> {
-        let (store, Login { workspace, user, .. }) = (&self.context.store, &self.login);
-        let joined = load::all_pages(|after| store.joined(workspace, user, after, READ_ROWS_MAX)).await?;
+        let joined = self.context.all_joined(&self.login.workspace, &self.login.user).await?;
         for (channel, row) in joined.into_iter().filter(|(_, row)| !row.left) {
             let channel = ChannelId::from(channel);
             if !self.outbox.has_log(&channel) {

@@ -2,7 +2,6 @@
 //! users are identified by workspace and id together.
 
 use crate::manifest;
-use actors_channel::channel::load;
 use actors_context::Context;
 use actors_context::app_registry::APP;
 use actors_model::command::{Command, Operation};
@@ -63,8 +62,7 @@ pub async fn change(
 ) -> Result<(), Refusal> {
     let (workspace_log, kind) = (Context::workspace(workspace), ItemKind::Command);
     check_commands(context, workspace, bot, &commands).await?;
-    let read = |after| context.store.items(&workspace_log, kind, after, READ_ROWS_MAX);
-    for (id, row) in load::all_pages(read).await.map_err(actors_model::login::refusal)? {
+    for (id, row) in context.all_items(&workspace_log, kind).await.map_err(actors_model::login::refusal)? {
         let is_own = matches!(row.what, Some(What::Command(known)) if known.bot == bot.as_str());
         if is_own && !commands.iter().any(|(word, _)| *word == id) {
             context.execute(workspace_log.clone(), Command::system("", Operation::Drop { kind, id })).await?;

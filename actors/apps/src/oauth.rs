@@ -9,7 +9,6 @@ use crate::other_workspaces;
 use actors_access::auth::Identity;
 use actors_access::{auth, session_key, visibility};
 use actors_api::{provision, webhook};
-use actors_channel::channel::load;
 use actors_context::app_registry::{APP, UNINSTALLED, app_settings, is_uninstalled};
 use actors_context::{Context, items};
 use actors_model::access::{Actor, InConversation, InWorkspace};
@@ -18,7 +17,6 @@ use actors_model::idempotency::Args;
 use actors_model::item_table::PutCondition;
 use actors_model::login;
 use actors_slack::failure::Failure;
-use actors_store::READ_ROWS_MAX;
 use form_urlencoded::Serializer;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
@@ -119,8 +117,7 @@ impl OauthClient {
             return put_item(context, &log, APP, What::App(installed), PutCondition::Either).await;
         }
         let workspace_log = Context::workspace(&self.workspace);
-        let read = |after| context.store.items(&workspace_log, ItemKind::Command, after, READ_ROWS_MAX);
-        let all = load::all_pages(read).await.map_err(login::refusal)?;
+        let all = context.all_items(&workspace_log, ItemKind::Command).await.map_err(login::refusal)?;
         let commands = all.into_iter().filter_map(|(word, row)| match row.what {
             Some(What::Command(command)) if command.bot == self.bot.as_str() => Some((word, command)),
             _ => None,

@@ -1,10 +1,9 @@
 //! Persists an app's delivery progress as items in its bot's log. Each item holds the positions of many logs.
 
-use actors_channel::channel::load;
 use actors_channel::home::Position;
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
-use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use actors_store::{LogId, StoreError};
 use proto::id::ChannelId;
 use proto::refusal::Refusal;
 use proto::v1::event::Body;
@@ -30,8 +29,7 @@ pub(super) struct SavedProgress {
 
 /// Reads the last saved progress. A position from before the `current` generation is lowered to its log's cut.
 pub(super) async fn read(context: &Context, log: &LogId, current: u32) -> Result<SavedProgress, StoreError> {
-    let parts =
-        load::all_pages(|after| context.store.items(log, ItemKind::Heard, after, READ_ROWS_MAX)).await?;
+    let parts = context.all_items(log, ItemKind::Heard).await?;
     let mut saved = SavedProgress { logs: Vec::new(), interactions_seq: 0 };
     for (_, row) in parts {
         let Some(What::Heard(Heard { logs })) = row.what else { continue };

@@ -7,9 +7,8 @@ use crate::install::{self, put_item};
 use crate::oauth::{OAUTH_TOKEN_SCOPE, OauthClient};
 use crate::upkeep;
 use actors_api::{ApiResult, Call};
-use actors_channel::channel::load;
-use actors_context::Context;
 use actors_context::app_registry::{UNINSTALLED, app_settings};
+use actors_context::{Context, Pages};
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_model::login::refusal;
@@ -89,9 +88,8 @@ pub async fn end_access(
 }
 
 async fn leave_channels(context: &Context, workspace: &WorkspaceId, bot: &UserId) -> Result<(), Refusal> {
-    let read = |after| context.store.joined(workspace, bot, after, READ_ROWS_MAX);
-    for (channel, _) in load::all_pages(read).await.map_err(refusal)?.into_iter().filter(|(_, row)| !row.left)
-    {
+    let joined = context.all_joined(workspace, bot).await.map_err(refusal)?;
+    for (channel, _) in joined.into_iter().filter(|(_, row)| !row.left) {
         let remove = Command::system("", Operation::Kick { user: bot.clone() });
         match context.execute(Context::conversation(workspace, &channel), remove).await {
             Ok(_) => {}
@@ -111,11 +109,10 @@ async fn revoke_other_tokens(
     bot: &UserId,
     spared: &str,
 ) -> Result<Option<&'static str>, Refusal> {
-    let (scope, mut after, mut unattributed) = (app_scope(bot), None, 0_usize);
-    loop {
-        let page = context.store.workspace_tokens(workspace, after, READ_ROWS_MAX).await.map_err(refusal)?;
-        after = page.rows.last().filter(|_| page.more).map(|(hash, _)| hash.clone());
-        for (hash, row) in page.rows {
+    let (scope, mut unattributed) = (app_scope(bot), 0_usize);
+    let mut pages = Pages::new(|after| context.store.workspace_tokens(workspace, after, READ_ROWS_MAX));
+    while let Some(rows) = pages.next_rows().await.map_err(refusal)? {
+        for (hash, row) in rows {
             if row.revoked || hash == spared {
                 continue;
             }
@@ -126,9 +123,6 @@ async fn revoke_other_tokens(
                 revoke(context, Context::user(workspace, &user), hash).await?;
             }
             unattributed += usize::from(is_unattributed(&row));
-        }
-        if after.is_none() {
-            break;
         }
     }
     let warning = "user tokens that do not record their app were not revoked; see `waggle admin token list`";

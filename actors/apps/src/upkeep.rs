@@ -1,14 +1,12 @@
 //! Replaces the credentials of an installed app.
 
 use crate::install::put_item;
-use actors_channel::channel::load;
 use actors_context::Context;
 use actors_context::app_registry::{APP, app_settings};
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_model::login::refusal;
 use actors_model::workspace_log::profile::CREDENTIALS_SINCE;
-use actors_store::READ_ROWS_MAX;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
@@ -21,8 +19,7 @@ pub async fn other_installations(
     bot: &UserId,
 ) -> Result<Vec<WorkspaceId>, Refusal> {
     let log = Context::user(workspace, bot);
-    let read = |after| context.store.items(&log, ItemKind::App, after, READ_ROWS_MAX);
-    let rows = load::all_pages(read).await.map_err(refusal)?;
+    let rows = context.all_items(&log, ItemKind::App).await.map_err(refusal)?;
     Ok(rows
         .iter()
         .filter_map(|(id, _)| WorkspaceId::parse(id).ok())

@@ -11,6 +11,7 @@ mod file_store;
 pub mod http_client;
 pub mod identity_cache;
 pub mod items;
+mod lists;
 pub mod placement;
 pub mod rate_limits;
 pub mod resume_cache;
@@ -18,6 +19,7 @@ pub mod tickets;
 pub mod workspaces;
 
 pub use file_store::SharedFileStore;
+pub use lists::Pages;
 
 use crate::http_client::SharedHttpClient;
 use crate::identity_cache::IdentityCache;

@@ -5,14 +5,13 @@
 //! conversation immediately. Every step is idempotent.
 
 use actors_access::auth;
-use actors_channel::channel::load;
 use actors_context::Context;
 use actors_model::access::InWorkspace;
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::follow_ups;
 use actors_model::login::{Login, refusal};
 use actors_model::names;
-use actors_store::{LogId, READ_ROWS_MAX};
+use actors_store::LogId;
 use proto::id::{self, ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::ConversationKind;
@@ -138,8 +137,7 @@ async fn check_shared_conversations(
     others: &[UserId],
 ) -> Result<(), Refusal> {
     let (store, workspace) = (&context.store, &guest.workspace);
-    let read = |after| store.joined(workspace, &guest.user, after, READ_ROWS_MAX);
-    let joined = load::all_pages(read).await.map_err(refusal)?;
+    let joined = context.all_joined(workspace, &guest.user).await.map_err(refusal)?;
     let conversations: Vec<ConversationId> =
         joined.into_iter().filter(|(_, row)| !row.left).map(|(id, _)| id).collect();
     for user in others.iter().filter(|user| **user != guest.user) {

@@ -1,7 +1,7 @@
 //! The first step of a deletion: it ends access on all nodes, closes sockets and frees names.
 
 use crate::{StepResult, Subject, Task, logs};
-use actors_context::Context;
+use actors_context::{Context, Pages};
 use actors_model::command::{Command, Operation};
 use actors_model::deletion::{erase, erase_user};
 use actors_store::READ_ROWS_MAX;
@@ -29,12 +29,11 @@ impl Task<'_> {
         logs::execute(context, &Context::workspace(workspace), free_name.keyed(format!("erase:{channel}")))
             .await?;
         // Sessions, clients and apps all stop following a conversation when their user leaves it.
-        let (log, mut after, mut more) = (Context::conversation(workspace, channel), None, true);
-        while more {
-            let page = context.store.members(&log, after, READ_ROWS_MAX).await?;
-            (after, more) = (page.rows.last().map(|(user, _)| user.clone()), page.more);
+        let log = Context::conversation(workspace, channel);
+        let mut pages = Pages::new(|after| context.store.members(&log, after, READ_ROWS_MAX));
+        while let Some(rows) = pages.next_rows().await? {
             let mut kicks = Vec::new();
-            for (user, _) in page.rows {
+            for (user, _) in rows {
                 kicks.push(logs::remove(context, &log, Operation::Kick { user }));
             }
             logs::run_all(kicks).await?;
@@ -65,12 +64,10 @@ impl Task<'_> {
     async fn close_workspace(&self) -> StepResult {
         let (context, log) = (self.context, Context::workspace(self.workspace));
         logs::close(context, &log).await?;
-        let (mut after, mut more) = (None, true);
-        while more {
-            let page = context.store.users(self.workspace, after, READ_ROWS_MAX).await?;
-            (after, more) = (page.rows.last().map(|(user, _)| user.clone()), page.more);
+        let mut pages = Pages::new(|after| context.store.users(self.workspace, after, READ_ROWS_MAX));
+        while let Some(rows) = pages.next_rows().await? {
             let mut accounts = Vec::new();
-            for (user, _) in &page.rows {
+            for (user, _) in &rows {
                 accounts.push(self.close_account(user).boxed());
             }
             logs::run_all(accounts).await?;

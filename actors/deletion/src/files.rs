@@ -2,7 +2,7 @@
 
 use crate::{StepResult, Subject, Task, logs};
 use actors_channel::channel::load::all_pages;
-use actors_context::Context;
+use actors_context::{Context, Pages};
 use actors_files::{BlobNames, access, content};
 use actors_files_contract::names::{FILES_FOLDER, UPLOADS_FOLDER};
 use actors_model::command::Operation;
@@ -62,12 +62,12 @@ impl Task<'_> {
         if matches!(self.subject, Subject::User { user, files, .. } if user != owner || !files) {
             return Ok(());
         }
-        let (log, mut after, mut more) = (Context::user(self.workspace, owner), None, true);
-        while more {
-            let page = self.context.store.items(&log, ItemKind::File, after, logs::PAGE_ITEMS).await?;
-            (after, more) = (page.rows.last().map(|(id, _)| id.clone()), page.more);
+        let log = Context::user(self.workspace, owner);
+        let mut pages =
+            Pages::new(|after| self.context.store.items(&log, ItemKind::File, after, logs::PAGE_ITEMS));
+        while let Some(rows) = pages.next_rows().await? {
             let mut deletions = Vec::new();
-            for (id, row) in page.rows {
+            for (id, row) in rows {
                 if let (Ok(id), Some(What::KeptFile(file))) = (FileId::parse(&id), row.what) {
                     deletions.push(self.delete_file(owner, id, file).boxed());
                 }

@@ -4,13 +4,12 @@
 //! timer fires only in the home, and starts the deletion from its first step unless it is running there.
 
 use crate::{StepResult, Subject, Task, logs, records, runner, steps};
-use actors_channel::channel::load::all_pages;
 use actors_channel::home::Standing;
 use actors_context::Context;
 use actors_model::command::Operation;
 use actors_model::deletion::unfinished;
+use actors_store::LogId;
 use actors_store::live::with_deleted;
-use actors_store::{LogId, READ_ROWS_MAX};
 use futures::FutureExt;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
@@ -98,7 +97,7 @@ pub(crate) async fn forget_lost_members(context: &Context, conversation: &LogId)
     if matches!(context.router.home_standing(workspace).await?, Standing::Served { generation: 0 }) {
         return Ok(());
     }
-    let members = all_pages(|after| context.store.members(conversation, after, READ_ROWS_MAX)).await?;
+    let members = context.all_members(conversation).await?;
     let mut checks = Vec::new();
     for (user, _) in &members {
         checks.push(async move { Box::pin(forget_lost_account(context, workspace, user)).await }.boxed());

@@ -1,7 +1,7 @@
 //! Removes items and redacts events in any log. All changes are commands, so they pass through the log's owner.
 
 use crate::StepResult;
-use actors_context::Context;
+use actors_context::{Context, Pages};
 use actors_model::command::{Command, Operation};
 use actors_model::deletion::erase;
 use actors_store::redaction::has_content;
@@ -69,12 +69,10 @@ pub(crate) async fn drop_items(
     filter: ItemFilter<'_>,
 ) -> StepResult {
     for &kind in kinds {
-        let (mut after, mut more) = (None, true);
-        while more {
-            let page = context.store.items(log, kind, after, PAGE_ITEMS).await?;
-            (after, more) = (page.rows.last().map(|(id, _)| id.clone()), page.more);
+        let mut pages = Pages::new(|after| context.store.items(log, kind, after, PAGE_ITEMS));
+        while let Some(rows) = pages.next_rows().await? {
             let mut drops = Vec::new();
-            for (id, _) in page.rows.into_iter().filter(|(id, row)| filter(id, row)) {
+            for (id, _) in rows.into_iter().filter(|(id, row)| filter(id, row)) {
                 drops.push(remove(context, log, Operation::Drop { kind, id }));
             }
             run_all(drops).await?;

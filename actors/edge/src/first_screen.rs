@@ -13,7 +13,7 @@ use actors_model::login::Login;
 use actors_model::user_log::reference::Role;
 use actors_notifications::inbox::references::References;
 use actors_slack::json::conversation::VisibleConversation;
-use actors_store::{READ_ROWS_MAX, StoreError};
+use actors_store::StoreError;
 use futures::future::try_join;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use proto::id::{ConversationId, UserId};
@@ -128,8 +128,7 @@ pub async fn selected(
 }
 
 async fn joined(context: &Context, login: &Login) -> Result<Vec<(ConversationId, JoinedRow)>, StoreError> {
-    let all =
-        load::all_pages(|after| context.store.joined(&login.workspace, &login.user, after, READ_ROWS_MAX));
+    let all = context.all_joined(&login.workspace, &login.user);
     Ok(all.await?.into_iter().filter(|(_, row)| !row.left).collect())
 }
 

@@ -1,6 +1,7 @@
 //! Names the blobs that stored rows refer to, so that a backup or another region can take exactly those.
 
 use super::{BlobNames, photos};
+use actors_context::Pages;
 use actors_slack::json::PHOTO_SIDES;
 use actors_store::{LogId, READ_ROWS_MAX, Store, StoreError};
 use proto::id::{FileId, UserId, WorkspaceId};
@@ -19,14 +20,12 @@ pub struct Inventory {
 impl Inventory {
     /// Reads all users, files and emoji of a workspace.
     pub async fn read(store: &dyn Store, workspace: &WorkspaceId) -> Result<Self, StoreError> {
-        let (mut inventory, mut after, mut more) = (Self::default(), None, true);
-        while more {
-            let page = store.users(workspace, after.take(), READ_ROWS_MAX).await?;
-            more = page.more;
-            for (user, row) in page.rows {
+        let mut inventory = Self::default();
+        let mut pages = Pages::new(|after| store.users(workspace, after, READ_ROWS_MAX));
+        while let Some(rows) = pages.next_rows().await? {
+            for (user, row) in rows {
                 inventory.blobs.extend(of_photo(workspace, &user, &row));
                 inventory.add_items(store, LogId::of_user(workspace, &user), ItemKind::File).await?;
-                after = Some(user);
             }
         }
         inventory.add_items(store, LogId::of_workspace(workspace), ItemKind::Emoji).await?;
@@ -34,11 +33,9 @@ impl Inventory {
     }
 
     async fn add_items(&mut self, store: &dyn Store, log: LogId, kind: ItemKind) -> Result<(), StoreError> {
-        let (mut after, mut more) = (None, true);
-        while more {
-            let page = store.items(&log, kind, after.take(), READ_ROWS_MAX).await?;
-            more = page.more;
-            for (id, row) in page.rows {
+        let mut pages = Pages::new(|after| store.items(&log, kind, after, READ_ROWS_MAX));
+        while let Some(rows) = pages.next_rows().await? {
+            for (id, row) in rows {
                 match row.what {
                     Some(What::Emoji(emoji)) => {
                         self.blobs.extend(super::emoji::blob(&log.workspace, &emoji.url))
@@ -49,7 +46,6 @@ impl Inventory {
                     }
                     _ => {}
                 }
-                after = Some(id);
             }
         }
         Ok(())

@@ -4,7 +4,7 @@
 //! log. The count therefore follows every upload and deletion, whichever node or release has made it.
 
 use super::pipeline::Pipeline;
-use actors_context::Context;
+use actors_context::{Context, Pages};
 use actors_store::{LogId, READ_ROWS_MAX, StoreError, erasure};
 use futures::{StreamExt, stream};
 use proto::id::{FileId, UserId, WorkspaceId};
@@ -109,17 +109,13 @@ impl Counts {
     }
 
     async fn read_all(&mut self, context: &Context, workspace: &WorkspaceId) -> Result<(), StoreError> {
-        let mut after = None;
-        loop {
-            let page = context.store.users(workspace, after, READ_ROWS_MAX).await?;
-            let users: Vec<UserId> = page.rows.into_iter().map(|(user, _)| user).collect();
-            after = users.last().cloned();
+        let mut pages = Pages::new(|after| context.store.users(workspace, after, READ_ROWS_MAX));
+        while let Some(rows) = pages.next_rows().await? {
+            let users = rows.into_iter().map(|(user, _)| user).collect();
             self.read(context, workspace, users).await?;
-            if !page.more {
-                self.all_read_at = Some(context.host.monotonic());
-                return Ok(());
-            }
         }
+        self.all_read_at = Some(context.host.monotonic());
+        Ok(())
     }
 
     async fn read(
@@ -170,18 +166,14 @@ impl Reader<'_> {
             return Ok(self);
         }
         self.count = Count { tail: head.tail, usage: Usage::default() };
-        let mut after = None;
-        loop {
-            let mut page = context.store.items(&log, ItemKind::File, after, READ_ROWS_MAX).await?;
+        let mut pages = Pages::new(|after| context.store.items(&log, ItemKind::File, after, READ_ROWS_MAX));
+        while let Some(rows) = pages.next_rows().await? {
             // A file that is newer than the head is counted with its event.
-            for (id, row) in page.rows.iter().filter(|(_, row)| row.created_us <= head.last_us) {
+            for (id, row) in rows.iter().filter(|(_, row)| row.created_us <= head.last_us) {
                 self.add(id, row);
             }
-            after = page.rows.pop().map(|(id, _)| id);
-            if !page.more {
-                return Ok(self);
-            }
         }
+        Ok(self)
     }
 
     /// Applies the log's new events. Returns false if they are too many or incomplete, or if one deletes a file or

@@ -6,7 +6,6 @@
 use super::facts::Facts;
 use super::prefs::Prefs;
 use super::{devices, logs, run_all};
-use actors_channel::channel::load;
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_model::words::keyword::Keyword;
@@ -48,9 +47,7 @@ impl Directory {
         let log = logs::listeners(workspace);
         let is_complete = context.value(&log, COMPLETE).await?.is_some();
         let mut directory = Self { tail, is_complete, ..Self::default() };
-        let rows =
-            load::all_pages(|after| context.store.items(&log, ItemKind::Listener, after, READ_ROWS_MAX));
-        for (user, item) in rows.await? {
+        for (user, item) in context.all_items(&log, ItemKind::Listener).await? {
             if let (Ok(user), Some(What::Listener(listener))) = (UserId::parse(&user), item.what) {
                 directory.add(user, listener);
             }
@@ -127,7 +124,7 @@ pub(super) async fn refresh(
 
 /// Enters the settings of all users of a workspace.
 pub(super) async fn complete(context: &Context, workspace: &WorkspaceId) -> Result<(), Refusal> {
-    let users = load::all_pages(|after| context.store.users(workspace, after, READ_ROWS_MAX)).await?;
+    let users = context.all_users(workspace).await?;
     for page in users.chunks(READ_ROWS_MAX) {
         let mut work = Vec::new();
         for (user, _) in page {

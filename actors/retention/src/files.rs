@@ -5,11 +5,10 @@
 
 use crate::period::cutoff;
 use crate::{LastFailure, PassResult, due};
-use actors_channel::channel::load::all_pages;
 use actors_channel::router::Router;
 use actors_context::Context;
 use actors_files::{BlobNames, FileStore, access, content};
-use actors_store::{LogId, READ_ROWS_MAX};
+use actors_store::LogId;
 use futures::FutureExt;
 use proto::id::{ConversationId, FileId, WorkspaceId};
 use proto::ts::Micros;
@@ -36,9 +35,7 @@ pub(crate) async fn serve_requests(context: &Context, failure: &mut LastFailure)
 }
 
 async fn serve_shard(context: &Context, log: &LogId, failure: &mut LastFailure) -> PassResult {
-    for (id, _) in
-        all_pages(|after| context.store.items(log, ItemKind::Preference, after, READ_ROWS_MAX)).await?
-    {
+    for (id, _) in context.all_items(log, ItemKind::Preference).await? {
         if due::remove(context, log.clone(), &id).await?
             && context.router.serves(&WorkspaceId::parse(&id)?).await?
         {
@@ -57,7 +54,7 @@ pub(crate) async fn expire(
     failure: &mut LastFailure,
 ) -> PassResult<Micros> {
     let (before_us, mut oldest_us) = (cutoff(context, workspace).await?.min(before_us), Micros::MAX);
-    for (user, _) in all_pages(|after| context.store.users(workspace, after, READ_ROWS_MAX)).await? {
+    for (user, _) in context.all_users(workspace).await? {
         let left = expire_in(context, &Context::user(workspace, &user), before_us).boxed().await;
         oldest_us = oldest_us.min(failure.check(&user, left).unwrap_or(Micros::MAX));
         if oldest_us < before_us {
@@ -71,9 +68,7 @@ pub(crate) async fn expire(
 
 async fn expire_in(context: &Context, log: &LogId, before_us: Micros) -> PassResult<Micros> {
     let mut oldest_us = Micros::MAX;
-    'files: for (id, row) in
-        all_pages(|after| context.store.items(log, ItemKind::File, after, READ_ROWS_MAX)).await?
-    {
+    'files: for (id, row) in context.all_items(log, ItemKind::File).await? {
         let (Ok(file), Some(What::KeptFile(kept))) = (FileId::parse(&id), row.what) else { continue };
         // An imported file has the age that it had in its archive.
         let imported_us = kept.file.as_ref().map(|file| file.created_us).filter(|us| *us != 0);

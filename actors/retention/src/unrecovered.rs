@@ -4,7 +4,7 @@
 //! its event. Readers never get a text that has expired or was erased, even before [`purge`] has removed it.
 
 use crate::{PassResult, due, period};
-use actors_context::{Context, items};
+use actors_context::{Context, Pages, items};
 use actors_model::calendar::DAY_US;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
@@ -223,11 +223,10 @@ pub async fn next(
 
 /// Removes the texts that have expired, or whose author, conversation or message is gone. Returns when to do so again.
 pub async fn purge(context: &Context, workspace: &WorkspaceId) -> PassResult<Option<Micros>> {
-    let (log, mut after, mut more, mut next_us) = (log(workspace), None, true, None::<Micros>);
-    while more {
-        let page = context.store.items(&log, ItemKind::FileRecord, after, PAGE_PARTS).await?;
-        (after, more) = (page.rows.last().map(|(id, _)| id.clone()), page.more);
-        for (id, item) in page.rows {
+    let (log, mut next_us) = (log(workspace), None::<Micros>);
+    let mut pages = Pages::new(|after| context.store.items(&log, ItemKind::FileRecord, after, PAGE_PARTS));
+    while let Some(rows) = pages.next_rows().await? {
+        for (id, item) in rows {
             if let Some(until_us) =
                 part_of(&item)?.source.until_us(context, workspace, item.created_us).await?
             {

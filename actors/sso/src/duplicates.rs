@@ -3,11 +3,9 @@
 use crate::identities::{self, Identity};
 use crate::scim::{Tenant, users};
 use crate::{aliases, people, settings};
-use actors_channel::channel::load;
 use actors_context::Context;
 use actors_model::login::refusal;
 use actors_model::names;
-use actors_store::READ_ROWS_MAX;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::UserRow;
@@ -52,7 +50,7 @@ pub async fn list(context: &Context, workspace: &WorkspaceId) -> Result<Vec<Dupl
     let mut links = identities::by_user(context, workspace).all().await?;
     links.retain(|_, identity| identity.issuer == issuer);
     let (known, aliases) = (users::known(tenant).await?, aliases::by_user(tenant).all().await?);
-    let rows = load::all_pages(|after| context.store.users(workspace, after, READ_ROWS_MAX)).await;
+    let rows = context.all_users(workspace).await;
     let mut rows = rows.map_err(refusal)?;
     rows.retain(|(_, row)| people::is_person(row));
 

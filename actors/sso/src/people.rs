@@ -1,6 +1,5 @@
 //! Finds and creates the accounts that a provider or a directory describes.
 
-use actors_channel::channel::load;
 use actors_context::Context;
 use actors_edge::edge_cache;
 use actors_model::access::{Actor, InWorkspace};
@@ -48,7 +47,7 @@ pub(crate) async fn active(
     context: &Context,
     workspace: &WorkspaceId,
 ) -> Result<Vec<(UserId, UserRow)>, StoreError> {
-    let mut all = load::all_pages(|after| context.store.users(workspace, after, READ_ROWS_MAX)).await?;
+    let mut all = context.all_users(workspace).await?;
     all.retain(|(_, row)| may_sign_in(row));
     Ok(all)
 }

@@ -8,11 +8,9 @@ use crate::manager::Manager;
 use crate::{AdminError, usage};
 use actors_access::{auth, visibility};
 use actors_apps::upkeep::other_installations;
-use actors_channel::channel::load;
 use actors_context::Context;
 use actors_context::app_registry::app_settings;
 use actors_model::scopes::Scopes;
-use actors_store::READ_ROWS_MAX;
 use proto::id::UserId;
 use proto::refusal::Refusal;
 use proto::v1::TokenKind;
@@ -25,7 +23,7 @@ const NEEDS_TOKEN: &str = "this bot is or was in a private conversation or a wor
 pub(super) async fn sees_more(manager: &Manager<'_>, bot: &UserId) -> Result<bool, AdminError> {
     let (context, workspace) = (manager.context, &manager.workspace);
     let Some(admin) = manager.admin else { return Ok(false) };
-    let joined = load::all_pages(|after| context.store.joined(workspace, bot, after, READ_ROWS_MAX)).await?;
+    let joined = context.all_joined(workspace, bot).await?;
     // A membership's row keeps the kind that the channel had when it was created.
     for (id, _) in joined {
         if context.store.conversation(workspace, &id).await?.is_some()

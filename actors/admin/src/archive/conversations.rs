@@ -11,7 +11,6 @@ use super::{
     multiline_text, seconds, target, time, with_suffix,
 };
 use crate::{AdminError, find};
-use actors_channel::channel::load;
 use actors_context::Context;
 use actors_conversations::create_conversation;
 use actors_model::archive::ConversationList;
@@ -186,7 +185,7 @@ async fn replace_empty_channel(
     imported: &mut ImportedConversation<'_>,
 ) -> Result<(), AdminError> {
     let log = Context::conversation(workspace, here);
-    let members = load::all_pages(|after| context.store.members(&log, after, READ_ROWS_MAX)).await?;
+    let members = context.all_members(&log).await?;
     imported.members.extend(members.into_iter().map(|(user, _)| user));
     imported.members.sort_unstable();
     imported.members.dedup();
@@ -266,7 +265,7 @@ pub(super) async fn finalize(context: &Context, args: &commands::Settle) -> Resu
     let mut steps = Vec::new();
     let mut missing = users.find_all(&source["members"]).await?;
     if !missing.is_empty() {
-        let there = load::all_pages(|after| context.store.members(&log, after, READ_ROWS_MAX)).await?;
+        let there = context.all_members(&log).await?;
         there.iter().for_each(|(user, _)| _ = missing.remove(user));
     }
     for user in missing {

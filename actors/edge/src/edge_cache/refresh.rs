@@ -4,6 +4,7 @@
 
 use super::EdgeCache;
 use super::directory::Directory;
+use actors_context::Pages;
 use actors_store::{BUCKET_ROWS, LogId, READ_ROWS_MAX, Store, StoreError};
 use cluster::single_flight::{Runner, SingleFlight};
 use parking_lot::RwLock;
@@ -87,17 +88,13 @@ impl Snapshot {
 async fn load(store: &dyn Store, log: &LogId) -> Result<Directory, StoreError> {
     let head = store.head(log).await?.map(|(_, head)| head).unwrap_or_default();
     let mut directory = Directory::at(head.followed.clamp(head.tail.saturating_sub(BUCKET_ROWS), head.tail));
-    let (mut after, mut more) = (None, true);
-    while more {
-        let page = store.users(&log.workspace, after, READ_ROWS_MAX).await?;
-        (after, more) = (page.rows.last().map(|(id, _)| id.clone()), page.more);
-        page.rows.into_iter().for_each(|(id, row)| directory.put_user(id, row));
+    let mut pages = Pages::new(|after| store.users(&log.workspace, after, READ_ROWS_MAX));
+    while let Some(rows) = pages.next_rows().await? {
+        rows.into_iter().for_each(|(id, row)| directory.put_user(id, row));
     }
-    let (mut after, mut more) = (None, true);
-    while more {
-        let page = store.conversations(&log.workspace, after, READ_ROWS_MAX).await?;
-        (after, more) = (page.rows.last().map(|(id, _)| id.clone()), page.more);
-        page.rows.into_iter().for_each(|(id, row)| directory.put_channel(id, &row.name, row.kind()));
+    let mut pages = Pages::new(|after| store.conversations(&log.workspace, after, READ_ROWS_MAX));
+    while let Some(rows) = pages.next_rows().await? {
+        rows.into_iter().for_each(|(id, row)| directory.put_channel(id, &row.name, row.kind()));
     }
     let directory = RwLock::new(directory);
     if !catch_up(store, log, &directory, head.tail).await? {

@@ -2,9 +2,8 @@
 //! another has lost.
 
 use super::{Entry, Result, entries, execute};
-use actors_channel::channel::load::all_pages;
 use actors_channel::home;
-use actors_context::Context;
+use actors_context::{Context, Pages};
 use actors_conversations::unread::mark_at_join;
 use actors_model::command::{Command, Operation};
 use actors_store::{LogId, READ_ROWS_MAX};
@@ -35,20 +34,16 @@ pub async fn check_cuts(context: &Context, workspace: &WorkspaceId, lost: u32) -
         return Ok(());
     }
     let mut check = Check { context, workspace, lost, cuts: BTreeMap::new(), members: BTreeMap::new() };
-    let (mut after, mut more) = (None, true);
-    while more {
-        let page = context.store.users(workspace, after, READ_ROWS_MAX).await?;
-        (after, more) = (page.rows.last().map(|(user, _)| user.clone()), page.more);
-        for (user, _) in &page.rows {
+    let mut pages = Pages::new(|after| context.store.users(workspace, after, READ_ROWS_MAX));
+    while let Some(rows) = pages.next_rows().await? {
+        for (user, _) in &rows {
             check.marks(user).boxed().await?;
             check.memberships(user).boxed().await?;
         }
     }
-    let (mut after, mut more) = (None, true);
-    while more {
-        let page = context.store.conversations(workspace, after, READ_ROWS_MAX).await?;
-        (after, more) = (page.rows.last().map(|(channel, _)| channel.clone()), page.more);
-        for (channel, row) in &page.rows {
+    let mut pages = Pages::new(|after| context.store.conversations(workspace, after, READ_ROWS_MAX));
+    while let Some(rows) = pages.next_rows().await? {
+        for (channel, row) in &rows {
             check.conversation(channel, row).boxed().await?;
         }
     }
@@ -104,7 +99,7 @@ impl Check<'_> {
 
     async fn memberships(&mut self, user: &UserId) -> Result {
         let (store, workspace) = (&self.context.store, self.workspace);
-        let joined = all_pages(|after| store.joined(workspace, user, after, READ_ROWS_MAX)).await?;
+        let joined = self.context.all_joined(workspace, user).await?;
         let channels = joined.iter().map(|(channel, _)| channel.clone()).collect();
         let members = store.memberships(workspace, user, channels).await?;
         for ((channel, row), member) in joined.into_iter().zip(members) {
@@ -177,7 +172,7 @@ impl Check<'_> {
         if self.members.get(channel).copied().unwrap_or_default() == row.members {
             return Ok(());
         }
-        for (user, member) in all_pages(|after| store.members(&log, after, READ_ROWS_MAX)).await? {
+        for (user, member) in self.context.all_members(&log).await? {
             if store.user(self.workspace, &user).await?.is_none() {
                 self.report(channel, member.seq, user.as_str(), "user_lost").await?;
             } else {

@@ -13,11 +13,9 @@ use super::{Change, Tenant, groups, items, text};
 use crate::records::Records;
 use crate::{aliases, people};
 use actors_access::{auth, deactivation};
-use actors_channel::channel::load;
 use actors_edge::edge_cache;
 use actors_model::names;
 use actors_slack::failure::Failure;
-use actors_store::READ_ROWS_MAX;
 use proto::id::UserId;
 use proto::ts::Micros;
 use proto::v1::UserRow;
@@ -169,8 +167,7 @@ pub(super) async fn list(tenant: Tenant<'_>, page: &mut Page<'_>) -> Result<(), 
         return Ok(());
     }
     let mut records = records(tenant).all().await?;
-    let mut rows =
-        load::all_pages(|after| tenant.context.store.users(tenant.workspace, after, READ_ROWS_MAX)).await?;
+    let mut rows = tenant.context.all_users(tenant.workspace).await?;
     // A user whom the directory adds between two pages comes last, and so moves no other.
     rows.sort_by_key(|(id, _)| records.get(id.as_str()).map_or(0, |record| record.created_us));
     for (id, row) in rows {

@@ -104,18 +104,13 @@ fn write(
         let read = |after| with_members(client, list, listing(list != ConversationList::Channels, after)?);
         export.list(list.file(), "conversations", read)?;
     }
-    let (mut after, mut done, total) = (None, 0, export.summary.counts["conversations"].0);
-    loop {
-        let (rows, next) = listing(all, after)?;
-        for listed in rows {
+    let (mut done, total) = (0, export.summary.counts["conversations"].0);
+    for rows in pages(|after| listing(all, after)) {
+        for listed in rows? {
             let list = ConversationList::from_name(&listed.list).unwrap_or(ConversationList::Channels);
             export.conversation(list, &listed.conversation)?;
             done += 1;
             client.advance(done, total);
-        }
-        after = next;
-        if after.is_none() {
-            break;
         }
     }
     export.unrecovered(all)?;
@@ -129,6 +124,19 @@ fn write(
 
 /// One page of a listing, and the cursor for the next page.
 type Page<Row = Value> = (Vec<Row>, Option<String>);
+
+/// Returns the rows of each page of a list, up to the first error.
+fn pages<Row>(
+    mut read: impl FnMut(Option<String>) -> Result<Page<Row>, ArchiveError>,
+) -> impl Iterator<Item = Result<Vec<Row>, ArchiveError>> {
+    let mut cursor = Some(None);
+    std::iter::from_fn(move || {
+        Some(read(cursor.take()?).map(|(rows, next)| {
+            cursor = next.map(Some);
+            rows
+        }))
+    })
+}
 
 fn page<Row: DeserializeOwned>(
     client: &dyn Node,
@@ -147,16 +155,11 @@ fn with_members(
     let mut rows = Vec::new();
     for listed in all.into_iter().filter(|listed| listed.list == list.name()) {
         let mut conversation = listed.conversation;
-        let (mut members, mut after) = (Vec::new(), None);
-        loop {
+        let read = |after| {
             let args = json!({ "channel": conversation["id"], "after": after });
-            let (ids, next) = page::<String>(client, commands::ListMembers::VERB, args)?;
-            members.extend(ids);
-            after = next;
-            if after.is_none() {
-                break;
-            }
-        }
+            page::<String>(client, commands::ListMembers::VERB, args)
+        };
+        let members = pages(read).collect::<Result<Vec<_>, _>>()?.concat();
         conversation["members"] = members.into();
         rows.push(conversation);
     }
@@ -247,20 +250,15 @@ impl Export<'_> {
         &mut self,
         name: &str,
         what: &'static str,
-        mut read: impl FnMut(Option<String>) -> Result<Page, ArchiveError>,
+        read: impl FnMut(Option<String>) -> Result<Page, ArchiveError>,
     ) -> Result<(), ArchiveError> {
         self.zip.start_file(name, SimpleFileOptions::default())?;
-        let (mut after, mut count) = (None, 0);
-        loop {
-            let (rows, next) = read(after)?;
-            for row in rows {
+        let mut count = 0;
+        for rows in pages(read) {
+            for row in rows? {
                 self.zip.write_all(if count == 0 { b"[\n" } else { b",\n" })?;
                 serde_json::to_writer(&mut self.zip, &row).map_err(std::io::Error::from)?;
                 count += 1;
-            }
-            after = next;
-            if after.is_none() {
-                break;
             }
         }
         self.zip.write_all(if count == 0 { b"[]\n" } else { b"\n]\n" })?;
