@@ -3,23 +3,6 @@ use actors_files::memory::MemoryBlobs;
 use cells_machine::{Machine, Threads};
 use futures::TryStreamExt;
 
-/// A temporary folder that is removed on drop.
-struct Folder(PathBuf);
-
-impl Folder {
-    fn new(name: &str) -> Self {
-        let path = std::env::temp_dir().join(format!("waggle-blobs-{}-{name}", std::process::id()));
-        fs::create_dir_all(&path).unwrap();
-        Self(path)
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0); // on failure, the system's temp cleanup removes it
-    }
-}
-
 async fn all(blobs: &dyn BlobStore, name: &str, range: Option<Range<u64>>) -> Option<Vec<u8>> {
     let reading = blobs.read(name, range).await.unwrap()?;
     Some(reading.read_to_end().await.unwrap())
@@ -63,20 +46,20 @@ async fn contract(blobs: &dyn BlobStore) {
 
 #[test]
 fn folder_and_memory_blobs_pass_the_contract() {
-    let folder = Folder::new("contract");
+    let folder = tempfile::tempdir().unwrap();
     let machine = Machine::start(Threads::default()).unwrap();
     machine.block_on(async {
         contract(&MemoryBlobs::default()).await;
-        contract(&FolderBlobs::open(machine.host(), &folder.0).unwrap()).await;
+        contract(&FolderBlobs::open(machine.host(), folder.path()).unwrap()).await;
     });
 }
 
 #[test]
 fn partial_write_is_listed_and_removable_after_a_crash() {
-    let folder = Folder::new("crash");
+    let folder = tempfile::tempdir().unwrap();
     let machine = Machine::start(Threads::default()).unwrap();
     machine.block_on(async {
-        let blobs = FolderBlobs::open(machine.host(), &folder.0).unwrap();
+        let blobs = FolderBlobs::open(machine.host(), folder.path()).unwrap();
         let mut writing = blobs.write("new/a").await.unwrap();
         writing.write(vec![1; PART_BYTES].into()).await.unwrap();
         std::mem::forget(writing); // a crash runs no destructors

@@ -3,7 +3,7 @@ use super::folder::{
     gossip_keys, read,
 };
 use super::*;
-use std::{fs, os::unix::fs::PermissionsExt, path::PathBuf};
+use std::{fs, os::unix::fs::PermissionsExt};
 
 const NOW: u64 = 1_795_000_000_000_000;
 const DAY_US: u64 = 24 * 3600 * 1_000_000;
@@ -13,23 +13,6 @@ fn node(name: &str) -> NodeId {
 }
 fn roles() -> Vec<String> {
     ["gateway", "channels"].map(str::to_owned).into()
-}
-
-/// A temporary folder that is removed on drop.
-struct Folder(PathBuf);
-
-impl Folder {
-    fn new(name: &str) -> Self {
-        let path = std::env::temp_dir().join(format!("waggle-credentials-{}-{name}", std::process::id()));
-        let _ = fs::remove_dir_all(&path);
-        Self(path)
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
 }
 
 #[test]
@@ -46,28 +29,31 @@ fn a_certificate_names_its_node_and_its_roles() {
 
 #[test]
 fn keys_are_private_and_existing_files_are_not_overwritten() {
-    let folder = Folder::new("once");
-    create_ca(&folder.0, NOW).unwrap();
-    let files = create_node_credentials(&folder.0, &node("n"), &roles(), NOW, 90).unwrap();
-    for secret in [folder.0.join(AUTHORITY_KEY_FILE), folder.0.join(GOSSIP_KEYS_FILE), files[2].clone()] {
+    let folder = tempfile::tempdir().unwrap();
+    create_ca(folder.path(), NOW).unwrap();
+    let files = create_node_credentials(folder.path(), &node("n"), &roles(), NOW, 90).unwrap();
+    for secret in
+        [folder.path().join(AUTHORITY_KEY_FILE), folder.path().join(GOSSIP_KEYS_FILE), files[2].clone()]
+    {
         assert_eq!(fs::metadata(&secret).unwrap().permissions().mode() & 0o777, 0o600, "{secret:?}");
     }
     let before = fs::read(&files[1]).unwrap();
-    for again in
-        [create_ca(&folder.0, NOW), create_node_credentials(&folder.0, &node("n"), &[], NOW, 1).map(drop)]
-    {
+    for again in [
+        create_ca(folder.path(), NOW),
+        create_node_credentials(folder.path(), &node("n"), &[], NOW, 1).map(drop),
+    ] {
         assert!(again.unwrap_err().to_string().contains(".key"), "the error names the existing file");
     }
     assert_eq!(fs::read(&files[1]).unwrap(), before);
-    assert_eq!(read(&folder.0, &node("n")).unwrap().roles().unwrap().to_string(), roles().join(", "));
+    assert_eq!(read(folder.path(), &node("n")).unwrap().roles().unwrap().to_string(), roles().join(", "));
 }
 
 #[test]
 fn certificate_can_be_reissued_a_month_before_expiry() {
-    let folder = Folder::new("anew");
-    create_ca(&folder.0, NOW).unwrap();
-    let make = |now| create_node_credentials(&folder.0, &node("n"), &roles(), now, 90).map(drop);
-    let ends_us = || read(&folder.0, &node("n")).unwrap().expires_us().unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    create_ca(folder.path(), NOW).unwrap();
+    let make = |now| create_node_credentials(folder.path(), &node("n"), &roles(), now, 90).map(drop);
+    let ends_us = || read(folder.path(), &node("n")).unwrap().expires_us().unwrap();
     make(NOW).unwrap();
     assert!(make(NOW + 60 * DAY_US).unwrap_err().to_string().contains("n.key"));
     assert_eq!(ends_us(), NOW + 90 * DAY_US);
@@ -79,30 +65,31 @@ fn certificate_can_be_reissued_a_month_before_expiry() {
 
 #[test]
 fn errors_name_missing_invalid_or_foreign_files() {
-    let folder = Folder::new("wrong");
-    create_ca(&folder.0, NOW).unwrap();
-    let [_, certificate, key] = create_node_credentials(&folder.0, &node("n"), &roles(), NOW, 90).unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    create_ca(folder.path(), NOW).unwrap();
+    let [_, certificate, key] =
+        create_node_credentials(folder.path(), &node("n"), &roles(), NOW, 90).unwrap();
     let message = |error: CredentialFileError| error.to_string();
-    assert!(message(read(&folder.0, &node("m")).unwrap_err()).contains("m.pem"));
-    fs::rename(&certificate, folder.0.join("m.pem")).unwrap();
-    fs::rename(&key, folder.0.join("m.key")).unwrap();
-    let other = message(read(&folder.0, &node("m")).unwrap_err());
+    assert!(message(read(folder.path(), &node("m")).unwrap_err()).contains("m.pem"));
+    fs::rename(&certificate, folder.path().join("m.pem")).unwrap();
+    fs::rename(&key, folder.path().join("m.key")).unwrap();
+    let other = message(read(folder.path(), &node("m")).unwrap_err());
     assert!(other.ends_with("was issued to node n, but this is node m"), "{other}");
-    fs::write(folder.0.join("m.pem"), "hello").unwrap();
-    assert!(matches!(read(&folder.0, &node("m")), Err(CredentialFileError::Pem(..))));
+    fs::write(folder.path().join("m.pem"), "hello").unwrap();
+    assert!(matches!(read(folder.path(), &node("m")), Err(CredentialFileError::Pem(..))));
 }
 
 #[test]
 fn gossip_keys_are_hex_lines_and_unique_per_ca() {
-    let (folder, other) = (Folder::new("keys"), Folder::new("keys-other"));
+    let (folder, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     for folder in [&folder, &other] {
-        create_ca(&folder.0, NOW).unwrap();
+        create_ca(folder.path(), NOW).unwrap();
     }
-    let key = gossip_keys(&folder.0).unwrap()[0];
-    assert_ne!(key, gossip_keys(&other.0).unwrap()[0]);
+    let key = gossip_keys(folder.path()).unwrap()[0];
+    assert_ne!(key, gossip_keys(other.path()).unwrap()[0]);
     let line = |byte: u8| format!("{byte:02x}").repeat(32);
-    fs::write(folder.0.join(GOSSIP_KEYS_FILE), format!("{}\n{}\n", line(0xab), line(1))).unwrap();
-    assert_eq!(gossip_keys(&folder.0).unwrap(), [[0xab; 32], [1; 32]]);
+    fs::write(folder.path().join(GOSSIP_KEYS_FILE), format!("{}\n{}\n", line(0xab), line(1))).unwrap();
+    assert_eq!(gossip_keys(folder.path()).unwrap(), [[0xab; 32], [1; 32]]);
     for wrong in [
         "".to_owned(),
         "ab".to_owned(),
@@ -110,7 +97,7 @@ fn gossip_keys_are_hex_lines_and_unique_per_ca() {
         line(2) + "0",
         (line(3) + "\n").repeat(9),
     ] {
-        fs::write(folder.0.join(GOSSIP_KEYS_FILE), &wrong).unwrap();
-        assert!(matches!(gossip_keys(&folder.0), Err(CredentialFileError::Keys(_))), "{wrong:?}");
+        fs::write(folder.path().join(GOSSIP_KEYS_FILE), &wrong).unwrap();
+        assert!(matches!(gossip_keys(folder.path()), Err(CredentialFileError::Keys(_))), "{wrong:?}");
     }
 }
