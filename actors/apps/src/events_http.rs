@@ -24,7 +24,7 @@ use cluster::backoff::Backoff;
 use form_urlencoded::Serializer;
 use futures::future::{join3, try_join};
 use hmac::{Hmac, KeyInit, Mac};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use proto::v1::App;
 use serde_json::{Value, json};
 use sha2::Sha256;
@@ -92,10 +92,10 @@ impl HttpDelivery {
             }
             backoff = BACKOFF;
             self.serve(Lane::Events, app, dispatcher(), Some(&failure_rate), stop).await;
-            if lock(&failure_rate).is_hopeless() {
+            if failure_rate.lock().is_hopeless() {
                 tracing::warn!(%bot, url, "an app rejects almost all events; suspending them for one hour");
                 self.pause(FAILURE_WINDOW, stop).await;
-                *lock(&failure_rate) = FailureRate::default();
+                *failure_rate.lock() = FailureRate::default();
             }
         }
     }
@@ -177,7 +177,7 @@ impl HttpDelivery {
         }
         let permits = Arc::new(Semaphore::new(CONCURRENT_REQUESTS_MAX));
         let (lost, mut is_lost) = mpsc::channel::<()>(1);
-        while !failure_rate.is_some_and(|rate| lock(rate).is_hopeless()) {
+        while !failure_rate.is_some_and(|rate| rate.lock().is_hopeless()) {
             let (envelope, retry) = tokio::select! {
                 biased;
                 _ = is_lost.recv() => break,
@@ -203,7 +203,8 @@ impl HttpDelivery {
                 match outcome(&envelope, &reply) {
                     Some(outcome) => {
                         if let Some(rate) = &failure_rate {
-                            lock(rate).count(host.monotonic(), matches!(outcome, ToAppDispatcher::Acked(..)));
+                            rate.lock()
+                                .count(host.monotonic(), matches!(outcome, ToAppDispatcher::Acked(..)));
                         }
                         let _ = feed.send(outcome).await; // redelivered if it has stopped
                     }
@@ -259,10 +260,6 @@ impl HttpDelivery {
 const FORM: &str = "application/x-www-form-urlencoded";
 /// Slack's retry reason for an HTTP timeout.
 pub(super) const HTTP_TIMEOUT: &str = "http_timeout";
-
-fn lock(failure_rate: &Mutex<FailureRate>) -> MutexGuard<'_, FailureRate> {
-    failure_rate.lock()
-}
 
 /// Waits for all requests in flight, so that their outcomes are reported before any redelivery.
 async fn wait_for_in_flight(permits: &Semaphore) {

@@ -20,7 +20,7 @@ use cluster::transport::link::{LinkError, Priority};
 use cluster::transport::rpc::{LinkedPeer, Rpc, Service};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use prost::Message;
 use proto::id::{UserId, WorkspaceId};
 use proto::v1::{LineAcked, LineAnswer, LineCall, LineNotice, LineOver, line_call, line_notice};
@@ -74,7 +74,7 @@ impl RemoteConnections {
     ) -> Result<(RemoteDispatcher, usize), RegistrationError> {
         let key = ((login.workspace.clone(), login.user.clone()), number);
         // Insert before the call, because envelopes may arrive before its response.
-        self.local_connections().insert(key.clone(), (owner.clone(), line));
+        self.0.local.lock().insert(key.clone(), (owner.clone(), line));
         let dispatcher = RemoteDispatcher { remotes: self.clone(), owner, key };
         let answer = dispatcher.call(line_call::What::Joins(remote::login_to_proto(login))).await;
         let answer = answer.and_then(|answer| LineAnswer::decode(answer).ok()).unwrap_or_default();
@@ -95,7 +95,7 @@ impl RemoteConnections {
     ) {
         let (cancel, mut cancelled) = oneshot::channel();
         let number = key.1;
-        self.remote_connections().insert((to.clone(), key.clone()), cancel);
+        self.0.served.lock().insert((to.clone(), key.clone()), cancel);
         loop {
             let message = tokio::select! {
                 biased;
@@ -123,7 +123,7 @@ impl RemoteConnections {
             // If the link's queue is full, the envelope is redelivered after its acknowledgement timeout.
             let _ = self.notify(&to, &key, what);
         }
-        self.remote_connections().remove(&(to, key));
+        self.0.served.lock().remove(&(to, key));
         let _ = feed.send(ToAppDispatcher::Leave(number)).await; // harmless if the dispatcher has stopped
     }
 
@@ -143,13 +143,10 @@ impl RemoteConnections {
         let message = match what {
             line_notice::What::Told(text) => ToAppConnection::DeliverText(text),
             line_notice::What::Disabled(_) => ToAppConnection::Disconnect("link_disabled"),
-            line_notice::What::Over(_) => return drop(self.local_connections().remove(&key)),
+            line_notice::What::Over(_) => return drop(self.0.local.lock().remove(&key)),
         };
-        let line = self
-            .local_connections()
-            .get(&key)
-            .filter(|(owner, _)| owner == from)
-            .map(|(_, line)| line.clone());
+        let line =
+            self.0.local.lock().get(&key).filter(|(owner, _)| owner == from).map(|(_, line)| line.clone());
         match line {
             // If the connection is not reading, the envelope is redelivered.
             Some(line) => _ = line.try_send(message),
@@ -160,17 +157,8 @@ impl RemoteConnections {
 
     /// Drops all registrations shared with a node whose link is down.
     fn link_down(&self, peer: &NodeId) {
-        self.local_connections().retain(|_, (owner, _)| owner != peer);
-        self.remote_connections().retain(|(to, _), _| to != peer);
-    }
-
-    fn local_connections(
-        &self,
-    ) -> MutexGuard<'_, BTreeMap<ConnectionKey, (NodeId, mpsc::Sender<ToAppConnection>)>> {
-        self.0.local.lock()
-    }
-    fn remote_connections(&self) -> MutexGuard<'_, BTreeMap<(NodeId, ConnectionKey), oneshot::Sender<()>>> {
-        self.0.served.lock()
+        self.0.local.lock().retain(|_, (owner, _)| owner != peer);
+        self.0.served.lock().retain(|(to, _), _| to != peer);
     }
 }
 
@@ -199,7 +187,7 @@ impl RemoteDispatcher {
 
 impl Drop for RemoteDispatcher {
     fn drop(&mut self) {
-        self.remotes.local_connections().remove(&self.key);
+        self.remotes.0.local.lock().remove(&self.key);
     }
 }
 
@@ -250,7 +238,7 @@ async fn handle_call(
             None
         }
         line_call::What::Left(_) => {
-            remotes.remote_connections().remove(&(from, key));
+            remotes.0.served.lock().remove(&(from, key));
             None
         }
     }

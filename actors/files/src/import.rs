@@ -15,7 +15,7 @@ use actors_slack::failure::Failure;
 use actors_store::StoreError;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use futures::StreamExt;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use proto::id::{ConversationId, FileId, UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::item_row::What;
@@ -69,12 +69,9 @@ type TransferList = VecDeque<((WorkspaceId, String), Transfer)>;
 pub(super) struct Transfers(Mutex<TransferList>);
 
 impl Transfers {
-    fn all(&self) -> MutexGuard<'_, TransferList> {
-        self.0.lock()
-    }
     /// Removes and returns a link's transfer. A download stays listed, unless it has ended.
     fn take(&self, link: &Link, has_ended: bool) -> Option<Transfer> {
-        let mut all = self.all();
+        let mut all = self.0.lock();
         let at =
             all.iter().position(|((workspace, id), _)| *workspace == link.workspace && *id == link.id)?;
         if matches!(all[at].1, Transfer::Downloading) && !has_ended {
@@ -84,7 +81,7 @@ impl Transfers {
     }
     /// Adds a transfer. Returns false if the link has one, or if the list is full of downloads.
     fn add(&self, link: &Link, transfer: Transfer) -> bool {
-        let (mut all, key) = (self.all(), (link.workspace.clone(), link.id.clone()));
+        let (mut all, key) = (self.0.lock(), (link.workspace.clone(), link.id.clone()));
         if all.iter().any(|(other, _)| *other == key) {
             return false;
         }

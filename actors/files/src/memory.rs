@@ -4,7 +4,7 @@ use super::blobs::{BlobError, BlobFuture, BlobReader, BlobStore, BlobWriter};
 use bytes::{Bytes, BytesMut};
 use futures::future::{BoxFuture, FutureExt, ready};
 use futures::stream::{self, StreamExt};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
@@ -17,12 +17,9 @@ const CHUNK_BYTES: usize = 64 * 1024;
 pub struct MemoryBlobs(Arc<Mutex<BTreeMap<String, Bytes>>>);
 
 impl MemoryBlobs {
-    fn all(&self) -> MutexGuard<'_, BTreeMap<String, Bytes>> {
-        self.0.lock()
-    }
     /// Returns all names in order.
     pub fn names(&self) -> Vec<String> {
-        self.all().keys().cloned().collect()
+        self.0.lock().keys().cloned().collect()
     }
 }
 
@@ -32,7 +29,7 @@ fn done<T: Send + 'static>(value: T) -> BlobFuture<T> {
 
 impl BlobStore for MemoryBlobs {
     fn keep(&self, name: &str, bytes: Bytes) -> BlobFuture<bool> {
-        let mut all = self.all();
+        let mut all = self.0.lock();
         let is_new = !all.contains_key(name);
         if is_new {
             all.insert(name.to_owned(), bytes);
@@ -44,7 +41,7 @@ impl BlobStore for MemoryBlobs {
         done(Box::new(writing) as Box<dyn BlobWriter>)
     }
     fn read(&self, name: &str, range: Option<Range<u64>>) -> BlobFuture<Option<BlobReader>> {
-        let Some(bytes) = self.all().get(name).cloned() else { return done(None) };
+        let Some(bytes) = self.0.lock().get(name).cloned() else { return done(None) };
         let size = bytes.len() as u64;
         let range = range.unwrap_or(0..size);
         let part = bytes.slice(range.start as usize..range.end as usize);
@@ -54,18 +51,18 @@ impl BlobStore for MemoryBlobs {
         done(Some(BlobReader { size, pieces: stream::iter(pieces).boxed() }))
     }
     fn rename(&self, from: &str, to: &str) -> BlobFuture<bool> {
-        let mut all = self.all();
+        let mut all = self.0.lock();
         let found = all.remove(from);
         done(found.map(|bytes| all.insert(to.to_owned(), bytes)).is_some())
     }
     fn remove(&self, name: &str) -> BlobFuture<()> {
         let below = format!("{name}/");
-        self.all().retain(|there, _| there != name && !there.starts_with(&below));
+        self.0.lock().retain(|there, _| there != name && !there.starts_with(&below));
         done(())
     }
     fn list(&self, folder: &str) -> BlobFuture<Vec<String>> {
         let inside = format!("{folder}/");
-        let all = self.all();
+        let all = self.0.lock();
         done(all.keys().filter_map(|name| name.strip_prefix(&inside).map(str::to_owned)).collect())
     }
 }
@@ -82,7 +79,7 @@ impl BlobWriter for MemoryWriter {
         done(())
     }
     fn finish(self: Box<Self>) -> BlobFuture<()> {
-        self.blobs.all().insert(self.name, self.bytes.freeze());
+        self.blobs.0.lock().insert(self.name, self.bytes.freeze());
         done(())
     }
 }

@@ -20,7 +20,7 @@ use cluster::backoff::Backoff;
 use cluster::cache::FastCache;
 use cluster::jobs::{self, JobError, Next, Work};
 use job::Job;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use proto::id::{FileId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::{File, FileRecord, FileScan, Upload};
@@ -72,10 +72,6 @@ impl Pipeline {
             usage: Mutex::new(FastCache::new(usage::WORKSPACES_MAX)),
             jobs: Mutex::default(),
         }
-    }
-
-    fn jobs(&self) -> MutexGuard<'_, Jobs> {
-        self.jobs.lock()
     }
 }
 
@@ -202,7 +198,7 @@ enum Origin {
 fn submit(context: &Context, store: &FileStore, file: (WorkspaceId, FileId), origin: Origin) {
     let (is_shared, is_unsharded) = (origin == Origin::Upload, origin == Origin::UnshardedLog);
     {
-        let mut jobs = Pipeline::of(store).jobs();
+        let mut jobs = Pipeline::of(store).jobs.lock();
         if let Some(is_newly_shared) = jobs.running.get_mut(&file) {
             *is_newly_shared |= is_shared;
             return;
@@ -234,7 +230,7 @@ async fn run(mut job: Job) {
             job.context.host.sleep(delay).await;
             continue;
         }
-        let mut jobs = Pipeline::of(&job.store).jobs();
+        let mut jobs = Pipeline::of(&job.store).jobs.lock();
         if jobs.running.insert(file.clone(), false) == Some(true) {
             job.is_shared = true;
             continue;

@@ -17,7 +17,7 @@ use cluster::cache::FastCache;
 use cluster::ownership::slots::Slot;
 use futures::FutureExt;
 use futures::future::join_all;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -89,12 +89,12 @@ impl Cursors {
 
     /// Returns a log's cursor if it is in memory.
     pub(super) fn cached(&self, log: &LogId) -> Option<u64> {
-        self.lock().cursors.get(log).map(|cursor| cursor.seq)
+        self.state.lock().cursors.get(log).map(|cursor| cursor.seq)
     }
 
     /// Returns whether a conversation is a direct one, if an earlier batch has shown that.
     pub(super) fn is_direct(&self, log: &LogId) -> Option<bool> {
-        self.lock().cursors.get(log)?.is_direct
+        self.state.lock().cursors.get(log)?.is_direct
     }
 
     /// Reads a log's cursor. In a long log, it skips the buckets that ended before `floor_us`.
@@ -112,7 +112,7 @@ impl Cursors {
 
     /// Moves a cursor past a batch. It moves backwards only if the log does not reach it.
     pub(super) fn advance(&self, batch: &Batch, generation: u32, is_direct: Option<bool>) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if state.cursors.len() >= ENTRIES_MAX {
             state.cursors.pop_first();
         }
@@ -126,7 +126,7 @@ impl Cursors {
 
     /// Asks the owner of a directory that is in use for its tail. For any other, reading the head is cheaper.
     async fn tail_at_owner(&self, workspace: WorkspaceId) -> Option<u64> {
-        self.lock().directories.peek(&workspace)?;
+        self.state.lock().directories.peek(&workspace)?;
         let log = logs::listeners(&workspace);
         let read = Box::pin(self.context.router.read(&log, NO_EVENTS, 1));
         let replay = self.context.host.timeout(OWNER_TIMEOUT, read).await.ok()?.ok()?;
@@ -151,7 +151,8 @@ impl Cursors {
         let (mut heads, mut directories) = (heads.into_iter(), BTreeMap::new());
         for (workspace, tail) in workspaces.into_iter().zip(tails) {
             let tail = tail.unwrap_or_else(|| heads.next().flatten().map_or(0, |head| head.tail));
-            let cached = self.lock().directories.get(&workspace).map(|(directory, _)| directory.clone());
+            let cached =
+                self.state.lock().directories.get(&workspace).map(|(directory, _)| directory.clone());
             let directory = match cached {
                 _ if tail == 0 => Arc::default(),
                 Some(directory) if directory.tail == tail => directory,
@@ -164,7 +165,7 @@ impl Cursors {
     }
 
     fn cache(&self, workspace: &WorkspaceId, directory: &Arc<Directory>) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.directories.insert(workspace.clone(), (directory.clone(), true));
         self.start_saver(&mut state);
     }
@@ -191,7 +192,7 @@ impl Cursors {
 
     /// Frees the unused entries, and returns the cursors to store. Returns `None` if nothing is left.
     fn end_interval(&self, saves_all: bool) -> Option<Moved> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         // With many cursors, the stored ones make room, so that no other one is evicted.
         let idle_max = if state.cursors.len() < ENTRIES_MAX / 2 { IDLE_INTERVALS_MAX } else { 0 };
         state.cursors.retain(|log, cursor| {
@@ -219,20 +220,16 @@ impl Cursors {
     ) -> Result<(), Refusal> {
         let generation = self.context.router.home_standing(&workspace).await?.generation();
         for (log, _) in moved.extract_if(.., |(_, position)| position.generation != generation) {
-            self.lock().cursors.remove(&log);
+            self.state.lock().cursors.remove(&log);
         }
         if !moved.is_empty() {
             slot_item::write(&self.context, &workspace, slot, &moved).await?;
         }
         for (log, position) in moved {
-            if let Some(cursor) = self.lock().cursors.get_mut(&log) {
+            if let Some(cursor) = self.state.lock().cursors.get_mut(&log) {
                 (cursor.saved, cursor.unsaved_events) = (position.seq, 0);
             }
         }
         Ok(())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
     }
 }

@@ -9,7 +9,7 @@
 use actors_channel::channel::subscribers::GatewaySink;
 use actors_channel::router::Router;
 use actors_store::{LogId, StoreError};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use proto::id::ChannelId;
 use proto::v1::{Activity, UserActivity};
 use std::collections::{BTreeMap, BTreeSet};
@@ -102,7 +102,7 @@ impl ActivityTracker {
             is_moving: false,
             log,
         };
-        self.users().entry(connection.log.clone()).or_default().add(&connection);
+        self.0.users.lock().entry(connection.log.clone()).or_default().add(&connection);
         connection
     }
 
@@ -111,17 +111,13 @@ impl ActivityTracker {
         if !matches!(log.channel, ChannelId::User(_)) {
             return self.0.router.subscribe(log, &self.0.sink).await;
         }
-        let activity = self.users().get_mut(log).map_or(UserActivity::Unknown, |user| {
+        let activity = self.0.users.lock().get_mut(log).map_or(UserActivity::Unknown, |user| {
             user.sent = user.activity(self.now());
             user.sent
         });
         let tail = self.0.router.subscribe(log, &self.0.sink.clone().with_activity(activity)).await;
         self.update(log, |user| user.sent = confirmed(user.sent, activity));
         tail
-    }
-
-    fn users(&self) -> MutexGuard<'_, BTreeMap<LogId, UserConnections>> {
-        self.0.users.lock()
     }
 
     fn now(&self) -> Duration {
@@ -137,7 +133,7 @@ impl ActivityTracker {
 
     /// Changes a user's connections, and then brings the timer and the owner up to date.
     fn update(&self, log: &LogId, change: impl FnOnce(&mut UserConnections)) {
-        let mut users = self.users();
+        let mut users = self.0.users.lock();
         let Some(user) = users.get_mut(log) else { return };
         change(user);
         if user.silent == 0 && user.reporting.is_empty() {

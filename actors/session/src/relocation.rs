@@ -11,7 +11,7 @@ use actors_context::Context;
 use actors_context::placement::{Home, Placement};
 use cluster::host::Host;
 use cluster::ownership::slots::Slot;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use proto::id::WorkspaceId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -99,14 +99,14 @@ pub(crate) struct Registration {
 impl Registration {
     /// Returns whether the connection was asked to leave, or will be because the gateway is drained.
     pub(crate) fn is_departing(&self) -> bool {
-        let index = self.relocations.index();
+        let index = self.relocations.0.lock();
         index.drained_since.is_some() || index.departing.contains(&self.number)
     }
 }
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        let mut index = self.relocations.index();
+        let mut index = self.relocations.0.lock();
         index.departing.remove(&self.number);
         if let Some(workspace) = index.workspaces.remove(&self.number) {
             index.left.remove(&(workspace, self.number));
@@ -120,10 +120,6 @@ impl Drop for Registration {
 }
 
 impl Relocations {
-    fn index(&self) -> MutexGuard<'_, Index> {
-        self.0.lock()
-    }
-
     /// Adds a connection of this workspace. Returns `None` on a node whose clients never move.
     pub(crate) fn register(
         &self,
@@ -135,7 +131,7 @@ impl Relocations {
         let slot = (placement.is_clustered() || router.has_homes()).then(|| Placement::slot_of(workspace))?;
         let registration = self.insert(slot, || placement.home_of(slot), connection);
         if router.has_homes() {
-            self.index().workspaces.insert(registration.number, workspace.clone());
+            self.0.lock().workspaces.insert(registration.number, workspace.clone());
             if router.is_known_elsewhere(workspace) {
                 self.send_workspace_away(host, workspace);
             }
@@ -156,7 +152,7 @@ impl Relocations {
     }
 
     fn send_workspace_away(&self, host: &Host, workspace: &WorkspaceId) {
-        let Index { groups, workspaces, departing, left, .. } = &mut *self.index();
+        let Index { groups, workspaces, departing, left, .. } = &mut *self.0.lock();
         let Some(Group { connections, .. }) = groups.get_mut(&Placement::slot_of(workspace)) else { return };
         let numbers: Vec<u64> =
             connections.keys().copied().filter(|number| workspaces.get(number) == Some(workspace)).collect();
@@ -172,7 +168,7 @@ impl Relocations {
     /// Returns whether connections remain from before a workspace left this region. The relay's positions last as long
     /// as they do, and would hide events of a rewound log from a new session.
     pub(crate) fn has_leftovers(&self, workspace: &WorkspaceId) -> bool {
-        let index = self.index();
+        let index = self.0.lock();
         !index.left.is_empty()
             && index.left.range((workspace.clone(), 0)..).next().is_some_and(|(id, _)| id == workspace)
     }
@@ -183,7 +179,7 @@ impl Relocations {
         home: impl FnOnce() -> Option<Home>,
         connection: Connection,
     ) -> Registration {
-        let mut index = self.index();
+        let mut index = self.0.lock();
         index.last_number += 1;
         let number = index.last_number;
         let group =
@@ -196,7 +192,7 @@ impl Relocations {
     pub fn review(&self, context: &Context) {
         let (placement, now) = (&context.placement, context.host.monotonic());
         let departures = {
-            let mut index = self.index();
+            let mut index = self.0.lock();
             index.layout_version = placement.layout_version();
             index.drained_since = placement.is_drained().then(|| index.drained_since.unwrap_or(now));
             index.take_departures(placement.homes())
@@ -210,7 +206,7 @@ impl Relocations {
 
     /// Returns the number of open connections that were asked to leave, or that the next review will ask.
     pub fn pending(&self, placement: &Placement) -> usize {
-        let (home_of, is_drained, index) = (placement.homes(), placement.is_drained(), self.index());
+        let (home_of, is_drained, index) = (placement.homes(), placement.is_drained(), self.0.lock());
         let leaves =
             |(slot, group): &(&Slot, &Group)| is_drained || group.must_follow(home_of(**slot).as_ref());
         let waiting: usize =
@@ -220,17 +216,17 @@ impl Relocations {
 
     /// Returns the version of the cells and drains that this gateway has acted on.
     pub fn layout_version(&self) -> u64 {
-        self.index().layout_version
+        self.0.lock().layout_version
     }
 
     /// Returns whether this gateway is fully drained.
     pub fn is_drained(&self) -> bool {
-        self.index().drained_since.is_some()
+        self.0.lock().drained_since.is_some()
     }
 
     /// Returns whether new client connections must be refused because of a drain.
     pub fn refuses_clients(&self, now: Duration) -> bool {
-        self.index().drained_since.is_some_and(|since| now.saturating_sub(since) >= ADMISSION_GRACE)
+        self.0.lock().drained_since.is_some_and(|since| now.saturating_sub(since) >= ADMISSION_GRACE)
     }
 }
 
@@ -283,7 +279,7 @@ mod tests {
         let relocations = Relocations::default();
         let departures = |of_first: Option<Home>| {
             let home_of = |slot: Slot| if slot.number() == 1 { of_first.clone() } else { home("b", false) };
-            relocations.index().take_departures(home_of).len()
+            relocations.0.lock().take_departures(home_of).len()
         };
         let open = [1, 1, 2].map(|slot| open(&relocations, slot, home("b", false)));
         assert_eq!(departures(home("b", false)), 0, "clients may stay outside their home cell");
@@ -291,9 +287,9 @@ mod tests {
         assert_eq!(departures(None), 0, "no gateway can be named");
         assert_eq!(departures(home("a", false)), 2, "this node is drained for the workspace");
         assert_eq!(departures(home("c", false)), 0);
-        assert_eq!(relocations.index().departing.len(), 2);
+        assert_eq!(relocations.0.lock().departing.len(), 2);
         drop(open);
-        let index = relocations.index();
+        let index = relocations.0.lock();
         assert!(index.groups.is_empty() && index.departing.is_empty());
     }
 
@@ -301,8 +297,8 @@ mod tests {
     fn drained_gateway_sends_all_away_and_refuses_clients_after_the_grace() {
         let relocations = Relocations::default();
         let _open = [1, 2].map(|slot| open(&relocations, slot, None));
-        relocations.index().drained_since = Some(Duration::ZERO);
-        assert_eq!(relocations.index().take_departures(|_| None).len(), 2);
+        relocations.0.lock().drained_since = Some(Duration::ZERO);
+        assert_eq!(relocations.0.lock().take_departures(|_| None).len(), 2);
         assert!(
             !relocations.refuses_clients(ADMISSION_GRACE / 2) && relocations.refuses_clients(ADMISSION_GRACE)
         );

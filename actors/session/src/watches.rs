@@ -37,12 +37,9 @@ struct PendingPresence {
 }
 
 impl PendingPresence {
-    fn lock_updates(&self) -> MutexGuard<'_, BTreeMap<UserId, Presence>> {
-        self.updates.lock()
-    }
     /// Queues an update, and wakes the session if none was pending. A session whose mailbox is full checks by itself.
     fn push(&self, user: UserId, presence: Presence) {
-        self.push_locked(self.lock_updates(), user, presence);
+        self.push_locked(self.updates.lock(), user, presence);
     }
     fn push_locked(
         &self,
@@ -65,7 +62,7 @@ impl PendingPresence {
     ) {
         for remaining in (0..count).rev() {
             let answer = answers.next().await;
-            let updates = self.lock_updates();
+            let updates = self.updates.lock();
             // A client may send its next query as soon as it has the last answer, so the query must have ended by then.
             // The lock keeps the next query's answers behind this one.
             if remaining == 0 {
@@ -117,7 +114,7 @@ impl PresenceWatches {
     /// Handles a presence update from an owner.
     pub fn on_update(&self, log: &LogId, presence: Presence) {
         let ChannelId::User(user) = &log.channel else { return };
-        let mut users = self.users();
+        let mut users = self.0.users.lock();
         let Some(entry) = users.get_mut(log) else {
             // No session watches this user. The owner has missed the unwatch message or has not received it yet.
             return self.0.router.unwatch(log, self.0.sink.name().clone());
@@ -130,21 +127,17 @@ impl PresenceWatches {
     /// Registers the watches in these slots again, with the last known presence. The slots have moved or lost their
     /// watchers.
     pub fn renew(&self, slots: &BTreeSet<Slot>) {
-        let users = self.users();
+        let users = self.0.users.lock();
         let lost = users.iter().filter(|(log, _)| slots.contains(&Router::slot(log)));
         lost.for_each(|(log, entry)| self.register_with_owner(log.clone(), entry.presence));
     }
 
-    fn users(&self) -> MutexGuard<'_, BTreeMap<LogId, WatchEntry>> {
-        self.0.users.lock()
-    }
-
     fn is_watched(&self, log: &LogId) -> bool {
-        self.users().contains_key(log)
+        self.0.users.lock().contains_key(log)
     }
 
     fn add_watcher(&self, log: LogId, user: &UserId, pending: &Arc<PendingPresence>) {
-        let mut users = self.users();
+        let mut users = self.0.users.lock();
         let (number, pending) = (pending.number, pending.clone());
         match users.entry(log) {
             Entry::Occupied(mut entry) => {
@@ -163,7 +156,7 @@ impl PresenceWatches {
     }
 
     fn remove_watcher(&self, log: &LogId, number: u64) {
-        let mut users = self.users();
+        let mut users = self.0.users.lock();
         let Some(entry) = users.get_mut(log) else { return };
         entry.sessions.remove(&number);
         if entry.sessions.is_empty() {
@@ -232,12 +225,12 @@ impl SessionWatches {
 
     /// Returns whether there are updates that the client has not received yet.
     pub fn has_updates(&self) -> bool {
-        !self.pending.lock_updates().is_empty()
+        !self.pending.updates.lock().is_empty()
     }
 
     /// Removes and returns the updates that the client has not received yet.
     pub fn take_updates(&self) -> BTreeMap<UserId, Presence> {
-        std::mem::take(&mut *self.pending.lock_updates())
+        std::mem::take(&mut *self.pending.updates.lock())
     }
 }
 
