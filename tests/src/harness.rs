@@ -33,9 +33,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The number of bytes from the end of a dead process's log that a failure shows.
 const LOG_TAIL_BYTES: usize = 4096;
 
-/// Runs one test step, and fails if it takes longer than [`STEP_MAX`].
-// Tests watch real processes on the real clock, which is used only to detect hangs.
-
 /// Returns the path of a workspace binary built by `cargo build`, next to the running test's folder.
 pub fn binary(name: &str) -> Result<PathBuf> {
     let here = std::env::current_exe().context("the path of the running test")?;

@@ -19,7 +19,7 @@ mod no_majority;
 mod operators;
 mod order;
 mod preferred_gateway;
-mod presence;
+pub(crate) mod presence;
 mod read_caches;
 pub(crate) mod readiness;
 mod regions;
@@ -67,16 +67,9 @@ async fn messages_cross_nodes_and_survive_a_full_restart() -> Result<()> {
     let node = Node::up(NODES, &[]).await?;
     let (ann, bob, channel) = node.pair_in(["ann", "bob"], "tea").await?;
     let urls = node.member_urls();
-    let (sender, subscriber) =
-        (client_at(&urls[0], &ann.token).await?, client_at(&urls[1], &bob.token).await?);
-    step("both to follow the channel", async {
-        sender.following(1).await?;
-        subscriber.following(1).await
-    })
-    .await??;
-    let mut keys = KeyGenerator::default();
+    let (sender, subscriber) = (subscriber_at(&urls[0], &ann).await?, subscriber_at(&urls[1], &bob).await?);
     for text in ["one", "two", "three"] {
-        let ack = step("an ack", sender.post(&channel, text, &keys.make())).await??;
+        let ack = acked(&sender, &channel, text).await?;
         step("the other node to show it", subscriber.applied(&channel, ack.seq)).await??;
     }
     let node = node.restart().await?;
@@ -108,9 +101,8 @@ async fn cluster_commands_show_members_ownership_and_health() -> Result<()> {
     // A node is ready once it knows all owners. Its links may come up slightly later.
     let are_up = |all: &Value| elements(&all["nodes"]).all(|node| node["state"] == "up");
     let all = node.until_report(&["status"], are_up).await?;
-    let nodes = all["nodes"].as_array().context("nodes")?;
-    let slots: u64 = nodes.iter().filter_map(|node| node["slots"].as_u64()).sum();
-    assert_eq!((nodes.len(), slots, &all["v"]), (4, 4096, &json!(1)));
+    let slots: u64 = elements(&all["nodes"]).filter_map(|node| node["slots"].as_u64()).sum();
+    assert_eq!((elements(&all["nodes"]).len(), slots, &all["v"]), (4, 4096, &json!(1)));
     assert_eq!(node.cluster(&["health"]).await?, (Some(0), "the cluster is healthy\n".to_owned()));
 
     let owner = node.owner("tea").await?;
@@ -134,12 +126,8 @@ async fn cluster_commands_show_members_ownership_and_health() -> Result<()> {
     let table = node.cluster(&["ring"]).await?.1;
     assert!(table.starts_with("NODE") && table.lines().count() == 3, "{table}");
     for (verb, list, length) in [("ring", "nodes", 2), ("health", "troubles", 1)] {
-        let report: Value = serde_json::from_str(&node.cluster(&[verb, "--json"]).await?.1)?;
-        assert_eq!(
-            (&report["v"], report[list].as_array().map(Vec::len)),
-            (&json!(1), Some(length)),
-            "{report}"
-        );
+        let report = node.run(&format!("cluster {verb} --json")).await?.json()?;
+        assert!(report["v"] == 1 && elements(&report[list]).len() == length, "{report}");
     }
     Ok(())
 }
@@ -148,16 +136,10 @@ async fn cluster_commands_show_members_ownership_and_health() -> Result<()> {
 async fn trace_covers_every_node_that_handled_a_message() -> Result<()> {
     let node = Node::up(NODES, &[]).await?;
     let (ann, bob, channel) = node.pair_in(["ann", "bob"], "tea").await?;
-    let mut listeners = Vec::new();
-    for (url, person) in node.member_urls().iter().zip([&ann, &bob]) {
-        let client = client_at(url, &person.token).await?;
-        step("the client to subscribe to the channel", client.following(1)).await??;
-        listeners.push(client);
-    }
-    let ack = step("an ack", listeners[0].post(&channel, "tea?", &KeyGenerator::default().make())).await??;
-    for listener in &listeners {
-        step("every client to receive the message", listener.applied(&channel, ack.seq)).await??;
-    }
+    let urls = node.member_urls();
+    let listeners = [subscriber_at(&urls[0], &ann).await?, subscriber_at(&urls[1], &bob).await?];
+    let ack = acked(&listeners[0], &channel, "tea?").await?;
+    delivered(&listeners, &channel, ack.seq).await?;
     let ts = format!("{}.{:06}", ack.us / 1_000_000, ack.us % 1_000_000);
     let hops = |trace: &Value| -> Vec<(String, String)> {
         elements(&trace["trace"]["hops"]).map(|hop| (text(&hop["hop"]), text(&hop["node"]))).collect()
@@ -199,9 +181,8 @@ fn spawn_duplicate(node: &Node, name: &str) -> Result<StartingNode> {
 async fn duplicate_node_name_is_refused_and_the_first_process_continues() -> Result<()> {
     let node = Node::up_healthy(NODES, &[]).await?;
     for name in ["node-2", "store"] {
-        let refused = spawn_duplicate(&node, name)?.ready().await;
-        let printed = refused.err().context("two processes under one name")?.to_string();
-        assert!(printed.contains(&format!("{name} is already running: 127.0.0.1:")), "{printed}");
+        let expected = format!("{name} is already running: 127.0.0.1:");
+        assert_refused(spawn_duplicate(&node, name)?.ready().await, &[&expected]);
     }
     node.until_healthy().await?;
     node.channel("tea", &[]).await?;
@@ -216,8 +197,7 @@ async fn process_replaced_while_frozen_exits_with_the_reason() -> Result<()> {
     let next = spawn_duplicate(&node, "node-2")?.ready().await?;
     send_signal(frozen, libc::SIGCONT)?;
     wait_for_exit(&[frozen]).await?;
-    let printed = node.log();
-    assert!(printed.contains("another process has taken over this node's name and channels"), "{printed}");
+    assert_contains(&node.log(), &["another process has taken over this node's name and channels"]);
     node.until_healthy().await?;
     node.channel("tea", &[]).await?;
     assert_eq!(next.stop().await?, 0);
@@ -230,24 +210,17 @@ async fn up_refuses_to_shadow_a_standalone_store() -> Result<()> {
     let data = node.data.clone();
     assert_eq!(node.stop().await?, 0);
     let refused = Node::serve(serve_options(&[]).up(NODES).on(data.clone())).await;
-    let printed = refused.err().context("a cluster beside a node's store")?.to_string();
-    assert!(
-        printed.contains("is the store of a standalone node") && printed.contains("store/store.redb"),
-        "{printed}"
-    );
+    assert_refused(refused, &["is the store of a standalone node", "store/store.redb"]);
     Ok(())
 }
 
 #[tokio::test]
 async fn a_node_without_its_certificate_says_which_file_is_missing() -> Result<()> {
     let node = Node::serve(serve_options(&[]).up(NODES)).await?;
-    let (data, again) = (node.data.clone(), node.again("node-2"));
     let pids: Vec<u32> = node.processes().iter().map(|one| one.pid).collect();
     node.kill_nodes(&["node-2"]).await?;
-    std::fs::remove_file(data.path().join("credentials/node-2.pem"))?;
-    let refused = Node::serve(again).await;
-    let printed = refused.err().context("a node without a certificate")?.to_string();
-    ensure!(printed.contains("node-2.pem: No such file"), "{printed}");
+    fs::remove_file(node.credentials().join("node-2.pem"))?;
+    assert_refused(Node::serve(node.again("node-2")).await, &["node-2.pem: No such file"]);
     assert_eq!(node.stop().await?, 0, "the rest of it drains");
     wait_for_exit(&pids).await
 }
@@ -255,18 +228,14 @@ async fn a_node_without_its_certificate_says_which_file_is_missing() -> Result<(
 #[tokio::test]
 async fn node_reports_a_certificate_that_lacks_its_role() -> Result<()> {
     let node = Node::serve(serve_options(&[]).up(NODES)).await?;
-    let (data, again) = (node.data.clone(), node.again("node-2"));
+    let (credentials, again) = (node.credentials(), node.again("node-2"));
     assert_eq!(node.stop().await?, 0);
-    let credentials = data.path().join("credentials");
     for file in ["node-2.pem", "node-2.key"] {
         std::fs::remove_file(credentials.join(file))?;
     }
-    let folder = credentials.to_str().context("a path in UTF-8")?;
-    let cert = ["admin", "cluster", "cert", "node-2", "--role", "gateway", "--credentials", folder];
-    assert_eq!(waggle(&cert, &[]).await?.status.code(), Some(0));
-    let refused = Node::serve(again).await;
-    let printed = refused.err().context("a node that may not own channels")?.to_string();
+    let cert = format!("admin cluster cert node-2 --role gateway --credentials {}", arg(&credentials));
+    run_waggle(&cert).await?.assert_exit(0, &[]);
     let expected = "the certificate of node-2 grants the roles gateway, but node.roles is gateway, channels";
-    ensure!(printed.contains(expected), "{printed}");
+    assert_refused(Node::serve(again).await, &[expected]);
     Ok(())
 }

@@ -37,10 +37,7 @@ impl HttpReply {
 
 /// Calls a method of the Web API at this base URL with a JSON body.
 pub async fn api(api_url: &str, method: &str, token: &str, args: &Value) -> Result<Value> {
-    let bearer = format!("Bearer {token}");
-    let headers = [("authorization", bearer.as_str()), ("content-type", "application/json")];
-    let body = args.to_string().into_bytes();
-    let reply = send("POST", &format!("{api_url}{method}"), &headers, body).await?;
+    let reply = post_as(token, &format!("{api_url}{method}"), &[], args).await?;
     reply.json().with_context(|| format!("{method} returned {}: {:?}", reply.status, reply.text()))
 }
 
@@ -84,6 +81,23 @@ pub async fn get(url: &str) -> Result<HttpReply> {
 pub async fn get_as(token: &str, url: &str, headers: &[(&str, &str)]) -> Result<HttpReply> {
     let bearer = format!("Bearer {token}");
     send("GET", url, &[headers, &[("authorization", &bearer)]].concat(), Vec::new()).await
+}
+
+/// Posts JSON with a bearer token and further headers.
+pub async fn post_as(token: &str, url: &str, headers: &[(&str, &str)], body: &Value) -> Result<HttpReply> {
+    let bearer = format!("Bearer {token}");
+    let own = [("authorization", bearer.as_str()), ("content-type", "application/json")];
+    send("POST", url, &[&own, headers].concat(), body.to_string().into_bytes()).await
+}
+
+/// Sends a request with a JSON text, and without a token.
+pub async fn send_json(method: &str, url: &str, body: &str) -> Result<HttpReply> {
+    send(method, url, &[("content-type", "application/json")], body.into()).await
+}
+
+/// Returns the `HOST:PORT` of a URL.
+pub fn address(url: &str) -> &str {
+    url.split('/').nth(2).expect("a URL has a host")
 }
 
 /// Returns the WebSocket URL of a path on a node.

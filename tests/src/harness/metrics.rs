@@ -31,6 +31,15 @@ pub async fn read(base_url: &str, name: &str, labels: &[&str]) -> Result<f64> {
     Ok(sum(&page(base_url).await?, name, labels).unwrap_or(0.0))
 }
 
+/// Returns the sum over all series of a metric on the nodes at these URLs.
+pub async fn total(urls: &[String], name: &str) -> Result<usize> {
+    let mut total = 0;
+    for url in urls {
+        total += read(url, name, &[]).await? as usize;
+    }
+    Ok(total)
+}
+
 /// Waits until the sum over all series of a metric is in a range.
 pub async fn until(base_url: &str, name: &str, range: impl RangeBounds<f64> + Debug) -> Result<()> {
     let what = format!("{name} to be in {range:?}");

@@ -29,6 +29,26 @@ impl ScratchDir {
     pub fn root(&self) -> &Path {
         &self.root
     }
+    /// Returns the path of a file next to the data directory, as a command's argument.
+    pub fn file(&self, name: &str) -> String {
+        self.root.join(name).display().to_string()
+    }
+
+    /// Writes such a file, and returns its path.
+    pub fn write(&self, name: &str, content: &str) -> Result<String> {
+        fs::create_dir_all(self.root.join(name).parent().context("a folder")?)?;
+        fs::write(self.root.join(name), content)?;
+        Ok(self.file(name))
+    }
+
+    /// Writes an unpacked Slack export from its files' contents by path, and returns its folder.
+    pub fn write_export(&self, files: serde_json::Value) -> Result<String> {
+        for (name, content) in files.as_object().context("files by path")? {
+            self.write(&format!("export/{name}"), &content.to_string())?;
+        }
+        Ok(self.file("export"))
+    }
+
     /// Opens the log file of the nodes that use this folder, in append mode.
     pub fn log(&self) -> Result<File> {
         let path = self.root.join("stderr.log");

@@ -1,13 +1,14 @@
 //! The cluster that `waggle up` runs: its state, and ways to freeze, kill and restart its nodes and cells.
 
 use super::fault_proxy::FaultProxy;
-use super::values::{elements, string, text};
+use super::values::{arg, elements, string, text};
 use super::workspace::serve_options;
 use super::{LaunchMode, Node, ScratchDir, ServeOptions, eventually, http, send_signal, wait_for_exit};
 use anyhow::{Context, Result, ensure};
 use futures::future::try_join_all;
 use serde_json::Value;
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 /// A process of a cluster, as the ready line describes it.
@@ -267,6 +268,23 @@ impl Node {
         let code = node.ended().await?;
         ensure!(code == 0, "{name} was stopped and exited with {code}");
         Ok(())
+    }
+
+    /// Returns the folder of the cluster's certificates and keys.
+    pub fn credentials(&self) -> PathBuf {
+        self.data.path().join("credentials")
+    }
+
+    /// Issues a certificate with these roles, and returns its path.
+    pub async fn issue(&self, name: &str, roles: &str) -> Result<String> {
+        self.admin(&["cluster", "cert", name, "--role", roles, "--credentials", &arg(&self.credentials())])
+            .await
+    }
+
+    /// Removes a certificate and its key.
+    pub fn remove_certificate(&self, name: &str) -> Result<()> {
+        let remove = |kind| std::fs::remove_file(self.credentials().join(format!("{name}.{kind}")));
+        Ok(["pem", "key"].into_iter().try_for_each(remove)?)
     }
 
     /// Returns options that start one node from its configuration file, with the cluster's environment.

@@ -24,12 +24,29 @@ pub fn column(rows: &Value, field: &str) -> Vec<Value> {
     elements(rows).map(|row| row[field].clone()).collect()
 }
 
-/// Asserts that an object has these fields, and ignores its others. A missing field counts as null.
+/// Asserts that an object has these fields, and ignores its others. A missing field counts as null. A name that
+/// starts with a slash is a JSON pointer.
 #[track_caller]
 pub fn assert_fields(object: &Value, expected: Value) {
     for (name, value) in expected.as_object().expect("the expected fields are an object") {
-        assert_eq!(&object[name], value, "{name} of {object}");
+        let found = if name.starts_with('/') { object.pointer(name) } else { object.get(name) };
+        assert_eq!(found.unwrap_or(&Value::Null), value, "{name} of {object}");
     }
+}
+
+/// Asserts that a text contains all these parts.
+#[track_caller]
+pub fn assert_contains(text: &str, parts: &[&str]) {
+    assert!(parts.iter().all(|part| text.contains(part)), "{parts:?} is not in: {text}");
+}
+
+/// Asserts that a command failed with a message that contains all these parts, and returns the message.
+#[track_caller]
+pub fn assert_refused<T>(result: Result<T>, parts: &[&str]) -> String {
+    let Err(error) = result else { panic!("expected an error with {parts:?}") };
+    let message = format!("{error:#}");
+    assert_contains(&message, parts);
+    message
 }
 
 /// Decodes UTF-8, and replaces invalid bytes.

@@ -1,9 +1,13 @@
 //! A test's workspace on a real node, with its users, tokens, channels and clients.
 
+use super::up::Process;
+use super::values::string;
 use super::{Node, ServeOptions, http, step};
 use anyhow::Result;
-use cells_client::{Client, ClientOptions};
+use cells_client::{Client, ClientOptions, KeyGenerator};
+use futures::future::try_join_all;
 use proto::frame::WireForm;
+use proto::v1::Ack;
 use serde_json::{Value, json};
 
 /// The workspace that [`Node::open`] creates.
@@ -40,6 +44,44 @@ pub async fn client_at(base_url: &str, token: &str) -> Result<Client> {
     connected(ClientOptions::new(http::socket_url(base_url, "connect"), token)).await
 }
 
+/// Connects a client to each of these nodes, and waits until it has subscribed to the user's channel.
+pub async fn subscribers(nodes: &[Process], user: &TestUser) -> Result<Vec<Client>> {
+    let mut clients = Vec::new();
+    for node in nodes {
+        clients.push(subscriber_at(&node.url, user).await?);
+    }
+    Ok(clients)
+}
+
+/// Like [`subscribers`], for the node at this URL.
+pub async fn subscriber_at(base_url: &str, user: &TestUser) -> Result<Client> {
+    let client = client_at(base_url, &user.token).await?;
+    step("a client to subscribe to the channel", client.following(1)).await??;
+    Ok(client)
+}
+
+/// Posts with a new idempotency key, and waits for the acknowledgement.
+pub async fn acked(client: &Client, channel: &str, text: &str) -> Result<Ack> {
+    let what = format!("the ack of {text:.40}");
+    Ok(step(&what, client.post(channel, text, &KeyGenerator::default().make())).await??)
+}
+
+/// Sends this many posts at once, and returns their sorted positions.
+pub async fn burst(client: &Client, channel: &str, text: &str, count: usize) -> Result<Vec<u64>> {
+    let acks = try_join_all((0..count).map(|_| acked(client, channel, text))).await?;
+    let mut seqs: Vec<u64> = acks.iter().map(|ack| ack.seq).collect();
+    seqs.sort_unstable();
+    Ok(seqs)
+}
+
+/// Waits until each client has a channel's events up to this position.
+pub async fn delivered(clients: &[Client], channel: &str, seq: u64) -> Result<()> {
+    for client in clients {
+        step(&format!("the delivery of event {seq}"), client.applied(channel, seq)).await??;
+    }
+    Ok(())
+}
+
 impl Node {
     /// Starts a node or cluster, and creates the workspace `acme`.
     pub async fn open(options: ServeOptions) -> Result<Self> {
@@ -51,6 +93,20 @@ impl Node {
     /// Starts a node with [`serve_options`] and the workspace `acme`.
     pub async fn acme(env: &[(&str, &str)]) -> Result<Self> {
         Self::open(serve_options(env)).await
+    }
+
+    /// Like [`Self::acme`], and creates a user.
+    pub async fn with_person(name: &str, env: &[(&str, &str)]) -> Result<(Self, TestUser)> {
+        let node = Self::acme(env).await?;
+        let person = node.person(name).await?;
+        Ok((node, person))
+    }
+
+    /// Like [`Self::open`], and creates the user `ann` in the channel `tea`.
+    pub async fn with_channel(options: ServeOptions) -> Result<(Self, TestUser, String)> {
+        let node = Self::open(options).await?;
+        let (ann, channel) = node.person_in("ann", "tea").await?;
+        Ok((node, ann, channel))
     }
 
     /// Starts a node with the demo workspace and these `SECTION.KEY=VALUE` settings.
@@ -73,6 +129,15 @@ impl Node {
         Ok(TestUser { token: self.token(&id).await?, id })
     }
 
+    /// Creates the users `NAME0`, `NAME1` and so on.
+    pub async fn people(&self, name: &str, count: usize) -> Result<Vec<TestUser>> {
+        let mut people = Vec::new();
+        for number in 0..count {
+            people.push(self.person(&format!("{name}{number}")).await?);
+        }
+        Ok(people)
+    }
+
     /// Creates a token for the user with this name or id.
     pub async fn token(&self, user: &str) -> Result<String> {
         self.operate(&format!("token create --user {user}")).await
@@ -85,6 +150,32 @@ impl Node {
             self.join(&id, person).await?;
         }
         Ok(id)
+    }
+
+    /// Creates the public channels `c0`, `c1` and so on, with one member.
+    pub async fn channels(&self, count: usize, member: &TestUser) -> Result<Vec<String>> {
+        let mut channels = Vec::new();
+        for number in 0..count {
+            channels.push(self.channel(&format!("c{number}"), &[member]).await?);
+        }
+        Ok(channels)
+    }
+
+    /// Creates a channel through the Web API, and returns its id.
+    pub async fn create_channel(&self, token: &str, name: &str, is_private: bool) -> Result<String> {
+        let args = json!({ "name": name, "is_private": is_private });
+        string(&self.ok("conversations.create", token, args).await?["channel"]["id"])
+    }
+
+    /// Creates another workspace with one user, and returns the user's id.
+    pub async fn workspace_of(&self, workspace: &str, user: &str) -> Result<String> {
+        self.admin(&["workspace", "create", workspace]).await?;
+        self.admin_line(&format!("user create {user} --workspace {workspace}")).await
+    }
+
+    /// Returns the id of a token's workspace.
+    pub async fn team_id(&self, token: &str) -> Result<String> {
+        string(&self.ok("auth.test", token, json!({})).await?["team_id"])
     }
 
     /// Adds a user to a channel.
@@ -124,6 +215,11 @@ impl Node {
     /// Connects such a client.
     pub async fn client(&self, person: &TestUser) -> Result<Client> {
         self.client_in(person, WireForm::Proto).await
+    }
+
+    /// Connects such a client with a cursor in one channel.
+    pub async fn client_from(&self, person: &TestUser, channel: &str, seq: u64) -> Result<Client> {
+        connected(ClientOptions { cursors: vec![(channel.to_owned(), seq)], ..self.options(person) }).await
     }
 
     /// Connects such a client with this wire format.

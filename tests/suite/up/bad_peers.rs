@@ -36,12 +36,12 @@ const UNREAD_REQUESTS: u64 = 20;
 const LONG_MESSAGES: usize = 30;
 
 /// Returns the value of a node's metric for one reason label.
-pub(super) async fn counter_value(url: &str, (metric, reason): (&str, &str)) -> Result<u64> {
+async fn counter_value(url: &str, (metric, reason): (&str, &str)) -> Result<u64> {
     Ok(metrics::read(url, metric, &[&format!("=\"{reason}\"}}")]).await? as u64)
 }
 
 /// Waits until a node's counter exceeds `before`.
-pub(super) async fn wait_for_count(url: &str, which: (&str, &str), before: u64) -> Result<()> {
+async fn wait_for_count(url: &str, which: (&str, &str), before: u64) -> Result<()> {
     let has_grown = async || Ok(counter_value(url, which).await? > before);
     eventually(&format!("{url} to count {which:?}"), has_grown).await
 }
@@ -71,9 +71,19 @@ impl PostingCluster {
         ensure!(texts == self.posted, "{texts:?}, not {:?}", self.posted);
         self.node.until_healthy().await
     }
-    /// Returns a node's direct URL and its cluster address.
-    pub(super) fn addresses(&self, name: &str) -> Result<(String, String)> {
-        self.node.process(name).map(|process| (process.url, process.address))
+    /// Sends these messages to node-1, and waits until it has counted the rejection. Returns the connection.
+    pub(super) async fn rejects(
+        &self,
+        host: &Host,
+        by: &PeerTransport,
+        sends: &[bytes::Bytes],
+        counted: (&str, &str),
+    ) -> Result<Option<cases::PeerWriter>> {
+        let Process { url, address, .. } = self.node.process("node-1")?;
+        let before = counter_value(&url, counted).await?;
+        let line = Box::pin(cases::connect_and_send(host, by, &address, sends)).await?;
+        wait_for_count(&url, counted, before).await?;
+        Ok(line)
     }
 }
 
@@ -95,14 +105,9 @@ fn rejects_and_counts_each_kind_of_bad_peer() -> Result<()> {
             cases::link_violations(&own, now)?,
             cases::datagrams(&own)?,
         ];
-        let (url, address) = cluster.addresses("node-1")?;
-        for BadPeer { what, by, sends: frames, counted: which, expected_log: expected } in
-            all.into_iter().flatten()
-        {
-            let before = counter_value(&url, which).await?;
-            let _line = cases::connect_and_send(&host, &by, &address, &frames).await?;
-            wait_for_count(&url, which, before).await.with_context(|| format!("a peer {what}"))?;
-            cluster.node.until_logged(expected).await.with_context(|| format!("a peer {what}"))?;
+        for BadPeer { what, by, sends, counted, expected_log } in all.into_iter().flatten() {
+            let _line = cluster.rejects(&host, &by, &sends, counted).await.context(what)?;
+            cluster.node.until_logged(expected_log).await.with_context(|| format!("a peer {what}"))?;
             cluster.post(what).await?;
         }
         Box::pin(cluster.end()).await
@@ -116,13 +121,13 @@ fn peer_that_never_reads_loses_its_link_and_blocks_no_one() -> Result<()> {
         for _ in 0..LONG_MESSAGES {
             cluster.post(&"long ".repeat(7000)).await?;
         }
-        let team = cluster.node.ok("auth.test", &cluster.ann.token, json!({})).await?;
-        let team = WorkspaceId::parse(team["team_id"].as_str().context("a workspace")?)?;
+        let team = WorkspaceId::parse(&cluster.node.team_id(&cluster.ann.token).await?)?;
         let log = LogId::new(team, ConversationId::parse(&cluster.channel)?);
         let request = PeerCall::Read { log, epoch: 1, after: 0, limit: LONG_MESSAGES }.encode();
-        let (url, address) = cluster.addresses(&cluster.node.owner(&cluster.channel).await?)?;
+        let Process { url, address, .. } =
+            cluster.node.process(&cluster.node.owner(&cluster.channel).await?)?;
 
-        let own = cluster.node.data.path().join("credentials");
+        let own = cluster.node.credentials();
         let by = PeerTransport::Tls(cases::credentials(&own, "gateway", host.now_us())?);
         let mut frames = vec![encode(&hello::hello(&cases::me()?, host.now_us()))];
         for seq in 1..=UNREAD_REQUESTS {
@@ -167,7 +172,7 @@ async fn node_with_wrong_gossip_key_is_reported_and_rejoins_with_the_right_one()
     }
     cluster.node.until_logged("gossip.keys must be the same on all nodes").await?;
     let other = if name == "node-1" { "node-2" } else { "node-1" };
-    wait_for_count(&cluster.addresses(other)?.0, ("waggle_gossip_refused_total", "key"), 0).await?;
+    wait_for_count(&cluster.node.process(other)?.url, ("waggle_gossip_refused_total", "key"), 0).await?;
     let is_reported =
         |text: &str| text.starts_with(&format!("{name} is ")) && text.contains(" and owns 0 slots");
     cluster.node.until_health(is_reported).await?;

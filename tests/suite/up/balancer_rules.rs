@@ -1,6 +1,6 @@
 //! The shipped load balancer configurations in front of mock nodes: what they block, retry and never retry.
 
-use super::balancers::start_shipped;
+use super::balancers::{Balancer, start_shipped};
 use crate::fixtures::mock_server::{Received, Responder};
 use crate::prelude::*;
 use hyper::Response;
@@ -14,11 +14,11 @@ fn node(request: &Received) -> Option<Response<String>> {
     MockServer::status(status).filter(|_| !request.path.ends_with("dies"))
 }
 
-/// Starts three mock nodes, and returns their URLs too.
-async fn start_nodes([a, b, c]: [Responder; 3]) -> Result<([MockServer; 3], Vec<String>)> {
+/// Starts three mock nodes and a load balancer in front of them.
+async fn start(program: &str, [a, b, c]: [Responder; 3]) -> Result<([MockServer; 3], Balancer)> {
     let nodes = [MockServer::start(a).await?, MockServer::start(b).await?, MockServer::start(c).await?];
-    let urls = nodes.iter().map(|node| node.url.clone()).collect();
-    Ok((nodes, urls))
+    let balancer = start_shipped(program, &nodes.each_ref().map(|node| node.url.clone())).await?;
+    Ok((nodes, balancer))
 }
 
 /// Returns the requests that reached the nodes since the last call, other than health checks.
@@ -26,16 +26,16 @@ fn received(nodes: &[MockServer]) -> Vec<Received> {
     nodes.iter().flat_map(MockServer::take).filter(|request| request.path != "/readyz").collect()
 }
 
-async fn status(method: &str, base: &str, path: &str) -> Result<u16> {
-    Ok(http::send(method, &format!("{base}{path}"), &[], Vec::new()).await?.status)
+async fn status(method: &str, balancer: &Balancer, path: &str) -> Result<u16> {
+    Ok(http::send(method, &format!("{}{path}", balancer.url), &[], Vec::new()).await?.status)
 }
 
 /// Posts a call whose body follows only after the load balancer has handled its headers.
-async fn post_with_late_body(base: &str, path: &str) -> Result<()> {
-    let mut stream = TcpStream::connect(base.trim_start_matches("http://").trim_end_matches('/')).await?;
+async fn post_with_late_body(balancer: &Balancer, path: &str) -> Result<()> {
+    let mut stream = TcpStream::connect(http::address(&balancer.url)).await?;
     let head = format!("POST /{path} HTTP/1.1\r\nhost: a\r\nconnection: close\r\ncontent-length: 4\r\n\r\n");
     stream.write_all(head.as_bytes()).await?;
-    status("GET", base, "readyz").await?;
+    status("GET", balancer, "readyz").await?;
     stream.write_all(b"late").await?;
     step("the response", stream.read_u8()).await??;
     Ok(())
@@ -46,9 +46,7 @@ async fn retries_only_the_reads_of_routes_that_ignore_the_key(program: &str) -> 
         let ignores_key = ["/web/", "/scim/", "/oauth/"].iter().any(|start| request.path.starts_with(start));
         MockServer::status(200).filter(|_| !ignores_key)
     }
-    let (nodes, urls) = start_nodes([dies; 3]).await?;
-    let scratch = ScratchDir::new()?;
-    let (_balancer, base) = start_shipped(program, &scratch, &urls).await?;
+    let (nodes, balancer) = start(program, [dies; 3]).await?;
     received(&nodes);
     for (method, path, expected) in [
         ("POST", "web/invitations/create", 1),
@@ -58,7 +56,7 @@ async fn retries_only_the_reads_of_routes_that_ignore_the_key(program: &str) -> 
         ("POST", "web/drafts/list", 2),
         ("GET", "scim/v2/Users", 2),
     ] {
-        status(method, &base, path).await?;
+        status(method, &balancer, path).await?;
         assert_eq!(received(&nodes).len().min(2), expected, "the attempts of {path}, counted up to two");
     }
     Ok(())
@@ -66,17 +64,15 @@ async fn retries_only_the_reads_of_routes_that_ignore_the_key(program: &str) -> 
 
 async fn follows_the_rules(program: &str) -> Result<()> {
     Box::pin(retries_only_the_reads_of_routes_that_ignore_the_key(program)).await?;
-    let (nodes, urls) = start_nodes([node; 3]).await?;
-    let scratch = ScratchDir::new()?;
-    let (_balancer, base) = start_shipped(program, &scratch, &urls).await?;
+    let (nodes, balancer) = start(program, [node; 3]).await?;
     for path in ["metrics", "/metrics/", "metrics?a"] {
-        assert_eq!(status("GET", &base, path).await?, 404, "{path}");
+        assert_eq!(status("GET", &balancer, path).await?, 404, "{path}");
     }
     assert!(received(&nodes).is_empty(), "the metrics are not public");
 
     for _ in 0..4 {
-        assert_eq!(status("GET", &base, "files-pri/T1-F1/busy").await?, 503);
-        assert_eq!(status("POST", &base, "api/auth.test").await?, 200, "a busy node still serves calls");
+        assert_eq!(status("GET", &balancer, "files-pri/T1-F1/busy").await?, 503);
+        assert_eq!(status("POST", &balancer, "api/auth.test").await?, 200, "a busy node still serves calls");
     }
     received(&nodes);
 
@@ -87,11 +83,11 @@ async fn follows_the_rules(program: &str) -> Result<()> {
         ("GET", "api/files.upload?dies"),
         ("POST", "upload/v1/T1-F1/dies"),
     ] {
-        assert_eq!(status(method, &base, path).await?, 502, "{path}");
+        assert_eq!(status(method, &balancer, path).await?, 502, "{path}");
         assert_eq!(received(&nodes).len(), 1, "{path} is sent once");
     }
 
-    post_with_late_body(&base, "api/chat.postMessage?dies").await?;
+    post_with_late_body(&balancer, "api/chat.postMessage?dies").await?;
     let attempts = received(&nodes);
     assert!(attempts.len() > 1, "a call is retried although its body came late");
     for attempt in &attempts {
@@ -117,10 +113,10 @@ async fn envoy_as_it_ships_follows_the_rules() -> Result<()> {
 }
 
 /// Sends rounds of calls until the nodes' shares of one round are as expected, give or take two calls.
-async fn wait_for_shares(base: &str, nodes: &[MockServer], expected: [usize; 3]) -> Result<()> {
+async fn wait_for_shares(balancer: &Balancer, nodes: &[MockServer], expected: [usize; 3]) -> Result<()> {
     let round = async || {
         for _ in 0..expected.iter().sum::<usize>() {
-            assert_eq!(status("POST", base, "api/auth.test").await?, 200);
+            assert_eq!(status("POST", balancer, "api/auth.test").await?, 200);
         }
         let shares: Vec<usize> = nodes.chunks(1).map(|node| received(node).len()).collect();
         Ok(shares.iter().zip(expected).all(|(share, expected)| share.abs_diff(expected) <= expected.min(2)))
@@ -134,42 +130,17 @@ async fn envoy_as_it_ships_follows_cell_weights_and_drains() -> Result<()> {
     fn drainable(request: &Received) -> Option<Response<String>> {
         MockServer::status(if request.path == "/readyz" && IS_DRAINED.load(Relaxed) { 503 } else { 200 })
     }
-    let (nodes, urls) = start_nodes([drainable, node, node]).await?;
-    let scratch = ScratchDir::new()?;
-    let (_balancer, base) = start_shipped("envoy", &scratch, &urls).await?;
-    wait_for_shares(&base, &nodes, [20, 20, 20]).await?;
+    let (nodes, balancer) = start("envoy", [drainable, node, node]).await?;
+    wait_for_shares(&balancer, &nodes, [20, 20, 20]).await?;
 
-    let (cells, edited) = (scratch.root().join("envoy-cells.yaml"), scratch.root().join("edited"));
-    let text = std::fs::read_to_string(&cells)?;
-    std::fs::write(&edited, text.replacen("load_balancing_weight: 100", "load_balancing_weight: 25", 1))?;
-    std::fs::rename(edited, cells)?;
-    wait_for_shares(&base, &nodes, [10, 40, 40]).await?;
+    let cells = balancer.folder.file("envoy-cells.yaml");
+    let text =
+        fs::read_to_string(&cells)?.replacen("load_balancing_weight: 100", "load_balancing_weight: 25", 1);
+    fs::rename(balancer.folder.write("edited", &text)?, cells)?;
+    wait_for_shares(&balancer, &nodes, [10, 40, 40]).await?;
 
     IS_DRAINED.store(true, Relaxed);
-    wait_for_shares(&base, &nodes, [0, 30, 30]).await
-}
-
-/// Checks that a load balancer keeps forwarding when all nodes fail their readiness checks.
-async fn forwards_while_no_node_is_ready(
-    program: &str,
-    is_ready: &AtomicBool,
-    node: Responder,
-) -> Result<()> {
-    let (nodes, urls) = start_nodes([node; 3]).await?;
-    let scratch = ScratchDir::new()?;
-    let (_balancer, base) = start_shipped(program, &scratch, &urls).await?;
-    is_ready.store(false, Relaxed);
-    for node in &nodes {
-        node.take();
-        let mut probes = 0;
-        eventually("two failed probes", async || {
-            probes += node.take().len();
-            Ok(probes >= 2)
-        })
-        .await?;
-    }
-    assert_eq!(status("POST", &base, "api/conversations.history").await?, 200);
-    Ok(())
+    wait_for_shares(&balancer, &nodes, [0, 30, 30]).await
 }
 
 #[tokio::test]
@@ -180,7 +151,18 @@ async fn haproxy_and_envoy_as_it_ships_forward_while_no_node_is_ready() -> Resul
     }
     for program in ["haproxy", "envoy"] {
         IS_READY.store(true, Relaxed);
-        Box::pin(forwards_while_no_node_is_ready(program, &IS_READY, read_only)).await?;
+        let (nodes, balancer) = start(program, [read_only; 3]).await?;
+        IS_READY.store(false, Relaxed);
+        for node in &nodes {
+            node.take();
+            let mut probes = 0;
+            eventually("two failed probes", async || {
+                probes += node.take().len();
+                Ok(probes >= 2)
+            })
+            .await?;
+        }
+        assert_eq!(status("POST", &balancer, "api/conversations.history").await?, 200);
     }
     Ok(())
 }

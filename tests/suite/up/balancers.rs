@@ -106,61 +106,55 @@ fn configured(file: &str, urls: &[String], listen_port: u16) -> Result<String> {
     };
     text = text.replace(&spelled("127.0.0.1:8065"), &spelled(&format!("127.0.0.1:{listen_port}")));
     for (at, url) in urls.iter().enumerate().take(NODES) {
-        let address = url.trim_start_matches("http://").trim_end_matches('/');
         let shipped = spelled(&format!("127.0.0.1:{}", 8066 + at));
         ensure!(text.contains(&shipped), "{file} names {NODES} nodes");
-        text = text.replace(&shipped, &spelled(address));
+        text = text.replace(&shipped, &spelled(http::address(url)));
     }
     Ok(text)
 }
 
-/// Starts a load balancer, which runs until its handle is dropped. Returns once a readiness probe succeeds through it.
-async fn balancer(program: &str, args: &[String], listen_port: u16) -> Result<(Child, String)> {
-    let child = Command::new(program).args(args).stdin(Stdio::null()).kill_on_drop(true).spawn();
-    let child = child.with_context(|| format!("starting {program}: tests/run installs it"))?;
-    let base = format!("http://127.0.0.1:{listen_port}/");
-    let url = format!("{base}readyz");
-    let is_ready = async || Ok(http::get(&url).await.is_ok_and(|reply| reply.status == 200));
-    eventually(&format!("{program} to forward a request"), is_ready).await?;
-    Ok((child, base))
+/// A load balancer, which runs until it is dropped.
+pub(super) struct Balancer {
+    _process: Child,
+    pub(super) url: String,
+    pub(super) folder: ScratchDir,
 }
 
 /// Starts `envoy`, `haproxy` or `nginx` with its shipped config, in front of the nodes with these URLs.
-pub(super) async fn start_shipped(
-    program: &str,
-    scratch: &ScratchDir,
-    urls: &[String],
-) -> Result<(Child, String)> {
-    let listen_port = stable_port()?;
-    let path_of = |name: &str| scratch.root().join(name).display().to_string();
+/// Returns once a readiness probe succeeds through it.
+pub(super) async fn start_shipped(program: &str, urls: &[String]) -> Result<Balancer> {
+    let (folder, port) = (ScratchDir::new()?, stable_port()?);
+    let mut command = Command::new(program);
     if program == "envoy" {
-        let text = configured("envoy.yaml", &[], listen_port)?.replace("/etc/envoy/", &path_of(""));
-        std::fs::write(path_of("envoy.yaml"), text)?;
-        std::fs::write(path_of("envoy-cells.yaml"), configured("envoy-cells.yaml", urls, listen_port)?)?;
-        let script = repository_path("tests/servers/envoy").display().to_string();
-        return balancer(&script, &["run".to_owned(), path_of("envoy.yaml")], listen_port).await;
+        let text = configured("envoy.yaml", &[], port)?.replace("/etc/envoy/", &folder.file(""));
+        folder.write("envoy-cells.yaml", &configured("envoy-cells.yaml", urls, port)?)?;
+        command = Command::new(repository_path("tests/servers/envoy"));
+        command.args(["run", &folder.write("envoy.yaml", &text)?]);
+    } else if program == "haproxy" {
+        command.args(["-db", "-f", &folder.write("haproxy.cfg", &configured("haproxy.cfg", urls, port)?)?]);
+    } else {
+        let temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
+        let temporary = temporary.map(|kind| format!("{kind}_temp_path {};", folder.file(kind))).concat();
+        let text = configured("nginx.conf", urls, port)?;
+        let text = text.replacen("http {", &format!("http {{ access_log off; {temporary}"), 1);
+        let file = folder.write("nginx.conf", &text)?;
+        let globals =
+            format!("daemon off; master_process off; pid {}; error_log stderr;", folder.file("pid"));
+        command.args(["-p", &folder.file(""), "-c", &file, "-e", "stderr", "-g", &globals]);
     }
-    if program == "haproxy" {
-        std::fs::write(path_of("haproxy.cfg"), configured("haproxy.cfg", urls, listen_port)?)?;
-        let args = ["-db".to_owned(), "-f".to_owned(), path_of("haproxy.cfg")];
-        return balancer(program, &args, listen_port).await;
-    }
-    let temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
-    let temporary = temporary.map(|kind| format!("{kind}_temp_path {};", path_of(kind))).concat();
-    let text = configured("nginx.conf", urls, listen_port)?;
-    let text = text.replacen("http {", &format!("http {{ access_log off; {temporary}"), 1);
-    std::fs::write(path_of("nginx.conf"), text)?;
-    let globals = format!("daemon off; master_process off; pid {}; error_log stderr;", path_of("pid"));
-    let args = ["-p", &path_of(""), "-c", &path_of("nginx.conf"), "-e", "stderr", "-g", &globals];
-    balancer(program, &args.map(str::to_owned), listen_port).await
+    let process = command.stdin(Stdio::null()).kill_on_drop(true).spawn();
+    let process = process.with_context(|| format!("starting {program}: tests/run installs it"))?;
+    let url = format!("http://127.0.0.1:{port}/");
+    let is_ready =
+        async || Ok(http::get(&format!("{url}readyz")).await.is_ok_and(|reply| reply.status == 200));
+    eventually(&format!("{program} to forward a request"), is_ready).await?;
+    Ok(Balancer { _process: process, url, folder })
 }
 
 async fn loses_no_call_with_a_node(program: &str) -> Result<()> {
     let node = Node::up_healthy(NODES, &[]).await?;
-    let urls = node.member_urls();
-    let scratch = ScratchDir::new()?;
-    let (_balancer, base) = start_shipped(program, &scratch, &urls).await?;
-    post_through_faults(&node, &base, &[ProcessFault::Kill]).await
+    let balancer = start_shipped(program, &node.member_urls()).await?;
+    post_through_faults(&node, &balancer.url, &[ProcessFault::Kill]).await
 }
 
 #[tokio::test]
@@ -176,11 +170,9 @@ async fn nginx_as_it_ships_loses_no_call_with_a_node() -> Result<()> {
 #[tokio::test]
 async fn envoy_as_it_ships_carries_sockets_and_loses_no_call_with_a_node() -> Result<()> {
     let node = Node::up_healthy(NODES, &[]).await?;
-    let urls = node.member_urls();
-    let scratch = ScratchDir::new()?;
-    let (_balancer, base) = start_shipped("envoy", &scratch, &urls).await?;
-    drop(client_at(&base, &node.person("bob").await?.token).await?);
-    Box::pin(post_through_faults(&node, &base, &[ProcessFault::Kill])).await
+    let balancer = start_shipped("envoy", &node.member_urls()).await?;
+    drop(client_at(&balancer.url, &node.person("bob").await?.token).await?);
+    Box::pin(post_through_faults(&node, &balancer.url, &[ProcessFault::Kill])).await
 }
 
 #[tokio::test]

@@ -2,6 +2,7 @@
 
 use crate::prelude::*;
 use std::process::Stdio;
+use tests::harness::metrics::total;
 use tokio::process::{Child, Command};
 
 const NODES: usize = 3;
@@ -20,14 +21,10 @@ impl Valkey {
     fn prepare() -> Result<Self> {
         let (folder, key) = (ScratchDir::new()?, rcgen::KeyPair::generate()?);
         let certificate = rcgen::CertificateParams::new(["127.0.0.1".to_owned()])?.self_signed(&key)?;
-        for (name, content) in [
-            ("server.pem", certificate.pem()),
-            ("server.key", key.serialize_pem()),
-            ("password", format!("{PASSWORD}\n")),
-            ("users", format!("user default off\nuser waggle on >{PASSWORD} {RIGHTS}\n")),
-        ] {
-            std::fs::write(folder.root().join(name), content)?;
-        }
+        folder.write("server.pem", &certificate.pem())?;
+        folder.write("server.key", &key.serialize_pem())?;
+        folder.write("password", &format!("{PASSWORD}\n"))?;
+        folder.write("users", &format!("user default off\nuser waggle on >{PASSWORD} {RIGHTS}\n"))?;
         Ok(Self { folder, port: stable_port()? })
     }
 
@@ -42,30 +39,18 @@ impl Valkey {
             .context("starting Valkey")
     }
 
-    /// Starts a cluster that uses this server, and returns it with the URLs of its gateways.
-    async fn cluster(&self) -> Result<(Node, Vec<String>)> {
-        let file = |name: &str| self.folder.root().join(name).display().to_string();
-        let options = serve_options(&[
+    /// Returns the options of a cluster that uses this server.
+    fn cluster(&self) -> ServeOptions {
+        serve_options(&[
             ("WAGGLE_BUS__URL", format!("rediss://127.0.0.1:{}", self.port).as_str()),
             ("WAGGLE_BUS__GATEWAYS_MIN", "2"),
             ("WAGGLE_BUS__USERNAME", "waggle"),
-            ("WAGGLE_BUS__PASSWORD_FILE", file("password").as_str()),
-            ("WAGGLE_BUS__CA_FILE", file("server.pem").as_str()),
+            ("WAGGLE_BUS__PASSWORD_FILE", &self.folder.file("password")),
+            ("WAGGLE_BUS__CA_FILE", &self.folder.file("server.pem")),
             ("WAGGLE_ACTORS__API_RATE_FACTOR", "1"),
-        ]);
-        let node = Node::open(options.up(NODES)).await?;
-        let urls = node.member_urls();
-        Ok((node, urls))
+        ])
+        .up(NODES)
     }
-}
-
-/// Returns the sum of a metric over the nodes.
-async fn total(urls: &[String], name: &str) -> Result<usize> {
-    let mut total = 0;
-    for url in urls {
-        total += metrics::read(url, name, &[]).await? as usize;
-    }
-    Ok(total)
 }
 
 async fn until_total(urls: &[String], name: &str, wanted: usize) -> Result<()> {
@@ -77,26 +62,20 @@ struct Load {
     urls: Vec<String>,
     channel: String,
     clients: Vec<Client>,
-    keys: KeyGenerator,
     acked: Vec<u64>,
 }
 
 impl Load {
     /// Posts a burst, and waits until all clients have it. `meanwhile` runs after the first acknowledgement.
     async fn burst(&mut self, meanwhile: impl FnOnce() -> Result<()>) -> Result<()> {
-        let keys: Vec<_> = (0..BURST).map(|_| self.keys.make()).collect();
-        let posts = keys.iter().zip(self.clients.iter().cycle());
-        let posts = posts.map(|(key, client)| Box::pin(client.post(&self.channel, "tea?", key)));
-        let (first, _, others) = step("the first ack", futures::future::select_all(posts)).await?;
+        let senders = self.clients.iter().cycle().take(BURST);
+        let posts = senders.map(|client| Box::pin(acked(client, &self.channel, "tea?")));
+        let (first, _, others) = futures::future::select_all(posts).await;
         meanwhile()?;
-        let others = step("the other acks", futures::future::try_join_all(others)).await??;
+        let others = try_join_all(others).await?;
         self.acked.extend(others.iter().map(|ack| ack.seq).chain([first?.seq]));
         self.acked.sort_unstable();
-        let last = *self.acked.last().context("an ack")?;
-        for client in &self.clients {
-            step("a client to receive the burst", client.applied(&self.channel, last)).await??;
-        }
-        Ok(())
+        delivered(&self.clients, &self.channel, *self.acked.last().context("an ack")?).await
     }
 
     /// Posts until the metric shows that a whole burst has reached the other gateways on its path, without a repair.
@@ -116,15 +95,9 @@ impl Load {
 async fn every_post_arrives_once_when_the_server_is_killed_under_load() -> Result<()> {
     let valkey = Valkey::prepare()?;
     let mut server = valkey.start()?;
-    let (node, urls) = Box::pin(valkey.cluster()).await?;
-    let ann = node.person("ann").await?;
-    let (channel, mut clients) = (node.channel("tea", &[&ann]).await?, Vec::new());
-    for url in &urls {
-        let client = client_at(url, &ann.token).await?;
-        step("a client to subscribe to the channel", client.following(1)).await??;
-        clients.push(client);
-    }
-    let mut load = Load { urls, channel, clients, keys: KeyGenerator::default(), acked: Vec::new() };
+    let (node, ann, channel) = Node::with_channel(valkey.cluster()).await?;
+    let (urls, clients) = (node.member_urls(), subscribers(&node.members(), &ann).await?);
+    let mut load = Load { urls, channel, clients, acked: Vec::new() };
     load.until_copied_by("waggle_bus_copies_total").await?;
 
     load.burst(|| Ok(server.start_kill()?)).await?;
@@ -151,17 +124,15 @@ async fn reports(url: &str) -> Result<usize> {
 }
 
 /// Repeats a request at each node in turn until it is refused there. Returns how many each node has accepted.
-async fn accepted(urls: &[String], path: &str, token: &str, body: String) -> Result<Vec<usize>> {
-    let (bearer, mut counts) = (format!("Bearer {token}"), Vec::new());
+async fn accepted(urls: &[String], path: &str, token: &str, body: &Value) -> Result<Vec<usize>> {
+    let mut counts = Vec::new();
     for url in urls {
-        let origin = url.trim_end_matches('/');
-        let headers =
-            [("content-type", "application/json"), ("authorization", bearer.as_str()), ("origin", origin)];
+        let origin = [("origin", url.trim_end_matches('/'))];
         let (mut count, route) = (0, format!("{url}{path}"));
         loop {
             let before = reports(url).await?;
             until_total(std::slice::from_ref(url), "waggle_bus_connected", 1).await?;
-            if http::send("POST", &route, &headers, body.clone().into()).await?.status == 429 {
+            if http::post_as(token, &route, &origin, body).await?.status == 429 {
                 break;
             }
             count += 1;
@@ -176,11 +147,11 @@ async fn accepted(urls: &[String], path: &str, token: &str, body: String) -> Res
 async fn nodes_count_api_calls_and_wrong_passwords_together() -> Result<()> {
     let valkey = Valkey::prepare()?;
     let _server = valkey.start()?;
-    let (node, urls) = Box::pin(valkey.cluster()).await?;
-    let ann = node.person("ann").await?;
+    let node = Node::open(valkey.cluster()).await?;
+    let (urls, ann) = (node.member_urls(), node.person("ann").await?);
     let guess = json!({ "workspace": WORKSPACE, "name": "ann", "password": "not her password" });
     for (path, body, limit) in [("api/emoji.list", json!({}), 20), ("web/signin", guess, 5)] {
-        let counts = step(path, Box::pin(accepted(&urls, path, &ann.token, body.to_string()))).await??;
+        let counts = step(path, Box::pin(accepted(&urls, path, &ann.token, &body))).await??;
         // On its own, each node would accept the whole limit.
         assert!(counts[0] >= limit && counts[1..].iter().all(|count| *count < limit), "{path}: {counts:?}");
     }
@@ -191,7 +162,6 @@ async fn nodes_count_api_calls_and_wrong_passwords_together() -> Result<()> {
 async fn a_password_in_the_url_is_refused_and_not_repeated() -> Result<()> {
     let url = format!("redis://:{PASSWORD}@127.0.0.1:{}", stable_port()?);
     let started = Node::serve(serve_options(&[("WAGGLE_BUS__URL", url.as_str())])).await;
-    let error = started.err().context("the node must not start")?.to_string();
-    assert!(error.contains("bus.password_file") && !error.contains(PASSWORD), "{error}");
+    assert!(!assert_refused(started, &["bus.password_file"]).contains(PASSWORD));
     Ok(())
 }

@@ -36,27 +36,11 @@ fn pair(from: &str, to: &str) -> (String, String) {
     (from.to_owned(), to.to_owned())
 }
 
-/// Connects a client to each of these nodes.
-pub(super) async fn subscribe(members: &[Process], user: &TestUser) -> Result<Vec<Client>> {
-    let mut clients = Vec::new();
-    for member in members {
-        let client = client_at(&member.url, &user.token).await?;
-        step("a client to subscribe to the channel", client.following(1)).await??;
-        clients.push(client);
-    }
-    Ok(clients)
-}
-
 /// Posts through `writer`, and checks that each reader receives all posts once and in order.
-pub(super) async fn post(
-    writer: &Client,
-    readers: &[&Client],
-    channel: &str,
-    keys: &mut KeyGenerator,
-) -> Result<()> {
+pub(super) async fn post(writer: &Client, readers: &[&Client], channel: &str) -> Result<()> {
     let mut seqs = Vec::new();
     for number in 0..POSTS {
-        seqs.push(step("an ack", writer.post(channel, &number.to_string(), &keys.make())).await??.seq);
+        seqs.push(acked(writer, channel, &number.to_string()).await?.seq);
     }
     for reader in readers {
         step("a subscriber to receive all messages", reader.applied(channel, seqs[seqs.len() - 1])).await??;
@@ -70,13 +54,13 @@ pub(super) async fn post(
 async fn messages_stay_in_the_home_cell_and_cross_once_to_each_cell_with_subscribers() -> Result<()> {
     let cells = Node::cells(3, 2).await?;
     let (ann, channel) = cells.person_in("ann", "tea").await?;
-    let (home, all, mut keys) = (cells.home_of("tea").await?, cells.members(), KeyGenerator::default());
-    let at_home = subscribe(&cells.members_of(&home), &ann).await?;
+    let (home, all) = (cells.home_of("tea").await?, cells.members());
+    let at_home = subscribers(&cells.members_of(&home), &ann).await?;
 
     let (before, store_before) =
         (counts(&all, MESSAGES, "channels").await?, counts(&all, MESSAGES, "store").await?);
     for writer in &at_home {
-        post(writer, &at_home.iter().collect::<Vec<_>>(), &channel, &mut keys).await?;
+        post(writer, &at_home.iter().collect::<Vec<_>>(), &channel).await?;
     }
     let sent = increase(&before, counts(&all, MESSAGES, "channels").await?);
     assert_eq!(sent.keys().collect::<Vec<_>>(), [&pair(&home, &home)], "{sent:?}");
@@ -85,9 +69,9 @@ async fn messages_stay_in_the_home_cell_and_cross_once_to_each_cell_with_subscri
     assert!(stored[&pair(&home, "store")] >= 2 * POSTS, "appends are counted separately: {stored:?}");
 
     let away: Vec<Process> = all.iter().filter(|member| member.cell != home).cloned().collect();
-    let elsewhere = subscribe(&away, &ann).await?;
+    let elsewhere = subscribers(&away, &ann).await?;
     let before = counts(&all, COPIES, "").await?;
-    post(&at_home[0], &at_home.iter().chain(&elsewhere).collect::<Vec<_>>(), &channel, &mut keys).await?;
+    post(&at_home[0], &at_home.iter().chain(&elsewhere).collect::<Vec<_>>(), &channel).await?;
     // One copy for each cell's second gateway, and one from the home cell to each other cell.
     let expected =
         all.iter().flat_map(|member| [pair(&member.cell, &member.cell), pair(&home, &member.cell)]);
@@ -111,7 +95,7 @@ async fn messages_stay_in_the_home_cell_and_cross_once_to_each_cell_with_subscri
     }
     send_signal(bridges[0], libc::SIGKILL)?;
     send_signal(bridges[1], libc::SIGSTOP)?;
-    let posted = post(&at_home[0], &readers, &channel, &mut keys).await;
+    let posted = post(&at_home[0], &readers, &channel).await;
     send_signal(bridges[1], libc::SIGCONT)?;
     posted
 }

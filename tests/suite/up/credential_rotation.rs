@@ -1,7 +1,7 @@
 //! Rotating credentials in a running cluster, without restarting any process.
 
 use super::bad_peers::cases::PeerTransport;
-use super::bad_peers::{PostingCluster, cases, counter_value, on_a_machine, wait_for_count};
+use super::bad_peers::{PostingCluster, on_a_machine};
 use crate::prelude::*;
 use cells_transport::credentials::folder::{AUTHORITY_FILE, GOSSIP_KEYS_FILE};
 use cells_transport::credentials::{Credentials, IssuedCertificate, folder};
@@ -16,9 +16,13 @@ const RELOADED_MESSAGE: &str = "reloaded credentials; new links will use them";
 const PAUSE: Duration = Duration::from_millis(300);
 const ALL: [&str; 4] = ["node-1", "node-2", "node-3", "store"];
 
-fn roles(name: &str) -> Vec<String> {
-    let roles: &[&str] = if name == "store" { &["store"] } else { &["gateway", "channels"] };
-    roles.iter().map(|role| (*role).to_owned()).collect()
+/// Issues a node's certificate, which is valid for this many days.
+fn issue(authority: &Path, name: &str, days: u32) -> Result<()> {
+    let roles =
+        if name == "store" { vec!["store".into()] } else { vec!["gateway".into(), "channels".into()] };
+    let now = cells_machine::wall_clock_us();
+    folder::create_node_credentials(authority, &NodeId::parse(name)?, &roles, now, days)?;
+    Ok(())
 }
 
 /// A cluster's credentials directory, and a second one with a new certificate authority (CA).
@@ -50,13 +54,7 @@ impl CredentialDirs {
         self.change(GOSSIP_KEYS_FILE, old_first)?;
         self.wait_for_reloads(ALL.len()).await?;
         for name in ALL {
-            folder::create_node_credentials(
-                &other_ca,
-                &NodeId::parse(name)?,
-                &roles(name),
-                host.now_us(),
-                90,
-            )?;
+            issue(&other_ca, name, 90)?;
             for kind in ["key", "pem"] {
                 self.change(&format!("{name}.{kind}"), |_, new| new.to_owned())?;
             }
@@ -99,21 +97,12 @@ fn credentials_rotate_under_load_and_old_ones_are_then_refused() -> Result<()> {
         step("a subscriber to receive all messages", subscriber.applied(&cluster.channel, last)).await??;
         ensure!(!data.log_tail(1 << 20).contains("link down"), "no link may go down during the rotation");
 
-        let (url, address) = cluster.addresses("node-1")?;
         let authority = fs::read_to_string(own.join(AUTHORITY_FILE))?;
         let datagram = Seal::new(&old_keys, BootId(7)).seal(b"?").into();
-        for (by, sends, which) in [
-            (
-                PeerTransport::Tls(Credentials::from_pem(&authority, &old)?),
-                Vec::new(),
-                ("waggle_links_refused_total", "other_authority"),
-            ),
-            (PeerTransport::Udp, vec![datagram], ("waggle_gossip_refused_total", "key")),
-        ] {
-            let before = counter_value(&url, which).await?;
-            let _line = cases::connect_and_send(&host, &by, &address, &sends).await?;
-            wait_for_count(&url, which, before).await?;
-        }
+        let tls = PeerTransport::Tls(Credentials::from_pem(&authority, &old)?);
+        cluster.rejects(&host, &tls, &[], ("waggle_links_refused_total", "other_authority")).await?;
+        let wrong_key = ("waggle_gossip_refused_total", "key");
+        cluster.rejects(&host, &PeerTransport::Udp, &[datagram], wrong_key).await?;
         cluster.node.kill_nodes(&["node-2"]).await?;
         let again = Node::serve(cluster.node.again("node-2")).await?;
         cluster.post("all new").await?;
@@ -133,18 +122,12 @@ fn issued(folder: &Path, name: &str) -> Result<IssuedCertificate> {
 async fn health_reports_an_expiring_certificate_and_its_advice_works() -> Result<()> {
     let node = Node::serve(serve_options(&[]).up(2)).await?;
     node.until_healthy().await?;
-    let own = node.data.path().join("credentials");
-    for kind in ["pem", "key"] {
-        fs::remove_file(own.join(format!("node-2.{kind}")))?;
-    }
-    let now = cells_machine::wall_clock_us();
-    folder::create_node_credentials(&own, &NodeId::parse("node-2")?, &roles("node-2"), now, 20)?;
+    node.remove_certificate("node-2")?;
+    issue(&node.credentials(), "node-2", 20)?;
     let (code, reported) = node.until_health(|text| !text.starts_with("the cluster is healthy")).await?;
     assert_ne!(code, Some(0));
     ensure!(reported.starts_with("the certificate of node-2 expires in 19 days; "), "{reported}");
     let (_, command) = reported.trim().split_once(": waggle ").context("a command")?;
-    let folder = own.to_str().context("a path in UTF-8")?;
-    let words: Vec<&str> = command.split(' ').chain(["--credentials", folder]).collect();
-    waggle_ok(&words, &[]).await?;
+    run_waggle(&format!("{command} --credentials {}", arg(&node.credentials()))).await?.assert_exit(0, &[]);
     node.until_healthy().await
 }

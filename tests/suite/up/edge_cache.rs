@@ -7,8 +7,7 @@ use proto::v1::DirectoryQuery;
 async fn a_query_includes_the_callers_write_at_another_node_across_a_failover() -> Result<()> {
     let node = Node::up_healthy(3, &[]).await?;
     let ann = node.person("ann").await?;
-    let me = node.ok("auth.test", &ann.token, json!({})).await?;
-    let log_owner = node.owner(&format!("ws:{}", me["team_id"].as_str().context("a workspace")?)).await?;
+    let log_owner = node.owner(&format!("ws:{}", node.team_id(&ann.token).await?)).await?;
     let others = node.members_except(&log_owner);
     let client = client_at(&others[0].url, &ann.token).await?;
     for round in 0..10 {
@@ -17,18 +16,12 @@ async fn a_query_includes_the_callers_write_at_another_node_across_a_failover() 
         }
         let name = format!("round{round}");
         let profile = json!({ "profile": { "display_name": name } });
-        for (method, args) in
-            [("users.profile.set", profile), ("conversations.create", json!({ "name": name }))]
-        {
-            http::ok(&others[1].url, method, &ann.token, args).await?;
-        }
+        http::ok(&others[1].url, "users.profile.set", &ann.token, profile).await?;
+        http::ok(&others[1].url, "conversations.create", &ann.token, json!({ "name": name })).await?;
         let query =
             DirectoryQuery { text: "round".into(), users: 5, channels: 20, ..DirectoryQuery::default() };
         let results = step("a query", client.query(query)).await??;
-        assert_eq!(
-            (results.users[0].display_name.as_str(), results.channels.len()),
-            (name.as_str(), round + 1)
-        );
+        assert_eq!((&results.users[0].display_name, results.channels.len()), (&name, round + 1));
     }
     Ok(())
 }

@@ -8,7 +8,7 @@ use tokio::net::TcpStream;
 async fn balance(urls: [String; 3], count: Arc<AtomicUsize>) -> std::io::Result<MockServer> {
     MockServer::accepting(move |mut client, _, _| {
         let url = &urls[count.fetch_add(1, Relaxed).min(urls.len() - 1)];
-        let address = url.trim_start_matches("http://").trim_end_matches('/').to_owned();
+        let address = http::address(url).to_owned();
         async move {
             let mut server = TcpStream::connect(address).await?;
             tokio::io::copy_bidirectional(&mut client, &mut server).await
@@ -24,8 +24,7 @@ async fn a_waiting_command_leaves_a_stopped_gateway_even_if_the_balancer_picks_i
     let (ada, channel) = node.person_in("ada", "general").await?;
     let (urls, connections) = (node.member_urls(), Arc::new(AtomicUsize::new(0)));
     let balancer = balance([0, 0, 1].map(|at| urls[at].clone()), connections.clone()).await?;
-    let client = client_at(&balancer.url, &ada.token).await?;
-    step("the subscription", client.following(1)).await??;
+    let client = subscriber_at(&balancer.url, &ada).await?;
     step("the first post", client.post(&channel, "before", "before")).await??;
 
     node.signal_node("node-1", libc::SIGSTOP)?;

@@ -28,7 +28,7 @@ async fn slow_cell_is_named_and_drained_until_it_recovers() -> Result<()> {
     let set = |conditions| proxied.iter().for_each(|proxy| proxy.set(conditions));
     set(NetworkConditions { delay: DELAY, ..NetworkConditions::HEALTHY });
     let gray = async || {
-        let health: Value = serde_json::from_str(&cells.cluster(&["health", "--json"]).await?.1)?;
+        let health = cells.run("cluster health --json").await?.json()?;
         Ok(health["gray_cells"][0].is_object().then_some(health))
     };
     let health = eventually("a gray cell", gray).await?;
@@ -42,8 +42,7 @@ async fn slow_cell_is_named_and_drained_until_it_recovers() -> Result<()> {
     };
     cells.until_report(&["status"], is_drained).await?;
     metrics::until(&judge, &format!("waggle_cell_drained_ratio{{cell=\"{GRAY}\"}}"), 1.0..=1.0).await?;
-    let post = json!({ "channel": channel, "text": "still served" });
-    cells.ok("chat.postMessage", &ann.token, post).await?;
+    cells.post(&ann.token, &channel, "still served").await?;
 
     set(NetworkConditions::HEALTHY);
     let is_undrained = |status: &Value| column(&status["cells"], "drain_percent") == [0, 0, 0];

@@ -14,10 +14,8 @@ async fn node_status(node: &Node, name: &str) -> Result<Value> {
 #[tokio::test]
 async fn a_node_joins_by_a_certificate_and_one_address_and_is_forgotten_when_it_is_gone() -> Result<()> {
     let node = Node::up(2, &[]).await?;
-    let data = node.data.clone();
-    let credentials = data.path().join("credentials").display().to_string();
-    let args = ["cluster", "cert", NAME, "--role", "gateway,channels", "--credentials", &credentials];
-    node.admin(&args).await?;
+    let credentials = node.credentials();
+    node.issue(NAME, "gateway,channels").await?;
     let first = node.processes().remove(0).name;
     let seed = node_status(&node, &first).await?["address"].as_str().context("an address")?.to_owned();
     let status = node.cluster(&["status"]).await?.1;
@@ -26,15 +24,14 @@ async fn a_node_joins_by_a_certificate_and_one_address_and_is_forgotten_when_it_
         let line = status.lines().find(|line| line.starts_with(job)).context(job)?;
         assert!(line.split("  ").any(|cell| cell.trim() == nodes), "each node reports the job: {status}");
     }
-    let folder = data.path().join(NAME);
-    std::fs::create_dir_all(&folder)?;
+    let folder = node.data.path().join(NAME);
     let text = format!(
         "[node]\nname = \"{NAME}\"\nroles = [\"gateway\", \"channels\"]\nbootstrap = \"none\"\ndata = {folder:?}\n\
          [cluster]\ncredentials = {credentials:?}\nseeds = [\"{seed}\"]\nstore = \"store\"\n\
          [gateway]\nlisten = \"127.0.0.1:0\"\n[files]\nfolder = {:?}\n",
-        data.path().join("files")
+        node.data.path().join("files")
     );
-    std::fs::write(folder.join("waggle.toml"), text)?;
+    node.data.write(&format!("data/{NAME}/waggle.toml"), &text)?;
     let joined = Node::serve(node.again(NAME)).await?;
     let has = async |state: &str, fits: fn(u64) -> bool| {
         let line = node_status(&node, NAME).await?;
@@ -46,7 +43,6 @@ async fn a_node_joins_by_a_certificate_and_one_address_and_is_forgotten_when_it_
     assert_ne!(code, Some(0), "a running node cannot be forgotten: {output}");
     joined.kill().await?;
     eventually("its slots to move to other nodes", async || has("gone", |slots| slots == 0).await).await?;
-    let (code, left) = node.cluster(&["forget", NAME]).await?;
-    assert_eq!((code, left.as_str()), (Some(0), "node-1\nnode-2\n"));
+    assert_eq!(node.cluster(&["forget", NAME]).await?, (Some(0), "node-1\nnode-2\n".to_owned()));
     node.until_healthy().await
 }

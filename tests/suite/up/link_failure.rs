@@ -30,10 +30,7 @@ impl ProxiedCluster {
         let proxy = node.restart_behind_proxy(PROXIED_NODE).await?;
         node.until_healthy().await?;
         let ann = node.person("ann").await?;
-        let mut channels = Vec::new();
-        for number in 0..CHANNELS {
-            channels.push(node.channel(&format!("c{number}"), &[&ann]).await?);
-        }
+        let channels = node.channels(CHANNELS, &ann).await?;
         Ok(Self { node, proxy, ann, channels, before, behind_url, post_count: Cell::new(0) })
     }
 

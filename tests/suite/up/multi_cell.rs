@@ -28,20 +28,15 @@ async fn cells_appear_in_every_view_and_a_workspace_stays_in_one() -> Result<()>
     }
     let home = cells.home_of("tea0").await?;
     assert_eq!(places, [json!(home).to_string()].into());
-    let top = ["top", "--every", "1", "--times", "1"];
-    for words in [&["status"][..], &["ring"], &["placement", "tea0"], &["why", "tea0"], &top] {
-        let (code, printed) = cells.cluster(words).await?;
-        ensure!(code == Some(0) && printed.contains(&home), "{words:?}: {printed}");
+    for line in ["status", "ring", "placement tea0", "why tea0", "top --every 1 --times 1"] {
+        let shown = cells.run(&format!("cluster {line}")).await?;
+        ensure!(shown.code == Some(0) && shown.stdout.contains(&home), "{line}: {shown:?}");
     }
 
     // The certificate names the cell, so the node cannot join another one.
     let file = cells.data.path().join("node-1/waggle.toml").display().to_string();
-    let elsewhere = cells.data.path().join("elsewhere").display().to_string();
-    let moved = ["serve", "--config", &file, "--data", &elsewhere, "--listen", "127.0.0.1:0"];
-    let output = waggle(&moved, &[("WAGGLE_NODE__CELL", "cell-2")]).await?;
-    let printed = utf8(&output.stderr);
-    assert_eq!(output.status.code(), Some(1), "{printed}");
-    ensure!(["certificate", "cell-1", "cell-2"].iter().all(|word| printed.contains(word)), "{printed}");
+    let moved = failed_start(&["serve", "--config", &file], &[("WAGGLE_NODE__CELL", "cell-2")]).await?;
+    moved.assert_error(1, &["certificate", "cell-1", "cell-2"]);
     Ok(())
 }
 
@@ -54,8 +49,7 @@ async fn restarted_node_knows_every_cell_as_soon_as_it_is_ready() -> Result<()> 
         cells.kill_cell("cell-3").await?;
         cells.restart_cell("cell-3").await?;
         let operator = cells.members_of("cell-3").remove(0).operator;
-        let output = waggle(&["cluster", "--node", &operator, "ring", "--json"], &[]).await?;
-        let ring: Value = serde_json::from_slice(&output.stdout).with_context(|| utf8(&output.stderr))?;
+        let ring = run_at(&operator, "cluster ring --json").await?.json()?;
         assert_eq!(column(&ring["cells"], "cell"), ["cell-1", "cell-2", "cell-3"], "{ring}");
     }
     Ok(())
@@ -64,9 +58,7 @@ async fn restarted_node_knows_every_cell_as_soon_as_it_is_ready() -> Result<()> 
 #[tokio::test]
 async fn up_refuses_an_impossible_number_of_cells() -> Result<()> {
     for (cells, expected) in [("0", "--cells"), ("11", "cannot start 33 nodes")] {
-        let output = waggle(&["up", "--cells", cells, "--nodes", "3"], &[]).await?;
-        let printed = utf8(&output.stderr);
-        ensure!(output.status.code() == Some(2) && printed.contains(expected), "{printed}");
+        run_waggle(&format!("up --cells {cells} --nodes 3")).await?.assert_error(2, &[expected]);
     }
     Ok(())
 }

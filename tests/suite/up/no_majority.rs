@@ -20,10 +20,7 @@ async fn connect_and_read(node: &Node, who: &TestUser, lost: &str) -> Result<(Cl
 async fn surviving_half_serves_its_own_slots_and_takes_over_none() -> Result<()> {
     let node = Node::up_healthy(NODES, &[]).await?;
     let ann = node.person("ann").await?;
-    let mut channels = Vec::new();
-    for number in 0..CHANNELS {
-        channels.push(node.channel(&format!("c{number}"), &[&ann]).await?);
-    }
+    let channels = node.channels(CHANNELS, &ann).await?;
     let post = async |channel: &str, text: &str| {
         node.api("chat.postMessage", &ann.token, json!({ "channel": channel, "text": text })).await
     };
@@ -60,14 +57,10 @@ async fn surviving_half_serves_its_own_slots_and_takes_over_none() -> Result<()>
     ensure!(dead.contains(&&before), "{before} took over {lost} without a majority");
     let survivor = node.members().into_iter().find(|one| !dead.contains(&&one.name)).context("a node")?;
     ensure!(until_unready(&survivor.url, "no_owner").await?.contains(&before));
-    let _restarted =
-        futures::future::try_join_all(dead.iter().map(|name| Node::serve(node.again(name)))).await?;
+    let _restarted = try_join_all(dead.iter().map(|name| Node::serve(node.again(name)))).await?;
     ensure!(post(lost, "after").await?["ok"] == true);
-    step(
-        "the client that connected during the outage to receive the new post",
-        client.applied(lost, tail + 1),
-    )
-    .await??;
+    // This client connected during the outage.
+    step("the new post", client.applied(lost, tail + 1)).await??;
     assert_eq!(texts(lost).await?, ["before", "after"], "the refused post was not applied");
     node.until_healthy().await
 }

@@ -22,9 +22,8 @@ async fn posts_waiting_at_a_frozen_gateway_are_applied_when_it_resumes() -> Resu
 }
 
 async fn write_through_a_failover(nodes: usize, frozen_at: Option<u64>) -> Result<()> {
-    let node = Node::up(nodes, &[]).await?;
-    let ann = node.person("ann").await?;
-    let (channel, mut keys) = (node.channel("tea", &[&ann]).await?, KeyGenerator::default());
+    let (node, ann, channel) = Node::with_channel(serve_options(&[]).up(nodes)).await?;
+    let mut keys = KeyGenerator::default();
     node.until_healthy().await?;
     let owner = node.owner(&channel).await?;
     let gateway = node.members_except(&owner).remove(0);

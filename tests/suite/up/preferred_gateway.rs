@@ -44,11 +44,8 @@ async fn connect_at_another_node(
     let (_, queried) = all.iter().find(|(name, _)| *name != preferred).context("another node")?;
     let socket = RawSocket::greeted(&rtm_url(queried, token).await?).await?;
     let native = client_at(queried, token).await?;
-    assert_eq!(
-        gateway_of_url(all, &native.home()).as_ref(),
-        Some(preferred),
-        "native clients get the same preferred gateway"
-    );
+    let named = gateway_of_url(all, &native.home());
+    assert_eq!(named.as_ref(), Some(preferred), "native clients get the same preferred gateway");
     Ok((socket, native))
 }
 
@@ -56,27 +53,20 @@ async fn connect_at_another_node(
 async fn nodes_agree_on_the_preferred_gateway_and_replace_a_dead_one() -> Result<()> {
     let node = Node::up_healthy(NODES, &[]).await?;
     let all = BTreeMap::from_iter(node.members().into_iter().map(|member| (member.name, member.url)));
-    let mut users = Vec::new();
-    for number in 0..PEOPLE {
-        users.push(node.person(&format!("person{number}")).await?);
+    let users = node.people("person", PEOPLE).await?;
+    let mut homes = Vec::new();
+    for person in &users {
+        homes.push((person, agreed_gateway(&all, all.values(), &person.token, |_| true).await?));
     }
-    let mut homes = BTreeMap::new();
-    for (number, person) in users.iter().enumerate() {
-        let preferred = agreed_gateway(&all, all.values(), &person.token, |_| true).await?;
-        homes.insert(number, (person, preferred));
-    }
-    let dead = homes[&0].1.clone();
-    ensure!(
-        homes.values().any(|(_, preferred)| *preferred != dead),
-        "all {PEOPLE} users prefer the same gateway, {dead}"
-    );
+    let dead = homes[0].1.clone();
+    ensure!(homes.iter().any(|(_, preferred)| *preferred != dead), "all {PEOPLE} users prefer {dead}");
 
-    let (ann, ann_gateway) = &homes[&0];
+    let (ann, ann_gateway) = &homes[0];
     let _connections = connect_at_another_node(&all, &ann.token, ann_gateway).await?;
 
     node.kill_nodes(&[&dead]).await?;
     let left: Vec<&String> = all.iter().filter(|(name, _)| **name != dead).map(|(_, url)| url).collect();
-    for (person, before) in homes.values() {
+    for (person, before) in &homes {
         if *before == dead {
             agreed_gateway(&all, left.iter().copied(), &person.token, |preferred| preferred != dead).await?;
             continue;
@@ -97,12 +87,7 @@ async fn nodes_agree_on_the_preferred_gateway_and_replace_a_dead_one() -> Result
         http::get(&format!("{}readyz", all[&dead])).await
     };
     let ready = step("the restarted node to be the preferred gateway again", open).await??;
-    assert_eq!(
-        ready.status,
-        200,
-        "a node was advertised as a preferred gateway before it was ready: {}",
-        ready.text()
-    );
+    assert_eq!(ready.status, 200, "a node was advertised before it was ready: {ready:?}");
     assert_eq!(again.ready().await?.stop().await?, 0);
     agreed_gateway(&all, left.iter().copied(), &ann.token, |preferred| preferred != dead).await?;
     Ok(())
@@ -112,8 +97,7 @@ async fn nodes_agree_on_the_preferred_gateway_and_replace_a_dead_one() -> Result
 async fn external_clients_get_the_clusters_public_url() -> Result<()> {
     let node = Node::open(serve_options(&[]).up(2).set(&["actors.public_url=http://chat.example/"])).await?;
     let ann = node.person("ann").await?;
-    let answer = node.ok("rtm.connect", &ann.token, json!({})).await?;
-    let url = answer["url"].as_str().context("a URL")?;
+    let url = rtm_url(&node.base_url, &ann.token).await?;
     ensure!(url.starts_with("ws://chat.example/rtm/"), "{url}");
     Ok(())
 }

@@ -1,23 +1,22 @@
 //! Presence queries and notifications across nodes, including after the node that tracks the user dies.
 
 use crate::prelude::*;
-use proto::v1::Here;
 use proto::v1::server_frame::Frame as Say;
 
 /// Waits until the client's latest presence notification for this user has the given state.
 pub(super) async fn wait_for_presence(client: &Client, person: &TestUser, is_active: bool) -> Result<()> {
-    let is_shown = async || {
-        let notices = client.notices(1, |frame| presence_in(frame, person).is_some()).await?;
-        Ok(notices.last().and_then(|frame| presence_in(frame, person)) == Some(is_active))
-    };
+    let is_shown = async || Ok(presences(client, person, 1).await?.last() == Some(&is_active));
     eventually("a presence notification", is_shown).await
 }
 
-/// Returns whether a frame reports the user as active, or `None` if it does not mention the user.
-pub(super) fn presence_in(frame: &Say, person: &TestUser) -> Option<bool> {
-    let Say::Here(Here { active, away }) = frame else { return None };
-    let is_among = |users: &[String]| users.contains(&person.id);
-    (is_among(active) || is_among(away)).then(|| is_among(active))
+/// Waits for this many presence notifications about a user. Returns whether each reports the user as active.
+pub(crate) async fn presences(client: &Client, of: &TestUser, count: usize) -> Result<Vec<bool>> {
+    let state = |notice: &Say| match notice {
+        Say::Here(here) if here.active.contains(&of.id) => Some(true),
+        Say::Here(here) if here.away.contains(&of.id) => Some(false),
+        _ => None,
+    };
+    Ok(client.notices(count, |notice| state(notice).is_some()).await?.iter().filter_map(state).collect())
 }
 
 #[tokio::test]
@@ -38,13 +37,8 @@ async fn presence_reaches_watchers_on_any_node_and_survives_a_failover() -> Resu
     http::ok(&others[0].url, "users.getPresence", &ann.token, json!({ "user": bob.id })).await?;
     device.close();
     wait_for_presence(&subscriber, &bob, false).await?;
-    let notices = subscriber.notices(3, |frame| presence_in(frame, &bob).is_some()).await?;
-    let notices: Vec<Option<bool>> = notices.iter().map(|frame| presence_in(frame, &bob)).collect();
-    assert_eq!(
-        notices,
-        [Some(false), Some(true), Some(false)],
-        "the new owner must not report a connected user as away"
-    );
+    let seen = presences(&subscriber, &bob, 3).await?;
+    assert_eq!(seen, [false, true, false], "the new owner must not report a connected user as away");
     let _back = at(1, &bob).await?;
     wait_for_presence(&subscriber, &bob, true).await
 }

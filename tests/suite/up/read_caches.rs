@@ -22,8 +22,7 @@ async fn until_cached(
 async fn caches_follow_revocations_and_deletions_at_other_nodes_across_a_failover() -> Result<()> {
     let node = Node::up_healthy(3, &[]).await?;
     let (ann, bob) = (node.person("ann").await?.token, node.person("bob").await?.token);
-    let created = node.ok("conversations.create", &ann, json!({ "name": "cached" })).await?;
-    let channel = created["channel"]["id"].as_str().context("a channel")?;
+    let channel = &node.create_channel(&ann, "cached", false).await?;
     let log_owner = node.owner(channel).await?;
     let mut nodes = node.members();
     nodes.sort_by_key(|member| member.name == log_owner);
@@ -39,8 +38,7 @@ async fn caches_follow_revocations_and_deletions_at_other_nodes_across_a_failove
 
     until_cached(reader, &ann, channel, (owner_url, "waggle_history_pages_total")).await?;
     let newest = async || {
-        let page = http::call(reader, "conversations.history", &ann, json!({ "channel": channel })).await?;
-        ensure!(page["ok"] == true, "{page}");
+        let page = http::ok(reader, "conversations.history", &ann, json!({ "channel": channel })).await?;
         anyhow::Ok(page["messages"][0]["text"].clone())
     };
     for round in 0..3 {
@@ -65,14 +63,12 @@ async fn caches_follow_revocations_and_deletions_at_other_nodes_across_a_failove
 async fn marks_and_removals_hold_at_all_nodes_after_the_owner_is_killed() -> Result<()> {
     let node = Node::up_healthy(3, &[]).await?;
     let (ann, bob) = (node.person("ann").await?, node.person("bob").await?);
-    let created =
-        node.ok("conversations.create", &ann.token, json!({ "name": "read", "is_private": true })).await?;
-    let channel = created["channel"]["id"].as_str().context("a channel")?;
+    let channel = &node.create_channel(&ann.token, "read", true).await?;
     let log_owner = node.owner(channel).await?;
     let mut nodes = node.members();
     nodes.sort_by_key(|member| member.name == log_owner);
     let at = async |node: usize, token: &str, method: &str, mut args: Value| {
-        args["channel"] = channel.into();
+        args["channel"] = json!(channel);
         http::call(&nodes[node].url, method, token, args).await
     };
     let has_activity =
@@ -82,9 +78,7 @@ async fn marks_and_removals_hold_at_all_nodes_after_the_owner_is_killed() -> Res
         let posted =
             at(1, &ann.token, "chat.postMessage", json!({ "text": format!("<@{}>", bob.id) })).await?;
         if round == 1 {
-            ensure!(
-                metrics::read(&nodes[2].url, "waggle_view_reads_total{source=\"cache\"}", &[]).await? > 0.0
-            );
+            ensure!(metrics::read(&nodes[2].url, "waggle_view_reads_total", &["\"cache\""]).await? > 0.0);
             node.kill_nodes(&[&log_owner]).await?;
         }
         eventually("the mention", has_activity).await?;
@@ -92,17 +86,12 @@ async fn marks_and_removals_hold_at_all_nodes_after_the_owner_is_killed() -> Res
         assert_eq!(at(0, &bob.token, "conversations.mark", mark.clone()).await?["ok"], true);
         let receipts = at(1, &ann.token, "conversations.receipts", json!({})).await?;
         assert_eq!(receipts["receipts"], json!([{ "user": bob.id, "ts": posted["ts"] }]));
-        assert_eq!(
-            http::call(&nodes[1].url, "inbox.counts", &bob.token, json!({})).await?["activity"],
-            json!([])
-        );
+        let counts = http::call(&nodes[1].url, "inbox.counts", &bob.token, json!({})).await?;
+        assert_eq!(counts["activity"], json!([]));
         at(1, &ann.token, "conversations.kick", json!({ "user": bob.id })).await?;
         for method in ["conversations.mark", "conversations.receipts", "conversations.history"] {
-            assert_eq!(
-                at(0, &bob.token, method, mark.clone()).await?["error"],
-                "channel_not_found",
-                "{method}"
-            );
+            let reply = at(0, &bob.token, method, mark.clone()).await?;
+            assert_eq!(reply["error"], "channel_not_found", "{method}");
         }
     }
     Ok(())

@@ -17,8 +17,7 @@ async fn the_survivor_stays_ready_during_a_failover() -> Result<()> {
 
 #[tokio::test]
 async fn a_remote_gateway_reports_the_loss_of_the_home_region_and_its_return() -> Result<()> {
-    let serve = serve_options(&[]).up(1).args(&["--regions", "2"]);
-    let mut cells = Node::open(serve).await?;
+    let mut cells = Node::open(serve_options(&[]).up(1).args(&["--regions", "2"])).await?;
     let (remote, home) = (cells.members_of("cell-2").remove(0), ["store", "node-1"].map(String::from));
     for name in &home {
         cells.kill_nodes(&[name]).await?;
@@ -28,8 +27,8 @@ async fn a_remote_gateway_reports_the_loss_of_the_home_region_and_its_return() -
         Ok(readiness(&remote.url).await?["cause"].to_string().contains(cause))
     })
     .await?;
-    let health = waggle(&["cluster", "--node", &remote.operator, "health"], &[]).await?;
-    assert!(health.status.code() == Some(1) && utf8(&health.stdout).contains(cause), "{health:?}");
+    let health = run_at(&remote.operator, "cluster health").await?;
+    assert!(health.code == Some(1) && health.stdout.contains(cause), "{health:?}");
 
     cells.restart_nodes(&home).await?;
     eventually("the gateway to be ready", async || Ok(remote.readiness().await? == "ready")).await

@@ -1,8 +1,8 @@
 //! Two regions of real processes, with a delaying proxy in front of every node.
 
-use super::cell_traffic::{COPIES, POSTS, counts, increase, post, subscribe};
+use super::cell_traffic::{COPIES, POSTS, counts, increase, post};
 use super::multi_cell::clients::{cell_of, follow, url_in};
-use super::presence::{presence_in, wait_for_presence};
+use super::presence::{presences, wait_for_presence};
 use crate::prelude::*;
 use proto::v1::server_frame::Frame;
 
@@ -12,12 +12,8 @@ const REMOTE_CELL: &str = "cell-2";
 
 /// Starts two regions of two nodes each. Returns the cluster and the URL of the remote region's load balancer.
 async fn start() -> Result<(Node, String)> {
-    let serve = serve_options(&[]).up(2).args(&[
-        "--regions",
-        "2",
-        "--region-rtt-ms",
-        &ROUND_TRIP.as_millis().to_string(),
-    ]);
+    let rtt = ROUND_TRIP.as_millis().to_string();
+    let serve = serve_options(&[]).up(2).args(&["--regions", "2", "--region-rtt-ms", &rtt]);
     let cells = Node::open(serve).await?;
     cells.until_status("the remote gateways to be up", |status| status["regions"][1]["up"] == 2).await?;
     cells.until_healthy().await?;
@@ -36,12 +32,8 @@ async fn search_remotely(cells: &Node, user: &TestUser) -> Result<()> {
         (cells.members_of(REMOTE_CELL).remove(0), json!({ "query": "17 -18 after:2020-01-01" }));
     let uses_index = async || {
         let answer = http::call(&gateway.url, "search.messages", &user.token, query.clone()).await?;
-        ensure!(
-            answer["messages"]["total"] == 1 && answer["messages"]["matches"][0]["text"] == "17",
-            "{answer}"
-        );
-        Ok(metrics::sum(&metrics::page(&gateway.url).await?, "waggle_searches_total", &["\"index\""])
-            .is_some())
+        assert_fields(&answer["messages"], json!({ "total": 1, "/matches/0/text": "17" }));
+        Ok(metrics::read(&gateway.url, "waggle_searches_total", &["\"index\""]).await? > 0.0)
     };
     eventually("a remote search to use the home region's index", uses_index).await?;
     let has_index = |name: &str| cells.data.path().join(name).join("search").exists();
@@ -52,9 +44,8 @@ async fn search_remotely(cells: &Node, user: &TestUser) -> Result<()> {
 #[tokio::test]
 async fn a_message_crosses_once_and_a_lost_region_disturbs_nothing() -> Result<()> {
     let (mut cells, _) = start().await?;
-    let ann = cells.person("ann").await?;
-    let (channel, all) = (cells.channel("tea", &[&ann]).await?, cells.members());
-    let (status, mut keys) = (cells.cluster_json(&["status"]).await?, KeyGenerator::default());
+    let (ann, channel) = cells.person_in("ann", "tea").await?;
+    let (status, all) = (cells.cluster_json(&["status"]).await?, cells.members());
     let region = |name: &str, is_home: bool, cell: &str| {
         json!({
             "region": name, "is_home": is_home, "cells": [cell], "nodes": 2, "up": 2, "drain_percent": 0
@@ -64,20 +55,18 @@ async fn a_message_crosses_once_and_a_lost_region_disturbs_nothing() -> Result<(
         status["regions"],
         json!([region("region-1", true, HOME_CELL), region("region-2", false, REMOTE_CELL)])
     );
-    assert_eq!(
-        column(&status["nodes"], "region"),
-        ["region-1", "region-1", "region-2", "region-2", "region-1"]
-    );
+    let regions = column(&status["nodes"], "region");
+    assert_eq!(regions, ["region-1", "region-1", "region-2", "region-2", "region-1"]);
 
-    let at_home = subscribe(&cells.members_of(HOME_CELL), &ann).await?;
-    let remote = subscribe(&cells.members_of(REMOTE_CELL), &ann).await?;
+    let at_home = subscribers(&cells.members_of(HOME_CELL), &ann).await?;
+    let remote = subscribers(&cells.members_of(REMOTE_CELL), &ann).await?;
     let before = counts(&all, COPIES, "").await?;
     #[allow(
         clippy::disallowed_methods,
         reason = "a lower bound on real time shows that the proxy is in the path"
     )]
     let began = std::time::Instant::now();
-    post(&remote[0], &at_home.iter().chain(&remote).collect::<Vec<_>>(), &channel, &mut keys).await?;
+    post(&remote[0], &at_home.iter().chain(&remote).collect::<Vec<_>>(), &channel).await?;
     ensure!(began.elapsed() >= ROUND_TRIP * POSTS as u32, "the posts did not pass the delaying proxy");
     let copies = increase(&before, counts(&all, COPIES, "").await?);
     assert_eq!(copies[&(HOME_CELL.to_owned(), REMOTE_CELL.to_owned())], POSTS, "{copies:?}");
@@ -88,10 +77,10 @@ async fn a_message_crosses_once_and_a_lost_region_disturbs_nothing() -> Result<(
     cells.until_status("the remote region to be down", |status| status["regions"][1]["up"] == 0).await?;
     cells.cluster_exits("health", 1, "region-2 is down or cut off").await?;
     cells.cluster_exits("drain region-1", 1, "cannot drain region-1: it is the last region").await?;
-    post(&at_home[0], &at_home.iter().collect::<Vec<_>>(), &channel, &mut keys).await?;
+    post(&at_home[0], &at_home.iter().collect::<Vec<_>>(), &channel).await?;
     cells.restart_cell(REMOTE_CELL).await?;
     // The clients of the lost region resume from their cursors.
-    post(&at_home[0], &at_home.iter().chain(&remote).collect::<Vec<_>>(), &channel, &mut keys).await?;
+    post(&at_home[0], &at_home.iter().chain(&remote).collect::<Vec<_>>(), &channel).await?;
     assert_eq!(remote[1].events(&channel), at_home[1].events(&channel));
     cells.until_healthy().await
 }
@@ -136,31 +125,25 @@ async fn a_drain_moves_a_regions_users_and_their_presence_stays() -> Result<()> 
     traveller.move_to(cells.members_of(REMOTE_CELL)[0].connect_url());
     traveller.disconnect();
     step("a third welcome", traveller.notices(3, |frame| matches!(frame, Frame::Welcome(_)))).await??;
-    let ack =
-        step("an ack", traveller.post(&channel, "back again", &KeyGenerator::default().make())).await??;
+    let ack = acked(&traveller, &channel, "back again").await?;
     step("a delivery", watcher.applied(&channel, ack.seq)).await??;
     assert_eq!(rtm.until_type("message").await?["text"], "back again");
-    let seen = watcher.notices(1, |frame| presence_in(frame, &bob).is_some()).await?;
-    assert_eq!(seen.iter().map(|frame| presence_in(frame, &bob)).collect::<Vec<_>>(), [Some(true)]);
+    assert_eq!(presences(&watcher, &bob, 1).await?, [true]);
     Ok(())
 }
 
 #[tokio::test]
 async fn a_gateway_with_wrong_settings_about_regions_does_not_start() -> Result<()> {
-    let serve = serve_options(&[]).up(1).args(&["--regions", "2"]);
-    let mut cells = Node::open(serve).await?;
+    let mut cells = Node::open(serve_options(&[]).up(1).args(&["--regions", "2"])).await?;
     cells.stop_node("node-2").await?;
-    let data: &ScratchDir = &cells.data;
-    let file = data.path().join("node-2/waggle.toml").display().to_string();
+    let file = arg(&cells.data.path().join("node-2/waggle.toml"));
     for (setting, message) in [
         ("cluster.home_region=mars", "names the unknown region mars: the seed node-1 is in region-1"),
         ("node.region=the moon", "node.region: \"the moon\" is not a valid region name"),
         ("node.roles=gateway,channels", "a node in region-2 can only have the role \"gateway\""),
         ("cluster.seeds=", "a node in region-2 needs the address of a node in region-1"),
     ] {
-        let output = waggle(&["serve", "--config", &file, "--set", setting], &[]).await?;
-        let stderr = utf8(&output.stderr);
-        ensure!(!output.status.success() && stderr.contains(message), "{setting}: {stderr}");
+        assert_refused(waggle_ok(&["serve", "--config", &file, "--set", setting], &[]).await, &[message]);
     }
     Ok(())
 }

@@ -11,14 +11,10 @@ const AHEAD_US: u64 = 5_000_000;
 #[tokio::test]
 async fn scheduled_messages_are_posted_once_despite_a_node_failure() -> Result<()> {
     let node = Node::up_healthy(3, &[]).await?;
-    let mut users = Vec::new();
-    for number in 0..PEOPLE {
-        users.push(node.person(&format!("person{number}")).await?);
-    }
+    let users = node.people("person", PEOPLE).await?;
     let channel = node.channel("tea", &users.iter().collect::<Vec<_>>()).await?;
     let client = node.client(&users[0]).await?;
-    let now = json!({ "channel": channel, "text": "now" });
-    let posted = node.ok("chat.postMessage", &users[0].token, now).await?;
+    let posted = node.post(&users[0].token, &channel, "now").await?;
     let now = posted["ts"].as_str().and_then(proto::ts::parse).context("a ts")?;
     for (number, person) in users.iter().enumerate() {
         let post_at = proto::ts::format(now + AHEAD_US);

@@ -18,25 +18,21 @@ async fn has_closed_a_connection(node: &Node) -> Result<bool> {
 #[tokio::test]
 async fn idle_connections_close_and_posts_reach_all_nodes_through_a_failover() -> Result<()> {
     let options = serve_options(&[("WAGGLE_CLUSTER__FULL_MESH_NODES_MAX", "0")]);
-    let node = Node::open(options.up(NODES)).await?;
-    let (ann, channel) = node.person_in("ann", "tea").await?;
+    let (node, ann, channel) = Node::with_channel(options.up(NODES)).await?;
     // This asks all nodes, and so connects to them.
     node.until_healthy().await?;
     let first_owner = node.owner(&channel).await?;
-    let clients = super::cell_traffic::subscribe(&node.members_except(&first_owner), &ann).await?;
+    let clients = subscribers(&node.members_except(&first_owner), &ann).await?;
     eventually("an idle connection to close", async || has_closed_a_connection(&node).await).await?;
-    let (mut keys, mut seqs) = (KeyGenerator::default(), Vec::new());
-    let pid = node.pid_of(&first_owner)?;
+    let mut seqs = Vec::new();
     // A frozen process refuses no connection, so only heartbeats and gossip reveal it.
     for signal in [libc::SIGSTOP, libc::SIGKILL] {
         for client in &clients {
-            seqs.push(step("an ack", client.post(&channel, "hello", &keys.make())).await??.seq);
+            seqs.push(acked(client, &channel, "hello").await?.seq);
         }
         let last = *seqs.last().context("a post")?;
-        for client in &clients {
-            step("each node to deliver the posts", client.applied(&channel, last)).await??;
-        }
-        send_signal(pid, signal)?;
+        delivered(&clients, &channel, last).await?;
+        node.signal_node(&first_owner, signal)?;
     }
     assert!(seqs.windows(2).all(|pair| pair[1] == pair[0] + 1), "each post is stored once: {seqs:?}");
     Ok(())

@@ -33,12 +33,11 @@ async fn follow(client: &Client, channel: &str, last: u64) -> Result<()> {
 async fn refused(nodes: &[String], token: &str, channel: &str) -> Result<BTreeSet<String>> {
     let (mut number, mut refused) = (0, BTreeSet::new());
     for url in nodes {
-        let (api_url, mut left) = (format!("{url}api/"), REFUSED);
+        let mut left = REFUSED;
         while left > 0 {
             number += 1;
             let args = json!({ "channel": channel, "text": format!("without {number}") });
-            let call = http::api(&api_url, "chat.postMessage", token, &args);
-            let response = step("a response during the store outage", call).await??;
+            let response = http::call(url, "chat.postMessage", token, args).await?;
             ensure!(response["ok"] == false, "{response}");
             // A post that was in flight when the store died has an unknown outcome.
             if response["error"] == "service_unavailable" {
@@ -57,7 +56,7 @@ async fn outage_refuses_posts_but_keeps_reads_sockets_and_typing_and_loses_nothi
     let nodes = node.member_urls();
     let (sender, subscriber) =
         (client_at(&nodes[0], &ann.token).await?, client_at(&nodes[1], &bob.token).await?);
-    let ack = step("an ack", sender.post(&channel, "before", &KeyGenerator::default().make())).await??;
+    let ack = acked(&sender, &channel, "before").await?;
     step("the other node to show it", subscriber.applied(&channel, ack.seq)).await??;
 
     node.kill_nodes(&["store"]).await?;
@@ -73,10 +72,8 @@ async fn outage_refuses_posts_but_keeps_reads_sockets_and_typing_and_loses_nothi
     for url in &nodes {
         ensure!(until_unready(url, "store_unreachable").await?.contains("cannot reach the store"));
     }
-    let pong = step("a pong", subscriber.ping("still here")).await??;
-    ensure!(
-        pong == "still here" && subscriber.events(&channel).last().is_some_and(|event| event.seq == ack.seq)
-    );
+    assert_eq!(step("a pong", subscriber.ping("still here")).await??, "still here");
+    assert_eq!(subscriber.events(&channel).last().map(|event| event.seq), Some(ack.seq));
 
     let store = Node::serve(node.again("store")).await?;
     let args = json!({ "channel": channel, "text": "after" });
@@ -86,11 +83,9 @@ async fn outage_refuses_posts_but_keeps_reads_sockets_and_typing_and_loses_nothi
         read(client, &channel, ack.seq, false).await?;
     }
     node.until_healthy().await?;
-    let page = node.ok("conversations.history", &bob.token, json!({ "channel": channel })).await?;
-    let messages = page["messages"].as_array().context("messages")?;
-    let texts: Vec<&str> = messages.iter().filter_map(|message| message["text"].as_str()).collect();
-    ensure!(texts.first() == Some(&"after") && texts.contains(&"before"), "{texts:?}");
-    let done: Vec<&&str> = texts.iter().filter(|text| refused.contains(**text)).collect();
+    let texts = http::posts(&node.base_url, &bob.token, &channel).await?;
+    ensure!(texts.ends_with(&["after".into()]) && texts.contains(&"before".into()), "{texts:?}");
+    let done: Vec<&String> = texts.iter().filter(|text| refused.contains(*text)).collect();
     ensure!(done.is_empty(), "posts were refused as not applied, but were applied: {done:?}");
     assert_eq!(store.stop().await?, 0);
     Ok(())

@@ -20,8 +20,7 @@ pub(super) async fn admin(region: &Value, words: &str) -> Result<String> {
 
 async fn use_sockets(wrong: &str, ann: &TestUser, channel: &str) -> Result<()> {
     let rtm = http::api(&format!("{wrong}api/"), "rtm.connect", &ann.token, &json!({})).await?;
-    let mut rtm =
-        RawSocket::greeted(&at(&http::socket_url(wrong, ""), rtm["url"].as_str().context("a URL")?)).await?;
+    let mut rtm = RawSocket::greeted(&at(&http::socket_url(wrong, ""), &string(&rtm["url"])?)).await?;
     for token_in_hello in [false, true] {
         let options = ClientOptions::new(http::socket_url(wrong, "connect"), ann.token.clone());
         let client = connected(ClientOptions { token_in_hello, ..options }).await?;
@@ -63,10 +62,7 @@ async fn use_browser(wrong: &str, regions: &Value) -> Result<()> {
         browser.ok("link/confirm", json!({ "code": link.rsplit('/').next() })).await?;
         let session = browser.ok("boot", json!({})).await?;
         assert_eq!(session["team"]["name"], name);
-        let options = ClientOptions::new(
-            http::socket_url(wrong, "connect"),
-            session["token"].as_str().context("a token")?,
-        );
+        let options = ClientOptions::new(http::socket_url(wrong, "connect"), string(&session["token"])?);
         connected(ClientOptions { token_in_hello: true, ..options }).await?;
     }
     let form = json!({ "workspace": WORKSPACE, "name": "ann", "password": "a long password of ann" });
@@ -100,7 +96,6 @@ async fn every_kind_of_client_is_served_in_the_wrong_region() -> Result<()> {
 #[tokio::test]
 async fn mistakes_in_the_settings_stop_the_start() -> Result<()> {
     let data = ScratchDir::new()?;
-    std::fs::create_dir_all(data.path())?;
     std::fs::write(data.path().join("storing-region"), "dublin")?;
     let (folder, peer) = (data.path().display().to_string(), "serve --set replication.peers");
     for (words, expected) in [
@@ -121,10 +116,8 @@ async fn mistakes_in_the_settings_stop_the_start() -> Result<()> {
         ("serve --role witness".into(), "a witness needs replication.listen"),
         ("serve".into(), "belongs to dublin"),
     ] {
-        let output =
-            waggle(&Vec::from_iter(words.split(' ').chain(["--listen", "0", "--data", &folder])), &[])
-                .await?;
-        assert!(!output.status.success() && utf8(&output.stderr).contains(expected), "{words}: {output:?}");
+        let args = Vec::from_iter(words.split(' ').chain(["--listen", "0", "--data", &folder]));
+        assert_refused(waggle_ok(&args, &[]).await, &[expected]);
     }
     Ok(())
 }

@@ -17,16 +17,10 @@ struct Sender {
 }
 
 impl Sender {
-    async fn start(env: &[(&str, &str)]) -> Result<Self> {
-        Self::with_nodes(1, env).await
-    }
-
-    async fn with_nodes(nodes: usize, env: &[(&str, &str)]) -> Result<Self> {
-        let cluster = Node::up(nodes, env).await?;
-        let (ann, channel) = cluster.person_in("ann", "tea").await?;
+    async fn start(nodes: usize, env: &[(&str, &str)]) -> Result<Self> {
+        let (cluster, ann, channel) = Node::with_channel(serve_options(env).up(nodes)).await?;
         let url = cluster.process(GATEWAY)?.url;
-        let (socket, _) =
-            RawSocket::welcomed(&http::socket_url(&url, "connect"), &ann.token, json!([])).await?;
+        let socket = RawSocket::at(&url, &ann.token).await?;
         let mut sender =
             Self { cluster, ann, channel, url, socket, keys: KeyGenerator::default(), last_id: 1 };
         assert_eq!(sender.setting(&[]).await?, false);
@@ -69,10 +63,10 @@ impl Sender {
         Ok(())
     }
 
-    /// Waits until a gateway's journal is empty, and returns the texts of the conversation's posts, oldest first.
-    async fn texts(&self, url: &str, channel: &str) -> Result<Vec<String>> {
-        metrics::until(url, FILL_RATIO, ..=0.0).await?;
-        let messages = http::history(url, &self.ann.token, channel).await?;
+    /// Waits until the gateway's journal is empty, and returns the texts of the conversation's posts, oldest first.
+    async fn texts(&self, channel: &str) -> Result<Vec<String>> {
+        metrics::until(&self.url, FILL_RATIO, ..=0.0).await?;
+        let messages = http::history(&self.url, &self.ann.token, channel).await?;
         let posts = messages.iter().rev().filter(|message| message["subtype"] != "channel_join");
         Ok(posts.filter_map(|message| Some(message["text"].as_str()?.to_owned())).collect())
     }
@@ -80,7 +74,7 @@ impl Sender {
 
 #[tokio::test]
 async fn accepted_posts_survive_a_crash_and_are_appended_once_in_order() -> Result<()> {
-    let mut sender = Sender::start(&[]).await?;
+    let mut sender = Sender::start(1, &[]).await?;
     sender.cluster.kill_nodes(&["store"]).await?;
     let texts: Vec<String> = (0..50).map(|number| format!("post {number}")).collect();
     for text in &texts {
@@ -94,17 +88,15 @@ async fn accepted_posts_survive_a_crash_and_are_appended_once_in_order() -> Resu
     sender.cluster.kill_nodes(&[GATEWAY]).await?;
     let _store = Node::serve(sender.cluster.again("store")).await?;
     let gateway = Node::serve(sender.cluster.again(GATEWAY)).await?;
-    let url = sender.url.clone();
-    assert_eq!(sender.texts(&url, &sender.channel).await?, [texts, vec!["twice".to_owned()]].concat());
+    assert_eq!(sender.texts(&sender.channel).await?, [texts, vec!["twice".to_owned()]].concat());
     assert_eq!(gateway.stop().await?, 0);
     Ok(())
 }
 
 #[tokio::test]
 async fn frozen_store_fills_the_journal_and_acknowledges_when_it_returns() -> Result<()> {
-    let mut sender = Sender::start(&[("WAGGLE_ACTORS__WRITE_BEHIND_BYTES_MAX", "16000")]).await?;
-    let store = sender.cluster.pid_of("store")?;
-    send_signal(store, libc::SIGSTOP)?;
+    let mut sender = Sender::start(1, &[("WAGGLE_ACTORS__WRITE_BEHIND_BYTES_MAX", "16000")]).await?;
+    sender.cluster.signal_node("store", libc::SIGSTOP)?;
     let texts: Vec<String> = (0..10).map(|number| number.to_string().repeat(1000)).collect();
     let first_id = sender.last_id + 1;
     for text in &texts {
@@ -126,12 +118,12 @@ async fn frozen_store_fills_the_journal_and_acknowledges_when_it_returns() -> Re
     let (_, health) = sender.cluster.cluster(&["health"]).await?;
     assert!(health.contains("the write-behind journal of node-1 is 9"), "{health}");
 
-    send_signal(store, libc::SIGCONT)?;
+    sender.cluster.signal_node("store", libc::SIGCONT)?;
     for id in (first_id..).take(texts.len()) {
         let reply = sender.reply(id).await?;
         assert!(reply["ack"]["seq"].is_string(), "{reply}");
     }
-    assert_eq!(sender.texts(&sender.url, &sender.channel).await?, texts);
+    assert_eq!(sender.texts(&sender.channel).await?, texts);
     sender.cluster.until_healthy().await?;
 
     sender.change_setting("off").await?;
@@ -143,20 +135,19 @@ async fn frozen_store_fills_the_journal_and_acknowledges_when_it_returns() -> Re
 
 #[tokio::test]
 async fn sender_gets_back_an_accepted_post_that_its_channel_refuses() -> Result<()> {
-    let mut sender = Sender::start(&[]).await?;
-    let store = sender.cluster.pid_of("store")?;
-    send_signal(store, libc::SIGSTOP)?;
+    let mut sender = Sender::start(1, &[]).await?;
+    sender.cluster.signal_node("store", libc::SIGSTOP)?;
     let (channel, key) = (sender.channel.clone(), sender.keys.make());
     let orphan = json!({ "channel": channel, "key": key, "content": { "text": "a < b" }, "threadUs": "7" });
     assert!(sender.command("post", orphan).await?["accepted"].is_object());
     let id = sender.last_id;
     sender.accepted("after").await?;
-    send_signal(store, libc::SIGCONT)?;
+    sender.cluster.signal_node("store", libc::SIGCONT)?;
     assert_eq!(sender.reply(id).await?["refused"]["code"], "thread_not_found");
-    assert_eq!(sender.texts(&sender.url, &channel).await?, ["after"]);
+    assert_eq!(sender.texts(&channel).await?, ["after"]);
     let own =
         sender.cluster.ok("conversations.open", &sender.ann.token, json!({ "users": sender.ann.id })).await?;
-    let notices = sender.texts(&sender.url, own["channel"]["id"].as_str().context("an id")?).await?;
+    let notices = sender.texts(own["channel"]["id"].as_str().context("an id")?).await?;
     assert_eq!(
         notices,
         [format!("Your message for <#{channel}> was not posted (thread_not_found): a &lt; b")]
@@ -166,7 +157,7 @@ async fn sender_gets_back_an_accepted_post_that_its_channel_refuses() -> Result<
 
 #[tokio::test]
 async fn a_gateway_stays_ready_until_its_journal_is_full() -> Result<()> {
-    let mut sender = Sender::with_nodes(2, &[("WAGGLE_ACTORS__WRITE_BEHIND_BYTES_MAX", "16000")]).await?;
+    let mut sender = Sender::start(2, &[("WAGGLE_ACTORS__WRITE_BEHIND_BYTES_MAX", "16000")]).await?;
     let without_sessions = sender.cluster.process("node-2")?.url;
     sender.cluster.kill_nodes(&["store"]).await?;
     until_unready(&without_sessions, "store_unreachable").await?;

@@ -21,6 +21,8 @@ use tokio::net::{TcpListener, TcpStream, UdpSocket};
 /// The validity of test certificates, in days.
 const DAYS: u32 = 90;
 const DAY_US: Micros = 24 * 3600 * 1_000_000;
+/// A length prefix, and three bytes that are no message.
+const MALFORMED: &[u8] = b"\0\0\0\x03???";
 
 /// How a peer connects to a node.
 pub(crate) enum PeerTransport {
@@ -107,38 +109,16 @@ pub(super) fn handshake_failures(own: &Path, other_ca: &Path, now: Micros) -> Re
     let sent = hello::hello(&me()?, now);
     let later = encode(&LinkHello { version: 9, ..sent.clone() });
     let apart = encode(&LinkHello { cell: "cell-2".into(), ..sent });
+    let (expired, http) = (tls(own, now - 365 * DAY_US)?, Bytes::from_static(b"GET / HTTP/1.1\r\n\r\n"));
+    let valid = || tls(own, now);
     let cases = [
         ("of another cluster", tls(other_ca, now)?, Bytes::new(), "other_authority", "\"other_authority\""),
-        (
-            "with an expired certificate",
-            tls(own, now - 365 * DAY_US)?,
-            Bytes::new(),
-            "expired",
-            "certificate expired",
-        ),
+        ("with an expired certificate", expired, Bytes::new(), "expired", "certificate expired"),
         ("with an older TLS", PeerTransport::Tcp, hello_of_tls_1_2(), "downgraded", "peer is incompatible"),
-        (
-            "without TLS",
-            PeerTransport::Tcp,
-            Bytes::from_static(b"GET / HTTP/1.1\r\n\r\n"),
-            "unproved",
-            unproved,
-        ),
-        (
-            "with a newer wire version",
-            tls(own, now)?,
-            later,
-            "hello",
-            "the peer uses link protocol version 9",
-        ),
-        ("of another cell", tls(own, now)?, apart, "other_cell", "node.cell must be the same on all nodes"),
-        (
-            "with a malformed hello",
-            tls(own, now)?,
-            Bytes::from_static(b"\0\0\0\x03???"),
-            "codec",
-            "first message is not a valid hello",
-        ),
+        ("without TLS", PeerTransport::Tcp, http, "unproved", unproved),
+        ("with a newer wire version", valid()?, later, "hello", "the peer uses link protocol version 9"),
+        ("of another cell", valid()?, apart, "other_cell", "node.cell must be the same on all nodes"),
+        ("with a malformed hello", valid()?, MALFORMED.into(), "codec", "first message is not a valid hello"),
     ];
     let bad_peer = |(what, by, sends, reason, expected_log)| {
         let (sends, counted) = (vec![sends], (refused, reason));
@@ -153,12 +133,7 @@ pub(super) fn link_violations(own: &Path, now: Micros) -> Result<Vec<BadPeer>> {
     let envelope = Bytes::copy_from_slice(&(20u32 << 20).to_be_bytes());
     let cases = [
         ("with a 20 MB message", envelope, (down, "broken"), "a message of 20971520 bytes is longer than"),
-        (
-            "with a malformed message",
-            Bytes::from_static(b"\0\0\0\x03???"),
-            (down, "broken"),
-            "cannot decode the link message",
-        ),
+        ("with a malformed message", MALFORMED.into(), (down, "broken"), "cannot decode the link message"),
         ("that falls silent", Bytes::new(), (down, "silent"), "no heartbeat was received in time"),
         (
             "with a call that its role does not allow",

@@ -71,8 +71,7 @@ async fn clients_of_every_kind_follow_their_workspace_and_readiness_follows_the_
     for member in cells.members() {
         assert_eq!(member.readiness().await?, if member.cell == home { "drained" } else { "ready" });
     }
-    let ack =
-        step("an ack", natives[0].post(&channel, "still here", &KeyGenerator::default().make())).await??;
+    let ack = acked(&natives[0], &channel, "still here").await?;
     step("a delivery", natives[1].applied(&channel, ack.seq)).await??;
     assert_eq!(rtm.until_type("message").await?["text"], "still here");
 
@@ -111,8 +110,7 @@ async fn frozen_cell_is_drained_without_a_majority_and_loses_its_connections() -
     cells.cluster_json(&["drain", &home]).await?;
     cells.until_empty(&home).await?;
     for client in &clients {
-        let key = KeyGenerator::default().make();
-        step("an ack while the cell is frozen", client.post(&channel, "anybody?", &key)).await??;
+        acked(client, &channel, "anybody?").await?;
     }
 
     cells.signal_cell(&home, libc::SIGCONT)?;

@@ -29,15 +29,12 @@ async fn drain_reports_a_timeout_a_cancellation_and_a_silent_gateway() -> Result
     for (left, code, expected) in cases {
         let folder = ScratchDir::new()?;
         let socket = folder.path().join("operator.sock").display().to_string();
-        let words = ["cluster", "--node", &socket, "drain", "cell-2", "--timeout", "1"];
         let responding = respond(UnixListener::bind(&socket)?, left);
-        let output = tokio::select! {
-            output = waggle(&words, &[]) => output?,
+        let exited = tokio::select! {
+            exited = run_at(&socket, "cluster drain cell-2 --timeout 1") => exited?,
             failed = responding => return failed,
         };
-        let printed = utf8(&output.stdout) + &utf8(&output.stderr);
-        ensure!(output.status.code() == Some(code), "{}: {printed}", output.status);
-        ensure!(expected.iter().all(|part| printed.contains(part)), "{printed}");
+        exited.assert_exit(code, &expected);
     }
     Ok(())
 }

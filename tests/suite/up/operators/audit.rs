@@ -1,6 +1,6 @@
 //! The audit log, as `waggle admin audit` shows it.
 
-use super::{audit_log, summary};
+use super::{add_node, audit_log, summary};
 use crate::prelude::*;
 use cells_operator::Request;
 use cells_operator::client::send_request;
@@ -8,8 +8,7 @@ use cells_operator::client::send_request;
 #[tokio::test]
 async fn changes_are_listed_with_their_outcome_and_without_secrets() -> Result<()> {
     let started_us = cells_machine::wall_clock_us();
-    let node = Node::acme(&[]).await?;
-    let ann = node.person("ann").await?;
+    let (node, ann) = Node::with_person("ann", &[]).await?;
     let tokens: Value = serde_json::from_str(&node.operate("token list --json").await?)?;
     assert!(node.admin(&["user", "deactivate", &ann.token, "--workspace", WORKSPACE]).await.is_err());
     node.admin(&["token", "revoke", &ann.token]).await?;
@@ -35,16 +34,12 @@ async fn changes_are_listed_with_their_outcome_and_without_secrets() -> Result<(
     assert_eq!((&entries[2]["id"], &entries[4]["args"]["token"]), (token_id, token_id));
     assert_eq!(entries[5]["error"], "refused: name_taken");
     let own = cells_operator::caller::this_process();
-    assert_eq!(
-        json!([entries[6]["who"], entries[6]["via"], entries[6]["from"]]),
-        json!([own.who, "socket", own.from])
-    );
+    assert_fields(&entries[6], json!({ "who": own.who, "via": "socket", "from": own.from }));
     let period = started_us..cells_machine::wall_clock_us();
     assert!(entries.iter().all(|entry| entry["at_us"].as_u64().is_some_and(|at| period.contains(&at))));
 
     let data = node.kill().await?;
-    let stored = std::fs::read(data.path().join("store.redb"))?;
-    let stored = String::from_utf8_lossy(&stored);
+    let stored = utf8(&fs::read(data.path().join("store.redb"))?);
     assert!(stored.contains("future.verb") && !stored.contains("hunter2") && !stored.contains(&ann.token));
     Ok(())
 }
@@ -56,11 +51,8 @@ async fn pages_are_bounded_and_join_without_gaps() -> Result<()> {
         let args = json!({ "workspace": WORKSPACE, "name": format!("user{n}") });
         assert!(send_request(node.operator.as_ref(), &Request { verb: "user.create".to_owned(), args })?.ok);
     }
-    let page = async |words: &[&str]| -> Result<Value> {
-        Ok(serde_json::from_str(&node.admin(&[&["audit", "--json"], words].concat()).await?)?)
-    };
-    let first = page(&[]).await?;
-    let second = page(&["--before", first["next"].as_str().context("a cursor")?, "--limit", "5"]).await?;
+    let first = node.admin_json("audit").await?;
+    let second = node.admin_json(&format!("audit --before {} --limit 5", string(&first["next"])?)).await?;
     let names = |page: &Value| -> Vec<Value> {
         elements(&page["entries"]).map(|entry| entry["args"]["name"].clone()).collect()
     };
@@ -68,19 +60,15 @@ async fn pages_are_bounded_and_join_without_gaps() -> Result<()> {
     assert_eq!(names(&second), ["user3", "user2", "user1", "user0", WORKSPACE]);
     assert!(second["next"].is_null());
     assert_eq!(audit_log(&node.operator).await?.len(), 105);
-    let audit = ["admin", "--node", &node.operator, "audit"];
-    let (_, printed) = run_waggle(&[&audit, &["--limit", "1"]]).await?;
-    assert!(printed.contains("name=user103") && printed.contains("add: --before "), "{printed}");
-    for bad in [["--limit", "101"], ["--before", "yesterday"]] {
-        assert_eq!(run_waggle(&[&audit, &bad]).await?.0, Some(2), "{bad:?}");
-    }
+    node.run("admin audit --limit 1").await?.assert_exit(0, &["name=user103", "add: --before "]);
+    node.run("admin audit --limit 101").await?.assert_exit(2, &[]);
+    node.run("admin audit --before yesterday").await?.assert_exit(2, &[]);
     Ok(())
 }
 
 #[tokio::test]
 async fn workspaces_and_their_users_cannot_see_the_log() -> Result<()> {
-    let node = Node::acme(&[]).await?;
-    let ann = node.person("ann").await?;
+    let (node, ann) = Node::with_person("ann", &[]).await?;
     let log = actors_admin::audit::log_id();
     let (workspace, channel) = (log.workspace.to_string(), log.channel.to_string());
     for method in ["conversations.history", "conversations.info", "conversations.join"] {
@@ -91,10 +79,10 @@ async fn workspaces_and_their_users_cannot_see_the_log() -> Result<()> {
     for words in [&["workspace", "list"][..], &["store", "stat"]] {
         assert_eq!(node.admin(words).await?.lines().count(), 1 + 1, "{words:?}");
     }
-    let zip = node.data.root().join("export.zip").display().to_string();
-    for words in [&["export", zip.as_str()][..], &["user", "create", "x"]] {
-        let refusal = node.admin(&[words, &["--workspace", &workspace]].concat()).await.unwrap_err();
-        assert!(refusal.to_string().contains("there is no workspace"), "{refusal}");
+    let zip = node.data.file("export.zip");
+    for line in [&format!("export {zip}"), "user create x"] {
+        let refused = node.admin_line(&format!("{line} --workspace {workspace}")).await;
+        assert_refused(refused, &["there is no workspace"]);
     }
     assert!(node.admin(&["audit", "--json"]).await?.contains("user.create"));
     node.admin(&["export", &zip, "--all", "--workspace", WORKSPACE]).await?;
@@ -107,17 +95,16 @@ async fn workspaces_and_their_users_cannot_see_the_log() -> Result<()> {
 #[tokio::test]
 async fn an_import_is_recorded_per_kind_of_batch_and_its_dry_run_not_at_all() -> Result<()> {
     let node = Node::acme(&[]).await?;
-    let folder = node.data.root().join("export");
-    std::fs::create_dir_all(folder.join("tea"))?;
-    let write = |name: &str, value: Value| std::fs::write(folder.join(name), value.to_string());
-    write("users.json", json!([{ "id": "U0000000001", "name": "ann" }]))?;
-    write("channels.json", json!([{ "id": "C0000000001", "name": "tea", "members": ["U0000000001"] }]))?;
+    let mut files = json!({
+        "users.json": [{ "id": "U0000000001", "name": "ann" }],
+        "channels.json": [{ "id": "C0000000001", "name": "tea", "members": ["U0000000001"] }],
+    });
     for day in 1..=9 {
         let ts = format!("{}.000100", 1_577_836_800 + (day - 1) * 86_400);
         let message = json!({ "type": "message", "user": "U0000000001", "text": "private words", "ts": ts });
-        write(&format!("tea/2020-01-0{day}.json"), json!([message]))?;
+        files[format!("tea/2020-01-0{day}.json")] = json!([message]);
     }
-    let import = ["import", folder.to_str().context("UTF-8")?, "--workspace", WORKSPACE];
+    let import = ["import", &node.data.write_export(files)?, "--workspace", WORKSPACE];
     node.admin(&[&import[..], &["--dry-run"]].concat()).await?;
     assert_eq!(audit_log(&node.operator).await?.len(), 1);
     assert!(node.admin(&import).await?.contains("messages: 9"));
@@ -134,10 +121,9 @@ async fn every_node_records_and_lists_while_the_others_are_frozen_or_dead() -> R
     let sockets = Vec::from_iter(cluster.members().into_iter().map(|member| member.operator));
     cluster.until_healthy().await?;
     let create = async |n: usize| {
-        let words = ["user", "create", &format!("user{n}"), "--workspace", WORKSPACE];
-        let (code, printed) = run_waggle(&[&["admin", "--node", &sockets[n % 3]], &words]).await?;
-        ensure!(code == Some(0), "{printed}");
-        Ok(())
+        let line = format!("admin user create user{n} --workspace acme");
+        run_at(&sockets[n % 3], &line).await?.assert_exit(0, &[]);
+        anyhow::Ok(())
     };
     try_join_all((0..12).map(create)).await?;
     assert_eq!(summary(&audit_log(&sockets[0]).await?)[1..], ["user.create done"; 12]);
@@ -145,13 +131,11 @@ async fn every_node_records_and_lists_while_the_others_are_frozen_or_dead() -> R
     // One node of three cannot take over slots, so the owner of any given slot is frozen in at least one round.
     for survivor in [0, 1] {
         let others = names.iter().filter(|name| **name != names[survivor]);
-        let pids = others.map(|name| cluster.pid_of(name)).collect::<Result<Vec<_>>>()?;
-        pids.iter().try_for_each(|pid| send_signal(*pid, libc::SIGSTOP))?;
-        let refused = run_waggle(&[&["cluster", "--node", &sockets[survivor], "forget", "nobody"]]).await;
-        let entries = audit_log(&sockets[survivor]).await;
-        pids.iter().try_for_each(|pid| send_signal(*pid, libc::SIGCONT))?;
-        assert_eq!(refused?.1, "waggle: there is no member \"nobody\"\n");
-        let entries = entries?;
+        others.clone().try_for_each(|name| cluster.signal_node(name, libc::SIGSTOP))?;
+        let refused = run_at(&sockets[survivor], "cluster forget nobody").await?;
+        let entries = audit_log(&sockets[survivor]).await?;
+        others.clone().try_for_each(|name| cluster.signal_node(name, libc::SIGCONT))?;
+        assert_eq!(refused.stdout + &refused.stderr, "waggle: there is no member \"nobody\"\n");
         assert_eq!(summary(&entries)[13..], vec!["cluster.forget refused"; survivor + 1]);
         assert_eq!(entries[13 + survivor]["node"], names[survivor]);
     }
@@ -166,27 +150,16 @@ async fn every_node_records_and_lists_while_the_others_are_frozen_or_dead() -> R
 async fn a_change_that_cannot_be_recorded_is_refused() -> Result<()> {
     let node = Node::up(2, &[]).await?;
     node.kill_nodes(&["store"]).await?;
-    let (code, printed) =
-        run_waggle(&[&["admin", "--node", &node.operator, "workspace", "create", "x"]]).await?;
     let expected = "nothing was changed, because the audit log cannot be written";
-    assert!(code == Some(1) && printed.contains(expected), "{printed}");
-    assert_eq!(run_waggle(&[&["cluster", "--node", &node.operator, "status"]]).await?.0, Some(0));
+    node.run("admin workspace create x").await?.assert_exit(1, &[expected]);
+    node.run("cluster status").await?.assert_exit(0, &[]);
     Ok(())
 }
 
 #[tokio::test]
 async fn a_node_with_only_the_gateway_role_records_its_actions() -> Result<()> {
     let node = Node::up(2, &[]).await?;
-    let folder = node.data.path().join("credentials").display().to_string();
-    node.admin(&["cluster", "cert", "edge", "--role", "gateway", "--credentials", &folder]).await?;
-    let settings = [
-        ("WAGGLE_NODE__NAME", "edge"),
-        ("WAGGLE_NODE__ROLES", "gateway"),
-        ("WAGGLE_CLUSTER__CREDENTIALS", &folder),
-        ("WAGGLE_CLUSTER__SEEDS", &node.process("store")?.address),
-        ("WAGGLE_CLUSTER__STORE", "store"),
-    ];
-    let edge = Node::serve(serve_options(&settings)).await?;
+    let edge = add_node(&node, "edge", "gateway").await?;
     edge.operate("user create ann").await?;
     let entries = audit_log(&node.operator).await?;
     assert_eq!(summary(&entries), ["workspace.create done", "user.create done"]);

@@ -1,7 +1,7 @@
 //! Who may use the operator console, on which nodes, and what the audit log records. Its pages are tested in Chromium.
 
-use super::audit_log;
-use super::remote::{issue, run_at};
+use super::remote::Operator;
+use super::{add_node, audit_log};
 use crate::prelude::*;
 
 /// Sends a request as the page of the server at `url` does.
@@ -92,10 +92,8 @@ async fn only_an_operator_on_the_consoles_own_page_is_served() -> Result<()> {
 
 #[tokio::test]
 async fn a_session_outlasts_a_restart_until_it_is_revoked_and_sees_no_message_text() -> Result<()> {
-    let node = Node::acme(&[]).await?;
-    let (ann, channel) = node.person_in("ann", "tea").await?;
-    let posted = json!({ "channel": channel, "text": "confidential" });
-    let ts = node.ok("chat.postMessage", &ann.token, posted).await?["ts"].clone();
+    let (node, ann, channel) = Node::with_channel(serve_options(&[])).await?;
+    let ts = node.post(&ann.token, &channel, "confidential").await?["ts"].take();
     let (ada, bo) = (sign_in(&node, "ada").await?, sign_in(&node, "bo").await?);
     let node = node.restart().await?;
     let url = node.base_url.as_str();
@@ -113,9 +111,8 @@ async fn a_session_outlasts_a_restart_until_it_is_revoked_and_sees_no_message_te
     assert_eq!(status(url, &bo).await?, 200);
     node.admin(&["console", "revoke"]).await?;
     assert_eq!(status(url, &bo).await?, 401);
-    let (code, printed) =
-        run_waggle(&[&["admin", "--node", &node.operator, "console", "link", "--name", "a\nb"]]).await?;
-    assert!(code == Some(2) && printed.contains("printable characters"), "{printed}");
+    let refused = node.admin(&["console", "link", "--name", "a\nb"]).await;
+    assert_refused(refused, &["status: 2:", "printable characters"]);
     Ok(())
 }
 
@@ -134,20 +131,14 @@ async fn one_link_opens_one_session_that_every_node_accepts_even_while_the_store
         assert_eq!(status(url, &cookie).await?, 200, "{url}");
     }
 
-    let certificate = issue("bo", &cluster.data.path().join("credentials")).await?;
-    let address = cluster.process("node-1")?.address;
-    let (code, printed) =
-        run_at(&address, &certificate, "admin", &["console", "link", "--name", "ada"]).await?;
-    assert!(code == Some(2) && printed.contains("name in the certificate"), "{printed}");
-    let (code, printed) = run_at(&address, &certificate, "admin", &["console", "link", "--json"]).await?;
-    ensure!(code == Some(0), "{printed}");
-    assert_eq!(serde_json::from_str::<Value>(&printed)?["name"], "bo");
+    let bo = Operator::new(&cluster, "bo").await?;
+    bo.run("admin console link --name ada").await?.assert_exit(2, &["name in the certificate"]);
+    assert_eq!(bo.ok("admin console link --json").await?.parse::<Value>()?["name"], "bo");
 
-    let store = cluster.pid_of("store")?;
-    send_signal(store, libc::SIGSTOP)?;
+    cluster.signal_node("store", libc::SIGSTOP)?;
     let during =
         tokio::join!(Box::pin(status(&urls[0], &cookie)), Box::pin(status(&urls[0], "waggle_console=1-0")));
-    send_signal(store, libc::SIGCONT)?;
+    cluster.signal_node("store", libc::SIGCONT)?;
     assert_eq!([during.0?, during.1?], [200, 500]);
     cluster.until_healthy().await?;
     assert_eq!(call(&urls[0], "console/sign-out", &cookie, json!({})).await?.status, 200);
@@ -161,19 +152,7 @@ async fn one_link_opens_one_session_that_every_node_accepts_even_while_the_store
 #[tokio::test]
 async fn a_node_that_accepts_no_clients_serves_the_console_and_plans_a_drain() -> Result<()> {
     let cluster = Node::serve(serve_options(&[]).up(1)).await?;
-    let (folder, seed) = (cluster.data.path().join("credentials"), cluster.process("store")?.address);
-    let folder = folder.display().to_string();
-    cluster
-        .admin(&["cluster", "cert", "inner", "--role", "channels", "--credentials", folder.as_str()])
-        .await?;
-    let settings = [
-        ("WAGGLE_NODE__NAME", "inner"),
-        ("WAGGLE_NODE__ROLES", "channels"),
-        ("WAGGLE_CLUSTER__CREDENTIALS", folder.as_str()),
-        ("WAGGLE_CLUSTER__SEEDS", seed.as_str()),
-        ("WAGGLE_CLUSTER__STORE", "store"),
-    ];
-    let inner = Node::serve(serve_options(&settings)).await?;
+    let inner = add_node(&cluster, "inner", "channels").await?;
     assert_eq!(inner.get("console/").await?.status, 200);
     let cookie = cookie_of(&use_link(&inner.base_url, &link_key(&cluster, "ada").await?).await?)?;
     let args = json!({ "target": "inner", "dry_run": true });

@@ -9,44 +9,33 @@ async fn a_busy_channel_is_named_by_every_node_and_a_quiet_cluster_has_no_hot_sp
     let (busy, quiet) = (node.channel("busy", &[&ann]).await?, node.channel("quiet", &[&ann]).await?);
     node.admin(&["workspace", "create", "other"]).await?;
     node.until_healthy().await?;
-    let (client, mut keys) = (node.client(&ann).await?, KeyGenerator::default());
-    let mut post = async |channel: &str, count: usize| -> Result<()> {
-        let keys: Vec<_> = (0..count).map(|_| keys.make()).collect();
-        step("acks", try_join_all(keys.iter().map(|key| client.post(channel, "hello", key)))).await??;
-        Ok(())
-    };
-    post(&quiet, 1).await?;
-    post(&busy, 30).await?;
+    let client = node.client(&ann).await?;
+    burst(&client, &quiet, "hello", 1).await?;
+    burst(&client, &busy, "hello", 30).await?;
     let sockets = [node.process("node-1")?.operator, node.process("node-2")?.operator];
-    let cluster =
-        async |at: usize, words: &[&str]| run_waggle(&[&["cluster", "--node", &sockets[at]], words]).await;
-    assert_eq!(cluster(0, &["health"]).await?, (Some(0), "the cluster is healthy\n".to_owned()));
+    assert_eq!(run_at(&sockets[0], "cluster health").await?.assert_exit(0, &[]), "the cluster is healthy\n");
 
     let load = async {
         loop {
-            if let Err(error) = post(&busy, 16).await {
+            if let Err(error) = burst(&client, &busy, "hello", 16).await {
                 return error;
             }
         }
     };
     let observe = async {
-        for at in 0..sockets.len() {
+        for socket in &sockets {
             let named = format!("hot spot: channel busy ({busy} in {WORKSPACE}, on node-");
-            let report =
-                async || Ok(Some(cluster(at, &["health"]).await?).filter(|(_, text)| text.contains(&named)));
-            let (code, health) = eventually(&named, report).await?;
-            assert_eq!(code, Some(0), "a hot spot is not a fault: {health}");
-            assert!(
-                health.contains("hot spot: workspace acme (T") && health.contains("cluster spread"),
-                "{health}"
-            );
+            let is_named = |health: &Exited| health.stdout.contains(&named);
+            let report = async || Ok(Some(run_at(socket, "cluster health").await?).filter(is_named));
+            // A hot spot is not a fault.
+            let health = eventually(&named, report).await?.assert_exit(0, &[]);
+            assert_contains(&health, &["hot spot: workspace acme (T", "cluster spread"]);
             assert!(!health.contains(&quiet) && !health.contains("workspace other"), "{health}");
         }
-        let top = ["top", "--every", "1", "--times", "1"];
-        let report: Value = serde_json::from_str(&cluster(1, &[&top[..], &["--json"]].concat()).await?.1)?;
-        let placement: Value = serde_json::from_str(
-            &cluster(0, &["placement", "busy", "--workspace", WORKSPACE, "--json"]).await?.1,
-        )?;
+        let top = "cluster top --every 1 --times 1";
+        let report = run_at(&sockets[1], &format!("{top} --json")).await?.json()?;
+        let placement =
+            run_at(&sockets[0], "cluster placement busy --workspace acme --json").await?.json()?;
         let hot = &report["hot_spots"];
         let first = &hot["channels"][0];
         assert_eq!((&first["id"], &first["node"]), (&json!(busy), &placement["placement"]["owner"]), "{hot}");
@@ -54,7 +43,7 @@ async fn a_busy_channel_is_named_by_every_node_and_a_quiet_cluster_has_no_hot_sp
         let calls = hot["store_calls"].as_array().context("store calls")?;
         assert!(calls.iter().any(|call| call["operation"] == "append" && call["per_s"].as_f64() > Some(0.0)));
         assert!(!hot.to_string().contains("AUDIT"), "{hot}");
-        let (_, printed) = cluster(0, &top).await?;
+        let printed = run_at(&sockets[0], top).await?.stdout;
         for start in ["CHANNEL ", "busy ", "WORKSPACE ", "acme ", "STORE CALL ", "append "] {
             assert!(printed.lines().any(|line| line.starts_with(start)), "{start}: {printed}");
         }
