@@ -1,6 +1,7 @@
 //! `waggle cluster plan`. Run these tests with `WAGGLE_PLANS=write` after a unit cost has changed.
 
 use crate::prelude::*;
+use crate::released::repository_path;
 
 /// The worked example of the manual.
 const EXAMPLE: &str = "--connections 5000000 --messages-per-second 75000 --members 20";
@@ -8,19 +9,13 @@ const POSTS_ALONE: &str = "--readers 0 --reply-percent 0 --mention-percent 0 --r
 /// The line with which a plan begins, in the manual too.
 const FIRST_WORDS: &str = "A calculation for";
 
-/// Returns the exit code, stdout and stderr. No node runs.
-async fn plan(flags: &str) -> Result<(Option<i32>, String, String)> {
-    let words: Vec<&str> = ["cluster", "plan"].into_iter().chain(flags.split(' ')).collect();
-    let output = waggle(&words, &[]).await?;
-    Ok((output.status.code(), utf8(&output.stdout), utf8(&output.stderr)))
+/// Runs the planner, which needs no node.
+async fn plan(flags: &str) -> Result<Exited> {
+    run_waggle(&format!("cluster plan {flags}")).await
 }
 
 async fn json(flags: &str) -> Result<Value> {
-    Ok(serde_json::from_str(&plan(&format!("{flags} --json")).await?.1)?)
-}
-
-fn in_repository(path: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
+    plan(&format!("{flags} --json")).await?.json()
 }
 
 fn compare_or_write(path: &Path, expected: &str) -> Result<()> {
@@ -45,22 +40,22 @@ async fn plans_and_refusals_match_the_golden_file() -> Result<()> {
         "--connections 10 --messages-per-second 1 --members 1 --store embedded --store-cache-mib 65536",
         "--connections 1000000000 --messages-per-second 1000000000 --members 1000000000",
     ] {
-        let (code, stdout, stderr) = plan(flags).await?;
+        let Exited { code, stdout, stderr, .. } = plan(flags).await?;
         let is_refused = !stderr.is_empty();
         assert_eq!((code, stdout.is_empty()), (Some(i32::from(is_refused)), is_refused), "{flags}");
         transcript += &format!("$ waggle cluster plan {flags}\n{stdout}{stderr}\n");
     }
-    compare_or_write(&in_repository("tests/golden/plans.txt"), &transcript)
+    compare_or_write(&repository_path("tests/golden/plans.txt"), &transcript)
 }
 
 #[tokio::test]
 async fn the_manual_shows_the_current_plan_for_its_example() -> Result<()> {
-    let path = in_repository("docs/operating/capacity.md");
+    let path = repository_path("docs/operating/capacity.md");
     let page = std::fs::read_to_string(&path)?;
     ensure!(page.contains(&format!("waggle cluster plan {EXAMPLE}\n")), "the manual has another example");
     let (before, rest) = page.split_once(FIRST_WORDS).context("the manual shows no plan")?;
     let (_, after) = rest.split_once("```").context("the plan's block does not end")?;
-    compare_or_write(&path, &format!("{before}{}```{after}", plan(EXAMPLE).await?.1))
+    compare_or_write(&path, &format!("{before}{}```{after}", plan(EXAMPLE).await?.stdout))
 }
 
 #[tokio::test]
@@ -70,11 +65,7 @@ async fn the_remaining_cells_carry_the_load_within_the_limits() -> Result<()> {
     {
         let flags =
             format!("--connections {connections} --messages-per-second {rate} --members 20 --cells {cells}");
-        assert_eq!(
-            json(&format!("{flags} {POSTS_ALONE}")).await?["warnings"],
-            serde_json::json!([]),
-            "{flags}"
-        );
+        assert_eq!(json(&format!("{flags} {POSTS_ALONE}")).await?["warnings"], json!([]), "{flags}");
         let plan = json(&flags).await?;
         for role in ["gateways", "channel_nodes", "store_nodes", "search_nodes"] {
             let number = |key: &str| plan[role][key].as_f64().with_context(|| format!("no {key} in {plan}"));
@@ -92,21 +83,16 @@ async fn the_remaining_cells_carry_the_load_within_the_limits() -> Result<()> {
 
 #[tokio::test]
 async fn each_part_of_the_mix_adds_cpu_time() -> Result<()> {
+    let cores = |tier: &Value| tier["used_cores"].as_f64();
     let day = json(EXAMPLE).await?;
     for less in ["--readers 4", "--mention-percent 0", "--reaction-percent 0", POSTS_ALONE] {
         let plan = json(&format!("{EXAMPLE} {less}")).await?;
         for role in ["gateways", "channel_nodes", "store_nodes"] {
-            ensure!(
-                plan[role]["used_cores"].as_f64() < day[role]["used_cores"].as_f64(),
-                "{role} with {less}"
-            );
+            ensure!(cores(&plan[role]) < cores(&day[role]), "{role} with {less}");
         }
     }
     let replies = json(&format!("{EXAMPLE} --readers 0 --mention-percent 0 --reaction-percent 0")).await?;
-    ensure!(
-        replies["used_cores"].as_f64()
-            > json(&format!("{EXAMPLE} {POSTS_ALONE}")).await?["used_cores"].as_f64()
-    );
+    ensure!(cores(&replies) > cores(&json(&format!("{EXAMPLE} {POSTS_ALONE}")).await?));
     assert_eq!(json(&format!("{EXAMPLE} --readers 21")).await?["request"]["readers"], 20);
     Ok(())
 }
@@ -130,12 +116,10 @@ async fn a_tier_names_the_resource_that_decides_its_size() -> Result<()> {
 #[tokio::test]
 async fn invalid_numbers_are_usage_errors_that_name_the_flag() -> Result<()> {
     for connections in ["0", "-5", "1.5", "many", "99999999999999999999"] {
-        let (code, stdout, stderr) =
+        let refused =
             plan(&format!("--connections {connections} --messages-per-second 1 --members 1")).await?;
-        ensure!(
-            code == Some(2) && stdout.is_empty() && stderr.contains("--connections"),
-            "{connections}: {stderr}"
-        );
+        refused.assert_error(2, &["--connections"]);
+        assert_eq!(refused.stdout, "");
     }
     Ok(())
 }

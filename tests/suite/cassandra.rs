@@ -4,8 +4,8 @@ mod migration;
 
 use crate::prelude::*;
 use rcgen::{CertificateParams, KeyPair};
-use scylla::client::SelfIdentity;
 use scylla::client::session_builder::SessionBuilder;
+use scylla::client::{SelfIdentity, session::Session};
 use tests::harness::cassandra::{Cassandra, new_url, shared_contact};
 
 /// A statement timeout that a loaded machine does not reach.
@@ -18,15 +18,21 @@ async fn store(words: &[&str], url: &str) -> Result<(bool, String, String)> {
 }
 
 /// Checks that a node does not start, and that its error contains each of `expected`.
-async fn assert_refused(url: &str, env: &[(&str, &str)], expected: &[&str]) -> Result<()> {
-    let data = ScratchDir::new()?;
-    let folder = data.path().display().to_string();
-    let words = ["serve", "--store", url, "--data", &folder, "--listen", "127.0.0.1:0"];
-    let output = waggle(&words, &[&[PATIENT], env].concat()).await?;
-    let error = utf8(&output.stderr);
-    ensure!(output.status.code() == Some(1), "{}: {error}", output.status);
-    ensure!(expected.iter().all(|part| error.contains(part)), "expected {expected:?} in {error}");
+async fn assert_no_start(url: &str, env: &[(&str, &str)], expected: &[&str]) -> Result<()> {
+    failed_start(&["serve", "--store", url], &[&[PATIENT], env].concat()).await?.assert_error(1, expected);
     Ok(())
+}
+
+async fn connect(identity: SelfIdentity<'static>) -> Result<Session> {
+    let builder = SessionBuilder::new().known_nodes(shared_contact().split(',')).custom_identity(identity);
+    Ok(Box::pin(builder.build()).await?)
+}
+
+/// Returns the URL and name of a keyspace that does not exist yet, and a connection to its database.
+pub(crate) async fn new_keyspace() -> Result<(String, String, Session)> {
+    let url = new_url(&shared_contact());
+    let name = url.rsplit('/').next().unwrap_or_default().to_owned();
+    Ok((url, name, connect(SelfIdentity::new()).await?))
 }
 
 fn on_database(url: &str, env: &[(&str, &str)]) -> ServeOptions {
@@ -60,7 +66,7 @@ async fn concurrent_migrations_create_a_keyspace_that_outlives_a_nodes_disk() ->
     let first = Node::open(on_database(&url, &[PATIENT])).await?;
     assert!(first.admin(&["audit", "--all", "--json"]).await?.contains("store.migrate"));
     let (ann, channel) = first.person_in("ann", "tea").await?;
-    first.ok("chat.postMessage", &ann.token, json!({ "channel": channel, "text": "kept" })).await?;
+    first.post(&ann.token, &channel, "kept").await?;
     assert!(!first.kill().await?.path().join("store.redb").exists());
     let second = Node::serve(on_database(&url, &[PATIENT])).await?;
     assert_eq!(history(&second, &ann.token, &channel).await?, ["kept"]);
@@ -71,11 +77,6 @@ async fn concurrent_migrations_create_a_keyspace_that_outlives_a_nodes_disk() ->
 /// 2026.1, and a client that introduces itself as older builds do.
 async fn assert_copy_counts_the_users(url: &str) -> Result<()> {
     let name = format!("waggle/{}", url.rsplit('/').next().unwrap_or_default());
-    let connect = async |identity| {
-        let builder =
-            SessionBuilder::new().known_nodes(shared_contact().split(',')).custom_identity(identity);
-        Box::pin(builder.build()).await
-    };
     let _by_driver = connect(SelfIdentity::new().with_custom_driver_name(name.clone())).await?;
     let _older = connect(SelfIdentity::new().with_application_name(name).with_client_id("older")).await?;
     let target = ScratchDir::new()?;
@@ -88,29 +89,27 @@ async fn assert_copy_counts_the_users(url: &str) -> Result<()> {
 #[tokio::test]
 async fn wrong_settings_are_explained() -> Result<()> {
     let closed = format!("127.0.0.1:{}", stable_port()?);
-    assert_refused(&new_url(&closed), &[], &["cannot reach the database", &closed, "CQL port"]).await?;
-    assert_refused(&format!("cassandra://{closed}"), &[], &["names no keyspace"]).await?;
+    assert_no_start(&new_url(&closed), &[], &["cannot reach the database", &closed, "CQL port"]).await?;
+    assert_no_start(&format!("cassandra://{closed}"), &[], &["names no keyspace"]).await?;
     let login = [("WAGGLE_CASSANDRA__USERNAME", "ann"), ("WAGGLE_CASSANDRA__PASSWORD_FILE", "/missing")];
-    assert_refused(&new_url(&closed), &login, &["/missing", "cassandra.password_file"]).await?;
+    assert_no_start(&new_url(&closed), &login, &["/missing", "cassandra.password_file"]).await?;
     let elsewhere = [("WAGGLE_CASSANDRA__DATACENTER", "mars")];
-    assert_refused(&new_url(&shared_contact()), &elsewhere, &["no data centre \"mars\"", "datacenter1"]).await
+    assert_no_start(&new_url(&shared_contact()), &elsewhere, &["no data centre \"mars\"", "datacenter1"])
+        .await
 }
 
 #[tokio::test]
 async fn a_foreign_keyspace_and_a_newer_schema_are_left_unchanged() -> Result<()> {
-    let (contact, url) = (shared_contact(), new_url(&shared_contact()));
-    let keyspace = url.rsplit('/').next().unwrap_or_default();
-    let builder = SessionBuilder::new().known_nodes(contact.split(','));
-    let session = Box::pin(builder.build()).await?;
-    let run = async |cql: &str| Box::pin(session.query_unpaged(cql.replace("KS", keyspace), ())).await;
+    let (url, keyspace, session) = new_keyspace().await?;
+    let run = async |cql: &str| Box::pin(session.query_unpaged(cql.replace("KS", &keyspace), ())).await;
     run("CREATE KEYSPACE KS WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 1}")
         .await?;
     run("CREATE TABLE KS.schema_version (name text PRIMARY KEY, version int)").await?;
-    assert_refused(&url, &[], &["belongs to another application", "name a new or empty keyspace"]).await?;
+    assert_no_start(&url, &[], &["belongs to another application", "name a new or empty keyspace"]).await?;
 
     run("CREATE TABLE KS.schema_lock (name text PRIMARY KEY, holder bigint)").await?;
     run("INSERT INTO KS.schema_version (name, version) VALUES ('waggle', 99)").await?;
-    assert_refused(&url, &[], &["schema version 99", "run a newer version"]).await?;
+    assert_no_start(&url, &[], &["schema version 99", "run a newer version"]).await?;
     let (ok, _, error) = store(&["migrate"], &url).await?;
     assert!(!ok && error.contains("schema version 99"), "{error}");
     let tables = run("SELECT table_name FROM system_schema.tables WHERE keyspace_name = 'KS'").await?;
@@ -120,10 +119,9 @@ async fn a_foreign_keyspace_and_a_newer_schema_are_left_unchanged() -> Result<()
 
 /// Writes a self-signed certificate for 127.0.0.1 and its key to one file, and returns the file's path.
 fn certificate(folder: &ScratchDir, name: &str) -> Result<String> {
-    let (key, file) = (KeyPair::generate()?, folder.root().join(name));
+    let key = KeyPair::generate()?;
     let certificate = CertificateParams::new(["127.0.0.1".to_owned()])?.self_signed(&key)?;
-    std::fs::write(&file, key.serialize_pem() + &certificate.pem())?;
-    Ok(file.display().to_string())
+    folder.write(name, &(key.serialize_pem() + &certificate.pem()))
 }
 
 /// Freezes the database, and checks that the node refuses posts as retryable and recovers without a restart.
@@ -137,8 +135,7 @@ async fn ride_out_an_outage(cassandra: &Cassandra, node: &Node) -> Result<()> {
     let refused = post("during").await?;
     assert_eq!(refused["error"], "service_unavailable", "{refused}");
     until_unready(&node.base_url, "store_unreachable").await?;
-    let (code, health) = node.cluster(&["health"]).await?;
-    assert!(code == Some(1) && health.contains("cannot reach the store"), "{health}");
+    node.cluster_exits("health", 1, "cannot reach the store").await?;
     cassandra.control(&["resume", "1"]).await?;
     let recovered = async || Ok(node.api("auth.test", &ann.token, json!({})).await?["ok"] == true);
     eventually("the node to recover", recovered).await?;
@@ -159,25 +156,25 @@ async fn tls_passwords_a_periodic_commit_log_and_an_outage() -> Result<()> {
     );
     let cassandra =
         Cassandra::start(1, &[("CASSANDRA_SETTINGS", &settings), ("CASSANDRA_COMMITLOG_SYNC", "periodic")])?;
-    let (url, password) = (new_url(&cassandra.contact), files.root().join("password").display().to_string());
+    let (url, password) = (new_url(&cassandra.contact), files.file("password"));
     let mut env = vec![
         ("WAGGLE_CASSANDRA__CA_FILE", &*other),
         ("WAGGLE_CASSANDRA__CERTIFICATE_FILE", &*trusted),
         ("WAGGLE_CASSANDRA__KEY_FILE", &*trusted),
     ];
-    assert_refused(&url, &[], &["cannot reach the database", "cassandra.ca_file"]).await?;
-    assert_refused(&url, &env, &["cannot reach the database", "certificate"]).await?;
+    assert_no_start(&url, &[], &["cannot reach the database", "cassandra.ca_file"]).await?;
+    assert_no_start(&url, &env, &["cannot reach the database", "certificate"]).await?;
     env[0].1 = &trusted;
-    assert_refused(&url, &env, &["requires a username and a password"]).await?;
+    assert_no_start(&url, &env, &["requires a username and a password"]).await?;
     env.extend([
         ("WAGGLE_CASSANDRA__USERNAME", "cassandra"),
         ("WAGGLE_CASSANDRA__PASSWORD_FILE", &*password),
     ]);
     std::fs::write(&password, "wrong\n")?;
-    assert_refused(&url, &env, &["refused the login", "cassandra.password_file"]).await?;
+    assert_no_start(&url, &env, &["refused the login", "cassandra.password_file"]).await?;
     // This is the default password of a new Cassandra.
     std::fs::write(&password, "cassandra\n")?;
-    assert_refused(&url, &env, &["commit log is periodic", "commitlog_sync: batch", "accept_periodic"])
+    assert_no_start(&url, &env, &["commit log is periodic", "commitlog_sync: batch", "accept_periodic"])
         .await?;
 
     env.extend([
@@ -185,7 +182,6 @@ async fn tls_passwords_a_periodic_commit_log_and_an_outage() -> Result<()> {
         ("WAGGLE_CASSANDRA__TIMEOUT_MS", "5000"),
     ]);
     let node = Node::open(on_database(&url, &env)).await?;
-    let log = node.log();
-    assert!(log.contains("only 1 of the recommended 3 replicas") && log.contains("is periodic"), "{log}");
+    assert_contains(&node.log(), &["only 1 of the recommended 3 replicas", "is periodic"]);
     Box::pin(ride_out_an_outage(&cassandra, &node)).await
 }

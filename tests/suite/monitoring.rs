@@ -28,7 +28,7 @@ fn catalogue() -> Result<BTreeMap<String, (String, String)>> {
 
 /// Returns each panel's title with each of its queries. The dashboard's variables select everything.
 fn dashboard_queries() -> Result<Vec<(String, String)>> {
-    let dashboard: serde_json::Value = serde_json::from_str(&shipped("dashboard.json")?)?;
+    let dashboard: Value = serde_json::from_str(&shipped("dashboard.json")?)?;
     let mut queries = Vec::new();
     for panel in dashboard["panels"].as_array().context("the dashboard's panels")? {
         for target in elements(&panel["targets"]) {

@@ -22,9 +22,8 @@ async fn channel_names_keep_their_combining_marks() -> Result<()> {
 async fn emoji_and_reactions_have_names_in_any_script() -> Result<()> {
     let node = Node::start().await?;
     let token = node.token("admin").await?;
-    let channel =
-        node.ok("conversations.create", &token, json!({ "name": "emoji" })).await?["channel"]["id"].take();
-    let posted = node.ok("chat.postMessage", &token, json!({ "channel": channel, "text": "hello" })).await?;
+    let channel = node.create_channel(&token, "emoji", false).await?;
+    let posted = node.post(&token, &channel, "hello").await?;
     for name in ["確認しました", "ใช่", &"あ".repeat(100)] {
         node.admin(&["emoji", "add", name, "--workspace", "demo", "--alias-for", "tada"]).await?;
         assert_eq!(node.ok("emoji.list", &token, json!({})).await?["emoji"][name], "alias:tada");
@@ -43,9 +42,8 @@ async fn slash_commands_have_names_in_any_script() -> Result<()> {
         "features": { "slash_commands": [{ "command": "/점심", "description": "메뉴 고르기" }] },
         "settings": { "socket_mode_enabled": true },
     });
-    let file = node.data.path().join("manifest.json");
-    std::fs::write(&file, manifest.to_string())?;
-    node.admin(&["app", "create", "--workspace", "demo", "--manifest", &file.display().to_string()]).await?;
+    let file = node.data.write("manifest.json", &manifest.to_string())?;
+    node.admin(&["app", "create", "--workspace", "demo", "--manifest", &file]).await?;
     let listed = node.ok("client.appCommands", &node.token("admin").await?, json!({})).await?;
     assert!(elements(&listed["commands"]).any(|one| one["name"] == "/점심"), "{listed}");
     Ok(())

@@ -19,7 +19,6 @@ fn node_configuration_is_valid() -> Result<()> {
 #[test]
 fn systemd_accepts_the_units() -> Result<()> {
     let scratch = ScratchDir::new()?;
-    fs::create_dir(scratch.root().join("waggle.service.d"))?;
     for (source, name) in [
         ("cells/package/waggle.service", "waggle.service"),
         ("cells/config/production/cluster.conf", "waggle.service.d/cluster.conf"),
@@ -30,7 +29,7 @@ fn systemd_accepts_the_units() -> Result<()> {
         for program in ["/usr/bin/waggle", "/usr/local/bin/envoy", "/usr/bin/curl"] {
             unit = unit.replace(program, "/bin/true");
         }
-        fs::write(scratch.root().join(name), unit)?;
+        scratch.write(name, &unit)?;
     }
     let units = ["waggle.service", "waggle-envoy.service"].map(|name| scratch.root().join(name));
     let output = Command::new("systemd-analyze").arg("verify").args(units).output();

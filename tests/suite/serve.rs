@@ -49,32 +49,22 @@ async fn logs_are_json_lines_and_hold_the_sign_in_link_of_a_new_directory() -> R
 
 #[tokio::test]
 async fn a_directory_that_is_not_to_be_seeded_stays_empty() -> Result<()> {
-    let args = vec!["--bootstrap".into(), "none".into()];
-    let node = Node::serve(ServeOptions { args, ..Default::default() }).await?;
+    let node = Node::serve(ServeOptions::default().args(&["--bootstrap", "none"])).await?;
     assert_eq!(node.admin(&["workspace", "list"]).await?, "none");
     assert_eq!(node.stop().await?, 0);
     let seeded = Node::start().await?;
     let stat = seeded.admin_json("store stat").await?;
-    let counts = (&stat["workspaces"][0]["users"], &stat["workspaces"][0]["conversations"]);
-    assert_eq!(stat["workspaces"][0]["name"], "demo");
-    assert_eq!(counts, (&json!(1), &json!(2)));
+    assert_fields(&stat["workspaces"][0], json!({ "name": "demo", "users": 1, "conversations": 2 }));
     Ok(())
 }
 
 #[tokio::test]
 async fn second_process_on_the_same_directory_is_refused_and_the_first_continues() -> Result<()> {
     let node = Node::start().await?;
-    let data = node.data.path().canonicalize()?;
-    let data = data.to_str().context("a path in UTF-8")?;
-    let second = waggle(&["serve", "--data", data, "--listen", "127.0.0.1:0"], &[]).await?;
-    assert_eq!(second.status.code(), Some(1));
-    assert_eq!(utf8(&second.stdout), "", "it is never ready");
-    let stderr = utf8(&second.stderr);
-    assert!(
-        stderr.contains(data)
-            && stderr.contains(&format!("in use by another waggle process (pid {})", node.pid)),
-        "{stderr}"
-    );
+    let data = arg(&node.data.path().canonicalize()?);
+    let second = run_waggle(&format!("serve --data {data} --listen 127.0.0.1:0")).await?;
+    second.assert_error(1, &[&data, &format!("in use by another waggle process (pid {})", node.pid)]);
+    assert_eq!(second.stdout, "", "it is never ready");
     assert_eq!(node.get("/readyz").await?.status, 200);
     node.admin(&["workspace", "list"]).await?;
     assert_eq!(node.stop().await?, 0);
@@ -83,8 +73,7 @@ async fn second_process_on_the_same_directory_is_refused_and_the_first_continues
 
 #[tokio::test]
 async fn a_directory_is_free_again_after_a_kill() -> Result<()> {
-    let data = Node::start().await?.kill().await?;
-    let node = Node::serve(ServeOptions::default().on(data)).await?;
+    let node = Node::start().await?.restart().await?;
     assert_eq!(node.admin(&["workspace", "list"]).await?.matches("demo").count(), 2, "name and domain");
     assert_eq!(node.stop().await?, 0);
     Ok(())
@@ -112,30 +101,21 @@ async fn both_signals_exit_with_0_and_a_drain_timeout_with_5() -> Result<()> {
 #[tokio::test]
 async fn invalid_settings_are_named_and_rejected_before_startup() -> Result<()> {
     let scratch = ScratchDir::new()?;
-    let file = scratch.root().join("waggle.toml");
-    std::fs::write(&file, "[gateway]\nlistn = \"127.0.0.1:0\"\n")?;
-    let file = file.to_str().context("a path in UTF-8")?;
-    let data = scratch.root().join("never-made");
-    let data = data.to_str().context("a path in UTF-8")?;
+    let file = &scratch.write("waggle.toml", "[gateway]\nlistn = \"127.0.0.1:0\"\n")?;
+    let (data, missing) = (&scratch.file("never-made"), "/nowhere/waggle.toml");
     type Case<'a> = (&'a [&'a str], &'a [(&'a str, &'a str)], &'a str);
     let cases: [Case; 6] = [
         (&["--config", file], &[], "unknown field `listn`"),
-        (
-            &["--config", "/nowhere/waggle.toml"],
-            &[],
-            "cannot read the configuration file /nowhere/waggle.toml",
-        ),
+        (&["--config", missing], &[], "cannot read the configuration file /nowhere/waggle.toml"),
         (&[], &[("WAGGLE_GATEWAY__LISTN", "x")], "WAGGLE_GATEWAY__LISTN is not a known setting"),
         (&["--set", "log.filter=a=b=c"], &[], "log.filter: "),
         (&["--role", "gateway"], &[], "a node without role \"channels\" needs other nodes"),
         (&["--listen", "nowhere"], &[], "cannot listen on nowhere"),
     ];
     for (args, env, expected) in cases {
-        let run = waggle(&[&["serve", "--data", data], args].concat(), env).await?;
-        let stderr = utf8(&run.stderr);
-        assert_eq!(run.status.code(), Some(1), "{stderr}");
-        assert!(stderr.contains(expected), "{stderr:?} does not contain {expected:?}");
-        assert_eq!(utf8(&run.stdout), "");
+        let run = Exited::of(&[&["serve", "--data", data], args].concat(), env).await?;
+        run.assert_error(1, &[expected]);
+        assert_eq!(run.stdout, "");
     }
     assert_eq!(waggle(&["serve", "--nonsense"], &[]).await?.status.code(), Some(2));
     assert_eq!(waggle(&["srve"], &[]).await?.status.code(), Some(2));
@@ -144,17 +124,14 @@ async fn invalid_settings_are_named_and_rejected_before_startup() -> Result<()> 
 
 #[tokio::test]
 async fn config_explain_prints_a_valid_config_file() -> Result<()> {
-    let explained = waggle(&["config", "--explain"], &[]).await?;
-    assert_eq!(explained.status.code(), Some(0));
-    let settings: toml::Table = toml::from_str(&utf8(&explained.stdout))?;
+    let explained = waggle_ok(&["config", "--explain"], &[]).await?;
+    let settings: toml::Table = toml::from_str(&explained)?;
     let sections: Vec<&str> = settings.keys().map(String::as_str).collect();
     let known = toml::Table::try_from(cells_config::Config::default())?;
     assert_eq!(sections.len(), known.len(), "{sections:?}");
     let scratch = ScratchDir::new()?;
-    let file = scratch.root().join("all.toml");
-    std::fs::write(&file, &explained.stdout)?;
-    let args = vec!["--config".into(), file.to_str().context("a path in UTF-8")?.into()];
-    let node = Node::serve(ServeOptions { args, ..Default::default() }).await?;
+    let file = scratch.write("all.toml", &explained)?;
+    let node = Node::serve(ServeOptions::default().args(&["--config", &file])).await?;
     assert_eq!(node.stop().await?, 0);
     Ok(())
 }
@@ -182,8 +159,7 @@ async fn serves_health_probes_and_metrics() -> Result<()> {
     assert_eq!((page.status, page.header("content-type")), (200, Some("text/html; charset=utf-8")));
     let metrics = node.get("/metrics").await?;
     assert!(metrics.header("content-type").is_some_and(|kind| kind.starts_with("text/plain; version=0.0.4")));
-    let text = metrics.text();
-    for line in [
+    let lines = [
         "ws_connections_active{region=\"0\",gateway_id=\"node-1\"} 0",
         "ws_handshakes_pending 0",
         "waggle_http_requests_total{route=\"unknown\",status=\"404\"} 1",
@@ -191,8 +167,7 @@ async fn serves_health_probes_and_metrics() -> Result<()> {
         "message_persist_latency_p99_count",
         "store_qps{",
         "# HELP ws_connections_active ",
-    ] {
-        assert!(text.contains(line), "{line} is not in\n{text}");
-    }
+    ];
+    assert_contains(&metrics.text(), &lines);
     Ok(())
 }

@@ -94,11 +94,10 @@ impl Sink {
 
 /// Posts through the Web API and returns the message's `ts`.
 async fn post(url: &str, author: &TestUser, channel: &str, traceparent: Option<&str>) -> Result<String> {
-    let bearer = format!("Bearer {}", author.token);
-    let mut headers = vec![("authorization", bearer.as_str()), ("content-type", "application/json")];
-    headers.extend(traceparent.map(|value| ("traceparent", value)));
-    let body = json!({ "channel": channel, "text": "confidential" }).to_string().into_bytes();
-    let reply = http::send("POST", &format!("{url}api/chat.postMessage"), &headers, body).await?.json()?;
+    let headers = traceparent.map(|value| ("traceparent", value));
+    let (url, body) =
+        (format!("{url}api/chat.postMessage"), json!({ "channel": channel, "text": "confidential" }));
+    let reply = http::post_as(&author.token, &url, headers.as_slice(), &body).await?.json()?;
     Ok(reply["ts"].as_str().with_context(|| format!("the post returned {reply}"))?.to_owned())
 }
 
@@ -107,25 +106,13 @@ async fn counted(node: &Node, outcome: &str) -> Result<u64> {
         as u64)
 }
 
-async fn node_with_channel(env: &[(&str, &str)]) -> Result<(Node, TestUser, String)> {
-    let node = Node::acme(env).await?;
-    let (ann, channel) = node.person_in("ann", "tea").await?;
-    Ok((node, ann, channel))
-}
-
 #[tokio::test]
 async fn sink_gets_one_tree_from_the_callers_span_through_the_append_to_each_gateways_push() -> Result<()> {
     let sink = Sink::start(stable_port()?).await?;
     let options = serve_options(&[(ENDPOINT, sink.url.as_str()), (ONE_IN, "0")]);
-    let node = Node::open(options.up(3)).await?;
-    let (ann, channel) = node.person_in("ann", "tea").await?;
+    let (node, ann, channel) = Node::with_channel(options.up(3)).await?;
     let gateways = node.members();
-    let mut listeners = Vec::new();
-    for Process { url, .. } in gateways.iter().chain(&gateways) {
-        let client = client_at(url, &ann.token).await?;
-        step("the client to subscribe", client.following(1)).await??;
-        listeners.push(client);
-    }
+    let _listeners = [subscribers(&gateways, &ann).await?, subscribers(&gateways, &ann).await?];
     let owner = node.owner("tea").await?;
     let Process { name: entry, url, .. } = &node.members_except(&owner)[0];
     let (unsampled, invalid) = (format!("00-{TRACE}-{CALLER}-00"), format!("00-{TRACE}-01"));
@@ -136,14 +123,8 @@ async fn sink_gets_one_tree_from_the_callers_span_through_the_append_to_each_gat
 
     let spans = sink.trace_of(&ts).await?;
     let root = &spans[0];
-    assert_eq!(
-        [root.trace.as_str(), root.parent.as_str(), root.node.as_str()],
-        [TRACE, CALLER, entry.as_str()]
-    );
-    assert_eq!(
-        json!([root.attributes["waggle.channel"], root.attributes["waggle.complete"]]),
-        json!([channel, true])
-    );
+    assert_eq!([&root.trace, &root.parent, &root.node], [TRACE, CALLER, entry]);
+    assert_fields(&root.attributes, json!({ "waggle.channel": channel, "waggle.complete": true }));
     let mut expected = BTreeSet::from([format!("append on {owner} under post on {entry}")]);
     for Process { name: node, .. } in &gateways {
         expected.insert(format!("deliver on {node} under append on {owner}"));
@@ -170,14 +151,14 @@ async fn sink_gets_one_tree_from_the_callers_span_through_the_append_to_each_gat
 async fn sink_gets_a_share_of_native_posts_once_it_has_started() -> Result<()> {
     let port = stable_port()?;
     let url = format!("http://127.0.0.1:{port}");
-    let (node, ann, channel) = node_with_channel(&[(ENDPOINT, url.as_str()), (ONE_IN, "5")]).await?;
+    let (node, ann, channel) = Node::with_channel(serve_options(&[(ENDPOINT, &url), (ONE_IN, "5")])).await?;
     let (base, sampled) = (&node.base_url, format!("00-{TRACE}-{CALLER}-01"));
     post(base, &ann, &channel, Some(&sampled)).await?;
     eventually("the export to fail", async || Ok(counted(&node, "failed").await? == 1)).await?;
 
     let (sink, client) = (Sink::start(port).await?, node.client(&ann).await?);
     for _ in 0..200 {
-        step("an ack", client.post(&channel, "tea?", &KeyGenerator::default().make())).await??;
+        acked(&client, &channel, "tea?").await?;
     }
     sink.trace_of(&post(base, &ann, &channel, Some(&sampled)).await?).await?;
     let spans = sink.spans();
@@ -195,7 +176,7 @@ async fn a_collector_that_never_responds_delays_no_post_and_the_queues_stay_boun
     let url = format!("http://{}", collector.local_addr()?);
     let limits = [("WAGGLE_TRACES__PER_SECOND_MAX", "1"), ("WAGGLE_TRACES__TIMEOUT_MS", "3600000")];
     let (node, ann, channel) =
-        node_with_channel(&[(ENDPOINT, url.as_str()), (ONE_IN, "1"), limits[0], limits[1]]).await?;
+        Node::with_channel(serve_options(&[(ENDPOINT, url.as_str()), (ONE_IN, "1")]).env(&limits)).await?;
     let base = &node.base_url;
     post(base, &ann, &channel, None).await?;
     let _held = step("the exporter to connect", collector.accept()).await??;
@@ -213,10 +194,10 @@ async fn a_collector_that_never_responds_delays_no_post_and_the_queues_stay_boun
 #[tokio::test]
 async fn headers_are_sent_and_an_overloaded_collector_is_tried_three_times() -> Result<()> {
     let (collector, folder) = (MockServer::start(|_| MockServer::status(503)).await?, ScratchDir::new()?);
-    let (file, url) = (folder.root().join("headers").display().to_string(), format!("{}otlp", collector.url));
+    let (file, url) = (folder.file("headers"), format!("{}otlp", collector.url));
     std::fs::write(&file, "X-Api-Key: open sesame\r\n\n")?;
     let env = [(ENDPOINT, url.as_str()), (ONE_IN, "1"), ("WAGGLE_TRACES__HEADERS_FILE", file.as_str())];
-    let (node, ann, channel) = node_with_channel(&env).await?;
+    let (node, ann, channel) = Node::with_channel(serve_options(&env)).await?;
     post(&node.base_url, &ann, &channel, None).await?;
     eventually("the export to fail", async || Ok(counted(&node, "failed").await? == 1)).await?;
     let requests = collector.take();
@@ -228,22 +209,16 @@ async fn headers_are_sent_and_an_overloaded_collector_is_tried_three_times() -> 
 #[tokio::test]
 async fn invalid_settings_are_named() -> Result<()> {
     let folder = ScratchDir::new()?;
-    let (data, file) = (folder.path().display().to_string(), folder.root().join("headers"));
-    std::fs::write(&file, "hunter2\n")?;
-    let headers = format!("traces.headers_file={}", file.display());
+    let headers = format!("traces.headers_file={}", folder.write("headers", "hunter2\n")?);
     for (setting, expected) in [
         ("traces.endpoint=localhost:4318", "traces.endpoint: expected an http(s) URL"),
         ("traces.endpoint=http://ada:hunter2@127.0.0.1:1", "put credentials into traces.headers_file"),
         ("traces.per_second_max=0", "is not between 1 and 2000"),
         (headers.as_str(), "line 1 of traces.headers_file"),
     ] {
-        let words = ["serve", "--data", data.as_str(), "--listen", "127.0.0.1:0", "--set", setting];
-        let output = waggle(&words, &[(ENDPOINT, "http://127.0.0.1:1")]).await?;
-        let printed = utf8(&output.stderr);
-        assert!(
-            !output.status.success() && printed.contains(expected) && !printed.contains("hunter2"),
-            "{printed}"
-        );
+        let error =
+            failed_start(&["serve", "--set", setting], &[(ENDPOINT, "http://127.0.0.1:1")]).await?.stderr;
+        assert!(error.contains(expected) && !error.contains("hunter2"), "{error}");
     }
     Ok(())
 }

@@ -1,11 +1,9 @@
 //! Keyspaces that the releases 427d8617 and 5e51ed64 wrote are migrated while a node serves posts.
 
-use super::{PATIENT, history, on_database, store};
+use super::{PATIENT, connect, history, new_keyspace, on_database, store};
 use crate::prelude::*;
 use scylla::client::SelfIdentity;
-use scylla::client::session_builder::SessionBuilder;
 use std::cell::Cell;
-use tests::harness::cassandra::{new_url, shared_contact};
 
 const POSTS_MAX: u32 = 20_000;
 /// The statement with which the release 427d8617 makes a log's first append.
@@ -23,22 +21,19 @@ async fn a_keyspace_of_schema_2_is_migrated_under_load() -> Result<()> {
 }
 
 async fn migrate_recorded(version: u32, name: &str, client_id: &'static str) -> Result<()> {
-    let (contact, url) = (shared_contact(), new_url(&shared_contact()));
-    let keyspace = url.rsplit('/').next().unwrap_or_default();
-    let builder = SessionBuilder::new().known_nodes(contact.split(','));
-    let session = Box::pin(builder.build()).await?;
+    let (url, keyspace, session) = new_keyspace().await?;
     let file =
         std::fs::File::open(format!("{}/golden/schedules/{name}.json.gz", env!("CARGO_MANIFEST_DIR")))?;
     let recorded: Value = serde_json::from_reader(flate2::read::GzDecoder::new(file))?;
     for cql in elements(&recorded["statements"]).filter_map(Value::as_str) {
-        Box::pin(session.query_unpaged(cql.replace("KEYSPACE_NAME", keyspace), ())).await?;
+        Box::pin(session.query_unpaged(cql.replace("KEYSPACE_NAME", &keyspace), ())).await?;
     }
-    let append = Box::pin(session.prepare(RELEASED_APPEND.replace("KEYSPACE_NAME", keyspace))).await.ok();
+    let append = Box::pin(session.prepare(RELEASED_APPEND.replace("KEYSPACE_NAME", &keyspace))).await.ok();
     assert_eq!(append.is_some(), version == 1);
 
     let identity =
         SelfIdentity::new().with_application_name(format!("waggle/{keyspace}")).with_client_id(client_id);
-    let older = Box::pin(builder.custom_identity(identity).build()).await?;
+    let older = connect(identity).await?;
     let (ok, _, error) = store(&["migrate"], &url).await?;
     assert!(!ok && error.contains("1 process(es) of an older release"), "{error}");
     drop(older);

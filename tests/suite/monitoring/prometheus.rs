@@ -33,20 +33,12 @@ impl Monitoring {
         let prometheus =
             shipped("prometheus.yml")?.replace("127.0.0.1:9093", &manager).replace(": 15s", ": 500ms");
         ensure!(prometheus.contains(&manager), "prometheus.yml does not name the expected Alertmanager");
-        for (name, content) in [
-            ("prometheus.yml", prometheus),
-            (
-                "alertmanager.yml",
-                shipped("alertmanager.yml")?
-                    .replace("/etc/prometheus/", "")
-                    .replace("group_wait: 30s", "group_wait: 0s"),
-            ),
-            ("rules.yml", shipped("rules.yml")?),
-            ("waggle-nodes.yml", json!([{ "targets": targets }]).to_string()),
-            ("waggle-webhook-url", format!("{webhook}\n")),
-        ] {
-            std::fs::write(scratch.root().join(name), content)?;
-        }
+        scratch.write("prometheus.yml", &prometheus)?;
+        let routes = shipped("alertmanager.yml")?.replace("/etc/prometheus/", "");
+        scratch.write("alertmanager.yml", &routes.replace("group_wait: 30s", "group_wait: 0s"))?;
+        scratch.write("rules.yml", &shipped("rules.yml")?)?;
+        scratch.write("waggle-nodes.yml", &json!([{ "targets": targets }]).to_string())?;
+        scratch.write("waggle-webhook-url", &format!("{webhook}\n"))?;
         let spawn = |program: &str, listen: &str, args: &[&str]| {
             let mut command = Command::new(program);
             command.args(args).arg(format!("--web.listen-address={listen}")).arg("--log.level=warn");
@@ -70,12 +62,7 @@ impl Monitoring {
         let Some(reply) = reply.ok().filter(|reply| reply.status != 503) else { return Ok(Vec::new()) };
         let answer = reply.json()?;
         let series = answer["data"]["result"].as_array().with_context(|| format!("{query}: {answer}"))?;
-        series
-            .iter()
-            .map(|one| {
-                one["value"][1].as_str().and_then(|value| value.parse::<f64>().ok()).context("a value")
-            })
-            .collect()
+        series.iter().map(|one| text(&one["value"][1]).parse::<f64>().context("a value")).collect()
     }
 
     /// Waits until a query returns a number, and returns its first.
@@ -119,13 +106,11 @@ async fn use_cluster(node: &Node, token: &str, channel: &str) -> Result<()> {
 async fn dashboard_has_data_and_a_full_disk_is_reported_in_a_channel() -> Result<()> {
     let receiver = Node::start().await?;
     let admin = receiver.token("admin").await?;
-    let hello =
-        receiver.ok("chat.postMessage", &admin, json!({ "channel": "general", "text": "hello" })).await?;
+    let hello = receiver.post(&admin, "general", "hello").await?;
     receiver.operate("user create --bot alerts").await?;
     let webhook = receiver.operate("webhook create --channel general --user alerts").await?;
 
-    let serve =
-        serve_options(&[]).up(1).args(&["--cells", "3", "--set", "actors.gateway_auto_drain_disconnects=1"]);
+    let serve = serve_options(&[]).cells(3, 1).set(&["actors.gateway_auto_drain_disconnects=1"]);
     let node = Node::open(serve).await?;
     let address = |process: Process| process.url.replace("http://", "").replace('/', "");
     let targets: Vec<String> = node.processes().into_iter().map(address).collect();
@@ -144,10 +129,7 @@ async fn dashboard_has_data_and_a_full_disk_is_reported_in_a_channel() -> Result
     let post = json!({ "channel": channel, "text": "refused" });
     assert_eq!(node.api("chat.postMessage", &ann.token, post).await?["ok"], false);
     let message = notification(&receiver, &admin, &hello["channel"], "WaggleDiskFull").await?;
-    assert!(
-        message.contains("store") && message.contains("docs/operating/alerts.md#wagglediskfull"),
-        "{message}"
-    );
+    assert_contains(&message, &["store", "docs/operating/alerts.md#wagglediskfull"]);
     monitoring.wait_for("waggle:request_success:ratio5m < 1").await?;
 
     let queries = dashboard_queries()?;
@@ -161,7 +143,7 @@ async fn dashboard_has_data_and_a_full_disk_is_reported_in_a_channel() -> Result
     monitoring.wait_for("count(waggle_gateway_ready == 0) == 3").await?;
     limit_files(node.pid_of("store")?, None)?;
     // The free space does not show a limit on file size, so only a write finds that it is gone.
-    node.ok("chat.postMessage", &ann.token, json!({ "channel": channel, "text": "stored" })).await?;
+    node.post(&ann.token, &channel, "stored").await?;
     monitoring.wait_for("count(waggle_gateway_ready == 1) == 3").await?;
     Ok(())
 }

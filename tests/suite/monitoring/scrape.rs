@@ -10,7 +10,7 @@ async fn histograms_have_cell_and_region_and_released_series_do_not_change() -> 
     let node = Node::acme(&[("WAGGLE_NODE__CELL", "zone-a"), ("WAGGLE_NODE__REGION", "europe")]).await?;
     let (ann, channel) = node.person_in("ann", "tea").await?;
     let client = node.client(&ann).await?;
-    step("a post", client.post(&channel, "hello", &KeyGenerator::default().make())).await??;
+    acked(&client, &channel, "hello").await?;
     node.until_metric("waggle_message_delivery_duration_seconds_count", 1.0..).await?;
     let page = node.get("metrics").await?.text();
 
@@ -82,21 +82,14 @@ async fn private_address_serves_only_metrics_and_idle_scrapers_do_not_affect_cli
         idle.push(TcpStream::connect(address).await?);
     }
     let (ann, channel) = node.person_in("ann", "tea").await?;
-    node.ok("chat.postMessage", &ann.token, json!({ "channel": channel, "text": "hello" })).await?;
+    node.post(&ann.token, &channel, "hello").await?;
     drop(idle);
     assert_eq!(http::get(&url).await?.status, 200);
 
-    let scratch = ScratchDir::new()?;
-    let data = scratch.path().display().to_string();
     for (setting, complaint) in [(address, "cannot listen on"), ("91000", "is not HOST:PORT")] {
         let set = format!("gateway.metrics_listen={setting}");
-        let output =
-            waggle(&["serve", "--listen", "127.0.0.1:0", "--data", &data, "--set", &set], &[]).await?;
-        let error = utf8(&output.stderr);
-        assert!(
-            !output.status.success() && error.contains(complaint) && error.contains("metrics_listen"),
-            "{error}"
-        );
+        let error = failed_start(&["serve", "--set", &set], &[]).await?.stderr;
+        assert_contains(&error, &[complaint, "metrics_listen"]);
     }
     Ok(())
 }
@@ -108,11 +101,8 @@ async fn local_cluster_gives_each_process_a_private_address_and_forwards_no_scra
     let now = std::time::UNIX_EPOCH.elapsed()?.as_secs_f64();
     for url in private_urls(&node, 3).await? {
         let page = http::get(&url).await?.text();
-        assert_eq!(
-            sum(&page, "waggle_http_requests_total", &["route=\"metrics\""]),
-            None,
-            "it was forwarded"
-        );
+        let scrapes = sum(&page, "waggle_http_requests_total", &["route=\"metrics\""]);
+        assert_eq!(scrapes, None, "it was forwarded");
         let days = |label: &str| {
             let expiry = sum(&page, "waggle_certificate_expiry_timestamp_seconds", &[label]);
             expiry.map(|expiry| ((expiry - now) / 86_400.0).round())

@@ -2,7 +2,7 @@
 
 use crate::prelude::*;
 use std::process::Stdio;
-use tests::harness::binary;
+use tests::harness::{binary, commands::words};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::process::Command;
@@ -12,32 +12,20 @@ async fn verbs_print_only_the_new_id_or_token_unless_json_is_requested() -> Resu
     let node = Node::start().await?;
     let workspace = node.admin(&["workspace", "create", "acme"]).await?;
     assert!(workspace.starts_with('T') && workspace.len() == 11, "{workspace}");
-    let email = ["--email", "a@example.com"];
-    let ada = node.admin(&[&["user", "create", "--workspace", "acme", "ada"][..], &email].concat()).await?;
+    let ada = node.admin_line("user create --workspace acme ada --email a@example.com").await?;
     assert!(ada.starts_with('U') && ada.len() == 11, "{ada}");
     node.admin(&["user", "create", "--workspace", &workspace, "bot", "--bot"]).await?;
     for (user, kind, prefix) in [("ada", "user", "xoxp-"), ("bot", "bot", "xoxb-"), ("bot", "app", "xapp-")] {
-        let verb = ["token", "create", "--workspace", "acme", "--user", user, "--kind", kind];
-        let token = node.admin(&verb).await?;
+        let token =
+            node.admin_line(&format!("token create --workspace acme --user {user} --kind {kind}")).await?;
         assert!(token.starts_with(prefix) && !token.contains(char::is_whitespace), "{token}");
     }
-    let scoped = [
-        "--json",
-        "token",
-        "create",
-        "--workspace",
-        "acme",
-        "--user",
-        &ada,
-        "--scope",
-        "chat:write,users:read",
-    ];
-    let token: Value = serde_json::from_str(&node.admin(&scoped).await?)?;
+    let scoped = format!("token create --workspace acme --user {ada} --scope chat:write,users:read");
+    let token = node.admin_json(&scoped).await?;
     assert_eq!(token["scope"], json!(["chat:write", "users:read"]));
     let channel = node.admin(&["channel", "create", "--workspace", "acme", "news", "--private"]).await?;
     assert!(channel.starts_with('G'), "{channel}");
-    let join = ["channel", "join", "--workspace", "acme", "--channel", "news", "--user", "ada"];
-    assert_eq!(node.admin(&join).await?, channel);
+    assert_eq!(node.admin_line("channel join --workspace acme --channel news --user ada").await?, channel);
     let shown = token["token"].as_str().context("a token")?;
     assert_eq!(node.ok("auth.test", shown, json!({})).await?["user"], "ada");
     node.admin(&["token", "revoke", shown]).await?;
@@ -48,38 +36,36 @@ async fn verbs_print_only_the_new_id_or_token_unless_json_is_requested() -> Resu
 #[tokio::test]
 async fn exit_codes_distinguish_refusal_usage_error_and_unreachable_node() -> Result<()> {
     let node = Node::start().await?;
-    let data = node.data.path();
-    let data = data.to_str().context("a path in UTF-8")?;
-    let env = [("WAGGLE_DATA", data)];
-    let found = waggle(&["admin", "workspace", "create", "acme"], &env).await?;
-    assert_eq!(found.status.code(), Some(0), "the socket in $WAGGLE_DATA is the default");
-    let twice = waggle(&["admin", "workspace", "create", "acme"], &env).await?;
-    assert_eq!((twice.status.code(), utf8(&twice.stderr)), (Some(1), "waggle: refused: name_taken\n".into()));
-    let unknown = waggle(&["admin", "user", "create", "--workspace", "nowhere", "x"], &env).await?;
-    assert_eq!(unknown.status.code(), Some(1));
-    assert_eq!(utf8(&unknown.stderr), "waggle: there is no workspace \"nowhere\"\n");
-    let person = ["admin", "token", "create", "--workspace", "demo", "--user", "admin", "--kind", "bot"];
-    assert_eq!(waggle(&person, &env).await?.status.code(), Some(2));
-    assert_eq!(waggle(&["admin", "workspace"], &env).await?.status.code(), Some(2));
+    let run = async |data: &ScratchDir, line| {
+        Exited::of(&words(line), &[("WAGGLE_DATA", &arg(&data.path()))]).await
+    };
+    for (line, code, error) in [
+        // The socket in $WAGGLE_DATA is the default.
+        ("admin workspace create acme", 0, None),
+        ("admin workspace create acme", 1, Some("waggle: refused: name_taken\n")),
+        ("admin user create --workspace nowhere x", 1, Some("waggle: there is no workspace \"nowhere\"\n")),
+        ("admin token create --workspace demo --user admin --kind bot", 2, None),
+        ("admin workspace", 2, None),
+    ] {
+        let ran = run(&node.data, line).await?;
+        assert!(ran.code == Some(code) && error.is_none_or(|error| ran.stderr == error), "{line}: {ran:?}");
+    }
 
-    let nowhere = ScratchDir::new()?;
-    let path = nowhere.path();
-    let no_node =
-        waggle(&["admin", "store", "stat"], &[("WAGGLE_DATA", path.to_str().context("UTF-8")?)]).await?;
-    assert_eq!((no_node.status.code(), utf8(&no_node.stdout)), (Some(4), String::new()));
-    assert!(utf8(&no_node.stderr).contains("cannot connect to a node at"), "{}", utf8(&no_node.stderr));
+    let no_node = run(&ScratchDir::new()?, "admin store stat").await?;
+    no_node.assert_error(4, &["cannot connect to a node at"]);
+    assert_eq!(no_node.stdout, "");
+
     let data = node.kill().await?;
     let socket = data.path().join("operator.sock");
     assert!(socket.exists(), "a killed process leaves its socket");
-    let dead = waggle(&["admin", "--node", socket.to_str().context("UTF-8")?, "store", "stat"], &[]).await?;
-    assert_eq!(dead.status.code(), Some(4));
+    run_at(&arg(&socket), "admin store stat").await?.assert_exit(4, &[]);
     Ok(())
 }
 
 #[tokio::test]
 async fn outcome_is_unknown_if_the_node_dies_before_responding() -> Result<()> {
     let scratch = ScratchDir::new()?;
-    let path = scratch.path().join("operator.sock");
+    let path = scratch.file("operator.sock");
     let dying = UnixListener::bind(&path)?;
     let dies = async {
         let (mut operator, _) = dying.accept().await?;
@@ -87,13 +73,10 @@ async fn outcome_is_unknown_if_the_node_dies_before_responding() -> Result<()> {
         assert_eq!(request, b'{', "the request was sent");
         anyhow::Ok(())
     };
-    let data_dir = path.to_str().context("UTF-8")?;
-    let words = ["admin", "--node", data_dir, "workspace", "create", "acme"];
-    let (request, output) = step("an answer", async { tokio::join!(dies, waggle(&words, &[])) }).await?;
-    request?;
-    let output = output?;
-    assert_eq!((output.status.code(), utf8(&output.stdout)), (Some(3), String::new()));
-    assert!(utf8(&output.stderr).contains("may or may not have taken effect"), "{}", utf8(&output.stderr));
+    let create = run_at(&path, "admin workspace create acme");
+    let ((), exited) = step("an answer", async { tokio::try_join!(dies, create) }).await??;
+    exited.assert_error(3, &["may or may not have taken effect"]);
+    assert_eq!(exited.stdout, "");
     Ok(())
 }
 
@@ -101,8 +84,7 @@ async fn outcome_is_unknown_if_the_node_dies_before_responding() -> Result<()> {
 async fn the_version_is_the_second_word_and_a_checkout_adds_its_commit() -> Result<()> {
     let version = concat!("waggle ", env!("CARGO_PKG_VERSION"));
     assert_eq!(utf8(&waggle(&["-V"], &[]).await?.stdout).trim(), version);
-    let output = waggle(&["--version"], &[]).await?;
-    let line = utf8(&output.stdout);
+    let line = run_waggle("--version").await?.stdout;
     let rest = line.trim().strip_prefix(version).context("the version comes first")?;
     if crate::released::repository_path(".git").exists() {
         let commit = rest.strip_prefix(" (").and_then(|rest| rest.strip_suffix(')')).context("a commit")?;
@@ -114,11 +96,8 @@ async fn the_version_is_the_second_word_and_a_checkout_adds_its_commit() -> Resu
 #[tokio::test]
 async fn completions_of_every_shell_know_the_verbs_and_flags() -> Result<()> {
     for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
-        let script = waggle(&["completions", shell], &[]).await?;
-        assert_eq!(script.status.code(), Some(0), "{shell}");
-        for word in ["cluster", "placement", "trace", "json"] {
-            assert!(utf8(&script.stdout).contains(word), "the {shell} completions lack {word}");
-        }
+        let script = waggle_ok(&["completions", shell], &[]).await?;
+        assert_contains(&script, &["cluster", "placement", "trace", "json"]);
     }
     assert_eq!(waggle(&["completions", "csh"], &[]).await?.status.code(), Some(2));
     Ok(())
