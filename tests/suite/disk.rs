@@ -35,9 +35,7 @@ async fn post(raw: &mut RawSocket, channel: &str, text: &str, key: &str) -> Resu
 
 /// Reads a channel's log from the start on a new connection, and returns the texts of all messages.
 async fn texts(node: &Node, person: &TestUser, channel: &str) -> Result<Vec<String>> {
-    let cursors = vec![(channel.to_owned(), 0)];
-    let options = ClientOptions { cursors, ..node.options(person) };
-    let client = connected(options).await?;
+    let client = node.client_from(person, channel, 0).await?;
     let tail = step("a page", client.range(channel, 0, 1)).await??.tail;
     step("the log", client.applied(channel, tail)).await??;
     Ok(client.events(channel).iter().filter_map(text_of).collect())
@@ -48,7 +46,7 @@ async fn full_disk_refuses_posts_but_serves_reads_until_space_is_freed() -> Resu
     let node = Node::acme(&[]).await?;
     let (ada, bob, channel) = node.pair_in(["ada", "bob"], "general").await?;
     let (patient, mut keys) = (node.client(&ada).await?, KeyGenerator::default());
-    let (mut raw, _) = RawSocket::welcomed(&node.url(), &bob.token, json!([])).await?;
+    let mut raw = RawSocket::at(&node.base_url, &bob.token).await?;
     let mut stored = Vec::new();
     limit_files(node.pid, Some(fs::metadata(store(&node.data))?.len()))?;
     let (text, key, refused) = loop {
@@ -92,7 +90,7 @@ async fn cluster_health_reports_a_full_store_disk_until_space_is_freed() -> Resu
     let node = Node::up(2, &[]).await?;
     let (ada, store_pid) = (node.person("ada").await?, node.pid_of("store")?);
     let (channel, mut keys) = (node.channel("general", &[&ada]).await?, KeyGenerator::default());
-    let (mut raw, _) = RawSocket::welcomed(&node.url(), &ada.token, json!([])).await?;
+    let mut raw = RawSocket::at(&node.base_url, &ada.token).await?;
     node.until_healthy().await?;
     limit_files(store_pid, Some(fs::metadata(node.data.path().join("store/store.redb"))?.len()))?;
     let (text, mut posts) = ("x".repeat(TEXT_BYTES), 0..POSTS_MAX);
@@ -101,7 +99,7 @@ async fn cluster_health_reports_a_full_store_disk_until_space_is_freed() -> Resu
     }
     node.cluster_exits("health", 1, "the disk of store was full").await?;
     limit_files(store_pid, None)?;
-    step("an ack", node.client(&ada).await?.post(&channel, "room again", &keys.make())).await??;
+    acked(&node.client(&ada).await?, &channel, "room again").await?;
     node.until_healthy().await
 }
 
@@ -109,13 +107,11 @@ async fn cluster_health_reports_a_full_store_disk_until_space_is_freed() -> Resu
 async fn second_process_on_the_same_data_is_refused_and_the_first_continues() -> Result<()> {
     let node = Node::acme(&[]).await?;
     let (ada, channel) = node.person_in("ada", "general").await?;
-    let data = node.data.clone();
-    let second = Node::serve(serve_options(&[]).on(data.clone())).await;
-    let why = format!("{:#}", second.err().context("a second process started")?);
-    assert!(why.contains(&data.path().display().to_string()), "the error names the directory: {why}");
+    let second = Node::serve(serve_options(&[]).on(node.data.clone())).await;
+    let why = assert_refused(second, &[&arg(&node.data.path())]);
     assert!(why.contains("another process") || why.contains("in use"), "the error gives the cause: {why}");
     let client = node.client(&ada).await?;
-    step("an ack", client.post(&channel, "still here", &KeyGenerator::default().make())).await??;
+    acked(&client, &channel, "still here").await?;
     assert_eq!(texts(&node, &ada, &channel).await?, ["still here"]);
     Ok(())
 }

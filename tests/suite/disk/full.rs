@@ -40,13 +40,9 @@ impl SmallDisk {
 
     async fn serve(&self) -> Result<Node> {
         let enter = format!("nsenter --target {} --user --mount --preserve-credentials", self.pid);
-        let mut node = Node::serve(ServeOptions {
-            data: Some(self.data.clone()),
-            command_prefix: enter.split(' ').map(str::to_owned).collect(),
-            args: vec!["--set=actors.api_rate_factor=0".into()],
-            ..ServeOptions::default()
-        })
-        .await?;
+        let mut options = ServeOptions::default().on(self.data.clone()).set(&["actors.api_rate_factor=0"]);
+        options.command_prefix = enter.split(' ').map(str::to_owned).collect();
+        let mut node = Node::serve(options).await?;
         node.operator = self.path(&node.operator).display().to_string();
         Ok(node)
     }
@@ -98,8 +94,7 @@ impl Poster {
 
 /// Waits until the gauge shows this state, and asserts that the other signals agree.
 async fn until_full(node: &Node, is_full: bool) -> Result<()> {
-    let shows =
-        async || Ok((metrics::read(&node.base_url, "waggle_store_full", &[]).await? > 0.5) == is_full);
+    let shows = async || Ok((node.metric("waggle_store_full").await? > 0.5) == is_full);
     eventually("the gauge of the disk", shows).await?;
     let ready = node.get("readyz").await?;
     let expected = if is_full { (503, json!("disk_full")) } else { (200, Value::Null) };
@@ -149,8 +144,7 @@ async fn a_node_on_a_full_disk_restarts_signs_users_in_and_recovers() -> Result<
     fs::remove_file(disk.path("filler"))?;
     until_full(&node, false).await?;
     assert!(poster.post(&node, "needle again").await?);
-    let indexed = async || Ok(node.admin(&["search", "status"]).await?.contains("current"));
-    eventually("the index to catch up", indexed).await?;
+    node.until_admin("search status", |status| status.contains("current")).await?;
     node.kill().await?;
     poster.assert_history(&disk.serve().await?).await
 }

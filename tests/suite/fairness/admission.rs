@@ -36,9 +36,9 @@ async fn delivery_and_heartbeats_continue_beside_5000_half_open_handshakes() -> 
     .await?;
     let (ann, bob, channel) = node.pair_in(["ann", "bob"], "tea").await?;
     let writer = node.client(&ann).await?;
-    let (mut reader, _) = RawSocket::welcomed(&node.url(), &bob.token, json!([])).await?;
+    let mut reader = RawSocket::at(&node.base_url, &bob.token).await?;
     let (mut keys, mut held) = (KeyGenerator::default(), Vec::new());
-    let address = node.base_url.trim_start_matches("http://").trim_end_matches('/');
+    let address = http::address(&node.base_url);
     for round in 0..=10 {
         if round == 10 {
             node.until_metric("waggle_handshakes_pending_ratio", HALF_OPEN as f64 / 2.0..).await?;
@@ -49,8 +49,7 @@ async fn delivery_and_heartbeats_continue_beside_5000_half_open_handshakes() -> 
         let key = keys.make();
         step("a post", writer.post(&channel, "still there?", &key)).await??;
         while reader.until("deliver").await?["events"][0]["key"] != key {}
-        reader.send_json(&json!({ "id": "9", "ping": {} })).await?;
-        reader.until("pong").await?;
+        reader.ask(json!({ "id": "9", "ping": {} }), "pong").await?;
     }
     assert_eq!(writer.stats().welcomes, 1);
     RawSocket::welcomed(&node.url(), &bob.token, json!([])).await.context("a new client gets in")?;
@@ -67,10 +66,7 @@ pub(super) async fn exceed_budget(url: &str, user: &TestUser) -> Result<Close> {
         if let Some(refused) = frame.get("refused") {
             let Received::Closed(code, reason) = socket.receive().await? else { bail!("no close frame") };
             let close = Close::parse(code, &reason).context("a close code of ours")?;
-            assert_eq!(
-                (&refused["code"], &refused["retryAfterMs"]),
-                (&json!("ratelimited"), &json!(close.delay_ms))
-            );
+            assert_fields(refused, json!({ "code": "ratelimited", "retryAfterMs": close.delay_ms }));
             return Ok(close);
         }
     }
@@ -91,15 +87,14 @@ async fn a_client_over_budget_learns_when_and_where_and_a_storm_opens_the_breake
     let attempts: Vec<HandshakeResult> = attempts.try_collect().await?;
     assert!(attempts.iter().any(|attempt| matches!(attempt, HandshakeResult::Refused(503, Some(_)))));
     assert!(node.metric("waggle_admission_breaker_trips_total").await? >= 1.0);
-    step("a post", connected.post(&channel, "unaffected", &KeyGenerator::default().make())).await??;
+    acked(&connected, &channel, "unaffected").await?;
     node.until_metric("waggle_admission_breaker_open", ..=0.0).await?;
     RawSocket::json(&url, &ann.token).await.map(drop)
 }
 
 #[tokio::test]
 async fn the_client_waits_and_goes_where_a_gateway_over_budget_says() -> Result<()> {
-    let node = Node::acme(&[]).await?;
-    let ann = node.person("ann").await?;
+    let (node, ann) = Node::with_person("ann", &[]).await?;
     // This gateway accepts one connection, so the client can succeed only at the address that it names.
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
     let mut options = node.options(&ann);

@@ -8,7 +8,7 @@ pub(super) async fn limit(node: &Node, options: &str) -> Result<Value> {
 
 /// Sends 30 posts of 100 bytes at once. Returns the number that were refused, each with a retry time.
 async fn refusals(node: &Node, user: &TestUser, channel: &str) -> Result<usize> {
-    let (mut socket, _) = RawSocket::welcomed(&node.url(), &user.token, json!([])).await?;
+    let mut socket = RawSocket::at(&node.base_url, &user.token).await?;
     let post = json!({ "channel": channel, "content": { "text": "x".repeat(100) } });
     for id in 1..=30 {
         socket.feed(&json!({ "id": id, "post": post })).await?;
@@ -56,15 +56,9 @@ pub(super) async fn wait_for_refusals(node: &Node, user: &TestUser, channel: &st
 async fn the_client_gets_every_post_through_a_limit_once() -> Result<()> {
     let settings =
         [("WAGGLE_ACTORS__WORKSPACE_BURST_MS", "100"), ("WAGGLE_ACTORS__WORKSPACE_DELAY_MS", "200")];
-    let node = Node::acme(&settings).await?;
-    let (ann, channel) = node.person_in("ann", "tea").await?;
+    let (node, ann, channel) = Node::with_channel(serve_options(&settings)).await?;
     limit(&node, "--messages 20").await?;
-    let (client, mut generator) = (node.client(&ann).await?, KeyGenerator::default());
-    let keys: Vec<String> = (0..20).map(|_| generator.make()).collect();
-    let acks =
-        step("posts", try_join_all(keys.iter().map(|key| client.post(&channel, "hello", key)))).await??;
-    let mut seqs: Vec<u64> = acks.iter().map(|ack| ack.seq).collect();
-    seqs.sort_unstable();
+    let seqs = burst(&node.client(&ann).await?, &channel, "hello", 20).await?;
     assert_eq!(seqs, (seqs[0]..seqs[0] + 20).collect::<Vec<_>>());
     assert!(node.metric("waggle_workspace_delayed_total").await? > 0.0);
     assert!(node.metric("waggle_workspace_refused_total").await? > 0.0);
@@ -79,8 +73,8 @@ async fn a_bad_rate_changes_no_limit() -> Result<()> {
     let rates = ["messages_per_s", "bytes_per_s", "fan_out_per_s"].map(|name| set[name].clone());
     assert_eq!(rates, [json!(50), json!("unlimited"), json!("default")]);
     for bad in ["0", "-1", "1.5", "fast", "", "1000000000001"] {
-        let error = limit(&node, &format!("--messages 7 --fan-out={bad}")).await.unwrap_err();
-        assert!(format!("{error:#}").contains("fan-out must be a rate"), "{bad}: {error:#}");
+        let refused = limit(&node, &format!("--messages 7 --fan-out={bad}")).await;
+        assert_refused(refused, &["fan-out must be a rate"]);
     }
     assert!(node.admin(&["workspace", "limit", "--workspace", "none", "--messages", "1"]).await.is_err());
     assert_eq!(limit(&node, "").await?, set);

@@ -85,25 +85,14 @@ impl Cluster {
             let cell = cut_cell::cell(machine).filter(|_| has_cells);
             let in_cell = cell.as_deref().map(|cell| vec!["--cell", cell]).unwrap_or_default();
             admin(&[vec!["cert", &name(machine), "--role", role], in_cell].concat()).await?;
-            let folder = data.path().join(name(machine));
-            fs::create_dir_all(&folder)?;
-            fs::write(
-                folder.join("waggle.toml"),
-                config_file(machine, role, cell.as_deref().unwrap_or("cell-1"), &data),
-            )?;
+            let config = config_file(machine, role, cell.as_deref().unwrap_or("cell-1"), &data);
+            data.write(&format!("data/{}/waggle.toml", name(machine)), &config)?;
         }
         let serve = |machine| {
-            let plain = serve_options(&[PINGS]);
-            let (launch, data) = (LaunchMode::Again(format!("{}/waggle.toml", name(machine))), data.clone());
+            let launch = LaunchMode::Again(format!("{}/waggle.toml", name(machine)));
             // Makes the nodes stop however the test ends.
-            let args = [plain.args, vec!["--stop-with-stdin".into()]].concat();
-            ServeOptions {
-                launch,
-                data: Some(data),
-                args,
-                command_prefix: lan.command_prefix(machine),
-                ..plain
-            }
+            let options = serve_options(&[PINGS]).on(data.clone()).args(&["--stop-with-stdin"]);
+            ServeOptions { launch, command_prefix: lan.command_prefix(machine), ..options }
         };
         let store = Node::serve(serve(STORE)).await?;
         let starting: Vec<_> =
@@ -111,10 +100,7 @@ impl Cluster {
         let first = Node::serve(serve(1)).await?;
         let on_block = if has_cells { vec!["--block", cut_cell::BLOCK] } else { Vec::new() };
         first.admin(&[vec!["workspace", "create", WORKSPACE], on_block].concat()).await?;
-        let mut others = Vec::new();
-        for node in starting {
-            others.push(node.ready().await?);
-        }
+        let mut others = try_join_all(starting.into_iter().map(StartingNode::ready)).await?;
         others.push(store);
         Ok(Self { first, others, lan })
     }
@@ -178,7 +164,7 @@ impl Cluster {
 
 /// Waits until every lane has an ack for a command sent after this call. That takes two acks, because the first may
 /// belong to an earlier command.
-async fn wait_for_fresh_acks(recorder: &Recorder, what: &str) -> Result<()> {
+pub(super) async fn wait_for_fresh_acks(recorder: &Recorder, what: &str) -> Result<()> {
     for _ in 0..2 {
         step(what, recorder.wait_for_all_lanes(SENDERS * LANES, recorder.acks())).await??;
     }

@@ -6,8 +6,9 @@
 mod from_release;
 mod overrides;
 
+use super::cables::wait_for_fresh_acks;
 use super::large_channel::LargeChannel;
-use super::load::{LANES, Load, SENDERS};
+use super::load::Load;
 use super::operation::LoadOp;
 use super::recorder::Recorder;
 use super::{env_number, verify};
@@ -47,10 +48,7 @@ impl Traffic {
 
     /// Waits until every sender has an ack for a new command, and every subscriber has a new message.
     async fn served(&self) -> Result<()> {
-        for _ in 0..2 {
-            let everyone = self.recorder.wait_for_all_lanes(SENDERS * LANES, self.recorder.acks());
-            step("an ack for every sender", everyone).await??;
-        }
+        wait_for_fresh_acks(&self.recorder, "an ack for every sender").await?;
         self.large_channel.post_and_wait().await
     }
 
@@ -69,11 +67,8 @@ impl Traffic {
             format!("{name} failed; the log ends:\n{}", self.data.log_tail(LOG_TAIL_BYTES))
         })?;
         println!("{name}: the longest wait was {:?}", self.recorder.longest_wait());
-        ensure!(
-            self.load.refused() == refused,
-            "{name}: {} commands were refused",
-            self.load.refused() - refused
-        );
+        let refused = self.load.refused() - refused;
+        ensure!(refused == 0, "{name}: {refused} commands were refused");
         Ok(())
     }
 

@@ -19,14 +19,11 @@ async fn a_first_start_that_is_killed_at_any_moment_is_finished_by_the_next() ->
         let node = victim.restart(Arc::new(ScratchDir::new()?), KILLS).await?;
         let token = node.token("admin").await.context("the workspace demo and its admin")?;
         for name in ["general", "random"] {
-            let again = node.admin(&["channel", "create", "--workspace", "demo", name]).await;
-            let refusal = again.expect_err("the channel already exists").to_string();
-            assert!(refusal.contains("name_taken"), "{refusal}");
+            assert_refused(node.operate(&format!("channel create {name}")).await, &["name_taken"]);
         }
         let client = client_at(&node.base_url, &token).await?;
         let channels = step("the admin is in general and random", client.following(2)).await??;
-        let key = KeyGenerator::default().make();
-        step("the first ack", client.post(&channels[0], "the first message", &key)).await??;
+        acked(&client, &channels[0], "the first message").await?;
         node.kill().await?;
     }
     Ok(())

@@ -106,13 +106,7 @@ impl LargeChannel {
 }
 
 async fn wait_until_caught_up(listeners: &[Client], channel: &str, seq: u64) -> Result<()> {
-    let level = async {
-        for listener in listeners {
-            listener.applied(channel, seq).await?;
-        }
-        Ok(())
-    };
-    step("all subscribers to catch up", level).await?
+    step("all subscribers to catch up", delivered(listeners, channel, seq)).await?
 }
 
 impl Publisher {

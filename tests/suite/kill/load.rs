@@ -29,6 +29,10 @@ pub(super) struct Load {
     lanes: JoinSet<()>,
 }
 
+fn options(node: &Node, person: &TestUser, name: &str, form: WireForm) -> ClientOptions {
+    ClientOptions { form, name: name.into(), backoff_base_ms: BACKOFF_MS, ..node.options(person) }
+}
+
 impl Load {
     /// Creates the channels and users, connects the clients and starts sending.
     pub(super) async fn start(node: &Node, recorder: Arc<Recorder>, rng: &Entropy) -> Result<Self> {
@@ -40,13 +44,7 @@ impl Load {
         let mut readers = Vec::new();
         for (name, form) in [("reader1", WireForm::Proto), ("reader2", WireForm::Json)] {
             let person = node.person(name).await?;
-            let options = ClientOptions {
-                form,
-                name: name.into(),
-                backoff_base_ms: BACKOFF_MS,
-                ..node.options(&person)
-            };
-            let client = connected(options).await?;
+            let client = connected(options(node, &person, name, form)).await?;
             let mut keys = KeyGenerator::default();
             let joins = channels.iter().map(|channel| (channel, keys.make()));
             let joins =
@@ -56,10 +54,7 @@ impl Load {
         }
         let mut load = Self { channels, auditor, readers, senders: Vec::new(), lanes: JoinSet::new() };
         // Create all users first, because that is slow once the first senders load the cluster.
-        let mut users = Vec::new();
-        for n in 0..SENDERS {
-            users.push(node.person(&format!("sender{n}")).await?);
-        }
+        let users = node.people("sender", SENDERS).await?;
         for (n, person) in users.iter().enumerate() {
             load.add(node, n, person, &recorder, rng).await?;
         }
@@ -76,10 +71,8 @@ impl Load {
     ) -> Result<()> {
         let name = format!("sender{n}");
         let form = if n % 4 == 3 { WireForm::Json } else { WireForm::Proto };
-        let backoff_base_ms = BACKOFF_MS;
-        let options =
-            ClientOptions { form, name, backoff_base_ms, keep_events: false, ..node.options(person) };
-        let client = connected(options).await?;
+        let client =
+            connected(ClientOptions { keep_events: false, ..options(node, person, &name, form) }).await?;
         let channels = [n % CHANNELS, (n + 1 + n / CHANNELS) % CHANNELS].map(|n| self.channels[n].clone());
         for channel in &channels {
             let key = KeyGenerator::default().make();

@@ -2,7 +2,7 @@
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "clients use real time")]
 
 use crate::prelude::*;
-use proto::v1::server_frame::Frame as Say;
+use crate::up::presence::presences;
 use std::time::Instant;
 
 /// The default of `actors.idle_away_ms`.
@@ -13,12 +13,7 @@ const CHANGE_INTERVAL_S: u64 = 5;
 /// Returns each state of this user that the client has received, as whether they were active.
 async fn states(client: &Client, of: &TestUser) -> Result<Vec<bool>> {
     client.ping("everything before this has arrived").await?;
-    let state = |notice: &Say| match notice {
-        Say::Here(here) if here.active.contains(&of.id) => Some(true),
-        Say::Here(here) if here.away.contains(&of.id) => Some(false),
-        _ => None,
-    };
-    Ok(client.notices(0, |_| true).await?.iter().filter_map(state).collect())
+    presences(client, of, 0).await
 }
 
 async fn shown(client: &Client, of: &TestUser, is_active: bool) -> Result<()> {
@@ -35,10 +30,7 @@ async fn idle_user_becomes_away(node: &Node, watcher: &Client, user: &TestUser) 
     reporting.report_activity(IDLE_AWAY);
     reporting.ping("connected").await?;
     let own = own_presence(node, user).await?;
-    assert_eq!(
-        [&own["presence"], &own["online"], &own["auto_away"]],
-        [&json!("away"), &json!(true), &json!(true)]
-    );
+    assert_fields(&own, json!({ "presence": "away", "online": true, "auto_away": true }));
     assert_eq!(states(watcher, user).await?, [false], "connecting is no activity");
 
     let silent = node.client(user).await?;
@@ -71,8 +63,7 @@ async fn flapping_is_limited(node: &Node, watcher: &Client, user: &TestUser) -> 
 
 #[tokio::test]
 async fn watchers_see_idleness_and_few_changes_of_a_flapping_user() -> Result<()> {
-    let node = Node::acme(&[]).await?;
-    let ann = node.person("ann").await?;
+    let (node, ann) = Node::with_person("ann", &[]).await?;
     let (idle, flapping) = (node.person("idle").await?, node.person("flapping").await?);
     let (watcher, bystander) = (node.client(&ann).await?, node.client(&ann).await?);
     watcher.watch(&[&idle.id, &flapping.id]);

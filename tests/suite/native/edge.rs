@@ -27,8 +27,7 @@ async fn profiles_precede_a_message_once_and_only_on_request() -> Result<()> {
     let open = async |seq: u64, profiles: bool| {
         let mut socket = RawSocket::json(&node.url(), &ann.token).await?;
         let hello = json!({ "profiles": profiles, "cursors": [{ "channel": tea, "seq": seq }] });
-        socket.send_json(&json!({ "id": "1", "hello": hello })).await?;
-        socket.until("welcome").await?;
+        socket.ask(json!({ "id": "1", "hello": hello }), "welcome").await?;
         anyhow::Ok(socket)
     };
     let (mut asking, mut released) = (Box::pin(open(3, true)).await?, Box::pin(open(3, false)).await?);
@@ -65,10 +64,8 @@ async fn the_rust_client_starts_lazily_and_keeps_pushed_profiles_current() -> Re
     client.open(&[&bob.id]).await?;
     let screen = step("the first screen", client.first_screen()).await??;
     let names: Vec<_> = screen.users.iter().map(|user| user.name.as_str()).collect();
-    assert_eq!(
-        (screen.workspace_name.as_str(), screen.conversations.len(), names),
-        ("acme", 102, vec!["ann", "bob"])
-    );
+    assert_eq!((screen.workspace_name.as_str(), screen.conversations.len()), ("acme", 102));
+    assert_eq!(names, ["ann", "bob"]);
     let own =
         screen.conversations.iter().find(|own| own.channel.as_ref().is_some_and(|channel| channel.id == tea));
     assert_eq!(own.map(|own| (own.unread, own.mentions)), Some((1, 1)));
@@ -86,8 +83,7 @@ async fn the_rust_client_starts_lazily_and_keeps_pushed_profiles_current() -> Re
 #[tokio::test]
 async fn a_dormant_workspace_leaves_memory_fires_its_timers_and_wakes() -> Result<()> {
     let settings = [("WAGGLE_ACTORS__DORMANT_AFTER_MS", "300"), ("WAGGLE_ACTORS__CHANNEL_IDLE_MS", "1000")];
-    let node = Node::acme(&settings).await?;
-    let (ann, tea) = node.person_in("ann", "tea").await?;
+    let (node, ann, tea) = Node::with_channel(serve_options(&settings)).await?;
     let query = || DirectoryQuery { text: "a".into(), users: 1, ..DirectoryQuery::default() };
     let client = node.client(&ann).await?;
     client.query(query()).await?;
@@ -111,8 +107,7 @@ async fn a_dormant_workspace_leaves_memory_fires_its_timers_and_wakes() -> Resul
     let loads = node.metric("waggle_edge_cache_loads_total").await?;
     node.until_metric("waggle_rings_total", 1.0..).await?;
 
-    let options = ClientOptions { cursors: vec![(tea.clone(), 3)], ..node.options(&ann) };
-    let client = connected(options).await?;
+    let client = node.client_from(&ann, &tea, 3).await?;
     step("the scheduled message", client.applied(&tea, 4)).await??;
     assert!(client.events(&tea)[0].us >= now_us + 5_000_000);
     assert_eq!(client.query(query()).await?.users[0].name, "ann");
@@ -124,18 +119,13 @@ async fn a_dormant_workspace_leaves_memory_fires_its_timers_and_wakes() -> Resul
 
 #[tokio::test]
 async fn the_workspace_log_shows_addresses_only_with_their_scope() -> Result<()> {
-    let node = Node::acme(&[]).await?;
-    let ann = node.person("ann").await?;
-    let log = format!(
-        "ws:{}",
-        node.ok("auth.test", &ann.token, json!({})).await?["team_id"].as_str().context("a team")?
-    );
+    let (node, ann) = Node::with_person("ann", &[]).await?;
+    let log = format!("ws:{}", node.team_id(&ann.token).await?);
     for (name, scopes, is_shown) in
         [("bob", "rtm:stream", false), ("cy", "rtm:stream,users:read.email", true)]
     {
-        let create = ["token", "create", "--workspace", WORKSPACE, "--user", &ann.id, "--scope", scopes];
-        let token = node.admin(&create).await?;
-        let (mut socket, _) = RawSocket::welcomed(&node.url(), &token, json!([])).await?;
+        let token = node.operate(&format!("token create --user {} --scope {scopes}", ann.id)).await?;
+        let mut socket = RawSocket::at(&node.base_url, &token).await?;
         let address = format!("{name}@example.com");
         node.admin(&["user", "create", "--workspace", WORKSPACE, name, "--email", &address]).await?;
         let mut live = String::new();

@@ -16,15 +16,14 @@ async fn a_program_that_falls_behind_still_gets_responses_and_every_event_in_ord
     let (writer, _) = step("Bob", ClientBuilder::new(node.options(&bob)).connect()).await??;
     step("the channel", reader.following(1)).await??;
     let first = reader.cursors().get(&channel).context("a cursor")? + 1;
-    let mut generator = KeyGenerator::default();
-    let keys: Vec<String> = (0..QUEUED_EVENTS_MAX + 1000).map(|_| generator.make()).collect();
-    for batch in keys.chunks(500) {
-        step("posting", try_join_all(batch.iter().map(|key| writer.post(&channel, "hello", key)))).await??;
+    let posts = QUEUED_EVENTS_MAX + 1000;
+    for sent in (0..posts).step_by(500) {
+        burst(&writer, &channel, "hello", 500.min(posts - sent)).await?;
     }
     eventually("a full queue", async || Ok(reader.stats().applied >= QUEUED_EVENTS_MAX as u64)).await?;
-    assert!(reader.stats().applied < keys.len() as u64, "the client stopped reading");
+    assert!(reader.stats().applied < posts as u64, "the client stopped reading");
 
-    let last = step("a post", reader.post(&channel, "still here", &generator.make())).await??.seq;
+    let last = acked(&reader, &channel, "still here").await?.seq;
     let mut expected = first;
     while expected <= last {
         let (name, event) = step("an event", events.next()).await??;
@@ -39,8 +38,7 @@ async fn a_program_that_falls_behind_still_gets_responses_and_every_event_in_ord
 
 #[tokio::test]
 async fn presence_is_watched_again_after_a_reconnect() -> Result<()> {
-    let node = Node::acme(&[]).await?;
-    let ann = node.person("ann").await?;
+    let (node, ann) = Node::with_person("ann", &[]).await?;
     let (client, _) = step("Ann", ClientBuilder::new(node.options(&ann)).connect()).await??;
     client.watch(&[&ann.id]);
     while !matches!(step("presence", client.next_notice()).await??, Frame::Here(_)) {}

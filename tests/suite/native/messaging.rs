@@ -30,20 +30,11 @@ impl ClientPair {
 
     /// Waits until both clients have a channel's events up to `seq`, checks that they are equal, and returns them.
     async fn common_events(&self, channel: &str, seq: u64) -> Result<Vec<Event>> {
-        let clients = [&self.ada_client, &self.bob_client];
-        for client in clients {
-            step("events to arrive", client.applied(channel, seq)).await??;
-        }
+        let clients = [self.ada_client.clone(), self.bob_client.clone()];
+        delivered(&clients, channel, seq).await?;
         let [ada, bob] = clients.map(|client| client.events(channel));
         ensure!(ada == bob, "ada saw {ada:#?}, bob saw {bob:#?}");
         Ok(ada)
-    }
-}
-
-fn text(event: &Event) -> Option<&str> {
-    match &event.body {
-        Some(Body::Posted(posted)) => posted.content.as_ref().map(|content| content.text.as_str()),
-        _ => None,
     }
 }
 
@@ -71,10 +62,8 @@ async fn two_people_who_post_at_once_see_one_dense_order() -> Result<()> {
         let event = events.iter().find(|event| event.seq == ack.seq).expect("an acknowledged post is seen");
         let sender = if n % 2 == 0 { &pair.ada.id } else { &pair.bob.id };
         assert_eq!((event.us, &event.key, &event.sender), (ack.us, key, sender));
-        assert_eq!(
-            (text(event), ack.ts.clone(), ack.retried),
-            (Some(&sent_text[..]), proto::ts::format(ack.us), false)
-        );
+        assert_eq!(text_of(event).as_ref(), Some(sent_text));
+        assert_eq!((&ack.ts, ack.retried), (&proto::ts::format(ack.us), false));
     }
     Ok(())
 }
@@ -131,7 +120,7 @@ async fn direct_conversation_is_shared_by_both_users_and_hidden_from_others() ->
         let first = pair.ada_client.post(&by_ada, "just us", &pair.keys.make()).await?;
         let last = pair.bob_client.post(&by_ada, "yes", &pair.keys.make()).await?;
         let seen = pair.common_events(&by_ada, last.seq).await?;
-        let texts: Vec<_> = seen.iter().filter_map(text).collect();
+        let texts: Vec<_> = seen.iter().filter_map(text_of).collect();
         ensure!(texts == ["just us", "yes"] && first.seq < last.seq, "{texts:?}");
         let tried = [
             refused(carol_client.post(&by_ada, "hello?", &pair.keys.make()).await)?,
@@ -157,10 +146,8 @@ async fn typing_is_seen_by_others_and_leaves_no_trace() -> Result<()> {
     let seen = step("typed", pair.bob_client.notices(1, typed)).await??;
     let expected = proto::v1::Typed { channel: pair.channel.clone(), user: pair.ada.id.clone() };
     assert_eq!(seen, [Say::Typed(expected)]);
-    let own = step("a pong", pair.ada_client.ping("after")).await;
-    assert_eq!(own??, "after");
-    let again = step("a pong", pair.bob_client.ping("after")).await;
-    assert_eq!(again??, "after");
+    assert_eq!(step("a pong", pair.ada_client.ping("after")).await??, "after");
+    assert_eq!(step("a pong", pair.bob_client.ping("after")).await??, "after");
     let all = pair.bob_client.notices(1, typed).await?;
     assert_eq!(all.len(), 1, "the other four came too soon after the first");
     let none = pair.ada_client.range(&pair.channel, 0, 100).await?;

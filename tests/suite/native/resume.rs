@@ -56,11 +56,9 @@ async fn disconnected_sender_resends_and_each_post_is_stored_once() -> Result<()
             pair.bob_client.applied(&pair.channel, first + seen / 10).await?;
             pair.ada_client.disconnect();
         }
-        anyhow::Ok(())
+        Ok(())
     };
-    let (acks, cuts) = step("400 posts and three cuts", async { futures::join!(send, cuts) }).await?;
-    let acks = acks?;
-    cuts?;
+    let (acks, ()) = step("400 posts and three cuts", async { futures::try_join!(send, cuts) }).await??;
     let mut seqs: Vec<u64> = acks.iter().map(|ack| ack.seq).collect();
     seqs.sort_unstable();
     let last = *seqs.last().expect("400 acks");
@@ -99,13 +97,13 @@ async fn retry_after_a_restart_is_deduplicated_and_other_content_is_refused() ->
 
 #[tokio::test]
 async fn a_client_resumes_over_a_restart_by_its_cursors() -> Result<()> {
-    let ClientPair { node, channel, ada_client, bob_client, mut keys, .. } = ClientPair::start().await?;
-    let first = step("an ack", ada_client.post(&channel, "before", &keys.make())).await??;
+    let ClientPair { node, channel, ada_client, bob_client, .. } = ClientPair::start().await?;
+    let first = acked(&ada_client, &channel, "before").await?;
     step("the first event", bob_client.applied(&channel, first.seq)).await??;
     let node = node.restart().await?;
     ada_client.move_to(node.url());
     bob_client.move_to(node.url());
-    let last = step("an ack", ada_client.post(&channel, "after", &keys.make())).await??;
+    let last = acked(&ada_client, &channel, "after").await?;
     assert_eq!(last.seq, first.seq + 1);
     step("the last event", bob_client.applied(&channel, last.seq)).await??;
     let events = bob_client.events(&channel);
@@ -126,14 +124,11 @@ async fn fill(node: &Node, channel: &str, count: usize) -> Result<u64> {
     let mut tail = 0;
     let mut sent = 0;
     while sent < count {
-        // Each batch has its own timeout, so a hang is detected early.
+        // Each post has its own timeout, so a hang is detected early.
         let batch = (count - sent).min(2000);
-        let posts = (0..batch).map(|n| {
-            let client = senders[n % SENDERS].clone();
-            let key = KeyGenerator::default().make();
-            async move { client.post(channel, &format!("post {}", sent + n), &key).await }
-        });
-        let acks = step("a batch of posts", try_join_all(posts)).await??;
+        let post =
+            async |n: usize| acked(&senders[n % SENDERS], channel, &format!("post {}", sent + n)).await;
+        let acks = try_join_all((0..batch).map(post)).await?;
         tail = acks.iter().map(|ack| ack.seq).max().unwrap_or(tail);
         sent += batch;
     }
@@ -187,29 +182,24 @@ async fn expired_cursor_gets_skip_to_and_history_has_the_rest() -> Result<()> {
     let from = client.cursors()[&channel];
     client.close();
     let tail = fill(&node, &channel, BUCKETS * BUCKET_EVENTS).await?;
-    let asking = connected(ClientOptions {
-        manual: true,
-        cursors: vec![(channel.clone(), tail)],
-        ..node.options(&reader)
-    });
-    let asking = asking.await?;
+    let cursors = vec![(channel.clone(), tail)];
+    let asking = connected(ClientOptions { manual: true, cursors, ..node.options(&reader) }).await?;
     // The newest two buckets remain. Older ones are dropped one at a time.
     let bucket = BUCKET_EVENTS as u64;
     let retained_from = ((tail - 1) / bucket - 1) * bucket + 1;
     let dropped = async || Ok(asking.range(&channel, from, 1).await?.events[0].seq >= retained_from);
     eventually("the oldest rows to be dropped", dropped).await?;
-    let cursors = vec![(channel.clone(), from)];
-    let client = connected(ClientOptions { cursors, ..node.options(&reader) }).await?;
+    let client = node.client_from(&reader, &channel, from).await?;
     step("the tail", client.applied(&channel, tail)).await??;
     let skips = client.notices(1, |notice| matches!(notice, Say::SkipTo(_))).await?;
     let [Say::SkipTo(skip)] = &skips[..] else { panic!("one skip_to: {skips:?}") };
     assert!(skip.channel == channel && skip.seq > from + 1 && skip.seq == retained_from, "{skip:?}");
     let seqs: Vec<u64> = client.events(&channel).iter().map(|event| event.seq).collect();
     assert_eq!(seqs, (skip.seq..=tail).collect::<Vec<_>>());
-    let page = serde_json::json!({ "channel": channel, "oldest": "0.000001", "limit": 20 });
+    let page = json!({ "channel": channel, "oldest": "0.000001", "limit": 20 });
     let oldest = node.ok("conversations.history", &reader.token, page).await?;
     let first_us = client.events(&channel)[0].us;
-    let older = |message: &&serde_json::Value| {
+    let older = |message: &&Value| {
         let us = message["ts"].as_str().and_then(proto::ts::parse);
         message["subtype"].is_null() && us.is_some_and(|us| us < first_us)
     };
@@ -220,22 +210,19 @@ async fn expired_cursor_gets_skip_to_and_history_has_the_rest() -> Result<()> {
 
 #[tokio::test]
 async fn clients_find_a_node_that_stops_and_comes_back() -> Result<()> {
-    let ClientPair { node, channel, ada, ada_client, mut keys, .. } = ClientPair::start().await?;
-    let first = step("an ack", ada_client.post(&channel, "before", &keys.make())).await??;
+    let ClientPair { node, channel, ada, ada_client, .. } = ClientPair::start().await?;
+    let first = acked(&ada_client, &channel, "before").await?;
     let data: Arc<ScratchDir> = node.data.clone();
-    let patient = ClientOptions { backoff_base_ms: 1, ..node.options(&ada) };
-    let drained_client = connected(patient).await?;
+    let drained_client = node.client(&ada).await?;
     let stopping = node.stop();
     let gone = drained_client.notices(1, |notice| matches!(notice, Say::GoAway(_)));
     let (gone, code) = step("a stop", async { futures::join!(gone, stopping) }).await?;
     let [Say::GoAway(away)] = &gone?[..] else { panic!("one go_away") };
     assert!(Duration::from_millis(away.delay_ms.into()) <= Duration::from_secs(15), "{away:?}");
     assert_eq!(code?, 0);
-    let serve = serve_options(&[]).on(data);
-    let node = Node::serve(serve).await?;
-    let url = node.url();
-    ada_client.move_to(&url);
-    let last = step("an ack", ada_client.post(&channel, "after", &keys.make())).await??;
+    let node = Node::serve(serve_options(&[]).on(data)).await?;
+    ada_client.move_to(node.url());
+    let last = acked(&ada_client, &channel, "after").await?;
     assert_eq!(last.seq, first.seq + 1);
     Ok(())
 }

@@ -30,12 +30,8 @@ async fn stall_reader(node: &Node, metric: &str) -> Result<StalledReader> {
     let cursor = following.iter().find(|cursor| cursor["channel"] == channel).context("the channel")?;
     let from = cursor["seq"].as_str().unwrap_or_default().parse()?;
     let text = "x".repeat(TEXT_BYTES);
-    let mut keys = KeyGenerator::default();
     for _ in 0..ROUNDS_MAX {
-        let round: Vec<String> = (0..ROUND).map(|_| keys.make()).collect();
-        let posts = round.iter().map(|key| ada.post(&channel, &text, key));
-        let acks = step("a round of posts", try_join_all(posts)).await??;
-        let last = acks.iter().map(|ack| ack.seq).max().unwrap_or_default();
+        let last = burst(&ada, &channel, &text, ROUND).await?[ROUND - 1];
         if node.metric(metric).await? >= 1.0 {
             // Ada kept reading and was not delayed.
             step("ada's own events", ada.applied(&channel, last)).await??;
@@ -50,19 +46,13 @@ async fn stall_reader(node: &Node, metric: &str) -> Result<StalledReader> {
 async fn read_to(raw: &mut RawSocket, channel: &str, mut from: u64, last: u64) -> Result<(u64, usize)> {
     let mut lagging = 0;
     while from < last {
-        match raw.receive().await? {
-            Received::Frame(frame) => {
-                lagging += usize::from(!frame["lagging"].is_null());
-                let deliver = &frame["deliver"];
-                for event in elements(&deliver["events"]) {
-                    if deliver["channel"] == channel {
-                        let seq: u64 = event["seq"].as_str().unwrap_or_default().parse()?;
-                        anyhow::ensure!(seq == from + 1, "{seq} after {from}");
-                        from = seq;
-                    }
-                }
+        let Received::Frame(frame) = raw.receive().await? else { break };
+        lagging += usize::from(!frame["lagging"].is_null());
+        if frame["deliver"]["channel"] == channel {
+            for event in elements(&frame["deliver"]["events"]) {
+                from += 1;
+                assert_eq!(event["seq"], from.to_string());
             }
-            _ => break,
         }
     }
     Ok((from, lagging))

@@ -3,7 +3,6 @@
 //! The node must send the same frames with the same fields. Ids, times and positions may differ, but each value in the
 //! transcript must map to a single value in the run.
 
-use crate::fixtures::raw_socket::Received;
 use crate::prelude::*;
 
 const PROTOCOL: &str = include_str!("../../../docs/reference/native-protocol.md");
@@ -141,10 +140,9 @@ async fn compare(raw: &mut RawSocket, expected: &mut Vec<Value>, names: &mut Val
     let text = sorted(std::mem::take(expected));
     let mut received = Vec::new();
     while received.len() < text.len() {
-        match raw.receive().await? {
-            Received::Frame(frame) if !is_left_out(&frame) => received.extend(sorted(vec![frame])),
-            Received::Frame(_) => {}
-            other => bail!("{other:?}"),
+        let frame = raw.frame().await?;
+        if !is_left_out(&frame) {
+            received.extend(sorted(vec![frame]));
         }
     }
     for (text, run) in text.iter().zip(sorted(received)) {
@@ -182,10 +180,10 @@ impl TranscriptRun {
 
     /// Plays the time during the disconnect. Ada's second post is in the log, but she has not read its ack; then Bob
     /// posts.
-    async fn while_disconnected(&mut self, keys: &mut KeyGenerator) -> Result<()> {
+    async fn while_disconnected(&mut self) -> Result<()> {
         let tail = self.names.seq("42").context("the first post was acknowledged")?;
         step("the second post", self.bob.applied(&self.channel, tail + 1)).await??;
-        step("bob's post", self.bob.post(&self.channel, "Good morning, Ada", &keys.make())).await??;
+        acked(&self.bob, &self.channel, "Good morning, Ada").await?;
         Ok(())
     }
 }
@@ -209,7 +207,7 @@ async fn documented_transcript_matches_a_real_node() -> Result<()> {
                 raw.send_json(&play.names.translate("frame", &frame)?).await?;
             }
             TranscriptLine::Disconnect => {
-                play.while_disconnected(&mut keys).await?;
+                play.while_disconnected().await?;
                 raw = None;
             }
         }

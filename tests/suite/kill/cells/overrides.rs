@@ -45,12 +45,11 @@ async fn moving_a_channel_and_spreading_a_workspace_is_invisible_to_clients() ->
     traffic.during("restart of the target", Box::pin(restart)).await?;
     let spreading = async {
         cells.cluster_json(&["spread", WORKSPACE]).await?;
-        let has_arrived =
-            |rows: &Vec<Value>| rows.len() > 1 && rows.iter().all(|row| row["owner"] == row["node"]);
-        cells
-            .until_report(&["overrides"], |answer| answer["overrides"].as_array().is_some_and(has_arrived))
-            .await
-            .map(drop)
+        let has_arrived = |answer: &Value| {
+            let mut rows = elements(&answer["overrides"]);
+            rows.len() > 1 && rows.all(|row| row["owner"] == row["node"])
+        };
+        cells.until_report(&["overrides"], has_arrived).await.map(drop)
     };
     traffic.during("spread", Box::pin(spreading)).await?;
     let releasing = async {
