@@ -21,10 +21,9 @@ async fn a_session_approves_from_the_page_itself_and_a_posted_token_from_anywher
         "display_information": { "name": "searcher" },
         "oauth_config": { "redirect_urls": ["https://app.example/done"], "scopes": { "user": ["search:read"] } },
     });
-    let file = node.data.root().join("manifest.json").display().to_string();
-    std::fs::write(&file, manifest.to_string())?;
-    let app = node.admin(&["--json", "app", "create", "--workspace", "demo", "--manifest", &file]).await?;
-    let app = serde_json::from_str::<Value>(&app)?["environment"].clone();
+    let file = node.data.write("manifest.json", &manifest.to_string())?;
+    let app = node.admin_json(&format!("app create --workspace demo --manifest {file}")).await?;
+    let app = &app["environment"];
     let path =
         format!("oauth/v2/authorize?client_id={}&user_scope=search:read", text(&app["SLACK_CLIENT_ID"]));
 
@@ -48,13 +47,13 @@ async fn a_session_approves_from_the_page_itself_and_a_posted_token_from_anywher
     }
     let own_page = [FORM, ("origin", ann.origin())];
     let approved = ann.send("POST", &path, &own_page, "answer=allow&token=").await?;
-    assert_eq!(approver(&node, &app, &approved).await?, session["user"]["id"]);
+    assert_eq!(approver(&node, app, &approved).await?, session["user"]["id"]);
 
     let bob = node.operate("user create bob").await?;
     let token = node.token("bob").await?;
     for (browser, headers) in [(&stranger, &[FORM][..]), (&ann, &own_page)] {
         let approved = browser.send("POST", &path, headers, &format!("answer=allow&token={token}")).await?;
-        assert_eq!(approver(&node, &app, &approved).await?, json!(bob));
+        assert_eq!(approver(&node, app, &approved).await?, json!(bob));
     }
     let short_lived = format!("answer=allow&token={}", text(&session["token"]));
     assert_eq!(stranger.send("POST", &path, &[FORM], &short_lived).await?.header("location"), None);

@@ -17,14 +17,11 @@ async fn counts(browser: &mut Browser, id: &str) -> Result<Value> {
 
 #[tokio::test]
 async fn counts_follow_joins_mentions_and_marks() -> Result<()> {
-    let node = Node::start().await?;
-    let mut admin = Browser::signed_in(&node, "admin").await?;
+    let (node, mut admin) = with_admin().await?;
     let (token, boot) = (admin.token().await?, admin.ok("boot", json!({})).await?);
-    let mut all = boot["conversations"].as_array().context("conversations")?.iter();
-    let general = text(&all.find(|one| one["name"] == "general").context("general")?["id"]);
-    let post = async |channel: &str, text: &str| {
-        node.ok("chat.postMessage", &token, json!({ "channel": channel, "text": text })).await
-    };
+    let general = elements(&boot["conversations"]).find(|one| one["name"] == "general");
+    let general = text(&general.context("general")?["id"]);
+    let post = async |channel: &str, text: &str| node.post(&token, channel, text).await;
     post(&general, "<!channel> before Ann joined").await?;
     let mut ann = member(&node, "ann").await?;
     let (own_token, mut socket) = (ann.token().await?, ann.socket().await?);
@@ -56,8 +53,7 @@ async fn counts_follow_joins_mentions_and_marks() -> Result<()> {
     assert_eq!(counts(&mut ann, &direct).await?, json!([1, 1]));
     assert_eq!(conversation(&mut ann, &direct).await?["user"], boot["user"]["id"]);
     assert_eq!(conversation(&mut member(&node, "bob").await?, &direct).await?, Value::Null);
-    let tea =
-        text(&node.ok("conversations.create", &own_token, json!({ "name": "tea" })).await?["channel"]["id"]);
+    let tea = node.create_channel(&own_token, "tea", false).await?;
     assert_eq!(counts(&mut ann, &tea).await?, json!([0, 0]));
     node.ok("conversations.leave", &own_token, json!({ "channel": tea })).await?;
     assert_eq!(conversation(&mut ann, &tea).await?, Value::Null);

@@ -67,8 +67,7 @@ async fn inviters_and_administrators_manage_invitations_and_guests_make_none() -
     }
     assert_eq!(ann.error("invitations/create", json!({})).await?, "400 too_many_invitations");
     for (browser, count) in [(&mut ann, 100), (&mut admin, 100), (&mut bob, 0)] {
-        let listed = browser.ok("invitations/list", json!({})).await?;
-        assert_eq!(listed["invitations"].as_array().map(Vec::len), Some(count));
+        assert_eq!(browser.count("invitations").await?, count);
     }
     let id = |at: usize| json!({ "id": made[at]["id"] });
     assert_eq!(bob.error("invitations/revoke", id(0)).await?, "400 invitation_not_found");

@@ -15,18 +15,13 @@ async fn the_first_link_signs_in_and_is_offered_until_it_is_used_but_never_logge
     assert!(first.starts_with(&format!("{}signin/", node.base_url)), "{first}");
     assert_eq!(std::fs::metadata(&file)?.permissions().mode() & 0o777, 0o600);
     assert!(!node.ready.to_string().contains(code(&first)));
-    node.kill().await?;
-
-    let restart = || Node::serve(ServeOptions::default().on(data.clone()));
-    let node = restart().await?;
+    let node = node.restart().await?;
     let second = std::fs::read_to_string(&file)?;
     assert!(second.starts_with(&node.base_url), "a restart offers a link at its own address: {second}");
     let mut browser = Browser::at(&node.base_url);
-    let session = browser.ok("link/confirm", json!({ "code": code(&second) })).await?;
+    let session = browser.confirm(&second).await?;
     assert_eq!((&session["user"]["name"], &session["team"]["name"]), (&json!("admin"), &json!("demo")));
-    node.kill().await?;
-
-    let node = restart().await?;
+    let node = node.restart().await?;
     assert!(!file.exists(), "the administrator has signed in");
     browser.moved_to(&node.base_url).token().await.context("the session survives a restart")?;
     assert_eq!(node.stop().await?, 0);
@@ -56,10 +51,7 @@ async fn serve_and_up_print_a_working_link_on_a_terminal() -> Result<()> {
             }
         };
         let mut browser = Browser::at(link.split_once("signin/").context("a sign-in link")?.0);
-        assert_eq!(
-            browser.ok("link/confirm", json!({ "code": code(&link) })).await?["user"]["name"],
-            "admin"
-        );
+        assert_eq!(browser.confirm(&link).await?["user"]["name"], "admin");
         let ctrl_c = [3];
         terminal.stdin.as_mut().context("it is piped")?.write_all(&ctrl_c).await?;
         while step("the process to stop", lines.next_line()).await??.is_some() {}
@@ -79,8 +71,7 @@ async fn opening_a_link_does_not_use_it_and_confirming_does() -> Result<()> {
     }
     assert_eq!(browser.error("token", json!({})).await?, "401 not_signed_in");
     let confirmed = browser.post("link/confirm", body.clone()).await?;
-    let cookie = confirmed.header("set-cookie").context("a cookie")?;
-    assert!(cookie.contains("; HttpOnly") && cookie.contains("; SameSite=Lax"), "{cookie}");
+    assert_contains(confirmed.header("set-cookie").context("a cookie")?, &["; HttpOnly", "; SameSite=Lax"]);
     assert_eq!(confirmed.header("cache-control"), Some("no-store"));
     assert_eq!(node.ok("auth.test", &browser.token().await?, json!({})).await?["user"], "admin");
     for action in ["link/check", "link/confirm"] {
@@ -100,26 +91,19 @@ async fn invalid_links_and_users_who_cannot_sign_in_are_refused() -> Result<()> 
     let mut browser = Browser::at(&node.base_url);
     for code in [json!(""), json!(null), json!(7), json!("--"), json!("é-é-é"), json!(swapped), json!(cut)]
     {
-        assert_eq!(
-            browser.error("link/confirm", json!({ "code": code })).await?,
-            "400 invalid_link",
-            "{code}"
-        );
+        let refusal = browser.error("link/confirm", json!({ "code": code })).await?;
+        assert_eq!(refusal, "400 invalid_link", "{code}");
     }
     node.operate("user deactivate ann").await?;
     assert_eq!(browser.error("link/confirm", json!({ "code": code(&for_ann) })).await?, "400 invalid_link");
     for (name, reason) in [("robo", "is a bot"), ("ann", "is deactivated"), ("nobody", "there is no user")] {
-        let error = link(&node, name).await.err().context("a refusal")?.to_string();
-        assert!(error.contains(reason), "{error}");
+        assert_refused(link(&node, name).await, &[reason]);
     }
     for _ in 0..10 {
         link(&node, "admin").await?;
     }
     let oldest = json!({ "code": code(&for_admin) });
-    assert_eq!(
-        browser.error("link/check", oldest).await?,
-        "400 invalid_link",
-        "a user has ten links at most"
-    );
+    let refusal = browser.error("link/check", oldest).await?;
+    assert_eq!(refusal, "400 invalid_link", "a user has ten links at most");
     Ok(())
 }

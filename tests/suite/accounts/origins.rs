@@ -34,8 +34,7 @@ fn similar_origins(scheme: &str, host: &str) -> Vec<String> {
 
 #[tokio::test]
 async fn cookie_routes_refuse_other_origins() -> Result<()> {
-    let node = Node::start().await?;
-    let mut browser = Browser::signed_in(&node, "admin").await?;
+    let (node, mut browser) = with_admin().await?;
     let host = browser.origin().trim_start_matches("http://").to_owned();
     let body = format!("code={}&password=chosen+by+another+site", code(&link(&node, "admin").await?));
     let origins = similar_origins("http", &host);
@@ -81,8 +80,7 @@ async fn behind_an_https_proxy_the_cookie_is_secure_and_plain_origins_are_refuse
 
 #[tokio::test]
 async fn the_api_and_the_socket_ignore_the_cookie() -> Result<()> {
-    let node = Node::start().await?;
-    let browser = Browser::signed_in(&node, "admin").await?;
+    let (node, browser) = with_admin().await?;
     let reply = browser.send("POST", "api/auth.test", &[("origin", browser.origin())], "").await?;
     assert_eq!(reply.json()?["error"], "not_authed");
 

@@ -20,17 +20,9 @@ async fn a_password_signs_in_and_changing_it_ends_the_other_sessions() -> Result
     let mut laptop = Browser::at(&node.base_url);
     for name in ["ann", " @Ann ", "ann@EXAMPLE.org"] {
         let session = laptop.ok("signin", credentials(name, "cafe\u{301} au lait")).await?;
-        assert_eq!(
-            (&session["user"]["name"], &session["needs_current_password"]),
-            (&json!("ann"), &json!(true))
-        );
+        assert_fields(&session, json!({ "/user/name": "ann", "needs_current_password": true }));
     }
-    let sessions = laptop.ok("sessions/list", json!({})).await?;
-    assert_eq!(
-        sessions["sessions"].as_array().map(Vec::len),
-        Some(2),
-        "a sign-in replaces the browser's session"
-    );
+    assert_eq!(laptop.count("sessions").await?, 2, "a sign-in replaces the browser's session");
 
     by_link.ok("password", json!({ "password": "forgotten, so reset" })).await?;
     assert_eq!(laptop.error("token", json!({})).await?, "401 not_signed_in");
@@ -84,8 +76,7 @@ async fn failures_and_limits_are_the_same_with_and_without_an_account() -> Resul
 
 #[tokio::test]
 async fn no_credential_reaches_an_event_stream_an_export_or_the_log() -> Result<()> {
-    let node = Node::start().await?;
-    let mut admin = Browser::signed_in(&node, "admin").await?;
+    let (node, mut admin) = with_admin().await?;
     let (live, session) = (admin.socket().await?, admin.ok("token", json!({})).await?);
     admin.ok("password", json!({ "password": PASSWORD })).await?;
     let invitation = admin.ok("invitations/create", json!({ "note": "a private note" })).await?;
@@ -143,6 +134,6 @@ async fn a_new_password_ends_older_links_and_reactivation_revives_no_credential(
     let invitation = json!({ "code": code(&text(&invitation["url"])) });
     assert_eq!(other.error("invitation/check", invitation).await?, "400 invalid_invitation");
     let mut back = Browser::signed_in(&node, "ann").await?;
-    assert_eq!(back.ok("sessions/list", json!({})).await?["sessions"].as_array().map(Vec::len), Some(1));
+    assert_eq!(back.count("sessions").await?, 1);
     Ok(())
 }

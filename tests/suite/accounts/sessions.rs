@@ -50,8 +50,7 @@ async fn revoking_a_session_ends_its_cookie_tokens_and_sockets_and_no_others() -
 
 #[tokio::test]
 async fn tokens_expire_and_renewing_them_writes_nothing() -> Result<()> {
-    let node = Node::start().await?;
-    let mut browser = Browser::signed_in(&node, "admin").await?;
+    let (node, mut browser) = with_admin().await?;
     let before = browser.ok("boot", json!({})).await?["cursors"].clone();
     for _ in 0..50 {
         browser.token().await?;
@@ -75,14 +74,13 @@ async fn tokens_expire_and_renewing_them_writes_nothing() -> Result<()> {
 
 #[tokio::test]
 async fn a_user_has_fifty_sessions_at_most() -> Result<()> {
-    let node = Node::start().await?;
-    let mut oldest = Browser::signed_in(&node, "admin").await?;
+    let (node, mut oldest) = with_admin().await?;
     let mut second = Browser::signed_in(&node, "admin").await?;
     for _ in 0..49 {
         Browser::signed_in(&node, "admin").await?;
     }
     assert_eq!(oldest.error("token", json!({})).await?, "401 not_signed_in");
-    assert_eq!(second.ok("sessions/list", json!({})).await?["sessions"].as_array().map(Vec::len), Some(50));
+    assert_eq!(second.count("sessions").await?, 50);
     Ok(())
 }
 

@@ -38,21 +38,16 @@ impl Certificate {
     }
 }
 
-/// Writes the two files and returns the settings that name them.
+/// Writes the two files and returns the variables that name them.
 fn install(data: &ScratchDir, chain: &str, key: &str) -> Result<Vec<(String, String)>> {
-    let mut settings = Vec::new();
-    for (setting, contents) in [("TLS_CERT", chain), ("TLS_KEY", key)] {
-        let file = data.root().join(format!("{setting}.pem"));
-        std::fs::write(&file, contents)?;
-        settings.push((format!("WAGGLE_GATEWAY__{setting}"), file.display().to_string()));
-    }
-    Ok(settings)
+    let (chain, key) = (data.write("chain.pem", chain)?, data.write("key.pem", key)?);
+    Ok(vec![("WAGGLE_GATEWAY__TLS_CERT".into(), chain), ("WAGGLE_GATEWAY__TLS_KEY".into(), key)])
 }
 
-async fn start(certificate: &Certificate) -> Result<Node> {
+fn options(certificate: &Certificate) -> Result<ServeOptions> {
     let data = Arc::new(ScratchDir::new()?);
     let env = install(&data, &certificate.pem, &certificate.key)?;
-    Node::serve(ServeOptions { data: Some(data), env, ..ServeOptions::default() }).await
+    Ok(ServeOptions { data: Some(data), env, ..ServeOptions::default() })
 }
 
 /// Sends a request without a body, as a page of the node would, and returns the whole response.
@@ -74,18 +69,14 @@ async fn https(node: &Node, trusted: &Certificate, method_and_path: &str) -> Res
 #[tokio::test]
 async fn serves_https_and_wss_and_replaces_its_certificate_only_with_a_valid_one() -> Result<()> {
     let (first, second) = (Certificate::valid_until(2200)?, Certificate::valid_until(2201)?);
-    let node = start(&first).await?;
+    let node = Node::serve(options(&first)?).await?;
     let expiry =
         |year| format!("{{certificate=\"gateway\"}} {}\n", date_time_ymd(year, 1, 1).unix_timestamp());
     assert!(https(&node, &first, "GET /metrics").await?.contains(&expiry(2200)));
     let confirm = format!("POST /web/link/confirm?code={}", code(&link(&node, "admin").await?));
     let response = https(&node, &first, &confirm).await?;
-    assert!(
-        response.contains("set-cookie: __Host-waggle_session=") && response.contains("; Secure"),
-        "{response}"
-    );
-    let session: serde_json::Value =
-        serde_json::from_str(response.split_once("\r\n\r\n").context("a body")?.1)?;
+    assert_contains(&response, &["set-cookie: __Host-waggle_session=", "; Secure"]);
+    let session: Value = serde_json::from_str(response.split_once("\r\n\r\n").context("a body")?.1)?;
     assert!(https(&node, &first, "GET /").await?.contains("connect-src 'self' wss:;"));
     let plain = http::get(&node.base_url.replacen("https", "http", 1)).await?;
     assert!(plain.status == 400 && plain.text().contains("https://"), "{plain:?}");
@@ -114,7 +105,7 @@ async fn serves_https_and_wss_and_replaces_its_certificate_only_with_a_valid_one
 
     // The socket from before the reload still carries a message of several TLS records in both directions.
     let (channel, long) = (client.following(1).await?.remove(0), "é".repeat(39_000));
-    let ack = step("a post", client.post(&channel, &long, &KeyGenerator::default().make())).await??;
+    let ack = acked(&client, &channel, &long).await?;
     let (_, event) = step("its event", events.next()).await??;
     assert!(event.seq == ack.seq && format!("{event:?}").contains(&long));
     assert_eq!(client.stats().welcomes, 1);
@@ -125,9 +116,8 @@ async fn serves_https_and_wss_and_replaces_its_certificate_only_with_a_valid_one
 
 #[tokio::test]
 async fn a_local_cluster_serves_https_and_wss_at_its_load_balancer() -> Result<()> {
-    let (data, certificate) = (Arc::new(ScratchDir::new()?), Certificate::valid_until(2200)?);
-    let (env, launch) = (install(&data, &certificate.pem, &certificate.key)?, LaunchMode::Up(1));
-    let node = Node::serve(ServeOptions { launch, data: Some(data), env, ..ServeOptions::default() }).await?;
+    let certificate = Certificate::valid_until(2200)?;
+    let node = Node::serve(options(&certificate)?.up(1)).await?;
     let token = node.token("admin").await?;
     let response = https(&node, &certificate, &format!("GET /api/rtm.connect?token={token}")).await?;
     assert!(response.contains(&http::socket_url(&node.base_url, "rtm/")), "{response}");
@@ -138,12 +128,9 @@ async fn a_local_cluster_serves_https_and_wss_at_its_load_balancer() -> Result<(
 
 #[tokio::test]
 async fn a_silent_client_is_disconnected_during_the_handshake() -> Result<()> {
-    let (data, certificate) = (Arc::new(ScratchDir::new()?), Certificate::valid_until(2200)?);
-    let mut env = install(&data, &certificate.pem, &certificate.key)?;
-    env.push(("WAGGLE_GATEWAY__HANDSHAKE_TIMEOUT_MS".into(), "100".into()));
-    let node = Node::serve(ServeOptions { data: Some(data), env, ..ServeOptions::default() }).await?;
-    let address = node.base_url.trim_start_matches("https://").trim_end_matches('/');
-    let mut silent = tokio::net::TcpStream::connect(address).await?;
+    let options = options(&Certificate::valid_until(2200)?)?;
+    let node = Node::serve(options.set(&["gateway.handshake_timeout_ms=100"])).await?;
+    let mut silent = tokio::net::TcpStream::connect(http::address(&node.base_url)).await?;
     assert_eq!(step("the node to disconnect", silent.read(&mut [0])).await??, 0);
     Ok(())
 }
@@ -152,12 +139,11 @@ async fn a_silent_client_is_disconnected_during_the_handshake() -> Result<()> {
 async fn unusable_files_stop_the_start_with_an_error_that_names_the_setting() -> Result<()> {
     let (data, one, other) =
         (ScratchDir::new()?, Certificate::valid_until(2200)?, Certificate::valid_until(2200)?);
-    let folder = data.path().display().to_string();
     let start = async |command: &str, env: &[(String, String)]| {
         let env: Vec<(&str, &str)> = env.iter().map(|(name, value)| (&**name, &**value)).collect();
-        let output = waggle(&[command, "--listen", "127.0.0.1:0", "--data", &folder], &env).await?;
-        assert!(!output.status.success() && output.stdout.is_empty());
-        anyhow::Ok(String::from_utf8(output.stderr)?)
+        let exited = failed_start(&[command], &env).await?;
+        assert_eq!(exited.stdout, "");
+        anyhow::Ok(exited.stderr)
     };
     for (chain, key, expected) in [
         ("", one.key.as_str(), "(gateway.tls_cert) is not a certificate chain"),

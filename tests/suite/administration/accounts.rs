@@ -11,10 +11,8 @@ use crate::prelude::*;
 
 async fn with_mail() -> Result<(Node, MailServer)> {
     let mail = MailServer::start().await?;
-    Ok((
-        Node::serve(mail.used_by(ServeOptions::default()).set(&["notifications.mail_delay_ms=0"])).await?,
-        mail,
-    ))
+    let options = mail.used_by(ServeOptions::default()).set(&["notifications.mail_delay_ms=0"]);
+    Ok((Node::serve(options).await?, mail))
 }
 
 /// Waits for the `number`th email with this subject to NAME@example.org, and returns its text.

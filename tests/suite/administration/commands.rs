@@ -13,10 +13,8 @@ const PNG: &str =
 
 #[tokio::test]
 async fn an_emojis_image_is_served_saved_and_removed() -> Result<()> {
-    let node = Node::start().await?;
-    let mut admin = Browser::signed_in(&node, "admin").await?;
-    let [file, backup] =
-        ["b.gif", "backup.zip"].map(|name| node.data.root().join(name).display().to_string());
+    let (node, mut admin) = with_admin().await?;
+    let file = node.data.file("b.gif");
     std::fs::write(&file, BASE64_STANDARD.decode(GIF)?)?;
     node.admin(&["emoji", "add", "b", "--workspace", "demo", "--image", &file]).await?;
     admin
@@ -32,8 +30,7 @@ async fn an_emojis_image_is_served_saved_and_removed() -> Result<()> {
         let error = admin.error("admin/emoji.add", json!({ "name": "c", name: value })).await?;
         assert_eq!(error, "400 invalid_arguments");
     }
-    node.admin(&["backup", &backup]).await?;
-    let saved = String::from_utf8_lossy(&std::fs::read(&backup)?).into_owned();
+    let saved = utf8(&fs::read(node.backup().await?)?);
     let listed = admin.ok("admin/emoji.list", json!({})).await?;
     for (at, mimetype) in ["image/png", "image/gif"].into_iter().enumerate() {
         let emoji = &listed["emoji"][at];
@@ -80,10 +77,9 @@ async fn an_administrators_own_token_ends_sessions_and_invites() -> Result<()> {
 
 #[tokio::test]
 async fn only_an_administrators_browser_grants_an_app_the_admin_scopes() -> Result<()> {
-    let node = Node::start().await?;
+    let (node, mut admin) = with_admin().await?;
     node.operate("user create ann").await?;
-    let (mut admin, ann) =
-        (Browser::signed_in(&node, "admin").await?, Browser::signed_in(&node, "ann").await?);
+    let ann = Browser::signed_in(&node, "ann").await?;
     let oauth =
         json!({ "redirect_urls": ["https://app.example/"], "scopes": { "user": ["admin.users:read"] } });
     let manifest = json!({ "display_information": { "name": "census" }, "oauth_config": oauth });

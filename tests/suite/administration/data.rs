@@ -4,7 +4,7 @@ mod exports;
 mod imports;
 mod quotas;
 
-use crate::fixtures::browser::code;
+use crate::fixtures::browser::link;
 use crate::prelude::*;
 use std::io::{Cursor, Read, Write};
 
@@ -22,9 +22,8 @@ impl Person {
     }
 
     async fn sign_in(node: &Node, name: &str) -> Result<Self> {
-        let (mut browser, link) =
-            (Browser::at(&node.base_url), node.operate(&format!("user link {name}")).await?);
-        let session = browser.ok("link/confirm", json!({ "code": code(&link) })).await?;
+        let mut browser = Browser::at(&node.base_url);
+        let session = browser.confirm(&link(node, name).await?).await?;
         Ok(Self { id: text(&session["user"]["id"]), token: text(&session["token"]), browser })
     }
 

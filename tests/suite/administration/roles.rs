@@ -22,19 +22,13 @@ async fn roles_and_rules_hold_on_every_node_and_after_a_failover() -> Result<()>
     ] {
         node.operate(line).await?;
     }
-    assert!(
-        node.operate("user role ann member")
-            .await
-            .is_err_and(|error| error.to_string().contains("last_owner"))
-    );
+    assert_refused(node.operate("user role ann member").await, &["last_owner"]);
     for socket in &mut sockets {
         while !socket.until("deliver").await?.to_string().contains("WORKSPACE_ROLE_GUEST") {}
         socket.send_json(&json!({ "id": 2, "join": { "channel": tea } })).await?;
         assert_eq!(socket.until("refused").await?["code"], "user_is_restricted");
-        socket
-            .send_json(&json!({ "id": 3, "post": { "channel": news, "content": { "text": "a" } } }))
-            .await?;
-        assert_eq!(socket.until("refused").await?["code"], "restricted_action_read_only_channel");
+        let frame = json!({ "id": 3, "post": { "channel": news, "content": { "text": "a" } } });
+        assert_eq!(socket.ask(frame, "refused").await?["code"], "restricted_action_read_only_channel");
     }
 
     let owner = node.owner("news").await?;

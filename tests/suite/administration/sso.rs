@@ -16,10 +16,8 @@ fn with_private_outbound() -> ServeOptions {
 /// Counts the audit entries with a verb, and checks that no entry has an address or a secret.
 async fn audited(owner: &mut Browser, verb: &str) -> Result<usize> {
     let log = owner.ok("admin/workspace.audit", json!({ "limit": 100 })).await?;
-    ensure!(
-        !["@", "scim-T", provider::SECRET].iter().any(|secret| log.to_string().contains(secret)),
-        "{log}"
-    );
+    let shown = log.to_string();
+    ensure!(!["@", "scim-T", provider::SECRET].iter().any(|secret| shown.contains(secret)), "{log}");
     Ok(elements(&log["entries"]).filter(|entry| entry["verb"] == verb).count())
 }
 
@@ -56,7 +54,12 @@ impl Directory {
         let emails = json!([{ "primary": true, "type": "work", "value": address }]);
         let user =
             json!({ "userName": address, "externalId": format!("x-{name}"), "emails": emails, "roles": [] });
-        Ok(text(&self.expect(201, "POST", "Users", user).await?["id"]))
+        self.create("Users", user).await
+    }
+
+    /// Creates a user or a group, and returns the id.
+    async fn create(&self, endpoint: &str, resource: Value) -> Result<String> {
+        string(&self.expect(201, "POST", endpoint, resource).await?["id"])
     }
 
     async fn patch(&self, status: u16, path: &str, operations: Value) -> Result<Value> {

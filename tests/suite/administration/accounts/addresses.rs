@@ -29,11 +29,7 @@ async fn a_reset_reveals_no_account_and_its_link_works_once() -> Result<()> {
     old.ok("signin", json!({ "name": "ann", "password": PASSWORD })).await?;
     assert_eq!(ann.ok("account", json!({})).await?["email_verified"], true);
     let entries = admin.ok("admin/workspace.audit", json!({})).await?["entries"].take();
-    let own = entries
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter(|one| one["verb"] == "user.sign_in" && one["who"] == id);
+    let own = elements(&entries).filter(|one| one["verb"] == "user.sign_in" && one["who"] == id);
     assert_eq!(own.map(|one| text(&one["args"]["kind"])).collect::<Vec<_>>(), ["password", "link", "link"]);
 
     let target = json!({ "user": "ann" });
@@ -58,8 +54,7 @@ async fn only_the_person_redirects_their_email_and_the_old_address_is_told() -> 
     let (node, mail) = with_mail().await?;
     let id = node.operate("user create ann --email ann@example.org").await?;
     let bob = node.operate("user create bob").await?;
-    let (mut admin, token) =
-        (Browser::signed_in(&node, "admin").await?, node.operate("token create --user admin").await?);
+    let (mut admin, token) = (Browser::signed_in(&node, "admin").await?, node.token("admin").await?);
     for (user, address) in [(&id, "boss@example.org"), (&bob, "boss2@example.org")] {
         node.ok("users.profile.set", &token, json!({ "user": user, "name": "email", "value": address }))
             .await?;

@@ -39,10 +39,8 @@ async fn mailed_invitations_and_allowed_domains_verify_the_address() -> Result<(
         assert_eq!(new.error("invitation/request", request(other)).await?, "400 domain_not_allowed");
     }
     for name in ["ann", "bob", "cat", "cat", "cat"] {
-        assert_eq!(
-            new.ok("invitation/request", request(&format!("{name}@example.org"))).await?,
-            json!({ "ok": true })
-        );
+        let reply = new.ok("invitation/request", request(&format!("{name}@example.org"))).await?;
+        assert_eq!(reply, json!({ "ok": true }));
     }
     assert_eq!(new.error("invitation/request", request("cat@example.org")).await?, "400 already_invited");
     let bob = received(&mail, "bob", "invitation", 1).await?;

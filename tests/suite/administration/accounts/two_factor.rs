@@ -1,7 +1,7 @@
 //! Second factors: no way around them, one use of each code in a cluster, and a workspace's requirement.
 
 use super::link_in;
-use crate::fixtures::browser::PASSWORD;
+use crate::fixtures::browser::{PASSWORD, link};
 use crate::prelude::*;
 use std::time::UNIX_EPOCH;
 
@@ -23,8 +23,7 @@ async fn enrol(browser: &mut Browser) -> Result<(Value, Value)> {
 /// Uses a sign-in link, which must give no session, and returns the request that answers with this code.
 async fn challenge(node: &Node, name: &str, code: &str) -> Result<Value> {
     let mut browser = Browser::at(&node.base_url);
-    let answer =
-        browser.ok("link/confirm", link_in(&node.operate(&format!("user link {name}")).await?)).await?;
+    let answer = browser.confirm(&link(node, name).await?).await?;
     assert!(answer["token"].is_null(), "{answer}");
     assert_eq!(browser.error("token", json!({})).await?, "401 not_signed_in");
     Ok(json!({ "challenge": answer["challenge"], "code": code }))
@@ -82,12 +81,10 @@ async fn codes_work_once_and_guesses_are_limited_across_nodes() -> Result<()> {
 
 #[tokio::test]
 async fn a_requirement_stops_existing_sessions_until_they_enrol() -> Result<()> {
-    let node = Node::start().await?;
+    let (node, mut owner) = with_admin().await?;
     node.operate("user create ann --guest").await?;
-    let (mut owner, mut ann) =
-        (Browser::signed_in(&node, "admin").await?, Browser::signed_in(&node, "ann").await?);
-    let (mut other_device, token) =
-        (Browser::signed_in(&node, "ann").await?, text(&ann.ok("token", json!({})).await?["token"]));
+    let mut ann = Browser::signed_in(&node, "ann").await?;
+    let (mut other_device, token) = (Browser::signed_in(&node, "ann").await?, ann.token().await?);
     let required = json!({ "mode": "required" });
     assert_eq!(owner.error("admin/two_factor.set", required.clone()).await?, "400 invalid_arguments");
     let (_, codes) = enrol(&mut owner).await?;

@@ -32,10 +32,8 @@ async fn each_workspace_has_its_own_session_and_consent() -> Result<()> {
     assert_eq!(jar.1.cookies().into_keys().collect::<Vec<_>>(), ["waggle_session"], "the released cookie");
     assert_eq!([jar.user_in(&demo).await?, jar.user_in(&other).await?], ["admin", ""]);
     jar.sign_in("other", "eve").await?;
-    assert_eq!(
-        [jar.user_in(&demo).await?, jar.user_in(&other).await?, jar.user_in("").await?],
-        ["admin", "eve", "eve"]
-    );
+    let users = [jar.user_in(&demo).await?, jar.user_in(&other).await?, jar.user_in("").await?];
+    assert_eq!(users, ["admin", "eve", "eve"]);
 
     let manifest = json!({
         "display_information": { "name": "searcher" },

@@ -21,11 +21,9 @@ async fn an_export_holds_only_what_its_user_may_read() -> Result<()> {
     admin.share(&admin.channel("board", true).await?, "budget.txt", "millions").await?;
     // An imported message names the private file.
     let message = json!({ "ts": "1500000000.000000", "user": admin.id, "files": [{ "id": secret }] });
-    admin
-        .import(
-            &json!({ "channels.json": [{ "id": "C0OLD", "name": "old" }], "old/2017-07-14.json": [message] }),
-        )
-        .await?;
+    let archive =
+        json!({ "channels.json": [{ "id": "C0OLD", "name": "old" }], "old/2017-07-14.json": [message] });
+    admin.import(&archive).await?;
 
     let words = "lobby menu lentils rules punctuality union demands holidays board millions";
     let plain = admin.job("export.start", json!({})).await?;

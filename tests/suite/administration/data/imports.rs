@@ -6,6 +6,10 @@ use futures::FutureExt;
 use proto::id::{self, UserId, WorkspaceId};
 use tokio::net::TcpListener;
 
+async fn is_hidden(from: &Person, channel: &str) -> Result<bool> {
+    Ok(from.api("conversations.info", json!({ "channel": channel })).await?["error"] == "channel_not_found")
+}
+
 fn day(user: &str, file: Value) -> Value {
     json!([{ "ts": "1500000000.000000", "user": user, "text": "from the archive", "files": [file] }])
 }
@@ -56,10 +60,7 @@ async fn an_import_opens_no_private_conversation_and_changes_no_user() -> Result
     assert_fields(&boss, json!({ "is_admin": false, "is_owner": false }));
     assert_eq!(ann.ok("conversations.open", json!({ "users": bob })).await?["channel"]["id"], direct);
     for channel in [union.as_str(), "G0OLD", direct.as_str()] {
-        assert_eq!(
-            admin.api("conversations.info", json!({ "channel": channel })).await?["error"],
-            "channel_not_found"
-        );
+        assert!(is_hidden(&admin, channel).await?);
     }
     assert_eq!(ann.ok("conversations.info", json!({ "channel": union })).await?["channel"]["name"], "union");
     assert_eq!(admin.ok("files.list", json!({})).await?["files"], json!([]));
@@ -67,15 +68,10 @@ async fn an_import_opens_no_private_conversation_and_changes_no_user() -> Result
     // The same archive does not bring a member back into a channel that it has created.
     admin.ok("conversations.leave", json!({ "channel": "G0EMPTY" })).await?;
     admin.import(&archive).await?;
-    assert_eq!(
-        admin.api("conversations.info", json!({ "channel": "G0EMPTY" })).await?["error"],
-        "channel_not_found"
-    );
+    assert!(is_hidden(&admin, "G0EMPTY").await?);
     assert_eq!(ann.refusal("import.upload", json!({ "bytes": 1 })).await?, "403 not_admin");
-    assert_eq!(
-        admin.refusal("import.upload", json!({ "bytes": 1_u64 << 40 })).await?,
-        "400 invalid_arguments"
-    );
+    let refused = admin.refusal("import.upload", json!({ "bytes": 1_u64 << 40 })).await?;
+    assert_eq!(refused, "400 invalid_arguments");
     Ok(())
 }
 
@@ -94,10 +90,7 @@ async fn an_interrupted_import_says_so_and_finishes_when_run_again() -> Result<(
     });
     let id = admin.upload(zipped(&archive)?).await?;
     admin.job("import.start", json!({ "id": id, "files": true, "dry_run": true })).await?;
-    assert_eq!(
-        admin.api("conversations.info", json!({ "channel": "G0ONE" })).await?["error"],
-        "channel_not_found"
-    );
+    assert!(is_hidden(&admin, "G0ONE").await?);
     let start = json!({ "id": id, "files": true });
     admin.run("import.start", start.clone()).await?;
     let _held = step("waiting for the download", silent.accept()).await??;

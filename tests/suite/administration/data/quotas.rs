@@ -54,10 +54,8 @@ async fn every_upload_obeys_the_quotas_and_usage_follows_every_change() -> Resul
     assert_eq!(admin.refusal("storage.quota", json!({ "bytes": "1TB" })).await?, "404 not_found");
     assert_eq!(ann.refusal("storage.user_quota", json!({ "bytes": "1TB" })).await?, "403 not_admin");
     for size in ["5", "-1MB", "1,5 GB", "lots", "9999TB"] {
-        assert_eq!(
-            admin.refusal("storage.user_quota", json!({ "bytes": size })).await?,
-            "400 invalid_arguments"
-        );
+        let refused = admin.refusal("storage.user_quota", json!({ "bytes": size })).await?;
+        assert_eq!(refused, "400 invalid_arguments");
     }
 
     // The archive understates the size of the second file.

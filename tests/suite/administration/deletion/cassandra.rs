@@ -1,12 +1,10 @@
 //! Deletions leave no marker in any key or value of a real Cassandra.
 
 use super::site::{self, DELETE_CHANNEL, DELETE_WORKSPACE, ERASE_PERSON, KEPT, MARKERS, Site, markers_in};
-use crate::cassandra::PATIENT;
+use crate::cassandra::{PATIENT, new_keyspace};
 use crate::prelude::*;
 use scylla::client::session::Session;
-use scylla::client::session_builder::SessionBuilder;
 use scylla::value::{CqlValue, Row};
-use tests::harness::cassandra::{new_url, shared_contact};
 
 /// Returns the bytes of all texts and blobs in all tables.
 async fn dump(session: &Session, keyspace: &str) -> Result<Vec<u8>> {
@@ -31,17 +29,14 @@ async fn dump(session: &Session, keyspace: &str) -> Result<Vec<u8>> {
 
 #[tokio::test]
 async fn no_table_keeps_a_marker() -> Result<()> {
-    let contact = shared_contact();
-    let url = new_url(&contact);
+    let (url, keyspace, session) = new_keyspace().await?;
     let node = Node::serve(site::options(&[]).args(&["--store", &url]).env(&[PATIENT])).await?;
     Box::pin(Site::new(&node)).await?;
-    let builder = SessionBuilder::new().known_nodes(contact.split(','));
-    let (session, keyspace) = (Box::pin(builder.build()).await?, url.rsplit('/').next().unwrap_or_default());
-    assert_eq!(markers_in(&dump(&session, keyspace).await?), MARKERS);
+    assert_eq!(markers_in(&dump(&session, &keyspace).await?), MARKERS);
     for line in [DELETE_CHANNEL, ERASE_PERSON, DELETE_WORKSPACE] {
         node.admin_line(line).await?;
     }
     site::until_deleted(&node).await?;
-    assert_eq!(markers_in(&dump(&session, keyspace).await?), [KEPT]);
+    assert_eq!(markers_in(&dump(&session, &keyspace).await?), [KEPT]);
     Ok(())
 }

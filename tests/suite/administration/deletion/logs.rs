@@ -15,11 +15,8 @@ const ADDRESS: &str = "bob@example.org";
 
 async fn delete(node: &LocalNode, subject: Subject) {
     actors_deletion::attach_file_storage(&node.context);
-    assert_eq!(
-        Box::pin(actors_deletion::start(&node.context, &node.workspace, &subject, vec![ADDRESS.to_owned()]))
-            .await,
-        Ok(true)
-    );
+    let starting = actors_deletion::start(&node.context, &node.workspace, &subject, vec![ADDRESS.to_owned()]);
+    assert_eq!(Box::pin(starting).await, Ok(true));
     let is_done = async || actors_deletion::list(&node.context, None).await.unwrap()[0].finished_us != 0;
     node.until("the deletion", is_done).await;
 }
@@ -74,10 +71,8 @@ fn late_commands_are_refused_and_views_equal_their_folds() {
             Operation::ChangeUser { user: user_id("bob"), fields: vec![("title".into(), "late".into())] };
         assert_eq!(refusal(node, own.clone(), change).await, "user_erased");
         let token = Operation::IssueToken { hash: "00".into(), kind: TokenKind::User, scopes: Vec::new() };
-        assert_eq!(
-            refusal(node, LogId::of_user(&node.workspace, &user_id("bob")), token).await,
-            "account_inactive"
-        );
+        let refused = refusal(node, LogId::of_user(&node.workspace, &user_id("bob")), token).await;
+        assert_eq!(refused, "account_inactive");
         Box::pin(assert_folds(node, &[&tea, &kept, &again])).await;
 
         delete(node, Subject::Workspace).await;

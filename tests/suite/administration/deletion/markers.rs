@@ -11,8 +11,7 @@ fn marked_files(folder: &Path) -> Vec<PathBuf> {
 }
 
 async fn markers_in_backup(node: &Node) -> Result<Vec<&'static str>> {
-    let path = node.data.root().join("backup.zip");
-    node.admin(&["backup", &path.display().to_string()]).await?;
+    let path = node.backup().await?;
     let saved = unpacked(&path)?;
     fs::remove_file(path)?;
     Ok(markers_in(saved.as_bytes()))
@@ -31,12 +30,25 @@ async fn assert_dry_runs(node: &Node) -> Result<()> {
     for (line, expected) in [(DELETE_CHANNEL, [3, 1]), (ERASE_PERSON, [5, 2]), (DELETE_WORKSPACE, [3, 1])] {
         let counts = &node.admin_json(&format!("{line} --dry-run")).await?["counts"];
         assert_eq!(json!([counts[0]["count"], counts[1]["count"]]), json!(expected), "{line}: {counts}");
-        let refused = node.admin_line(&format!("{line}x")).await.expect_err("a wrong confirmation");
-        assert!(refused.to_string().contains("nothing was deleted"), "{refused}");
+        assert_refused(node.admin_line(&format!("{line}x")).await, &["nothing was deleted"]);
     }
     assert!(node.admin_line(&format!("{DELETE_CHANNEL} --dry-run")).await?.contains("messages"));
     assert_eq!(node.admin_json("workspace deletions").await?["deletions"], json!([]));
     Ok(())
+}
+
+/// Connects the two users who will lose their accounts.
+async fn sockets_at(url: &str, site: &Site) -> Result<[Client; 2]> {
+    Ok([client_at(url, &site.person.token).await?, client_at(url, &site.workspace.token).await?])
+}
+
+/// Starts the three deletions, which must end all access and close these sockets.
+async fn delete_all(node: &Node, site: &Site, sockets: &[Client]) -> Result<()> {
+    for line in [DELETE_CHANNEL, ERASE_PERSON, DELETE_WORKSPACE] {
+        node.admin_line(line).await?;
+    }
+    assert_no_access(node, site).await?;
+    step("the sockets to close", join_all(sockets.iter().map(Client::ended))).await.map(drop)
 }
 
 async fn assert_no_access(node: &Node, site: &Site) -> Result<()> {
@@ -62,25 +74,14 @@ async fn nothing_deleted_remains_anywhere_and_its_names_are_free() -> Result<()>
 
     // The index misses the deletions, and must find them by itself after the restart.
     node.admin_line("search pause").await?;
-    let sockets = [
-        client_at(&node.base_url, &site.person.token).await?,
-        client_at(&node.base_url, &site.workspace.token).await?,
-    ];
-    for line in [DELETE_CHANNEL, ERASE_PERSON, DELETE_WORKSPACE] {
-        node.admin_line(line).await?;
-    }
-    assert_no_access(&node, &site).await?;
-    for socket in sockets {
-        step("the socket to close", socket.ended()).await?;
-    }
+    let sockets = sockets_at(&node.base_url, &site).await?;
+    delete_all(&node, &site, &sockets).await?;
     site::until_deleted(&node).await?;
     assert_eq!(markers_in_backup(&node).await?, [KEPT]);
     let blobs = files_below(&node.data.path().join("files"));
     assert_eq!(blobs.iter().flat_map(fs::read).collect::<Vec<_>>(), [KEPT.as_bytes()], "{blobs:?}");
 
-    let data = Some(node.kill().await?);
-    let node =
-        Node::serve(ServeOptions { data, ..site::options(&["storage.erase_interval_ms=300"]) }).await?;
+    let node = Node::serve(site::options(&["storage.erase_interval_ms=300"]).on(node.kill().await?)).await?;
     until_indexed(&node, 3).await?;
     let folder = node.data.path();
     let cleared = eventually("the disk to be cleared", async || Ok(marked_files(&folder).is_empty())).await;
@@ -105,22 +106,13 @@ async fn another_node_finishes_the_deletions_of_a_killed_one() -> Result<()> {
     let (site, nodes) = (Box::pin(Site::new(&node)).await?, node.processes());
     let mut sockets = Vec::new();
     for Process { url, .. } in &nodes[..2] {
-        sockets.extend([
-            client_at(url, &site.person.token).await?,
-            client_at(url, &site.workspace.token).await?,
-        ]);
+        sockets.extend(sockets_at(url, &site).await?);
     }
     // A file in place of a folder makes the file storage fail, which holds the deletions in the middle.
     let (uploads, aside) = (node.data.path().join("files/new"), node.data.root().join("aside"));
     fs::rename(&uploads, &aside)?;
     fs::write(&uploads, "")?;
-    for line in [DELETE_CHANNEL, ERASE_PERSON, DELETE_WORKSPACE] {
-        node.admin_line(line).await?;
-    }
-    assert_no_access(&node, &site).await?;
-    for socket in sockets {
-        step("the sockets of both nodes to close", socket.ended()).await?;
-    }
+    delete_all(&node, &site, &sockets).await?;
     let mut owner = None;
     eventually("the deletions to reach the files", async || {
         for Process { name, url, .. } in &nodes[..2] {

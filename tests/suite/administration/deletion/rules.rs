@@ -3,7 +3,7 @@
 use super::site;
 use crate::prelude::*;
 
-async fn assert_refused(browser: &mut Browser, verb: &str, args: Value, code: &str) -> Result<()> {
+async fn refuses(browser: &mut Browser, verb: &str, args: Value, code: &str) -> Result<()> {
     let error = browser.error(&format!("admin/{verb}"), args.clone()).await?;
     assert!(error.ends_with(code), "{verb} {args}: {error}");
     Ok(())
@@ -12,18 +12,17 @@ async fn assert_refused(browser: &mut Browser, verb: &str, args: Value, code: &s
 async fn assert_rights(node: &Node, owner: &mut Browser, ann: &Author) -> Result<()> {
     let mut other = Browser::signed_in(node, "ann").await?;
     let channel = |name: &str| json!({ "channel": name, "confirm": name });
-    assert_refused(&mut other, "channel.delete", channel("random"), "not_admin").await?;
+    refuses(&mut other, "channel.delete", channel("random"), "not_admin").await?;
     owner.ok("admin/user.role", json!({ "user": "ann", "role": "admin" })).await?;
     for verb in ["user.erase", "workspace.delete", "workspace.rename"] {
-        assert_refused(&mut other, verb, json!({ "user": "bob", "name": "x", "dry_run": true }), "not_owner")
+        refuses(&mut other, verb, json!({ "user": "bob", "name": "x", "dry_run": true }), "not_owner")
             .await?;
     }
     node.ok("conversations.create", &ann.token, json!({ "name": "hidden", "is_private": true })).await?;
-    assert_refused(owner, "channel.delete", channel("hidden"), "channel_not_found").await?;
-    assert_refused(owner, "channel.delete", channel("general"), "invalid_arguments").await?;
-    assert_refused(owner, "channel.delete", json!({ "channel": "random" }), "invalid_arguments").await?;
-    assert_refused(owner, "user.erase", json!({ "user": "admin", "confirm": "admin" }), "invalid_arguments")
-        .await?;
+    refuses(owner, "channel.delete", channel("hidden"), "channel_not_found").await?;
+    refuses(owner, "channel.delete", channel("general"), "invalid_arguments").await?;
+    refuses(owner, "channel.delete", json!({ "channel": "random" }), "invalid_arguments").await?;
+    refuses(owner, "user.erase", json!({ "user": "admin", "confirm": "admin" }), "invalid_arguments").await?;
     other.ok("admin/channel.delete", channel("hidden")).await?;
     other.ok("admin/channel.delete", channel("random")).await?;
     node.admin_line("channel create random --workspace demo").await?;
@@ -49,7 +48,7 @@ async fn assert_erasure_by_choice(node: &Node, owner: &mut Browser, ann: &Author
     site::until_deleted(node).await?;
     let user = &node.ok("users.info", &ann.token, json!({ "user": id })).await?["user"];
     assert_eq!(json!([user["profile"]["real_name"], user["deleted"]]), json!(["Deleted user", true]));
-    assert_refused(owner, "user.reactivate", json!({ "user": id }), "user_erased").await?;
+    refuses(owner, "user.reactivate", json!({ "user": id }), "user_erased").await?;
     let history = async || anyhow::Ok(ann.call(node, "conversations.history", json!({})).await?.to_string());
     assert!(history().await?.contains("remark") && history().await?.contains("notes.txt"));
     node.ok("files.info", &ann.token, file.clone()).await?;
@@ -70,7 +69,7 @@ async fn administrators_delete_channels_and_owners_do_the_rest() -> Result<()> {
     Box::pin(assert_erasure_by_choice(&node, &mut owner, &ann)).await?;
 
     node.admin_line("workspace create other").await?;
-    assert_refused(&mut owner, "workspace.rename", json!({ "name": "Other!" }), "name_taken").await?;
+    refuses(&mut owner, "workspace.rename", json!({ "name": "Other!" }), "name_taken").await?;
     node.admin_line("workspace delete --workspace other --confirm other").await?;
     owner.ok("admin/workspace.rename", json!({ "name": "Other!" })).await?;
     let team = &node.ok("team.info", &ann.token, json!({})).await?["team"];

@@ -24,9 +24,7 @@ pub(super) fn markers_in(bytes: &[u8]) -> Vec<&'static str> {
 }
 
 pub(super) async fn until_deleted(node: &Node) -> Result<()> {
-    let done = eventually("the deletions", async || {
-        Ok(!node.admin_line("workspace deletions").await?.contains("running"))
-    });
+    let done = node.until_admin("workspace deletions", |list| !list.contains("running"));
     done.await.with_context(|| node.data.log_tail(4096))
 }
 

@@ -24,10 +24,6 @@ fn person(user_name: &str, external_id: &str, address: &str) -> Value {
     json!({ "userName": user_name, "externalId": external_id, "emails": [{ "value": address }] })
 }
 
-async fn create(directory: &Directory, user: Value) -> Result<String> {
-    Ok(text(&directory.expect(201, "POST", "Users", user).await?["id"]))
-}
-
 async fn duplicates(owner: &mut Browser) -> Result<Vec<String>> {
     let page = owner.ok("admin/sso.duplicates", json!({})).await?;
     let line = |row: &Value| ["name", "other_name", "reason"].map(|field| text(&row[field])).join(" ");
@@ -103,7 +99,7 @@ async fn a_deactivation_applies_although_the_rest_of_the_request_is_refused() ->
 async fn the_directory_adopts_an_account_by_its_own_address() -> Result<()> {
     let (node, provider, _, directory) = company().await?;
     let kai = node.operate("user create kai --email kai@example.org").await?;
-    assert_eq!(create(&directory, person("kberg", "k", "Kai@example.org")).await?, kai);
+    assert_eq!(directory.create("Users", person("kberg", "k", "Kai@example.org")).await?, kai);
     assert_eq!(provider.sign_in(&node.base_url, json!({ "sub": "k" })).await?, "sso_not_linked");
     directory.expect(409, "POST", "Users", person("other", "o", "kai@example.org")).await?;
 
@@ -118,20 +114,20 @@ async fn a_deleted_user_blocks_nobody_and_only_the_same_id_restores_the_account(
     let (node, provider, mut owner, directory) = company().await?;
     let (address, claims) = ("lea@example.org", verified("s", "lea@example.org"));
     let delete = async |id: &str| directory.expect(204, "DELETE", &format!("Users/{id}"), Value::Null).await;
-    let first = create(&directory, person("lea", "1", address)).await?;
+    let first = directory.create("Users", person("lea", "1", address)).await?;
     assert_eq!(join(&node, &provider, claims.clone()).await?.1, first);
     delete(&first).await?;
-    assert_eq!(create(&directory, person("lvoss", "1", address)).await?, first);
+    assert_eq!(directory.create("Users", person("lvoss", "1", address)).await?, first);
     delete(&first).await?;
     assert_eq!(provider.sign_in(&node.base_url, claims.clone()).await?, "account_inactive");
 
-    let second = create(&directory, person("lvoss", "2", address)).await?;
+    let second = directory.create("Users", person("lvoss", "2", address)).await?;
     assert_ne!(second, first);
     let old = owner.ok("admin/user.account", json!({ "user": first })).await?;
     assert!(old["email"] == "" && old["mail_to"] == "", "{old}");
     assert_eq!(join(&node, &provider, claims).await?.1, second, "the link follows the person");
     delete(&second).await?;
-    assert_eq!(create(&directory, person("lea", "1", address)).await?, first);
+    assert_eq!(directory.create("Users", person("lea", "1", address)).await?, first);
     assert_eq!(owner.ok("admin/user.account", json!({ "user": first })).await?["email"], address);
     Ok(())
 }

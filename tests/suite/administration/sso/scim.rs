@@ -5,8 +5,7 @@ use crate::prelude::*;
 use tokio::process::Command;
 
 async fn set_up() -> Result<(Node, Browser, Directory)> {
-    let node = Node::start().await?;
-    let mut owner = Browser::signed_in(&node, "admin").await?;
+    let (node, mut owner) = with_admin().await?;
     let directory = Directory::new(&mut owner).await?;
     Ok((node, owner, directory))
 }
@@ -97,10 +96,9 @@ async fn groups_are_user_groups() -> Result<()> {
     let (node, mut owner, directory) = set_up().await?;
     let (ann, bob) = (directory.add("ann").await?, directory.add("bob").await?);
     let both = json!([{ "value": ann, "display": "Ann" }, { "value": bob, "$ref": null }]);
-    let id =
-        directory.expect(201, "POST", "Groups", json!({ "displayName": "Sales & Co" })).await?["id"].take();
+    let id = directory.create("Groups", json!({ "displayName": "Sales & Co" })).await?;
     directory.expect(409, "POST", "Groups", json!({ "displayName": "sales & co" })).await?;
-    let (path, token) = (format!("Groups/{}", text(&id)), owner.token().await?);
+    let (path, token) = (format!("Groups/{id}"), owner.token().await?);
     for (status, operation, users) in [
         (200, json!({ "op": "add", "path": "members", "value": both }), json!([ann, bob])),
         (200, json!({ "op": "Add", "path": "members", "value": [{ "value": bob }] }), json!([ann, bob])),
@@ -124,13 +122,13 @@ async fn groups_are_user_groups() -> Result<()> {
     assert_eq!(node.ok("usergroups.list", &token, json!({})).await?["usergroups"], json!([]));
     assert_eq!(directory.expect(201, "POST", "Groups", json!({ "displayName": "Sales" })).await?["id"], id);
 
-    let next = directory.expect(201, "POST", "Groups", json!({ "displayName": "New" })).await?["id"].take();
+    let next = directory.create("Groups", json!({ "displayName": "New" })).await?;
     let rename = json!([{ "op": "Replace", "path": "displayName", "value": "Sales" }]);
-    directory.patch(409, &format!("Groups/{}", text(&next)), rename.clone()).await?;
+    directory.patch(409, &format!("Groups/{next}"), rename.clone()).await?;
     directory.expect(204, "DELETE", &path, Value::Null).await?;
-    directory.patch(200, &format!("Groups/{}", text(&next)), rename).await?;
+    directory.patch(200, &format!("Groups/{next}"), rename).await?;
     let enabled = node.ok("usergroups.enable", &token, json!({ "usergroup": id })).await?;
-    assert_eq!(enabled["usergroup"]["name"], format!("Sales ({})", text(&id)), "names stay unique");
+    assert_eq!(enabled["usergroup"]["name"], format!("Sales ({id})"), "names stay unique");
     Ok(())
 }
 

@@ -33,8 +33,7 @@ async fn a_sign_in_finishes_once_on_any_node_and_deprovisioning_closes_its_socke
     let race = (0..6).map(async |at| Browser::at(&gateways[at % 2]).post("sso/finish", finish.clone()).await);
     assert_eq!(try_join_all(race).await?.iter().filter(|reply| reply.status == 200).count(), 1);
 
-    let group = directory.expect(201, "POST", "Groups", json!({ "displayName": "All" })).await?;
-    let group = format!("Groups/{}", text(&group["id"]));
+    let group = format!("Groups/{}", directory.create("Groups", json!({ "displayName": "All" })).await?);
     let joins = (0..6).map(async |at| {
         let directory = Directory { url: format!("{}scim/v2", gateways[at % 2]), ..directory.clone() };
         let user = directory.add(&format!("user{at}")).await?;
@@ -43,11 +42,7 @@ async fn a_sign_in_finishes_once_on_any_node_and_deprovisioning_closes_its_socke
             .await
     });
     try_join_all(joins).await?;
-    assert_eq!(
-        directory.get(&group).await?["members"].as_array().map(Vec::len),
-        Some(6),
-        "no change is lost"
-    );
+    assert_eq!(elements(&directory.get(&group).await?["members"]).len(), 6, "no change is lost");
 
     let sockets = [there.socket().await?, there.moved_to(&gateways[0]).socket().await?];
     directory.set(&ann, json!({ "active": false })).await?;
@@ -132,10 +127,8 @@ async fn only_its_own_person_links_an_account_that_has_been_used() -> Result<()>
     let (node, provider, mut owner) = set_up(mail.used_by(with_private_outbound())).await?;
     let (url, directory) = (&node.base_url, Directory::new(&mut owner).await?);
     let (ann, _, _) = (directory.add("ann").await?, directory.add("bob").await?, directory.add("cy").await?);
-    assert_eq!(
-        provider.sign_in(url, json!({ "sub": "b", "email": "bob@example.org" })).await?,
-        "sso_not_linked"
-    );
+    let outcome = provider.sign_in(url, json!({ "sub": "b", "email": "bob@example.org" })).await?;
+    assert_eq!(outcome, "sso_not_linked");
     assert_eq!(provider.sign_in(url, verified("b", "BOB@example.org")).await?, "bob");
     assert_eq!(provider.sign_in(url, verified("b2", "bob@example.org")).await?, "sso_not_linked");
     assert_eq!(provider.sign_in(url, json!({ "sub": "c", "oid": "x-cy" })).await?, "cy");
@@ -152,10 +145,8 @@ async fn only_its_own_person_links_an_account_that_has_been_used() -> Result<()>
     let texts: String = mail.mails("ann").iter().map(|mail| text(&mail["text"])).collect();
     let ticket = texts.lines().find_map(|line| line.split_once('#')).context("a ticket")?.1;
     let mut browser = Browser::at(url);
-    assert_eq!(
-        browser.error("sso/start", json!({ "ticket": format!("{ann}-0") })).await?,
-        "400 invalid_link"
-    );
+    let refusal = browser.error("sso/start", json!({ "ticket": format!("{ann}-0") })).await?;
+    assert_eq!(refusal, "400 invalid_link");
     assert_eq!(provider.sign_in_with(&mut browser, ticket, json!({ "sub": "a" })).await?, "ann");
     assert_eq!(browser.error("sso/start", json!({ "ticket": ticket })).await?, "400 invalid_link");
     assert_eq!(provider.sign_in(url, json!({ "sub": "a" })).await?, "ann");
@@ -171,11 +162,8 @@ async fn only_its_own_person_links_an_account_that_has_been_used() -> Result<()>
     assert_eq!(owner.error("admin/sso.link", json!({ "user": ann })).await?, "404 not_found");
 
     node.operate("two-factor set required").await?;
-    assert_eq!(
-        provider.sign_in(url, json!({ "sub": "b" })).await?,
-        "setup",
-        "the second factor still applies"
-    );
+    let outcome = provider.sign_in(url, json!({ "sub": "b" })).await?;
+    assert_eq!(outcome, "setup", "the second factor still applies");
     Ok(())
 }
 
