@@ -13,15 +13,11 @@ use fixtures::{ArchiveFiles, acme, message};
 
 /// Imports an archive into a workspace and returns the JSON report. An error carries the output of `waggle admin`.
 async fn import(node: &Node, file: &Path, workspace: &str) -> Result<Value> {
-    let file = file.display().to_string();
-    let printed = node.admin(&["import", &file, "--workspace", workspace, "--json"]).await?;
-    Ok(serde_json::from_str(&printed)?)
+    node.admin_json(&format!("import {} --workspace {workspace}", arg(file))).await
 }
 
 async fn export(node: &Node, file: &Path, workspace: &str) -> Result<()> {
-    let file = file.display().to_string();
-    node.admin(&["export", &file, "--workspace", workspace, "--all"]).await?;
-    Ok(())
+    node.admin(&["export", &arg(file), "--workspace", workspace, "--all"]).await.map(drop)
 }
 
 /// Returns the report's counts of new and of already known items of one kind.
@@ -44,10 +40,8 @@ async fn history(node: &Node, token: &str, channel: &str) -> Result<Vec<Value>> 
 #[tokio::test]
 async fn imported_messages_keep_their_timestamps_and_notify_no_one() -> Result<()> {
     let node = Node::start().await?;
-    let file = node.data.path().join("a.zip");
-    acme().write(&file)?;
     // Imports into the default workspace. Its own #general has no messages, so it gives up its name.
-    let report = import(&node, &file, "demo").await?;
+    let report = acme().import(&node, "demo").await?;
     assert_eq!((counts(&report, "users"), counts(&report, "messages")), ((4, 0), (14, 0)), "{report}");
     assert_eq!(report["skipped"], json!({ "messages: bad_timestamp": 1 }));
 
@@ -69,49 +63,39 @@ async fn imported_messages_keep_their_timestamps_and_notify_no_one() -> Result<(
     let bob = token(&node, "demo", "bob").await?;
     let reply = json!({ "channel": "C0GENERAL1", "text": "now", "thread_ts": "1500000100.000200" });
     node.ok("chat.postMessage", &bob, reply).await?;
-    let again = import(&node, &file, "demo").await?;
+    let again = acme().import(&node, "demo").await?;
     assert_eq!(counts(&again, "messages"), (0, 14));
     Ok(())
 }
 
 #[tokio::test]
 async fn repeated_or_resumed_import_creates_no_duplicates() -> Result<()> {
-    let node = Node::start().await?;
-    node.admin(&["workspace", "create", "acme"]).await?;
-    let (whole, cut) = (node.data.path().join("whole.zip"), node.data.path().join("cut.zip"));
-    acme().write(&whole)?;
+    let node = Node::open(ServeOptions::default()).await?;
     // The state that an import leaves behind if it is interrupted in the middle of a conversation.
     let mut begun = acme();
     begun.truncate("general/2017-07-14.json", 4);
     begun.remove("general/2017-07-20.json");
-    begun.write(&cut)?;
-    let first = import(&node, &cut, "acme").await?;
-    assert_eq!(counts(&first, "messages"), (8, 0));
-    let second = import(&node, &whole, "acme").await?;
-    assert_eq!(counts(&second, "messages"), (6, 8));
-    let third = import(&node, &whole, "acme").await?;
+    assert_eq!(counts(&begun.import(&node, "acme").await?, "messages"), (8, 0));
+    assert_eq!(counts(&acme().import(&node, "acme").await?, "messages"), (6, 8));
+    let third = acme().import(&node, "acme").await?;
     for what in ["users", "conversations", "messages", "reactions"] {
         let (new, known) = counts(&third, what);
         assert!(new == 0 && known > 0, "{what}: {new} new, {known} known");
     }
     let ann = token(&node, "acme", "ann").await?;
-    assert_eq!(
-        history(&node, &ann, "C0GENERAL1").await?.len(),
-        8,
-        "two of the ten messages are replies that appear only in a thread"
-    );
+    let shown = history(&node, &ann, "C0GENERAL1").await?.len();
+    assert_eq!(shown, 8, "two of the ten messages are replies that appear only in a thread");
     Ok(())
 }
 
 #[tokio::test]
 async fn export_survives_an_import_round_trip() -> Result<()> {
     let node = Node::start().await?;
-    let [imported, first, second] = ["0.zip", "1.zip", "2.zip"].map(|name| node.data.path().join(name));
-    acme().write(&imported)?;
+    let [first, second] = ["1.zip", "2.zip"].map(|name| node.data.path().join(name));
     for workspace in ["one", "two"] {
         node.admin(&["workspace", "create", workspace]).await?;
     }
-    import(&node, &imported, "one").await?;
+    acme().import(&node, "one").await?;
     export(&node, &first, "one").await?;
     let there = import(&node, &first, "two").await?;
     assert_eq!((counts(&there, "messages"), &there["skipped"]), ((14, 0), &json!({})));
@@ -128,11 +112,9 @@ async fn export_survives_an_import_round_trip() -> Result<()> {
 #[tokio::test]
 async fn a_channel_that_is_used_keeps_its_name_and_its_history() -> Result<()> {
     let node = Node::start().await?;
-    let file = node.data.path().join("a.zip");
-    acme().write(&file)?;
     let Author { token: admin, channel: own } = Author::in_general(&node, "admin").await?;
     node.ok("chat.postMessage", &admin, json!({ "channel": own, "text": "we are here" })).await?;
-    import(&node, &file, "demo").await?;
+    acme().import(&node, "demo").await?;
     let ann = token(&node, "demo", "ann").await?;
     let imported = node.ok("conversations.info", &ann, json!({ "channel": "C0GENERAL1" })).await?;
     assert_eq!(imported["channel"]["name"], "general-imported");
@@ -143,26 +125,19 @@ async fn a_channel_that_is_used_keeps_its_name_and_its_history() -> Result<()> {
 
 #[tokio::test]
 async fn users_are_found_by_address_and_named_by_their_own_ids() -> Result<()> {
-    let node = Node::start().await?;
-    let file = node.data.path().join("a.zip");
-    node.admin(&["workspace", "create", "acme"]).await?;
-    let user = ["user", "create", "anna", "--workspace", "acme", "--email", "ANN@example.org"];
-    let ann = node.admin(&user).await?;
-    acme().write(&file)?;
-    let report = import(&node, &file, "acme").await?;
+    let node = Node::open(ServeOptions::default()).await?;
+    let ann = node.admin_line("user create anna --workspace acme --email ANN@example.org").await?;
+    let report = acme().import(&node, "acme").await?;
     assert_eq!(counts(&report, "users"), (3, 1));
     let token = token(&node, "acme", "bob").await?;
     let shown = history(&node, &token, "C0GENERAL1").await?;
     let joined = shown.last().context("the first message")?;
-    assert_eq!(
-        (&joined["user"], &joined["text"]),
-        (&json!(ann), &json!(format!("<@{ann}> has joined the channel")))
-    );
+    assert_fields(joined, json!({ "user": ann, "text": format!("<@{ann}> has joined the channel") }));
     Ok(())
 }
 
-/// Writes an archive of 4,514 messages, most of them in one channel over two days.
-fn write_large_archive(file: &Path) -> Result<()> {
+/// Builds an archive of 4,514 messages, most of them in one channel over two days.
+fn large_archive() -> ArchiveFiles {
     // The first day's file lists its messages in reverse order, and also contains replies from the next day.
     let mut parts = acme();
     let at = |day: u64, n: u64| format!("{}.{n:06}", 1_500_000_000 + day * 86_400);
@@ -176,16 +151,13 @@ fn write_large_archive(file: &Path) -> Result<()> {
     parts.put("random/2017-07-14.json", json!(first));
     parts.put("random/2017-07-15.json", (0..2000).map(|n| said(1, n)).collect());
     parts.list("channels.json", json!({ "id": "C0RANDOM01", "name": "random", "members": ["U0ANN00001"] }));
-    parts.write(file)
+    parts
 }
 
 #[tokio::test]
 async fn unordered_files_are_imported_in_timestamp_order() -> Result<()> {
-    let node = Node::start().await?;
-    node.admin(&["workspace", "create", "acme"]).await?;
-    let file = node.data.path().join("many.zip");
-    write_large_archive(&file)?;
-    let report = import(&node, &file, "acme").await?;
+    let node = Node::open(ServeOptions::default()).await?;
+    let report = large_archive().import(&node, "acme").await?;
     assert_eq!(counts(&report, "messages"), (4514, 0), "{report}");
     let ann = token(&node, "acme", "ann").await?;
     let shown = history(&node, &ann, "C0RANDOM01").await?;
@@ -196,12 +168,11 @@ async fn unordered_files_are_imported_in_timestamp_order() -> Result<()> {
 
 #[tokio::test]
 async fn import_resumes_after_the_node_is_killed() -> Result<()> {
-    let node = Node::start().await?;
-    node.admin(&["workspace", "create", "acme"]).await?;
+    let node = Node::open(ServeOptions::default()).await?;
     node.admin(&["user", "create", "boss", "--workspace", "acme"]).await?;
     let boss = token(&node, "acme", "boss").await?;
     let file = node.data.path().join("many.zip");
-    write_large_archive(&file)?;
+    large_archive().write(&file)?;
     let args = json!({ "channel": "C0RANDOM01", "oldest": "1", "limit": 500 });
     let has_begun =
         async || Ok(node.api("conversations.history", &boss, args.clone()).await?["has_more"] == true);
@@ -210,11 +181,9 @@ async fn import_resumes_after_the_node_is_killed() -> Result<()> {
         begun = step("the first messages", begun) => begun??,
         came = import(&node, &file, "acme") => bail!("the import finished before the node was killed: {came:?}"),
     }
-    let data = node.kill().await?;
-    let node = Node::serve(ServeOptions::default().on(data)).await?;
+    let node = node.restart().await?;
     let (new, known) = counts(&import(&node, &file, "acme").await?, "messages");
     assert!(new > 0 && known >= 500 && new + known == 4514, "{new} new, {known} known");
-    let (new, known) = counts(&import(&node, &file, "acme").await?, "messages");
-    assert_eq!((new, known), (0, 4514));
+    assert_eq!(counts(&import(&node, &file, "acme").await?, "messages"), (0, 4514));
     Ok(())
 }

@@ -20,6 +20,9 @@ mod shared_content;
 
 use crate::prelude::*;
 
+/// A statement timeout that a loaded machine does not reach.
+const PATIENT: &str = "cassandra.timeout_ms=20000";
+
 /// Returns the options for a node on this directory, with these settings and without a rate limit.
 fn options(data: &Arc<ScratchDir>, settings: &[&str]) -> ServeOptions {
     ServeOptions::default().on(data.clone()).set(settings).set(&["actors.api_rate_factor=0"])
@@ -36,9 +39,14 @@ fn scratch() -> Result<Arc<ScratchDir>> {
     Ok(Arc::new(ScratchDir::new()?))
 }
 
-/// Asserts that a command failed with a message that contains all these parts.
-#[track_caller]
-fn assert_refused<T: std::fmt::Debug>(result: Result<T>, parts: &[&str]) {
-    let message = format!("{:#}", result.expect_err("the command is refused"));
-    assert!(parts.iter().all(|part| message.contains(part)), "{parts:?} is not in: {message}");
+async fn restore(file: &Path, data: &Path, more: &[&str]) -> Result<String> {
+    waggle_ok(&[&["admin", "restore", &arg(file), "--data", &arg(data)], more].concat(), &[]).await
+}
+
+/// Returns whether a copy succeeded, or must be repeated because the database still counts a closed connection.
+fn is_copied<T>(result: Result<T>) -> Result<bool> {
+    match result {
+        Err(error) if error.to_string().contains("is in use by") => Ok(false),
+        copied => copied.map(|_| true),
+    }
 }

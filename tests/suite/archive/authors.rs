@@ -7,7 +7,7 @@ use crate::prelude::*;
 #[tokio::test]
 async fn users_who_share_an_address_or_a_name_stay_apart() -> Result<()> {
     let node = Node::start().await?;
-    let (file, mut files) = (node.data.path().join("a.zip"), small("plan", "plan"));
+    let mut files = small("plan", "plan");
     let profile = json!({ "email": "ines@example.org" });
     let users = json!([
         { "id": OMAR, "name": "ines", "deleted": true, "profile": profile },
@@ -15,15 +15,14 @@ async fn users_who_share_an_address_or_a_name_stay_apart() -> Result<()> {
         { "id": "U0THIRD001", "name": "ines" },
     ]);
     files.put("users.json", users);
-    files.write(&file)?;
     for workspace in ["empty", "used"] {
         node.admin(&["workspace", "create", workspace]).await?;
     }
     let existing =
         node.admin(&["user", "create", "ines", "--workspace", "used", "--email", "ines@example.org"]).await?;
     for (workspace, author, users) in [("empty", INES, (3, 0)), ("used", existing.as_str(), (2, 1))] {
-        assert_eq!(counts(&import(&node, &file, workspace).await?, "users"), users, "{workspace}");
-        assert_eq!(counts(&import(&node, &file, workspace).await?, "users"), (0, 3), "{workspace}");
+        assert_eq!(counts(&files.import(&node, workspace).await?, "users"), users, "{workspace}");
+        assert_eq!(counts(&files.import(&node, workspace).await?, "users"), (0, 3), "{workspace}");
         let token = token(&node, workspace, "ines").await?;
         assert_eq!(history(&node, &token, CHANNEL).await?[0]["user"], author);
         for (user, deleted) in [(author, false), (OMAR, true), ("U0THIRD001", false)] {
@@ -73,20 +72,17 @@ fn older_shapes() -> Vec<(Value, Value)> {
 #[tokio::test]
 async fn older_messages_keep_author_subtype_and_file() -> Result<()> {
     let node = Node::start().await?;
-    let (file, mut files) = (node.data.path().join("a.zip"), small("plan", "plan"));
+    let mut files = small("plan", "plan");
     for (n, (mut message, _)) in older_shapes().into_iter().enumerate() {
         message["ts"] = format!("170928010{n}.000100").into();
         files.list("plan/2024-03-01.json", message);
     }
-    files.write(&file)?;
-    assert_eq!(import(&node, &file, "demo").await?["skipped"], json!({}));
+    assert_eq!(files.import(&node, "demo").await?["skipped"], json!({}));
     let mut messages = history(&node, &token(&node, "demo", "ines").await?, CHANNEL).await?;
     messages.retain(|message| message["ts"] != TS);
     assert_eq!(messages.len(), older_shapes().len());
     for (message, (_, expected)) in messages.iter().rev().zip(older_shapes()) {
-        for (pointer, value) in expected.as_object().into_iter().flatten() {
-            assert_eq!(message.pointer(pointer).unwrap_or(&Value::Null), value, "{pointer} of {message}");
-        }
+        assert_fields(message, expected);
     }
     Ok(())
 }
@@ -94,7 +90,7 @@ async fn older_messages_keep_author_subtype_and_file() -> Result<()> {
 #[tokio::test]
 async fn keeps_time_zones_and_older_topics() -> Result<()> {
     let node = Node::start().await?;
-    let (file, mut files) = (node.data.path().join("a.zip"), small("plan", "plan"));
+    let mut files = small("plan", "plan");
     let zone = json!({
         "id": INES, "name": "ines", "tz": "America/Lima", "tz_label": "Peru Time", "tz_offset": -18_000,
     });
@@ -105,8 +101,7 @@ async fn keeps_time_zones_and_older_topics() -> Result<()> {
         "purpose": { "value": "Dates\nand rooms", "creator": "", "last_set": "0" },
     });
     files.put("channels.json", json!([channel]));
-    files.write(&file)?;
-    import(&node, &file, "demo").await?;
+    files.import(&node, "demo").await?;
     let ines = token(&node, "demo", "ines").await?;
     let user = node.ok("users.info", &ines, json!({ "user": INES })).await?;
     for field in ["tz", "tz_label", "tz_offset"] {
@@ -132,14 +127,10 @@ async fn unreadable_or_missing_user_list_stops_before_any_write() -> Result<()> 
         let others = files.0.iter().filter(|(path, _)| *path != "users.json");
         let others = others.map(|(path, value)| (path.as_str(), value.to_string().into_bytes()));
         write(&file, others.chain(list.map(|list| ("users.json", list.as_bytes().to_vec()))))?;
-        let error = import(&node, &file, "demo").await.expect_err("no usable list").to_string();
-        assert!(error.contains("nothing was imported") && error.contains("users.json"), "{error}");
+        assert_refused(import(&node, &file, "demo").await, &["nothing was imported", "users.json"]);
     }
-    files.write(&file)?;
-    let report = import(&node, &file, "demo").await?;
-    assert_eq!(
-        ["users", "conversations", "messages"].map(|kind| counts(&report, kind)),
-        [(2, 0), (1, 0), (1, 0)]
-    );
+    let report = files.import(&node, "demo").await?;
+    let found = ["users", "conversations", "messages"].map(|kind| counts(&report, kind));
+    assert_eq!(found, [(2, 0), (1, 0), (1, 0)]);
     Ok(())
 }

@@ -2,8 +2,8 @@
 
 use crate::prelude::*;
 use std::fs::File;
-use std::io::{Read, Write};
-use zip::{ZipArchive, ZipWriter, write::SimpleFileOptions};
+use std::io::Read;
+use zip::ZipArchive;
 
 /// The files of an archive, by name.
 #[derive(Debug, Clone, Default)]
@@ -28,6 +28,13 @@ impl ArchiveFiles {
         let files = self.0.iter().map(|(name, value)| (name.as_str(), format!("{value:#}").into_bytes()));
         write(file, files)
     }
+    /// Packs the files, and imports them into a workspace.
+    pub(super) async fn import(&self, node: &Node, workspace: &str) -> Result<Value> {
+        let file = node.data.root().join("import.zip");
+        self.write(&file)?;
+        super::import(node, &file, workspace).await
+    }
+
     pub(super) fn read(file: &Path) -> Result<Self> {
         let mut zip = ZipArchive::new(File::open(file)?)?;
         let mut parts = Self::default();
@@ -66,35 +73,28 @@ fn normalize(value: &mut Value) {
 }
 
 pub(super) fn write<'a>(file: &Path, files: impl Iterator<Item = (&'a str, Vec<u8>)>) -> Result<()> {
-    let mut zip = ZipWriter::new(File::create(file)?);
-    for (name, bytes) in files {
-        zip.start_file(name, SimpleFileOptions::default())?;
-        zip.write_all(&bytes)?;
-    }
-    zip.finish()?;
-    Ok(())
+    let files = Vec::from_iter(files);
+    let entries = Vec::from_iter(files.iter().map(|(name, bytes)| (*name, &bytes[..])));
+    Ok(fs::write(file, zip_of(&entries)?)?)
 }
 
 pub(super) fn message(ts: &str, user: &str, text: &str) -> Value {
     json!({ "type": "message", "ts": ts, "user": user, "text": text })
 }
 
-/// Builds a message with extra fields.
-fn with(ts: &str, user: &str, text: &str, more: Value) -> Value {
-    let mut message = message(ts, user, text);
-    message.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-    message
+/// Adds fields to an object.
+fn merged(mut object: Value, more: Value) -> Value {
+    object.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+    object
 }
 
 /// Builds a workspace with four users and one conversation of each kind.
 pub(super) fn acme() -> ArchiveFiles {
     let [ann, bob, old, bot] = ["U0ANN00001", "U0BOB00001", "U0OLD00001", "U0BOT00001"];
     let mut parts = ArchiveFiles::default();
+    let with = |ts: &str, user: &str, text: &str, more: Value| merged(message(ts, user, text), more);
     let user = |id: &str, name: &str, more: Value| {
-        let mut user =
-            json!({ "id": id, "name": name, "profile": { "email": format!("{name}@example.org") } });
-        user.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-        user
+        merged(json!({ "id": id, "name": name, "profile": { "email": format!("{name}@example.org") } }), more)
     };
     parts.put(
         "users.json",
@@ -109,14 +109,11 @@ pub(super) fn acme() -> ArchiveFiles {
     let topic = json!({ "value": "soup", "creator": bob, "last_set": created + 500 });
     let pins = json!([{ "id": "1500000100.000200", "type": "C", "user": bob }]);
     let channel = |id: &str, name: &str, members: Value| {
-        let mut channel = json!({ "id": id, "name": name, "created": created, "creator": ann });
-        channel["members"] = members;
-        channel
+        merged(channel(id, name, &[]), json!({ "created": created, "creator": ann, "members": members }))
     };
     let mut general = channel("C0GENERAL1", "general", json!([ann, bob, "U0NOBODY01"]));
     (general["topic"], general["pins"]) = (topic, pins);
-    let mut archived = channel("C0OLD00001", "old.stuff", json!([]));
-    archived["is_archived"] = true.into();
+    let archived = merged(channel("C0OLD00001", "old.stuff", json!([])), json!({ "is_archived": true }));
     parts.put("channels.json", json!([general, archived]));
     parts.put("groups.json", json!([channel("G0SECRET01", "secret", json!([bob]))]));
     parts.put("dms.json", json!([{ "id": "D0ANNBOB01", "created": created, "members": [ann, bob] }]));

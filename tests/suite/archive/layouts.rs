@@ -34,13 +34,8 @@ async fn reads_backslashes_top_folders_and_unpacked_archives() -> Result<()> {
     mac.write(&file)?;
     assert_complete(&node, &file, "mac", "plan").await?;
 
-    let folder = node.data.path().join("unpacked");
-    for (path, value) in &mac.0 {
-        let path = folder.join(path);
-        std::fs::create_dir_all(path.parent().context("a directory")?)?;
-        std::fs::write(path, value.to_string())?;
-    }
-    assert_complete(&node, &folder, "unpacked", "plan").await
+    let folder = node.data.write_export(json!(mac.0))?;
+    assert_complete(&node, folder.as_ref(), "unpacked", "plan").await
 }
 
 #[tokio::test]
@@ -92,7 +87,6 @@ async fn reads_json_with_byte_order_marks_and_in_utf16() -> Result<()> {
 #[tokio::test]
 async fn grid_teams_are_imported_and_their_namesakes_stay_apart() -> Result<()> {
     let node = Node::start().await?;
-    let file = node.data.path().join("a.zip");
     let mut files = with_paths(small("plan", "plan"), |path| path.replace("users.json", "org_users.json"));
     let teams = [("north", "G0NORTH001", "ines", INES), ("south", "G0SOUTH001", "omar", OMAR)];
     for (team, id, name, user) in teams {
@@ -101,8 +95,7 @@ async fn grid_teams_are_imported_and_their_namesakes_stay_apart() -> Result<()> 
         files.list(&format!("teams/{team}/groups.json"), channel(id, "leads", &[user]));
         files.list(&format!("teams/{team}/leads/2024-03-01.json"), message(TS, user, team));
     }
-    files.write(&file)?;
-    let report = import(&node, &file, "demo").await?;
+    let report = files.import(&node, "demo").await?;
     let found = ["users", "conversations", "messages"].map(|kind| counts(&report, kind));
     assert_eq!((found, &report["skipped"]), ([(2, 0), (3, 0), (3, 0)], &json!({})));
     for ((team, id, user, _), name) in teams.into_iter().zip(["leads", "leads-south"]) {
@@ -113,6 +106,6 @@ async fn grid_teams_are_imported_and_their_namesakes_stay_apart() -> Result<()> 
             .await?;
         assert_fields(&info["channel"], json!({ "name": name, "num_members": 1 }));
     }
-    assert_eq!(counts(&import(&node, &file, "demo").await?, "messages"), (0, 3));
+    assert_eq!(counts(&files.import(&node, "demo").await?, "messages"), (0, 3));
     Ok(())
 }

@@ -8,25 +8,17 @@ use crate::prelude::*;
 async fn rejects_invalid_archives_with_specific_errors() -> Result<()> {
     let node = Node::start().await?;
     let file = node.data.path().join("x.zip");
-    let refused = async || {
-        import(&node, &file, "demo").await.map_or_else(|error| error.to_string(), |report| report.to_string())
-    };
     std::fs::write(&file, b"PK, but no more")?;
-    let error_text = refused().await;
-    assert!(error_text.contains("invalid ZIP archive: "), "{error_text}");
+    assert_refused(import(&node, &file, "demo").await, &["invalid ZIP archive: "]);
     write(&file, [("readme.txt", b"hello".to_vec())].into_iter())?;
-    let error_text = refused().await;
-    assert!(error_text.contains("the archive is not a Slack export"), "{error_text}");
-    acme().write(&file)?;
-    let error_text = import(&node, &file, "nowhere").await.expect_err("no workspace").to_string();
-    assert!(error_text.contains("there is no workspace \"nowhere\""), "{error_text}");
+    assert_refused(import(&node, &file, "demo").await, &["the archive is not a Slack export"]);
+    assert_refused(acme().import(&node, "nowhere").await, &["there is no workspace \"nowhere\""]);
     Ok(())
 }
 
 #[tokio::test]
 async fn counts_broken_entries_and_imports_the_rest() -> Result<()> {
-    let node = Node::start().await?;
-    node.admin(&["workspace", "create", "acme"]).await?;
+    let node = Node::open(ServeOptions::default()).await?;
     let file = node.data.path().join("x.zip");
     let parts = acme();
     let text = |name: &str| parts.0[name].to_string().into_bytes();
@@ -36,10 +28,7 @@ async fn counts_broken_entries_and_imports_the_rest() -> Result<()> {
         ("users.json", text("users.json")),
         ("channels.json", text("channels.json")),
         // A direct conversation with an unknown user must not be assigned to another user.
-        (
-            "dms.json",
-            json!([{ "id": "D0STRANGE1", "members": ["U0ANN00001", "U0STRANGE1"] }]).to_string().into(),
-        ),
+        ("dms.json", br#"[{ "id": "D0STRANGE1", "members": ["U0ANN00001", "U0STRANGE1"] }]"#.to_vec()),
         ("D0STRANGE1/2017-07-14.json", text("secret/2017-07-14.json")),
         ("general/2017-07-14.json", half[..half.len() - 200].to_vec()),
         ("general/2017-07-15.json", bomb),

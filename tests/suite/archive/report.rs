@@ -3,12 +3,11 @@
 use super::fixtures::{INES, OMAR, TS, acme, message, small};
 use super::{counts, import};
 use crate::prelude::*;
-use tests::harness::binary;
 
 #[tokio::test]
 async fn every_entry_is_imported_or_reported() -> Result<()> {
     let node = Node::start().await?;
-    let (file, mut files) = (node.data.path().join("a.zip"), small("plan", "plan"));
+    let mut files = small("plan", "plan");
     let mut popular = message("1709280070.000100", OMAR, "yes");
     popular["reactions"] = json!([{ "name": "tada", "users": [INES], "count": 3 }]);
     for entry in [message(TS, INES, "Who books the room?"), message(TS, OMAR, "other"), json!(7), popular] {
@@ -16,8 +15,7 @@ async fn every_entry_is_imported_or_reported() -> Result<()> {
     }
     files.put("unlisted/2024-03-01.json", json!([message(TS, INES, "a"), message(TS, INES, "b")]));
     files.put("integration_logs.json", json!([]));
-    files.write(&file)?;
-    let report = import(&node, &file, "demo").await?;
+    let report = files.import(&node, "demo").await?;
     let skipped = json!({
         "files: unknown_file": 1,
         "messages: duplicate": 1,
@@ -35,12 +33,11 @@ async fn dry_run_predicts_the_report_and_changes_nothing() -> Result<()> {
     let node = Node::start().await?;
     let file = node.data.path().join("a.zip");
     acme().write(&file)?;
-    let path = file.display().to_string();
     // The second round finds everything already present.
     for new_messages in [14, 0] {
-        let printed = node.admin(&["import", &path, "--workspace", "demo", "--dry-run", "--json"]).await?;
+        let predicted = node.admin_json(&format!("import {} --workspace demo --dry-run", arg(&file))).await?;
         let report = import(&node, &file, "demo").await?;
-        assert_eq!(serde_json::from_str::<Value>(&printed)?, report);
+        assert_eq!(predicted, report);
         assert_eq!(counts(&report, "messages").0, new_messages);
     }
     Ok(())
@@ -54,12 +51,9 @@ async fn names_reach_the_terminal_with_controls_escaped() -> Result<()> {
     files.put(&format!("{name}.txt"), json!([]));
     files.put(&format!("x{name}/2024-03-01.json"), json!("not a list"));
     files.write(&file)?;
-    let mut command = tokio::process::Command::new(binary("waggle")?);
-    command.args(["admin", "--node", &node.operator, "import", "--workspace", "demo"]).arg(&file);
-    let output = step("waggle admin import", command.kill_on_drop(true).output()).await??;
-    let printed = String::from_utf8([output.stdout, output.stderr].concat())?;
-    assert!(output.status.success() && printed.contains("a\\u001b[2J\\u009b\\u000d\\u202eb"), "{printed:?}");
-    assert!(!printed.contains(['\u{1b}', '\u{9b}', '\r', '\u{202e}']), "{printed:?}");
-    assert!(printed.contains("left out: 1 files"), "{printed:?}");
+    let imported = node.run(&format!("admin import --workspace demo {}", arg(&file))).await?;
+    let printed = imported.assert_exit(0, &["a\\u001b[2J\\u009b\\u000d\\u202eb", "left out: 1 files"]);
+    let unprintable = ['\u{1b}', '\u{9b}', '\r', '\u{202e}', char::REPLACEMENT_CHARACTER];
+    assert!(!printed.contains(unprintable), "{printed:?}");
     Ok(())
 }

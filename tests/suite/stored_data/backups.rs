@@ -1,16 +1,12 @@
 //! `waggle admin backup` and `waggle admin restore`.
 
 use super::installation::Installation;
-use super::{assert_refused, options, scratch, start};
+use super::{options, restore, scratch, start};
 use crate::prelude::*;
 use std::cell::Cell;
 use std::os::unix::fs::PermissionsExt;
 use tokio::io::AsyncReadExt;
 use tokio::net::UnixStream;
-
-async fn restore(file: &Path, data: &Path, more: &[&str]) -> Result<String> {
-    waggle_ok(&[&["admin", "restore", &arg(file), "--data", &arg(data)], more].concat(), &[]).await
-}
 
 #[tokio::test]
 async fn a_restored_installation_gives_the_same_answers_and_takes_posts() -> Result<()> {
@@ -20,9 +16,9 @@ async fn a_restored_installation_gives_the_same_answers_and_takes_posts() -> Res
         let installation = Installation::new(&node).await?;
         installation.populate(&node).await?;
         installation.add_files(&node).await?;
-        let (answers, file) = (installation.answers(&node).await?, first.root().join("backup.zip"));
+        let answers = installation.answers(&node).await?;
         assert!(answers.keys().filter(|question| question.starts_with("content")).count() >= 4);
-        node.admin(&["backup", &arg(&file)]).await?;
+        let file = node.backup().await?;
         assert_eq!(fs::metadata(&file)?.permissions().mode() & 0o777, 0o600);
         node.stop().await?;
 
@@ -65,8 +61,7 @@ async fn a_backup_under_load_is_one_moment_with_all_of_its_files() -> Result<()>
         let mut backups = Vec::new();
         for number in 0..3 {
             let (before, file) = (acknowledged.get(), first.root().join(format!("{number}.zip")));
-            let summary = node.admin(&["--json", "backup", &arg(&file)]).await?;
-            assert!(summary.contains(r#""warnings":[]"#), "{summary}");
+            assert_contains(&node.admin(&["--json", "backup", &arg(&file)]).await?, &[r#""warnings":[]"#]);
             backups.push((before, file));
         }
         is_done.set(true);
@@ -113,7 +108,7 @@ async fn a_file_that_is_deleted_while_it_is_saved_leaves_the_backup() -> Result<
         frames.push(frame(&mut stream).await?);
     }
     let file = first.root().join("backup.zip");
-    assert_refused(node.admin(&["backup", &arg(&file)]).await, &["another backup is running"]);
+    assert_refused(node.backup().await, &["another backup is running"]);
     for file in [&large, &sent] {
         node.ok("files.delete", &installation.token, json!({ "file": file["id"] })).await?;
     }
@@ -153,8 +148,7 @@ async fn a_damaged_backup_is_refused_before_anything_is_written() -> Result<()> 
     let (first, second) = (scratch()?, scratch()?);
     let node = Node::serve(options(&first, &[])).await?;
     Installation::new(&node).await?.upload(&node, "a.bin", sample_bytes(20_000)).await?;
-    let (file, bad) = (first.root().join("backup.zip"), first.root().join("bad.zip"));
-    node.admin(&["backup", &arg(&file)]).await?;
+    let (file, bad) = (node.backup().await?, first.root().join("bad.zip"));
     let good = fs::read(&file)?;
     let flipped = |entry: &str| -> Result<Vec<u8>> {
         let name =
@@ -169,10 +163,8 @@ async fn a_damaged_backup_is_refused_before_anything_is_written() -> Result<()> 
     for bytes in cases {
         fs::write(&bad, bytes)?;
         for flags in [&[][..], &["--dry-run"]] {
-            assert_refused(
-                restore(&bad, &second.path(), flags).await,
-                &["damaged, truncated", "another backup"],
-            );
+            let restored = restore(&bad, &second.path(), flags).await;
+            assert_refused(restored, &["damaged, truncated", "another backup"]);
         }
     }
     node.admin(&["export", &arg(&bad), "--workspace", "demo"]).await?;
@@ -187,10 +179,9 @@ async fn neither_command_overwrites_anything() -> Result<()> {
     let (first, second) = (scratch()?, scratch()?);
     let node = Node::serve(options(&first, &[])).await?;
     Installation::new(&node).await?.upload(&node, "a.bin", sample_bytes(1000)).await?;
-    let (file, other) = (first.root().join("backup.zip"), first.root().join("other.zip"));
-    node.admin(&["backup", &arg(&file)]).await?;
+    let (file, other) = (node.backup().await?, first.root().join("other.zip"));
     let saved = fs::read(&file)?;
-    assert_refused(node.admin(&["backup", &arg(&file)]).await, &["already exists", "another name"]);
+    assert_refused(node.backup().await, &["already exists", "another name"]);
     assert!(fs::read(&file)? == saved);
     assert_refused(restore(&file, &first.path(), &[]).await, &["in use by another waggle process"]);
 
@@ -211,10 +202,7 @@ async fn neither_command_overwrites_anything() -> Result<()> {
     let store = fs::read(first.path().join("store.redb"))?;
     assert_refused(restore(&file, &first.path(), &[]).await, &["not empty", "Move the directory"]);
     assert!(fs::read(first.path().join("store.redb"))? == store);
-    let unsaved = arg(&first.root().join("unsaved.zip"));
-    assert_refused(
-        waggle_ok(&["admin", "--node", &operator, "backup", &unsaved], &[]).await,
-        &["status: 4", "Start the node"],
-    );
+    let unsaved = format!("admin backup {}", first.file("unsaved.zip"));
+    run_at(&operator, &unsaved).await?.assert_error(4, &["Start the node"]);
     Ok(())
 }

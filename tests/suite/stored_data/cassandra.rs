@@ -3,7 +3,7 @@
 use super::copies::{assert_same_tables, copy, copy_partly};
 use super::installation::Installation;
 use super::retention::{OFTEN, assert_expires};
-use super::{assert_refused, options, scratch, start};
+use super::{PATIENT, is_copied, options, scratch, start};
 use crate::prelude::*;
 use actors_store::bulk::{BulkStore, fingerprint};
 use actors_store::{BUCKET_ROWS, Store};
@@ -12,9 +12,6 @@ use cells_store_cassandra::Config;
 use cells_store_redb::RedbBulk;
 use cells_store_redb::dump::OfflineStore;
 use tests::harness::cassandra::{new_url, shared_contact};
-
-/// A statement timeout that a loaded machine does not reach.
-const PATIENT: &str = "cassandra.timeout_ms=20000";
 
 #[test]
 fn an_installation_moves_to_cassandra_and_back() -> Result<()> {
@@ -30,9 +27,8 @@ fn an_installation_moves_to_cassandra_and_back() -> Result<()> {
         let old = installation.import(&node, 2 * BUCKET_ROWS + 10).await?;
         let oldest = "1577836801.000100";
         installation.post(&node, json!({ "channel": old, "text": "late", "thread_ts": oldest })).await?;
-        installation
-            .call(&node, "reactions.add", json!({ "channel": old, "timestamp": oldest, "name": "eyes" }))
-            .await?;
+        let eyes = json!({ "channel": old, "timestamp": oldest, "name": "eyes" });
+        installation.call(&node, "reactions.add", eyes.clone()).await?;
         let answers = installation.answers(&node).await?;
         node.stop().await?;
 
@@ -63,16 +59,12 @@ fn an_installation_moves_to_cassandra_and_back() -> Result<()> {
         let node = on_keyspace(&url)?.await?;
         installation.assert_answers(&node, &answers).await?;
         installation.assert_writable(&node, "on Cassandra").await?;
-        installation
-            .call(&node, "reactions.remove", json!({ "channel": old, "timestamp": oldest, "name": "eyes" }))
-            .await?;
+        installation.call(&node, "reactions.remove", eyes).await?;
         let newest = installation.history(&node, &old).await?[1]["ts"].clone();
         installation.post(&node, json!({ "channel": old, "text": "gone", "thread_ts": newest })).await?;
         let changed = installation.answers(&node).await?;
-        assert!(
-            changed[&format!("history {old}")].contains("reply_count")
-                && !changed[&format!("history {old}")].contains("eyes")
-        );
+        let history = &changed[&format!("history {old}")];
+        assert!(history.contains("reply_count") && !history.contains("eyes"));
         assert_refused(copy(&url, &arg(&third.path())).await, &["in use", "Stop all nodes"]);
         node.stop().await?;
 
@@ -86,11 +78,7 @@ fn an_installation_moves_to_cassandra_and_back() -> Result<()> {
 
 /// Copies a keyspace once the database has noticed that its last user's connections are closed.
 async fn copy_when_unused(url: &str, to: &str) -> Result<()> {
-    eventually("the keyspace is unused", async || match copy(url, to).await {
-        Err(error) if error.to_string().contains("is in use by") => Ok(false),
-        copied => copied.map(|_| true),
-    })
-    .await
+    eventually("the keyspace is unused", async || is_copied(copy(url, to).await)).await
 }
 
 #[tokio::test]

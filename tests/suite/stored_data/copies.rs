@@ -1,6 +1,6 @@
 //! `waggle admin store copy` between data directories. `cassandra.rs` has the copies that need a database.
 
-use super::{assert_refused, options, scratch, start};
+use super::{options, scratch, start};
 use crate::prelude::*;
 use actors_store::bulk::{BulkStore, Part, Row};
 use cells_machine::{Machine, Threads};
@@ -86,10 +86,8 @@ fn an_interrupted_copy_resumes_and_yields_the_same_tables() -> Result<()> {
         assert_refused(copy(&from, &to).await, &["unfinished copy of another source", "Remove"]);
         fs::rename(stale, second.path().join(partial))?;
         let copied = copy(&from, &to).await?;
-        assert!(
-            (1..copied["rows"].as_u64().context("rows")? - 1200)
-                .contains(&copied["resumed_rows"].as_u64().unwrap_or(0))
-        );
+        let count = |name| copied[name].as_u64().context(name);
+        assert!((1..count("rows")? - 1200).contains(&count("resumed_rows")?));
         assert_same_tables(&first.path(), &second.path())?;
         assert_refused(copy(&from, &to).await, &["not empty", "left unchanged"]);
 
@@ -105,9 +103,8 @@ async fn a_damaged_or_missing_source_creates_no_target() -> Result<()> {
     let (first, second) = (scratch()?, scratch()?);
     let (from, to) = (arg(&first.path()), arg(&second.path()));
     assert_refused(copy(&from, &to).await, &["has no store.redb"]);
-    let refusal =
-        format!("{:#}", copy("cassandra://ann:hunter2@127.0.0.1/chat", &to).await.expect_err("a bad URL"));
-    assert!(refusal.contains("cassandra.password_file") && !refusal.contains("hunter2"), "{refusal}");
+    let refusal = copy("cassandra://ann:hunter2@127.0.0.1/chat", &to).await;
+    assert!(!assert_refused(refusal, &["cassandra.password_file"]).contains("hunter2"));
     Node::serve(options(&first, &[])).await?.stop().await?;
     let (file, stored) = (first.path().join("store.redb"), tables(&first.path())?);
     let good = fs::read(&file)?;

@@ -29,18 +29,12 @@ async fn drafts_are_private_and_durable_and_their_old_text_is_erased() -> Result
     let page = step("the user's log", socket.range(&format!("user:{}", socket.user()), 0, 100)).await??;
     let seen = format!("{page:?}");
     assert!(seen.contains("draft:C1:7") && !seen.contains(SECRET), "{seen}");
-    eventually(
-        "the drafts to reach the disk",
-        async || Ok(!files_with_secrets(&node.data.path()).is_empty()),
-    )
-    .await?;
+    let is_stored = async || Ok(!files_with_secrets(&node.data.path()).is_empty());
+    eventually("the drafts to reach the disk", is_stored).await?;
 
     node.operate("channel delete gone --confirm gone").await?;
     node.operate("user erase bob --confirm bob").await?;
-    eventually("the deletions", async || {
-        Ok(!node.admin(&["workspace", "deletions"]).await?.contains("running"))
-    })
-    .await?;
+    node.until_admin("workspace deletions", |list| !list.contains("running")).await?;
     let data = node.kill().await?;
     let node =
         Node::serve(options(&data, &["storage.reserve_bytes=0", "storage.erase_interval_ms=300"])).await?;
@@ -71,7 +65,7 @@ async fn one_concurrent_save_wins_and_only_empty_drafts_make_room() -> Result<()
     }
     save(&ann, "C1/0", &answers[0]["version"], "").await?;
     assert_eq!(save(&ann, "C2/0", &new, "fits").await?["content"], "fits");
-    assert_eq!(ann.ok("drafts/list", json!({})).await?["drafts"].as_array().map(Vec::len), Some(100));
+    assert_eq!(ann.count("drafts").await?, 100);
     assert_eq!(node.stop().await?, 0);
     Ok(())
 }

@@ -27,10 +27,6 @@ fn index_has_deleted_words(node: &Node) -> Result<bool> {
     Ok(files.any(|file| file.path().extension().is_some_and(|extension| extension == "del")))
 }
 
-async fn until_indexed(node: &Node) -> Result<()> {
-    eventually("the index", async || Ok(node.admin(&["search", "status"]).await?.contains("current"))).await
-}
-
 /// Writes secrets in every way, and then edits or deletes them.
 async fn write_and_erase(node: &Node, installation: &Installation) -> Result<()> {
     let call = async |method, args| installation.call(node, method, args).await;
@@ -46,7 +42,7 @@ async fn write_and_erase(node: &Node, installation: &Installation) -> Result<()>
     let file = installation.upload(node, &format!("{SECRET}.txt"), SECRET.into()).await?;
     node.ok("files.sharedPublicURL", &installation.token, json!({ "file": file["id"] })).await?;
     super::documents::until_processed(node).await?;
-    until_indexed(node).await?;
+    node.until_admin("search status", |status| status.contains("current")).await?;
     let store = node.data.path().join("store.redb");
     eventually("the secrets to reach the store's file", async || Ok(has_secret(&fs::read(&store)?))).await?;
     for (ts, text) in [(&parent, &*format!("{SECRET} again")), (&parent, "parent"), (&reply, "reply")] {
@@ -67,19 +63,15 @@ async fn assert_logs(node: &Node, installation: &Installation, expected: &[&str]
     let replayed = client.events(&installation.channel);
     let all = format!("{own:?} {page:?} {replayed:?}");
     assert!(!all.contains(SECRET) && all.contains("KeptFile"), "{all}");
-    let mut shown = std::collections::BTreeMap::new();
+    let mut shown = BTreeMap::<u64, String>::new();
     for event in replayed {
         match event.body {
             Some(Body::Posted(posted)) => {
                 shown.extend(posted.content.filter(|c| !c.redacted).map(|c| (event.us, c.text)))
             }
             Some(Body::Edited(edited)) => {
-                let content = edited.content.filter(|content| !content.redacted);
-                shown
-                    .get_mut(&edited.target_us)
-                    .into_iter()
-                    .zip(content)
-                    .for_each(|(old, new)| *old = new.text);
+                let content = edited.content.filter(|c| !c.redacted && shown.contains_key(&edited.target_us));
+                shown.extend(content.map(|c| (edited.target_us, c.text)));
             }
             _ => {}
         }
@@ -92,7 +84,7 @@ async fn assert_logs(node: &Node, installation: &Installation, expected: &[&str]
 async fn erased_content_leaves_the_logs_the_backups_and_the_disk() -> Result<()> {
     let data = scratch()?;
     let (node, installation) = start(&data, &["storage.reserve_bytes=0"]).await?;
-    let client = connected(ClientOptions::new(node.url(), installation.token.clone())).await?;
+    let client = client_at(&node.base_url, &installation.token).await?;
     let key = KeyGenerator::default().make();
     let first = step("a post", client.post(&installation.channel, SECRET, &key)).await??;
     installation
@@ -120,7 +112,7 @@ async fn erased_content_leaves_the_logs_the_backups_and_the_disk() -> Result<()>
     assert!(cleared.is_ok(), "{:?}", files_with_secrets(&data.path()));
     eventually("the index to be rewritten", async || Ok(!index_has_deleted_words(&node)?)).await?;
     assert_logs(&node, &installation, &expected).await?;
-    let client = connected(ClientOptions::new(node.url(), installation.token.clone())).await?;
+    let client = client_at(&node.base_url, &installation.token).await?;
     let again = step("a retry", client.post(&installation.channel, SECRET, &key)).await??;
     assert!(again.retried && again.us == first.us, "{again:?}");
     let found = node.ok("search.messages", &installation.token, json!({ "query": "keyed" })).await?;

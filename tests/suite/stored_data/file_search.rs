@@ -17,7 +17,7 @@ async fn share(
         http::send("POST", &url, &[], content.as_bytes().to_vec()).await?;
         anyhow::Ok(json!({ "id": id }))
     });
-    let files = futures::future::try_join_all(uploads).await?;
+    let files = try_join_all(uploads).await?;
     let args = json!({ "files": files, "channel_id": installation.channel, "initial_comment": comment });
     node.ok("files.completeUploadExternal", &installation.token, args).await
 }
@@ -79,11 +79,8 @@ async fn a_file_matches_by_its_own_words_while_the_caller_may_see_it() -> Result
         ("cherry -plum", "three"),
         ("cherry from:eve", ""),
     ] {
-        assert_eq!(
-            [names(&eve, query).await?, names(&installation.token, query).await?],
-            [expected; 2],
-            "{query}"
-        );
+        let found = [names(&eve, query).await?, names(&installation.token, query).await?];
+        assert_eq!(found, [expected; 2], "{query}");
     }
     let ts = &shared["files"][0]["shares"]["public"][&installation.channel][0]["ts"];
     installation.call(&node, "chat.delete", json!({ "ts": ts })).await?;

@@ -93,8 +93,7 @@ async fn previews_are_decoded_and_downloads_are_not() -> Result<()> {
 
 #[tokio::test]
 async fn bombs_and_damaged_files_are_stored_without_text_or_thumbnails() -> Result<()> {
-    let data = scratch()?;
-    let (node, installation) = start(&data, &[]).await?;
+    let (node, installation) = start(&scratch()?, &[]).await?;
     // The header claims 4 billion pixels.
     let mut image = crate::slack::photos::png();
     image[16..24].copy_from_slice(&[0, 0, 0xff, 0xff, 0, 0, 0xff, 0xff]);

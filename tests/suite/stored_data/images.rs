@@ -21,11 +21,8 @@ async fn assert_upright(installation: &Installation, node: &Node, url: &Value, n
         ["image/jpeg", "image/png"].contains(&mimetype) && reply.header("content-type") == Some(mimetype)
     );
     let quarters = image::load_from_memory(&reply.body)?.thumbnail_exact(2, 2).to_luma8();
-    assert_eq!(
-        Vec::from_iter(quarters.iter().map(|shade| *shade > 128)),
-        [false, true, false, false],
-        "{name}"
-    );
+    let is_white = Vec::from_iter(quarters.iter().map(|shade| *shade > 128));
+    assert_eq!(is_white, [false, true, false, false], "{name}");
     Ok(())
 }
 

@@ -38,21 +38,16 @@ impl Installation {
 
     /// Imports the channel `history` with this many messages from 2020, and returns its id.
     pub(super) async fn import(&self, node: &Node, messages: u64) -> Result<String> {
-        let folder = node.data.root().join("export");
-        fs::create_dir_all(folder.join("history"))?;
         let message = |n| {
             let ts = format!("{}.000100", IMPORT_START + 1 + n);
             json!({ "type": "message", "user": "U0OLD", "text": format!("old {n}"), "ts": ts })
         };
-        let channel =
-            json!({ "id": "C0OLD", "name": "history", "created": IMPORT_START, "members": ["U0OLD"] });
-        let files = [
-            ("users.json", json!([{ "id": "U0OLD", "name": "old" }])),
-            ("channels.json", json!([channel])),
-            ("history/2020-01-01.json", (0..messages).map(message).collect()),
-        ];
-        files.iter().try_for_each(|(name, value)| fs::write(folder.join(name), value.to_string()))?;
-        node.admin(&["import", &arg(&folder), "--workspace", "demo"]).await?;
+        let folder = node.data.write_export(json!({
+            "users.json": [{ "id": "U0OLD", "name": "old" }],
+            "channels.json": [{ "id": "C0OLD", "name": "history", "created": IMPORT_START, "members": ["U0OLD"] }],
+            "history/2020-01-01.json": Value::from_iter((0..messages).map(message)),
+        }))?;
+        node.admin(&["import", &folder, "--workspace", "demo"]).await?;
         node.operate("channel join --channel history --user admin").await
     }
 
@@ -84,8 +79,7 @@ impl Installation {
         }
         node.ok("reminders.add", &self.token, json!({ "text": "remember", "time": later })).await?;
         node.operate("emoji add hi --alias-for wave").await?;
-        node.admin(&["workspace", "create", "other"]).await?;
-        node.admin(&["user", "create", "zoe", "--workspace", "other"]).await?;
+        node.workspace_of("other", "zoe").await?;
         node.admin(&["workspace", "retention", "90d", "--workspace", "other"]).await.map(drop)
     }
 

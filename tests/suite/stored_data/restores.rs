@@ -1,12 +1,10 @@
 //! Every shape of installation, restored or copied into every other. CI runs a few pairs, and the nightly run all.
 
 use super::installation::Installation;
-use super::{options, scratch};
+use super::{PATIENT, is_copied, options, scratch};
 use crate::prelude::*;
 use tests::harness::cassandra::{new_url, shared_contact};
 
-/// A statement timeout that a loaded machine does not reach.
-const PATIENT: &str = "cassandra.timeout_ms=20000";
 /// The number of workspaces besides those of [`Installation`]. Each has its slots in another part of the ring.
 const WORKSPACES: usize = 3;
 /// A message is scheduled this many seconds ahead, so that it normally becomes due after its source has stopped.
@@ -52,15 +50,12 @@ impl Site {
     async fn start(&self) -> Result<Node> {
         let mut serve = options(&self.data, &[&self.files, PATIENT]);
         serve.args.extend(self.keyspace.iter().flat_map(|url| ["--store".to_owned(), url.clone()]));
-        let launch = match self.nodes {
-            Nodes::Standalone => LaunchMode::Serve,
-            Nodes::OneCell => LaunchMode::Up(2),
-            Nodes::ThreeCells => {
-                serve.args.extend(["--cells", "3"].map(String::from));
-                LaunchMode::Up(1)
-            }
+        let serve = match self.nodes {
+            Nodes::Standalone => serve,
+            Nodes::OneCell => serve.up(2),
+            Nodes::ThreeCells => serve.cells(3, 1),
         };
-        Node::serve(ServeOptions { launch, ..serve }).await
+        Node::serve(serve).await
     }
 
     /// Runs `restore` or `store copy` with the flag that this site's directory needs.
@@ -77,7 +72,7 @@ struct Source {
     site: Site,
     installation: Installation,
     /// A token and a channel of each further workspace.
-    members: Vec<(String, String)>,
+    members: Vec<Author>,
     answers: BTreeMap<String, String>,
     identity: Value,
 }
@@ -87,8 +82,8 @@ async fn identity(node: &Node) -> Result<Value> {
 }
 
 /// Posts a message, and schedules another this many seconds after it.
-async fn post_and_schedule(node: &Node, member: &(String, String), word: &str, seconds: u64) -> Result<()> {
-    let (token, channel) = member;
+async fn post_and_schedule(node: &Node, member: &Author, word: &str, seconds: u64) -> Result<()> {
+    let Author { token, channel } = member;
     let posted = node.ok("chat.postMessage", token, json!({ "channel": channel, "text": word })).await?;
     let at = string(&posted["ts"])?.parse::<f64>()? as u64 + seconds;
     let timer = json!({ "channel": channel, "text": format!("{word} timer"), "post_at": at });
@@ -104,17 +99,14 @@ impl Source {
         installation.upload(&node, "before.bin", sample_bytes(1000)).await?;
         let mut members = Vec::new();
         for name in (0..WORKSPACES).map(|number| format!("team{number}")) {
-            node.admin(&["workspace", "create", &name]).await?;
-            let user = node.admin(&["user", "create", "ada", "--workspace", &name]).await?;
+            let user = node.workspace_of(&name, "ada").await?;
             let token = node.admin(&["token", "create", "--workspace", &name, "--user", &user]).await?;
-            let created = node.ok("conversations.create", &token, json!({ "name": "work" })).await?;
-            members.push((token, string(&created["channel"]["id"])?));
+            members.push(Author::in_new_channel(&node, &token, "work").await?);
         }
         if site.nodes == Nodes::ThreeCells {
             // Every target has a cell of this name, and some have no other.
             node.until_healthy().await?;
-            let (code, printed) = node.cluster(&["drain", "cell-1"]).await?;
-            assert_eq!(code, Some(0), "{printed}");
+            node.run("cluster drain cell-1").await?.assert_exit(0, &[]);
         }
         let (mut answers, identity) = (installation.answers(&node).await?, identity(&node).await?);
         // The timers change the counts.
@@ -123,7 +115,7 @@ impl Source {
             post_and_schedule(&node, member, "before", DUE_SECONDS).await?;
         }
         if site.keyspace.is_none() {
-            node.admin(&["backup", &arg(&site.data.root().join("backup.zip"))]).await?;
+            node.backup().await?;
         }
         node.stop().await?;
         Ok(Self { site, installation, members, answers, identity })
@@ -145,13 +137,8 @@ impl Source {
         let target = Site { files: self.site.files.clone(), ..Site::new(shape)? };
         let (from, to) = (self.site.store(), target.store());
         // The database notices late that the source's nodes have disconnected.
-        eventually("a copy", async || {
-            match target.fill(&["store", "copy", "--from", &from, "--to", &to]).await {
-                Err(error) if error.to_string().contains("is in use by") => Ok(false),
-                copied => copied.map(|_| true),
-            }
-        })
-        .await?;
+        let words = ["store", "copy", "--from", &from, "--to", &to];
+        eventually("a copy", async || is_copied(target.fill(&words).await)).await?;
         Ok(target)
     }
 
@@ -167,21 +154,17 @@ impl Source {
         self.installation.assert_writable(&node, "written afterwards").await?;
         let file = self.installation.upload(&node, "after.bin", sample_bytes(2000)).await?;
         assert!(self.installation.download(&node, &file["url_private"]).await? == sample_bytes(2000));
-        for (token, _) in &self.members {
+        for Author { token, .. } in &self.members {
             let mut texts = Vec::new();
             eventually("both timers to fire", async || {
                 let query = json!({ "query": "in:#work -joined" });
                 let found = node.ok("search.messages", token, query).await?;
-                texts =
-                    elements(&found["messages"]["matches"]).map(|found| found["text"].to_string()).collect();
+                texts = column(&found["messages"]["matches"], "text");
                 Ok(texts.len() >= 4)
             })
             .await?;
-            texts.sort();
-            assert_eq!(
-                texts,
-                ["after timer", "after", "before timer", "before"].map(|text| format!("{text:?}"))
-            );
+            texts.sort_by_key(text);
+            assert_eq!(texts, ["after", "after timer", "before", "before timer"]);
         }
         eventually("every index to be current", async || {
             let status = node.admin_json("search status").await?;
@@ -213,7 +196,6 @@ async fn three_cells_are_restored_to_one_node_and_copied_to_one_cell() -> Result
 
 mod cassandra {
     use super::*;
-    use crate::stored_data::assert_refused;
 
     #[tokio::test]
     async fn three_cells_are_copied_to_one_cell_that_no_node_on_the_old_keyspace_joins() -> Result<()> {

@@ -2,15 +2,14 @@
 
 use super::installation::Installation;
 use super::scans::clamd;
-use super::{assert_refused, options, scratch, start};
+use super::{options, scratch, start};
 use crate::prelude::*;
 
 pub(super) const OFTEN: &str = "actors.retention_interval_ms=200";
 
 /// Sets a period on a node that runs passes [`OFTEN`], and checks what disappears and what stays.
 pub(super) async fn assert_expires(node: &Node, installation: &Installation) -> Result<()> {
-    let set =
-        async |period: &str| node.admin(&["workspace", "retention", period, "--workspace", "demo"]).await;
+    let set = async |period: &str| node.operate(&format!("workspace retention {period}")).await;
     let old = installation.import(node, 250).await?;
     installation.post(node, json!({ "channel": old, "text": "recent" })).await?;
     let parent = json!({ "channel": old, "ts": "1577836801.000100" });
@@ -18,8 +17,7 @@ pub(super) async fn assert_expires(node: &Node, installation: &Installation) -> 
         .post(node, json!({ "channel": old, "text": "recent reply", "thread_ts": parent["ts"] }))
         .await?;
     let file = installation.upload(node, "a.bin", sample_bytes(100)).await?;
-    let shown = node.operate("workspace retention").await?;
-    assert!(shown.contains(r#""in_force":"forever""#), "{shown}");
+    assert_contains(&node.operate("workspace retention").await?, &[r#""in_force":"forever""#]);
     assert_refused(set("6m").await, &["status: 2", "nothing was changed"]);
     assert_eq!(installation.history(node, &old).await?.len(), 252);
 
@@ -71,9 +69,8 @@ async fn a_new_default_period_reaches_existing_and_new_workspaces() -> Result<()
     let (node, installation) = start(&data, &[OFTEN]).await?;
     let old = installation.import(&node, 5).await?;
     // The expiry shows that a pass has run under the earlier default.
-    let audit = ["audit", "--workspace", "demo"];
     node.operate("workspace audit-retention 1s").await?;
-    eventually("audit entries expire", async || Ok(node.admin(&audit).await?.trim() == "none")).await?;
+    node.until_admin("audit --workspace demo", |entries| entries == "none").await?;
     node.operate("workspace audit-retention forever").await?;
     assert_eq!(installation.history(&node, &old).await?.len(), 6);
     node.stop().await?;
@@ -83,8 +80,7 @@ async fn a_new_default_period_reaches_existing_and_new_workspaces() -> Result<()
         .await?;
     node.admin(&["workspace", "create", "later"]).await?;
     node.admin(&["import", &arg(&data.root().join("export")), "--workspace", "later"]).await?;
-    let deleted = "waggle_retention_deleted_total{kind=\"message\"}";
-    eventually("imported messages expire", async || Ok(node.metric(deleted).await? == 10.0)).await
+    node.until_metric("waggle_retention_deleted_total{kind=\"message\"}", 10.0..=10.0).await
 }
 
 /// `tests/golden/jobs/record.py` describes the backup.
@@ -107,8 +103,7 @@ async fn a_released_backup_keeps_its_period_its_file_job_and_its_audit_entries()
     let entries = node.admin(&["audit"]).await?;
     assert!(entries.contains("name=fleeting") && entries.contains("name=bo"), "{entries}");
     node.admin(&["workspace", "delete", "--workspace", "fleeting", "--confirm", "fleeting"]).await?;
-    eventually("the name is removed", async || Ok(!node.admin(&["audit"]).await?.contains("fleeting")))
-        .await?;
+    node.until_admin("audit", |entries| !entries.contains("fleeting")).await?;
     assert!(node.admin(&["audit"]).await?.contains("name=lasting"));
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! Files on a real S3 server, which each test starts on loopback with `tests/servers/s3`.
 
 use super::installation::Installation;
-use super::{assert_refused, options, scratch};
+use super::{options, scratch, start};
 use crate::prelude::*;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
@@ -54,11 +54,8 @@ impl Server {
 
     /// Counts the files with this name below a folder of the server. An object has one `xl.meta`.
     fn count(&self, folder: &str, name: &str) -> usize {
-        fn walk(path: PathBuf, name: &str) -> usize {
-            let inside = std::fs::read_dir(&path).into_iter().flatten().flatten();
-            usize::from(path.ends_with(name)) + inside.map(|entry| walk(entry.path(), name)).sum::<usize>()
-        }
-        walk(self.folder.path().join("buckets").join(folder), name)
+        let files = files_below(&self.folder.path().join("buckets").join(folder));
+        files.iter().filter(|file| file.ends_with(name)).count()
     }
 }
 
@@ -70,9 +67,8 @@ async fn a_cluster_shares_its_files_through_the_bucket() -> Result<()> {
     let file = installation.upload(&cluster, "large.bin", content.clone()).await?;
     let path =
         file["url_private"].as_str().and_then(|url| url.strip_prefix(&cluster.base_url)).context("a URL")?;
-    for node in 0..2 {
-        let url = format!("{}{path}", cluster.ready["nodes"][node]["base_url"].as_str().context("a node")?);
-        assert!(http::get_as(&installation.token, &url, &[]).await?.body == content);
+    for url in cluster.member_urls() {
+        assert!(http::get_as(&installation.token, &format!("{url}{path}"), &[]).await?.body == content);
     }
     let part =
         installation.get(&cluster, &file["url_private"], &[("range", "bytes=5242000-5243000")]).await?;
@@ -130,10 +126,9 @@ async fn uploads_stream_and_an_outage_costs_only_files() -> Result<()> {
         async || anyhow::Ok(node.metric("waggle_service_breaker_open{service=\"s3\"}").await? == 1.0);
     let get = async || anyhow::Ok(installation.get(&node, &file["url_private"], &[]).await?.status);
     eventually("the breaker opens", async || Ok(get().await? >= 500 && is_open().await?)).await?;
-    let socket = node.operator.as_str();
     let is_failing =
         |line: &str| line.starts_with("file sweep") && line.contains("failing on node-1: file storage");
-    let status = async || waggle_ok(&["cluster", "status", "--node", socket], &[]).await;
+    let status = async || waggle_ok(&["cluster", "status", "--node", &node.operator], &[]).await;
     eventually("the sweep's failure", async || Ok(status().await?.lines().any(is_failing))).await?;
     let _server = Server::start_at(server.folder.clone(), server.port).await?;
     eventually("the breaker closes", async || Ok(get().await? == 200 && !is_open().await?)).await?;
@@ -167,8 +162,7 @@ async fn a_wrong_bucket_or_key_stops_the_start_and_names_the_remedy() -> Result<
 #[tokio::test]
 async fn a_backup_moves_files_from_a_folder_to_a_bucket_and_back() -> Result<()> {
     let (server, first) = (Server::start().await?, scratch()?);
-    let mut node = Node::serve(options(&first, &[])).await?;
-    let installation = Installation::new(&node).await?;
+    let (mut node, installation) = start(&first, &[]).await?;
     installation.populate(&node).await?;
     installation.add_files(&node).await?;
     let answers = installation.answers(&node).await?;

@@ -109,15 +109,12 @@ async fn eicar_is_never_served_even_if_the_node_is_killed_during_its_scan() -> R
     }
     let clean = installation.upload(&node, "clean.png", png()).await?;
     installation.upload(&node, "clean.txt", b"harmless words".to_vec()).await?;
-    let slow = "waggle_file_queue_depth{queue=\"slow_scan\"}";
-    eventually("the slow queue", async || Ok(node.metric(slow).await? == 4.0)).await?;
+    node.until_metric("waggle_file_queue_depth{queue=\"slow_scan\"}", 4.0..=4.0).await?;
     Box::pin(assert_withheld(&installation, &node, &infected, &[409])).await?;
     assert_eq!(installation.get(&node, &clean["url_private"], &[]).await?.status, 409);
     assert_eq!(installation.get(&node, &old["url_private"], &[]).await?.status, 302);
     assert_eq!(statuses(&installation, &node).await?[1..], ["pending"; 5]);
-    node.kill().await?;
-
-    let node = Node::serve(options(&data, &settings)).await?;
+    let node = node.restart().await?;
     send_signal(daemon.id().context("a pid")?, libc::SIGCONT)?;
     let results = json!([null, "infected", "infected", "infected", "clean", "clean"]);
     eventually("the results", async || {
@@ -134,9 +131,9 @@ async fn eicar_is_never_served_even_if_the_node_is_killed_during_its_scan() -> R
     let why = "the virus scanner found malware in it";
     let notice = |name| format!("Your file `{name}` was quarantined, because {why}. Nobody can download it.");
     assert_eq!(notices(&installation, &node).await?, ["&lt;!here&gt;.txt", "a.png", "a.zip"].map(notice));
-    let [export, backup] = ["export.zip", "backup.zip"].map(|name| data.root().join(name));
+    let export = data.root().join("export.zip");
     node.admin(&["export", &arg(&export), "--workspace", "demo", "--all"]).await?;
-    node.admin(&["backup", &arg(&backup)]).await?;
+    let backup = node.backup().await?;
     assert!(!unpacked(&export)?.contains("EICAR-STANDARD") && !unpacked(&backup)?.contains("EICAR-STANDARD"));
     Ok(())
 }
@@ -159,8 +156,7 @@ async fn nothing_passes_a_scanner_that_is_down_or_cannot_scan_it() -> Result<()>
     ] {
         files.push(installation.upload(&node, name, content).await?["url_private"].take());
     }
-    let failed = "waggle_file_scans_total{result=\"failed\"}";
-    eventually("failed scans", async || Ok(node.metric(failed).await? >= 6.0)).await?;
+    node.until_metric("waggle_file_scans_total{result=\"failed\"}", 6.0..).await?;
     assert_eq!(node.metric("waggle_service_breaker_open{service=\"clamd\"}").await?, 1.0);
     Box::pin(assert_withheld(&installation, &node, &files, &[409])).await?;
     assert_eq!(installation.set_photo(&node, png()).await?["error"], "service_unavailable");

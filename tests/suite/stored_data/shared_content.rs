@@ -3,7 +3,7 @@
 use super::copies::copy;
 use super::documents::{stored_contents, until_processed};
 use super::installation::Installation;
-use super::{assert_refused, options, scratch, start};
+use super::{options, restore, scratch, start};
 use crate::prelude::*;
 use actors_files::BlobNames;
 use actors_files::cdn::Cdn;
@@ -24,19 +24,17 @@ async fn content_is_stored_once_per_workspace_until_its_last_file_is_deleted() -
     let files = try_join_all(["a.txt", "b.txt", "c.txt"].map(upload)).await?;
     assert_eq!(stored_contents(&first.path()), 1);
     delete(&installation, &node, &original).await?;
-    node.admin(&["workspace", "create", "other"]).await?;
-    node.admin(&["user", "create", "zoe", "--workspace", "other"]).await?;
+    node.workspace_of("other", "zoe").await?;
     let zoe = node.admin(&["token", "create", "--workspace", "other", "--user", "zoe"]).await?;
     let foreign = node.ok("files.upload", &zoe, json!({ "content": "the same words" })).await?;
     assert_eq!(stored_contents(&first.path()), 2, "workspaces share nothing");
     node.ok("files.delete", &zoe, json!({ "file": foreign["file"]["id"] })).await?;
     until_processed(&node).await?;
-    let backup = arg(&first.root().join("backup.zip"));
-    node.admin(&["backup", &backup]).await?;
+    let backup = node.backup().await?;
     node.stop().await?;
 
     // The references and texts survive a restore and a copy of the store.
-    waggle_ok(&["admin", "restore", &backup, "--data", &arg(&restored.path())], &[]).await?;
+    restore(&backup, &restored.path(), &[]).await?;
     copy(&arg(&restored.path()), &arg(&copied.path())).await?;
     let folder = format!("files.folder={}", arg(&restored.path().join("files")));
     let node = Node::serve(options(&copied, &[&folder, "actors.retention_interval_ms=100"])).await?;
@@ -74,9 +72,7 @@ async fn concurrent_uploads_and_deletions_of_one_content_lose_nothing() -> Resul
 async fn downloads_are_redirected_to_signed_urls_that_a_cdn_may_cache() -> Result<()> {
     let (data, secret) = (scratch()?, format!("files.cdn_secret={SECRET}"));
     let cdn = "files.cdn_url=https://cdn.invalid/";
-    let (folder, listen) = (arg(&data.path()), "127.0.0.1:0");
-    let unsigned = waggle_ok(&["serve", "--data", &folder, "--listen", listen, "--set", cdn], &[]).await;
-    assert_refused(unsigned, &["files.cdn_secret"]);
+    assert_contains(&failed_start(&["serve", "--set", cdn], &[]).await?.stderr, &["files.cdn_secret"]);
     let (node, installation) = start(&data, &[cdn, &secret, "files.cdn_url_seconds=604800"]).await?;
     let file = installation.upload(&node, "a.bin", sample_bytes(1000)).await?;
     let redirect = installation.get(&node, &file["url_private"], &[]).await?;
