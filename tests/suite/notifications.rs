@@ -45,16 +45,19 @@ impl Team {
     /// Starts a node with a mail server, and creates bob.
     async fn with_mail(env: &[(&str, &str)]) -> Result<(Self, MailServer, TestUser)> {
         let mail = MailServer::start().await?;
-        let team = Self::open(options(Some(&mail), env)).await?;
-        let bob = team.person("bob").await?;
+        let (team, bob) = Self::with_bob(options(Some(&mail), env)).await?;
         Ok((team, mail, bob))
+    }
+
+    async fn with_bob(options: ServeOptions) -> Result<(Self, TestUser)> {
+        let team = Self::open(options).await?;
+        let bob = team.person("bob").await?;
+        Ok((team, bob))
     }
 
     /// Kills the node, and starts another one on its data.
     async fn restart(self, options: ServeOptions) -> Result<Self> {
-        let data = Some(self.node.kill().await?);
-        let options = ServeOptions { data, launch: LaunchMode::Serve, ..options };
-        Ok(Self { node: Node::serve(options).await?, ann: self.ann })
+        Ok(Self { node: Node::serve(options.on(self.node.kill().await?)).await?, ann: self.ann })
     }
 
     /// Creates a user whose address is `NAME@example.org`.
@@ -73,13 +76,11 @@ impl Team {
 
     /// Creates a private channel of Ann and these users.
     async fn channel(&self, name: &str, users: &[&TestUser]) -> Result<String> {
-        let made =
-            self.call(&self.ann, "conversations.create", json!({ "name": name, "is_private": true })).await?;
+        let channel = self.node.create_channel(&self.ann.token, name, true).await?;
         let users: Vec<&str> = users.iter().map(|user| user.id.as_str()).collect();
-        let channel = made["channel"]["id"].as_str().context("an id")?;
         self.call(&self.ann, "conversations.invite", json!({ "channel": channel, "users": users.join(",") }))
             .await?;
-        Ok(channel.to_owned())
+        Ok(channel)
     }
 
     /// Posts as Ann, to a conversation or a user. Returns the timestamp.

@@ -45,12 +45,15 @@ impl Team {
     async fn found(&self, query: &str) -> Result<Vec<String>> {
         let reply = self.search(query).await?;
         let texts = texts(&reply)?;
-        assert_eq!(
-            (&reply["messages"]["total"], &reply["messages"]["partial"]),
-            (&json!(texts.len()), &Value::Null),
-            "{query}"
-        );
+        assert_fields(&reply, json!({ "/messages/total": texts.len(), "/messages/partial": null }));
         Ok(texts)
+    }
+
+    /// Returns the number of events that a consumer has taken from the store or from memory.
+    async fn consumed(&self, consumer: &str) -> Result<f64> {
+        let series =
+            |source| format!("waggle_consumer_events_total{{consumer=\"{consumer}\",source=\"{source}\"}}");
+        Ok(self.node.metric(&series("store")).await? + self.node.metric(&series("memory")).await?)
     }
 
     /// Runs `waggle admin search COMMAND`, and returns each node's status.

@@ -30,10 +30,8 @@ async fn a_batch_survives_a_kill_and_is_sent_once() -> Result<()> {
 
 #[tokio::test]
 async fn a_dormant_workspace_sends_its_mail() -> Result<()> {
-    let mail = MailServer::start().await?;
     let env = [(MAIL_DELAY, "3000"), ("WAGGLE_ACTORS__DORMANT_AFTER_MS", "200")];
-    let team = Team::open(options(Some(&mail), &env)).await?;
-    let bob = team.person("bob").await?;
+    let (team, mail, bob) = Team::with_mail(&env).await?;
     team.say(&bob.id, "hello").await?;
     team.until("waggle_workspaces_dormant_total", 1).await?;
     mail.expect("bob", &["hello"]).await
@@ -42,24 +40,21 @@ async fn a_dormant_workspace_sends_its_mail() -> Result<()> {
 #[tokio::test]
 async fn neither_old_history_nor_an_import_is_mailed() -> Result<()> {
     let mail = MailServer::start().await?;
-    let team = Team::open(options(None, &[])).await?;
-    let bob = team.person("bob").await?;
+    let (team, bob) = Team::with_bob(options(None, &[])).await?;
     let tea = team.channel("tea", &[&bob]).await?;
     team.say(&tea, &mention(&bob, "old")).await?;
     let team = Box::pin(team.restart(options(Some(&mail), &[]))).await?;
     let ts = team.say(&tea, &mention(&bob, "new")).await?;
 
     // The archive's message is newer than the start of the mail server.
-    let archive = ScratchDir::new()?;
-    let (folder, users) = (archive.path(), ["U0000000INE", "U0000000OMA"]);
-    fs::create_dir_all(folder.join("old"))?;
+    let users = ["U0000000INE", "U0000000OMA"];
     let omar = json!({ "id": users[1], "name": "omar", "profile": { "email": "omar@example.org" } });
-    let channel = json!({ "id": "C0000000OLD", "name": "old", "created": 1_709_193_600, "members": users });
-    let message = json!({ "type": "message", "ts": ts, "user": users[0], "text": "<!channel> imported" });
-    fs::write(folder.join("users.json"), json!([{ "id": users[0], "name": "ines" }, omar]).to_string())?;
-    fs::write(folder.join("channels.json"), json!([channel]).to_string())?;
-    fs::write(folder.join("old/2024-03-01.json"), json!([message]).to_string())?;
-    team.node.admin(&["import", &folder.display().to_string(), "--workspace", WORKSPACE]).await?;
+    let folder = team.node.data.write_export(json!({
+        "users.json": [{ "id": users[0], "name": "ines" }, omar],
+        "channels.json": [{ "id": "C0000000OLD", "name": "old", "created": 1_709_193_600, "members": users }],
+        "old/2024-03-01.json": [{ "type": "message", "ts": ts, "user": users[0], "text": "<!channel> imported" }],
+    }))?;
+    team.node.admin(&["import", &folder, "--workspace", WORKSPACE]).await?;
     team.call(&team.ann, "conversations.join", json!({ "channel": "C0000000OLD" })).await?;
     let history = team.call(&team.ann, "conversations.history", json!({ "channel": "C0000000OLD" })).await?;
     assert!(history.to_string().contains("imported"), "{history}");

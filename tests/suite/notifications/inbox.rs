@@ -19,8 +19,7 @@ async fn expect(team: &Team, user: &TestUser, expected: Value) -> Result<()> {
 #[tokio::test]
 async fn a_kill_neither_loses_nor_repeats_nor_undoes_anything() -> Result<()> {
     let plain = || options(None, &[("WAGGLE_NOTIFICATIONS__PUSH", "false")]);
-    let team = Team::open(plain()).await?;
-    let bob = team.person("bob").await?;
+    let (team, bob) = Team::with_bob(plain()).await?;
     let tea = team.channel("tea", &[&bob]).await?;
     let (kept, left) = (team.say(&tea, "<!channel> kept").await?, team.say(&tea, "left").await?);
     team.reply(&team.ann, &tea, &kept, "one").await?;

@@ -102,8 +102,7 @@ async fn an_invalid_setting_stops_the_start_and_is_named() -> Result<()> {
         (vec![(url, local), ("WAGGLE_NOTIFICATIONS__FROM", "nobody")], "notifications.from"),
         (vec![(url, local), ("WAGGLE_NOTIFICATIONS__SMTP_USERNAME", "ann")], "needs smtps://"),
     ] {
-        let error = Node::serve(options(None, &env)).await.expect_err(expected);
-        assert!(error.to_string().contains(expected), "{error}");
+        assert_refused(Node::serve(options(None, &env)).await, &[expected]);
     }
     Ok(())
 }

@@ -1,7 +1,6 @@
 //! Mentions and keywords in every part of a message. The web client's tests read the same cases.
 
-use super::servers::MailServer;
-use super::{QUEUED, Team, mention, options};
+use super::{QUEUED, Team, mention};
 use crate::prelude::*;
 use actors_model::message_text::{Mentions, MessageText, plain};
 use actors_model::words::keyword::{Keyword, Text};
@@ -17,34 +16,23 @@ fn cases(name: &str) -> Vec<Value> {
 fn every_reader_sees_the_same_mentions_and_text() {
     for case in cases("messages") {
         let (blocks, attachments) = (case["blocks"].to_string(), case["attachments"].to_string());
-        let content = Content {
-            text: case["text"].as_str().unwrap().into(),
-            blocks,
-            attachments,
-            ..Content::default()
-        };
+        let content = Content { text: text(&case["text"]), blocks, attachments, ..Content::default() };
         let (found, text) = (Mentions::of(&content), MessageText::of(&content));
         let mut names: Vec<&str> = found.users.iter().map(proto::id::UserId::as_str).collect();
         let tags: Vec<String> = names.iter().copied().map(tag::mention).collect();
         names.extend(found.groups.iter().map(String::as_str).chain(found.is_broadcast().then_some("all")));
         assert_eq!(names.join(" "), case["mentions"], "{case}");
         assert_eq!(plain(&text.preview(), &BTreeMap::new()), case["preview"], "{case}");
-        assert_eq!(
-            Text::new(&text.for_keywords()).contains(&Keyword::new("disk full")),
-            case["disk full"],
-            "{case}"
-        );
+        let has_keyword = Text::new(&text.for_keywords()).contains(&Keyword::new("disk full"));
+        assert_eq!(has_keyword, case["disk full"], "{case}");
 
         let row =
             MessageRow { kind: MessageKind::Plain.into(), content: Some(content), ..MessageRow::default() };
         let mut document = Document::of_message(&"C1".parse().unwrap(), &row).unwrap();
         document.tags.retain(|tag| tag.starts_with("mention:"));
         assert_eq!(document.tags, tags, "{case}");
-        assert_eq!(
-            document.words.iter().filter(|word| *word == "disk").count(),
-            case["indexed disks"],
-            "{case}"
-        );
+        let disks = document.words.iter().filter(|word| *word == "disk").count();
+        assert_eq!(disks, case["indexed disks"], "{case}");
     }
 }
 
@@ -59,9 +47,8 @@ fn keywords_match_in_any_spelling() {
 
 #[tokio::test]
 async fn alerts_notify_once_and_are_counted() -> Result<()> {
-    let mail = MailServer::start().await?;
-    let team = Team::open(options(Some(&mail), &[])).await?;
-    let (ann, bob, node) = (&team.ann, team.person("bob").await?, &team.node);
+    let (team, mail, bob) = Team::with_mail(&[]).await?;
+    let (ann, node) = (&team.ann, &team.node);
     let tea = team.channel("tea", &[&bob]).await?;
     team.set_prefs(&bob, json!({ "highlight_words": "straße" })).await?;
     team.snooze(&bob).await?;
@@ -80,19 +67,14 @@ async fn alerts_notify_once_and_are_counted() -> Result<()> {
     }
     let bot = node.operate("user create alerts --bot").await?;
     team.call(ann, "conversations.invite", json!({ "channel": tea, "users": bot })).await?;
-    let hook = ["webhook", "create", "--workspace", WORKSPACE, "--channel", &tea, "--user", "alerts"];
-    let hook = node.admin(&hook).await?;
+    let hook = node.operate(&format!("webhook create --channel {tea} --user alerts")).await?;
     let alert = json!({ "link_names": true, "attachments": [{ "fields": [{ "title": "On call", "value": "@bob" }] }] });
     http::send("POST", &hook, &[("content-type", "application/json")], alert.to_string().into()).await?;
     team.until(QUEUED, 5).await?;
     let counts = team.call(&bob, "conversations.counts", json!({ "channels": tea })).await?;
     assert_eq!(counts["channels"][0]["broadcast"], 1, "{counts}");
-    team.call(
-        ann,
-        "chat.update",
-        json!({ "channel": tea, "ts": last, "text": "withdrawn", "attachments": [] }),
-    )
-    .await?;
+    let edit = json!({ "channel": tea, "ts": last, "text": "withdrawn", "attachments": [] });
+    team.call(ann, "chat.update", edit).await?;
     team.resume(&bob).await?;
     mail.expect("bob", &["@bob look", "all", "@channel", "keyword", "STRASSE", "On call", "@bob"]).await
 }

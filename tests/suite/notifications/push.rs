@@ -16,8 +16,7 @@ fn with(device: &Value, name: &str, value: &str) -> Value {
 #[tokio::test]
 async fn a_subscription_is_pushed_to_until_it_expires_or_its_session_ends() -> Result<()> {
     let service = PushService::start().await?;
-    let team = Team::open(options(None, &[PRIVATE])).await?;
-    let bob = team.person("bob").await?;
+    let (team, bob) = Team::with_bob(options(None, &[PRIVATE])).await?;
     let tea = team.channel("tea", &[&bob]).await?;
     team.say(&tea, &mention(&bob, "before the subscription")).await?;
     let (mut laptop, mut phone) = (team.browser("bob").await?, team.browser("bob").await?);
@@ -61,8 +60,7 @@ async fn a_subscription_is_pushed_to_until_it_expires_or_its_session_ends() -> R
 async fn endpoints_pass_the_address_guard_and_a_refusal_is_retried() -> Result<()> {
     let (service, busy) =
         (PushService::start().await?, MockServer::start(|_| MockServer::status(503)).await?);
-    let team = Team::open(options(None, &[])).await?;
-    let bob = team.person("bob").await?;
+    let (team, bob) = Team::with_bob(options(None, &[])).await?;
     let mut browser = team.browser("bob").await?;
     let key = browser.ok("notifications/info", json!({})).await?["push_key"].take();
     let device = with(&service.subscribe(&key).await?, "endpoint", &busy.url.replace("http:", "https:"));

@@ -1,7 +1,6 @@
 //! Who is notified of which message, and what withdraws or postpones a notification.
 
-use super::servers::MailServer;
-use super::{QUEUED, Team, mention, options, series};
+use super::{QUEUED, Team, mention, series};
 use crate::prelude::*;
 
 #[tokio::test]
@@ -79,9 +78,8 @@ async fn replies_notify_the_followers_of_their_thread() -> Result<()> {
 
 #[tokio::test]
 async fn nothing_is_sent_once_it_is_read_deleted_or_out_of_reach() -> Result<()> {
-    let mail = MailServer::start().await?;
-    let team = Team::open(options(Some(&mail), &[])).await?;
-    let (ann, bob, cat) = (&team.ann, team.person("bob").await?, team.person("cat").await?);
+    let (team, mail, bob) = Team::with_mail(&[]).await?;
+    let (ann, cat) = (&team.ann, team.person("cat").await?);
     let (tea, secret) = (team.channel("tea", &[&bob, &cat]).await?, team.channel("secret", &[&bob]).await?);
     team.snooze(&bob).await?;
     team.snooze(&cat).await?;
@@ -128,11 +126,8 @@ async fn a_schedule_or_a_connection_postpones_the_mail() -> Result<()> {
     let ts = team.say(&team.ann.id, "the time").await?;
     let now_s = proto::ts::parse(ts.as_str().unwrap_or_default()).unwrap_or_default() as i64 / 1_000_000;
     let offset = 12 * 3600 - now_s % 86_400;
-    team.set_prefs(
-        &bob,
-        json!({ "dnd_start_hour": "11:00", "dnd_end_hour": "13:00", "dnd_tz_offset": offset }),
-    )
-    .await?;
+    let lunch = json!({ "dnd_start_hour": "11:00", "dnd_end_hour": "13:00", "dnd_tz_offset": offset });
+    team.set_prefs(&bob, lunch).await?;
     let status = team.call(&team.ann, "dnd.info", json!({ "user": bob.id })).await?;
     assert_fields(&status, json!({ "next_dnd_start_ts": now_s - 3600, "next_dnd_end_ts": now_s + 3600 }));
     team.say(&bob.id, "lunch?").await?;

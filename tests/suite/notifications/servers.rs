@@ -86,9 +86,8 @@ impl PushService {
     }
 
     async fn post(&self, path: &str, body: Value) -> Result<Value> {
-        let (url, headers) =
-            (format!("http://127.0.0.1:{}/{path}", self.0.port), [("content-type", "application/json")]);
-        let reply = http::send("POST", &url, &headers, body.to_string().into_bytes()).await?;
+        let url = format!("http://127.0.0.1:{}/{path}", self.0.port);
+        let reply = http::send_json("POST", &url, &body.to_string()).await?;
         ensure!(reply.status == 200, "{path}: {}", reply.text());
         Ok(reply.json().unwrap_or_default()["data"].clone())
     }

@@ -123,11 +123,9 @@ async fn the_index_and_the_recent_events_agree() -> Result<()> {
 
 /// Changes the language of a cluster of two nodes back and forth, and returns the cluster.
 pub(super) async fn check_change_of_language(env: &[(&str, &str)]) -> Result<Team> {
-    let options = serve_options(env).up(2);
-    let team = Team::of(Node::open(options).await?).await?;
+    let team = Team::of(Node::up(2, env).await?).await?;
     let Team { node, ann, tea, .. } = &team;
-    let set =
-        async |name: &str| node.admin(&["settings", "set", "language", name, "--workspace", WORKSPACE]).await;
+    let set = async |name: &str| node.operate(&format!("settings set language {name}")).await;
     let shown = node.operate("settings show").await?;
     assert!(shown.contains(" german") && shown.lines().all(|line| line.len() <= 80), "{shown}");
     assert!(set("klingon").await.expect_err("no stemmer").to_string().contains("german"));

@@ -6,8 +6,7 @@ use crate::prelude::*;
 /// Checks a node on which searches read the store with this operation.
 async fn check(team: Team, operation: &str) -> Result<()> {
     let Team { node, ann, bob, .. } = &team;
-    let made = team.call(bob, "conversations.create", json!({ "name": "plans", "is_private": true })).await?;
-    let plans = made["channel"]["id"].as_str().unwrap_or_default();
+    let plans = &team.node.create_channel(&bob.token, "plans", true).await?;
     team.call(bob, "conversations.invite", json!({ "channel": plans, "users": ann.id })).await?;
     let (edited, deleted) = (team.post(ann, plans, "note 1").await?, team.post(ann, plans, "note 2").await?);
     let (series, mut reads) = (format!("store_qps{{operation=\"{operation}\"}}"), Vec::new());

@@ -129,17 +129,12 @@ async fn a_kill_before_the_commit_loses_neither_a_post_nor_a_deletion() -> Resul
     let mut team = Team::of(Node::acme(&[]).await?).await?;
     let ts = team.post(&team.ann, &team.tea, "note 0").await?;
     team.until_indexed(1, 1).await?;
-    let consumed = async || {
-        let series =
-            |source| format!("waggle_consumer_events_total{{consumer=\"search\",source=\"{source}\"}}");
-        anyhow::Ok(team.node.metric(&series("store")).await? + team.node.metric(&series("memory")).await?)
-    };
-    let before = Box::pin(consumed()).await?;
+    let before = team.consumed("search").await?;
     team.call(&team.ann, "chat.delete", json!({ "channel": team.tea, "ts": ts })).await?;
     for text in ["note 1", "note 2"] {
         team.post(&team.ann, &team.tea, text).await?;
     }
-    eventually("the index to get the events", async || Ok(Box::pin(consumed()).await? >= before + 3.0))
+    eventually("the index to get the events", async || Ok(team.consumed("search").await? >= before + 3.0))
         .await?;
     team = Box::pin(restart(team, &[], |same| same)).await?;
     assert_eq!(team.found("note").await?, ["note 1", "note 2"]);

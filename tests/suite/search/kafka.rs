@@ -148,25 +148,19 @@ impl Broker {
         let mut team = self.node(&[(TOPIC, "resumed")]).await?;
         // With this many conversations, the check at the next start stores its cursors at once.
         for number in 0..32 {
-            team.call(&team.ann, "conversations.create", serde_json::json!({ "name": format!("c{number}") }))
-                .await?;
+            team.call(&team.ann, "conversations.create", json!({ "name": format!("c{number}") })).await?;
         }
-        let published = async |team: &Team| {
-            let series =
-                |source| format!("waggle_consumer_events_total{{consumer=\"kafka\",source=\"{source}\"}}");
-            anyhow::Ok(team.node.metric(&series("store")).await? + team.node.metric(&series("memory")).await?)
-        };
         team.until_indexed(1, 0).await?;
         team = Box::pin(restart(team, &env(&settings("node-2")), |same| same)).await?;
         team.until_indexed(1, 0).await?;
-        assert_eq!(published(&team).await?, 0.0, "the topic has the cursors");
+        assert_eq!(team.consumed("kafka").await?, 0.0, "the topic has the cursors");
 
         let admin: AdminClient<_> = self.client().create()?;
         assert!(admin.delete_topics(&["resumed-cursors"], &AdminOptions::new()).await?[0].is_ok());
         team = Box::pin(restart(team, &env(&settings("node-3")), |same| same)).await?;
         team.post(&team.ann, &team.tea, "hello").await?;
         team.until_indexed(1, 1).await?;
-        assert_eq!(published(&team).await?, 1.0, "the store has the cursors");
+        assert_eq!(team.consumed("kafka").await?, 1.0, "the store has the cursors");
         Ok(())
     }
 

@@ -81,13 +81,10 @@ pub(super) async fn populate(team: &Team) -> Result<()> {
     let direct = direct["channel"]["id"].as_str().context("an id")?;
     team.post(bob, direct, "dm1 green").await?;
     team.post(ann, direct, "dm2").await?;
-    for (name, is_private, text) in
-        [("hidden", true, "private secret green"), ("lobby", false, "public lobby")]
-    {
-        let made =
-            team.call(bob, "conversations.create", json!({ "name": name, "is_private": is_private })).await?;
-        team.post(bob, made["channel"]["id"].as_str().context("an id")?, text).await?;
-    }
+    let hidden = team.node.create_channel(&bob.token, "hidden", true).await?;
+    team.post(bob, &hidden, "private secret green").await?;
+    let lobby = team.node.create_channel(&bob.token, "lobby", false).await?;
+    team.post(bob, &lobby, "public lobby").await?;
     Ok(())
 }
 
@@ -123,8 +120,7 @@ async fn queries_find_the_same_without_an_index() -> Result<()> {
 async fn results_follow_changes_that_the_index_lacks() -> Result<()> {
     let team = Team::of(Node::acme(&[]).await?).await?;
     let Team { ann, bob, tea, .. } = &team;
-    let made = team.call(bob, "conversations.create", json!({ "name": "plans", "is_private": true })).await?;
-    let plans = made["channel"]["id"].as_str().context("an id")?;
+    let plans = &team.node.create_channel(&bob.token, "plans", true).await?;
     team.call(bob, "conversations.invite", json!({ "channel": plans, "users": ann.id })).await?;
     let (edited, deleted) = (team.post(ann, tea, "note 1").await?, team.post(ann, tea, "note 2").await?);
     team.post(ann, tea, "note 3").await?;
@@ -141,10 +137,8 @@ async fn results_follow_changes_that_the_index_lacks() -> Result<()> {
 
     let second_page = json!({ "query": "NOTE", "count": 1, "page": 2, "highlight": true });
     let page = team.call(ann, "search.messages", second_page).await?;
-    assert_eq!(
-        (texts(&page)?, &page["messages"]["paging"]["pages"]),
-        (vec!["\u{e000}note\u{e001} 3".into()], &json!(2))
-    );
+    assert_eq!(texts(&page)?, ["\u{e000}note\u{e001} 3"]);
+    assert_eq!(page["messages"]["paging"]["pages"], 2);
     Ok(())
 }
 

@@ -91,11 +91,8 @@ pub(super) struct Load {
 
 impl Load {
     pub(super) async fn start(env: &[(&str, &str)]) -> Result<Self> {
-        let node = Node::up(3, env).await?;
-        let (team, mut channels) = (Team::of(node).await?, Vec::new());
-        for number in 0..8 {
-            channels.push(team.node.channel(&format!("c{number}"), &[&team.ann]).await?);
-        }
+        let team = Team::of(Node::up(3, env).await?).await?;
+        let channels = team.node.channels(8, &team.ann).await?;
         Ok(Self { team, channels, keys: KeyGenerator::default(), posted: 0, kept: BTreeSet::new() })
     }
 

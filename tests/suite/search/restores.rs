@@ -26,12 +26,10 @@ impl Setup<'_> {
         is_indexing: bool,
         between: impl AsyncFnOnce() -> Result<()>,
     ) -> Result<Team> {
-        let Team { node, ann, bob, tea } = team;
-        let data = Some(node.data.clone());
-        node.stop().await?;
+        let options = self.options(is_indexing).on(team.node.data.clone());
+        team.node.stop().await?;
         Box::pin(between()).await?;
-        let node = Node::serve(ServeOptions { data, ..self.options(is_indexing) }).await?;
-        Ok(Team { node, ann, bob, tea })
+        Ok(Team { node: Node::serve(options).await?, ..team })
     }
 
     /// Lets the index see a history that the store then loses: first by a restore, and then by a copy of its file.
@@ -39,8 +37,7 @@ impl Setup<'_> {
         let mut team = Team::of(Node::open(self.options(true)).await?).await?;
         let data = team.node.data.clone();
         let (folder, older) = (data.path().join(self.store), data.root().join("older.redb"));
-        let (file, backup) =
-            (folder.join("store.redb"), data.root().join("backup.zip").display().to_string());
+        let (file, backup) = (folder.join("store.redb"), data.file("backup.zip"));
         let ts = team.post(&team.ann, &team.tea, "note saved").await?;
         let lose = async |team: &Team, messages: usize| {
             team.post(&team.ann, &team.tea, "note lost").await?;

@@ -25,12 +25,8 @@ impl Server {
         })
     }
 
-    fn address(&self) -> String {
-        format!("127.0.0.1:{}", self.ports[0])
-    }
-
     fn url(&self) -> String {
-        format!("http://{}", self.address())
+        format!("http://127.0.0.1:{}", self.ports[0])
     }
 
     /// Starts the server on its data, without waiting for it.
@@ -67,8 +63,7 @@ async fn opensearch_meets_the_contract_and_survives_outages() -> Result<()> {
     let status = team.control("status").await?.remove(0);
     assert!(status["state"] == "retrying" && status["error"].to_string().contains(&url), "{status}");
     assert_eq!(team.node.metric("waggle_service_breaker_open{service=\"opensearch\"}").await?, 1.0);
-    let error = team.control("reindex").await.expect_err("reindex cannot empty the index").to_string();
-    assert!(error.contains("search reindex failed on node-1") && error.contains(&url), "{error}");
+    assert_refused(team.control("reindex").await, &["search reindex failed on node-1", &url]);
     let audit = team.node.admin(&["audit"]).await?;
     assert!(audit.lines().any(|line| line.contains("search.reindex") && line.contains("unknown")), "{audit}");
 
