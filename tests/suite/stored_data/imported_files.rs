@@ -85,7 +85,7 @@ async fn files_come_from_their_links_or_from_the_archive_once() -> Result<()> {
 
     let history = installation.history(&node, "C0OLD").await?;
     let files: Vec<&Value> = history.iter().rev().flat_map(|message| elements(&message["files"])).collect();
-    assert_fields(&files[0], json!({ "id": files[1]["id"], "created": 1_577_836_800 }));
+    assert_fields(files[0], json!({ "id": files[1]["id"], "created": 1_577_836_800 }));
     assert_eq!(installation.download(&node, &files[0]["url_private"]).await?, "fetched words");
     assert_eq!(installation.download(&node, &files[2]["url_private"]).await?, sample_bytes(1_200_000));
     assert!(installation.download(&node, &files[3]["thumb_64"]).await?.starts_with(b"\x89PNG"));

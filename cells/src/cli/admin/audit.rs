@@ -61,8 +61,7 @@ impl Audit {
             let page = request_or_exit_code(node.clone(), &request)?;
             let Page { entries, next } = parse(&page).map_err(failed)?;
             let printed = if is_json { escape(&page.to_string()) } else { text(&entries) };
-            let has_reader =
-                output::print(format!("{printed}\n").as_bytes()).map_err(|error| failed(error.into()))?;
+            let has_reader = output::print(format!("{printed}\n").as_bytes()).map_err(failed)?;
             let Some(next) = next.filter(|_| has_reader) else { return Ok(ExitCode::SUCCESS) };
             if !self.all {
                 if !is_json {
