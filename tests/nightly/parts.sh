@@ -145,7 +145,7 @@ nightly_scenarios() {
 }
 
 nightly_replays() {
-  WAGGLE_REPLAY_ALL=1 suite_group scenarios --skip=_to_the_byte --skip=regression_seeds
+  WAGGLE_REPLAY_ALL=1 suite_group scenarios --skip=regression_seeds
 }
 
 nightly_sizes() {

@@ -69,11 +69,15 @@ sdk_tests() {
   if have_python sdk-python; then
     { have curl curl && have openssl openssl; } || echo "The manual's commands will fail without curl and openssl."
     prepare_sdk_clients
-    # The procedures mostly wait for nodes to reload files, so they run beside the other tests.
+    # These tests mostly wait for nodes, so three processes share them.
+    local discover=("$venv/bin/python" -m unittest discover -v -s tests/sdk) others=()
     record sdk-procedures "$venv/bin/python" tests/sdk/procedures.py -v &
-    local procedures=$!
-    counted sdk-python python_counts "$venv/bin/python" -m unittest discover -v -s tests/sdk
-    wait $procedures
+    others+=($!)
+    record sdk-python-a-c "${discover[@]}" -p 'test_[a-c]*.py' &
+    others+=($!)
+    counted sdk-python python_counts "${discover[@]}" -p 'test_[!a-c]*.py'
+    wait "${others[@]}"
+    counted sdk-python-a-c python_counts replay_background sdk-python-a-c
     counted sdk-procedures python_counts replay_background sdk-procedures
   fi
   if have_node sdk-javascript; then

@@ -61,8 +61,8 @@ fn every_surface_succeeds_and_is_refused_in_a_batch_of_generated_calls() {
     /// These need a dead node or region.
     const NEEDS_A_LOSS: [&str; 3] =
         ["command:cluster.forget", "command:region.failover", "command:region.override"];
-    let mut runs = run_twice("surfaces", "", "1..2");
-    runs.extend(simulate("surfaces", "", &format!("3..{}", surfaces::BATCH_SEEDS)));
+    let mut runs = run_twice("surfaces", "", "1..1");
+    runs.extend(simulate("surfaces", "", &format!("2..{}", surfaces::BATCH_SEEDS)));
     // A move, a `sync` and an `async` failover, and a move with crashes on Cassandra.
     runs.extend(["2..4", "13"].into_iter().flat_map(|seeds| simulate("surfaces-regions", "", seeds)));
     let lacks = |name: String| total(&runs, &name) == 0;
@@ -258,7 +258,7 @@ fn http_and_websocket_over_bad_streams_replay_to_the_byte() {
 #[test]
 fn a_cell_whose_owners_die_and_freeze_replays_to_the_byte() {
     // Together, these seeds cover every kind of fault.
-    let lines = run_twice("failover", "0.02", "1..3");
+    let lines = [run_twice("failover", "0.02", "1..1"), simulate("failover", "0.02", "2..3")].concat();
     for line in &lines {
         assert!(field(line, "ok").as_bool() == Some(true), "{line}");
     }
@@ -323,8 +323,8 @@ fn a_noisy_tenant_and_threefold_overload_leave_fair_shares_and_bounded_queues() 
 }
 
 #[test]
-fn twenty_chaos_runs_replay_to_the_byte() {
-    let lines = run_twice("chaos", "", "1..20");
+fn chaos_runs_differ_by_seed_and_replay_to_the_byte() {
+    let lines = [run_twice("chaos", "", "1..5"), simulate("chaos", "", "6..20")].concat();
     let hashes: BTreeSet<String> = lines.iter().map(|line| field(line, "hash").to_string()).collect();
     assert_eq!((lines.len(), hashes.len()), (20, 20), "each seed has its own history");
     let sum = |name: &str| lines.iter().filter_map(|line| field(line, name).as_u64()).sum::<u64>();
