@@ -45,11 +45,8 @@ class Comparison:
     tls: Tls | None
     stack: contextlib.ExitStack
     templates: dict[tuple, Template] = dataclasses.field(default_factory=dict)
-    omitted: tuple[str, ...] = ()
 
     def includes(self, name: str) -> bool:
-        if name in self.omitted:
-            return False
         if name == "baseline" and not os.environ.get("WAGGLE_BASELINE"):
             return False
         if self.tls and name in ("unindexed", "centrifugo", "floor"):
@@ -132,7 +129,7 @@ def small_channels(run: Comparison) -> None:
                 with subject.start(0) as server, subject.watch(users, range(users), 1) as watch:
                     run_load(subject, server, watch, (targets, (4, 0, 2 * users), 1), 10)
                     run.add(name, chat_us=run_load(subject, server, watch, (targets, (4, 0, posts), 1), 10)[0])
-            if name in ("waggle", "baseline", "jetstream") and "jetstream" not in run.omitted:
+            if name in ("waggle", "baseline", "jetstream"):
                 with subject.start(None) as server, subject.watch(users, range(users), None) as watch:
                     run_load(subject, server, watch, (targets[:32], (1, 0, users), None), 10)
                     _, rate = run_load(subject, server, watch, (targets[:32], (1, 0, posts // 2), None), 10)
@@ -221,12 +218,4 @@ def compare_tls(repeats: int, scale: float) -> Samples:
     return compare(repeats, scale, Tls())
 
 
-def indexing(repeats: int, scale: float) -> Samples:
-    """The CPU time of small channels alone, with and without the search index, beside nats-server."""
-    samples = Samples("indexing")
-    with contextlib.ExitStack() as stack:
-        small_channels(Comparison(samples, repeats, scale, None, stack, omitted=("centrifugo", "jetstream", "floor")))
-    return samples
-
-
-ROWS = {"indexing": indexing, "compare": compare, "compare-tls": compare_tls}
+ROWS = {"compare": compare, "compare-tls": compare_tls}

@@ -158,7 +158,7 @@ def derived(benchmark: str, samples: dict[str, list[float]]) -> Costs:
     match benchmark:
         case "costs":
             return medians
-        case "indexing":
+        case "compare":
             # A post has ten deliveries. The difference can be within the spread, and the planner then ignores it.
             return {"live_index_us": max(1, 10 * (medians["chat_us.waggle"] - medians["chat_us.unindexed"]))}
         case "workday":

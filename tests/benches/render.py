@@ -31,8 +31,6 @@ PAGES = {
 TEMPLATES = {page: (HERE / f"pages/{name}.md.in").read_text() for name, page in PAGES.items()}
 EXPRESSION = re.compile(r"\{\{(.+?)\}\}")
 FIGURES = "tests/benches/pages/figures.json"
-# The prefix of a benchmark that was run on an earlier build, for comparison.
-BASELINE = "baseline-"
 NOT_MEASURED = "not measured"
 OUTAGE_SECONDS_PER_YEAR = 365.25 * 86_400 * 0.0001
 # The samples of each figure of a benchmark.
@@ -55,7 +53,7 @@ def benchmark_of(expression: str) -> str:
 
 EXPRESSIONS = [found for found in EXPRESSION.findall("".join(TEMPLATES.values())) if found != "origins"]
 # The benchmarks that the templates use, in the order of their first use.
-BENCHMARKS = [name for name in dict.fromkeys(map(benchmark_of, EXPRESSIONS)) if not name.startswith(BASELINE)]
+BENCHMARKS = list(dict.fromkeys(map(benchmark_of, EXPRESSIONS)))
 TARGETS = [line for line in (HERE / "targets.txt").read_text().splitlines() if not line.startswith("#")]
 
 
@@ -157,7 +155,7 @@ def origins(published: dict[str, Published]) -> str:
     groups: dict[str, list[str]] = {}
     for name, benchmark in sorted(published.items()):
         options = benchmark["origin"].get("options")
-        label = f"`{name}`".replace(f"`{BASELINE}", "the baseline of `") + (f" with `{options}`" if options else "")
+        label = f"`{name}`" + (f" with `{options}`" if options else "")
         groups.setdefault("| `{commit}` | `{profile}` | {machine} |".format(**benchmark["origin"]), []).append(label)
     rows = [f"{origin} {', '.join(labels)} |" for origin, labels in groups.items()]
     return "\n".join(["| Commit | Profile | Machine | Benchmarks |", "|---|---|---|---|", *rows])

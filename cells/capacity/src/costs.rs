@@ -58,7 +58,7 @@ unit_costs! {
     CASSANDRA_BYTES "bytes", "message in Cassandra", "workday-cassandra", "a live post of 12 words, on one replica";
     INDEX_BYTES "bytes", "message in the embedded index", "costs", "12 words";
     OPENSEARCH_BYTES "bytes", "message in OpenSearch", "costs", "12 words, one copy";
-    LIVE_INDEX_US "µs", "embedded indexing, live", "indexing", "a post with the index, less one without";
+    LIVE_INDEX_US "µs", "embedded indexing, live", "compare", "a post with the index, less one without";
     PRESENCE_US_PER_S "µs/s", "active person's connection", "workday", "with activity reports";
     DAY_US "µs", "rest of a day", "workday-cluster", "per post, on gateways and channel nodes";
     EMBEDDED_DAY_US "µs", "rest of a day, embedded store", "workday-cluster", "per post";
