@@ -1,6 +1,7 @@
 //! `reminders.*`. When a personal reminder is due, it is posted in the user's conversation with themselves.
 
 mod parse_time;
+mod sentence;
 #[cfg(test)]
 mod tests;
 mod words;
@@ -154,8 +155,26 @@ fn reminder_json(id: &str, row: &ItemRow) -> Value {
     if !reminder.channel.is_empty() {
         shape["channel"] = reminder.channel.as_str().into();
     }
-    if !recurring {
+    if recurring {
+        shape["recurrence"] = recurrence_json(reminder);
+    } else {
         shape["complete_ts"] = (reminder.complete_us / 1_000_000).into();
     }
     shape
+}
+
+/// Returns Slack's `recurrence`, with an `interval` for a rule such as "every three days".
+fn recurrence_json(reminder: &Reminder) -> Value {
+    let (frequency, interval) = match (reminder.weekdays, reminder.every_days, reminder.every_months) {
+        (words::EVERY_DAY, ..) => ("daily", 1),
+        (mask @ 1.., ..) => return json!({ "frequency": "weekly", "weekdays": words::weekday_names(mask) }),
+        (_, 0, 12) => ("yearly", 1),
+        (_, 0, months) => ("monthly", months),
+        (_, days, _) if days % 7 == 0 => ("weekly", days / 7),
+        (_, days, _) => ("daily", days),
+    };
+    match interval {
+        1 => json!({ "frequency": frequency }),
+        _ => json!({ "frequency": frequency, "interval": interval }),
+    }
 }

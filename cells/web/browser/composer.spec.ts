@@ -215,8 +215,10 @@ test("built-in commands, groups and people who are not members", async ({ server
     await expect(page.getByRole("alert")).toBeVisible();
     await expect(composer(page)).toHaveText(typed);
   }
+  await say(page, "/remind me to stretch every weekday except Friday");
+  await expect(page.getByText("repeats every Monday, Tuesday, Wednesday, and Thursday, starting")).toBeVisible();
+  await expect(composer(page)).toHaveText("");
   for (const typed of [
-    "/remind me to stretch in 2h",
     "/status :pizza: Lunch",
     "/dnd 1 hour",
     `/invite @${di.name} `,

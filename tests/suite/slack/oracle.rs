@@ -28,7 +28,7 @@ const OPAQUE: [&str; 14] = [
 ];
 
 /// Fields that Slack documents or its web client reads, but that no sample contains.
-const DOCUMENTED: [(&str, &str, &str); 53] = [
+const DOCUMENTED: [(&str, &str, &str); 57] = [
     ("api/chat.stopStream", "channel", "string"),
     ("api/chat.stopStream", "ts", "string"),
     ("api/chat.stopStream", "message", "object"),
@@ -76,6 +76,10 @@ const DOCUMENTED: [(&str, &str, &str); 53] = [
     ("api/conversations.history", "messages[].name", "string"),
     ("api/conversations.history", "messages[].old_name", "string"),
     ("api/reminders.add", "reminder.channel", "string"),
+    ("api/reminders.add", "reminder.recurrence", "object"),
+    ("api/reminders.add", "reminder.recurrence.frequency", "string"),
+    ("api/reminders.add", "reminder.recurrence.weekdays", "array"),
+    ("api/reminders.add", "reminder.recurrence.weekdays[]", "string"),
     ("api/users.profile.set", "profile.api_app_id", "string"),
     ("api/users.profile.set", "profile.bot_id", "string"),
     ("api/dnd.info", "snooze_enabled", "bool"),

@@ -18,7 +18,7 @@ const SECONDS_AHEAD_MAX: u64 = 24 * 3600;
 /// How far ahead a reminder may be set: five years (Slack's limit).
 const AHEAD_DAYS_MAX: u64 = 5 * 366;
 /// Maximum number of words in a phrase.
-const WORDS_MAX: usize = 16;
+pub(super) const WORDS_MAX: usize = 16;
 
 /// The caller's present.
 pub(super) struct Present {
@@ -46,28 +46,11 @@ impl Present {
         (when.at_us > self.us && when.at_us - self.us <= ahead_max_us).then_some(when)
     }
 
-    /// Splits `to call Bob tomorrow at 9am` or `in an hour to call Bob` into the text and the time.
-    pub(super) fn split<'a>(&self, sentence: &'a str) -> Option<(&'a str, &'a str)> {
-        let sentence = sentence.trim();
-        let cuts = || sentence.match_indices(char::is_whitespace).map(|(at, _)| sentence.split_at(at));
-        let is_time = |(_, time): &(&str, &str)| self.phrase(time).is_some();
-        let shorter = |(text, _): &(&str, &str)| text.len();
-        let leading = cuts()
-            .take(WORDS_MAX)
-            .map(|(time, text)| (text.trim(), time))
-            .filter(is_time)
-            .min_by_key(shorter);
-        let trailing = cuts().rev().take(WORDS_MAX).filter(is_time).min_by_key(shorter);
-        let introduced = leading.filter(|(text, _)| subject(text) != *text);
-        let (text, time) = introduced.or(trailing).or(leading).filter(|_| self.phrase(sentence).is_none())?;
-        Some((subject(text.trim()), time.trim())).filter(|(text, _)| !text.is_empty())
-    }
-
     fn exactly(&self, at_us: Micros) -> (DateTime, Reminder) {
         (self.zone.local(at_us), Reminder { at_us, ..Reminder::default() })
     }
 
-    fn phrase(&self, text: &str) -> Option<(DateTime, Reminder)> {
+    pub(super) fn phrase(&self, text: &str) -> Option<(DateTime, Reminder)> {
         let text = text.trim().trim_end_matches('.').to_lowercase().replace(',', " ");
         let text = if text.contains("tonight") {
             format!("today night {}", text.replacen("tonight", "", 1))
@@ -202,6 +185,10 @@ impl Present {
         if number == 0 || every_days > INTERVAL_DAYS_MAX || every_months > 12 {
             return None;
         }
+        // Months repeat a date. They cannot repeat a weekday, as `Monday of every month` asks.
+        if every_months > 0 && matches!(start, [day] | ["on", day] if weekday(day).is_some()) {
+            return None;
+        }
         let today = self.zone.local(self.us).date();
         let mut first = self.date(start.strip_prefix(&["starting"]).unwrap_or(start), hour)?;
         if start.is_empty() && first != today {
@@ -209,14 +196,6 @@ impl Present {
         }
         Some((first, Reminder { every_days, every_months, ..Reminder::default() }))
     }
-}
-
-/// Removes the word that introduces a reminder's text, and the quotes around it.
-fn subject(text: &str) -> &str {
-    let is_introduction =
-        |word: &str| ["to", "that", "about"].iter().any(|known| word.eq_ignore_ascii_case(known));
-    let text = text.split_once(' ').filter(|(word, _)| is_introduction(word)).map_or(text, |(_, rest)| rest);
-    text.strip_prefix(['"', '“']).and_then(|rest| rest.strip_suffix(['"', '”'])).unwrap_or(text)
 }
 
 /// Parses Slack's `recurrence`. Weekly defaults to the weekday of the first occurrence.

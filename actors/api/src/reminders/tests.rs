@@ -104,3 +104,44 @@ fn a_sentence_has_its_time_at_either_end() {
         assert_eq!(friday().split(sentence), expected);
     }
 }
+
+#[test]
+fn a_time_is_understood_whole_or_refused() {
+    let times = "every weekday at 9am except Friday|every day until Friday|every day for a week|tomorrow or Monday|\
+        at 9am and 5pm|every Monday to Friday|every Monday through Friday|two days before Friday|on the last Friday|\
+        on the first Monday of every month|every 2 hours tomorrow|at 25 tomorrow|tomorrow at 25|at 9am PST|\
+        a week from Monday|between 2pm and 4pm|every second Tuesday|each Monday|in 2 hours tomorrow|\
+        every weekday (except Friday)|every weekday starting next week|Monday next week|at quarter to 5pm";
+    for time in times.split('|') {
+        for text in ["to stretch", "stretch", "“stretch”"] {
+            for sentence in [format!("{text} {time}"), format!("{time} {text}")] {
+                assert_eq!(friday().split(&sentence), None, "{sentence}");
+            }
+        }
+    }
+    assert_eq!(friday().split("tomorrow call Bob at 5pm"), None);
+    for text in ["lock every door", "check in", "do this", "“plan every day until Friday”"] {
+        let sentence = format!("to {text} every weekday except Friday");
+        assert_eq!(
+            friday().split(&sentence),
+            Some((text.trim_matches(['“', '”']), "every weekday except Friday"))
+        );
+    }
+}
+
+#[test]
+fn the_reply_states_the_rule() {
+    for (phrase, expected) in [
+        (
+            "every weekday except tue and Friday",
+            json!({ "frequency": "weekly", "weekdays": ["monday", "wednesday", "thursday"] }),
+        ),
+        ("every day", json!({ "frequency": "daily" })),
+        ("every 3 days", json!({ "frequency": "daily", "interval": 3 })),
+        ("every other tuesday", json!({ "frequency": "weekly", "interval": 2 })),
+        ("every 6 months", json!({ "frequency": "monthly", "interval": 6 })),
+        ("every march 14", json!({ "frequency": "yearly" })),
+    ] {
+        assert_eq!(super::recurrence_json(&friday().read(phrase, None).unwrap()), expected, "{phrase}");
+    }
+}

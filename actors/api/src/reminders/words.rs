@@ -106,8 +106,11 @@ pub(super) fn weekday(word: &str) -> Option<u32> {
     abbreviated(DAYS, word).map(|day| 1 << day)
 }
 
-/// Parses a set of weekdays: `day`, `weekday`, `monday thursday and friday`.
+/// Parses a set of weekdays: `day`, `weekday`, `monday thursday and friday`, `weekday except friday`.
 pub(super) fn weekdays(words: &[&str]) -> Option<u32> {
+    if let Some(at) = words.iter().rposition(|word| matches!(*word, "except" | "but")) {
+        return Some(weekdays(&words[..at])? & !weekdays(&words[at + 1..])?).filter(|left| *left != 0);
+    }
     let mask = |word: &str| match word {
         "and" if words.last() != Some(&"and") && words[0] != "and" => Some(0),
         "day" => Some(EVERY_DAY),
@@ -116,6 +119,12 @@ pub(super) fn weekdays(words: &[&str]) -> Option<u32> {
         _ => weekday(word),
     };
     words.iter().try_fold(0, |all, word| Some(all | mask(word)?)).filter(|all| *all != 0)
+}
+
+/// Returns the names of the weekdays in a mask.
+pub(super) fn weekday_names(mask: u32) -> Vec<&'static str> {
+    let named = DAYS.split(' ').enumerate().filter(|(day, _)| mask & (1 << day) != 0);
+    named.map(|(_, name)| name.trim_end_matches('s')).collect()
 }
 
 pub(super) fn month(word: &str) -> Option<i8> {

@@ -11,7 +11,7 @@ import { isAway, setAway } from "../state/presence";
 import { navigate } from "../state/router";
 import { usergroup } from "../state/usergroups";
 import { escaped, toMarkup } from "../text/markup";
-import { dateAndTime, shortTime } from "../ui/format";
+import { shortTime } from "../ui/format";
 import { t } from "../ui/i18n";
 import { confirmThen, reporting, toast } from "../ui/overlay";
 import { invite } from "./AbsentHint";
@@ -19,6 +19,7 @@ import { toContent } from "./content";
 import { asLines, parseSpans, textSpans } from "./lines";
 import { type Audience, confirmBroadcast } from "./mentions";
 import { pauseMinutes } from "./phrases";
+import { confirmation, type Reminder } from "./reminder";
 
 const SHRUG = "¯\\_(ツ)_/¯";
 
@@ -60,15 +61,12 @@ async function remind(typed: string): Promise<unknown> {
   const usage = t("Say what and a time in the future, as in “/remind me to call Ada tomorrow at 9am”.");
   const args = { text: rest || refuse(usage), time: "in_text", channel };
   if (channel && (await confirmBroadcast({ channel, kind: "post" }, rest)) === false) return false;
-  const { reminder } = await api<{ reminder: { time: number; recurring: boolean } }>("reminders.add", args).catch(
-    (error) => (error.code === "cannot_parse" ? refuse(usage) : Promise.reject(error)),
+  const { reminder } = await api<{ reminder: Reminder }>("reminders.add", args).catch((error) =>
+    error.code === "cannot_parse"
+      ? refuse(`${usage} ${t("Put quotes around a text that mentions a time.")}`)
+      : Promise.reject(error),
   );
-  const time = dateAndTime(reminder.time * 1e6);
-  toast(
-    reminder.recurring
-      ? t("The reminder repeats, starting {time}.", { time })
-      : t("Reminder set for {time}.", { time }),
-  );
+  toast(confirmation(reminder));
 }
 
 async function status(typed: string): Promise<void> {
