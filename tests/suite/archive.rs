@@ -5,6 +5,7 @@ mod fixtures;
 mod large;
 mod layouts;
 mod malformed;
+mod repeated;
 mod report;
 mod views;
 

@@ -7,6 +7,7 @@ pub mod commands;
 pub mod confined;
 pub mod contents;
 mod conversations;
+mod destinations;
 mod export;
 mod files;
 pub(crate) mod jobs;

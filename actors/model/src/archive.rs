@@ -16,6 +16,9 @@ pub const USERS: &str = "users.json";
 /// The user list in an export of a whole organisation.
 pub const ORG_USERS: &str = "org_users.json";
 
+/// The start of the ids of a workspace's preferences that name the local channel for a channel of an archive.
+pub const DESTINATION_PREFIX: &str = "import:";
+
 /// One of the four lists of conversations at the root.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConversationList {

@@ -2,6 +2,7 @@
 
 use actors_model::access::settings::DEFAULT_CHANNELS_ITEM_ID;
 use actors_model::access::{Actor, InWorkspace};
+use actors_model::archive::DESTINATION_PREFIX;
 use actors_model::command::EventContext;
 use actors_model::item_table::DRAFT_PREFIX;
 use actors_model::login::Login;
@@ -74,6 +75,10 @@ fn restricted_event(event: &Event, actor: Actor, sees_email: bool) -> Option<Eve
             Body::UserChanged(v1::UserChanged { email: String::new(), ..changed.clone() })
         }
         Body::ItemKept(_) if is_about_usergroup(event) && !may(InWorkspace::UseUsergroups) => {
+            Body::ItemKept(v1::ItemKept::default())
+        }
+        // The destination of an import may be a private channel.
+        Body::ItemKept(kept) if kept.id.starts_with(DESTINATION_PREFIX) => {
             Body::ItemKept(v1::ItemKept::default())
         }
         Body::ItemKept(kept) if names_channels(&kept.id) && !may(InWorkspace::Explore) => {

@@ -4,12 +4,12 @@
 //! Two conversations of one archive are never merged. A check returns the `namesake`, the channel that has the name. If
 //! that belongs to another conversation of the archive, the caller sets `separate`.
 
-use super::commands;
 use super::results::LocalConversation;
 use super::{
     ImportCounts, Mode, UserLookup, execute_with_retry, has_local_activity, import_command, items,
     multiline_text, seconds, target, time, with_suffix,
 };
+use super::{commands, destinations};
 use crate::{AdminError, find};
 use actors_context::Context;
 use actors_conversations::create_conversation;
@@ -52,6 +52,14 @@ struct ImportedConversation<'a> {
     first_us: Micros,
 }
 
+impl ImportedConversation<'_> {
+    /// Returns a channel's id in the archive.
+    fn id(&self) -> Result<ConversationId, AdminError> {
+        let id = self.source["id"].as_str().unwrap_or_default();
+        ConversationId::parse(id).map_err(|error| AdminError::Usage(error.to_string()))
+    }
+}
+
 /// Finds or creates a conversation, and returns its local id. The `first` argument is the time of its first message.
 pub(super) async fn import_conversation(
     context: &Context,
@@ -89,6 +97,9 @@ pub(super) async fn import_conversation(
         }
         _ => find_destination(context, &workspace, &imported, args.separate).await?,
     };
+    if mode == Mode::Write && action == Action::Reuse && namesake.is_some() {
+        destinations::remember(context, &workspace, &imported.id()?, &channel).await?;
+    }
     if mode == Mode::Check || action == Action::Reuse {
         let is_new = context.store.conversation(&workspace, &channel).await?.is_none();
         let is_taken = action == Action::Create && namesake.is_some();
@@ -134,13 +145,20 @@ async fn find_destination(
     imported: &ImportedConversation<'_>,
     separate: bool,
 ) -> Result<Destination, AdminError> {
-    let id = imported.source["id"].as_str().unwrap_or_default();
-    let id = ConversationId::parse(id).map_err(|error| AdminError::Usage(error.to_string()))?;
-    if let Some(row) = context.store.conversation(workspace, &id).await? {
-        if row.kind() != imported.kind {
-            return Err(Refusal::Named("method_not_supported_for_channel_type").into());
-        }
-        return Ok(Destination { channel: id, name: row.name, action: Action::Reuse, namesake: None });
+    let (id, is_public) = (imported.id()?, imported.kind == ConversationKind::Public);
+    // Nothing more goes into a channel that was made private, because the archive would add its members too.
+    let made_private = Refusal::Named("channel_made_private");
+    if let Some((channel, row)) = destinations::find(context, workspace, &id).await? {
+        return match row.kind() {
+            kind if kind == imported.kind => {
+                Ok(Destination { channel, name: row.name, action: Action::Reuse, namesake: None })
+            }
+            ConversationKind::Private if is_public => Err(made_private.into()),
+            _ => Err(Refusal::Named("method_not_supported_for_channel_type").into()),
+        };
+    }
+    if is_public && destinations::is_private_history(context, workspace, imported.first_us).await? {
+        return Err(made_private.into());
     }
     let name = normalize_name(imported.source["name"].as_str().unwrap_or_default(), &id);
     let here = match find::channel(context, workspace, &name).await {

@@ -1,0 +1,56 @@
+//! A repeated import, after an administrator has changed the existing channel that the first one went into.
+
+use super::fixtures::{ArchiveFiles, message};
+use super::{counts, history, token};
+use crate::prelude::*;
+
+/// Creates a channel, and imports one message into it from a channel with the same name and another id.
+async fn import_by_name(node: &Node, name: &str) -> Result<(String, ArchiveFiles)> {
+    let local = node.admin_line(&format!("channel create {name} --workspace demo")).await?;
+    // The history must be later than the channel, and not in the future. A post supplies such a time.
+    let Author { token: admin, channel } = Author::in_general(node, "admin").await?;
+    let now = node.ok("chat.postMessage", &admin, json!({ "channel": channel, "text": "now" })).await?;
+    let mut archive = ArchiveFiles::default();
+    archive.list("users.json", json!({ "id": "U0ANN00001", "name": "ann" }));
+    let id = format!("C0{}", name.to_uppercase());
+    archive.list("channels.json", json!({ "id": id, "name": name, "members": ["U0ANN00001"] }));
+    let ts = now["ts"].as_str().context("a ts")?;
+    archive.list(&format!("{name}/2026-01-01.json"), message(ts, "U0ANN00001", "merger"));
+    archive.import(node, "demo").await?;
+    let shown = history(node, &token(node, "demo", "ann").await?, &local).await?;
+    ensure!(shown.iter().any(|message| message["text"] == "merger"), "{shown:?}");
+    Ok((local, archive))
+}
+
+async fn assert_adds_nothing(node: &Node, archive: &ArchiveFiles) -> Result<Value> {
+    let report = archive.import(node, "demo").await?;
+    assert_eq!((counts(&report, "conversations").0, counts(&report, "messages").0), (0, 0), "{report}");
+    Ok(report)
+}
+
+#[tokio::test]
+async fn a_renamed_or_deleted_channel_does_not_return() -> Result<()> {
+    let node = Node::start().await?;
+    let (local, archive) = import_by_name(&node, "plans").await?;
+    node.admin_line(&format!("channel rename --workspace demo --channel {local} ideas")).await?;
+    assert_eq!(counts(&assert_adds_nothing(&node, &archive).await?, "messages"), (0, 1));
+    node.admin_line("channel delete ideas --workspace demo --confirm ideas").await?;
+    let report = assert_adds_nothing(&node, &archive).await?;
+    assert!(report["skipped"].to_string().contains("channel_deleted"), "{report}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_channel_that_was_made_private_is_not_published() -> Result<()> {
+    let node = Node::start().await?;
+    let (local, archive) = import_by_name(&node, "plans").await?;
+    node.admin_line(&format!("channel make-private --workspace demo --channel {local}")).await?;
+    // No match is recorded for this id, as after an import by an earlier release.
+    let mut unrecorded = archive.clone();
+    unrecorded.put("channels.json", json!([{ "id": "C0OTHER", "name": "plans" }]));
+    for archive in [archive, unrecorded] {
+        let report = assert_adds_nothing(&node, &archive).await?;
+        assert!(report["skipped"].to_string().contains("channel_made_private"), "{report}");
+    }
+    Ok(())
+}
