@@ -504,3 +504,19 @@ tests:
               summary: Requests fail at 20 times the rate that 99.99 % allows.
               runbook_url: docs/operating/alerts.md#waggleerrorbudgetburning
       - { eval_time: 17m, alertname: WaggleErrorBudgetBurning, exp_alerts: [] }
+
+  - name: The mail server refuses some messages, then all for two hours.
+    interval: 1m
+    input_series:
+      - { series: 'waggle_notifications_sent_total{medium="mail"}', values: 0+1x30 30x120 31+1x10 }
+      - { series: 'waggle_notifications_failed_total{medium="mail", cause="refused"}', values: 0+1x160 }
+    alert_rule_test:
+      - { eval_time: 30m, alertname: WaggleMailFailing, exp_alerts: [] }
+      - eval_time: 120m
+        alertname: WaggleMailFailing
+        exp_alerts:
+          - exp_labels: { severity: ticket }
+            exp_annotations:
+              summary: Email is failing, and none has been sent for over an hour.
+              runbook_url: docs/operating/alerts.md#wagglemailfailing
+      - { eval_time: 155m, alertname: WaggleMailFailing, exp_alerts: [] }

@@ -279,6 +279,17 @@ groups:
           summary: "Workspaces in {{ $labels.region }} have had no automatic failover for 15 minutes."
           runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#waggleworkspacesunprotected"
 
+      - alert: WaggleMailFailing
+        # A message is retried at least once an hour.
+        expr: >-
+          sum(increase(waggle_notifications_failed_total{medium="mail"}[70m])) > 0
+          unless sum(increase(waggle_notifications_sent_total{medium="mail"}[70m])) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Email is failing, and none has been sent for over an hour."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglemailfailing"
+
       - alert: WaggleNodeDown
         expr: up{job="waggle"} == 0
         for: 2m

@@ -37,6 +37,23 @@ async fn a_refused_mail_is_sent_later_unless_the_refusal_is_permanent() -> Resul
 }
 
 #[tokio::test]
+async fn trouble_with_the_sending_account_keeps_the_mail() -> Result<()> {
+    let (team, mail, bob) = Team::with_mail(&[]).await?;
+    let replies =
+        ["550 5.7.30 no passwords", "554 5.2.0 quota", "554 5.2.2 full", "550 5.4.5 limit", "554 paused"];
+    for (sent, reply) in replies.into_iter().enumerate() {
+        mail.refuse(Some(reply))?;
+        team.say(&bob.id, "hello").await?;
+        team.node.until_logged(&reply[4..]).await?;
+        mail.refuse(None)?;
+        team.resume(&bob).await?;
+        team.until(SENT, sent + 1).await?;
+    }
+    assert_eq!(team.metric("waggle_notifications_rejected_total").await?, 0);
+    Ok(())
+}
+
+#[tokio::test]
 async fn header_characters_in_a_name_stay_text() -> Result<()> {
     let (team, mail, bob) = Team::with_mail(&[]).await?;
     let node = &team.node;

@@ -11,9 +11,11 @@ use lettre::transport::smtp::{Error, extension::ClientId};
 use lettre::{Address, AsyncSmtpTransport, AsyncTransport, Message, Tokio1Executor};
 use url::{Host, Url};
 
-/// The permanent replies that refuse the login and not the message (RFC 4954). The message is kept, so that it is sent
-/// once the operator has corrected the login.
-const LOGIN_REFUSALS: [u16; 4] = [530, 534, 535, 538];
+/// The enhanced status codes (RFC 3463) that blame the recipient's address, or the message's size or format. Only these
+/// drop a message. Providers also report a refused login, a daily limit or the sender's full mailbox as permanent
+/// failures, with many different codes, and such a message can be sent later.
+const UNDELIVERABLE: &[&str] =
+    &["5.1.1", "5.1.2", "5.1.3", "5.1.4", "5.1.6", "5.1.10", "5.2.1", "5.2.3", "5.3.4", "5.6.0", "5.6.7"];
 
 pub(super) struct SmtpMailer {
     transport: AsyncSmtpTransport<Tokio1Executor>,
@@ -127,7 +129,10 @@ fn hello_name(public_url: &str, sender_domain: &str) -> String {
 /// Decides whether a failed message is tried again. `is_ascii` describes the recipient's address.
 fn classify(error: &Error, is_ascii: bool) -> SendError {
     let is_permanent = match error.status() {
-        Some(code) => error.is_permanent() && !LOGIN_REFUSALS.contains(&code.into()),
+        Some(_) => {
+            let reply = std::error::Error::source(error).map(ToString::to_string).unwrap_or_default();
+            error.is_permanent() && UNDELIVERABLE.contains(&reply.split(' ').next().unwrap_or_default())
+        }
         // The client does not offer such an address to a server without this extension.
         None => !is_ascii && error.is_client() && error.to_string().contains("SMTPUTF8"),
     };
