@@ -59,12 +59,18 @@ pub enum Cause {
 /// The error codes and status lines that identify each cause. The client exposes them only as text.
 const SIGNS: [(Cause, &[&str]); 7] = [
     (Cause::NoBucket, &["NoSuchBucket", "InvalidBucketName"]),
-    (Cause::Credentials, &["InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken"]),
+    (
+        Cause::Credentials,
+        &["InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken", "status code: 401"],
+    ),
     (Cause::Region, &["AuthorizationHeaderMalformed", "PermanentRedirect", "redirect without LOCATION"]),
     (Cause::Clock, &["RequestTimeTooSkewed"]),
     (Cause::Full, &["StorageFull", "QuotaExceeded", "status code: 507"]),
     (Cause::Denied, &["AccessDenied", "status code: 403"]),
-    (Cause::Unavailable, &["status code: 500", "status code: 502", "status code: 503", "status code: 504"]),
+    (
+        Cause::Unavailable,
+        &["status code: 429", "status code: 500", "status code: 502", "status code: 503", "status code: 504"],
+    ),
 ];
 
 fn chain(error: &Error) -> impl Iterator<Item = &(dyn std::error::Error + 'static)> {
@@ -97,5 +103,20 @@ pub(super) fn blob_error(error: Error) -> BlobError {
     match cause {
         Cause::Full => BlobError::Full(cause.to_string()),
         _ => BlobError::Broken(cause.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_status_without_a_known_code_has_a_cause() {
+        for (status, cause) in
+            [(401, Cause::Credentials), (429, Cause::Unavailable), (418, Cause::Unexpected)]
+        {
+            let source = format!("Server returned non-2xx status code: {status}").into();
+            assert_eq!(Cause::of(&Error::Generic { store: "S3", source }), cause);
+        }
     }
 }
