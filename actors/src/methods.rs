@@ -93,7 +93,7 @@ macro_rules! admin {
 }
 
 /// All methods, sorted by name.
-pub const METHODS: &[Method] = &{
+pub static METHODS: &[Method] = &{
     let (mut methods, mut at) = ([TABLE[0].0; TABLE.len()], 0);
     while at < TABLE.len() {
         (methods[at], at) = (TABLE[at].0, at + 1);
@@ -101,8 +101,9 @@ pub const METHODS: &[Method] = &{
     methods
 };
 
-/// All methods with their arguments, sorted by name.
-pub const TABLE: &[(Method, &[Entry])] = &[
+/// All methods with their arguments, sorted by name. If this were a `const`, each crate that uses it would compile all
+/// handlers again.
+pub static TABLE: &[(Method, &[Entry])] = &[
     method!("activity.list", T4, HISTORY, inbox::Items, inbox::activity),
     method!("activity.mark", T4, HISTORY, inbox::Mark, inbox::mark_activity),
     admin!("apps.approved.list", "apps:read", admin::Page, lists::apps),

@@ -72,8 +72,8 @@ pub struct Scenario {
     pub run: fn(World, Settings) -> ScenarioFuture,
 }
 
-/// All scenarios.
-pub const SCENARIOS: &[Scenario] = &[
+/// All scenarios. If this were a `const`, each crate that uses it would compile them again.
+pub static SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "weather",
         about: "complete nodes with disks, a client workload, and random faults chosen by the seed",

@@ -7,7 +7,7 @@
 mod argument;
 mod table;
 
-pub use argument::{Argument, Arguments, Secret};
+pub use argument::{Argument, Arguments, Secret, present_arguments};
 
 use crate::AdminError;
 use crate::audit::policy::Recording;

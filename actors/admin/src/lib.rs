@@ -53,8 +53,8 @@ use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use serde_json::Value;
 
-/// The commands of each file.
-const TABLES: &[&[Definition<Context>]] = &[
+/// The commands of each file. If this were a `const`, each crate that uses it would compile all commands again.
+static TABLES: &[&[Definition<Context>]] = &[
     workspaces::COMMANDS,
     limits::COMMANDS,
     retention::COMMANDS,

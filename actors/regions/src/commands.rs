@@ -26,7 +26,9 @@ define_commands! {
 
 /// Returns the commands that this crate defines.
 pub fn commands() -> impl Iterator<Item = &'static Definition<Context>> {
-    status::COMMANDS.iter().chain(COMMANDS).chain(failover::COMMANDS).chain(report::COMMANDS)
+    static TABLES: &[&[Definition<Context>]] =
+        &[status::COMMANDS, COMMANDS, failover::COMMANDS, report::COMMANDS];
+    TABLES.iter().copied().flatten()
 }
 
 arguments! {

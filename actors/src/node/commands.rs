@@ -31,7 +31,9 @@ define_commands! {
 }
 
 fn own_commands() -> impl Iterator<Item = &'static Definition<Node>> {
-    COMMANDS.iter().chain(super::search::COMMANDS).chain(super::overrides::commands::COMMANDS)
+    static TABLES: &[&[Definition<Node>]] =
+        &[COMMANDS, super::search::COMMANDS, super::overrides::commands::COMMANDS];
+    TABLES.iter().copied().flatten()
 }
 
 /// Returns the descriptions of all operator commands.

@@ -72,9 +72,9 @@ macro_rules! arguments {
                 })
             }
             fn to_json(&self) -> serde_json::Value {
-                let all: &[(&str, serde_json::Value)] =
-                    &[$((stringify!($field), $crate::command::Argument::write(&self.$field)),)*];
-                all.iter().filter(|(_, value)| !value.is_null()).cloned().collect()
+                $crate::command::present_arguments(&[
+                    $((stringify!($field), $crate::command::Argument::write(&self.$field)),)*
+                ])
             }
             fn is_plain(name: &str) -> bool {
                 let all: &[(&str, bool)] = &[$((stringify!($field), <$type as $crate::command::Argument>::IS_PLAIN),)*];
@@ -85,6 +85,12 @@ macro_rules! arguments {
     ($($(#[$meta:meta])* $vis:vis struct $name:ident { $($fields:tt)* })+) => {
         $($crate::arguments!(@fields [$(#[$meta])* $vis struct $name] [] $($fields)*);)+
     };
+}
+
+/// Returns the arguments that are not null, as a JSON object.
+#[doc(hidden)]
+pub fn present_arguments(all: &[(&str, Value)]) -> Value {
+    all.iter().filter(|(_, value)| !value.is_null()).cloned().collect()
 }
 
 /// The type of one argument.
