@@ -27,6 +27,14 @@ pub mod transport;
 #[doc(hidden)]
 pub use compat::*;
 
+/// Makes an `async fn` return a boxed future, so that only its own crate compiles it.
+///
+/// Each crate that awaits a plain `async fn` compiles its body again, with everything that the body awaits and the
+/// destructors of all their states. A boxed call costs one allocation instead, so the path of a message stays plain.
+///
+/// The body becomes an `async move` block. An argument that it never names, such as a guard, is dropped at the call.
+pub use async_recursion::async_recursion as boxed;
+
 /// A hash map for lookups on the path of every message. Its order depends only on the insertions and removals, so
 /// simulations repeat.
 pub type FastMap<K, V> = indexmap::IndexMap<K, V, foldhash::fast::RandomState>;

@@ -3,18 +3,19 @@
 
 mod http;
 mod jwt;
+mod keys;
 
 use crate::claims::Claims;
 use crate::flow::Flow;
 use crate::settings::{self, Settings};
 use actors_context::Context;
-use base64::{Engine, prelude::BASE64_STANDARD};
+use aws_lc_rs::digest::{SHA256, digest};
+use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use jwt::Verifier;
-use openidconnect::core::CoreJsonWebKeySet;
-use openidconnect::url::{Url, form_urlencoded};
-use openidconnect::{PkceCodeChallenge, PkceCodeVerifier};
+use keys::{KeySet, PublicKey};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use url::{Url, form_urlencoded};
 
 /// Maximum length of an explanation, in characters. It may quote the provider.
 const EXPLANATION_CHARS_MAX: usize = 400;
@@ -64,10 +65,7 @@ pub(crate) fn one_line(text: &str) -> String {
 }
 
 /// Reads a provider's metadata and keys.
-pub(crate) async fn discover(
-    context: &Context,
-    issuer: &str,
-) -> Result<(Metadata, CoreJsonWebKeySet), String> {
+pub(crate) async fn discover(context: &Context, issuer: &str) -> Result<(Metadata, Vec<PublicKey>), String> {
     if issuer.contains(['?', '#']) {
         return Err("an issuer URL has no query or fragment".to_owned());
     }
@@ -79,8 +77,8 @@ pub(crate) async fn discover(
     }
     // The web client navigates to this URL, so it must never be a script.
     metadata.authorization_endpoint = http::secure(&metadata.authorization_endpoint)?;
-    let keys = http::get(context, &metadata.jwks_uri).await.map_err(|why| unreadable("keys", why))?;
-    Ok((metadata, keys))
+    let keys: KeySet = http::get(context, &metadata.jwks_uri).await.map_err(|why| unreadable("keys", why))?;
+    Ok((metadata, keys.readable()))
 }
 
 /// Returns the provider's page at which an attempt begins.
@@ -91,7 +89,7 @@ pub(crate) fn authorization_url(
 ) -> Result<String, String> {
     let [state, nonce, verifier] =
         ["state", "nonce", "verifier"].map(|purpose| flow.derive(purpose, settings));
-    let challenge = PkceCodeChallenge::from_code_verifier_sha256(&PkceCodeVerifier::new(verifier));
+    let challenge = BASE64_URL_SAFE_NO_PAD.encode(digest(&SHA256, verifier.as_bytes()));
     let redirect_url = settings::redirect_url(context, &flow.workspace);
     let mut query = vec![
         ("response_type", "code"),
@@ -120,7 +118,7 @@ pub(crate) async fn redeem(
     let tokens = Box::pin(exchange(context, settings, &metadata, flow, code)).await;
     let tokens = tokens.map_err(|why| format!("its token endpoint failed: {why}"))?;
     let algorithms = listed(&metadata.id_token_signing_alg_values_supported, "RS256");
-    let mut verifier = Verifier { settings, keys: keys.keys(), algorithms };
+    let mut verifier = Verifier { settings, keys: &keys, algorithms };
     let id_token = tokens["id_token"].as_str().ok_or("it sent no ID token")?;
     let id_token = verifier
         .id_token(id_token, &flow.derive("nonce", settings), context.host.now_us())

@@ -3,9 +3,9 @@
 use actors_context::Context;
 use actors_context::http_client::{DeliveryError, OutboundHttpClient, WebhookRequest};
 use futures::TryStreamExt;
-use openidconnect::url::{Host, Url};
 use serde::de::DeserializeOwned;
 use std::time::Duration;
+use url::{Host, Url};
 
 /// Maximum duration of one request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);

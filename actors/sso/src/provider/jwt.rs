@@ -1,12 +1,11 @@
 //! Checks the provider's signed tokens. Pure.
 //!
-//! The `openidconnect` crate parses the keys and verifies the signatures. Its token types are not used, because they
-//! refuse a whole token if any standard claim has an unexpected type.
+//! Claims stay JSON, because a standard claim with an unexpected type must not invalidate the whole token.
 
+use super::keys::{Algorithm, PublicKey};
 use crate::settings::Settings;
+use aws_lc_rs::hmac;
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
-use openidconnect::core::{CoreJsonWebKey, CoreJwsSigningAlgorithm};
-use openidconnect::{JsonWebKey, JwsSigningAlgorithm};
 use proto::ts::Micros;
 use serde::Deserialize;
 use serde_json::Value;
@@ -22,7 +21,7 @@ struct Header {
 /// What a token is checked against.
 pub(super) struct Verifier<'a> {
     pub(super) settings: &'a Settings,
-    pub(super) keys: &'a [CoreJsonWebKey],
+    pub(super) keys: &'a [PublicKey],
     /// The algorithms that the provider's metadata names.
     pub(super) algorithms: Vec<&'a str>,
 }
@@ -103,25 +102,21 @@ impl Verifier<'_> {
 
     fn check_signature(&self, header: &Header, signed: &[u8], signature: &[u8]) -> Result<(), String> {
         let name = header.alg.as_str();
-        let algorithm = serde_json::from_value::<CoreJwsSigningAlgorithm>(name.into())
-            .ok()
-            .filter(|algorithm| {
-                *algorithm != CoreJwsSigningAlgorithm::None && self.algorithms.contains(&name)
-            })
+        let algorithm = Algorithm::named(name)
+            .filter(|_| self.algorithms.contains(&name))
             .ok_or_else(|| format!("its signature algorithm {name:?} is not allowed"))?;
-        let verifies = |key: &CoreJsonWebKey| key.verify_signature(&algorithm, signed, signature).is_ok();
-        if algorithm.uses_shared_secret() {
+        if let Algorithm::Hmac(algorithm) = algorithm {
             // The published keys are no secret, and neither is an empty one.
             let secret = self.settings.client_secret.as_bytes();
-            let is_valid = !secret.is_empty() && verifies(&CoreJsonWebKey::new_symmetric(secret.to_vec()));
+            let is_valid = !secret.is_empty()
+                && hmac::verify(&hmac::Key::new(algorithm, secret), signed, signature).is_ok();
             return is_valid
                 .then_some(())
                 .ok_or_else(|| "its signature does not match the client secret".into());
         }
         let wanted = header.kid.as_deref();
-        let is_named =
-            |key: &&CoreJsonWebKey| wanted.is_none() || key.key_id().map(|id| id.as_str()) == wanted;
-        if self.keys.iter().filter(is_named).any(verifies) {
+        let is_named = |key: &&PublicKey| wanted.is_none() || key.kid.as_deref() == wanted;
+        if self.keys.iter().filter(is_named).any(|key| key.verifies(name, signed, signature)) {
             return Ok(());
         }
         Err(format!(
@@ -134,22 +129,20 @@ impl Verifier<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use base64::prelude::BASE64_STANDARD;
-    use openidconnect::core::{CoreEdDsaPrivateSigningKey, CoreHmacKey};
-    use openidconnect::{JsonWebKeyId, PrivateSigningKey};
+    use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};
     use serde_json::json;
 
     fn token(header: &Value, secret: &str) -> String {
         let claims = json!({ "iss": "https://id", "aud": "app", "sub": "1", "exp": 2, "nonce": "n" });
         let signed = [header, &claims].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
-        let signature =
-            CoreHmacKey::new(secret).sign(&CoreJwsSigningAlgorithm::HmacSha256, signed.as_bytes());
-        format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(signature.unwrap()))
+        let signature = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()), signed.as_bytes());
+        format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(signature))
     }
 
     #[test]
     fn only_the_client_secret_or_a_public_key_signs() {
-        let keys = [CoreJsonWebKey::new_symmetric(b"published".to_vec())];
+        let published = json!({ "kty": "oct", "k": BASE64_URL_SAFE_NO_PAD.encode("published") });
+        let keys = [PublicKey::deserialize(&published).unwrap()];
         let check = |client_secret: &str, token: &str| {
             let (issuer, client_id, client_secret) =
                 ("https://id".into(), "app".into(), client_secret.into());
@@ -176,15 +169,13 @@ mod tests {
 
     #[test]
     fn a_public_key_verifies_only_its_own_signature() {
-        let key = |seed: u8| {
-            // PKCS #8 for Ed25519 is a fixed prefix and the seed.
-            let body =
-                format!("MC4CAQAwBQYDK2VwBCIE{}", BASE64_STANDARD.encode([&[32][..], &[seed; 32]].concat()));
-            let pem = format!("-----BEGIN PRIVATE KEY-----\n{body}\n-----END PRIVATE KEY-----\n");
-            CoreEdDsaPrivateSigningKey::from_ed25519_pem(&pem, Some(JsonWebKeyId::new(seed.to_string())))
-                .unwrap()
+        let key = |seed: u8| Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).unwrap();
+        let public = |seed: u8| {
+            let x = BASE64_URL_SAFE_NO_PAD.encode(key(seed).public_key());
+            let key = json!({ "kty": "OKP", "crv": "Ed25519", "kid": seed.to_string(), "x": x });
+            PublicKey::deserialize(&key).unwrap()
         };
-        let (settings, keys) = (Settings::default(), [1, 2].map(|seed| key(seed).as_verification_key()));
+        let (settings, keys) = (Settings::default(), [1, 2].map(public));
         let verifier = Verifier { settings: &settings, keys: &keys, algorithms: vec!["EdDSA"] };
         for (seed, kid, is_valid) in [
             (2, Some("2"), true),
@@ -197,7 +188,7 @@ mod tests {
                 "{}.e30",
                 BASE64_URL_SAFE_NO_PAD.encode(json!({ "alg": "EdDSA", "kid": kid }).to_string())
             );
-            let signature = key(seed).sign(&CoreJwsSigningAlgorithm::EdDsa, signed.as_bytes()).unwrap();
+            let signature = key(seed).sign(signed.as_bytes());
             let token = format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(signature));
             assert_eq!(verifier.signed_claims(&token).is_ok(), is_valid, "{seed} {kid:?}");
         }

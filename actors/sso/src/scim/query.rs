@@ -3,9 +3,9 @@
 use super::error::Error;
 use super::filter::Filter;
 use super::{field, items, schema, text};
-use openidconnect::url::form_urlencoded;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use url::form_urlencoded;
 
 /// Maximum number of resources in a page.
 pub(super) const RESULTS_MAX: usize = 200;

@@ -62,7 +62,7 @@ fn add_tls(config: &Config, client: &mut ClientConfig) -> Result<(), String> {
     })
 }
 
-/// Returns the CA certificates that the node's other clients trust, as PEM. The OpenSSL in the binary does not know
+/// Returns the CA certificates that the node's other clients trust, as PEM. The OpenSSL in the packages does not know
 /// where the system keeps them.
 fn system_certificates() -> Result<String, String> {
     let mut pem = String::new();
