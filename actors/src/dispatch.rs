@@ -11,6 +11,7 @@ use proto::refusal::Refusal;
 use proto::v1::TokenKind;
 
 /// Handles one call.
+#[cluster::boxed]
 pub async fn call(context: &Context, request: Request) -> Response {
     let method = methods::find(&request.method);
     let mut scopes = None;

@@ -143,6 +143,7 @@ pub struct Node {
 
 impl Node {
     /// Claims all slots and starts a standalone node.
+    #[cluster::boxed]
     pub async fn start(
         host: Host,
         store: Arc<dyn Store>,
@@ -162,10 +163,11 @@ impl Node {
         me: Me,
         handles: Option<ClusterHandles>,
     ) -> Result<Self, StartError> {
-        Box::pin(Self::start_peered(host, store, claims, config, me, handles, None)).await
+        Self::start_peered(host, store, claims, config, me, handles, None).await
     }
 
     /// Like [`Self::start_clustered`], in a region that has other storing regions as its peers if any are given.
+    #[cluster::boxed]
     pub async fn start_peered(
         host: Host,
         store: Arc<dyn Store>,
@@ -266,6 +268,7 @@ impl Node {
     /// are still served.
     ///
     /// Returns false if `limit` expires first. The remaining sessions are then cut off and resume from their cursors.
+    #[cluster::boxed]
     pub async fn drain(&self, window: Duration, limit: Duration) -> bool {
         let host = &self.context.host;
         self.gateway.drain(&GoAway { reason: "restarting", window }).await;
@@ -284,6 +287,7 @@ impl Node {
     }
 
     /// Saves the apps' cursors and stops the actors. No request is served afterwards.
+    #[cluster::boxed]
     pub async fn shut_down(&self) {
         if let Some(queues) = self.gateway.write_behind() {
             queues.wait_until_empty(JOURNAL_FLUSH_TIMEOUT).await;

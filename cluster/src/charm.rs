@@ -256,6 +256,7 @@ impl Charm {
     }
 
     /// Observes, decides and acts on every tick. Never returns.
+    #[crate::boxed]
     pub async fn run(mut self) {
         let (host, claims, routes, store_health) =
             (self.host.clone(), self.claims.clone(), self.routes.clone(), self.store_health.clone());

@@ -94,6 +94,9 @@ impl State {
     }
 }
 
+/// Starts a scenario. It is boxed, so that the runtime is not compiled again for each scenario and test.
+type Start<'a> = Box<dyn FnOnce(World) -> futures::future::BoxFuture<'static, Result<(), Violation>> + 'a>;
+
 impl World {
     /// Runs `scenario` in a fresh world with this seed, until it ends or an invariant is violated. A thread runs one
     /// world at a time.
@@ -104,6 +107,7 @@ impl World {
     {
         let gauges = MetricsRecorder::default();
         let watched = gauges.clone();
+        let scenario: Start<'_> = Box::new(|world| scenario(world).boxed());
         metrics::with_local_recorder(&watched, || Self::run_to_end(seed, trace_level, gauges, scenario))
     }
 
@@ -120,11 +124,12 @@ impl World {
         output.try_recv().expect("the work has ended")
     }
 
-    fn run_to_end<F, S>(seed: u64, trace_level: TraceLevel, gauges: MetricsRecorder, scenario: S) -> Report
-    where
-        S: FnOnce(World) -> F,
-        F: Future<Output = Result<(), Violation>> + Send + 'static,
-    {
+    fn run_to_end(
+        seed: u64,
+        trace_level: TraceLevel,
+        gauges: MetricsRecorder,
+        scenario: Start<'_>,
+    ) -> Report {
         let idle = IdleSignal::default();
         let parked = idle.clone();
         let runtime = tokio::runtime::Builder::new_current_thread()

@@ -32,7 +32,7 @@ fn resident_bytes() -> Result<u64> {
 async fn subscribe(node: &Node, sink: &GatewaySink, number: u64) -> Result<()> {
     let workspace = WorkspaceId::parse(&mint('T', number / CHANNELS_PER_WORKSPACE))?;
     let log = LogId::new(workspace, ConversationId::parse(&mint('C', number))?);
-    Box::pin(node.context.router.subscribe(&log, sink)).await?;
+    node.context.router.subscribe(&log, sink).await?;
     Ok(())
 }
 
@@ -43,7 +43,7 @@ fn main() -> Result<()> {
     machine.block_on(async {
         let store = Arc::new(MemoryStore::new());
         let me = Me { id: NodeId::parse("n1")?, boot: BootId(1), cell: CellId::parse("a")? };
-        let node = Box::pin(Node::start(host, store.clone(), store, Config::default(), me)).await?;
+        let node = Node::start(host, store.clone(), store, Config::default(), me).await?;
         let (relay, _mailbox) = tokio::sync::mpsc::channel(1);
         let (sink, before) = (GatewaySink::new("gateway", relay), resident_bytes()?);
         let subscriptions = stream::iter(0..channels).map(|number| subscribe(&node, &sink, number));

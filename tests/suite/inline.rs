@@ -42,7 +42,7 @@ impl InlineRuntime {
 
     /// Runs a future and every task that it needs.
     pub fn run<F: Future>(&self, work: F) -> F::Output {
-        self.runtime.block_on(work)
+        self.runtime.block_on(futures::FutureExt::boxed_local(work))
     }
 
     /// Returns a handle that advances the clock. Tasks can use it too.

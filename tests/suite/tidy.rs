@@ -10,6 +10,7 @@ mod old_names;
 mod paths;
 mod rust;
 mod sizes;
+mod tables;
 pub(crate) mod tree;
 mod unit_tests;
 mod words;
@@ -33,6 +34,7 @@ fn rules() -> impl Iterator<Item = &'static Rule> {
         headers::RULES,
         words::RULES,
         crates::RULES,
+        tables::RULES,
         unit_tests::RULES,
         old_names::RULES,
         documents::RULES,

@@ -76,6 +76,7 @@ const SOCKET_SCOPE: &str = "rtm:stream";
 
 /// Authenticates a token. Refusals: `not_authed` (no token), `invalid_auth` (unknown token), `token_revoked`,
 /// `token_expired`, `account_inactive`. A valid token may come from the [`IdentityCache`].
+#[cluster::boxed]
 pub async fn identify(context: &Context, token: &str) -> Result<Identity, Refusal> {
     let hash = hash_of(context, token)?;
     let (cache, mut read_at) = (IdentityCache::of(&context.router), context.host.monotonic());
@@ -169,6 +170,7 @@ pub enum LoginSource {
 }
 
 /// Like [`login_by_token`], and also returns where the login was found.
+#[cluster::boxed]
 pub async fn login_with_source(context: &Context, token: &str) -> Result<(Login, LoginSource), Refusal> {
     let hash = hash_of(context, token)?;
     if let Some(cached) = context.returns.find(&hash)
@@ -220,6 +222,7 @@ pub async fn check_token_and_user(context: &Context, login: &Login) -> Result<()
 }
 
 /// Like [`check_token_and_user`], and returns whether the user is a guest now.
+#[cluster::boxed]
 pub async fn confirm(context: &Context, login: &Login) -> Result<bool, Refusal> {
     check_home(context, login.workspace.as_str()).await?;
     let snapshot = match login.token_hash.as_str() {
@@ -240,6 +243,7 @@ fn check_rows(token: Option<TokenRow>, user: Option<UserRow>) -> Result<bool, Re
 }
 
 /// Returns a user as the access policy sees them now, or `None` if there is no such user.
+#[cluster::boxed]
 pub async fn actor(
     context: &Context,
     workspace: &WorkspaceId,

@@ -23,11 +23,13 @@ pub const ADDRESS_ITEM_ID: &str = "email";
 
 /// Deactivates a user and closes their sockets. It can be repeated after a failure. It refuses the last active owner
 /// with `last_owner`.
+#[cluster::boxed]
 pub async fn deactivate(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<(), Refusal> {
     set_inactive(context, workspace, None, user, "").await
 }
 
 /// Like [`deactivate`], in the name of an administrator, whose right the workspace's log checks.
+#[cluster::boxed]
 pub async fn deactivate_as(
     context: &Context,
     workspace: &WorkspaceId,
@@ -39,6 +41,7 @@ pub async fn deactivate_as(
 
 /// Like [`deactivate`], but accepts a last owner whose role was never assigned. Operators' scripts lock the first
 /// workspace's `admin` in this way.
+#[cluster::boxed]
 pub async fn deactivate_for_operator(
     context: &Context,
     workspace: &WorkspaceId,
@@ -60,11 +63,13 @@ async fn set_inactive(
 }
 
 /// Reactivates a user, who then needs new tokens or a new sign-in link. It does nothing to an active user.
+#[cluster::boxed]
 pub async fn reactivate(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<(), Refusal> {
     set_active(context, workspace, None, user).await
 }
 
 /// Like [`reactivate`], in the name of an administrator, whose right the workspace's log checks.
+#[cluster::boxed]
 pub async fn reactivate_as(
     context: &Context,
     workspace: &WorkspaceId,
@@ -96,6 +101,7 @@ async fn set_active(
 }
 
 /// Cancels the scheduled messages and reminders in a log if its user may not act. A timer calls it before it fires.
+#[cluster::boxed]
 pub async fn cancel_forbidden_timers(context: &Context, log: &LogId) -> Result<(), Refusal> {
     let ChannelId::User(user) = &log.channel else { return Ok(()) };
     match context.store.user(&log.workspace, user).await.map_err(refusal)? {

@@ -21,6 +21,7 @@ pub fn can_override(refused: &Refusal) -> bool {
 
 /// Records a refused deletion in the audit log and repeats it, if its sender is a moderator. Otherwise returns the
 /// refusal. The conversation's owner checks the sender's right again.
+#[cluster::boxed]
 pub async fn override_refusal(
     context: &Context,
     log: LogId,
@@ -38,8 +39,6 @@ pub async fn override_refusal(
     let author = message.filter(|row| row.kind() != MessageKind::Tombstone).map(|row| row.sender);
     let author = author.ok_or(Refusal::Named("message_not_found"))?;
     let args = json!({ "channel": log.channel.to_string(), "ts": ts::format(target_us), "user": author });
-    Box::pin(actors_audit::record(context, &log.workspace, sender, "message.delete", args))
-        .await
-        .map_err(refusal)?;
+    actors_audit::record(context, &log.workspace, sender, "message.delete", args).await.map_err(refusal)?;
     context.execute(log, Command { reach: Reach::Anywhere, after: String::new(), ..command }).await
 }

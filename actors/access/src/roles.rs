@@ -10,6 +10,7 @@ use proto::refusal::Refusal;
 
 /// Gives a person a role, in the name of the user `by` or else of the system. The workspace's log checks that user's
 /// right. Refusals: `not_admin`, `not_owner`, `last_owner`, `user_is_bot`, `user_disabled`.
+#[cluster::boxed]
 pub async fn assign(
     context: &Context,
     workspace: &WorkspaceId,

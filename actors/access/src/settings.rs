@@ -11,11 +11,13 @@ use proto::v1::ItemKind;
 use proto::v1::item_row::What;
 
 /// Reads a workspace's current settings.
+#[cluster::boxed]
 pub async fn read(context: &Context, workspace: &WorkspaceId) -> Result<Settings, StoreError> {
     rights::settings(&*context.store, workspace).await
 }
 
 /// Reads the setting with this item id, whose value is a text. It is empty if it was never set.
+#[cluster::boxed]
 pub async fn text(context: &Context, workspace: &WorkspaceId, id: &str) -> Result<String, StoreError> {
     let item = context.item(&Context::workspace(workspace), ItemKind::Preference, id).await?;
     let Some(What::Preference(stored)) = item else {
@@ -25,6 +27,7 @@ pub async fn text(context: &Context, workspace: &WorkspaceId, id: &str) -> Resul
 }
 
 /// Decides any action on a workspace. It reads the store only if a setting governs the action.
+#[cluster::boxed]
 pub async fn require(
     context: &Context,
     workspace: &WorkspaceId,

@@ -13,6 +13,7 @@ use proto::v1::ConversationKind;
 const OTHERS_MAX: usize = 9;
 
 /// Returns the conversation if this login can see it.
+#[cluster::boxed]
 pub async fn visible(
     context: &Context,
     login: &Login,
@@ -40,6 +41,7 @@ pub fn seen(login: &Login, id: ConversationId, membership: Membership) -> Option
 }
 
 /// Returns the conversation if this login may do the action there.
+#[cluster::boxed]
 pub async fn allowing(
     context: &Context,
     login: &Login,
@@ -51,6 +53,7 @@ pub async fn allowing(
 }
 
 /// Returns a login's relation to a visible conversation, as needed to render it as JSON.
+#[cluster::boxed]
 pub async fn viewer_membership(
     context: &Context,
     login: &Login,

@@ -108,7 +108,7 @@ pub(crate) async fn confirm(call: &Call) -> ApiResult {
     mail::pin(context, person, &call.me.user).await?;
     let fields = vec![("email".to_owned(), address.to_owned())];
     let change = Command::system("", Operation::ChangeUser { user: person.1.clone(), fields });
-    Box::pin(context.execute(Context::workspace(person.0), change)).await?;
+    context.execute(Context::workspace(person.0), change).await?;
     mail::mark_verified(context, person, address).await.map_err(after_change)?;
     if old.to_lowercase() != address {
         let text = notice(&format!("The email address was changed to {address}"), &call.me.user.name);

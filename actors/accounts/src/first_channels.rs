@@ -15,6 +15,7 @@ use std::collections::BTreeSet;
 pub const CHANNELS_MAX: usize = 50;
 
 /// Finds a channel that is not archived, and that the inviter may see. An operator sees all.
+#[cluster::boxed]
 pub async fn find(
     context: &Context,
     workspace: &WorkspaceId,
@@ -39,7 +40,7 @@ async fn find_public(
     workspace: &WorkspaceId,
     name: &str,
 ) -> Result<Option<(ConversationId, String)>, StoreError> {
-    let found = Box::pin(find(context, workspace, None, name)).await?;
+    let found = find(context, workspace, None, name).await?;
     Ok(found.filter(|(_, row)| row.kind() == ConversationKind::Public).map(|(id, row)| (id, row.name)))
 }
 
@@ -71,6 +72,7 @@ pub async fn checked_defaults(
 }
 
 /// Returns the ids and names of the default channels that are still open and public.
+#[cluster::boxed]
 pub async fn defaults(
     context: &Context,
     workspace: &WorkspaceId,
@@ -83,6 +85,7 @@ pub async fn defaults(
 }
 
 /// Adds a new member to `#general` and the default channels, as far as they are open and public.
+#[cluster::boxed]
 pub async fn join_default_channel(
     context: &Context,
     workspace: &WorkspaceId,

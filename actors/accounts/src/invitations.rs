@@ -175,6 +175,7 @@ async fn open_invitations(
 }
 
 /// Stores an invitation under a hash of its secret, and either mails or returns its link.
+#[cluster::boxed]
 async fn deliver(
     context: &Context,
     workspace: &WorkspaceId,
@@ -203,6 +204,7 @@ async fn deliver(
 }
 
 /// Creates an invitation that is valid for `days`. Without an inviter, it is an operator's. The caller audits it.
+#[cluster::boxed]
 pub async fn issue(
     context: &Context,
     workspace: &WorkspaceId,
@@ -264,9 +266,7 @@ pub async fn create(
     note: String,
     days: Option<u64>,
 ) -> ApiResult {
-    Box::pin(issue(context, workspace, inviter, details, note, days))
-        .await
-        .map(|issued| json::object(json!(issued)))
+    issue(context, workspace, inviter, details, note, days).await.map(|issued| json::object(json!(issued)))
 }
 
 /// Returns the open invitations that a member made, or all of them for an administrator or an operator.
@@ -284,6 +284,7 @@ async fn managed_by(
 }
 
 /// Lists the open invitations that a user manages, or all of them.
+#[cluster::boxed]
 pub async fn listed(
     context: &Context,
     workspace: &WorkspaceId,
@@ -292,10 +293,7 @@ pub async fn listed(
     let (all, mut visible) = (managed_by(context, workspace, user).await?, BTreeSet::new());
     let named: BTreeSet<String> = all.iter().flat_map(|one| Details::of(&one.credential).channels).collect();
     for id in named {
-        if Box::pin(first_channels::find(context, workspace, user.map(|me| &me.login.user), &id))
-            .await?
-            .is_some()
-        {
+        if first_channels::find(context, workspace, user.map(|me| &me.login.user), &id).await?.is_some() {
             visible.insert(id);
         }
     }
@@ -315,6 +313,7 @@ pub async fn list(context: &Context, workspace: &WorkspaceId, user: Option<&Iden
 }
 
 /// Withdraws an invitation. If a user is given, it must be one that they manage, and the withdrawal is audited.
+#[cluster::boxed]
 pub async fn revoke(
     context: &Context,
     workspace: &WorkspaceId,
@@ -338,7 +337,7 @@ pub(crate) async fn call(call: &Call, action: &str) -> ApiResult {
         "invitations/create" => {
             let args = args::Invite(&call.args);
             let details = Details { email: args.email(), channels: args.channels()?, ..Details::default() };
-            let created = Box::pin(issue(context, workspace, me, details, args.note(), None)).await?;
+            let created = issue(context, workspace, me, details, args.note(), None).await?;
             // Only an invitation that was made is recorded, and only one that was recorded stays.
             if let Err(failure) = audit(context, sessions::caller(call), "invitation.create", json!({})).await
             {

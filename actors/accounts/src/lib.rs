@@ -134,6 +134,7 @@ pub struct Accounts {
 impl Accounts {
     /// Handles a request. [`message`] explains each failure's code. After a sign-in, the caller ends the session
     /// that the browser forgets.
+    #[cluster::boxed]
     pub async fn call(
         &self,
         context: &Context,
@@ -146,7 +147,7 @@ impl Accounts {
             "invitation/accept" => Box::pin(joining::accept(self, context, request)).await,
             "challenge/answer" => Box::pin(challenges::answer(context, request)).await,
             "signout" => {
-                Box::pin(sessions::sign_out(context, request.key.as_ref())).await?;
+                sessions::sign_out(context, request.key.as_ref()).await?;
                 Ok((Object::new(), CookieChange::Clear))
             }
             _ => Ok((Box::pin(self.call_keeping_cookie(context, request)).await?, CookieChange::Keep)),
@@ -194,13 +195,13 @@ impl Accounts {
             }
             "password" => Box::pin(passwords::change(self, &caller().await?)).await,
             "people" => Box::pin(people::list(&caller().await?)).await,
-            "previews/list" => Box::pin(previews::list(&caller().await?)).await,
-            "previews/remove" => Box::pin(previews::remove(&caller().await?)).await,
+            "previews/list" => previews::list(&caller().await?).await,
+            "previews/remove" => previews::remove(&caller().await?).await,
             "sessions/list" => sessions::list(&caller().await?).await,
             "sessions/revoke" => Box::pin(sessions::revoke(&caller().await?)).await,
             "drafts/list" => Box::pin(drafts::list(&caller().await?)).await,
             "drafts/save" => Box::pin(drafts::save(&caller().await?)).await,
-            "scheduled/update" => Box::pin(actors_api::chat::scheduled::update(&caller().await?)).await,
+            "scheduled/update" => actors_api::chat::scheduled::update(&caller().await?).await,
             "members/absent" => Box::pin(absent_members::list(&caller().await?)).await,
             "account" => Box::pin(overview::own_account(&caller().await?)).await,
             "email/change" => Box::pin(email::change(self, &caller().await?)).await,
@@ -239,7 +240,7 @@ async fn audit(
     verb: &str,
     args: Value,
 ) -> Result<(), Failure> {
-    Ok(Box::pin(actors_audit::record(context, person.0, person.1, verb, args)).await?)
+    Ok(actors_audit::record(context, person.0, person.1, verb, args).await?)
 }
 
 /// Names the workspace if there is only one, so that the sign-in form need not ask for it.

@@ -44,6 +44,7 @@ fn links<'a>(context: &'a Context, workspace: &WorkspaceId, user: &UserId) -> Cr
 }
 
 /// Creates a link and returns its URL. Only a hash of its secret is stored.
+#[cluster::boxed]
 pub async fn create(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<String, Refusal> {
     issue(context, (workspace, user), LINK_TTL, None).await
 }

@@ -19,9 +19,9 @@ pub(crate) async fn call(call: &Call, action: &str) -> ApiResult {
         "thread" => return Box::pin(thread(call)).await,
         "subscribe" => {
             let (endpoint, public_key, auth) = (args.endpoint(), args.p256dh(), args.auth());
-            Box::pin(devices::subscribe(context, login, &endpoint, &public_key, &auth)).await?;
+            devices::subscribe(context, login, &endpoint, &public_key, &auth).await?;
         }
-        "unsubscribe" => Box::pin(devices::unsubscribe(context, login, &args.endpoint())).await?,
+        "unsubscribe" => devices::unsubscribe(context, login, &args.endpoint()).await?,
         _ => return Err(Failure::named("not_found")),
     }
     Ok(Object::new())

@@ -27,7 +27,8 @@ pub struct Account {
 
 impl Account {
     /// Reads a person's account.
-    pub async fn read(context: &Context, person: Person<'_>) -> Result<Self, Failure> {
+    #[cluster::boxed]
+    pub async fn read<'a>(context: &'a Context, person: Person<'a>) -> Result<Self, Failure> {
         let row = context.store.user(person.0, person.1).await?.unwrap_or_default();
         let address = mail::address_if_intact(context, person, &row).await?.unwrap_or_default();
         Ok(Self {

@@ -34,6 +34,7 @@ async fn stored_hash(context: &Context, person: Person<'_>) -> Result<Option<Has
 }
 
 /// Returns whether a user has set a password, even one whose hash is damaged.
+#[cluster::boxed]
 pub async fn exists(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<bool, Failure> {
     Ok(password(context, (workspace, user)).get("").await?.is_some())
 }
@@ -98,6 +99,7 @@ pub(crate) fn typed_name(request: &Request<'_>) -> String {
 }
 
 /// Finds a workspace by id, name or domain. An empty name selects the only workspace.
+#[cluster::boxed]
 pub async fn find_workspace(context: &Context, name: &str) -> Result<Option<WorkspaceId>, Failure> {
     if name.is_empty() {
         return Ok(workspaces::only(context).await?.map(|(id, _)| id));

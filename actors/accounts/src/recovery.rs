@@ -86,7 +86,8 @@ async fn reset(context: &Context, workspace: &str, name: &str) -> Result<(), Fai
 }
 
 /// Mails a sign-in link to a person. The caller never sees it.
-pub async fn send_link(context: &Context, person: Person<'_>) -> Result<(), Failure> {
+#[cluster::boxed]
+pub async fn send_link<'a>(context: &'a Context, person: Person<'a>) -> Result<(), Failure> {
     email::require_mail(context)?;
     let MailedLink { name, address, url } = prepare(context, person, SENT_LINKS, links::LINK_TTL).await?;
     let text = format!(

@@ -50,6 +50,7 @@ pub(crate) fn not_signed_in() -> Failure {
 
 /// Returns the user of a session. Fails with `not_signed_in` only if the session is known to be invalid, and not
 /// while the store is unavailable.
+#[cluster::boxed]
 pub async fn identify(context: &Context, key: Option<&SessionKey>) -> Result<Identity, Failure> {
     let token = key.ok_or_else(not_signed_in)?.token(context.host.now_us());
     let me = auth::identify(context, &token).await.map_err(|refusal| match refusal {
@@ -93,7 +94,7 @@ pub(crate) async fn start(
 pub(crate) async fn end(context: &Context, person: Person<'_>, hash: &str) -> Result<(), Refusal> {
     let sessions = sessions(context, person);
     let revoke = Command::system("", Operation::RevokeToken { hash: hash.to_owned() });
-    match Box::pin(context.execute(sessions.log.clone(), revoke)).await {
+    match context.execute(sessions.log.clone(), revoke).await {
         Ok(_) | Err(Refusal::Named("token_not_found")) => {
             sessions.remove(hash).await.map(drop).map_err(|_| Refusal::Unknown)
         }
@@ -115,6 +116,7 @@ pub async fn holder(context: &Context, key: &SessionKey) -> Result<Option<(Works
 }
 
 /// Ends the session of a cookie, or the challenge that replaced it. It also works for a deactivated user.
+#[cluster::boxed]
 pub async fn sign_out(context: &Context, key: Option<&SessionKey>) -> Result<(), Failure> {
     let Some(key) = key else { return Ok(()) };
     let Some((workspace, user)) = holder(context, key).await? else { return Ok(()) };
@@ -140,7 +142,8 @@ pub(crate) async fn end_others(context: &Context, person: Person<'_>, kept: &str
 }
 
 /// Signs a person out everywhere, and returns the number of sessions that were valid.
-pub async fn end_all(context: &Context, person: Person<'_>) -> Result<usize, Failure> {
+#[cluster::boxed]
+pub async fn end_all<'a>(context: &'a Context, person: Person<'a>) -> Result<usize, Failure> {
     let count = valid(context, person).await?.len();
     end_others(context, person, "").await?;
     Ok(count)
@@ -148,6 +151,7 @@ pub async fn end_all(context: &Context, person: Person<'_>) -> Result<usize, Fai
 
 /// Ends the sessions that did not begin with single sign-on, and returns their number. Owners never must use it, so
 /// their sessions stay.
+#[cluster::boxed]
 pub async fn end_without_sso(context: &Context, workspace: &WorkspaceId) -> Result<usize, Failure> {
     let ended = everyone::apply(context, workspace, "require-sso", |context, person, row| {
         Box::pin(async move {
@@ -175,6 +179,7 @@ pub(crate) async fn valid(context: &Context, person: Person<'_>) -> Result<Vec<S
 }
 
 /// Returns whether a user is signed in on any device.
+#[cluster::boxed]
 pub async fn exists(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<bool, Failure> {
     Ok(!valid(context, (workspace, user)).await?.is_empty())
 }

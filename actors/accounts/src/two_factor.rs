@@ -60,7 +60,8 @@ fn wrong_code() -> Failure {
 }
 
 /// Returns whether a person has set up a second factor.
-pub async fn is_enrolled(context: &Context, person: Person<'_>) -> Result<bool, Failure> {
+#[cluster::boxed]
+pub async fn is_enrolled<'a>(context: &'a Context, person: Person<'a>) -> Result<bool, Failure> {
     Ok(factor(context, person).get("").await?.is_some())
 }
 
@@ -194,7 +195,8 @@ pub(crate) async fn call(accounts: &Accounts, call: &Call, action: &str) -> ApiR
 }
 
 /// Removes the factor of a person who has lost it. Their sessions end first, because the lost device may hold one.
-pub async fn reset(context: &Context, person: Person<'_>) -> Result<(), Failure> {
+#[cluster::boxed]
+pub async fn reset<'a>(context: &'a Context, person: Person<'a>) -> Result<(), Failure> {
     if !is_enrolled(context, person).await? {
         return Err(Failure::named("two_factor_off"));
     }

@@ -60,14 +60,14 @@ pub(crate) fn explained(failure: Failure) -> AdminError {
 impl Show {
     async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Account, AdminError> {
         let user = find::user(context, &workspace, &self.user).await?;
-        Box::pin(Account::read(context, (&workspace, &user))).await.map_err(explained)
+        Account::read(context, (&workspace, &user)).await.map_err(explained)
     }
 }
 
 impl SendLink {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
         let (context, user) = (manager.context, manager.user(&self.user).await?);
-        Box::pin(recovery::send_link(context, (&manager.workspace, &user))).await.map_err(explained)?;
+        recovery::send_link(context, (&manager.workspace, &user)).await.map_err(explained)?;
         Ok(Changed { id: user.to_string() })
     }
 }
@@ -81,8 +81,7 @@ struct Ended {
 impl EndSessions {
     async fn apply(self, manager: &Manager<'_>) -> Result<Ended, AdminError> {
         let (context, user) = (manager.context, manager.user(&self.user).await?);
-        let ended =
-            Box::pin(sessions::end_all(context, (&manager.workspace, &user))).await.map_err(explained)?;
+        let ended = sessions::end_all(context, (&manager.workspace, &user)).await.map_err(explained)?;
         Ok(Ended { id: user.to_string(), ended })
     }
 }
@@ -94,7 +93,7 @@ impl ResetTwoFactor {
         if manager.sender() == Some(&user) {
             return usage("Change your own second factor in Settings, with a code.");
         }
-        Box::pin(two_factor::reset(context, (&manager.workspace, &user))).await.map_err(explained)?;
+        two_factor::reset(context, (&manager.workspace, &user)).await.map_err(explained)?;
         Ok(Changed { id: user.to_string() })
     }
 }
@@ -124,7 +123,7 @@ impl SetPolicy {
         {
             return usage("Set up two-factor sign-in for your own account first.");
         }
-        Box::pin(policy::set(context, workspace, required)).await.map_err(explained)?;
+        policy::set(context, workspace, required).await.map_err(explained)?;
         Ok(Policy { required })
     }
 }

@@ -16,6 +16,7 @@ use serde_json::Value;
 
 /// Runs a command in the caller's own workspace, if the command and the access policy allow it. A failure's field
 /// `message`, if present, explains it.
+#[cluster::boxed]
 pub async fn run(context: &Context, me: &Identity, verb: &str, args: Value) -> Result<Value, Failure> {
     let command = crate::commands().find(|command| command.description.verb == verb);
     let open = command.and_then(|command| Some((command, command.description.administrators?)));
@@ -31,7 +32,7 @@ pub async fn run(context: &Context, me: &Identity, verb: &str, args: Value) -> R
         context.rates.call(description, &me.login, None)?;
     }
     let caller = Caller { who: me.login.user.to_string(), via: actors_audit::VIA_USER, from: String::new() };
-    let action = Box::pin(workspace::action(context, workspace, caller, description, &args)).await;
+    let action = workspace::action(context, workspace, caller, description, &args).await;
     let entry = Box::pin(WorkspaceEntry::begin(context, workspace, description.verb, action)).await;
     let entry = entry.inspect_err(|error| actors_audit::report_failure(verb, error))?;
     let result = match changes::track((command.run_as)(context, me, &args)).await {

@@ -77,6 +77,7 @@ impl AuditLog {
     }
 
     /// Records an action that is about to run.
+    #[cluster::boxed]
     pub async fn begin(&self, action: Action) -> Result<OpenEntry, StoreError> {
         let at_us = self.host.now_us();
         let (shard, row) = self.add(action.entry(at_us, &Outcome::Unknown, &Value::Null)).await?;
@@ -84,6 +85,7 @@ impl AuditLog {
     }
 
     /// Adds the outcome to an entry. Of `result`, only the id of the affected object is stored.
+    #[cluster::boxed]
     pub async fn finish(&self, entry: OpenEntry, outcome: Outcome, result: &Value) -> Result<(), StoreError> {
         let finished = entry.action.entry(entry.at_us, &outcome, result);
         if let Some(created) = shards::created_shard(&finished).filter(|_| self.shards.is_some()) {
@@ -93,17 +95,20 @@ impl AuditLog {
     }
 
     /// Records an action that has already ended.
+    #[cluster::boxed]
     pub async fn record(&self, action: Action, outcome: Outcome) -> Result<(), StoreError> {
         self.add(action.entry(self.host.now_us(), &outcome, &Value::Null)).await.map(drop)
     }
 
     /// Stores a finished entry as it is, such as one from another store's audit log.
+    #[cluster::boxed]
     pub async fn record_copied(&self, text: String) -> Result<(), StoreError> {
         self.appender.write(Write::new(text)).await.map(drop)
     }
 }
 
 /// Returns up to `limit` entries, newest first. If older ones exist, `next` is the `before` of the next page.
+#[cluster::boxed]
 pub async fn page(store: &dyn Store, before: Option<Micros>, limit: usize) -> Result<Value, StoreError> {
     page_of(store, &operators_logs(), before, limit).await
 }

@@ -40,6 +40,7 @@ fn first_id(context: &Context) -> WorkspaceId {
 
 /// Creates workspace `demo` with user `admin` and channels `general` and `random`, unless the store already has a
 /// workspace. An interrupted bootstrap is completed at the next start.
+#[cluster::boxed]
 pub async fn bootstrap(context: &Context) -> Result<Option<Bootstrap>, AdminError> {
     // What was deleted must not be created again.
     let store = actors_store::live::with_deleted(&*context.store);

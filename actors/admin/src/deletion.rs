@@ -129,7 +129,7 @@ impl Plan {
         let id = subject.id(&workspace).to_owned();
         let mut planned = Planned { id, dry_run, confirm: name.clone(), counts: Vec::new(), warnings: None };
         if dry_run {
-            for found in Box::pin(actors_deletion::count(context, &workspace, &subject)).await? {
+            for found in actors_deletion::count(context, &workspace, &subject).await? {
                 planned.counts.push(Counted {
                     what: found.what,
                     count: found.count,
@@ -147,10 +147,10 @@ impl Plan {
         }
         if let Subject::User { user, .. } = &subject {
             // The workspace's log refuses this for its last owner, whatever has happened since the check.
-            Box::pin(deactivation::deactivate(context, &workspace, user)).await?;
+            deactivation::deactivate(context, &workspace, user).await?;
         }
         other_names.push(name);
-        let has_ended = Box::pin(actors_deletion::start(context, &workspace, &subject, other_names)).await?;
+        let has_ended = actors_deletion::start(context, &workspace, &subject, other_names).await?;
         planned.warnings =
             (!has_ended).then_some(["the deletion has started, but access has not yet ended for all"]);
         Ok(planned)

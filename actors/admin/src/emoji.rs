@@ -86,8 +86,7 @@ impl Add {
             }
             (None, Some(other), None) => alias_for = names::compose(other.trim_matches(':')),
             (None, None, Some(image)) => {
-                let stored =
-                    Box::pin(images::add(context, &manager.workspace, image.as_str().unwrap_or_default()));
+                let stored = images::add(context, &manager.workspace, image.as_str().unwrap_or_default());
                 let path = stored.await.map_err(|failure| image_error(&failure))?;
                 url = format!("{}files-pub/{path}", base_url(context));
             }

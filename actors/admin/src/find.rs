@@ -11,6 +11,7 @@ use actors_store::LogId;
 use proto::id::{ChannelId, ConversationId, UserId, WorkspaceId};
 
 /// Finds a workspace by id, name or domain. One that is homed in another region is an error, which names that region.
+#[cluster::boxed]
 pub async fn workspace(context: &Context, name: &str) -> Result<WorkspaceId, AdminError> {
     if let Some(directory) = regions::directory(context) {
         let (id, home) = directory.locate(name).await?;

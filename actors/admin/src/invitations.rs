@@ -75,7 +75,7 @@ impl List {
 
 impl Revoke {
     async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Changed, AdminError> {
-        Box::pin(invitations::revoke(context, &workspace, None, &self.id)).await.map_err(explained)?;
+        invitations::revoke(context, &workspace, None, &self.id).await.map_err(explained)?;
         Ok(Changed { id: self.id })
     }
 }

@@ -100,7 +100,7 @@ impl DeleteFile {
             access::stored_metadata(context, workspace, &id).await?.ok_or_else(|| no_file(&self.file))?;
         let channels: Vec<_> =
             stored.channels.iter().filter_map(|id| ConversationId::parse(id).ok()).collect();
-        match Box::pin(removal::delete(context, workspace, &id, &channels)).await {
+        match removal::delete(context, workspace, &id, &channels).await {
             Ok(()) => Ok(Changed { id: self.file }),
             Err(failure) if failure.code == "file_not_found" => Err(no_file(&self.file)),
             Err(failure) if failure.code == Refusal::Unknown.code() => Err(Refusal::Unknown.into()),

@@ -53,7 +53,7 @@ impl Set {
             let invalid =
                 || AdminError::Usage(format!("{LANGUAGE} must be one of: {}", languages().join(", ")));
             let language = Language::parse(&self.value).ok_or_else(invalid)?;
-            Box::pin(actors_search::language::set(context, workspace, language)).await?;
+            actors_search::language::set(context, workspace, language).await?;
             return show(manager).await;
         }
         let value = match self.setting.as_str() {

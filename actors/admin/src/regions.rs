@@ -55,6 +55,7 @@ pub fn homed_elsewhere(id: &WorkspaceId, home: &RegionId) -> AdminError {
 }
 
 /// Returns the workspace of a token in this region's store, by the token's hash or id.
+#[cluster::boxed]
 pub async fn workspace_of_token(context: &Context, key: &str) -> Result<Option<WorkspaceId>, StoreError> {
     let found = crate::tokens::look_up_key(context, key).await?;
     Ok(found.and_then(|(_, row)| WorkspaceId::parse(&row.workspace).ok()))
@@ -78,6 +79,7 @@ pub(crate) async fn apply_default(context: &Context, id: &WorkspaceId) -> Result
 }
 
 /// Creates a workspace in this region, unless its name is taken in any reachable one.
+#[cluster::boxed]
 pub async fn create_here(context: &Context, name: &str, id: &WorkspaceId) -> Result<(), AdminError> {
     if context.store.workspaces_named(name).await?.iter().any(|(_, row)| row.name == name) {
         return Err(Refusal::Named("name_taken").into());

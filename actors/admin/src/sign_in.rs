@@ -44,6 +44,7 @@ struct Link {
 
 /// Returns a link for the administrator of the initial workspace, or `None` if that user has a password or a session,
 /// or is deactivated.
+#[cluster::boxed]
 pub async fn first_link(context: &Context) -> Result<Option<String>, AdminError> {
     let workspace = find::workspace(context, NAME).await?;
     let user = find::user(context, &workspace, ADMIN).await?;

@@ -177,7 +177,7 @@ impl People {
 
 impl Duplicates {
     async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Page<Duplicate>, AdminError> {
-        let mut all = Box::pin(duplicates::list(context, &workspace)).await?;
+        let mut all = duplicates::list(context, &workspace).await?;
         all.retain(|duplicate| Some(&duplicate.id) > self.after.as_ref());
         Ok(Page::first_of("duplicates", all, |duplicate| duplicate.id.clone()))
     }
@@ -193,7 +193,7 @@ impl EndSessions {
         if !settings::read(context, &workspace).await?.is_some_and(|settings| settings.required) {
             return usage("Require single sign-on first. No session was ended.");
         }
-        let ended = Box::pin(sessions::end_without_sso(context, &workspace)).await.map_err(explained)?;
+        let ended = sessions::end_without_sso(context, &workspace).await.map_err(explained)?;
         Ok(Ended { ended })
     }
 }

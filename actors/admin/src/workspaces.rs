@@ -73,7 +73,7 @@ impl Create {
     async fn apply(self, context: &Context) -> Result<Created, AdminError> {
         let id = WorkspaceId::new(context.host.entropy().next_u64(), self.spread()?);
         match (&self.region, regions::directory(context)) {
-            (None, _) => Box::pin(regions::create_here(context, &self.name, &id)).await?,
+            (None, _) => regions::create_here(context, &self.name, &id).await?,
             (Some(region), Some(directory)) => directory.create_in(region, &self.name, &id).await?,
             (Some(_), None) => return Err(regions::no_peers()),
         }

@@ -14,6 +14,7 @@ use proto::v1::{Content, ConversationKind};
 
 /// Returns the conversation named by the `channel` argument if the caller can see it. A conversation that is hidden
 /// from the caller, belongs to another workspace or does not exist gives the same `channel_not_found`.
+#[cluster::boxed]
 pub async fn visible_channel(call: &Call) -> Result<VisibleConversation, Failure> {
     let id = id(&args::Channel(&call.args).channel()?)?;
     call.visible(id).await?.ok_or_else(Failure::channel_not_found)

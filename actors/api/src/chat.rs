@@ -97,6 +97,7 @@ pub async fn post_ephemeral(call: &Call) -> ApiResult {
 }
 
 /// Sends an ephemeral message to one user. The caller must have checked that the user is in the conversation.
+#[cluster::boxed]
 pub async fn send_ephemeral(call: &Call, channel: ConversationId, user: &UserId) -> ApiResult {
     let content = Draft::read(call).await?.content(call)?;
     let thread_us = args::Thread(&call.args).thread_ts()?.unwrap_or(0);
@@ -153,7 +154,7 @@ pub async fn delete(call: &Call) -> ApiResult {
     command.key = context.once.as_ref().map(|once| once.key(&log, &command.verb)).unwrap_or_default();
     match context.execute(log.clone(), command.clone()).await {
         Err(refused) if moderation::can_override(&refused) => {
-            Box::pin(moderation::override_refusal(context, log, command, refused)).await?
+            moderation::override_refusal(context, log, command, refused).await?
         }
         done => done?,
     };

@@ -40,7 +40,7 @@ pub async fn set_snooze(call: &Call) -> ApiResult {
     let until_us = now_us + minutes * 60_000_000;
     let snooze = (SNOOZE.to_owned(), What::Snooze(Snooze { until_us }));
     ITEM_ERRORS.put(call, Context::user(call.workspace(), call.user()), snooze, PutCondition::Either).await?;
-    Box::pin(actors_notifications::wake(&call.context, call.workspace(), call.user())).await;
+    actors_notifications::wake(&call.context, call.workspace(), call.user()).await;
     Ok(snooze_json(now_us, until_us))
 }
 
@@ -131,6 +131,6 @@ pub async fn snoozed_until(call: &Call, user: &UserId) -> Result<Micros, Failure
 async fn end(call: &Call) -> Result<CommandResult, Failure> {
     let log = Context::user(call.workspace(), call.user());
     let ended = ITEM_ERRORS.remove(call, log, ItemKind::Snooze, SNOOZE.to_owned()).await;
-    Box::pin(actors_notifications::wake(&call.context, call.workspace(), call.user())).await;
+    actors_notifications::wake(&call.context, call.workspace(), call.user()).await;
     ended
 }

@@ -77,7 +77,7 @@ pub async fn info(call: &Call) -> ApiResult {
 pub async fn delete(call: &Call) -> ApiResult {
     let (id, found) = file_for(call, OnFile::Delete).await?;
     audit_moderation(call, "file.delete", &found).await?;
-    let deletion = Box::pin(removal::delete(&call.context, call.workspace(), &id, &found.channels));
+    let deletion = removal::delete(&call.context, call.workspace(), &id, &found.channels);
     let (result, has_changed) = changes::track(deletion).await;
     if has_changed {
         call.mark_applied();
@@ -89,7 +89,7 @@ pub async fn delete(call: &Call) -> ApiResult {
 async fn audit_moderation(call: &Call, verb: &str, found: &AccessibleFile) -> Result<(), Failure> {
     if found.owner != *call.user() {
         let args = json!({ "file": found.file.id, "user": found.owner.as_str() });
-        Box::pin(actors_audit::record(&call.context, call.workspace(), call.user(), verb, args)).await?;
+        actors_audit::record(&call.context, call.workspace(), call.user(), verb, args).await?;
     }
     Ok(())
 }
@@ -108,7 +108,7 @@ pub async fn shared_public_url(call: &Call) -> ApiResult {
 pub async fn revoke_public_url(call: &Call) -> ApiResult {
     let (id, found) = file_for(call, OnFile::Unpublish).await?;
     audit_moderation(call, "file.unpublish", &found).await?;
-    Box::pin(removal::unpublish(&call.context, call.workspace(), &id)).await?;
+    removal::unpublish(&call.context, call.workspace(), &id).await?;
     let shown = file_json(call, &AccessibleFile { public: String::new(), ..found });
     Ok(json::object(json!({ "file": shown })))
 }

@@ -91,7 +91,7 @@ pub async fn history(call: &Call) -> ApiResult {
     access::require_readable(call, &conversation)?;
     let (mut rows, next_us) = match bounds.is_empty() {
         true => (Vec::new(), None),
-        false => Box::pin(context.router.read_history_at(&*context.store, &log, range, tail)).await?,
+        false => context.router.read_history_at(&*context.store, &log, range, tail).await?,
     };
     let next = next_us.map(if bounds.from_oldest { MessageCursor::Newer } else { MessageCursor::Older });
     if bounds.from_oldest {

@@ -205,6 +205,7 @@ impl Call {
         Context::conversation(self.workspace(), channel)
     }
     /// Returns the conversation if the caller can see it.
+    #[cluster::boxed]
     pub async fn visible(&self, id: ConversationId) -> Result<Option<VisibleConversation>, Failure> {
         Ok(visibility::visible(&self.context, &self.me.login, id).await?)
     }
@@ -241,6 +242,7 @@ impl Call {
         self.execute(self.log(channel), Command::by(self.user(), verb)).await
     }
     /// Executes a command on a log, and records that the call has applied a change.
+    #[cluster::boxed]
     pub async fn execute(&self, log: LogId, command: Command) -> Result<CommandResult, Failure> {
         let done = self.context.execute(log, command).await?;
         self.mark_applied();

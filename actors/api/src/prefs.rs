@@ -66,8 +66,7 @@ pub async fn set(call: &Call) -> ApiResult {
     }
     if is_about_notifications {
         let changed =
-            Box::pin(actors_notifications::prefs_changed(&call.context, call.workspace(), call.user()))
-                .await?;
+            actors_notifications::prefs_changed(&call.context, call.workspace(), call.user()).await?;
         changed.problems.into_iter().for_each(|problem| call.warn(INVALID, problem));
     }
     let mut answer = get(call).await?;
@@ -97,6 +96,7 @@ async fn check_capacity(call: &Call, log: &LogId, changes: &BTreeMap<String, Str
 }
 
 /// Returns all of the caller's settings, with defaults for the unset ones that clients require.
+#[cluster::boxed]
 pub async fn all(call: &Call) -> Result<Value, Failure> {
     let mut prefs = json::object(json!({
         "muted_channels": "",

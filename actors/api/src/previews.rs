@@ -75,6 +75,7 @@ pub fn attach_client(context: &Context, client: impl client::Client) {
 }
 
 /// `/web/previews/list`: the previews of one message. `pending` means that a later call may return more.
+#[cluster::boxed]
 pub async fn list(call: &Call) -> ApiResult {
     let content = readable_message(call).await?.1.content.unwrap_or_default();
     let settings = settings::read(&call.context, call.workspace()).await?;
@@ -107,6 +108,7 @@ pub async fn list(call: &Call) -> ApiResult {
 }
 
 /// `/web/previews/remove`: the author removes the preview of one link for all readers, even one that an app attached.
+#[cluster::boxed]
 pub async fn remove(call: &Call) -> ApiResult {
     let (channel, row) = readable_message(call).await?;
     let attachments = json!([Remove(&call.args).url()?]).to_string();

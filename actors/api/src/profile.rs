@@ -26,18 +26,17 @@ pub async fn set(call: &Call) -> ApiResult {
     let address = fields.iter().find(|(name, _)| name == "email").map(|(_, value)| value.trim().to_owned());
     if address.is_some() {
         call.me.actor().may(InWorkspace::Administer)?;
-        Box::pin(account::pin(context, person, &before)).await?;
+        account::pin(context, person, &before).await?;
     }
     let command = Command::by(call.user(), Operation::ChangeUser { user: id.clone(), fields });
     call.execute(Context::workspace(call.workspace()), command).await?;
     if let Some(address) = address {
         Box::pin(account::announce_change(context, person, &before, &address)).await;
         let args = json!({ "user": id.as_str() });
-        Box::pin(actors_audit::record(context, call.workspace(), call.user(), "user.set_email", args))
-            .await?;
+        actors_audit::record(context, call.workspace(), call.user(), "user.set_email", args).await?;
     }
     if sets_zone {
-        Box::pin(time_zone::follow(context, call.workspace(), &id)).await?;
+        time_zone::follow(context, call.workspace(), &id).await?;
     }
     let (id, row) = users::requested(call).await?;
     Ok(json::object(json!({ "username": row.name, "profile": profile_json(call, &id, &row) })))

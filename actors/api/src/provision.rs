@@ -12,6 +12,7 @@ use proto::refusal::Refusal;
 use proto::v1::TokenKind;
 
 /// Finds a channel by id or name, or returns `None`.
+#[cluster::boxed]
 pub async fn find_channel(
     context: &Context,
     workspace: &WorkspaceId,
@@ -30,6 +31,7 @@ pub async fn find_channel(
 }
 
 /// Adds an active user to a conversation with system authority. Returns false if they were already a member.
+#[cluster::boxed]
 pub async fn invite(
     context: &Context,
     workspace: &WorkspaceId,
@@ -60,6 +62,7 @@ pub async fn issue_token(
 }
 
 /// Creates a webhook for a bot, given by its user id and bot id. Returns the URL and the token in it.
+#[cluster::boxed]
 pub async fn create_webhook(
     context: &Context,
     workspace: &WorkspaceId,

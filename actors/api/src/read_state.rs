@@ -42,7 +42,7 @@ pub fn count_fields(entry: &Entry) -> Object {
 async fn entries(call: &Call) -> Result<Vec<Entry>, Failure> {
     let listed = MarkAll(&call.args).channels()?.into_iter().collect();
     let listed = Selection(&call.args).channels().map(|_| &listed);
-    Ok(Box::pin(first_screen::selected(&call.context, &call.me.login, listed)).await?)
+    Ok(first_screen::selected(&call.context, &call.me.login, listed).await?)
 }
 
 /// `conversations.counts`.

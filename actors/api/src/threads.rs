@@ -51,8 +51,7 @@ async fn record_step(call: &Call, step: ThreadStep) -> ApiResult {
     let parent = parent.filter(|row| row.thread_us == 0).ok_or_else(missing)?;
     let log = call.log(&conversation.id);
     call.mark_applied();
-    Box::pin(actors_notifications::threads::record(&call.context, &log, &parent, call.user(), step, read_us))
-        .await?;
+    actors_notifications::threads::record(&call.context, &log, &parent, call.user(), step, read_us).await?;
     let log = Context::user(call.workspace(), call.user());
     let about = Thread { channel: conversation.id.to_string(), thread_us, step: step.into(), read_us };
     ITEM_ERRORS.put(call, log, (THREAD.to_owned(), What::Thread(about)), PutCondition::Either).await?;

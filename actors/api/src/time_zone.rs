@@ -32,6 +32,7 @@ pub(crate) async fn set(call: &Call, name: String) -> Result<(), Failure> {
 
 /// Applies the zone in a user's profile to their personal recurring reminders and their schedule. A conversation's
 /// reminder stays in its zone, because the other members have not moved. A repeated call completes a failed one.
+#[cluster::boxed]
 pub async fn follow(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<(), Refusal> {
     let row = context.store.user(workspace, user).await?.unwrap_or_default();
     let (log, tz) = (Context::user(workspace, user), time_zone::name_of(&row));
@@ -51,6 +52,6 @@ pub async fn follow(context: &Context, workspace: &WorkspaceId, user: &UserId) -
             Err(refusal) => return Err(refusal),
         }
     }
-    Box::pin(actors_notifications::wake(context, workspace, user)).await;
+    actors_notifications::wake(context, workspace, user).await;
     Ok(())
 }

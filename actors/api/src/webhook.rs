@@ -22,6 +22,7 @@ pub fn url(context: &Context, workspace: &str, bot: &str, token: &str) -> String
 }
 
 /// Handles a POST to `/services/{path}`. Responds in plain text with `ok`, or with Slack's error code and HTTP status.
+#[cluster::boxed]
 pub async fn call(context: &Context, path: &str, args: Args) -> Response {
     let answer = Response::plain(post(context, path, args).await);
     metrics::counter!("waggle_webhook_posts_total", "status" => answer.status.to_string()).increment(1);

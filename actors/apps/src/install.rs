@@ -32,6 +32,7 @@ pub struct Installation {
 impl Installation {
     /// Installs the app. An interrupted installation can be repeated. The errors `name_taken` and `command_taken` leave
     /// everything unchanged.
+    #[cluster::boxed]
     pub async fn put(self, context: &Context, workspace: &WorkspaceId) -> Result<(), Refusal> {
         let Self { bot, bot_id, name, real_name, app, commands } = self;
         let workspace_log = Context::workspace(workspace);
@@ -53,6 +54,7 @@ impl Installation {
 }
 
 /// Replaces the settings and commands of an installed app. The error `command_taken` leaves everything unchanged.
+#[cluster::boxed]
 pub async fn change(
     context: &Context,
     workspace: &WorkspaceId,

@@ -206,6 +206,7 @@ impl AppDispatchers {
 
     /// Starts HTTP delivery for a bot whose log this node owns and keeps active, if its app has a request URL. Returns
     /// false if the caller should try again later.
+    #[cluster::boxed]
     pub async fn start_http_delivery(&self, gateway: &Gateway, log: &LogId) -> bool {
         let context = gateway.context();
         let ChannelId::User(user) = &log.channel else { return true };

@@ -58,6 +58,7 @@ pub struct OauthClient {
 
 impl OauthClient {
     /// Finds the app with this client id. Errors: `invalid_client_id`.
+    #[cluster::boxed]
     pub async fn find(context: &Context, client_id: &str) -> Result<Self, Failure> {
         let unknown = || Failure::named("invalid_client_id");
         let (workspace, bot) = client_id.split_once('.').ok_or_else(unknown)?;
@@ -87,6 +88,7 @@ impl OauthClient {
     }
 
     /// Installs the app in a workspace, with all bot scopes of its manifest. Errors are those of [`Installation::put`].
+    #[cluster::boxed]
     pub async fn install(&self, context: &Context, workspace: &WorkspaceId) -> Result<(), Refusal> {
         Box::pin(self.install_with_scopes(context, workspace, &self.app.scopes)).await
     }
@@ -174,6 +176,7 @@ impl AuthorizationRequest {
 
     /// Approves the request as the user whose token is in `args`. Returns the redirect URL with the code. Errors: token
     /// errors, `not_allowed_token_type`, `not_admin`, `channel_not_found`, and those of [`Installation::put`].
+    #[cluster::boxed]
     pub async fn allow(&self, context: &Context, args: &Args) -> Result<String, Failure> {
         let token = Approval(args).token();
         let me = auth::identify(context, &token).await?;

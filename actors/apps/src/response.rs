@@ -41,6 +41,7 @@ pub async fn call(context: &Context, path: &str, args: Args) -> Response {
 
 /// Applies an app's response to the interaction that `path` identifies by workspace, bot, seq and secret. A response
 /// that comes with the acknowledgement does not count towards the limit.
+#[cluster::boxed]
 pub(super) async fn respond(
     context: &Context,
     path: &str,

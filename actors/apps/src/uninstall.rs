@@ -78,6 +78,7 @@ pub async fn remove(
 
 /// Removes an uninstalled app's bot from its channels, and revokes its bot and user tokens. It can be repeated, and
 /// returns a warning if user tokens may remain.
+#[cluster::boxed]
 pub async fn end_access(
     context: &Context,
     workspace: &WorkspaceId,

@@ -24,6 +24,7 @@ pub const VIA_USER: &str = "user";
 pub const RETENTION_ITEM_ID: &str = "audit_retention";
 
 /// Records a user's action in a workspace's log. `args` must hold ids, and no secrets, names or users' text.
+#[cluster::boxed]
 pub async fn record(
     context: &Context,
     workspace: &WorkspaceId,
@@ -35,6 +36,7 @@ pub async fn record(
 }
 
 /// Like [`record`], for a caller that is not a user, such as a provisioning service.
+#[cluster::boxed]
 pub async fn record_as(
     context: &Context,
     workspace: &WorkspaceId,
@@ -64,6 +66,7 @@ pub fn entry(row: &MessageRow) -> Result<Value, StoreError> {
 }
 
 /// Deletes a workspace's entries from before this time. The node needs the `channels` role.
+#[cluster::boxed]
 pub async fn expire(context: &Context, workspace: &WorkspaceId, before_us: Micros) -> Result<(), StoreError> {
     let log = audit_log::of_workspace(workspace);
     let appender = Appender::shared(context, log.clone());

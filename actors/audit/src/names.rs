@@ -131,12 +131,13 @@ pub async fn forget_names(
 }
 
 /// Like [`forget_names`], with further names that the caller can only recognise.
-pub async fn forget_matching(
-    context: &Context,
+#[cluster::boxed]
+pub async fn forget_matching<'a>(
+    context: &'a Context,
     workspace: &WorkspaceId,
     id: &str,
     names: &[String],
-    is_name: NameFilter<'_>,
+    is_name: NameFilter<'a>,
 ) -> Result<(), StoreError> {
     let row = workspaces::row(context, workspace).await?.unwrap_or_default();
     let names: BTreeSet<String> = names.iter().cloned().chain([id.to_owned()]).collect();
@@ -177,5 +178,5 @@ pub async fn forget_matching(
 /// Empties a workspace's log, and removes its names from the operators' log. The node needs the `channels` role.
 pub async fn forget_workspace(context: &Context, workspace: &WorkspaceId) -> Result<(), StoreError> {
     Box::pin(forget_names(context, workspace, workspace.as_str(), &[])).await?;
-    Box::pin(expire(context, workspace, Micros::MAX)).await
+    expire(context, workspace, Micros::MAX).await
 }

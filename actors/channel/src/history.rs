@@ -184,6 +184,7 @@ impl Router {
     }
 
     /// Like [`Self::read_history`], for a caller that has the result of [`Self::history_tail`].
+    #[cluster::boxed]
     pub async fn read_history_at(
         &self,
         store: &dyn Store,

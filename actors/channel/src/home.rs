@@ -152,6 +152,7 @@ pub fn slot_epoch(epoch: u64) -> u64 {
 
 /// Returns the seq of a log's last event of the generation `through` or an earlier one. It is 0 if there is none, or
 /// if retention has dropped it. Takes one read if no later generation has appended, and a binary search otherwise.
+#[cluster::boxed]
 pub async fn cut(store: &dyn Store, log: &LogId, through: u32) -> Result<u64, StoreError> {
     let head = store.head(log).await?.map(|(_, head)| head).unwrap_or_default();
     if generation(head.epoch) <= through {
@@ -199,7 +200,7 @@ impl Position {
         if self.generation >= current || self.seq == 0 {
             return Ok(self.seq);
         }
-        Ok(self.seq.min(Box::pin(cut(store, log, self.generation)).await?))
+        Ok(self.seq.min(cut(store, log, self.generation).await?))
     }
 }
 

@@ -153,13 +153,14 @@ impl OwnershipCheck {
     }
 
     /// Reads and returns the slot's row. Also updates the routing table from all rows of the same partition.
+    #[cluster::boxed]
     pub async fn read(&self, slot: Slot) -> Result<Option<SlotRow>, ClaimsError> {
         let started = self.0.host.monotonic();
         let rows = self.0.claims.read(partition(slot)).await?;
         self.confirmed_us(slot).fetch_max(micros(started), Relaxed);
         self.apply_rows(&rows);
         if cluster::planted!(ClaimsBack) && injected_bugs::claim_back(&self.0, &rows).await? {
-            return Box::pin(self.read(slot)).await;
+            return self.read(slot).await;
         }
         Ok(rows.into_iter().find(|(row, _)| *row == slot).map(|(_, row)| row))
     }

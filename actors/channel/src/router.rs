@@ -312,11 +312,13 @@ impl Router {
     }
 
     /// Waits until the retry budget allows a command to be resent.
+    #[cluster::boxed]
     pub async fn wait_for_retry_budget(&self) {
         self.0.retry_budget.acquire(self.host()).await;
     }
 
     /// Reads a log's events after a cursor.
+    #[cluster::boxed]
     pub async fn read(&self, log: &LogId, after: u64, limit: usize) -> Result<Replay, StoreError> {
         match &self.0.peers {
             Some(peers) => self.read_anywhere(peers, log, after, limit).await,
@@ -325,6 +327,7 @@ impl Router {
     }
 
     /// Reads a local log's events after a cursor.
+    #[cluster::boxed]
     pub async fn read_local(&self, log: &LogId, after: u64, limit: usize) -> Result<Replay, StoreError> {
         let replay = self.query_as_owner(log, |reply| {
             self.send(log, |permit| SlotMessage::Read(log.clone(), after, limit, reply, permit))
@@ -335,6 +338,7 @@ impl Router {
 
     /// Reads the events after a cursor that a member may see, from the owner's memory. Used when the store is not
     /// available to check membership.
+    #[cluster::boxed]
     pub async fn degraded_read(
         &self,
         log: &LogId,
@@ -350,6 +354,7 @@ impl Router {
     }
 
     /// Serves a degraded read of a local log. `page` is (the seq to start after, the maximum number of events).
+    #[cluster::boxed]
     pub async fn degraded_read_local(
         &self,
         log: &LogId,
@@ -369,6 +374,7 @@ impl Router {
     }
 
     /// Subscribes this node's gateway to a log, and returns the tail.
+    #[cluster::boxed]
     pub async fn subscribe(&self, log: &LogId, sink: &GatewaySink) -> Result<u64, StoreError> {
         match &self.0.peers {
             Some(peers) => self.subscribe_anywhere(peers, log, sink).await,
@@ -377,6 +383,7 @@ impl Router {
     }
 
     /// Subscribes a gateway to a local log.
+    #[cluster::boxed]
     pub async fn subscribe_local(&self, log: &LogId, sink: &GatewaySink) -> Result<u64, StoreError> {
         let tail = self.query_as_owner(log, |reply| {
             self.send(log, |permit| SlotMessage::Subscribe(log.clone(), sink.clone(), reply, permit))
@@ -385,6 +392,7 @@ impl Router {
     }
 
     /// Asks the owner for the tail of a log to which this node's gateway is already subscribed.
+    #[cluster::boxed]
     pub async fn tail(&self, log: &LogId) -> Result<u64, StoreError> {
         match &self.0.peers {
             Some(peers) => self.tail_anywhere(peers, log).await,

@@ -90,7 +90,7 @@ impl<'a> Views<'a> {
             if self.router.is_some() {
                 metrics::counter!("waggle_view_reads_total", "source" => "store").increment(1);
             }
-            loads.push(query::load(self.store, log, query, usize::MAX).boxed());
+            loads.push(query::load(self.store, log, query, usize::MAX));
         }
         let mut loaded = try_join_all(loads).await?.into_iter();
         Ok(std::array::from_fn(|at| served[at].take().or_else(|| loaded.next()).unwrap_or_default()))

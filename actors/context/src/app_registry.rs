@@ -20,6 +20,7 @@ pub async fn is_uninstalled(context: &Context, log: &LogId) -> Result<bool, Stor
 }
 
 /// Reads the app settings from a bot's log, if it has any.
+#[cluster::boxed]
 pub async fn app_settings(context: &Context, log: &LogId) -> Result<Option<App>, StoreError> {
     let row = context.store.item(log, ItemKind::App, APP).await?;
     let Some(What::App(mut app)) = row.and_then(|row| row.what) else { return Ok(None) };

@@ -25,16 +25,19 @@ pub fn value_of(item: ItemRow) -> Option<String> {
 
 impl Context {
     /// Reads an item's content from the store.
+    #[cluster::boxed]
     pub async fn item(&self, log: &LogId, kind: ItemKind, id: &str) -> Result<Option<What>, StoreError> {
         Ok(self.store.item(log, kind, id).await?.and_then(|row| row.what))
     }
 
     /// Reads a named value from the store.
+    #[cluster::boxed]
     pub async fn value(&self, log: &LogId, id: &str) -> Result<Option<String>, StoreError> {
         Ok(self.store.item(log, ItemKind::Preference, id).await?.and_then(value_of))
     }
 
     /// Stores an item in the server's name. Refusals: `item_exists` or `item_not_found` if the condition does not hold.
+    #[cluster::boxed]
     pub async fn put_item(
         &self,
         log: &LogId,
@@ -42,12 +45,13 @@ impl Context {
         what: What,
         when: PutCondition,
     ) -> Result<(), Refusal> {
-        Box::pin(self.execute(log.clone(), Command::system("", keep(id, what, when)))).await.map(drop)
+        self.execute(log.clone(), Command::system("", keep(id, what, when))).await.map(drop)
     }
 
     /// Removes an item in the server's name, if it exists. Of concurrent calls, exactly one returns true.
+    #[cluster::boxed]
     pub async fn remove_item(&self, log: &LogId, kind: ItemKind, id: String) -> Result<bool, Refusal> {
-        match Box::pin(self.execute(log.clone(), Command::system("", Operation::Drop { kind, id }))).await {
+        match self.execute(log.clone(), Command::system("", Operation::Drop { kind, id })).await {
             Err(Refusal::Named("item_not_found")) => Ok(false),
             removed => removed.map(|_| true),
         }

@@ -92,6 +92,7 @@ impl Context {
     /// Executes a command and waits until the result is durable. Lost attempts are retried under the same key.
     ///
     /// Changes to users and tokens must take this path, which invalidates the [`IdentityCache`].
+    #[cluster::boxed]
     pub async fn execute(&self, log: LogId, mut command: Command) -> Result<CommandResult, Refusal> {
         if let Some(once) = self.once.as_ref().filter(|_| command.key.is_empty()) {
             command.key = once.key(&log, &command.verb);

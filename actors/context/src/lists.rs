@@ -36,6 +36,7 @@ where
 
 impl Context {
     /// Reads all of a log's items of one kind.
+    #[cluster::boxed]
     pub async fn all_items(&self, log: &LogId, kind: ItemKind) -> Result<Vec<(String, ItemRow)>, StoreError> {
         all_pages(|after| self.store.items(log, kind, after, READ_ROWS_MAX)).await
     }
@@ -46,11 +47,13 @@ impl Context {
     }
 
     /// Reads all members of a conversation.
+    #[cluster::boxed]
     pub async fn all_members(&self, log: &LogId) -> Result<Vec<(UserId, MemberRow)>, StoreError> {
         all_pages(|after| self.store.members(log, after, READ_ROWS_MAX)).await
     }
 
     /// Reads the conversations that a user has joined, including those that they have left since.
+    #[cluster::boxed]
     pub async fn all_joined(
         &self,
         workspace: &WorkspaceId,

@@ -75,6 +75,7 @@ impl Tickets {
         Some(ticket)
     }
     /// Consumes a ticket and returns its login. Calls the issuing node if that is not this one.
+    #[cluster::boxed]
     pub async fn redeem(&self, ticket: &str) -> Option<Login> {
         let issuer = ticket.get(DIGITS..)?.strip_prefix('.')?;
         if issuer == self.me.as_str() {

@@ -16,6 +16,7 @@ const MANY_LIFETIME: Duration = Duration::from_secs(5);
 struct ManyUntil(Duration);
 
 /// Returns a workspace's row, unless the workspace is deleted.
+#[cluster::boxed]
 pub async fn row(context: &Context, workspace: &WorkspaceId) -> Result<Option<WorkspaceRow>, StoreError> {
     context.store.workspace(workspace).await
 }

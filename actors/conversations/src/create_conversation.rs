@@ -48,6 +48,7 @@ pub fn id_prefix(kind: ConversationKind) -> char {
 }
 
 /// Creates a conversation. `by` is `None` for the system. Refusals: `name_taken`, `invalid_name_…`, `user_not_found`.
+#[cluster::boxed]
 pub async fn open(
     context: &Context,
     workspace: &WorkspaceId,
@@ -90,6 +91,7 @@ pub fn direct_kind(me: &UserId, others: &[UserId]) -> ConversationKind {
 ///
 /// Refusals: `user_not_found`, `user_disabled`, `too_many_users`, and `user_not_visible` if a guest shares no
 /// conversation with one of the users.
+#[cluster::boxed]
 pub async fn open_direct(
     context: &Context,
     login: &Login,
@@ -125,6 +127,7 @@ pub async fn open_direct(
 }
 
 /// Checks that a user may be added to a conversation or a user group. Refusals: `user_not_found`, `user_disabled`.
+#[cluster::boxed]
 pub async fn check_addable(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<(), Refusal> {
     let actor = auth::actor(context, workspace, user).await.map_err(refusal)?;
     actor.ok_or(Refusal::Named("user_not_found"))?.may(InWorkspace::BeAdded)
@@ -151,6 +154,7 @@ async fn check_shared_conversations(
 
 /// Runs a command's follow-ups immediately, under the same keys that the dispatcher uses. Their effects are visible in
 /// the other logs when this returns.
+#[cluster::boxed]
 pub async fn run_follow_ups(context: &Context, log: LogId, done: CommandResult) -> Result<(), Refusal> {
     let mut open = vec![(log, done)];
     while let Some((log, done)) = open.pop() {
@@ -166,6 +170,7 @@ pub async fn run_follow_ups(context: &Context, log: LogId, done: CommandResult) 
 
 /// Records a membership in the member's log immediately, ahead of the conversation's dispatcher. The member's
 /// conversation list and read marks include the conversation when this returns.
+#[cluster::boxed]
 pub async fn record_membership(
     context: &Context,
     workspace: &WorkspaceId,

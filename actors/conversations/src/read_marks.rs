@@ -25,6 +25,7 @@ const COUNTED_MAX: u64 = 10_000;
 /// If retention has removed the message's event, the counts are those of the oldest retained event, minus the channel's
 /// messages between the two. At most `COUNTED_MAX` messages are counted, with one read per thousand. Deleted messages
 /// in that range are no longer unread, and mentions of everyone are taken from the current texts.
+#[cluster::boxed]
 pub async fn mark(
     context: &Context,
     login: &Login,
@@ -35,7 +36,7 @@ pub async fn mark(
     if context.router.overload().sheds(Shed::Unread) {
         return Err(OVERLOADED);
     }
-    let target = Box::pin(Target::read(context, login, channel, us)).await.map_err(unavailable)?;
+    let target = Target::read(context, login, channel, us).await.map_err(unavailable)?;
     Box::pin(target.store(context, login, key)).await
 }
 
@@ -54,6 +55,7 @@ pub struct Target {
 
 impl Target {
     /// Asks the conversation's owner. Only the store decides that the user is not a member.
+    #[cluster::boxed]
     pub async fn read(
         context: &Context,
         login: &Login,
@@ -74,6 +76,7 @@ impl Target {
     }
 
     /// Like [`mark`], for the last message that is shown at or before the target, if there is one.
+    #[cluster::boxed]
     pub async fn mark_last(mut self, context: &Context, login: &Login) -> Result<(), Refusal> {
         if self.mark.is_none() {
             let log = Context::conversation(&login.workspace, &self.channel);
@@ -112,6 +115,7 @@ async fn mark_at(store: &dyn Store, log: &LogId, row: &MessageRow) -> Result<Mar
 }
 
 /// Moves a user's read mark to just before a message that is shown in the conversation.
+#[cluster::boxed]
 pub async fn mark_before(
     context: &Context,
     login: &Login,

@@ -63,6 +63,7 @@ impl<'a> Receipts<'a> {
     }
 
     /// Like [`Self::of`], given the conversation's row. It reads nothing for a conversation that is too large.
+    #[cluster::boxed]
     pub async fn with_row(
         context: &'a Context,
         login: &'a Login,
@@ -82,6 +83,7 @@ impl<'a> Receipts<'a> {
     }
 
     /// Returns the time up to which each of the other people has read.
+    #[cluster::boxed]
     pub async fn list(&self) -> Result<Vec<(UserId, Micros)>, StoreError> {
         let (workspace, mut receipts) = (&self.login.workspace, Vec::new());
         for user in &self.others {

@@ -63,12 +63,14 @@ impl Unread {
 }
 
 /// Returns the number of messages after a mark.
+#[cluster::boxed]
 pub async fn count(store: &dyn Store, log: &LogId, mark: MarkRow) -> Result<u64, StoreError> {
     let head = store.head(log).await?.map(|(_, head)| head).unwrap_or_default();
     Ok(head.countable.saturating_sub(Unread::read(store, log, &head, mark).await?.mark.countable))
 }
 
 /// Returns a mark at the event with which a user joined, because earlier messages do not count as unread.
+#[cluster::boxed]
 pub async fn mark_at_join(store: &dyn Store, log: &LogId, seq: u64) -> Result<MarkRow, StoreError> {
     let join = store.log(log, seq.saturating_sub(1), 1).await?.events.pop().unwrap_or_default();
     Ok(MarkRow { us: join.us, seq: join.seq, countable: join.countable, broadcast: join.broadcast })

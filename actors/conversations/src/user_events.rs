@@ -41,6 +41,7 @@ pub async fn own_events(context: &Context, login: &Login, delivery: &Delivery) -
 }
 
 /// Converts a `user:U` or `ws:T` event into the Slack events that this login may see.
+#[cluster::boxed]
 pub async fn own_event(context: &Context, login: &Login, event: &Event) -> Result<Vec<Object>, StoreError> {
     let frame = match &event.body {
         Some(Body::ConversationJoined(joined)) => match ConversationId::parse(&joined.channel) {

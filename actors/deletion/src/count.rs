@@ -27,6 +27,7 @@ pub struct Count {
 }
 
 /// Counts what the deletion of a subject would remove. It changes nothing.
+#[cluster::boxed]
 pub async fn count(
     context: &Context,
     workspace: &WorkspaceId,

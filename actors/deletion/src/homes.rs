@@ -36,6 +36,7 @@ pub(crate) async fn request(
 }
 
 /// Adds the requests for deletions that began before this region had peers. Call it before the workspace is copied.
+#[cluster::boxed]
 pub async fn prepare_copy(context: &Context, workspace: &WorkspaceId) -> Result<(), Refusal> {
     let prefix = format!("{workspace}:");
     for record in running(context, &records::log(), &prefix).await? {
@@ -45,6 +46,7 @@ pub async fn prepare_copy(context: &Context, workspace: &WorkspaceId) -> Result<
 }
 
 /// Lists a workspace's deletions in a former home: its records, and the requests whose records it has dropped.
+#[cluster::boxed]
 pub async fn list_in_old_home(context: &Context, workspace: &WorkspaceId) -> Result<Vec<Deletion>, Refusal> {
     let mut all = records::list(context, Some(workspace)).await?;
     let mut requests = running(context, &log(workspace), "").await?;
@@ -55,6 +57,7 @@ pub async fn list_in_old_home(context: &Context, workspace: &WorkspaceId) -> Res
 
 /// Repeats a former home's deletions whose subjects are already closed here. A failover cuts each log on its own, so
 /// the end of a request may have arrived without the redactions in other logs.
+#[cluster::boxed]
 pub async fn repeat_in_new_home(
     context: &Context,
     workspace: &WorkspaceId,
@@ -69,7 +72,7 @@ pub async fn repeat_in_new_home(
             Subject::Workspace => store.workspace(workspace).await?.is_some_and(|row| row.deleted),
         };
         if is_closed && !own.iter().any(|other| Subject::of(other).as_ref() == Some(&subject)) {
-            Box::pin(crate::start(context, workspace, &subject, record.names.clone())).await?;
+            crate::start(context, workspace, &subject, record.names.clone()).await?;
         }
     }
     Ok(())
@@ -77,6 +80,7 @@ pub async fn repeat_in_new_home(
 
 /// Removes the files and private data of an account that a failover has lost. Part of its own logs may have arrived,
 /// and no list of users leads to them. The logs stay open, because a repeated import adds the same id again.
+#[cluster::boxed]
 pub async fn forget_lost_account(context: &Context, workspace: &WorkspaceId, user: &UserId) -> StepResult {
     if context.store.user(workspace, user).await?.is_some() {
         return Ok(());
@@ -100,7 +104,7 @@ pub(crate) async fn forget_lost_members(context: &Context, conversation: &LogId)
     let members = context.all_members(conversation).await?;
     let mut checks = Vec::new();
     for (user, _) in &members {
-        checks.push(async move { Box::pin(forget_lost_account(context, workspace, user)).await }.boxed());
+        checks.push(async move { forget_lost_account(context, workspace, user).await }.boxed());
     }
     logs::run_all(checks).await
 }

@@ -94,6 +94,7 @@ struct Task<'a> {
 
 /// Starts a deletion, which cannot be stopped. `names` are the subject's names and addresses. Returns whether access
 /// has already ended.
+#[cluster::boxed]
 pub async fn start(
     context: &Context,
     workspace: &WorkspaceId,
@@ -121,6 +122,7 @@ pub async fn start(
 }
 
 /// Lists the deletions of one workspace, or of all: the running ones, and then the newest finished ones.
+#[cluster::boxed]
 pub async fn list(context: &Context, workspace: Option<&WorkspaceId>) -> Result<Vec<Deletion>, Refusal> {
     let all = records::list(context, workspace).await?;
     if all.iter().any(|record| record.finished_us == 0) {

@@ -52,7 +52,5 @@ pub async fn apply(context: &Context, notice: &Deletion) -> StepResult {
     let workspace = &WorkspaceId::parse(&notice.workspace)?;
     actors_files::forget_if_elsewhere(context, workspace).boxed().await?;
     let is_name = |text: &str| notice.names.contains(&hash(notice, text));
-    Ok(actors_audit::names::forget_matching(context, workspace, &notice.subject, &[], &is_name)
-        .boxed()
-        .await?)
+    Ok(actors_audit::names::forget_matching(context, workspace, &notice.subject, &[], &is_name).await?)
 }

@@ -90,7 +90,7 @@ impl Task<'_> {
             Step::Logs if cluster::planted!(ErasureSkipsSharedLogs) => {}
             Step::Logs => {
                 self.erase_shared_logs().boxed().await?;
-                actors_retention::unrecovered::purge(context, workspace).boxed().await?;
+                actors_retention::unrecovered::purge(context, workspace).await?;
             }
             Step::Audit => {
                 actors_audit::forget_names(context, workspace, &record.subject, &record.names)

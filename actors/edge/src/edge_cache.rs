@@ -28,6 +28,7 @@ const HIT_RATE_LOOKUPS: u32 = 4096;
 
 /// Returns a workspace's directory with all completed writes. It costs one read of the workspace's log, which
 /// concurrent callers share.
+#[cluster::boxed]
 pub async fn current(context: &Context, workspace: &WorkspaceId) -> Result<Snapshot, StoreError> {
     EdgeCache::of(context).current(workspace).await
 }

@@ -84,6 +84,7 @@ pub async fn native(context: &Context, login: &Login, after: &str) -> Result<Fir
 }
 
 /// Reads the user, and up to [`PARTNERS_MAX`] people from the most recently active direct conversations.
+#[cluster::boxed]
 pub async fn people(
     context: &Context,
     login: &Login,
@@ -101,6 +102,7 @@ pub async fn people(
 
 /// Reads up to `limit` conversations whose ids follow `after`, and the `after` of the next page if there is one.
 /// Mentions are counted up to `own_tail` in the user's log.
+#[cluster::boxed]
 pub async fn entries(
     context: &Context,
     login: &Login,
@@ -116,6 +118,7 @@ pub async fn entries(
 }
 
 /// Reads those of the user's conversations that have these ids, or all of them.
+#[cluster::boxed]
 pub async fn selected(
     context: &Context,
     login: &Login,

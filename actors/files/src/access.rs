@@ -32,6 +32,7 @@ pub struct AccessibleFile {
 }
 
 /// Returns the file if this login may access it. An inaccessible file is indistinguishable from a missing one.
+#[cluster::boxed]
 pub async fn find(
     context: &Context,
     login: &Login,
@@ -100,6 +101,7 @@ pub(super) async fn may_be_uploaded(
 }
 
 /// Reads a file's metadata from its owner's log, without an access check.
+#[cluster::boxed]
 pub async fn stored_metadata(
     context: &Context,
     workspace: &WorkspaceId,
@@ -111,6 +113,7 @@ pub async fn stored_metadata(
 }
 
 /// Returns the messages in one conversation that contain a file, oldest first.
+#[cluster::boxed]
 pub async fn sharing_messages(
     context: &Context,
     workspace: &WorkspaceId,

@@ -165,6 +165,7 @@ impl Job {
     }
 
     /// Returns the job with this id.
+    #[cluster::boxed]
     pub async fn find(
         context: &Context,
         workspace: &WorkspaceId,
@@ -176,6 +177,7 @@ impl Job {
     }
 
     /// Returns a workspace's jobs, newest first.
+    #[cluster::boxed]
     pub async fn list(context: &Context, workspace: &WorkspaceId) -> Result<Vec<Self>, StoreError> {
         let rows = Rows::archives(Some(workspace)).all(&*context.store).await?;
         let generation = context.router.home_standing(workspace).await?.generation();
@@ -218,6 +220,7 @@ impl Job {
     }
 
     /// Stores the job as queued on this node. An earlier attempt stops at its next heartbeat.
+    #[cluster::boxed]
     pub async fn begin(&mut self, context: &Context) -> Result<(), Refusal> {
         let Status { kind, all, files, dry_run, bytes, .. } = self.status;
         self.status = Status { kind, all, files, dry_run, bytes, ..Status::default() };
@@ -229,6 +232,7 @@ impl Job {
     }
 
     /// Stores this attempt's status. Returns false if the job has been removed or started again.
+    #[cluster::boxed]
     pub async fn report(&self, context: &Context, status: &Status) -> Result<bool, Failure> {
         let stored = Self::find(context, &self.workspace, &self.id).await?;
         let is_current = stored.is_some_and(|stored| stored.attempt.number == self.attempt.number);
@@ -255,6 +259,7 @@ impl Job {
     }
 
     /// Removes the ZIP file. If that fails, the sweep does it once the row is gone.
+    #[cluster::boxed]
     pub async fn remove_blob(&self, context: &Context) {
         if let Some(store) = context.files.store()
             && let Err(error) = store.blobs.remove(&self.blob()).await
@@ -300,6 +305,7 @@ pub async fn remove_damaged(context: &Context, workspace: &WorkspaceId, id: &Fil
 }
 
 /// Stops and removes all jobs of a workspace. A deletion calls this, because any archive may hold the deleted content.
+#[cluster::boxed]
 pub async fn forget(context: &Context, workspace: &WorkspaceId) -> Result<(), Failure> {
     let rows = Rows::archives(Some(workspace));
     for (suffix, _) in rows.all(&*context.store).await? {

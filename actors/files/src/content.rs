@@ -79,6 +79,7 @@ pub(super) async fn discard_duplicate(
 }
 
 /// Removes everything that is stored for a file that no longer exists, except content that other files use.
+#[cluster::boxed]
 pub async fn release(
     context: &Context,
     store: &FileStore,

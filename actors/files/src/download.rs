@@ -45,6 +45,7 @@ impl Download {
     /// Opens a path below `files-pri/`: the workspace and file ids, optionally `text` or `thumb_` with a side length,
     /// then any suffix. Fails with a token error or `file_not_found`, which also covers inaccessible files. Like every
     /// other way to open a file, it fails with the errors of [`scan::check`].
+    #[cluster::boxed]
     pub async fn open(context: &Context, token: &str, address: &str) -> Result<Self, Failure> {
         let store = context.files.store().ok_or_else(|| Failure::named("file_not_found"))?;
         let me = auth::identify(context, token).await?;
@@ -124,6 +125,7 @@ impl Download {
     }
     /// Opens a path below `files-pub/`: the workspace and file ids, then the secret that grants public access.
     /// Profile photos, emoji and signed URLs are served there too.
+    #[cluster::boxed]
     pub async fn open_public(context: &Context, address: &str) -> Result<Self, Failure> {
         let not_found = || Failure::named("file_not_found");
         let store = context.files.store().ok_or_else(not_found)?;
@@ -155,6 +157,7 @@ impl Download {
         Self::of_file(store, BlobNames::new(&workspace, &id), file, None).await
     }
     /// Reads a byte range of the file.
+    #[cluster::boxed]
     pub async fn read(&self, range: Range<u64>) -> Result<BlobReader, Failure> {
         metrics::counter!("waggle_file_bytes_total", "way" => "out").increment(range.end - range.start);
         let (store, blob) = match &self.source {

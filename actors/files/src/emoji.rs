@@ -32,6 +32,7 @@ pub fn encode(image: &[u8]) -> String {
 
 /// Stores an image that is given in base64 or as a `data:` URL, and returns its path below `files-pub/`. Errors:
 /// `bad_image`, `too_large`.
+#[cluster::boxed]
 pub async fn add(context: &Context, workspace: &WorkspaceId, encoded: &str) -> Result<String, Failure> {
     let store = context.files.store().ok_or_else(|| FileUploadError::Off.failure())?;
     let encoded = encoded.split_once(";base64,").map_or(encoded, |(_, data)| data);

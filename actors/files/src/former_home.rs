@@ -16,5 +16,5 @@ pub async fn forget_if_elsewhere(context: &Context, workspace: &WorkspaceId) -> 
             store.blobs.remove(&format!("{UPLOADS_FOLDER}/{name}")).await?;
         }
     }
-    Box::pin(archives::forget(context, workspace)).await
+    archives::forget(context, workspace).await
 }

@@ -96,6 +96,7 @@ impl Transfers {
 }
 
 /// Takes the next step for a link. `is_in_archive` says that the caller has the content.
+#[cluster::boxed]
 pub async fn advance(
     context: &Context,
     store: &FileStore,
@@ -146,6 +147,7 @@ pub async fn advance(
 
 /// Takes the base64 content of a [`Progress::Wanted`] link at this offset. Empty content ends the file, after which
 /// [`advance`] attaches it.
+#[cluster::boxed]
 pub async fn receive(
     context: &Context,
     store: &FileStore,
@@ -272,10 +274,10 @@ impl Link {
         upload: FileUpload,
         linked: &File,
     ) -> Result<(), Failure> {
-        let (id, _) = Box::pin(upload.finish()).await.map_err(upload_failure)?;
+        let (id, _) = upload.finish().await.map_err(upload_failure)?;
         let arrived = store.read_record(&BlobNames::new(&self.workspace, &id).arrival_record()).await?;
         let arrived = arrived.ok_or_else(|| upload_failure(FileUploadError::Unknown))?;
-        let file = Box::pin(pipeline::prepare(context, store, &self.workspace, &id, arrived)).await?;
+        let file = pipeline::prepare(context, store, &self.workspace, &id, arrived).await?;
         let file = Some(File { created_us: linked.created_us.max(1), user: linked.user.clone(), ..file });
         let local = FileRecord { file: id.to_string(), ..FileRecord::default() };
         Table::Imports.rows(&self.workspace, &self.id).put(context, "", local, PutCondition::Either).await?;
@@ -314,6 +316,6 @@ impl Link {
         let share = Share { context, log, us: self.us, file: &file };
         share.replace(&self.id).await?;
         share.list(false).await?;
-        Box::pin(pipeline::start(context, store, &self.workspace, id, &file)).await
+        pipeline::start(context, store, &self.workspace, id, &file).await
     }
 }

@@ -19,6 +19,7 @@ pub struct Inventory {
 
 impl Inventory {
     /// Reads all users, files and emoji of a workspace.
+    #[cluster::boxed]
     pub async fn read(store: &dyn Store, workspace: &WorkspaceId) -> Result<Self, StoreError> {
         let mut inventory = Self::default();
         let mut pages = Pages::new(|after| store.users(workspace, after, READ_ROWS_MAX));

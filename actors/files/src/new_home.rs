@@ -14,6 +14,7 @@ use std::collections::BTreeSet;
 
 /// Restarts the pending scans and the jobs of files since `since_us`, restores lost references to shared content, and
 /// leaves unused content to the sweep. It can be repeated.
+#[cluster::boxed]
 pub async fn resume(
     context: &Context,
     blobs: &dyn BlobStore,

@@ -39,6 +39,7 @@ pub struct Crop {
 
 /// Turns one of the user's uploads into a photo, and returns its path below `files-pub/`. The same image and crop give
 /// the same path. Errors: `bad_image`, `too_large`.
+#[cluster::boxed]
 pub async fn add(context: &Context, login: &Login, upload: &FileId, crop: Crop) -> Result<String, Failure> {
     let store = context.files.store().ok_or_else(|| FileUploadError::Off.failure())?;
     let bad_image = || Failure::named("bad_image");

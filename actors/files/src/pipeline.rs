@@ -87,6 +87,7 @@ pub fn for_message(file: &File) -> File {
 
 /// Moves a received upload to its place, and returns the metadata to store. With a scanner, nothing decodes the content
 /// yet. The caller stores the file, shares it, and then calls [`start`]. An upload that exceeds a quota is discarded.
+#[cluster::boxed]
 pub async fn prepare(
     context: &Context,
     store: &FileStore,
@@ -128,6 +129,7 @@ pub async fn prepare(
 }
 
 /// Records a file's job in the store, if it needs one. Only a file that waits for its scan depends on that.
+#[cluster::boxed]
 pub async fn record(
     context: &Context,
     store: &FileStore,
@@ -167,6 +169,7 @@ fn job_key(workspace: &WorkspaceId, id: &str) -> String {
 }
 
 /// Starts the job of a file that is stored and shared, and removes the remains of its upload.
+#[cluster::boxed]
 pub async fn start(
     context: &Context,
     store: &FileStore,
@@ -220,7 +223,7 @@ async fn run(mut job: Job) {
     let file = (job.workspace.clone(), job.id.clone());
     let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
     let is_refill_due = loop {
-        let result = Box::pin(job.run()).await;
+        let result = job.run().await;
         if let Err(error) = &result {
             metrics::counter!("waggle_file_job_failures_total").increment(1);
             let delay = backoff.next_delay();

@@ -99,7 +99,7 @@ pub async fn sweep(context: &Context, store: &FileStore) -> Result<usize, SweepE
         if swept.insert(id.clone()) && standing.is_served() {
             match access::stored_metadata(context, &workspace, &id).await? {
                 // Either the content was moved but the file was never created, or a deletion was interrupted.
-                None => Box::pin(content::release(context, store, &workspace, &id)).await?,
+                None => content::release(context, store, &workspace, &id).await?,
                 Some(kept) => {
                     let file = kept.file.unwrap_or_default();
                     Box::pin(content::discard_duplicate(context, store, &workspace, &id, &file)).await?;

@@ -27,6 +27,7 @@ const PLAIN_BYTES_MAX: u64 = 1024 * 1024;
 pub const PREVIEW_BYTES_MAX: u64 = 128 * 1024;
 
 /// Returns the decoded start of a text file, without an access check. Returns `None` if the content is missing.
+#[cluster::boxed]
 pub async fn preview(
     context: &Context,
     store: &FileStore,
@@ -102,6 +103,7 @@ pub(super) async fn remove(context: &Context, workspace: &WorkspaceId, id: &File
 }
 
 /// Returns a file's text, without an access check. It is empty if the file has none.
+#[cluster::boxed]
 pub async fn of_file(store: &dyn Store, workspace: &WorkspaceId, id: &str) -> Result<String, StoreError> {
     let (rows, mut text) = (Table::Texts.rows(workspace, id), String::new());
     for number in 0..PARTS_MAX {
@@ -112,6 +114,7 @@ pub async fn of_file(store: &dyn Store, workspace: &WorkspaceId, id: &str) -> Re
 }
 
 /// Returns the text of one file of the message with this timestamp.
+#[cluster::boxed]
 pub async fn of_share(
     store: &dyn Store,
     log: &LogId,

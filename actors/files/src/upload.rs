@@ -105,6 +105,7 @@ pub async fn reserve(
 }
 
 /// Like [`reserve`], for content of exactly `length` bytes. With a length of 0, it may have any size.
+#[cluster::boxed]
 pub async fn reserve_exactly(
     context: &Context,
     me: &Identity,
@@ -116,6 +117,7 @@ pub async fn reserve_exactly(
 }
 
 /// Like [`reserve_exactly`], for an archive to import. The quotas still apply if the upload is completed as a file.
+#[cluster::boxed]
 pub async fn reserve_without_quota(
     context: &Context,
     me: &Identity,
@@ -162,6 +164,7 @@ pub struct FileUpload {
 
 impl FileUpload {
     /// Starts an upload for the path returned by [`reserve`].
+    #[cluster::boxed]
     pub async fn from_url(context: &Context, address: &str) -> Result<Self, FileUploadError> {
         let store = context.files.store().ok_or(FileUploadError::Off)?;
         let (names, secret) = address.split_once('/').ok_or(FileUploadError::Unknown)?;
@@ -200,6 +203,7 @@ impl FileUpload {
         Self::for_owner(context, &me.login.workspace, &me.login.user, metadata).await
     }
     /// Starts an upload on behalf of a user, without an access check.
+    #[cluster::boxed]
     pub async fn for_owner(
         context: &Context,
         workspace: &WorkspaceId,
@@ -238,6 +242,7 @@ impl FileUpload {
         self.file.size
     }
     /// Appends the next bytes.
+    #[cluster::boxed]
     pub async fn write(&mut self, bytes: Bytes) -> Result<(), FileUploadError> {
         self.file.size += bytes.len() as u64;
         self.check_size(self.file.size)?;
@@ -250,6 +255,7 @@ impl FileUpload {
     }
     /// Finishes the upload and returns the file's id and size. If several attempts use one URL, the first to finish
     /// wins. A later attempt with the same content also succeeds, because clients retry when a response is lost.
+    #[cluster::boxed]
     pub async fn finish(self) -> Result<(FileId, u64), FileUploadError> {
         let Self { context, store, id, names, mut file, length, bytes, writing, head, lines, digest } = self;
         if !store.is_upload_open(&id, context.host.now_us()) {

@@ -59,6 +59,7 @@ pub(super) struct Counts {
 pub(super) type SharedCounts = Arc<tokio::sync::Mutex<Counts>>;
 
 /// Returns the current usage of each user of a workspace.
+#[cluster::boxed]
 pub async fn by_user(context: &Context, workspace: &WorkspaceId) -> Result<Vec<(UserId, Usage)>, StoreError> {
     let mut counts = Counts::of(context, workspace).lock_owned().await;
     counts.read_all(context, workspace).await?;

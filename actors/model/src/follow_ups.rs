@@ -24,6 +24,11 @@ const QUOTED_CHARS_MAX: usize = 3000;
 /// Returns the follow-ups of an event, each with its target log. Only members are notified of mentions, because other
 /// users must not learn of a conversation's messages or of a private conversation's id.
 pub fn derive(log: &LogId, event: &Event, is_member: impl Fn(&UserId) -> bool) -> Vec<(LogId, Command)> {
+    of_event(log, event, &is_member)
+}
+
+/// Is not generic, so that the callers of [`derive()`] do not each compile it.
+fn of_event(log: &LogId, event: &Event, is_member: &dyn Fn(&UserId) -> bool) -> Vec<(LogId, Command)> {
     match (&log.channel, &event.body) {
         (ChannelId::Conversation(_), Some(Body::Posted(_))) if event.past => Vec::new(),
         (ChannelId::Conversation(channel), Some(Body::Posted(posted))) => {

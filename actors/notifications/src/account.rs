@@ -47,9 +47,10 @@ pub async fn address(context: &Context, person: Person<'_>, row: &UserRow) -> Re
 
 /// Like [`address`], but only logs damage. It serves the steps that replace the address or can go on without it, and
 /// those whose failure would show an outsider that the account exists.
-pub async fn address_if_intact(
-    context: &Context,
-    person: Person<'_>,
+#[cluster::boxed]
+pub async fn address_if_intact<'a>(
+    context: &'a Context,
+    person: Person<'a>,
     row: &UserRow,
 ) -> Result<Option<Address>, Refusal> {
     let log = Context::user(person.0, person.1);
@@ -75,13 +76,19 @@ async fn store(
 }
 
 /// Directs a person's email to an address that they have shown to be theirs.
-pub async fn mark_verified(context: &Context, person: Person<'_>, address: &str) -> Result<(), Refusal> {
+#[cluster::boxed]
+pub async fn mark_verified<'a>(
+    context: &'a Context,
+    person: Person<'a>,
+    address: &str,
+) -> Result<(), Refusal> {
     store(context, person, Address { text: address.to_owned(), is_verified: true }, PutCondition::Either)
         .await
 }
 
 /// Keeps a person's email going where it goes now. Call it before any unverified change of the profile's address.
-pub async fn pin(context: &Context, person: Person<'_>, row: &UserRow) -> Result<(), Refusal> {
+#[cluster::boxed]
+pub async fn pin<'a>(context: &'a Context, person: Person<'a>, row: &UserRow) -> Result<(), Refusal> {
     store(context, person, Address { text: row.email.clone(), is_verified: false }, PutCondition::Absent)
         .await
 }
@@ -134,6 +141,7 @@ async fn attempt(notifier: &Notifier, workspace: &WorkspaceId, mut mail: Mail) -
 }
 
 /// Sends an email, and waits until the mail server has accepted it. Refusals: `mail_disabled`, `mail_failed`.
+#[cluster::boxed]
 pub async fn send(
     context: &Context,
     workspace: &WorkspaceId,

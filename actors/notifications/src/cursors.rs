@@ -128,7 +128,7 @@ impl Cursors {
     async fn tail_at_owner(&self, workspace: WorkspaceId) -> Option<u64> {
         self.state.lock().directories.peek(&workspace)?;
         let log = logs::listeners(&workspace);
-        let read = Box::pin(self.context.router.read(&log, NO_EVENTS, 1));
+        let read = self.context.router.read(&log, NO_EVENTS, 1);
         let replay = self.context.host.timeout(OWNER_TIMEOUT, read).await.ok()?.ok()?;
         replay.stale_since.is_none().then_some(replay.tail)
     }

@@ -18,6 +18,7 @@ const ENDPOINT_BYTES_MAX: usize = 2048;
 const INVALID: Refusal = Refusal::Named("invalid_subscription");
 
 /// Stores a subscription, whose keys are in URL-safe Base64. Refusals: `push_disabled`, `invalid_subscription`.
+#[cluster::boxed]
 pub async fn subscribe(
     context: &Context,
     login: &Login,
@@ -46,6 +47,7 @@ pub async fn subscribe(
 }
 
 /// Removes a subscription, if it exists.
+#[cluster::boxed]
 pub async fn unsubscribe(context: &Context, login: &Login, endpoint: &str) -> Result<(), Refusal> {
     remove(context, &login.workspace, &login.user, &logs::short_hash(endpoint)).await
 }

@@ -39,11 +39,13 @@ pub struct Inbox<'a> {
 
 impl<'a> Inbox<'a> {
     /// Reads a user's references and conversations.
+    #[cluster::boxed]
     pub async fn open(context: &'a Context, login: &'a Login) -> Result<Self, StoreError> {
         Self::open_in(context, context.views().uncached(), login).await
     }
 
     /// Like [`Self::open`], from the owners' caches. It is for callers that show no content.
+    #[cluster::boxed]
     pub async fn open_cached(context: &'a Context, login: &'a Login) -> Result<Self, StoreError> {
         Self::open_in(context, context.views(), login).await
     }

@@ -142,6 +142,7 @@ impl Notifier {
     }
 
     /// Like [`Self::push_key`], for a workspace that may have come from another region.
+    #[cluster::boxed]
     pub async fn push_key_of(&self, workspace: &WorkspaceId) -> Result<Option<String>, Refusal> {
         let Some(pusher) = &self.0.settings.pusher else { return Ok(None) };
         Ok(pusher.public_key(&self.key(Some(workspace), "vapid").await?))
@@ -182,6 +183,7 @@ async fn cluster_secret(context: &Context) -> Result<String, Refusal> {
 
 /// Makes a workspace carry the secret of its first home, so that its push subscriptions and unsubscribe links work in
 /// every later one. Call it before the workspace is copied to another region.
+#[cluster::boxed]
 pub async fn prepare_copy(context: &Context, workspace: &WorkspaceId) -> Result<(), Refusal> {
     let secret = What::Preference(Preference { value: cluster_secret(context).await? });
     logs::put(context, &logs::cursors(workspace), SECRET_ITEM_ID, secret, PutCondition::Absent).await
@@ -199,6 +201,7 @@ fn medium(queue: &str) -> &'static str {
 }
 
 /// Applies a change to the settings in [`prefs::NAMES`], and returns the user's settings.
+#[cluster::boxed]
 pub async fn prefs_changed(
     context: &Context,
     workspace: &WorkspaceId,
@@ -210,6 +213,7 @@ pub async fn prefs_changed(
 }
 
 /// Makes a user's queues due, because Do Not Disturb may have ended. If that fails, they are due within an hour.
+#[cluster::boxed]
 pub async fn wake(context: &Context, workspace: &WorkspaceId, user: &UserId) {
     let log = logs::of_user(workspace, user);
     let woken = async {

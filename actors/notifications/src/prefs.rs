@@ -74,6 +74,7 @@ pub struct Prefs {
 
 impl Prefs {
     /// Reads a user's settings.
+    #[cluster::boxed]
     pub async fn read(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<Self, StoreError> {
         Self::read_in(context.views().uncached(), workspace, user).await
     }

@@ -199,7 +199,7 @@ impl Attempt<'_> {
             return Ok(Some("dnd"));
         }
         let log = Context::user(self.workspace, &self.user);
-        let status = Box::pin(context.router.query_presence(&log)).await?;
+        let status = context.router.query_presence(&log).await?;
         Ok((status.presence == Presence::Active).then_some("active"))
     }
 

@@ -63,7 +63,7 @@ impl Sink for NotificationSink {
     }
 
     fn move_slot_cursors(&self, moves: Vec<(Slot, u64, u64)>) -> SinkFuture<'_, ()> {
-        self.slots.save_slots(moves).boxed()
+        self.slots.save_slots(moves)
     }
 
     fn appends_slot_cursors(&self) -> bool {

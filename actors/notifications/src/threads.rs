@@ -43,6 +43,7 @@ fn is_left(value: Option<String>, parent: &MessageRow, user: &UserId) -> bool {
 }
 
 /// Records that a user follows, has left or has read a thread of a conversation's log.
+#[cluster::boxed]
 pub async fn record(
     context: &Context,
     log: &LogId,
@@ -146,6 +147,7 @@ pub(super) async fn read_us(
 }
 
 /// Returns the users who follow a thread. Some may have left the conversation.
+#[cluster::boxed]
 pub async fn followers(
     context: &Context,
     log: &LogId,

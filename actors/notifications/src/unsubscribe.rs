@@ -26,6 +26,7 @@ pub(super) async fn link(
 }
 
 /// Returns the user whom a link names, if its signature is valid.
+#[cluster::boxed]
 pub async fn verify(context: &Context, given: &str) -> Result<(WorkspaceId, UserId), Refusal> {
     let mut parts = given.split('/');
     let workspace = parts.next().and_then(|id| WorkspaceId::parse(id).ok()).ok_or(INVALID_LINK)?;
@@ -44,5 +45,5 @@ pub async fn apply(context: &Context, given: &str) -> Result<(), Refusal> {
     let (workspace, user) = verify(context, given).await?;
     let off = What::Preference(Preference { value: "\"none\"".to_owned() });
     let command = Command::by(&user, items::keep(prefs::EMAIL, off, PutCondition::Either));
-    Box::pin(context.execute(Context::user(&workspace, &user), command)).await.map(drop)
+    context.execute(Context::user(&workspace, &user), command).await.map(drop)
 }

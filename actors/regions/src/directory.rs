@@ -68,7 +68,7 @@ impl Directory for Region {
     ) -> BoxFuture<'a, Result<(), AdminError>> {
         Box::pin(async move {
             if region == self.id().as_str() {
-                return Box::pin(create_here(&self.context, name, id)).await;
+                return create_here(&self.context, name, id).await;
             }
             let peer = self.peer(region)?;
             self.require_reachable(&peer).await?;
@@ -86,8 +86,7 @@ impl Directory for Region {
     fn has_records(&self) -> BoxFuture<'_, Result<bool, StoreError>> {
         Box::pin(async move {
             // On empty disks, only the peers know of this region's workspaces.
-            let pull =
-                |peer| self.context.host.timeout(LOOKUP_TIMEOUT, Box::pin(self.replication.pull(peer)));
+            let pull = |peer| self.context.host.timeout(LOOKUP_TIMEOUT, self.replication.pull(peer));
             let pulls: Vec<_> = self.replication.peers().iter().map(pull).collect();
             join_all(pulls).await;
             Ok(!self.replication.records(None, 1).await?.rows.is_empty())

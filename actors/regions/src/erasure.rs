@@ -65,7 +65,7 @@ impl Work for Sender {
             for (id, notice) in page {
                 let applied = self.applied.entry(id.clone()).or_default();
                 for peer in &(replication.peers() - &*applied) - &unreachable {
-                    match replication.call(&peer, SERVICE, notice.encode_to_vec().into()).boxed().await {
+                    match replication.call(&peer, SERVICE, notice.encode_to_vec().into()).await {
                         Ok(_) => _ = applied.insert(peer),
                         // The cluster's health already names an unreachable region.
                         Err(_) if !self.region.reaches(&peer).await => _ = unreachable.insert(peer),

@@ -143,7 +143,7 @@ pub async fn resume(context: &Context, workspace: &WorkspaceId) -> Result<()> {
     let record = storage.replication.fresh_record(workspace).await?;
     let failover = record.and_then(|record| record.last_failover.filter(|_| record.failed_over));
     let since_us = failover.map_or(context.host.now_us(), |(_, us)| us).saturating_sub(RECENT_US);
-    Ok(actors_files::resume(context, &*storage.blobs, workspace, since_us).boxed().await?)
+    Ok(actors_files::resume(context, &*storage.blobs, workspace, since_us).await?)
 }
 
 /// In the home: fetches the content that is in use, and that only the standby has.

@@ -13,6 +13,7 @@ const USERS: &str = "users:";
 /// Returns a page of the logs that a workspace may have, and the next cursor. The first cursor is empty.
 ///
 /// The workspace's own log names the others. It comes last, so a removal in this order can be resumed.
+#[cluster::boxed]
 pub async fn page(
     store: &dyn Store,
     workspace: &WorkspaceId,

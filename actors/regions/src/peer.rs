@@ -76,7 +76,7 @@ impl Region {
                 if store.workspace(&id).await?.is_some() {
                     return Ok(Value::Null);
                 }
-                match Box::pin(actors_admin::regions::create_here(&self.context, &name, &id)).await {
+                match actors_admin::regions::create_here(&self.context, &name, &id).await {
                     Err(AdminError::Refused(Refusal::Named(code))) => return Ok(code.into()),
                     created => created?,
                 }
@@ -125,7 +125,7 @@ impl Region {
         service: &str,
         request: Value,
     ) -> Result<T, StoreError> {
-        let response = Box::pin(self.replication.call(peer, service, request.to_string().into())).await?;
+        let response = self.replication.call(peer, service, request.to_string().into()).await?;
         serde_json::from_slice(&response).map_err(|error| {
             StoreError::Unavailable(format!("the region {peer} sent an invalid response: {error}"))
         })

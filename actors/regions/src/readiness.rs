@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 const PAGES: [usize; 3] = [4, 124, 896];
 
 /// Returns the cause, if a workspace that is homed here waits for its standby, and no other one can be written either.
+#[cluster::boxed]
 pub async fn blocked_writes(context: &Context) -> Result<Option<String>, StoreError> {
     let Some(region) = Region::of(context) else { return Ok(None) };
     let (mut after, mut unreachable, mut awaited) = (None, BTreeSet::<RegionId>::new(), None);

@@ -113,7 +113,7 @@ pub async fn recover(
         recovery.advance(&mut progress).boxed().await?;
         entries::put(context, workspace, id.clone(), serde_json::to_string(&progress)?).await?;
     }
-    actors_deletion::repeat_in_new_home(context, workspace, &recovery.deletions).boxed().await?;
+    actors_deletion::repeat_in_new_home(context, workspace, &recovery.deletions).await?;
     Ok(progress.summary)
 }
 

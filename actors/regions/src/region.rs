@@ -64,7 +64,7 @@ impl Region {
     }
 
     pub(crate) async fn record(&self, id: &WorkspaceId) -> Result<Option<HomeRecord>, StoreError> {
-        Ok(Box::pin(self.replication.fresh_record(id)).await?.as_deref().cloned())
+        Ok(self.replication.fresh_record(id).await?.as_deref().cloned())
     }
 
     pub(crate) async fn home(&self, id: &WorkspaceId) -> Result<Home, StoreError> {
@@ -114,7 +114,7 @@ impl Region {
             if writes.is_empty() {
                 return Ok(changed);
             }
-            let (results, mut lost) = (Box::pin(self.replication.replace(writes.clone())).await?, Vec::new());
+            let (results, mut lost) = (self.replication.replace(writes.clone()).await?, Vec::new());
             for ((id, before, _), result) in writes.into_iter().zip(results) {
                 match result {
                     Some(_) => changed.push((id, self.decode(before))),
@@ -141,7 +141,7 @@ impl Region {
         let Context { host, store, router, .. } = &self.context;
         let action = Action::new(Caller::system("regions"), router.me().as_str(), verb, &args);
         let log = AuditLog::new(host.clone(), store.clone());
-        if let Err(error) = Box::pin(log.record(action, Outcome::Done)).await {
+        if let Err(error) = log.record(action, Outcome::Done).await {
             actors_audit::report_failure(verb, &error);
         }
     }

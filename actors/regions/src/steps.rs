@@ -160,7 +160,7 @@ impl Driver {
         }
         if let Some(peer) = home.peer().filter(|peer| !self.unreachable.contains(peer)) {
             // The record may be newer than the last contact. If the peer does not answer, that contact counts.
-            let _ = replication.pull(peer).boxed().await;
+            let _ = replication.pull(peer).await;
         }
         let has_changed = next.check_stores(&replication.store_ids().await?);
         if has_changed {
@@ -186,7 +186,7 @@ impl Driver {
             false => next.record.stage = Stage::Copying,
         }
         let write = (id.clone(), Some(home.record.clone()), next.into_record());
-        let Some(stored) = region.replication.replace(vec![write]).boxed().await?.pop().flatten() else {
+        let Some(stored) = region.replication.replace(vec![write]).await?.pop().flatten() else {
             return Ok(());
         };
         tracing::debug!(workspace = %id, ?step, "finished a step between regions");
@@ -202,7 +202,7 @@ impl Driver {
     }
 
     async fn publish(&self, peer: &RegionId) -> Result<(), StoreError> {
-        self.region.replication.publish(peer, std::slice::from_ref(&self.id)).boxed().await
+        self.region.replication.publish(peer, std::slice::from_ref(&self.id)).await
     }
 
     /// Makes sure that a region has the current record.
@@ -236,7 +236,7 @@ impl Driver {
             (Step::HandOver, Some(peer)) => {
                 join(self.agree(peer), replication.wait_out_lease()).await.0?;
                 // Gateways append to this log too, and do not ship.
-                if !replication.confirm_logs(id, vec![audit_log::of_workspace(id)]).boxed().await? {
+                if !replication.confirm_logs(id, vec![audit_log::of_workspace(id)]).await? {
                     return Ok(Done::NeedsCopy);
                 }
             }
@@ -257,8 +257,8 @@ impl Driver {
                 });
             }
             (Step::Copy, Some(peer)) => {
-                actors_notifications::prepare_copy(context, id).boxed().await?;
-                actors_deletion::prepare_copy(context, id).boxed().await?;
+                actors_notifications::prepare_copy(context, id).await?;
+                actors_deletion::prepare_copy(context, id).await?;
                 self.walk(home, peer, &[Pass::Replace, Pass::Copy]).await?;
             }
             (Step::Confirm, Some(peer)) => {
@@ -280,7 +280,7 @@ impl Driver {
         replication.wait_out_lease().await;
         let mut progress = Progress::read(&self.region, id, &home.record).await?;
         let store = match home.record.standby {
-            Some(_) => replication.check_standby(id, Vec::new()).boxed().await?,
+            Some(_) => replication.check_standby(id, Vec::new()).await?,
             None => None,
         };
         if progress.store != store {
@@ -325,9 +325,9 @@ impl Driver {
             (progress.pass + usize::from(next.is_none()), next.unwrap_or_default());
         Ok(match pass {
             _ if page.is_empty() => true,
-            Pass::Check => region.replication.check_standby(id, page).boxed().await.map(|_| true)?,
-            Pass::Confirm => region.replication.confirm_logs(id, page).boxed().await?,
-            _ => region.replication.copy_logs(id, page).boxed().await.map(|_| true)?,
+            Pass::Check => region.replication.check_standby(id, page).await.map(|_| true)?,
+            Pass::Confirm => region.replication.confirm_logs(id, page).await?,
+            _ => region.replication.copy_logs(id, page).await.map(|_| true)?,
         })
     }
 }

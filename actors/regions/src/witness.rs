@@ -256,7 +256,7 @@ impl Watch {
             return Ok(());
         }
         let ids: Vec<_> = records.iter().map(|(id, _)| id.clone()).collect();
-        self.region.replication.publish(&self.peer, &ids).boxed().await?;
+        self.region.replication.publish(&self.peer, &ids).await?;
         let mut writes = Vec::new();
         for (id, record) in records {
             let mut home = self.region.decode(record.clone());
@@ -264,7 +264,7 @@ impl Watch {
             writes.push((id, record, home.into_record()));
         }
         // A record that has changed meanwhile may not be the published one, so it waits for the next run.
-        self.region.replication.replace(writes).boxed().await.map(drop)
+        self.region.replication.replace(writes).await.map(drop)
     }
 
     /// Ends the suspensions. While there is an open term, a workspace gets it first.
@@ -344,7 +344,7 @@ impl Work for Watch {
             return Ok(Next::AsScheduled);
         }
         let began = context.host.monotonic();
-        let (answer, open) = join(self.probe().boxed(), replication.open_term(&self.peer).boxed()).await;
+        let (answer, open) = join(self.probe().boxed(), replication.open_term(&self.peer)).await;
         self.detector.note(began..context.host.monotonic(), answer.is_some());
         self.read_changes().await?;
         self.record_unprotected(open.as_ref().ok().copied());

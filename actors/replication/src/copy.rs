@@ -94,9 +94,10 @@ fn superseded(workspace: &WorkspaceId) -> StoreError {
 impl Replication {
     /// In the home, at [`Stage::Copying`]: replaces those of the standby's logs that the outbox cannot bring up to
     /// date. Returns their number.
+    #[cluster::boxed]
     pub async fn copy_logs(&self, workspace: &WorkspaceId, logs: Vec<LogId>) -> Result<u64> {
         let (record, standby) = self.own_record(workspace, &[Stage::Copying]).await?;
-        Box::pin(self.publish(&standby, std::slice::from_ref(workspace))).await?;
+        self.publish(&standby, std::slice::from_ref(workspace)).await?;
         let generation = record.generation;
         let Comparison { mut ticket, has_settled_past, logs, .. } =
             self.compare(&standby, workspace, &record, logs).await?;
@@ -125,6 +126,7 @@ impl Replication {
 
     /// In the home, while appends are shipped: waits until the standby has all that these logs hold now. Returns false
     /// if one of them needs a copy.
+    #[cluster::boxed]
     pub async fn confirm_logs(&self, workspace: &WorkspaceId, logs: Vec<LogId>) -> Result<bool> {
         let (record, standby) = self.own_record(workspace, &[Stage::Following, Stage::Ready]).await?;
         let mut rounds = Vec::new();
@@ -148,6 +150,7 @@ impl Replication {
 
     /// In the home: fails if one of these logs has events in the standby that may exist nowhere else. Changes no log.
     /// Returns the id of the standby's store, if it tells one.
+    #[cluster::boxed]
     pub async fn check_standby(&self, workspace: &WorkspaceId, logs: Vec<LogId>) -> Result<Option<u64>> {
         let stages = [Stage::Returning, Stage::Copying, Stage::Following, Stage::Ready];
         let (record, standby) = self.own_record(workspace, &stages).await?;

@@ -102,6 +102,7 @@ fn write_of(workspace: &WorkspaceId, record: &HomeRecord) -> Result<Write> {
 
 impl Replication {
     /// Returns a workspace's record, which may be as old as the lease.
+    #[cluster::boxed]
     pub async fn record(&self, workspace: &WorkspaceId) -> Result<Found> {
         let valid_until = self.0.directory.cache.lock().valid_until;
         if self.0.host.monotonic() >= valid_until {
@@ -111,6 +112,7 @@ impl Replication {
     }
 
     /// Returns a workspace's record, with every change that was complete when the call began.
+    #[cluster::boxed]
     pub async fn fresh_record(&self, workspace: &WorkspaceId) -> Result<Found> {
         self.refresh().await?;
         self.polled_record(workspace).await
@@ -127,7 +129,7 @@ impl Replication {
         {
             return Ok(record);
         }
-        Box::pin(self.fresh_record(workspace)).await
+        self.fresh_record(workspace).await
     }
 
     /// Returns a record that is no older than the last poll.
@@ -161,6 +163,7 @@ impl Replication {
 
     /// Replaces each workspace's record if it is the expected one. Returns each new record as stored, or `None` if
     /// another change came first. After an error, any of them may be stored.
+    #[cluster::boxed]
     pub async fn replace(
         &self,
         changes: Vec<(WorkspaceId, Option<HomeRecord>, HomeRecord)>,

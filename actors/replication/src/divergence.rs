@@ -44,7 +44,7 @@ impl Replication {
         if matches!(record.divergence, Divergence::None | Divergence::Unknown) {
             tracing::error!(?log, "the standby has events that its home lacks; both copies are kept");
             let marked = HomeRecord { divergence: Divergence::Found, ..record.clone() };
-            Box::pin(self.replace(vec![(workspace.clone(), Some(record.clone()), marked)])).await?;
+            self.replace(vec![(workspace.clone(), Some(record.clone()), marked)]).await?;
         }
         Err(StoreError::Unavailable(Issue::Diverged.describe(&workspace, record)))
     }

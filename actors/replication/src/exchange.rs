@@ -57,6 +57,7 @@ impl Replication {
     }
 
     /// Adopts all newer records of a peer.
+    #[cluster::boxed]
     pub async fn pull(&self, from: &RegionId) -> Result<()> {
         let key = format!("replication.pulled.{from}");
         let mut cursor = self.note(&key).await?.unwrap_or_else(|| to_json(&Position::default()));
@@ -90,6 +91,7 @@ impl Replication {
     }
 
     /// Makes a peer store these workspaces' records. Fails if it has a newer one, which this region then adopts.
+    #[cluster::boxed]
     pub async fn publish(&self, to: &RegionId, workspaces: &[WorkspaceId]) -> Result<()> {
         for workspaces in workspaces.chunks(RECORDS_MAX) {
             let keys: Vec<String> = workspaces.iter().map(ToString::to_string).collect();
@@ -108,7 +110,7 @@ impl Replication {
 
     /// Pulls from a peer that this region has not heard since it started.
     pub(crate) async fn pull_once(&self, peer: &RegionId) -> Result<()> {
-        if self.has_heard(peer) { Ok(()) } else { Box::pin(self.pull(peer)).await }
+        if self.has_heard(peer) { Ok(()) } else { self.pull(peer).await }
     }
 
     /// Raises the versions that this home has given to two different records, because its store went back in between.

@@ -123,6 +123,7 @@ impl Replication {
 
     /// Returns a time, on the home's clock, before which this region has all that the home acknowledged for ready
     /// workspaces. Returns `None` if a slot has no report. It calls no other region.
+    #[cluster::boxed]
     pub async fn complete_until(&self, home: &RegionId) -> Result<Option<Micros>> {
         let (prefix, mut reports) = (format!("{home}/"), Vec::<Report>::new());
         for table in &self.0.reports.0 {

@@ -83,6 +83,7 @@ impl Peering {
 
 impl Replication {
     /// Calls a service of another region. After an error, the call may still take effect.
+    #[cluster::boxed]
     pub async fn call(&self, region: &RegionId, service: &str, request: Bytes) -> Result<Bytes> {
         if !self.peers().contains(region) {
             return Err(not_a_peer(region));

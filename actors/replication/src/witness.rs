@@ -154,11 +154,13 @@ impl Replication {
     }
 
     /// Asks the witness for the open term of the workspaces that are homed here and have this standby.
+    #[cluster::boxed]
     pub async fn open_term(&self, standby: &RegionId) -> Result<Term> {
         self.ask_witness(standby, Question::Open).await
     }
 
     /// Asks the witness for the right to continue without a peer. After an error, it may have been granted.
+    #[cluster::boxed]
     pub async fn claim_term(&self, peer: &RegionId, term: Term, dry_run: bool) -> Result<Verdict> {
         self.ask_witness(peer, Question::Claim { term, dry_run }).await
     }

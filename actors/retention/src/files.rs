@@ -95,6 +95,6 @@ async fn delete(context: &Context, files: &FileStore, log: &LogId, file: &FileId
     if context.remove_item(log, ItemKind::File, file.to_string()).await? {
         metrics::counter!("waggle_retention_deleted_total", "kind" => "file").increment(1);
     }
-    Box::pin(content::release(context, files, &log.workspace, file)).await?;
+    content::release(context, files, &log.workspace, file).await?;
     Ok(files.blobs.remove(&names.deletion_record()).await?)
 }

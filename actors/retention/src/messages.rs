@@ -9,7 +9,7 @@ use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::deletion::erase;
 use actors_store::{LogId, MessageRange};
-use futures::{FutureExt, StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, TryStreamExt, stream};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::{Erased, MessageKind, MessageRow};
@@ -65,7 +65,7 @@ pub(crate) async fn expire(
         return Ok(oldest_us);
     }
     // The event makes the owner drop its cached history. The next pass looks for further parents.
-    context.execute(log.clone(), erase(Erased::default())).boxed().await?;
+    context.execute(log.clone(), erase(Erased::default())).await?;
     Ok(first_us)
 }
 

@@ -149,6 +149,7 @@ fn damaged(error: serde_json::Error) -> StoreError {
 
 /// Keeps a text without its files, and returns when it expires. Returns `None`, and keeps nothing, if it is empty or
 /// belongs to something that has been deleted. It can be repeated.
+#[cluster::boxed]
 pub async fn keep(
     context: &Context,
     workspace: &WorkspaceId,
@@ -178,16 +179,18 @@ pub async fn keep(
         let keep = items::keep(id, What::FileRecord(record), PutCondition::Either);
         context.router.execute(log(workspace), Command::system("", keep)).boxed().await?;
     }
-    schedule(context, workspace).boxed().await?;
+    schedule(context, workspace).await?;
     Ok(until_us)
 }
 
 /// Makes retention visit a workspace that has got a text.
+#[cluster::boxed]
 pub async fn schedule(context: &Context, workspace: &WorkspaceId) -> Result<(), Refusal> {
     due::request(context, workspace).await
 }
 
 /// Returns a text, if it is available.
+#[cluster::boxed]
 pub async fn get(
     context: &Context,
     workspace: &WorkspaceId,
@@ -222,6 +225,7 @@ pub async fn next(
 }
 
 /// Removes the texts that have expired, or whose author, conversation or message is gone. Returns when to do so again.
+#[cluster::boxed]
 pub async fn purge(context: &Context, workspace: &WorkspaceId) -> PassResult<Option<Micros>> {
     let (log, mut next_us) = (log(workspace), None::<Micros>);
     let mut pages = Pages::new(|after| context.store.items(&log, ItemKind::FileRecord, after, PAGE_PARTS));

@@ -32,7 +32,7 @@ impl Visit {
         if self.context.store.workspace(&self.workspace).await?.is_some() {
             let (content, audit) =
                 (self.expire_content().boxed().await, self.expire_audit_log().boxed().await);
-            let texts = unrecovered::purge(&self.context, &self.workspace).boxed().await;
+            let texts = unrecovered::purge(&self.context, &self.workspace).await;
             next_us = content?.into_iter().chain(audit?).chain(texts?).min();
         }
         // Otherwise the workspace stays due.
@@ -68,7 +68,7 @@ impl Visit {
         let Some(period_us) = Period::of_audit_log(context, workspace).await?.micros(0) else {
             return Ok(None);
         };
-        actors_audit::expire(context, workspace, now_us.saturating_sub(period_us)).boxed().await?;
+        actors_audit::expire(context, workspace, now_us.saturating_sub(period_us)).await?;
         let oldest_us = messages::first_from(context, &audit_log::of_workspace(workspace), 0, 0).await?;
         Ok(Some(oldest_us.min(now_us).saturating_add(period_us)))
     }

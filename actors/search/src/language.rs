@@ -76,12 +76,14 @@ impl Generation {
 }
 
 /// Reads a workspace's language.
+#[cluster::boxed]
 pub async fn read(context: &Context, workspace: &WorkspaceId) -> Result<Language, StoreError> {
     Ok(Generation::read(&*context.store, workspace).await?.language)
 }
 
 /// Sets a workspace's language, and asks all nodes to index the workspace again in the background. Of two concurrent
 /// changes, one is refused with `item_exists`.
+#[cluster::boxed]
 pub async fn set(context: &Context, workspace: &WorkspaceId, language: Language) -> Result<(), Refusal> {
     let current = Generation::read(&*context.store, workspace).await?;
     if current.language != language {

@@ -107,6 +107,7 @@ impl Search {
     }
 
     /// Returns the first `limit` matches and their total number.
+    #[cluster::boxed]
     pub async fn find(
         &self,
         scope: &Searchable<'_>,

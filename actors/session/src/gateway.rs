@@ -194,6 +194,7 @@ impl Gateway {
     }
     /// Enables write-behind on this journal, and appends the posts that it holds. Call it once, before admitting
     /// sessions.
+    #[cluster::boxed]
     pub async fn open_journal(&self, journal: Arc<dyn Journal>) -> Result<(), StoreError> {
         let queues = WriteBehind::start(self.0.context.clone(), journal).await?;
         assert!(self.0.write_behind.set(queues).is_ok(), "a gateway has only one journal");

@@ -85,7 +85,7 @@ pub(super) async fn forward(call: &Call, verb: &str, names: &[&str], fixed: &[(&
 }
 
 async fn run(call: &Call, verb: &str, given: Value) -> Result<Value, Failure> {
-    let result = Box::pin(administrator::run(&call.context, &call.me, verb, given)).await;
+    let result = administrator::run(&call.context, &call.me, verb, given).await;
     result.map_err(|failure| translate(verb, failure))
 }
 

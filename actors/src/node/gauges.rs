@@ -31,6 +31,7 @@ impl Node {
     }
 
     /// Returns the gray cells if this node judges for its cell, and none otherwise. One node of each cell does.
+    #[cluster::boxed]
     pub async fn judge_cells(&self) -> Vec<CellId> {
         let judge =
             self.cluster.as_ref().filter(|access| gray::is_judge(&access.view.cluster(), &self.me.id));

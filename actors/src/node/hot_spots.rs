@@ -53,6 +53,7 @@ impl Service for Meter {
 
 impl Node {
     /// Returns the busiest channels and workspaces, the store calls by operation, and a warning for each hot spot.
+    #[cluster::boxed]
     pub async fn hot_spots(&self) -> Value {
         let report = Report::merge(self.collect_loads().await);
         let names = self.context.host.timeout(RESPONSE_TIMEOUT, self.names(&report)).await;

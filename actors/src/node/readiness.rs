@@ -182,7 +182,7 @@ impl Node {
         loop {
             self.context.host.sleep(STANDBY_CHECK_INTERVAL).await;
             // The other checks report a store that cannot be read.
-            let blocked = Box::pin(actors_regions::blocked_writes(&self.context)).await.ok().flatten();
+            let blocked = actors_regions::blocked_writes(&self.context).await.ok().flatten();
             checks.lock().blocked_writes = blocked;
         }
     }

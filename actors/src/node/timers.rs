@@ -95,7 +95,7 @@ async fn fire(gateway: Gateway, log: LogId, _permit: OwnedSemaphorePermit) {
         return context.router.timers().schedule(&log, [FireTime::After(RETRY_DELAY)], &context.host);
     }
     metrics::counter!("waggle_rings_total").increment(1);
-    let fired = match Box::pin(deactivation::cancel_forbidden_timers(context, &log)).await {
+    let fired = match deactivation::cancel_forbidden_timers(context, &log).await {
         Ok(()) => context.execute(log.clone(), Command::system("", Operation::Ring)).await,
         Err(refusal) => Err(refusal),
     };

@@ -44,6 +44,7 @@ pub struct Duplicate {
 }
 
 /// Lists the likely duplicates, in the order of their ids. Each has the other account with the strongest evidence.
+#[cluster::boxed]
 pub async fn list(context: &Context, workspace: &WorkspaceId) -> Result<Vec<Duplicate>, Refusal> {
     let tenant = Tenant { context, workspace };
     let issuer = settings::read(context, workspace).await?.unwrap_or_default().issuer;

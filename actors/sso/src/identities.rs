@@ -77,7 +77,7 @@ pub(crate) async fn link(
         Some(holder) if context.store.user(workspace, &holder).await?.is_some() => return Err(taken()),
         _ => {}
     }
-    Box::pin(actors_audit::record(context, workspace, id, verb, json!({ "user": id.as_str() }))).await?;
+    actors_audit::record(context, workspace, id, verb, json!({ "user": id.as_str() })).await?;
     unlink(context, workspace, id).await?;
     by_user(context, workspace).about(id).put(id.as_str(), identity).await?;
     if has_entry {
@@ -100,6 +100,7 @@ pub async fn unlink(context: &Context, workspace: &WorkspaceId, user: &UserId) -
 }
 
 /// Lists the active people, and whether each is linked to this issuer.
+#[cluster::boxed]
 pub async fn list(
     context: &Context,
     workspace: &WorkspaceId,

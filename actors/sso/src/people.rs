@@ -70,7 +70,7 @@ pub(crate) async fn by_address(
     if address.is_empty() {
         return Ok(None);
     }
-    let snapshot = Box::pin(edge_cache::current(context, workspace)).await?;
+    let snapshot = edge_cache::current(context, workspace).await?;
     Ok(snapshot.read(|directory| directory.users_by_email(address).first().map(|user| user.0.clone())))
 }
 
@@ -108,7 +108,7 @@ pub(crate) async fn add(
     let real_name =
         Some(real_name.trim()).filter(|name| !name.is_empty() && profile::is_valid_real_name(name));
     for _ in 0..HANDLE_ATTEMPTS_MAX {
-        let snapshot = Box::pin(edge_cache::current(context, workspace)).await?;
+        let snapshot = edge_cache::current(context, workspace).await?;
         let name =
             snapshot.read(|directory| handle(user_name, |name| directory.users_by_handle(name).is_empty()));
         let (real_name, email) = (real_name.unwrap_or(&name).to_owned(), email.to_owned());
@@ -120,8 +120,8 @@ pub(crate) async fn add(
             bot_id: String::new(),
             admin: false,
         };
-        match Box::pin(context.execute(Context::workspace(workspace), Command::system("", add))).await {
-            Ok(_) => return Box::pin(actors_accounts::join_default_channel(context, workspace, user)).await,
+        match context.execute(Context::workspace(workspace), Command::system("", add)).await {
+            Ok(_) => return actors_accounts::join_default_channel(context, workspace, user).await,
             Err(Refusal::Named("name_taken")) => {}
             Err(refusal) => return Err(refusal.into()),
         }

@@ -76,8 +76,7 @@ pub(crate) struct Tenant<'a> {
 
 impl Tenant<'_> {
     async fn audit(self, verb: &str, args: Value) -> Result<(), Error> {
-        Ok(Box::pin(actors_audit::record_as(self.context, self.workspace, ("scim", "scim"), verb, args))
-            .await?)
+        Ok(actors_audit::record_as(self.context, self.workspace, ("scim", "scim"), verb, args).await?)
     }
 
     fn location(self, kind: Kind, id: &str) -> String {
@@ -163,6 +162,7 @@ fn text(value: &Value) -> &str {
 }
 
 /// Handles a request. `path` is the part after [`PATH`], and `query` has no question mark.
+#[cluster::boxed]
 pub async fn call(
     context: &Context,
     bearer: &str,

@@ -173,14 +173,7 @@ async fn unlink(context: &Context, request: &Request<'_>) -> Result<Value, Failu
     if !actors_accounts::passwords::exists(context, workspace, user).await? {
         return Err(failure("no_password", "Set a password first, so that you can still sign in."));
     }
-    Box::pin(actors_audit::record(
-        context,
-        workspace,
-        user,
-        "sso.unlinked",
-        json!({ "user": user.as_str() }),
-    ))
-    .await?;
+    actors_audit::record(context, workspace, user, "sso.unlinked", json!({ "user": user.as_str() })).await?;
     identities::unlink(context, workspace, user).await?;
     Ok(json!({}))
 }
@@ -299,7 +292,7 @@ async fn account_for(
     Box::pin(identities::link(context, (workspace, &user), identity, "sso.account.created")).await?;
     Box::pin(people::add(context, (workspace, &user), &claims.user_name, &claims.name, email)).await?;
     if !email.is_empty() {
-        Box::pin(account::mark_verified(context, (workspace, &user), email)).await?;
+        account::mark_verified(context, (workspace, &user), email).await?;
     }
     Ok(user)
 }

@@ -47,6 +47,7 @@ async fn hash(context: &Context, person: Person<'_>, secret: &str) -> Result<Str
 }
 
 /// Creates a ticket and returns its URL.
+#[cluster::boxed]
 pub async fn create(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<String, Refusal> {
     let code = issue(context, (workspace, user), "").await?;
     Ok(format!("{}#{code}", settings::redirect_url(context, workspace)))
@@ -64,7 +65,7 @@ pub(crate) async fn issue(context: &Context, person: Person<'_>, session: &str) 
 /// Mails a ticket, unless the account has no address or has had its share.
 pub(crate) async fn mail(context: &Context, person: Person<'_>) -> Result<(), Failure> {
     let row = context.store.user(person.0, person.1).await?.unwrap_or_default();
-    let to = Box::pin(account::address_if_intact(context, person, &row)).await?.unwrap_or_default().text;
+    let to = account::address_if_intact(context, person, &row).await?.unwrap_or_default().text;
     if to.is_empty() || !account::has_mail(context) {
         return Ok(());
     }

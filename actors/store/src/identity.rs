@@ -35,6 +35,7 @@ impl StoreIdentity {
     }
 
     /// Reads a store's identity. A store that only earlier builds have opened has none.
+    #[cluster::boxed]
     pub async fn read(store: &dyn Store) -> Result<Option<Self>, StoreError> {
         Ok(store.head(&log_id()).await?.map(|(_, head)| Self::new(xxh3_64(&head.batch), head.tail > 1)))
     }

@@ -55,6 +55,7 @@ pub fn is_full(rows: &[MessageRow]) -> bool {
 
 /// Returns a page of a thread, or of the timeline if `parent_us` is 0, and the time of the message that follows it in
 /// the range. Takes one read, and returns fewer than [`READ_ROWS_MAX`] rows.
+#[cluster::boxed]
 pub async fn read(
     store: &dyn Store,
     log: &LogId,

@@ -18,6 +18,7 @@ const ATTEMPTS_MAX: u32 = 8;
 const AUDIT_PAGES_MAX: usize = 1000;
 
 /// Returns the store's identity, and creates it if the store has none.
+#[cluster::boxed]
 pub async fn establish(host: &Host, store: &dyn Store) -> Result<StoreIdentity, StoreError> {
     let mut last = StoreError::Busy;
     for attempt in 0..ATTEMPTS_MAX {

@@ -41,7 +41,7 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<RequestBody>) 
         let key = keys.iter().find(|key| shown.as_ref().is_none_or(|shown| *shown == key.hash()));
         let answer = match Form(&args).answer().as_deref() {
             Some("allow") if is_answer => match choose_token(context, &mut args, key) {
-                Ok(()) => match changes::track(Box::pin(question.allow(context, &args))).await {
+                Ok(()) => match changes::track(question.allow(context, &args)).await {
                     (Err(_), true) => Err(UNCONFIRMED),
                     (answer, _) => answer.map_err(|why| failure_message(&why)),
                 },

@@ -36,7 +36,7 @@ pub(super) async fn serve(gateway: &Gateway, request: Request<RequestBody>) -> H
         }
     };
     let (path, query) = (path(head.uri.path()).unwrap_or_default(), head.uri.query().unwrap_or_default());
-    let call = Box::pin(scim::call(&node.context, &token, head.method.as_str(), path, query, &body));
+    let call = scim::call(&node.context, &token, head.method.as_str(), path, query, &body);
     let response =
         gateway.0.host.timeout(Duration::from_millis(gateway.0.config.call_timeout_ms), call).await;
     to_http(&response.unwrap_or_else(|_| {

@@ -91,9 +91,10 @@ impl Tls {
     }
 
     /// Performs the handshake for a listener other than a gateway's. The caller applies the timeout.
+    #[cluster::boxed]
     pub async fn accept(&self, stream: TcpStream) -> io::Result<Box<dyn Duplex>> {
         let stream: MovableTls = Box::pin(self.handshake(stream)).await?;
-        Ok(stream)
+        Ok(stream as Box<dyn Duplex>)
     }
 
     async fn handshake(&self, mut stream: TcpStream) -> io::Result<MovableTls> {

@@ -24,7 +24,7 @@ pub(super) async fn serve(gateway: &Gateway, link: &str, request: Request<Reques
     let answer = api::run_call(gateway, request, api::BodyKind::Arguments, async |context, _| {
         let done = match is_confirmed {
             true => Box::pin(unsubscribe::apply(context, link)).await,
-            false => Box::pin(unsubscribe::verify(context, link)).await.map(drop),
+            false => unsubscribe::verify(context, link).await.map(drop),
         };
         match done {
             Ok(()) if is_confirmed => page::html("You are unsubscribed", DONE),

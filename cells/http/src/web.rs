@@ -59,7 +59,7 @@ pub(super) async fn call(
             None if action.starts_with("sso/") => {
                 Box::pin(actors_sso::call(&gateway.0.accounts, context, &request)).await
             }
-            None => Box::pin(gateway.0.accounts.call(context, &request)).await,
+            None => gateway.0.accounts.call(context, &request).await,
         };
         let (mut body, change) = match answer {
             Ok(done) => done,
@@ -98,7 +98,7 @@ async fn administer(
 ) -> Result<(Object, CookieChange), Failure> {
     let call = actors_accounts::signed_in(context, request).await?;
     let args = request.args.clone().into_iter().collect();
-    let result = Box::pin(actors_admin::administrator::run(context, &call.me, verb, args)).await?;
+    let result = actors_admin::administrator::run(context, &call.me, verb, args).await?;
     Ok((object(result), CookieChange::Keep))
 }
 

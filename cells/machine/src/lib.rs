@@ -115,7 +115,8 @@ impl Machine {
     }
     /// Runs a future on the calling thread, with access to this runtime's timers and sockets.
     pub fn block_on<F: Future>(&self, work: F) -> F::Output {
-        self.os.main.block_on(work)
+        // The box hides the future's type, for which tokio would compile its schedulers again.
+        self.os.main.block_on(work.boxed_local())
     }
     /// Cancels every task at its next await, then waits up to `limit` for blocking closures and threads. Returns true
     /// if nothing was left running. Must not be called from a task.

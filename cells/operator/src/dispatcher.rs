@@ -88,7 +88,7 @@ impl Dispatcher {
         if !wants_hot_spots {
             return self.run(request).await;
         }
-        let (mut reply, hot_spots) = tokio::join!(self.run(request), Box::pin(self.service.node.hot_spots()));
+        let (mut reply, hot_spots) = tokio::join!(self.run(request), self.service.node.hot_spots());
         if let Some(result) = &mut reply.result {
             result["hot_spots"] = hot_spots;
         }
@@ -109,11 +109,10 @@ impl Dispatcher {
         let Some((command, id)) = describe(&request.verb).zip(named) else {
             return Ok((self.audit.begin(typed).await?, None));
         };
-        let nameless =
-            Box::pin(workspace::action(context, &id, caller.clone(), &command, &request.args)).await;
+        let nameless = workspace::action(context, &id, caller.clone(), &command, &request.args).await;
         // A deletion is confirmed. Its own entry must not keep the name that it removes from all others.
         let action = if request.args["confirm"].is_null() { typed } else { nameless.clone() };
-        let for_operators = Box::pin(self.audit.begin(action.in_workspace(id.clone())));
+        let for_operators = self.audit.begin(action.in_workspace(id.clone()));
         let for_workspace = Box::pin(WorkspaceEntry::begin(context, &id, command.verb, nameless));
         tokio::try_join!(for_operators, for_workspace).map(|(entry, own)| (entry, Some(own)))
     }
@@ -130,7 +129,7 @@ impl Dispatcher {
         let reply = self.run(request).await;
         let result = reply.result.as_ref().unwrap_or(&Value::Null);
         let for_workspace = OptionFuture::from(own.map(|own| Box::pin(own.finish(outcome(&reply), result))));
-        let for_operators = Box::pin(self.audit.finish(entry, outcome(&reply), result));
+        let for_operators = self.audit.finish(entry, outcome(&reply), result);
         if let (Err(error), _) = tokio::join!(for_operators, for_workspace) {
             report_failure(&request.verb, &error);
         }

@@ -143,12 +143,14 @@ pub struct OperatorService {
 impl OperatorService {
     /// Runs and audits one request as the socket does. The simulator has no sockets.
     #[doc(hidden)]
+    #[cluster::boxed]
     pub async fn dispatch(self, caller: &actors_admin::audit::Caller, request: &Request) -> Reply {
         Dispatcher::new(self.node.context.host.clone(), self).dispatch(caller, request).await
     }
 }
 
 /// Serves operator connections until the process shuts down.
+#[cluster::boxed]
 pub async fn serve(listener: UnixListener, host: Host, service: OperatorService) {
     let permits = Arc::new(Semaphore::new(OPERATORS_MAX));
     let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));

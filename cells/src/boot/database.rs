@@ -26,9 +26,9 @@ pub(super) async fn connect(host: &Host, config: &Config) -> Result<Option<Cassa
             "the embedded store is not used while cassandra.url is set; `waggle admin store copy` moves its data"
         );
     }
-    let store = Box::pin(cells_store_cassandra::connect(host, &config.cassandra)).await?;
+    let store = cells_store_cassandra::connect(host, &config.cassandra).await?;
     if !config.replication.peers.is_empty() {
-        Box::pin(store.enable_replication()).await?;
+        store.enable_replication().await?;
     }
     Ok(Some(store))
 }
@@ -55,7 +55,7 @@ pub(super) async fn identity(
     own: Option<&Engine>,
 ) -> Result<Option<StoreIdentity>, BootError> {
     let Some((store, _)) = own else { return Ok(None) };
-    match Box::pin(store_identity::establish(host, &**store)).await {
+    match store_identity::establish(host, &**store).await {
         Ok(identity) if config.cassandra.is_enabled() => {
             Ok(Some(identity.in_keyspace(&config.cassandra.check()?.keyspace)))
         }

@@ -104,7 +104,7 @@ impl Scrape {
         let Ok(permit) = self.judging.clone().try_acquire_owned() else { return };
         let (scrape, host) = (self.clone(), node.context.host.clone());
         host.spawn("gray cells for metrics", async move {
-            let gray = Box::pin(node.judge_cells()).await;
+            let gray = node.judge_cells().await;
             *scrape.gray_cells.lock() = gray;
             drop(permit);
         });

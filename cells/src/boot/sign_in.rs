@@ -25,7 +25,7 @@ pub(super) async fn prepare(node: &Node, data: &Path, base_url: &str, is_seeded:
     if !is_seeded && !file.exists() {
         return None;
     }
-    let created = context.host.timeout(LINK_TIMEOUT, Box::pin(first_link(context))).await;
+    let created = context.host.timeout(LINK_TIMEOUT, first_link(context)).await;
     let link = match created
         .map_err(|_| "timed out".to_owned())
         .and_then(|link| link.map_err(|e| e.to_string()))

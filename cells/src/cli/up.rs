@@ -179,7 +179,7 @@ fn up(mut regions: Vec<(UpOptions, Topology)>, telemetry: &Telemetry) -> anyhow:
                 return Cluster::start_storing_regions(host.clone(), regions, telemetry).await;
             }
             let (options, topology) = regions.remove(0);
-            Box::pin(Cluster::start_with(host.clone(), options, topology, telemetry)).await
+            Cluster::start_with(host.clone(), options, topology, telemetry).await
         };
         let mut cluster = tokio::select! {
             biased;

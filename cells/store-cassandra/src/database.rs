@@ -37,6 +37,7 @@ pub struct Database {
 
 impl Database {
     /// Connects and logs in. Changes nothing.
+    #[cluster::boxed]
     pub async fn connect(host: &Host, config: &Config) -> Result<Self, OpenError> {
         let address = config.check()?;
         let timeout = config.limits().timeout;
@@ -76,18 +77,19 @@ impl Database {
     }
 
     /// Verifies the commit log and the schema, creates a missing keyspace, and prepares the engine's statements.
+    #[cluster::boxed]
     pub async fn open(&self) -> Result<Arc<dyn Statements>, OpenError> {
-        let mut report = Box::pin(self.check()).await?;
+        let mut report = self.check().await?;
         // Version 0 is an empty keyspace, or one whose creation was interrupted. The operator starts later steps.
         if report.schema_version == 0 {
             report.require_durability(&self.config)?;
-            Box::pin(self.migrate()).await?;
-            report = Box::pin(self.check()).await?;
+            self.migrate().await?;
+            report = self.check().await?;
         }
         self.verify(&report)?;
         report.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
         let driver = Driver::prepare(self.session.clone(), &self.keyspace).await;
-        Ok(Arc::new(driver.map_err(during("prepare the statements"))?))
+        Ok(Arc::new(driver.map_err(during("prepare the statements"))?) as Arc<dyn Statements>)
     }
 
     /// Fails if a node must not run on the keyspace that this report describes.

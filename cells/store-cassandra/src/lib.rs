@@ -23,6 +23,7 @@ pub use error::OpenError;
 use cluster::host::Host;
 
 /// Connects to the database, verifies its commit log and schema, and returns the store. Creates a missing keyspace.
+#[cluster::boxed]
 pub async fn connect(host: &Host, config: &Config) -> Result<CassandraStore, OpenError> {
     let database = Database::connect(host, config).await?;
     let store = CassandraStore::new(host.clone(), database.open().await?, config.limits());

@@ -10,7 +10,9 @@ use crate::{Config, Database, OpenError, cql};
 use futures::future::join_all;
 use scylla::cluster::Node;
 use scylla::deserialize::row::DeserializeRow;
+use scylla::errors::ExecutionError;
 use scylla::policies::load_balancing::{NodeIdentifier, SingleTargetLoadBalancingPolicy};
+use scylla::response::query_result::QueryResult;
 use scylla::serialize::row::SerializeRow;
 use scylla::statement::Consistency;
 use scylla::statement::unprepared::Statement;
@@ -134,6 +136,7 @@ pub(crate) fn refuse_newer(keyspace: &str, found: usize) -> Result<(), OpenError
 
 impl Database {
     /// Reports the keyspace's replication and schema version, and each node's commit log mode. Changes nothing.
+    #[cluster::boxed]
     pub async fn check(&self) -> Result<Report, OpenError> {
         let settings = self.keyspace_settings().await?;
         let exists = settings.is_some();
@@ -211,15 +214,24 @@ impl Database {
         Ok(version.map_or(0, |(version,)| version.cast_unsigned() as usize))
     }
 
+    /// Runs a statement. The driver's request path is compiled for each type of values, so this hides the type.
+    async fn send(
+        &self,
+        statement: Statement,
+        values: &(dyn SerializeRow + Sync),
+    ) -> Result<QueryResult, ExecutionError> {
+        Box::pin(self.session.query_unpaged(statement, values)).await
+    }
+
     pub(crate) async fn query<R>(
         &self,
         statement: Statement,
-        values: impl SerializeRow,
+        values: impl SerializeRow + Sync,
     ) -> Result<Vec<R>, String>
     where
         R: for<'frame> DeserializeRow<'frame, 'frame>,
     {
-        let result = Box::pin(self.session.query_unpaged(statement, values)).await;
+        let result = self.send(statement, &values).await;
         let rows = result
             .map_err(|error| error.to_string())?
             .into_rows_result()

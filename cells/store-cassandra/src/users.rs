@@ -30,6 +30,7 @@ impl Database {
     }
 
     /// Returns [`Self::other_users`], and the addresses of the database nodes that do not list their clients.
+    #[cluster::boxed]
     pub async fn listed_users(&self) -> (usize, Vec<String>) {
         let (others, silent) = self.client_ids().await;
         (others.len(), silent)

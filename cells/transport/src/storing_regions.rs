@@ -229,11 +229,13 @@ impl RegionLinks {
     }
 
     /// Calls a service at one of a region's channels nodes. After an error, the outcome is unknown.
+    #[cluster::boxed]
     pub async fn call(&self, region: &RegionId, service: &str, request: Bytes) -> Result<Bytes, String> {
         self.call_role(region, Some(Role::Channels), service, request).await
     }
 
     /// Like [`Self::call`], for a witness. Its certificate grants no role in a cluster.
+    #[cluster::boxed]
     pub async fn call_witness(
         &self,
         region: &RegionId,
@@ -270,6 +272,7 @@ impl RegionLinks {
     }
 
     /// Opens a stream to one of a region's ready gateways. The token is cancelled when the link to that node ends.
+    #[cluster::boxed]
     pub async fn connect(&self, region: &RegionId) -> Result<(ClientStream, CancellationToken), String> {
         for (address, node, ended) in self.linked(region, Some(Role::Gateway)).await? {
             match self

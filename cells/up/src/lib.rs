@@ -127,6 +127,7 @@ impl LocalCluster {
     }
 
     /// Starts the store, then the nodes of the home region, then those of the others. Returns when all are ready.
+    #[cluster::boxed]
     pub async fn start_with(
         host: Host,
         options: UpOptions,
@@ -137,7 +138,7 @@ impl LocalCluster {
         let mut regions = LocalRegions::bind(&host, &options, &topology).await?;
         if let Some(database) = &topology.database {
             // Create the keyspace and report problems once, instead of in every node.
-            Box::pin(cells_store_cassandra::connect(&host, database)).await?;
+            cells_store_cassandra::connect(&host, database).await?;
         }
         let plan =
             ClusterPlan::make(directory.path(), &options, topology, regions.addresses(), host.now_us())?;

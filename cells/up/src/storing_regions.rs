@@ -29,6 +29,7 @@ pub(super) struct StoringRegion {
 impl LocalCluster {
     /// Starts one storing region for each entry. Each after the first gets a folder in its `data`, the next port after
     /// its `listen`, and no initial content. Returns when all are ready.
+    #[cluster::boxed]
     pub async fn start_storing_regions(
         host: Host,
         mut regions: Vec<(UpOptions, Topology)>,
@@ -64,7 +65,7 @@ impl LocalCluster {
                 options.listen = super::regions::listen_address(&options.listen, index);
                 options.sets.push("node.bootstrap=none".to_owned());
             }
-            Box::pin(Self::start_with(host.clone(), options, topology, telemetry))
+            Self::start_with(host.clone(), options, topology, telemetry)
         });
         let mut clusters = try_join_all(starting).await?;
         for (index, cluster) in clusters.iter_mut().enumerate() {

@@ -65,6 +65,7 @@ impl CellViewHandle {
     }
 
     /// Stores an order and returns the view in which it is in force. The next tick sends it to all peers.
+    #[crate::boxed]
     pub async fn order(&self, order: Order) -> Result<Arc<ClusterView>, OrderError> {
         let layout = self.layout.as_ref().ok_or(OrderError::Standalone)?;
         layout.order(&order, &self.cluster()).await?;

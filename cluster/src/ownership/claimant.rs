@@ -276,6 +276,7 @@ pub async fn claim_slots(
 }
 
 /// Reads all rows, partition by partition.
+#[crate::boxed]
 pub async fn read_rows(claims: &dyn Claims) -> Result<BTreeMap<Slot, Owner>, ClaimantError> {
     Ok(read_partitions(claims, 0..PARTITIONS).await?.into_iter().collect())
 }

@@ -102,6 +102,7 @@ const JOIN_RETRY_DELAY: Duration = Duration::from_millis(400);
 /// `first` holds the configured members, including this node if it may own slots. They become the members of a cluster
 /// that no node has joined yet. Otherwise the node adds only itself. If the store does not report members, the
 /// configured ones apply.
+#[crate::boxed]
 pub async fn join_cell(
     claims: &dyn Claims,
     me: &NodeId,

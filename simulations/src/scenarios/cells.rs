@@ -41,7 +41,7 @@ const RANDOM: &str = "random-faults";
 /// Consecutive seeds take these in turn.
 static EPISODES: &[Episode] = &[
     Episode { name: "stepwise-drain", cells: 3, run: |cells| Box::pin(drains::stepwise(cells)) },
-    Episode { name: "unreachable-drain", cells: 2, run: |cells| Box::pin(drains::unreachable(cells)) },
+    Episode { name: "unreachable-drain", cells: 2, run: drains::unreachable },
     Episode { name: "crash-during-drain", cells: 3, run: |cells| Box::pin(drains::with_crash(cells)) },
     Episode { name: "cancelled-drain", cells: 3, run: |cells| Box::pin(drains::cancelled(cells)) },
     Episode { name: "loss-after-drain", cells: 3, run: |cells| Box::pin(drains::then_loss(cells)) },

@@ -131,7 +131,7 @@ impl Transport {
         let (sender, receiver) = tokio::sync::oneshot::channel();
         service.node.context.host.clone().spawn("operator", async move {
             let caller = actors_admin::audit::Caller::system("simulator");
-            drop(sender.send(Box::pin(service.dispatch(&caller, &request)).await));
+            drop(sender.send(service.dispatch(&caller, &request).await));
         });
         let reply = receiver.await.ok().filter(|reply| reply.kind != Some(OperatorErrorKind::Unknown))?;
         Some((reply.error.map_or(Outcome::Done, Outcome::Refused), reply.result.unwrap_or_default()))

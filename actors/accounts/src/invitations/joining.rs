@@ -126,7 +126,7 @@ pub(crate) async fn accept(accounts: &Accounts, context: &Context, request: &Req
             let restrict = Operation::ChangeUser { user: invitee.clone(), fields };
             context.execute(Context::workspace(&workspace), Command::system("", restrict)).await?;
         } else {
-            Box::pin(join_default_channel(context, &workspace, &invitee)).await?;
+            join_default_channel(context, &workspace, &invitee).await?;
         }
         Box::pin(join_channels(context, person, UserId::parse(&stored.inviter).ok(), &details)).await?;
         match passwords::store(context, person, password_hash, PutCondition::Absent).await {

@@ -19,11 +19,13 @@ fn requirement<'a>(context: &'a Context, workspace: &WorkspaceId) -> Credentials
 }
 
 /// Returns whether a workspace requires a second factor.
+#[cluster::boxed]
 pub async fn is_required(context: &Context, workspace: &WorkspaceId) -> Result<bool, Failure> {
     Ok(requirement(context, workspace).get("").await?.is_some())
 }
 
 /// Sets whether a workspace requires a second factor, and applies that to its sessions. It can be repeated.
+#[cluster::boxed]
 pub async fn set(context: &Context, workspace: &WorkspaceId, is_required: bool) -> Result<(), Failure> {
     if !is_required {
         requirement(context, workspace).remove("").await?;

@@ -27,6 +27,7 @@ const ROLE_FIELDS: [&str; 3] = ["is_admin", "is_owner", "is_primary_owner"];
 const CLOSED: &str = "it is private and already exists here, or it has been deleted";
 
 /// Runs one request of a job. Fails once the job's user has lost the right to it.
+#[cluster::boxed]
 pub async fn request(context: &Context, job: &Job, verb: &str, args: Value) -> Result<Value, AdminError> {
     job.check_right(context).await?;
     let mut args = if args.is_object() { args } else { Value::Null };

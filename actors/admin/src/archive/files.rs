@@ -53,7 +53,7 @@ pub(super) async fn import_files(context: &Context, args: &commands::Files) -> R
     loop {
         for file in std::mem::take(&mut unfinished) {
             let link = link(&workspace, &channel, file);
-            let progress = Box::pin(import::advance(context, store, &link, file["in_archive"] == true)).await;
+            let progress = import::advance(context, store, &link, file["in_archive"] == true).await;
             match progress.unwrap_or_else(|failure| Progress::Skipped(failure.code.into_owned())) {
                 Progress::Attached => counts.new += 1,
                 Progress::Known => counts.known += 1,
@@ -79,6 +79,6 @@ pub(super) async fn receive(context: &Context, args: &commands::FileContent) -> 
         (target(context, &args.workspace, &args.channel).await?, store(context)?);
     let link = link(&workspace, &channel, &args.file);
     let (offset, content) = (args.offset.unwrap_or(0), args.content.as_str().unwrap_or(""));
-    let failure = Box::pin(import::receive(context, store, &link, offset, content)).await.err();
+    let failure = import::receive(context, store, &link, offset, content).await.err();
     Ok(json!(Received { failed: failure.map(|failure| explained(&failure.code).into()) }))
 }

@@ -67,6 +67,7 @@ impl ConsoleAccess {
     }
 
     /// Handles `console.link`. A local caller may name the operator, because people often share the node's account.
+    #[cluster::boxed]
     pub async fn link(&self, caller: &Caller, args: &Value) -> Result<Value, AdminError> {
         let who = Link::from_json(args)?.name.unwrap_or_else(|| caller.who.clone());
         if who != caller.who && caller.via != "socket" {
@@ -87,6 +88,7 @@ impl ConsoleAccess {
     }
 
     /// Uses up a link and returns a session's key. Returns `None` if the link is unknown, used, revoked or expired.
+    #[cluster::boxed]
     pub async fn sign_in(&self, link_key: &str, from: &str) -> Result<Option<String>, StoreError> {
         let Some((link, grant)) = self.find(link_key).await?.filter(|(_, grant)| grant.link_us.is_none())
         else {
@@ -108,11 +110,13 @@ impl ConsoleAccess {
     }
 
     /// Returns the session with this key, unless it has ended.
+    #[cluster::boxed]
     pub async fn session(&self, key: &str) -> Result<Option<Grant>, StoreError> {
         Ok(self.find(key).await?.map(|(_, grant)| grant).filter(|grant| grant.link_us.is_some()))
     }
 
     /// Ends a session on all nodes.
+    #[cluster::boxed]
     pub async fn sign_out(&self, key: &str, from: &str) -> Result<(), StoreError> {
         let Some((row, grant)) = self.find(key).await? else { return Ok(()) };
         self.end(row).await?;

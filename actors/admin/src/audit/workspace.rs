@@ -32,6 +32,7 @@ pub struct WorkspaceEntry {
 }
 
 /// Returns the workspace that a request names, directly or by one of its tokens, if it exists.
+#[cluster::boxed]
 pub async fn named_by(context: &Context, args: &Value) -> Result<Option<WorkspaceId>, StoreError> {
     let name = match (args["workspace"].as_str(), args["token"].as_str()) {
         (None, Some(token)) => tokens::look_up(context, token).await?.map(|(_, row)| row.workspace),
@@ -45,6 +46,7 @@ pub async fn named_by(context: &Context, args: &Value) -> Result<Option<Workspac
 }
 
 /// Describes a command with the ids of its users and channels, and without their names.
+#[cluster::boxed]
 pub async fn action(
     context: &Context,
     workspace: &WorkspaceId,
@@ -92,7 +94,7 @@ impl WorkspaceEntry {
 
     /// Adds the outcome. If that fails, the entry keeps its unknown outcome.
     pub async fn finish(self, outcome: Outcome, result: &Value) {
-        if let Err(error) = Box::pin(self.log.finish(self.entry, outcome, result)).await {
+        if let Err(error) = self.log.finish(self.entry, outcome, result).await {
             report_failure(self.verb, &error);
         }
     }

@@ -131,7 +131,7 @@ impl Record {
         let stored =
             FileRecord { text: json!(self).to_string(), text_seq: self.version, ..FileRecord::default() };
         let keep = Command::system("", items::keep(id, What::FileRecord(stored), PutCondition::Either));
-        match Box::pin(call.execute(log, keep)).await {
+        match call.execute(log, keep).await {
             Err(failure) if failure.code == "item_exists" => Ok(false),
             done => done.map(|_| true),
         }
@@ -191,7 +191,7 @@ impl Record {
 
 /// Runs a command whose refusal is no failure, because its target may be gone.
 async fn try_execute(call: &Call, log: LogId, command: Command) -> Result<(), Refusal> {
-    match Box::pin(call.context.execute(log, command)).await {
+    match call.context.execute(log, command).await {
         Ok(_) | Err(Refusal::Named(_)) => Ok(()),
         Err(refusal) => Err(refusal),
     }

@@ -93,6 +93,7 @@ pub(super) struct Draft {
 
 impl Draft {
     /// Parses and validates the arguments. Fails with `no_text` if they contain no text, blocks or attachments.
+    #[cluster::boxed]
     pub(super) async fn read(call: &Call) -> Result<Self, Failure> {
         let args = Appearance(&call.args);
         warn_of_unknown_types(call, &call.args);

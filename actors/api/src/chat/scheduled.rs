@@ -66,6 +66,7 @@ pub async fn schedule(call: &Call) -> ApiResult {
 
 /// Changes the `text` and `blocks` or the `post_at` of the scheduled message `id`, for the web client. `post_at` may be
 /// `now`. The change fails once the message has been posted, so it is never posted twice.
+#[cluster::boxed]
 pub async fn update(call: &Call) -> ApiResult {
     let args = Update(&call.args);
     let id = args.id()?;
@@ -74,7 +75,7 @@ pub async fn update(call: &Call) -> ApiResult {
     let mut content = message.content.take().unwrap_or_default();
     if args.text().is_some() {
         content.blocks.clear();
-        content = Box::pin(Draft::read(call)).await?.merge_over(call, Some(content))?;
+        content = Draft::read(call).await?.merge_over(call, Some(content))?;
     }
     let conversation = access::writable_conversation(call, &message.channel).await?;
     access::check_post(call, &conversation, message.thread_us != 0 && !message.reply_broadcast, &content)

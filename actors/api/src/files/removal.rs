@@ -15,6 +15,7 @@ use proto::v1::{ItemKind, KeptFile};
 const NOT_FOUND: Refusal = Refusal::Named("file_not_found");
 
 /// Deletes a file that was shared in these conversations. Messages that contained it then show it as deleted.
+#[cluster::boxed]
 pub async fn delete(
     context: &Context,
     workspace: &WorkspaceId,
@@ -31,12 +32,13 @@ pub async fn delete(
         }
     }
     as_owner(context, workspace, id, Operation::Drop { kind: ItemKind::File, id: id.to_string() }).await?;
-    Box::pin(content::release(context, store, workspace, id)).await?;
+    content::release(context, store, workspace, id).await?;
     store.blobs.remove(&names.deletion_record()).await?;
     Ok(())
 }
 
 /// Revokes a file's public link, if it has one.
+#[cluster::boxed]
 pub async fn unpublish(context: &Context, workspace: &WorkspaceId, id: &FileId) -> Result<(), Refusal> {
     let stored =
         access::stored_metadata(context, workspace, id).await.map_err(actors_model::login::refusal)?;

@@ -108,7 +108,7 @@ async fn share(call: &Call, named: Vec<TitledUpload>, channels: &[String]) -> Re
     }
     let mut shapes = Vec::with_capacity(named.len());
     for ((id, _), file) in named.iter().zip(&files) {
-        Box::pin(pipeline::start(&call.context, store(call)?, call.workspace(), id, file)).await?;
+        pipeline::start(&call.context, store(call)?, call.workspace(), id, file).await?;
         let found = files::find(&call.context, &call.me.login, id).await?;
         shapes.push(file_json(call, &found.ok_or_else(|| Failure::named(ITEM_ERRORS.missing))?));
     }
@@ -168,7 +168,7 @@ async fn complete(
     let arrived = store.read_record(&names.arrival_record()).await?;
     let arrived =
         arrived.filter(|_| store.is_upload_open(id, call.context.host.now_us())).ok_or_else(not_found)?;
-    let mut file = Box::pin(pipeline::prepare(&call.context, store, call.workspace(), id, arrived)).await?;
+    let mut file = pipeline::prepare(&call.context, store, call.workspace(), id, arrived).await?;
     file.title = title.map_or(file.title, |title| sanitize_name(&title));
     let stored = What::KeptFile(KeptFile { file: Some(file.clone()), channels, public: String::new() });
     ITEM_ERRORS.put(call, log, (id.to_string(), stored), PutCondition::Absent).await?;

@@ -66,7 +66,7 @@ pub(super) async fn files_of(call: &Call, query: &Resolved) -> Result<Value, Fai
     };
     let terms = [&search.required[..], &search.filters[..]].concat();
     let condition = Condition::All(terms.into_iter().cloned().chain([Condition::tag(tag::FILE)]).collect());
-    let messages = Box::pin(Search::of(&call.context).find(&scope, &condition, order, HITS_MAX)).await?;
+    let messages = Search::of(&call.context).find(&scope, &condition, order, HITS_MAX).await?;
     let (mut candidates, is_list_cut) = Box::pin(search.own_candidates()).await?;
     candidates.extend(messages.hits.hits.into_iter().map(|hit| (hit.us, Candidate::Message(hit))));
     candidates.sort_by_key(|(us, _)| if order == Order::Oldest { *us } else { Micros::MAX - us });
@@ -159,7 +159,7 @@ impl<'a> FileSearch<'a> {
         let file = match candidate {
             Candidate::Message(hit) => return self.check_message(hit).await,
             Candidate::Unshared(file) => File::clone(file),
-            Candidate::Named(id) => match Box::pin(access::find(context, &self.call.me.login, id)).await? {
+            Candidate::Named(id) => match access::find(context, &self.call.me.login, id).await? {
                 Some(found) if found.shares.is_empty() => found.file,
                 _ => return Ok(Checked::default()),
             },

@@ -115,6 +115,7 @@ pub(super) async fn load_lists(
 }
 
 /// Returns a log's stored tail, or 0 if the log is empty.
+#[cluster::boxed]
 pub async fn tail(store: &dyn Store, id: &LogId) -> Result<u64, StoreError> {
     Ok(store.head(id).await?.map_or(0, |(_, head)| head.tail))
 }

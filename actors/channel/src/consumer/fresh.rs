@@ -38,7 +38,7 @@ pub(super) async fn read(
         && router.is_in_own_cell(Router::slot(log))
         && asks_owners.load(Ordering::Relaxed)
     {
-        let read = Box::pin(router.read(log, after, READ_ROWS_MAX));
+        let read = router.read(log, after, READ_ROWS_MAX);
         let Ok(Ok(replay)) = router.host().timeout(OWNER_TIMEOUT, read).await else {
             asks_owners.store(false, Ordering::Relaxed);
             return None;

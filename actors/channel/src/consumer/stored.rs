@@ -46,6 +46,7 @@ impl StoredCursors {
     }
 
     /// Implements [`super::Sink::slot_cursors`].
+    #[cluster::boxed]
     pub async fn of_slots(&self, slots: Vec<Slot>) -> Result<Vec<u64>, ConsumerError> {
         let log = self.slot_log();
         let rows =
@@ -55,6 +56,7 @@ impl StoredCursors {
     }
 
     /// Implements [`super::Sink::move_slot_cursors`].
+    #[cluster::boxed]
     pub async fn save_slots(&self, moves: Vec<(Slot, u64, u64)>) -> Result<(), ConsumerError> {
         let items = moves.into_iter().map(|(slot, _, to)| (self.slot_log(), slot.to_string(), to)).collect();
         self.save(items).await
@@ -72,7 +74,7 @@ impl StoredCursors {
                     unshared.insert(log.clone(), *cursor);
                 }
             }
-            Box::pin(self.save_logs(&unshared)).await?;
+            self.save_logs(&unshared).await?;
         }
         Ok(cursors)
     }
@@ -114,6 +116,7 @@ impl StoredCursors {
     }
 
     /// Stores the cursors of conversations, except those whose workspace has left since they were read.
+    #[cluster::boxed]
     pub async fn save_logs(&self, cursors: &BTreeMap<LogId, u64>) -> Result<(), ConsumerError> {
         let mut items = Vec::new();
         for (log, cursor) in cursors {

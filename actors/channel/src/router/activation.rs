@@ -73,6 +73,7 @@ impl Router {
     }
 
     /// Tries once to activate each channel. Returns those that failed and are worth retrying.
+    #[cluster::boxed]
     pub async fn try_activate(&self, logs: Vec<LogId>) -> Vec<LogId> {
         let activations = stream::iter(logs).map(async |log| {
             let error =

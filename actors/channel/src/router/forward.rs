@@ -305,8 +305,7 @@ impl Router {
     ) -> Result<Replay, StoreError> {
         let request = |epoch| PeerCall::Read { log: log.clone(), epoch, after, limit };
         let take = |answer| if let PeerAnswer::Replay(replay) = answer { Some(replay) } else { None };
-        match self.call_owner(peers, log, request, take, || self.read_local(log, after, limit).boxed()).await
-        {
+        match self.call_owner(peers, log, request, take, || self.read_local(log, after, limit)).await {
             Err(error) => self.events_if_unreachable(log, after, limit).await.unwrap_or(Err(error)),
             read => read,
         }
@@ -325,10 +324,8 @@ impl Router {
             PeerAnswer::Refused(refusal) => Some(Err(refusal)),
             _ => None,
         };
-        self.call_owner(peers, log, request, take, || {
-            self.degraded_read_local(log, user, (after, limit)).boxed()
-        })
-        .await
+        self.call_owner(peers, log, request, take, || self.degraded_read_local(log, user, (after, limit)))
+            .await
     }
 
     pub(super) async fn subscribe_anywhere(
@@ -337,7 +334,7 @@ impl Router {
         log: &LogId,
         sink: &GatewaySink,
     ) -> Result<u64, StoreError> {
-        self.subscribe_at_owner(peers, log, sink.activity(), || self.subscribe_local(log, sink).boxed()).await
+        self.subscribe_at_owner(peers, log, sink.activity(), || self.subscribe_local(log, sink)).await
     }
 
     /// Returns a log's tail from its owner. A remote owner is queried by subscribing again, which returns the tail.

@@ -90,6 +90,7 @@ impl Router {
     }
 
     /// Returns whether background work for a workspace may run now. If not, a change is announced when it may.
+    #[cluster::boxed]
     pub async fn serves(&self, workspace: &WorkspaceId) -> Result<bool, StoreError> {
         Ok(self.home_standing(workspace).await?.is_served())
     }

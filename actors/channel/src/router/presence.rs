@@ -9,7 +9,6 @@ use crate::peer_protocol::{PeerAnswer, PeerCall, PeerNotice};
 use crate::presence::PresenceStatus;
 use crate::slot::SlotMessage;
 use actors_store::{LogId, StoreError};
-use futures::FutureExt;
 use proto::v1::Presence;
 use std::sync::Arc;
 
@@ -18,10 +17,12 @@ pub type PresenceWatcher = (GatewaySink, Presence);
 
 impl Router {
     /// Returns the presence of this log's user.
+    #[cluster::boxed]
     pub async fn query_presence(&self, log: &LogId) -> Result<PresenceStatus, StoreError> {
         self.presence(log, None).await
     }
     /// Asks the owner to send the presence of this log's user to this node's gateway, now and on every change.
+    #[cluster::boxed]
     pub async fn watch(&self, log: &LogId, sink: &GatewaySink, known: Presence) -> Result<(), StoreError> {
         self.presence(log, Some((sink.clone(), known))).await.map(|_| ())
     }
@@ -36,10 +37,11 @@ impl Router {
         let boot = watcher.is_some().then(|| peers.boot());
         let request = |epoch| PeerCall::Watch { log: log.clone(), epoch, boot, known };
         let take = |answer| if let PeerAnswer::Standing(status) = answer { Some(status) } else { None };
-        self.call_owner(peers, log, request, take, || self.presence_local(log, watcher.clone()).boxed()).await
+        self.call_owner(peers, log, request, take, || self.presence_local(log, watcher.clone())).await
     }
 
     /// Queries or watches the presence of a user whose log is on this node.
+    #[cluster::boxed]
     pub async fn presence_local(
         &self,
         log: &LogId,

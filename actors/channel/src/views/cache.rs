@@ -209,7 +209,7 @@ impl ViewCache {
             }
             Some((id, Lookup::Missing(read, writes))) => {
                 metrics::counter!("waggle_view_reads_total", "source" => "fill").increment(1);
-                let mut rows = match Box::pin(query::load(store, log, &read, LIST_ROWS_MAX)).await {
+                let mut rows = match query::load(store, log, &read, LIST_ROWS_MAX).await {
                     Err(StoreError::Damaged(_)) => return Ok(None),
                     rows => rows?,
                 };

@@ -138,6 +138,7 @@ pub(super) fn outline(row: &MessageRow) -> MessageRow {
 }
 
 /// Reads a query's rows from the store. A list stops once it has more than `rows_max`.
+#[cluster::boxed]
 pub(super) async fn load(
     store: &dyn Store,
     log: &LogId,

@@ -102,6 +102,7 @@ fn named_channels(directory: &Directory, query: &DirectoryQuery) -> Vec<Conversa
 
 impl EdgeCache {
     /// Answers a query. Refusals: `too_many_results`, `query_too_long`, and store errors.
+    #[cluster::boxed]
     pub async fn query(&self, login: &Login, query: &DirectoryQuery) -> Result<DirectoryResults, Refusal> {
         check_limits(query)?;
         let snapshot = self.current(&login.workspace).await.map_err(refusal)?;

@@ -72,6 +72,7 @@ pub struct BlobReader {
 
 impl BlobReader {
     /// Collects all chunks. Use only for blobs known to be small.
+    #[cluster::boxed]
     pub async fn read_to_end(mut self) -> Result<Vec<u8>, BlobError> {
         let mut contents = Vec::new();
         while let Some(piece) = self.pieces.next().await {

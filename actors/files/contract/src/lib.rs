@@ -71,6 +71,7 @@ impl FileStore {
     }
     /// Records that a file is being deleted, so that the sweep removes its content if a later step fails. A full
     /// storage does not prevent the deletion, which is the way to make room.
+    #[cluster::boxed]
     pub async fn record_deletion(&self, names: &BlobNames) -> Result<(), BlobError> {
         match self.write_record(&names.deletion_record(), &Upload::default()).await {
             Ok(_) | Err(BlobError::Full(_)) => Ok(()),
@@ -78,6 +79,7 @@ impl FileStore {
         }
     }
     /// Reads an upload record.
+    #[cluster::boxed]
     pub async fn read_record(&self, name: &str) -> Result<Option<Upload>, BlobError> {
         let Some(reading) = self.blobs.read(name, None).await? else { return Ok(None) };
         if reading.size > UPLOAD_BYTES_MAX {

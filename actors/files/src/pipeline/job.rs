@@ -35,6 +35,7 @@ pub(super) struct Job {
 impl Job {
     /// Runs the steps that are left. Returns false if the job's record stays: this node has no scanner, or the upload
     /// may yet create the file or a message.
+    #[cluster::boxed]
     pub(super) async fn run(&mut self) -> Result<bool, Failure> {
         // A new home starts the job again.
         if self.context.router.home_standing(&self.workspace).await?.is_elsewhere() {
@@ -160,7 +161,7 @@ impl Job {
         if context.store.head(&log).await?.is_none() {
             let owner = members.first().cloned();
             let plan = NewConversation { channel, name: String::new(), kind: ConversationKind::Im, members };
-            Box::pin(create_conversation::open(context, &self.workspace, owner.as_ref(), plan)).await?;
+            create_conversation::open(context, &self.workspace, owner.as_ref(), plan).await?;
         }
         let why = match file.scan() {
             FileScan::Infected => "the virus scanner found malware in it",
@@ -173,7 +174,7 @@ impl Job {
         let content = Content { text, ..Content::default() };
         let post =
             Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
-        Box::pin(context.execute(log, Command::system(format!("quarantine:{}", self.id), post))).await?;
+        context.execute(log, Command::system(format!("quarantine:{}", self.id), post)).await?;
         Ok(())
     }
 }

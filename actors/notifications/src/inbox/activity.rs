@@ -71,6 +71,7 @@ impl<'a> Activity<'a> {
     }
 
     /// Returns the references, newest first: all of them, or only those that may be unread.
+    #[cluster::boxed]
     pub async fn references(&self, is_unread_only: bool) -> Result<Vec<Reference>, StoreError> {
         let (inbox, mut reads) = (&self.inbox, Vec::new());
         let joined: Vec<_> = inbox.joined.iter().collect();
@@ -111,11 +112,13 @@ impl<'a> Activity<'a> {
     }
 
     /// Reads an item, unless its message is gone, is out of the user's reach or no longer concerns them.
+    #[cluster::boxed]
     pub async fn item(&mut self, reference: &Reference) -> Result<Option<ActivityItem>, StoreError> {
         self.read_item(reference, false).await
     }
 
     /// Like [`Self::item`], but only if the item is unread.
+    #[cluster::boxed]
     pub async fn unread_item(&mut self, reference: &Reference) -> Result<Option<ActivityItem>, StoreError> {
         self.read_item(reference, true).await
     }

@@ -5,7 +5,6 @@ use crate::{run_all, threads};
 use actors_model::user_log::reference::{Reference, Role};
 use actors_slack::json::conversation::VisibleConversation;
 use actors_store::{MessageRange, StoreError};
-use futures::FutureExt;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::{MessageKind, MessageRow};
@@ -55,6 +54,7 @@ impl Inbox<'_> {
     }
 
     /// Returns a thread's conversation if the thread has unread replies. It reads none of them.
+    #[cluster::boxed]
     pub async fn unread_thread(
         &mut self,
         thread: &Reference,
@@ -64,6 +64,7 @@ impl Inbox<'_> {
     }
 
     /// Reads a thread, unless it is gone or the user has lost access to it.
+    #[cluster::boxed]
     pub async fn thread(&mut self, thread: &Reference) -> Result<Option<FollowedThread>, StoreError> {
         let Some((conversation, parent)) = self.parent(thread).await? else { return Ok(None) };
         let read_us = self.read_us(thread);
@@ -84,7 +85,7 @@ impl Inbox<'_> {
         let mut work = Vec::new();
         for thread in self.threads_with_news().into_iter().filter(|thread| self.read_us(thread) < to_us) {
             let read = Reference::new(Role::Read, &thread.channel, thread.target_us, thread.at_us.min(to_us));
-            work.push(references::set(self.context, &self.login.workspace, &self.login.user, read).boxed());
+            work.push(references::set(self.context, &self.login.workspace, &self.login.user, read));
         }
         run_all(work).await
     }

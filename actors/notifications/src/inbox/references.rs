@@ -34,6 +34,7 @@ pub struct References(BTreeMap<String, Reference>);
 
 impl References {
     /// Reads them.
+    #[cluster::boxed]
     pub async fn read(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<Self, StoreError> {
         Self::read_in(context.views().uncached(), &Context::user(workspace, user)).await
     }
@@ -75,6 +76,7 @@ impl References {
 }
 
 /// Stores a reference at its user's request. Its time may move backwards.
+#[cluster::boxed]
 pub async fn set(
     context: &Context,
     workspace: &WorkspaceId,
@@ -82,7 +84,7 @@ pub async fn set(
     reference: Reference,
 ) -> Result<(), Refusal> {
     let command = Command::by(user, reference.keep());
-    let done = Box::pin(context.execute(Context::user(workspace, user), command)).await?;
+    let done = context.execute(Context::user(workspace, user), command).await?;
     let Some(Body::ItemKept(kept)) = done.event.as_ref().and_then(|event| event.body.as_ref()) else {
         return Ok(());
     };

@@ -74,8 +74,7 @@ impl Peer {
 impl Region {
     async fn probe(&self, peer: &RegionId) -> Peer {
         let lag = self.context.host.timeout(LOOKUP_TIMEOUT, Box::pin(self.replication.lag(peer)));
-        let (reachable, lag, open) =
-            join3(self.reaches(peer), lag, Box::pin(self.replication.open_term(peer))).await;
+        let (reachable, lag, open) = join3(self.reaches(peer), lag, self.replication.open_term(peer)).await;
         let (name, open) = (self.replication.witness_of(peer).map(RegionId::to_string), open.ok());
         let witness = name.map(|name| Witness { name, reachable: open.is_some(), protected: 0, open });
         let lag_ms = lag.ok().and_then(Result::ok).flatten().map(|lag| lag.as_millis() as u64);
@@ -89,7 +88,7 @@ impl Region {
         peers.iter_mut().filter(|peer| peer.standby_for == 0).for_each(|peer| peer.lag_ms = None);
         for (peer, id) in peers.iter_mut().zip(self.replication.peers()) {
             if peer.copies_here > 0 {
-                let until_us = Box::pin(self.replication.complete_until(id)).await?;
+                let until_us = self.replication.complete_until(id).await?;
                 peer.copies_lag_ms = until_us.map(|us| self.context.host.now_us().saturating_sub(us) / 1000);
             }
         }

@@ -83,15 +83,12 @@ impl Tail<'_> {
             _ if lacks_log => report("channel_not_found"),
             Action::Restrict(ref restriction) => self.restrict(event, restriction).boxed().await?,
             Action::AddUser { user, handle } => {
-                actors_deletion::forget_lost_account(context, workspace, &UserId::parse(user)?)
-                    .boxed()
-                    .await?;
+                actors_deletion::forget_lost_account(context, workspace, &UserId::parse(user)?).await?;
                 if self.is_moot(event).await? || self.is_deleted(user).await? {
                     return Ok(DELETED);
                 }
                 let (source, text) = (unrecovered::Source::handle(user), handle.to_owned());
                 unrecovered::keep(context, workspace, source, 0, Content { text, ..Content::default() })
-                    .boxed()
                     .await?;
                 GRANT
             }
@@ -160,7 +157,7 @@ impl Tail<'_> {
                 return Ok(if is_renamed { Outcome::Reported("renamed") } else { Outcome::Recovered });
             }
             Action::Add(_) if self.log == unrecovered::log(workspace) => {
-                unrecovered::schedule(context, workspace).boxed().await?
+                unrecovered::schedule(context, workspace).await?
             }
             Action::Skip
             | Action::Report(_)

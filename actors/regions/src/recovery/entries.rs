@@ -69,6 +69,7 @@ pub(super) async fn put(context: &Context, workspace: &WorkspaceId, id: String, 
 }
 
 /// Returns a page of a workspace's report, by generation, log and seq, and the `after` of the next page.
+#[cluster::boxed]
 pub async fn report(
     context: &Context,
     workspace: &WorkspaceId,

@@ -77,7 +77,6 @@ impl Tail<'_> {
             // The new home may have given the app tokens and channels since the failover.
             Restriction::Uninstall(_) => {
                 actors_apps::uninstall::end_access(context, workspace, &UserId::parse(&self.owner())?)
-                    .boxed()
                     .await?;
             }
             Restriction::ReplaceAppSecrets { .. } if !self.has_result(event).await? => {
@@ -194,7 +193,7 @@ impl Tail<'_> {
             };
             let Some(names) = names else { return Ok(report("no_effect")) };
             if !started.iter().any(|other| Subject::of(other).as_ref() == Some(&subject)) {
-                actors_deletion::start(context, workspace, &subject, names).boxed().await?;
+                actors_deletion::start(context, workspace, &subject, names).await?;
             }
             plan = Outcome::Recovered.into();
         }

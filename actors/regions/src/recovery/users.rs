@@ -10,7 +10,6 @@ use actors_model::access::Role;
 use actors_model::command::{Command, Operation};
 use actors_model::workspace_log::profile::{CREDENTIALS_SINCE, DEACTIVATED, GUEST, LAST_OWNER, ROLE};
 use actors_store::LogId;
-use futures::FutureExt;
 use proto::id::UserId;
 use proto::v1::{Event, UserChanged, UserProfile, UserRow};
 
@@ -80,7 +79,7 @@ impl Tail<'_> {
         };
         let user = UserId::parse(&changed.user)?;
         if row.deactivated {
-            actors_access::deactivation::deactivate(context, workspace, &user).boxed().await?;
+            actors_access::deactivation::deactivate(context, workspace, &user).await?;
         } else if changed.credentials_since_us != 0 {
             // Open connections check their tokens on this event.
             let check = Command::system("", Operation::RevokeToken { hash: String::new() });

@@ -28,7 +28,7 @@ impl Grants {
     ) -> Result<(), String> {
         let mut result = Ok(());
         for (term, is_granted) in &mut self.0 {
-            match Box::pin(region.replication.claim_term(peer, *term, dry_run)).await {
+            match region.replication.claim_term(peer, *term, dry_run).await {
                 Ok(Verdict::Granted) => *is_granted = true,
                 Ok(Verdict::Taken) => result = Err(format!("the witness has let {peer} continue alone")),
                 Ok(_) => {

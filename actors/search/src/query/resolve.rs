@@ -246,7 +246,7 @@ impl Resolver<'_> {
             workspace: &self.login.workspace,
             conversations: &conversations,
         };
-        let found = Box::pin(self.search.find(&scope, &condition, Order::Newest, THREADS_MAX)).await?;
+        let found = self.search.find(&scope, &condition, Order::Newest, THREADS_MAX).await?;
         if found.hits.total > THREADS_MAX {
             self.notes
                 .push(format!("with: covers the threads of that person's newest {THREADS_MAX} replies."));

@@ -27,7 +27,7 @@ impl Reply for DeletionReply {
         match result {
             Err(refused) if can_override(&refused) => {
                 context.host.clone().spawn("session moderation", async move {
-                    let result = Box::pin(override_refusal(&context, log, command, refused)).await;
+                    let result = override_refusal(&context, log, command, refused).await;
                     reply.answer(result);
                 });
             }

@@ -31,6 +31,7 @@ enum Round {
 }
 
 /// Appends the queue's posts until none is left.
+#[cluster::boxed]
 pub(super) async fn run(queues: WriteBehind, queue: QueueId) {
     let mut failures = 0;
     loop {

@@ -230,7 +230,7 @@ pub(super) async fn change(tenant: Tenant<'_>, id: &str, change: Change<'_>) -> 
     // This comes first, so that a fault in the rest of the request cannot keep a person signed in.
     if user.row.deactivated {
         // The request may be the retry of a deactivation that was interrupted.
-        Box::pin(deactivation::deactivate(tenant.context, tenant.workspace, &user.id)).await?;
+        deactivation::deactivate(tenant.context, tenant.workspace, &user.id).await?;
     } else {
         deactivate(tenant, &user, DEACTIVATE).await?;
         user.row.deactivated = true;
@@ -263,7 +263,7 @@ async fn deactivate(tenant: Tenant<'_>, user: &User, verb: &str) -> Result<(), E
         return Err(Failure::named("last_owner").into());
     }
     tenant.audit(verb, json!({ "user": user.id.as_str() })).await?;
-    Ok(Box::pin(deactivation::deactivate(tenant.context, tenant.workspace, &user.id)).await?)
+    Ok(deactivation::deactivate(tenant.context, tenant.workspace, &user.id).await?)
 }
 
 /// Deactivates a second account of a leaver: the one to which the provider signs in this external id. An account to
@@ -300,7 +300,7 @@ async fn save(
     }
     if wanted["active"] == true && user.row.deactivated {
         tenant.audit("scim.user.reactivate", subject).await?;
-        Box::pin(deactivation::reactivate(tenant.context, tenant.workspace, &user.id)).await?;
+        deactivation::reactivate(tenant.context, tenant.workspace, &user.id).await?;
     }
     get(tenant, user.id.as_str()).await
 }

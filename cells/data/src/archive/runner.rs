@@ -118,7 +118,7 @@ impl Run {
     /// Stores the status. Returns whether the job is still wanted, if the store responds.
     async fn report(&self) -> Option<bool> {
         let status = self.status.lock().clone();
-        Box::pin(self.job.report(&self.context, &status)).await.ok()
+        self.job.report(&self.context, &status).await.ok()
     }
 
     async fn finish(&self, result: anyhow::Result<Value>) {
@@ -244,13 +244,12 @@ impl Run {
             match receive::<Report>(&mut output).await? {
                 Report::Request(verb) => {
                     let args = receive(&mut output).await?;
-                    let response =
-                        match Box::pin(confined::request(&self.context, &self.job, &verb, args)).await {
-                            Err(error) if !confined::is_about_content(&error) => {
-                                bail!("the server could not continue ({error})")
-                            }
-                            response => response.map_err(|error| error.to_string()),
-                        };
+                    let response = match confined::request(&self.context, &self.job, &verb, args).await {
+                        Err(error) if !confined::is_about_content(&error) => {
+                            bail!("the server could not continue ({error})")
+                        }
+                        response => response.map_err(|error| error.to_string()),
+                    };
                     input.write_all((serde_json::to_string(&response)? + "\n").as_bytes()).await?;
                 }
                 Report::Line(line) => self.add_line(line),

@@ -117,6 +117,7 @@ impl Destination {
 }
 
 /// Writes the files to the configured file storage, and then the store.
+#[cluster::boxed]
 pub async fn restore(
     host: &Host,
     backup: &mut Verified,
@@ -131,7 +132,7 @@ pub async fn restore(
     } else {
         let network = config.network.load().map_err(anyhow::Error::msg)?;
         let bucket = S3Blobs::with_network(host.clone(), &config.files, &network)?;
-        Box::pin(bucket.check()).await?;
+        bucket.check().await?;
         Box::new(bucket)
     };
     let mut absent = Vec::new();

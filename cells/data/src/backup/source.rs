@@ -122,7 +122,7 @@ impl Sender {
             &serde_json::Value::Null,
         );
         let log = AuditLog::new(host.clone(), Arc::new(store.clone()));
-        Ok(Box::pin(log.record(action, Outcome::Done)).await?)
+        Ok(log.record(action, Outcome::Done).await?)
     }
 
     async fn send_data(&mut self, bytes: &[u8]) -> Result<()> {

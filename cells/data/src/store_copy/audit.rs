@@ -19,7 +19,7 @@ pub(super) async fn merge(host: &Host, source: &dyn BulkStore, target: &Cassandr
     let (wanted, log) = (entries(source).await?, AuditLog::new(host.clone(), Arc::new(target.clone())));
     let present: BTreeSet<String> = entries(target).await?.into_iter().collect();
     for text in wanted.iter().filter(|text| !present.contains(*text)) {
-        Box::pin(log.record_copied(text.clone())).await?;
+        log.record_copied(text.clone()).await?;
     }
     let present: BTreeSet<String> = entries(target).await?.into_iter().collect();
     ensure!(
@@ -49,7 +49,7 @@ async fn entries(store: &dyn BulkStore) -> Result<Vec<String>> {
 /// Records that this process has filled a store. The data is complete either way, so a failure is only a warning.
 pub(super) async fn record(host: &Host, store: Arc<dyn Store>, verb: &str) {
     let action = Action::new(this_process(), "", verb, &serde_json::Value::Null);
-    if let Err(error) = Box::pin(AuditLog::new(host.clone(), store).record(action, Outcome::Done)).await {
+    if let Err(error) = AuditLog::new(host.clone(), store).record(action, Outcome::Done).await {
         warn(&error);
     }
 }

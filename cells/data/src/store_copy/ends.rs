@@ -55,11 +55,11 @@ impl fmt::Display for Location {
 async fn connect(host: &Host, request: &CopyRequest, url: &str) -> Result<(Database, Config)> {
     let timeout_ms = request.cassandra.timeout_ms.max(TIMEOUT_MS_MIN);
     let config = Config { url: url.to_owned(), timeout_ms, ..request.cassandra.clone() };
-    Ok((Box::pin(Database::connect(host, &config)).await?, config))
+    Ok((Database::connect(host, &config).await?, config))
 }
 
 async fn open_keyspace(host: &Host, database: &Database, config: &Config) -> Result<CassandraStore> {
-    Ok(CassandraStore::new(host.clone(), Box::pin(database.open()).await?, config.limits()))
+    Ok(CassandraStore::new(host.clone(), database.open().await?, config.limits()))
 }
 
 /// The store that is read.
@@ -92,10 +92,7 @@ impl Source {
             }
             Location::Keyspace(url) => {
                 let (database, config) = connect(host, request, url).await?;
-                ensure!(
-                    Box::pin(database.check()).await?.schema_version > 0,
-                    "{from} holds no data; check --from"
-                );
+                ensure!(database.check().await?.schema_version > 0, "{from} holds no data; check --from");
                 let store = open_keyspace(host, &database, &config).await?;
                 let unfinished = store.unfinished_copy().await?;
                 ensure!(

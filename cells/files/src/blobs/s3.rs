@@ -65,6 +65,7 @@ impl S3Blobs {
     }
 
     /// Checks that the bucket exists and allows every operation that files need, with an object of its own.
+    #[cluster::boxed]
     pub async fn check(&self) -> Result<(), BucketError> {
         let name = Name::from(format!("{CHECK_FOLDER}/{:016x}", self.host.entropy().next_u64()));
         let create =

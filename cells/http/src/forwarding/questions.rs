@@ -66,7 +66,7 @@ impl Forwarder<'_> {
             }
             Question::EndSession { cookie } => {
                 let key = SessionKey::from_cookie(cookie);
-                Box::pin(sessions::sign_out(self.context, key.as_ref())).await?;
+                sessions::sign_out(self.context, key.as_ref()).await?;
                 Value::Null
             }
         })

@@ -70,7 +70,7 @@ pub(super) async fn apply(
                 // The browser forgets this session, so it must not stay valid.
                 let ended = match gateway.forwarder() {
                     Some(forwarder) => forwarder.sign_out(&key).await,
-                    None => Box::pin(sessions::sign_out(context, Some(&key))).await,
+                    None => sessions::sign_out(context, Some(&key)).await,
                 };
                 if let Err(failure) = ended {
                     tracing::warn!(%failure, "cannot end the session that a new sign-in replaces");

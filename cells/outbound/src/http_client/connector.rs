@@ -123,7 +123,7 @@ impl GuardedConnector {
 
     async fn tunnel(&self, via: &Intercept, authority: String) -> io::Result<Box<dyn AppStream>> {
         let stream = self.connect_to_proxy(via).await?;
-        Box::pin(proxy::tunnel(stream, via.basic_auth(), &authority)).await
+        proxy::tunnel(stream, via.basic_auth(), &authority).await
     }
 
     async fn tunnel_to_any(

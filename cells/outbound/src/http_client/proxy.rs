@@ -79,6 +79,7 @@ fn is_private_name(name: &str) -> bool {
 }
 
 /// Asks the proxy at the other end of a stream for a tunnel to `HOST:PORT`.
+#[cluster::boxed]
 pub(super) async fn tunnel(
     stream: Box<dyn AppStream>,
     login: Option<&HeaderValue>,
@@ -99,7 +100,7 @@ pub(super) async fn tunnel(
         hyper::upgrade::on(response).await.map_err(failed)
     };
     let (tunnel, ()) = try_join(exchange.boxed(), connection).await?;
-    Ok(Box::new(TokioIo::new(tunnel)))
+    Ok(Box::new(TokioIo::new(tunnel)) as Box<dyn AppStream>)
 }
 
 /// Explains a proxy's refusal of a request for a server.

@@ -87,12 +87,7 @@ impl Restore {
         let destination = Destination::lock(&config.node.data, self.up)?;
         let machine = Machine::start(Threads { shards: 1, ..Threads::default() })?;
         let (host, progress) = (machine.host(), progress("restoring"));
-        machine.block_on(Box::pin(backup::restore(
-            &host,
-            &mut verified,
-            (&destination, &config),
-            &progress,
-        )))?;
+        machine.block_on(backup::restore(&host, &mut verified, (&destination, &config), &progress))?;
         Ok(verified.summary().clone())
     }
 }

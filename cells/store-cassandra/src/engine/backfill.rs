@@ -37,6 +37,7 @@ impl CassandraStore {
     /// Indexes all existing rows, and then makes all engines use the indexes. It can be repeated after a failure.
     ///
     /// Older releases must already be unable to change a head. [`crate::Database::migrate`] ensures that.
+    #[cluster::boxed]
     pub async fn build_indexes(&self) -> Result<()> {
         let mut after = None;
         loop {

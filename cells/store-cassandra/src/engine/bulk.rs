@@ -26,6 +26,7 @@ const FINISHED: u64 = 2;
 
 impl CassandraStore {
     /// Returns the fingerprint of the source of a copy that has begun and not finished.
+    #[cluster::boxed]
     pub async fn unfinished_copy(&self) -> Result<Option<u64>> {
         let stored = self.get(Register::Cell, COPY, ReadMode::Quorum).await?;
         let begun = stored.filter(|stored| stored.version == BEGUN);
@@ -33,12 +34,14 @@ impl CassandraStore {
     }
 
     /// Marks the keyspace as the target of a copy, so that no node starts on it. Returns false if it was one before.
+    #[cluster::boxed]
     pub async fn begin_copy(&self, fingerprint: u64) -> Result<bool> {
         self.swap_in(Register::Cell, COPY, (None, BEGUN), &Progress { position: fingerprint, bucket: 0 })
             .await
     }
 
     /// Lets nodes start on the keyspace. Returns false if no copy was in progress.
+    #[cluster::boxed]
     pub async fn finish_copy(&self) -> Result<bool> {
         self.swap_in(Register::Cell, COPY, (Some(BEGUN), FINISHED), &Progress::default()).await
     }

@@ -11,6 +11,7 @@ use proto::v1::TokenRow;
 
 impl CassandraStore {
     /// Lists up to `limit` logs that follow `after`, in an arbitrary but stable order. A short page is the last.
+    #[cluster::boxed]
     pub async fn logs(&self, after: Option<&LogId>, limit: usize) -> Result<Vec<LogId>> {
         let (after, limit) = (after.map(keys::log_name), limit.max(1));
         let names =

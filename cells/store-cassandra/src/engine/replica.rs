@@ -51,6 +51,7 @@ fn stamp_before(head: &LogHead) -> u64 {
 impl CassandraStore {
     /// Prepares this engine for replication between regions. Fails while older releases can append to the keyspace,
     /// because they would bypass the outbox.
+    #[cluster::boxed]
     pub async fn enable_replication(&self) -> Result<(), OpenError> {
         for _ in 0..MIGRATION_CHECKS_MAX {
             if self.check_migrated().await.map_err(during("read the keyspace"))? {

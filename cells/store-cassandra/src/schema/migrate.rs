@@ -40,6 +40,7 @@ pub struct Step {
 
 impl Database {
     /// Returns the steps that [`Self::migrate`] would take. Changes nothing.
+    #[cluster::boxed]
     pub async fn pending_steps(&self) -> Result<Vec<Step>, OpenError> {
         let mut steps = self.steps_after(self.schema_version().await?)?;
         if let Some(first) = steps.first_mut().filter(|step| step.version == 1) {
@@ -51,12 +52,13 @@ impl Database {
 
     /// Brings the keyspace to this build's version, and returns the steps that were pending. Can be repeated after an
     /// interruption.
+    #[cluster::boxed]
     pub async fn migrate(&self) -> Result<Vec<Step>, OpenError> {
         let pending = self.pending_steps().await?;
         if pending.is_empty() {
             return Ok(pending);
         }
-        Box::pin(self.check()).await?.require_conditional_writes()?;
+        self.check().await?.require_conditional_writes()?;
         let is_upgrade = pending[0].version > 1;
         if is_upgrade && let (older @ 1.., _) = Box::pin(self.older_users()).await {
             return Err(OpenError::OlderUsers(self.keyspace.clone(), older));
@@ -182,13 +184,17 @@ impl Database {
 
     /// Runs a schema change, and waits until all nodes have it.
     async fn change_schema(&self, statement: String) -> Result<(), OpenError> {
-        let changed = Box::pin(self.session.query_unpaged(statement, ())).await;
+        let changed = self.send(statement.into(), &()).await;
         changed.map(drop).map_err(during("create or change the keyspace and its tables"))
     }
 
-    async fn conditional(&self, statement: &str, values: impl SerializeRow) -> Result<bool, OpenError> {
+    async fn conditional(
+        &self,
+        statement: &str,
+        values: impl SerializeRow + Sync,
+    ) -> Result<bool, OpenError> {
         const ACTION: &str = "record the progress of the schema change";
-        let result = Box::pin(self.session.query_unpaged(statement, values)).await;
+        let result = self.send(statement.into(), &values).await;
         was_applied(result.map_err(during(ACTION))?).map_err(during(ACTION))
     }
 }

@@ -27,6 +27,7 @@ impl<T: Transport> StreamLinks<T> {
     ///
     /// # Errors
     /// The address is unreachable or does not respond, so the result is unknown.
+    #[cluster::boxed]
     pub async fn ask_holder(&self, address: &T::Address) -> Result<Option<Incarnation>, HandshakeError> {
         self.0.query_name_holder(address).await
     }
@@ -36,6 +37,7 @@ impl<T: Transport> StreamLinks<T> {
     ///
     /// # Errors
     /// The address is unreachable, or a different node listens there.
+    #[cluster::boxed]
     pub async fn meet_namesake(&self, address: &T::Address) -> Result<Option<Incarnation>, HandshakeError> {
         let (host, me) = (&self.0.host, &self.0.node);
         let query = host.timeout(QUERY_TIMEOUT, self.0.start_query(address)).await;

@@ -11,6 +11,7 @@ impl<T: Transport> StreamLinks<T> {
     ///
     /// # Errors
     /// The address is unreachable, does not respond, or rejects this node's certificate.
+    #[cluster::boxed]
     pub async fn identify(&self, address: &T::Address) -> Result<(Node, Option<Location>), HandshakeError> {
         let query = self.0.host.timeout(self.0.query_timeout(), self.0.start_query(address)).await;
         let PendingQuery { hello: peer_hello, .. } = query.unwrap_or(Err(HandshakeError::Silent))?;

@@ -54,6 +54,7 @@ impl<T: Transport> StreamLinks<T> {
 
     /// Returns the identity of the store that the node at an address uses. `None` if that node does not respond, or
     /// names no store.
+    #[cluster::boxed]
     pub async fn store_at(&self, address: &T::Address) -> Option<u64> {
         let query = self.0.host.timeout(self.0.query_timeout(), self.0.start_query(address)).await;
         Some(query.ok()?.ok()?.hello.store).filter(|store| *store != 0)

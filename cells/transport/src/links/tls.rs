@@ -245,6 +245,7 @@ impl StreamLinks<TlsTransport> {
     }
 
     /// Like [`Self::certificate_expiry`], with the reason for a failure.
+    #[cluster::boxed]
     pub async fn check_certificate(&self, address: &String) -> Result<Micros, HandshakeError> {
         match self.0.start_query(address).await {
             Ok(query) => expires_us(peer_certificate(query.stream.get_ref().1)?)

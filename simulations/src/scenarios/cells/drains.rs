@@ -59,6 +59,7 @@ pub(super) async fn stepwise(cells: Cells) -> Checked {
 
 /// Drains one of two cells while it is frozen, cut off, or answers only gossip. The other cell has no majority, and in
 /// the last case no reason to declare it dead, so only the order helps.
+#[cluster::boxed]
 pub(super) async fn unreachable(cells: Cells) -> Checked {
     let (world, stalled) = (&cells.world, Some((STAYS_FOR, STAYS_FOR)));
     match world.seed() / EPISODES.len() as u64 % 3 {

@@ -84,9 +84,7 @@ pub(super) fn command<'a>(token: &'a str, verb: &'a str, args: Value) -> Box<Req
         let args = args.clone();
         Box::pin(async move {
             let me = auth::identify(&context, token).await.map_err(|refusal| refusal.code().to_owned())?;
-            Box::pin(administrator::run(&context, &me, verb, args))
-                .await
-                .map_err(|failure| failure.to_string())
+            administrator::run(&context, &me, verb, args).await.map_err(|failure| failure.to_string())
         })
     })
 }

@@ -16,7 +16,7 @@ fn browser<'a>(cookie: &'a str, action: &'a str, args: Value) -> Box<Request<'a>
         let key = SessionKey::from_cookie(cookie);
         let request = actors_accounts::Request { action, args, key, user_agent: "", address: None };
         Box::pin(async move {
-            let answer = Box::pin(Accounts::default().call(&context, &request)).await;
+            let answer = Accounts::default().call(&context, &request).await;
             let (mut body, change) = answer.map_err(|failure| failure.to_string())?;
             if let CookieChange::Set(cookie) = change {
                 body.insert("cookie".to_owned(), cookie.into());

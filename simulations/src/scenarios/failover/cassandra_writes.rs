@@ -108,7 +108,7 @@ pub(super) async fn check_feed(world: &World) -> Checked {
     let host = world.boot(machine);
     let (writer, reader) = (&database.engine(&host, machine), database.engine(&host, machine));
     let failed = |error| availability::failed("cannot use the busy slot's database", error);
-    Box::pin(writer.build_indexes()).await.map_err(failed)?;
+    writer.build_indexes().await.map_err(failed)?;
     let log =
         |number| LogId::new(workspace(), ConversationId::parse(&format!("C{number}")).expect("a valid ID"));
     let logs: Vec<LogId> = (0..BUSY_LOGS).map(log).collect();

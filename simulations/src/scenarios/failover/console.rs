@@ -102,9 +102,8 @@ async fn trace_post(
     is_calm: bool,
 ) -> Checked {
     let traces = exporters.entry(node.me.boot.0).or_insert_with(|| node.start_tracing(1, TRACES_MAX));
-    let posting = Box::pin(
-        node.context.execute(fixture.logs()[0].clone(), Command::by(&user(0), operations::post("traced"))),
-    );
+    let posting =
+        node.context.execute(fixture.logs()[0].clone(), Command::by(&user(0), operations::post("traced")));
     let Some(Ok(done)) = fixture.with_timeout(*incarnation, CLIENT_TIMEOUT, posting).await else {
         return INVARIANT.check(!is_calm, || "a post failed while no fault was active".to_owned());
     };

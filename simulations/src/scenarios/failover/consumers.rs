@@ -175,7 +175,7 @@ async fn inject_faults(fixture: &FailoverCluster, services: &Services, span: Dur
 async fn set_language(fixture: &FailoverCluster, language: Language, rng: &Entropy) {
     loop {
         let ((_, incarnation, context), workspace) = (fixture.any_node(rng).await, workspace());
-        let change = Box::pin(actors_search::language::set(&context, &workspace, language));
+        let change = actors_search::language::set(&context, &workspace, language);
         if let Some(Ok(())) = fixture.with_timeout(incarnation, CLIENT_TIMEOUT, change).await {
             return fixture.world.count("consumers.languages", 1);
         }
@@ -236,7 +236,7 @@ async fn expect_matches(fixture: &FailoverCluster, log: &LogId, word: &str, tota
     let conversations = log.channel.conversation().cloned().into_iter().collect();
     let scope = Searchable { context: &context, workspace: &log.workspace, conversations: &conversations };
     let (search, condition) = (Search::of(&context), Condition::Phrase(vec![word.to_owned()]));
-    let found = Box::pin(search.find(&scope, &condition, Order::Newest, HITS_MAX));
+    let found = search.find(&scope, &condition, Order::Newest, HITS_MAX);
     let Some(Ok(found)) = fixture.with_timeout(incarnation, CLIENT_TIMEOUT, found).await else { return };
     fixture.world.count("consumers.searches", 1);
     if found.hits.total != total {

@@ -98,7 +98,7 @@ async fn query(
     let names = names.iter().map(|name| format!("#{name}")).collect();
     let query = DirectoryQuery { ids: vec![user(person).to_string()], names, ..DirectoryQuery::default() };
     let cache = EdgeCache::of(&node.context);
-    fixture.with_timeout(incarnation, ANSWERED_WITHIN, Box::pin(cache.query(&login, &query))).await?.ok()
+    fixture.with_timeout(incarnation, ANSWERED_WITHIN, cache.query(&login, &query)).await?.ok()
 }
 
 async fn write_and_query(fixture: &FailoverCluster, person: usize, log: &LogId, until: Duration) -> Checked {

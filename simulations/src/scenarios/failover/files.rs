@@ -194,7 +194,7 @@ impl Uploader {
                 key: None,
             };
             Box::pin(async move {
-                let response = Box::pin(actors::dispatch::call(&context, request)).await;
+                let response = actors::dispatch::call(&context, request).await;
                 let body: Value = serde_json::from_slice(&response.body).ok()?;
                 (body["ok"] == true || body["error"] == "file_not_found").then(|| body["ok"] == true)
             })

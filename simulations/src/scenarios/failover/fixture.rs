@@ -282,7 +282,7 @@ impl FailoverCluster {
         let began = self.world.now();
         loop {
             let (node, incarnation, context) = self.any_node(rng).await;
-            let attempt = Box::pin(context.execute(log.clone(), command.clone()));
+            let attempt = context.execute(log.clone(), command.clone());
             if let Some(Ok(_)) = self.with_timeout(incarnation, ANSWERED_WITHIN, attempt).await {
                 return node;
             }

@@ -153,7 +153,7 @@ impl Scenario {
         let action = Action::new(Caller::system(INVARIANT.name), node, "round", &json!({ "round": round }));
         let action = if self.rng.chance(3, 4) { action.in_workspace(workspace()) } else { action };
         let log = AuditLog::new(context.host.clone(), context.store.clone());
-        let record = Box::pin(log.record(action, Outcome::Done));
+        let record = log.record(action, Outcome::Done);
         let recorded = self.fixture.with_timeout(incarnation, CLIENT_TIMEOUT, record).await;
         self.set_period(period).await;
         recorded == Some(Ok(()))

@@ -163,7 +163,7 @@ impl Round<'_> {
                 }
             };
             let (_, incarnation, context) = self.fixture.any_node(self.rng).await;
-            let attempt = Box::pin(context.execute(self.log.clone(), Command::by(&user(0), operation)));
+            let attempt = context.execute(self.log.clone(), Command::by(&user(0), operation));
             self.fixture.with_timeout(incarnation, 5 * POLL_INTERVAL, attempt).await;
             self.fixture.world.sleep(POLL_INTERVAL).await;
         }
@@ -191,7 +191,7 @@ impl Round<'_> {
     async fn check_token(&self, number: usize, token: &str) -> Checked {
         let (world, changed) = (&self.fixture.world, self.changed.get());
         let Some((incarnation, node)) = self.fixture.node(number) else { return Ok(()) };
-        let (began, lookup) = (world.now(), Box::pin(auth::identify(&node.context, token)));
+        let (began, lookup) = (world.now(), auth::identify(&node.context, token));
         let result = self.fixture.with_timeout(incarnation, ANSWERED_WITHIN, lookup).await;
         let Some(&(by, at)) = changed else { return Ok(()) };
         let is_stale = matches!(result, Some(Ok(me)) if !me.login.is_guest);

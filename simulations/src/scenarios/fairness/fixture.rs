@@ -151,7 +151,7 @@ impl SharedNode {
         let store = Arc::new(HookedStore::new(MemoryStore::new(), capacity));
         let me = Me { id: node_id(0), boot: BootId(1), cell: CellId::parse("shared").expect("a valid name") };
         let config = Config { commit_window_bytes: COMMIT_WINDOW_BYTES, ..config };
-        let node = Box::pin(Node::start(host, store.clone(), store, config, me)).await;
+        let node = Node::start(host, store.clone(), store, config, me).await;
         Self { world: world.clone(), node: node.expect("no fault is active") }
     }
 

@@ -82,8 +82,7 @@ pub(super) async fn finish(fixture: &Fixture, home: usize, channels: &[LogId]) -
     }
     fixture.wait_until_ready(home).await?;
     let context = fixture.any_node(home).expect("the faults have ended").node.context;
-    let report =
-        Box::pin(actors_regions::recovery::report(&context, &workspace(), None, READ_ROWS_MAX)).await;
+    let report = actors_regions::recovery::report(&context, &workspace(), None, READ_ROWS_MAX).await;
     let report = report.map_err(unreadable)?.0;
     world.narrate(|| format!("the recovery report: {}", json!(report)));
     let reported: BTreeSet<String> = report.into_iter().map(|entry| entry.key).collect();

@@ -162,7 +162,7 @@ impl Region {
                 let store = Arc::new(HookedStore::new(engine, hook));
                 let cell = CellId::parse("a").expect("a valid name");
                 let me = Me { id, boot: BootId(host.entropy().next_u64()), cell };
-                Box::pin(Node::start_peered(host, store.clone(), store, config, me, None, Some(peering)))
+                Node::start_peered(host, store.clone(), store, config, me, None, Some(peering))
                     .await
                     .expect("only appends have faults")
             }

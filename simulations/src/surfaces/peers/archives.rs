@@ -46,8 +46,7 @@ impl SimRunner {
             _ => export_requests(context, job).await?,
         };
         for (verb, arguments) in requests {
-            responses +=
-                &Box::pin(request(context, job, &verb, arguments)).await.unwrap_or_default().to_string();
+            responses += &request(context, job, &verb, arguments).await.unwrap_or_default().to_string();
         }
         self.peers.deliver(job.user.as_str(), "an archive", Some(began), responses);
         // An archive outlasts the deletion of single messages, so this one holds no markers.
@@ -60,7 +59,7 @@ impl Runner for SimRunner {
         let (context, mut status) = (context.clone(), job.status.clone());
         context.host.clone().spawn("archive job", async move {
             status.state = Box::pin(self.run(&context, &job)).await.map_or(State::Failed, |()| State::Done);
-            if Box::pin(job.report(&context, &status)).await == Ok(false) {
+            if job.report(&context, &status).await == Ok(false) {
                 job.remove_blob(&context).await;
             }
         });

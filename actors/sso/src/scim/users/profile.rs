@@ -45,14 +45,14 @@ pub(super) async fn copy(
     let (context, person, address) = (tenant.context, (tenant.workspace, &user.id), email(wanted));
     let is_moved = address != email(before) && address != user.row.email;
     if is_moved {
-        Box::pin(account::pin(context, person, &user.row)).await?;
+        account::pin(context, person, &user.row).await?;
     }
     set_fields(tenant, user, changed_fields(before, wanted)).await?;
     if new_zone(before, wanted).is_some() {
-        Box::pin(actors_api::time_zone::follow(context, tenant.workspace, &user.id)).await?;
+        actors_api::time_zone::follow(context, tenant.workspace, &user.id).await?;
     }
     if is_moved && user.record.is_provisioned && people::is_unused(context, person).await? {
-        Box::pin(account::mark_verified(context, person, address)).await?;
+        account::mark_verified(context, person, address).await?;
     } else if is_moved {
         Box::pin(account::announce_change(context, person, &user.row, address)).await;
     }
@@ -66,13 +66,13 @@ pub(super) async fn release_address(tenant: Tenant<'_>, user: &User) -> Result<(
     tenant.audit("scim.user.update", json!({ "user": user.id.as_str() })).await?;
     let mail_to = Box::pin(account::address(context, person, &user.row)).await?.text;
     if names::fold(&mail_to) == names::fold(&user.row.email) {
-        Box::pin(account::mark_verified(context, person, "")).await?;
+        account::mark_verified(context, person, "").await?;
     }
     set_fields(tenant, user, vec![("email".to_owned(), String::new())]).await
 }
 
 async fn set_fields(tenant: Tenant<'_>, user: &User, fields: Vec<(String, String)>) -> Result<(), Error> {
     let change = Command::system("", Operation::ChangeUser { user: user.id.clone(), fields });
-    Box::pin(tenant.context.execute(Context::workspace(tenant.workspace), change)).await?;
+    tenant.context.execute(Context::workspace(tenant.workspace), change).await?;
     Ok(())
 }
