@@ -4,6 +4,7 @@
 
 # The commits of the releases, oldest first.
 RELEASES=(ceaf4d3 427d8617 5e51ed64)
+UPGRADES='test(kill::cells::from_release)'
 # How long each scenario runs, and each variant with another cluster size, unless its episodes take longer.
 SCENARIO_SECONDS=30
 VARIANT_SECONDS=90
@@ -15,11 +16,10 @@ SHRUNK_BUGS=(ack-before-commit edit-not-shown)
 nightly_kills() {
   find_cluster_tools
   local -x WAGGLE_KILL_SEED=$seed
-  WAGGLE_KILLS=100 suite standalone-kills kill::killed_node --nocapture
-  WAGGLE_KILLS=30 WAGGLE_SOCKETS=5000 suite cluster-kills "${SERIAL_MODULES[@]}" --skip="$UPGRADE_MODULE" \
-    --test-threads=1 --nocapture "${unavailable[@]}"
-  WAGGLE_ALL_POWER_CUTS=1 suite power-cuts store_contract::power_loss::
-  WAGGLE_AWAIT_CURSORS=1 suite stored-cursors notifications::inbox::
+  WAGGLE_KILLS=100 rust_tests standalone-kills 'test(kill::killed_node)' --no-capture
+  WAGGLE_KILLS=30 WAGGLE_SOCKETS=5000 rust_tests cluster-kills "($LOADED_CLUSTERS) - $UPGRADES" --no-capture
+  WAGGLE_ALL_POWER_CUTS=1 rust_tests power-cuts 'test(store_contract::power_loss::)'
+  WAGGLE_AWAIT_CURSORS=1 rust_tests stored-cursors 'test(notifications::inbox::)'
   have_python witness || return 0
   required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
   PYTHONPATH=tests/sdk counted witness python_counts "$venv/bin/python" -m unittest -v witness.Nightly
@@ -47,15 +47,15 @@ find_releases() {
 }
 
 nightly_upgrades() {
-  local filters=()
-  have_cassandra cassandra-upgrade || filters+=(--skip on_cassandra)
+  local filter=$UPGRADES
+  have_cassandra cassandra-upgrade || filter+=' - test(on_cassandra)'
   find_releases "${RELEASES[@]}"
-  WAGGLE_KILL_SEED=$seed suite_group upgrades "${filters[@]}" --test-threads=1 --nocapture
+  WAGGLE_KILL_SEED=$seed rust_tests upgrades "$filter" --no-capture
 }
 
 nightly_replicas() {
   have_cassandra replicas && have_python replicas || return 0
-  suite_group replicas --test-threads=1 --nocapture
+  rust_tests replicas 'test(cassandra::three_replicas::)' --no-capture
   find_releases "${RELEASES[0]}"
   required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
   WAGGLE_RELEASED=$WAGGLE_RELEASES/waggle-${RELEASES[0]} PYTHONPATH=tests/sdk counted storing-regions python_counts \
@@ -72,7 +72,7 @@ nightly_regions() {
   if have balancers nginx haproxy; then classes+=(Balancer); else skip region-balancer 'needs HAProxy'; fi
   find_s3_server
   find_search_servers
-  [[ ${unavailable[*]} =~ stored_data::s3|search::servers ]] || classes+=(OutsideServers)
+  [[ $unavailable =~ stored_data::s3|search::servers ]] || classes+=(OutsideServers)
   required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
   PYTHONPATH=tests/sdk counted region-servers python_counts \
     "$venv/bin/python" -m unittest -v "${classes[@]/#/region_servers.}"
@@ -88,8 +88,8 @@ nightly_regions() {
 
 nightly_restores() {
   have_cassandra restore-matrix || return 0
-  counted restore-matrix cargo_counts on_cassandra \
-    cargo test --locked --workspace --test suite -- "${GROUP[restores]}" --nocapture
+  counted restore-matrix nextest_counts on_cassandra \
+    "${nextest[@]}" --filterset 'test(restores::cassandra::whole_matrix)' --no-capture
 }
 
 # Runs each file of SDK tests on a new server. The documentation's commands are left out, because they describe the
@@ -145,7 +145,7 @@ nightly_scenarios() {
 }
 
 nightly_replays() {
-  WAGGLE_REPLAY_ALL=1 suite_group scenarios --skip=regression_seeds
+  WAGGLE_REPLAY_ALL=1 rust_tests replays 'test(world::scenarios::) - test(regression_seeds)'
 }
 
 nightly_sizes() {
@@ -161,29 +161,20 @@ nightly_sizes() {
 nightly_soak() {
   # A seed acknowledges 513 messages on average, with a standard deviation of 352, so 1,050 seeds fall short of half a
   # million less than once in a thousand runs. The limit on CPU time is twice what they take on a 2.0 GHz Xeon.
-  start_background in_background fresh-seeds "$simulator" run --json --fresh 1050 \
-    --hours-min 10 --messages-min 500000 --core-minutes-max 63
+  in_background when_idle simulate fresh-seeds --fresh 1050 --hours-min 10 --messages-min 500000 --core-minutes-max 63
   if have_python sdk-churn; then
     required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
     check sdk-churn "$venv/bin/python" tests/sdk/churn.py --minutes 30 --rate 25
   fi
   wait_for_background
-  counted fresh-seeds seed_counts replay_background fresh-seeds
-}
-
-largest_simulations() {
-  in_background mesh-of-300 "$simulator" run --json --scenario mesh --nodes 300 --seeds "$seed" &
-  in_background large-storm "$simulator" run --json --scenario reconnect-storm --clients 100000 --seeds "$seed"
-  wait
 }
 
 # The test of long pauses mostly waits, so the two longest simulations run beside it.
 nightly_scale() {
-  start_background largest_simulations
-  WAGGLE_PAUSES=20 WAGGLE_KILL_SEED=$seed suite pauses kill::pause:: --nocapture
+  in_background when_idle simulate mesh-of-300 --scenario mesh --nodes 300 --seeds "$seed"
+  in_background when_idle simulate large-storm --scenario reconnect-storm --clients 100000 --seeds "$seed"
+  WAGGLE_PAUSES=20 WAGGLE_KILL_SEED=$seed rust_tests pauses 'test(kill::pause::)' --success-output immediate
   wait_for_background
-  counted mesh-of-300 seed_counts replay_background mesh-of-300
-  counted large-storm seed_counts replay_background large-storm
 }
 
 # ---- Tests of the tests ----
@@ -239,7 +230,7 @@ nightly_rustdoc() {
 nightly_parsers() {
   find_conformance_runner
   WAGGLE_ALL_CONFORMANCE_CASES=1 WAGGLE_PARSER_SEED=$seed WAGGLE_PARSER_CASES=100000 \
-    suite parsers conformance:: parsers:: "${unavailable[@]}"
+    rust_tests parsers 'test(conformance::) | test(parsers::)'
 }
 
 nightly_fuzz() {
@@ -268,10 +259,17 @@ nightly_install() {
     python3 tests/package.py -v CargoInstall
 }
 
+nightly_copies() {
+  compile release build --release -p cells --bin waggle
+  check release-copies tests/copies "$build/release/waggle"
+}
+
 # run_nightly PART...
 run_nightly() {
   local part started
+  local -x NEXTEST_PROFILE=nightly
   build_binaries --bins --test suite
+  build_tests --workspace --test suite
   for part in "$@"; do
     started=$SECONDS
     "nightly_${part//-/_}"

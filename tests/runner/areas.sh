@@ -49,12 +49,18 @@ first_seed() {
 }
 
 seed=$(first_seed)
+
 # These seeds simulate about an hour and acknowledge 25,000 messages on average, with a standard deviation of 2,500.
 # The minimums are half of that, so only a change that makes the runs do less work can miss them.
 # The regression seeds are a test in tests/suite/world/scenarios.rs.
-seed_arguments=(--seeds "$seed..$((seed + SIMULATOR_SEEDS - 1))" --hours-min 0.5 --messages-min 13000)
+chaos_seeds() {
+  simulate seeds --seeds "$seed..$((seed + SIMULATOR_SEEDS - 1))" --hours-min 0.5 --messages-min 13000
+}
+
 # Ten consecutive seeds run each episode of the scenario once.
-cell_arguments=(--scenario cells --seeds "$seed..$((seed + 9))")
+cell_seeds() {
+  simulate cell-seeds --scenario cells --seeds "$seed..$((seed + 9))"
+}
 
 # Installs Slack's Python clients, and builds the Rust client.
 prepare_sdk_clients() {
@@ -70,15 +76,11 @@ sdk_tests() {
     { have curl curl && have openssl openssl; } || echo "The manual's commands will fail without curl and openssl."
     prepare_sdk_clients
     # These tests mostly wait for nodes, so three processes share them.
-    local discover=("$venv/bin/python" -m unittest discover -v -s tests/sdk) others=()
-    record sdk-procedures "$venv/bin/python" tests/sdk/procedures.py -v &
-    others+=($!)
-    record sdk-python-a-c "${discover[@]}" -p 'test_[a-c]*.py' &
-    others+=($!)
+    local discover=("$venv/bin/python" -m unittest discover -v -s tests/sdk)
+    in_background counted sdk-procedures python_counts "$venv/bin/python" tests/sdk/procedures.py -v
+    in_background counted sdk-python-a-c python_counts "${discover[@]}" -p 'test_[a-c]*.py'
     counted sdk-python python_counts "${discover[@]}" -p 'test_[!a-c]*.py'
-    wait "${others[@]}"
-    counted sdk-python-a-c python_counts replay_background sdk-python-a-c
-    counted sdk-procedures python_counts replay_background sdk-procedures
+    wait_for_background 2
   fi
   if have_node sdk-javascript; then
     required sdk-packages npm ci --no-audit --no-fund --prefix tests/sdk/javascript
@@ -139,28 +141,22 @@ package_tests() {
 run_area() {
   case $1 in
     lint) external_linters && linters && check_rustdoc ;;
-    sim | released) build_binaries --bins --test suite ;;
+    sim | released | node) build_binaries --bins --test suite ;;
     sdk | web | docs | package) build_binaries --bin waggle ;;
     *) build_binaries --bin waggle --test suite ;;
   esac
   case $1 in
-    lint) suite_tests lint && check groups check_groups ;;
-    released) suite_tests released ;;
     sdk) sdk_tests ;;
     web) web_tests && javascript_linter ;;
-    cassandra) unit_tests cassandra && cassandra_tests ;;
+    cassandra) area_tests cassandra && cassandra_tests ;;
     docs) docs_tests && site_tests ;;
     package) package_tests ;;
-    session) find_conformance_runner && unit_tests session && suite_tests session && cost_tests ;;
-    cluster) find_cluster_tools && unit_tests cluster && suite_tests cluster && serial_tests ;;
-    node) find_notification_servers && find_otlp_receiver && find_monitoring_tools &&
-      unit_tests node && suite_tests node ;;
-    search) find_search_servers && unit_tests search && suite_tests search ;;
-    store) find_s3_server && find_virus_scanner && find_image_converters && unit_tests store && suite_tests store ;;
-    sim)
-      find_timeline_browser && unit_tests sim && suite_tests sim && simulate seeds "${seed_arguments[@]}" &&
-        simulate cell-seeds "${cell_arguments[@]}"
-      ;;
-    *) unit_tests "$1" && suite_tests "$1" ;;
+    session) find_conformance_runner && area_tests session ;;
+    cluster) find_cluster_tools && area_tests cluster ;;
+    node) find_notification_servers && find_otlp_receiver && find_monitoring_tools && area_tests node && check_copies ;;
+    search) find_search_servers && area_tests search ;;
+    store) find_s3_server && find_virus_scanner && find_image_converters && area_tests store ;;
+    sim) find_timeline_browser && area_tests sim && chaos_seeds && cell_seeds ;;
+    *) area_tests "$1" ;;
   esac
 }

@@ -15,6 +15,14 @@ build_binaries() {
   compile binaries build --workspace --examples "$@"
 }
 
+cache_dependencies() {
+  tests/cache save workspace "$build" "$logs/clippy.jsonl" "$logs/build.jsonl"
+}
+
+check_copies() {
+  check copies tests/copies "$WAGGLE" "$simulator"
+}
+
 # features SELECTION...: prints each dependency of the selected packages with its enabled features.
 features() {
   cargo tree --locked "$@" --edges normal,build,dev --prefix none --format '{p} {f}' |

@@ -1,4 +1,4 @@
-# Selects and runs the Rust tests. tests/run sources this file.
+# Selects the Rust tests with cargo-nextest's filters, and runs them. tests/run sources this file.
 # shellcheck shell=bash disable=SC2034,SC2154 # The files of tests/run share their variables.
 
 # The packages whose unit tests belong to each area, and the modules of tests/suite that do.
@@ -13,120 +13,62 @@ declare -A PACKAGES=(
   [sim]='simulations simulations-model'
 )
 declare -A MODULES=(
-  [lint]='tidy::'
-  [store]='store_contract:: disk:: kill:: stored_data::'
-  [slack]='slack::'
-  [search]='search::'
-  [session]='core:: fairness:: native:: inline:: conformance::'
-  [cluster]='up::'
-  [sim]='world:: fold::'
-  [released]='released::'
-)
-# These modules load a whole cluster and would starve other tests, so they run one at a time, in the `cluster` area.
-SERIAL_MODULES=(kill::nodes kill::cables kill::cells)
-# This module needs the released binaries, which only the nightly run builds.
-UPGRADE_MODULE=kill::cells::from_release
-CLAMAV_TESTS=(stored_data::scans stored_data::retention::a_released_backup)
-# These tests need user namespaces, or a program other than Python, Node.js and Chromium.
-SERVER_TESTS=(as_it_ships up::bus search::servers stored_data::s3 "${CLAMAV_TESTS[@]}" stored_data::images::convert
-  monitoring::prometheus production::systemd disk::full::)
-
-# The groups of tests/suite, as arguments of the test harness. Each test is in exactly one.
-declare -A GROUP=(
-  # The basic tier.
-  [main]="${SERVER_TESTS[*]/#/--skip=} ${SERIAL_MODULES[*]/#/--skip=} --skip=cassandra:: --skip=world::scenarios::"
-  [kills]="kill::nodes kill::cells --skip=$UPGRADE_MODULE"
-  [scenarios]='world::scenarios::'
-  # The servers tier.
-  [servers]="${SERVER_TESTS[*]}"
-  [partitions]='kill::cables'
-  [cassandra]='cassandra:: --skip=three_replicas:: --skip=whole_matrix'
-  # The nightly run.
-  [upgrades]=$UPGRADE_MODULE
-  [replicas]='cassandra::three_replicas::'
-  [restores]='restores::cassandra::whole_matrix'
+  [lint]='tidy'
+  [store]='store_contract|disk|kill|stored_data'
+  [slack]='slack'
+  [search]='search'
+  [session]='core|fairness|native|inline|conformance'
+  [cluster]='up'
+  [sim]='world|fold'
+  [released]='released'
 )
 
-# Prints the packages that have unit tests. `cargo test --lib` would compile the others again too.
-tested_packages() {
-  local package folder
-  cargo tree --locked --workspace --depth 0 --prefix none --format '{p}' |
-    sed -n 's/ (proc-macro)//;s/ v[^ ]* (\(.*\))$/ \1/p' |
-    while read -r package folder; do
-      sed -n '/^\[lib\]/,/^$/p' "$folder/Cargo.toml" | grep -qx 'test = false' || echo "$package"
-    done
+# These tests belong to the `cassandra` and `cluster` areas, whatever their module.
+ON_CASSANDRA='binary(suite) & test(cassandra::)'
+LOADED_CLUSTERS='binary(suite) & test(/^kill::(nodes|cables|cells)/)'
+# These only compute, and depend on no real time.
+COMPUTING='(binary(suite) & test(/^world::scenarios::/) | package(simulations-model))'
+CLAMAV='test(/^stored_data::(scans|retention::a_released_backup)/)'
+# The servers tier: tests that need user namespaces, or a program other than Python, Node.js and Chromium.
+SERVERS="binary(suite) & ($ON_CASSANDRA | $CLAMAV | test(as_it_ships) | test(up::bus) | test(search::servers) \
+| test(stored_data::s3) | test(stored_data::images::convert) | test(monitoring::prometheus) \
+| test(production::systemd) | test(disk::full::) | test(kill::cables))"
+
+# More tests run than there are cores, because many wait for their servers.
+export NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-$(($(nproc) + 1))}
+
+# The command that runs the tests of the last `build_tests`. It does not wait for Cargo's lock, which Clippy may hold.
+nextest=(tests/nextest run --binaries-metadata "$logs/test-binaries.jsonl" --cargo-metadata "$logs/metadata.jsonl")
+
+# build_tests CARGO_ARGUMENTS...
+build_tests() {
+  required metadata save_output metadata cargo metadata --locked --format-version 1 --filter-platform host-tuple
+  required test-binaries save_output test-binaries tests/nextest list --locked --list-type binaries-only \
+    --message-format json "$@"
 }
 
-# unit_tests AREA: runs the unit tests of the area's packages, or of `all`.
-unit_tests() {
-  local members package selected=()
-  members=$(tested_packages)
-  for package in $members; do
-    if [ "$1" = node ]; then
-      contains "$package" "${PACKAGES[@]}" || selected+=(-p "$package")
-    elif [ "$1" = all ] || contains "$package" "${PACKAGES[$1]:-}"; then
-      selected+=(-p "$package")
-    fi
-  done
-  counted "$1-unit" cargo_counts cargo test --locked -p tests "${selected[@]}" --lib --no-fail-fast
+# rust_tests NAME FILTER ARGUMENTS...: runs the tests that match, except for those whose tools are missing.
+rust_tests() {
+  counted "$1" nextest_counts "${nextest[@]}" --filterset "($2) - ($unavailable)" "${@:3}"
 }
 
-cost_tests() {
-  counted costs cargo_counts cargo test --locked --workspace --test costs
-}
-
-# suite NAME ARGUMENTS...: runs tests of tests/suite.
-suite() {
-  counted "$1" cargo_counts cargo test --locked --workspace --test suite -- "${@:2}"
-}
-
-# suite_tests AREA: runs the area's modules of tests/suite, except for the serial ones.
-suite_tests() {
-  local modules filters
+# area_tests AREA: builds and runs an area's tests, except for those that need Cassandra.
+area_tests() {
+  local packages filter modules
   if [ "$1" = node ]; then
-    read -ra modules <<<"${MODULES[*]}"
-    filters=("${modules[@]/#/--skip=}")
+    read -ra packages <<<"${PACKAGES[*]}"
+    build_tests --tests --workspace "${packages[@]/#/--exclude=}"
+    modules=${MODULES[*]}
+    filter="not test(/^(${modules// /|})::/)"
   else
-    read -ra filters <<<"${MODULES[$1]}"
+    read -ra packages <<<"tests ${PACKAGES[$1]:-}"
+    build_tests --tests "${packages[@]/#/--package=}"
+    filter="test(/^(${MODULES[$1]:-})::/)"
   fi
-  suite "$1-suite" "${filters[@]}" "${SERIAL_MODULES[@]/#/--skip=}" --skip=cassandra:: "${unavailable[@]}"
-}
-
-# suite_group GROUP ARGUMENTS...
-suite_group() {
-  local filters
-  read -ra filters <<<"${GROUP[$1]}"
-  suite "suite-$1" "${filters[@]}" "${@:2}" "${unavailable[@]}"
-}
-
-serial_tests() {
-  suite_group kills --test-threads=1
-  partition_tests
-}
-
-partition_tests() {
-  contains kill::cables "${unavailable[@]}" || suite_group partitions --test-threads=1
-}
-
-# list_suite ARGUMENTS...: prints the names of the selected tests.
-list_suite() {
-  cargo test --quiet --locked --workspace --test suite -- --list "$@" | sed -n 's/: test$//p'
-}
-
-# Fails if a test of tests/suite is in no group or in several, or if an entry of SERVER_TESTS matches no test.
-check_groups() {
-  local all name filters tests grouped=()
-  all=$(list_suite) || return
-  for name in "${SERVER_TESTS[@]}"; do
-    [[ $all == *"$name"* ]] || { echo "no test matches $name" && return 1; }
-  done
-  for name in "${!GROUP[@]}"; do
-    read -ra filters <<<"${GROUP[$name]}"
-    mapfile -t tests < <(list_suite "${filters[@]}")
-    echo "$name: ${#tests[@]} tests"
-    grouped+=("${tests[@]}")
-  done
-  diff <(sort <<<"$all") <(printf '%s\n' "${grouped[@]}" | sort) && return
-  echo "These tests are in no group (<) or in several (>). Correct GROUP in tests/runner/rust.sh."
-  return 1
+  filter="kind(lib) | (binary(suite) & $filter) - ($ON_CASSANDRA) - ($LOADED_CLUSTERS)"
+  case $1 in
+    session) filter+=' | binary(costs)' ;;
+    cluster) filter+=" | $LOADED_CLUSTERS" ;;
+  esac
+  rust_tests "$1" "$filter"
 }

@@ -1,62 +1,44 @@
 # The two tiers, which together are the run of CI. No test is in both. tests/run sources this file.
 # shellcheck shell=bash disable=SC2034,SC2154 # The files of tests/run share their variables.
 
-# One more test runs than there are cores, because many wait for their servers.
-test_threads=--test-threads=$(($(nproc) + 1))
-
-# The other tests often wait, so simulations use the idle CPU time meanwhile. They do not depend on real time.
-basic_simulations() {
-  in_background seeds "$simulator" run --json "${seed_arguments[@]}" &
-  in_background suite-scenarios bash -c "cargo test --locked --workspace --test suite -- ${GROUP[scenarios]} >&2"
-  wait
+# in_tier TIER FUNCTION...: runs the functions if that tier is selected.
+in_tier() {
+  local function
+  contains "$1" "${tiers[@]}" || return 0
+  for function in "${@:2}"; do "$function"; done
 }
 
-tier_basic() {
-  linters
-  compile build build --workspace --bins --examples --tests
-  tests/cache save workspace "$build" "$logs/clippy.jsonl" "$logs/build.jsonl"
-  start_background basic_simulations
-  check groups check_groups
-  find_otlp_receiver
-  find_timeline_browser
-  find_notification_servers
-  find_conformance_runner
-  unit_tests all
-  cost_tests
-  suite_group main "$test_threads"
-  suite_group kills --test-threads=1
-  sdk_tests
-  docs_tests
-  web_tests
-  wait_for_background
-  counted suite-scenarios cargo_counts replay_background suite-scenarios
-  counted seeds seed_counts replay_background seeds
-}
-
-tier_servers() {
-  external_linters
-  # After the basic tier, this compiles nothing.
-  build_binaries --bins --test suite
+lint_and_simulate() {
+  in_tier basic linters cache_dependencies check_copies chaos_seeds
   # These seeds need no server. They are in this tier because it leaves more CPU time idle.
-  start_background in_background cell-seeds "$simulator" run --json "${cell_arguments[@]}"
-  find_cluster_tools
-  find_s3_server
-  find_virus_scanner
-  find_image_converters
-  find_monitoring_tools
-  find_search_servers
-  suite_group servers "$test_threads"
-  partition_tests
-  cassandra_tests
-  site_tests
-  package_tests
-  wait_for_background
-  counted cell-seeds seed_counts replay_background cell-seeds
+  in_tier servers external_linters cell_seeds site_tests
 }
 
-# run_tier TIER
-run_tier() {
-  local started=$SECONDS
-  "tier_$1"
-  printf '\n-- tier %s: finished after %d s\n' "$1" $((SECONDS - started))
+computing_tests() {
+  rust_tests rust-computing "$COMPUTING" --test-threads num-cpus
+}
+
+# run_tiers TIER...: tests of real processes often wait. Work that only computes takes the CPU time that they leave, so
+# that it cannot make them time out.
+run_tiers() {
+  local tiers=("$@") filter='none()'
+  if contains basic "$@"; then
+    filter="not ($SERVERS | $COMPUTING)"
+    compile build build --workspace --bins --examples --tests
+    build_tests --workspace --tests
+  else
+    build_binaries --bins --test suite
+    build_tests --workspace --test suite
+  fi
+  ! contains servers "$@" || filter+=" | ($SERVERS) - ($ON_CASSANDRA)"
+
+  in_background when_idle lint_and_simulate
+  in_background when_idle in_tier basic computing_tests
+  in_tier basic find_otlp_receiver find_timeline_browser find_notification_servers find_conformance_runner
+  in_tier servers find_cluster_tools find_s3_server find_virus_scanner find_image_converters find_monitoring_tools \
+    find_search_servers
+  rust_tests rust "$filter"
+  in_tier basic sdk_tests docs_tests web_tests
+  in_tier servers cassandra_tests package_tests
+  wait_for_background
 }

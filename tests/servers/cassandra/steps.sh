@@ -21,7 +21,7 @@ on_cassandra() {
 
 cassandra_tests() {
   have_cassandra cassandra || return 0
-  suite_group cassandra
+  counted rust-cassandra nextest_counts on_cassandra "${nextest[@]}" --filterset "$ON_CASSANDRA"
   if have_python cassandra-sdk; then
     local tests=(-k test_the_web_client_does_all -k test_nothing_that_was_acknowledged_is_lost -k TwoDatabases)
     if step install-s3 tests/servers/s3 fetch; then

@@ -75,3 +75,11 @@ pub fn new_url(contact: &str) -> String {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     format!("cassandra://{contact}/test_{}_{}", std::process::id(), NEXT.fetch_add(1, Relaxed))
 }
+
+/// Returns the URL of a keyspace that all tests of this run share, because creating one takes seconds. nextest gives
+/// each test a process of its own.
+#[allow(clippy::disallowed_methods, reason = "the test runner names the run")]
+pub fn shared_url() -> String {
+    let run = std::env::var("NEXTEST_RUN_ID").unwrap_or_else(|_| std::process::id().to_string());
+    format!("cassandra://{}/run_{}", shared_contact(), run.replace('-', ""))
+}

@@ -16,7 +16,7 @@ use cells_store_cassandra::statement::{
 use cells_store_cassandra::{CassandraStore, Config, Database};
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard};
-use tests::harness::cassandra::{new_url, shared_contact};
+use tests::harness::cassandra::shared_url;
 use tokio::sync::RwLock;
 
 /// The number of random histories that are compared with the in-memory engine.
@@ -32,7 +32,7 @@ static SERVER: LazyLock<Server> = LazyLock::new(|| {
     // With one worker, a task that starts many reads runs to its next pause before any of their queries does.
     let machine = Machine::start(Threads { shards: 1, workers: 1, blocking_max: 4 }).expect("threads");
     // On a loaded machine, no statement may time out.
-    let config = Config { url: new_url(&shared_contact()), timeout_ms: 60_000, ..Config::default() };
+    let config = Config { url: shared_url(), timeout_ms: 60_000, ..Config::default() };
     let host = machine.host();
     let open = async { Database::connect(&host, &config).await?.open().await };
     let statements = machine.block_on(Box::pin(open)).expect("a keyspace");
@@ -85,7 +85,7 @@ struct Connection {
 impl Connection {
     fn new() -> Self {
         static NEXT: AtomicU32 = AtomicU32::new(0);
-        Self { prefix: format!("{}:", NEXT.fetch_add(1, Relaxed)), ..Self::default() }
+        Self { prefix: format!("{}.{}:", std::process::id(), NEXT.fetch_add(1, Relaxed)), ..Self::default() }
     }
 
     /// Returns another connection to the same rows.
