@@ -29,7 +29,7 @@ use actors::node::{Node, StartError};
 use actors_admin::{AdminError, Bootstrap};
 use actors_store::identity::StoreIdentity;
 use actors_store::remote::RemoteStore;
-use cells_config::{Config, OWN_URL};
+use cells_config::{Config, OWN_URL, Settings};
 use cells_http::{Gateway, Phase, listener, tls::Tls};
 use cells_store_redb::RedbStore;
 use cells_telemetry::Telemetry;
@@ -76,8 +76,16 @@ pub struct RunningNode {
 }
 
 impl RunningNode {
+    /// Like [`Self::start_with`], with the defaults of [`cells_config::Added`].
+    pub async fn start(host: Host, config: Config, telemetry: &Telemetry) -> Result<Self, BootError> {
+        Box::pin(Self::start_with(host, config.into(), telemetry)).await
+    }
     /// Starts a node. The listener opens before the store does, and reports "not ready" until startup completes.
-    pub async fn start(host: Host, mut config: Config, telemetry: &Telemetry) -> Result<Self, BootError> {
+    pub async fn start_with(
+        host: Host,
+        mut config: Settings,
+        telemetry: &Telemetry,
+    ) -> Result<Self, BootError> {
         let directory = DataDirectory::lock(&config.node.data)?;
         let network = config.network.load().map_err(BootError::Network)?;
         let blobs = Box::pin(files::open_for_node(&host, &config, &network, directory.path())).await?;
@@ -204,7 +212,7 @@ impl RunningNode {
 /// Claims the slots and starts the actors. In cluster mode, retries while the store is unreachable.
 async fn start_node(
     host: &Host,
-    config: &Config,
+    config: &Settings,
     me: &Me,
     own: Option<database::Engine>,
     mut identity: Option<StoreIdentity>,
@@ -276,7 +284,7 @@ async fn serve_store(
 /// Starts the actors, waits until all slot owners are known, and creates the initial workspace if configured.
 async fn start_and_bootstrap(
     host: &Host,
-    config: &Config,
+    config: &Settings,
     me: &Me,
     own: Option<database::Engine>,
     identity: Option<StoreIdentity>,
@@ -323,7 +331,7 @@ async fn start_and_bootstrap(
 }
 
 /// Gives the node its clients for previews, and for apps, single sign-on and imports.
-fn attach_http_clients(node: &Node, config: &Config) {
+fn attach_http_clients(node: &Node, config: &Settings) {
     cells_outbound::previews::attach(&node.context, &config.previews);
     node.context.courier.set(Arc::new(HyperHttpClient::for_node(&node.context, config.courier.clone())));
 }
@@ -408,7 +416,7 @@ async fn wait_for_store_link(host: &Host, handles: &ClusterMembership, store: &s
 /// Seeds an empty store. In cluster mode, retries while the required owners are unavailable.
 async fn seed(
     host: &Host,
-    config: &Config,
+    config: &Settings,
     node: &Node,
     clustered: bool,
 ) -> Result<Option<Bootstrap>, BootError> {

@@ -127,7 +127,8 @@ async fn config_explain_prints_a_valid_config_file() -> Result<()> {
     let explained = waggle_ok(&["config", "--explain"], &[]).await?;
     let settings: toml::Table = toml::from_str(&explained)?;
     let sections: Vec<&str> = settings.keys().map(String::as_str).collect();
-    let known = toml::Table::try_from(cells_config::Config::default())?;
+    let mut known = toml::Table::try_from(cells_config::Config::default())?;
+    known.extend(toml::Table::try_from(cells_config::Added::default())?);
     assert_eq!(sections.len(), known.len(), "{sections:?}");
     let scratch = ScratchDir::new()?;
     let file = scratch.write("all.toml", &explained)?;

@@ -1,7 +1,7 @@
 //! Settings as people type them.
 
 use crate::prelude::*;
-use cells_config::{Config, Sources, load};
+use cells_config::{Settings, Sources, load};
 use std::env;
 use toml::{Table, Value};
 
@@ -14,6 +14,7 @@ const SPELLINGS: &[(&str, &str, &str)] = &[
     ("actors.gateway_url", "Own", "'own'"),
     ("cassandra.url", "Cassandra://db1, db2:9042/chat/", "'cassandra://db1,db2:9042/chat'"),
     ("notifications.smtp_url", "SMTPS://mail.example.com\r", "'smtps://mail.example.com'"),
+    ("notifications.smtp_connections_max", " 3", "3"),
     ("events.kafka", "a:9092, b:9092,", "'a:9092,b:9092'"),
     ("gateway.listen", "9000", "'127.0.0.1:9000'"),
     ("gateway.listen", ":9000", "'0.0.0.0:9000'"),
@@ -65,6 +66,8 @@ const MISTAKES: &[(&str, &str, &str)] = &[
     ("storage.cache_bytes", "9999999999 TiB", "whole number"),
     ("actors.retention_hours", "6m", "h, d, w, y"),
     ("actors.retention_hours", "30min", "h, d, w, y"),
+    ("notifications.smtp_connections_max", "0", "between 1 and 256"),
+    ("notifications.smtp_connections_max", "-1", "integer `-1`"),
     ("log.format", "xml", "`auto`, `text`, `json`"),
 ];
 
@@ -85,8 +88,16 @@ fn from_each_source(name: &str, text: &str) -> Result<[Result<Table, String>; 4]
         Sources { environment: vec![(variable, format!("\"{text}\""))], ..base() },
         Sources { sets: vec![format!("{name}={text}")], ..base() },
     ];
-    let as_table = |config: Config| Table::try_from(config).unwrap();
-    Ok(sources.map(|sources| load(sources).map(as_table).map_err(|error| error.to_string())))
+    Ok(sources.map(|sources| Settings::load(sources).map(as_table).map_err(|error| error.to_string())))
+}
+
+fn as_table(settings: Settings) -> Table {
+    let mut table = Table::try_from(settings.base).unwrap();
+    for (section, added) in Table::try_from(settings.added).unwrap() {
+        let keys = table.entry(section).or_insert_with(|| Table::new().into());
+        keys.as_table_mut().unwrap().extend(added.as_table().unwrap().clone());
+    }
+    table
 }
 
 fn value_of<'a>(settings: &'a Table, name: &str) -> Result<&'a Value> {
@@ -119,5 +130,28 @@ fn an_error_names_the_setting_and_what_it_takes() -> Result<()> {
             assert!(is_named && error.contains(expected), "{name} = {text:?}: {error}");
         }
     }
+    Ok(())
+}
+
+#[test]
+fn an_added_key_shares_its_section_and_is_never_ignored() -> Result<()> {
+    let sets = ["notifications.smtp_connections_max=3", "notifications.push=off"];
+    let sources = || Sources { sets: sets.map(String::from).into(), ..Sources::default() };
+    let settings = Settings::load(sources())?;
+    assert_eq!((settings.added.notifications.smtp_connections_max, settings.notifications.push), (3, false));
+    assert!(load(sources()).unwrap_err().to_string().contains("smtp_connections_max is set"));
+    let [misspelled, ..] = from_each_source("notifications.smtp_connections", "3")?;
+    assert!(misspelled.unwrap_err().contains("`smtp_connections_max`"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_local_cluster_keeps_added_settings_in_its_files() -> Result<()> {
+    let args = ["--set", "notifications.smtp_oauth_client_secret_file=secret"];
+    let node = Node::serve(ServeOptions::default().args(&args).up(1)).await?;
+    let file = Some(node.data.path().join("node-1/waggle.toml"));
+    let added = Settings::load(Sources { file, ..Sources::default() })?.added;
+    let secret = added.notifications.smtp_oauth_client_secret_file;
+    assert!(secret.is_absolute() && secret.ends_with("secret"), "{secret:?}");
     Ok(())
 }

@@ -3,6 +3,7 @@
 //! In order of precedence, settings come from flags, `WAGGLE_SECTION__KEY` variables, the file, and the defaults.
 //! An unknown setting is an error that names it.
 
+mod added;
 mod addresses;
 mod aliases;
 mod cluster;
@@ -11,6 +12,7 @@ mod regions;
 mod replication;
 pub mod spelling;
 
+pub use added::{Added, Settings};
 pub use cluster::Cluster;
 pub use replication::Replication;
 
@@ -35,7 +37,7 @@ pub const DATA_VARIABLE: &str = "WAGGLE_DATA";
 /// Folder for file contents in a standalone node's data directory.
 const FILES_FOLDER: &str = "files";
 
-/// All settings.
+/// The settings whose structs cannot grow. [`Settings`] has all.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
@@ -202,17 +204,17 @@ pub struct Sources {
     pub sets: Vec<String>,
 }
 
-/// Merges the sources and validates the result.
+/// Like [`Settings::load`], but fails if a setting of [`Added`] differs from its default.
 pub fn load(sources: Sources) -> Result<Config, ConfigError> {
-    let environment = sources.environment.clone();
-    let mut config = load_without_files(sources)?;
-    config.files.complete_s3(&environment).map_err(ConfigError::Senseless)?;
-    config.files.check_pipeline().map_err(ConfigError::Senseless)?;
-    Ok(config)
+    Settings::load(sources)?.into_base().map_err(ConfigError::Senseless)
 }
 
-/// Like [`load`], for a command that uses no file storage. It needs no S3 key, which usually only the service has.
+/// Like [`Settings::load_without_files`], but fails if a setting of [`Added`] differs from its default.
 pub fn load_without_files(sources: Sources) -> Result<Config, ConfigError> {
+    Settings::load_without_files(sources)?.into_base().map_err(ConfigError::Senseless)
+}
+
+fn merge(sources: Sources) -> Result<Table, ConfigError> {
     let mut table = match &sources.file {
         Some(path) => read(&spelling::expand_home(path))?,
         None => Table::new(),
@@ -244,12 +246,7 @@ pub fn load_without_files(sources: Sources) -> Result<Config, ConfigError> {
         let plain = |word: &str| word.trim().to_lowercase().replace('-', "_");
         set_value(&mut table, &format!("--set {section}.{key}"), &plain(section), &plain(key), value)?;
     }
-    let mut config: Config =
-        table.try_into().map_err(|e: toml::de::Error| ConfigError::Senseless(e.message().to_owned()))?;
-    config.complete_addresses().map_err(ConfigError::Senseless)?;
-    config.check()?;
-    config.complete_replication().map_err(ConfigError::Senseless)?;
-    Ok(config)
+    Ok(table)
 }
 
 /// Returns the section and key that an environment variable names, if it is a setting.
@@ -276,7 +273,7 @@ fn read(path: &Path) -> Result<Table, ConfigError> {
             let name = key.map_or_else(|| section.clone(), |key| format!("{section}.{key}"));
             wrong(format!("line {}: {name}: {why}", line_of(&text, section, key).unwrap_or(1)))
         };
-        check_section(section, Table::new()).map_err(|why| at(None, why))?;
+        check_section(section, Table::new()).map_err(|_| at(None, unknown(section, Some(&defaults))))?;
         let keys = keys.as_table_mut().ok_or_else(|| at(None, format!("expected a section, [{section}]")))?;
         for (key, value) in keys {
             *value = checked(&defaults, section, key, value).map_err(|why| at(Some(key), why))?;
@@ -305,17 +302,22 @@ fn default_of<'a>(defaults: &'a Table, section: &str, key: &str) -> Option<&'a V
 
 /// Returns a setting's value in its canonical spelling. Fails if the setting is unknown or cannot have that value.
 fn checked(defaults: &Table, section: &str, key: &str, value: &Value) -> Result<Value, String> {
-    let value = match default_of(defaults, section, key) {
-        Some(default) => spelling::canonical(section, key, value, default)?,
-        None => value.clone(),
-    };
+    let known = defaults.get(aliases::current_name(section, key).0).and_then(Value::as_table);
+    let default = default_of(defaults, section, key).ok_or_else(|| unknown(key, known))?;
+    let value = spelling::canonical(section, key, value, default)?;
     check_section(section, Table::from_iter([(key.to_owned(), value.clone())]))?;
     Ok(value)
 }
 
+/// Describes an unknown section or key.
+fn unknown(name: &str, known: Option<&Table>) -> String {
+    let names: Vec<_> = known.into_iter().flatten().map(|(name, _)| format!("`{name}`")).collect();
+    format!("unknown field `{name}`, expected one of {}", names.join(", "))
+}
+
 fn check_section(section: &str, keys: Table) -> Result<(), String> {
     let alone = Table::from_iter([(section.to_owned(), Value::Table(keys))]);
-    alone.try_into::<Config>().map(drop).map_err(|e| e.message().to_owned())
+    Settings::from_table(alone).map(drop)
 }
 
 /// Sets one value in `table`, parsing it as the type of the setting's default.
@@ -346,6 +348,28 @@ impl Config {
             false => Some(self.files.folder.clone()),
             true => (!self.cluster.is_clustered()).then(|| data.join(FILES_FOLDER)),
         }
+    }
+}
+
+impl Settings {
+    /// Merges the sources and validates the result.
+    pub fn load(sources: Sources) -> Result<Self, ConfigError> {
+        let environment = sources.environment.clone();
+        let mut settings = Self::load_without_files(sources)?;
+        settings.files.complete_s3(&environment).map_err(ConfigError::Senseless)?;
+        settings.files.check_pipeline().map_err(ConfigError::Senseless)?;
+        Ok(settings)
+    }
+
+    /// Like [`Self::load`], for a command that uses no file storage. It needs no S3 key, which usually only the service
+    /// has.
+    pub fn load_without_files(sources: Sources) -> Result<Self, ConfigError> {
+        let mut settings = Self::from_table(merge(sources)?).map_err(ConfigError::Senseless)?;
+        settings.complete_addresses().map_err(ConfigError::Senseless)?;
+        settings.check()?;
+        settings.added.check(&settings.base).map_err(ConfigError::Senseless)?;
+        settings.complete_replication().map_err(ConfigError::Senseless)?;
+        Ok(settings)
     }
 
     /// Validates the constraints that types cannot express.

@@ -2,7 +2,7 @@ use super::*;
 use std::fmt::Write;
 use std::fs;
 
-/// Each section's name, the source file that defines it, and its struct's name.
+/// Each section's name, the source file that defines it, and its struct's name. A section with two structs has two rows.
 const SECTIONS: &[(&str, &str, &str)] = &[
     ("node", include_str!("lib.rs"), "Node"),
     ("cluster", include_str!("cluster.rs"), "Cluster"),
@@ -18,6 +18,7 @@ const SECTIONS: &[(&str, &str, &str)] = &[
     ("outbound", include_str!("../../settings/src/outbound.rs"), "Config"),
     ("previews", include_str!("../../settings/src/previews.rs"), "Config"),
     ("notifications", include_str!("../../settings/src/notifications.rs"), "Config"),
+    ("notifications", include_str!("../../settings/src/notifications.rs"), "Added"),
     ("actors", include_str!("../../../actors/channel/src/config.rs"), "Config"),
     ("traces", include_str!("../../settings/src/traces.rs"), "Config"),
     ("log", include_str!("lib.rs"), "Log"),
@@ -43,9 +44,16 @@ fn explained() -> String {
     let mut defaults = Table::try_from(Config::default()).unwrap();
     aliases::use_current_names(&mut defaults).unwrap();
     let mut text = format!("{head}\n");
-    for &(section, source, name) in SECTIONS {
+    for (section, keys) in Table::try_from(Added::default()).unwrap() {
+        let known = defaults.entry(section).or_insert_with(|| Table::new().into());
+        known.as_table_mut().unwrap().extend(keys.as_table().unwrap().clone());
+    }
+    let sections = SECTIONS.chunk_by(|one, next| one.0 == next.0);
+    assert_eq!(sections.clone().count(), defaults.len(), "SECTIONS lists every section");
+    for structs in sections {
+        let section = structs[0].0;
         writeln!(text, "\n[{section}]").unwrap();
-        let fields = fields(source, name);
+        let fields: Vec<_> = structs.iter().flat_map(|(_, source, name)| fields(source, name)).collect();
         let known = defaults[section].as_table().unwrap();
         assert_eq!(
             fields.len(),
@@ -74,12 +82,15 @@ fn loaded(environment: &[(&str, &str)], sets: &[&str]) -> Result<Config, ConfigE
 #[test]
 fn default_toml_matches_the_doc_comments() {
     let text = explained();
+    if std::env::var("WAGGLE_TABLE").is_ok_and(|mode| mode == "write") {
+        return fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/default.toml"), text).unwrap();
+    }
     assert!(text == EXPLAINED, "cells/config/default.toml should be:\n{text}");
 }
 
 #[test]
 fn default_toml_matches_the_default_values() {
-    let shipped: Config = toml::from_str(EXPLAINED).unwrap();
+    let shipped = Settings::from_table(defaults()).unwrap().into_base().unwrap();
     assert_eq!(Table::try_from(shipped).unwrap(), Table::try_from(Config::default()).unwrap());
 }
 

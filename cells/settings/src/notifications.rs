@@ -42,3 +42,79 @@ impl Default for Config {
         }
     }
 }
+
+/// The largest value of [`Added::smtp_connections_max`].
+const CONNECTIONS_MAX: usize = 256;
+
+/// The section's further settings, because [`Config`] cannot grow.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Added {
+    /// Maximum number of this node's connections to the mail server, from 1 to 256. Microsoft 365 allows 3 for all
+    /// nodes together.
+    pub smtp_connections_max: usize,
+    /// The provider's OAuth token endpoint. If set, `smtp_username` logs in with an access token (XOAUTH2) instead of
+    /// a password.
+    pub smtp_oauth_token_url: String,
+    /// The id of the OAuth client that you registered with the provider.
+    pub smtp_oauth_client_id: String,
+    /// File that contains that client's secret.
+    pub smtp_oauth_client_secret_file: PathBuf,
+    /// File that contains the user's refresh token, for Google. Empty: use the client credentials grant, for
+    /// Microsoft 365.
+    pub smtp_oauth_refresh_token_file: PathBuf,
+    /// The scope to request. Microsoft 365 needs `https://outlook.office365.com/.default`, and Google none.
+    pub smtp_oauth_scope: String,
+}
+
+impl Default for Added {
+    fn default() -> Self {
+        Self {
+            smtp_connections_max: 8,
+            smtp_oauth_token_url: String::new(),
+            smtp_oauth_client_id: String::new(),
+            smtp_oauth_client_secret_file: PathBuf::new(),
+            smtp_oauth_refresh_token_file: PathBuf::new(),
+            smtp_oauth_scope: String::new(),
+        }
+    }
+}
+
+impl Added {
+    /// Returns whether any OAuth setting is given.
+    pub fn uses_oauth(&self) -> bool {
+        *self != Self { smtp_connections_max: self.smtp_connections_max, ..Self::default() }
+    }
+
+    /// Validates the settings without reading their files. The error names an invalid setting.
+    pub fn check(&self, base: &Config) -> Result<(), String> {
+        let connections = self.smtp_connections_max;
+        if !(1..=CONNECTIONS_MAX).contains(&connections) {
+            return Err(format!(
+                "notifications.smtp_connections_max: {connections} is not between 1 and {CONNECTIONS_MAX}"
+            ));
+        }
+        if base.smtp_url.is_empty() || !self.uses_oauth() {
+            return Ok(());
+        }
+        let required = [
+            ("smtp_oauth_token_url", self.smtp_oauth_token_url.is_empty()),
+            ("smtp_oauth_client_id", self.smtp_oauth_client_id.is_empty()),
+            ("smtp_oauth_client_secret_file", self.smtp_oauth_client_secret_file.as_os_str().is_empty()),
+            ("smtp_username", base.smtp_username.is_empty()),
+        ];
+        if let Some((key, _)) = required.iter().find(|(_, is_missing)| *is_missing) {
+            return Err(format!("notifications.{key} is required for an OAuth login"));
+        }
+        if !base.smtp_password_file.as_os_str().is_empty() {
+            return Err("notifications.smtp_password_file must be empty for an OAuth login".to_owned());
+        }
+        match url::Url::parse(&self.smtp_oauth_token_url) {
+            Ok(url) if url.scheme() == "https" && url.username().is_empty() && url.password().is_none() => {
+                Ok(())
+            }
+            _ => Err("notifications.smtp_oauth_token_url must be an https URL without a user".to_owned()),
+        }
+    }
+}

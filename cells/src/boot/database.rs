@@ -3,7 +3,7 @@
 use super::{BootError, STORE_FILE, StartupRetry};
 use actors_store::identity::StoreIdentity;
 use actors_store::{Store, StoreError};
-use cells_config::Config;
+use cells_config::Settings;
 use cells_data::store_identity;
 use cells_store_cassandra::CassandraStore;
 use cells_store_redb::{OpenError, RedbStore, SharedClaims};
@@ -15,7 +15,7 @@ use std::sync::Arc;
 pub(super) type Engine = (Arc<dyn Store>, Arc<dyn Claims>);
 
 /// Connects to the configured database, if there is one.
-pub(super) async fn connect(host: &Host, config: &Config) -> Result<Option<CassandraStore>, BootError> {
+pub(super) async fn connect(host: &Host, config: &Settings) -> Result<Option<CassandraStore>, BootError> {
     if !config.cassandra.is_enabled() {
         return Ok(None);
     }
@@ -51,7 +51,7 @@ pub(super) fn engine(
 /// or damaged may have none, because it must still serve reads.
 pub(super) async fn identity(
     host: &Host,
-    config: &Config,
+    config: &Settings,
     own: Option<&Engine>,
 ) -> Result<Option<StoreIdentity>, BootError> {
     let Some((store, _)) = own else { return Ok(None) };

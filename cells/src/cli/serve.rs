@@ -38,7 +38,7 @@ pub(super) struct Serve {
 impl Serve {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let with_stdin = self.stop_with_stdin;
-        let config = cells_config::load(self.sources())?;
+        let config = cells_config::Settings::load(self.sources())?;
         let telemetry = Telemetry::start_for(&config.node, &config.log)?;
         let code = serve(config, &telemetry, with_stdin);
         telemetry.flush();
@@ -56,7 +56,11 @@ impl Serve {
 }
 
 /// Starts the node, runs it until a stop is requested, and drains it.
-fn serve(config: cells_config::Config, telemetry: &Telemetry, with_stdin: bool) -> anyhow::Result<ExitCode> {
+fn serve(
+    config: cells_config::Settings,
+    telemetry: &Telemetry,
+    with_stdin: bool,
+) -> anyhow::Result<ExitCode> {
     cells_machine::raise_open_files();
     let threads = Threads {
         shards: config.node.shards,
@@ -74,7 +78,7 @@ fn serve(config: cells_config::Config, telemetry: &Telemetry, with_stdin: bool) 
         // A node that is not ready has nothing to drain.
         let running = tokio::select! {
             biased;
-            running = RunningNode::start(host, config, telemetry) => running?,
+            running = RunningNode::start_with(host, config, telemetry) => running?,
             () = stop.requested() => return Ok((true, false)),
         };
         announce(&running.ready, running.sign_in.as_deref(), telemetry);

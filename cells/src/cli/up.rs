@@ -6,7 +6,7 @@ use super::settings::Settings;
 use super::stop::{StopSignal, THREAD_STOP_TIMEOUT};
 use crate::boot::sign_in;
 use anyhow::Context;
-use cells_config::{Config, Format};
+use cells_config::Format;
 use cells_machine::{Machine, Threads};
 use cells_operator::{Request, client::send_request};
 use cells_telemetry::Telemetry;
@@ -91,6 +91,7 @@ impl Up {
             topology.database = config.cassandra.is_enabled().then(|| config.cassandra.clone());
             let (certificate, key) = (config.gateway.tls_cert.clone(), config.gateway.tls_key.clone());
             topology.tls_files = (!certificate.is_empty() || !key.is_empty()).then_some((certificate, key));
+            topology.added = config.added.clone();
             regions.push((options, topology.clone()));
             configs.push(config);
         }
@@ -101,7 +102,11 @@ impl Up {
     }
 
     /// Loads the settings of the storing region whose `--region-set` values start with `prefix`.
-    fn region_options(&self, prefix: &str, processes: usize) -> anyhow::Result<(UpOptions, Config)> {
+    fn region_options(
+        &self,
+        prefix: &str,
+        processes: usize,
+    ) -> anyhow::Result<(UpOptions, cells_config::Settings)> {
         let mut settings = self.settings.clone();
         settings
             .set
@@ -111,7 +116,7 @@ impl Up {
             ("--listen", "gateway", "listen", self.listen.clone()),
         ];
         let mut sets = settings.set.clone();
-        let config = cells_config::load(settings.sources(None, own))?;
+        let config = cells_config::Settings::load(settings.sources(None, own))?;
         if !config.gateway.metrics_listen.is_empty() {
             sets.push(format!("{METRICS_SETTING}{}", config.gateway.metrics_listen));
             anyhow::ensure!(
@@ -135,8 +140,12 @@ impl Up {
 }
 
 /// Fails if two storing regions would keep their data in the same place. Each would delete the other's.
-fn check_separate(earlier: &Config, config: &Config, prefix: &str) -> anyhow::Result<()> {
-    let places = |config: &Config| {
+fn check_separate(
+    earlier: &cells_config::Settings,
+    config: &cells_config::Settings,
+    prefix: &str,
+) -> anyhow::Result<()> {
+    let places = |config: &cells_config::Settings| {
         [
             ("cassandra.url", config.cassandra.url.clone(), String::new()),
             ("files.store", config.files.store.clone(), config.files.s3_endpoint.clone()),

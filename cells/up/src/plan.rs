@@ -326,6 +326,7 @@ impl ClusterPlan {
         self.add_region_settings(name, &mut table);
         let file = folder.join(CONFIG_FILE);
         table.extend(database.map(|database| ("cassandra".to_owned(), database_section(database))));
+        write_added(&self.topology.added, &mut table);
         let written = fs::create_dir_all(&folder).and_then(|()| fs::write(&file, table.to_string()));
         written.map_err(|error| PlanError::File(file, error))
     }
@@ -354,6 +355,17 @@ fn database_section(database: &cells_store_cassandra::Config) -> Value {
         *file = std::path::absolute(&*file).unwrap_or_default().display().to_string().into();
     }
     Value::try_from(database).expect("the settings came from TOML values")
+}
+
+/// Adds the settings that differ from their defaults, with absolute paths.
+fn write_added(added: &cells_config::Added, file: &mut Table) {
+    for (section, key, value) in added.changed() {
+        let path =
+            value.as_str().filter(|_| key.ends_with("_file")).and_then(|path| std::path::absolute(path).ok());
+        if let Value::Table(keys) = file.entry(section).or_insert_with(|| Table::new().into()) {
+            keys.insert(key, path.map_or(value, |path| path.display().to_string().into()));
+        }
+    }
 }
 
 pub(super) fn remove_if_exists(file: &Path) -> Result<(), PlanError> {

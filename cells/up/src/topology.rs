@@ -22,6 +22,8 @@ pub struct Topology {
     pub tls_files: Option<(String, String)>,
     /// Whether the storing regions have a witness.
     pub has_witness: bool,
+    /// Further settings for every node's configuration file.
+    pub added: cells_config::Added,
     /// Present if the cluster is one of several storing regions.
     pub(super) storing: Option<StoringRegion>,
 }

@@ -82,12 +82,13 @@ impl Restore {
     fn restore(self) -> Result<Summary> {
         let flags = self.data.map(|data| ("--data", "node", "data", data)).into_iter().collect();
         let environment = std::env::vars().collect();
-        let config = cells_config::load(Sources { file: self.config, environment, flags, sets: self.set })?;
+        let config =
+            cells_config::Settings::load(Sources { file: self.config, environment, flags, sets: self.set })?;
         let mut verified = backup::verify(&self.file, &progress("verifying"))?;
         let destination = Destination::lock(&config.node.data, self.up)?;
         let machine = Machine::start(Threads { shards: 1, ..Threads::default() })?;
         let (host, progress) = (machine.host(), progress("restoring"));
-        machine.block_on(backup::restore(&host, &mut verified, (&destination, &config), &progress))?;
+        machine.block_on(backup::restore(&host, &mut verified, (&destination, &config.base), &progress))?;
         Ok(verified.summary().clone())
     }
 }

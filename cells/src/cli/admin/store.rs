@@ -53,7 +53,7 @@ impl DatabaseArgs {
         let flags = self.store.map(|url| ("--store", "cassandra", "url", url)).into_iter().collect();
         let sources =
             Sources { file: self.config, environment: std::env::vars().collect(), flags, sets: self.set };
-        let config = cells_config::load_without_files(sources)?.cassandra;
+        let config = cells_config::Settings::load_without_files(sources)?.base.cassandra;
         ensure!(
             config.is_enabled(),
             "no database is configured; pass --store cassandra://HOST:PORT/KEYSPACE or --config FILE. The embedded \

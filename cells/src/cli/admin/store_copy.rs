@@ -50,13 +50,13 @@ impl StoreCopy {
         let parse = |text: &str, flag| text.parse().map_err(anyhow::Error::msg::<String>).context(flag);
         let (from, to) = (parse(&self.from, "--from")?, parse(&self.to, "--to")?);
         let environment = std::env::vars().collect();
-        let config = cells_config::load_without_files(Sources {
+        let config = cells_config::Settings::load_without_files(Sources {
             file: self.config,
             environment,
             flags: Vec::new(),
             sets: self.set,
         })?;
-        let request = CopyRequest::new(from, to, config.cassandra, self.up);
+        let request = CopyRequest::new(from, to, config.base.cassandra, self.up);
         let style = ProgressStyle::with_template("{msg} {wide_bar} {human_pos}/{human_len}, {eta} left")?;
         let progress = ProgressBar::no_length().with_style(style).with_finish(ProgressFinish::AndClear);
         let machine = Machine::start(Threads { shards: 1, ..Threads::default() })?;

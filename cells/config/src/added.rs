@@ -1,0 +1,103 @@
+//! The home of new settings.
+//!
+//! Programs build [`Config`] and most of its sections with struct literals, which a new field would break. New sections
+//! and keys therefore go into [`Added`]. An operator sees no difference: the loader merges all sources into one table,
+//! and gives each key to the struct that declares it.
+
+use super::Config;
+use serde::{Deserialize, Serialize};
+use std::ops::{Deref, DerefMut};
+use toml::{Table, Value};
+
+/// All settings. Dereferences to [`Config`].
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Settings {
+    /// The settings whose structs cannot grow.
+    pub base: Config,
+    /// All others.
+    pub added: Added,
+}
+
+/// New sections, and new keys of the sections of [`Config`]. Each field has its section's name, and a
+/// `#[non_exhaustive]` type. A secret is never a value: a key that ends in `_file` names its file.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Added {
+    /// The mail server's connection limit and OAuth login.
+    pub notifications: cells_settings::notifications::Added,
+}
+
+impl Added {
+    /// Validates the constraints that types cannot express.
+    pub(super) fn check(&self, base: &Config) -> Result<(), String> {
+        self.notifications.check(&base.notifications)
+    }
+
+    /// Returns the section, key and value of each setting that differs from its default.
+    pub fn changed(&self) -> Vec<(String, String, Value)> {
+        let (defaults, mut changed) = (Self::default().to_table(), Vec::new());
+        for (section, keys) in self.to_table() {
+            for (key, value) in keys.as_table().into_iter().flatten() {
+                if defaults[&section].get(key) != Some(value) {
+                    changed.push((section.clone(), key.clone(), value.clone()));
+                }
+            }
+        }
+        changed
+    }
+
+    fn to_table(&self) -> Table {
+        Table::try_from(self).expect("settings are TOML values")
+    }
+}
+
+impl Settings {
+    /// Gives each key to the struct that declares it. Fails if a key is unknown or has the wrong type.
+    pub(super) fn from_table(mut base: Table) -> Result<Self, String> {
+        let mut added = Table::new();
+        for (section, declared) in Added::default().to_table() {
+            let Some(Value::Table(keys)) = base.get(&section).cloned() else { continue };
+            let (own, rest): (Table, Table) =
+                keys.into_iter().partition(|(key, _)| declared.get(key).is_some());
+            match rest.is_empty() {
+                true => base.remove(&section),
+                false => base.insert(section.clone(), rest.into()),
+            };
+            added.insert(section, own.into());
+        }
+        let message = |error: toml::de::Error| error.message().to_owned();
+        Ok(Self { base: base.try_into().map_err(message)?, added: added.try_into().map_err(message)? })
+    }
+
+    /// Fails if a setting would be lost.
+    pub(super) fn into_base(self) -> Result<Config, String> {
+        match self.added.changed().first() {
+            None => Ok(self.base),
+            Some((section, key, _)) => Err(format!(
+                "{section}.{key} is set, but this program cannot use it; it must call `Settings::load`"
+            )),
+        }
+    }
+}
+
+impl From<Config> for Settings {
+    fn from(base: Config) -> Self {
+        Self { base, added: Added::default() }
+    }
+}
+
+impl Deref for Settings {
+    type Target = Config;
+
+    fn deref(&self) -> &Config {
+        &self.base
+    }
+}
+
+impl DerefMut for Settings {
+    fn deref_mut(&mut self) -> &mut Config {
+        &mut self.base
+    }
+}
