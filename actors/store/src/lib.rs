@@ -1,8 +1,8 @@
 //! The store interface: fenced appends to logs, views derived from the logs, and bounded reads.
 //!
 //! Every key starts with the workspace, and every [`LogId`] includes one. The engines are `memory` (the reference)
-//! and redb (the `cells-store-redb` crate). `remote` is the client for another node's engine, and `service` is its
-//! server. One contract suite runs against all implementations. The reads of [`Store`] are listed in `reads.rs`.
+//! and the `cells-store-*` crates, which share the hidden modules. `remote` is the client for another node's engine,
+//! and `service` is its server. One contract suite runs against all. The reads of [`Store`] are listed in `reads.rs`.
 #![allow(mismatched_lifetime_syntaxes, reason = "the list of reads omits the lifetime of `ScanFuture`")]
 
 pub mod audit_log;
@@ -15,6 +15,8 @@ pub mod fence;
 pub mod identity;
 pub mod indexes;
 pub mod journal;
+#[doc(hidden)]
+pub mod keys;
 pub mod link;
 pub mod live;
 pub mod memory;
@@ -29,6 +31,8 @@ pub mod row_keys;
 pub mod service;
 pub mod snapshots;
 pub mod system_logs;
+#[doc(hidden)]
+pub mod view_rows;
 mod view_write;
 mod wire;
 pub mod wrapper;

@@ -3,10 +3,10 @@
 //! Any error leaves the transaction unusable. The writer then drops it and retries the jobs one by one.
 
 use crate::engine::Result;
-use crate::keys::{Key, KeyReader};
 use crate::tables::{BodyKey, Tables, damaged, get, open, open_header, put, put_with_body};
 use actors_store::erasure::{self, Erasures};
 use actors_store::fence::{ACTIVE_MINUTES_MAX, ACTIVE_PRUNED_MAX, BucketAction};
+use actors_store::keys::{Key, KeyReader};
 use actors_store::{Append, Appended, BatchId, LogId, fence, replica};
 use cluster::ownership::slots::Slot;
 use proto::v1::{ActiveRow, BucketRow, Event, Head, LogRow};

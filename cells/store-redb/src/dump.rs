@@ -1,12 +1,12 @@
 //! Reads a whole store from one snapshot while it is in use, and writes such rows into a new file.
 
 use crate::engine::{Engine, EngineError, Result, SnapshotLease, catch_panic, close};
-use crate::keys::KeyReader;
 use crate::open::open_with_wal_file;
 use crate::replica::OutboxRow;
 use crate::tables::{Definition, defs, open, open_header};
 use crate::{OpenError, RedbStore, format, wal};
 use actors_store::StoreError;
+use actors_store::keys::KeyReader;
 use proto::id::{UserId, WorkspaceId};
 use proto::record::Record;
 use proto::v1::{self, item_row::What};

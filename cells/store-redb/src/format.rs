@@ -149,8 +149,8 @@ fn open_error(error: DatabaseError) -> OpenError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::keys::Key;
     use crate::tables::{Definition, put};
+    use actors_store::keys::Key;
     use cluster::ownership::claims::{Claim, ClaimOutcome};
     use cluster::ownership::slots::Slot;
     use proto::v1::SlotRow;

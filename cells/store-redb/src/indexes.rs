@@ -5,9 +5,9 @@
 
 use crate::append::newest_minute;
 use crate::engine::{EngineError, Result};
-use crate::keys::{Key, KeyReader};
 use crate::tables::{Definition, Tables, WriteTable, damaged, defs, get, open, parse_key, put, read_table};
 use actors_store::indexes::{ChangeKey, is_named, name_bucket, name_buckets, page_of};
+use actors_store::keys::{Key, KeyReader};
 use actors_store::page::rows_max;
 use actors_store::row_keys::{ALWAYS, earliest, home_slot};
 use actors_store::{ListPage, LogId};
@@ -37,7 +37,8 @@ pub fn add_workspace(lookup: &mut WriteTable, id: &WorkspaceId, row: &WorkspaceR
     name_buckets(row).into_iter().try_for_each(|at| put(lookup, &of_name(at).id(id.as_str()), &ActiveRow {}))
 }
 
-fn add_token(lookup: &mut WriteTable, hash: &str, row: &TokenRow) -> Result<()> {
+/// Lists a token under its workspace.
+pub fn add_token(lookup: &mut WriteTable, hash: &str, row: &TokenRow) -> Result<()> {
     put(lookup, &of_tokens(&row.workspace).text(hash), &ActiveRow {})
 }
 

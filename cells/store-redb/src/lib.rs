@@ -19,7 +19,6 @@ mod format;
 mod indexes;
 mod injected_bugs;
 mod journal;
-mod keys;
 mod open;
 mod overlay;
 mod pages;

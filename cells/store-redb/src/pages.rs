@@ -2,9 +2,9 @@
 
 use crate::engine::Result;
 use crate::indexes::due_time;
-use crate::keys::{Key, KeyReader};
 use crate::tables::{BodyKey, Definition, damaged, defs, get, open, open_with_body, parse_key, read_table};
 use crate::views::due_key;
+use actors_store::keys::{Key, KeyReader};
 use actors_store::message_pages::PageSize;
 use actors_store::page::{ReactionCounter, rows_max};
 use actors_store::{ListPage, LogId, MessageRange, ReactionCount};

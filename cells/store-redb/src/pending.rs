@@ -8,9 +8,9 @@ mod apply;
 
 use crate::append::{self, newest_minute};
 use crate::engine::{EngineError, Result};
-use crate::keys::Key;
 use crate::tables::{ReadTable, Tables, WriteTable, defs, read_table};
 use actors_store::fence::{self, BucketAction};
+use actors_store::keys::Key;
 use actors_store::{Append, INLINE_BODY_MAX, LogId, ViewWrite};
 use cluster::FastMap;
 use cluster::ownership::slots::Slot;

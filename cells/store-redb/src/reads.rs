@@ -2,12 +2,12 @@
 
 use crate::append::newest_head;
 use crate::engine::Result;
-use crate::keys::{Key, KeyReader};
 use crate::tables::{
     BodyKey, ReadTable, damaged, defs, open, open_header, open_with_body, parse_key, read_table,
 };
 use crate::wal;
 use actors_store::fence::LAST_ACTIVE_MINUTES;
+use actors_store::keys::{Key, KeyReader};
 use actors_store::page::{LOG_PAGE_BYTES, rows_max};
 use actors_store::{ACTIVE_ROWS_MAX, KeyRecord, ListPage, LogId, LogPage, body_hash, key_hash};
 use cluster::ownership::slots::Slot;

@@ -6,11 +6,11 @@
 use crate::append::newest_head;
 use crate::bulk::export;
 use crate::engine::Result;
-use crate::keys::{Key, KeyReader};
 use crate::tables::{BodyKey, Tables, WriteTable, defs, get, open, put, read_table};
 use crate::writer::{WriteOp, WriteOutcome};
 use crate::{RedbStore, indexes, wal};
 use actors_store::bulk::{Part, Row};
+use actors_store::keys::{Key, KeyReader};
 use actors_store::page::{LOG_PAGE_BYTES, rows_max};
 use actors_store::replica::{self, ExportCursor, Request, Response};
 use actors_store::row_keys::home_slot;

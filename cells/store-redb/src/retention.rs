@@ -1,9 +1,9 @@
 //! Retention, in steps that are small enough to share a transaction with appends.
 
 use crate::engine::Result;
-use crate::keys::{Key, KeyReader};
 use crate::tables::{BodyKey, Tables, damaged, defs, get, open, parse_key, put, remove_with_body};
 use actors_store::LogId;
+use actors_store::keys::{Key, KeyReader};
 use proto::ts::Micros;
 use proto::v1::{BucketRow, Head, ReplyOfRow};
 use redb::ReadableTable;

@@ -4,8 +4,8 @@
 //! which are the nodes that may own slots, are stored in one row.
 
 use crate::engine::Result;
-use crate::keys::{Key, KeyReader};
 use crate::tables::{Definition, Tables, damaged, defs, get, open, put, read_table};
+use actors_store::keys::{Key, KeyReader};
 use cluster::node::NodeId;
 use cluster::ownership::claims;
 use cluster::ownership::claims::{Claim, ClaimOutcome, MembershipChange, SLOTS_PER_PARTITION};

@@ -2,11 +2,11 @@
 
 use crate::append::newest_head;
 use crate::engine::Result;
-use crate::keys::Key;
 use crate::pages::{get_row, list_rows};
 use crate::reads;
 use crate::reads::{directory, keys, log};
 use crate::tables::{defs, get, read_table};
+use actors_store::keys::Key;
 use actors_store::{
     ActivationSnapshot, AggregateRows, ListPage, LogId, LoginSnapshot, MembershipSnapshot, READ_ROWS_MAX,
 };

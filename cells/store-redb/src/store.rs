@@ -1,13 +1,13 @@
 //! The store contract on the embedded engine.
 
 use crate::engine::Result;
-use crate::keys::Key;
 use crate::pending::{Needs, Pending};
 use crate::retention::RetentionStep;
 use crate::tables::{Definition, defs, get, read_table};
 use crate::writer::{WriteOp, WriteOutcome};
 use crate::{RedbStore, indexes, pages, reads, snapshots, views};
 use actors_store::indexes::ChangeKey;
+use actors_store::keys::Key;
 use actors_store::message_pages::PageSize;
 use actors_store::page::rows_max;
 use actors_store::replica::{Request, Response};
@@ -176,7 +176,7 @@ impl Store for RedbStore {
         self.read("reactions", move |snapshot| pages::reactions(snapshot, &log, from_us, to_us))
     }
     fn reaction(&self, log: &LogId, us: Micros, name: &str, user: &UserId) -> StoreFuture<bool> {
-        let key = views::reaction_key(&Key::log(log), us, name, user.as_str());
+        let key = views::reaction_key(&Key::log(log), us, name, user);
         self.read("reaction", move |snapshot| {
             Ok(pages::get_row::<ReactionRow>(snapshot, defs::reaction, &key)?.is_some())
         })

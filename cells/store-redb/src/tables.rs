@@ -2,7 +2,7 @@
 //! key.
 
 use crate::engine::{EngineError, Result};
-use crate::keys::{Key, KeyReader};
+use actors_store::keys::{Key, KeyReader};
 use actors_store::{INLINE_BODY_MAX, fence};
 use prost::Message;
 use proto::record::{Record, open_at, seal_at};

@@ -3,6 +3,7 @@
 use super::Result;
 use crate::cql;
 use crate::statement::{KEY_END, KEY_MIN, Partition, Register, Row, Select, Table};
+use actors_store::view_rows::RowValue;
 use actors_store::{LogId, StoreError};
 use proto::id::{ChannelId, UserId, WorkspaceId};
 use proto::record::{self, Record};
@@ -120,8 +121,8 @@ impl Partition {
         Select { from: number(first), before: beyond(last), ..self.all(limit) }
     }
 
-    pub(super) fn seal<R: Record>(&self, key: Vec<u8>, record: &R) -> Row {
-        Row { value: record::seal_at(&self.location(&key), record), key }
+    pub(super) fn seal(&self, key: Vec<u8>, record: &dyn RowValue) -> Row {
+        Row { value: record.sealed(&self.location(&key)), key }
     }
 
     pub(super) fn open<R: Record>(&self, row: &Row) -> Result<R> {

@@ -8,15 +8,15 @@ use super::rows::{Writes, all};
 use super::{CassandraStore, Result, keys};
 use crate::statement::{Change, Partition, Register, Row, Table};
 use actors_store::erasure::{self, Erasures};
-use actors_store::replica::is_mark;
-use actors_store::row_keys::{bucket_of, kind_of};
+use actors_store::row_keys::bucket_of;
+use actors_store::view_rows::{RowChange, RowName, RowValue, View, for_each_row};
 use actors_store::{Append, LogId, StoreFuture, ViewWrite, body_hash, key_hash};
 use cluster::planted;
 use proto::id::ChannelId;
-use proto::record::Record;
 use proto::v1::event::Body;
-use proto::v1::{Event, ItemKind, LogRow, ReactionRow, ReplyOfRow};
+use proto::v1::{Event, ItemKind, LogRow};
 use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
 
 /// The lowest timestamp of an ordinary write. ScyllaDB rejects timestamps in the future, and all of these are past.
 const STAMP_BASE: u64 = 1 << 48;
@@ -73,7 +73,7 @@ struct Compiler {
 /// Returns the writes of an append that follows the head `previous`.
 pub fn compile(append: &Append, previous: Option<&LogHead>) -> Redo {
     let (mut compiler, log) = (Compiler::default(), &append.log);
-    append.views.iter().filter(|view| !is_mark(view)).for_each(|view| compiler.view(log, view));
+    append.views.iter().for_each(|view| compiler.view(log, view));
     let erasures = erasure::of_views(&append.views);
     for mut event in append.events.iter().cloned() {
         if let Some(current) = erasures.get(&event.seq) {
@@ -141,7 +141,7 @@ pub fn compile_rows(log: &LogId, events: &[LogRow], views: &[ViewWrite]) -> Vec<
 }
 
 impl Compiler {
-    fn put<R: Record>(&mut self, partition: Partition, key: Vec<u8>, record: &R) {
+    fn put(&mut self, partition: Partition, key: Vec<u8>, record: &dyn RowValue) {
         let Row { key, value } = partition.seal(key, record);
         self.rows.insert((partition, key), value);
     }
@@ -162,59 +162,53 @@ impl Compiler {
         self.put(keys::of_log(Table::Log, log, bucket_of(seq)), keys::number(seq), &row);
     }
 
-    fn view(&mut self, log: &LogId, view: &ViewWrite) {
-        let bucket = |table, bucket: &u32| keys::of_log(table, log, *bucket);
-        let thread = |parent_us: u64| keys::of_log(Table::Thread, log, parent_us);
-        let items = |kind: ItemKind| keys::of_log(Table::Item, log, kind as u64);
-        let own = |table| keys::whole_log(table, log);
-        let shared = |table| keys::of_workspace(table, &log.workspace);
-        let (number, text) = (keys::number, keys::text);
-        match view {
-            ViewWrite::Message(row) => self.put(bucket(Table::Message, &row.bucket), number(row.us), row),
-            ViewWrite::MessageGone { bucket: at, us } => self.remove(bucket(Table::Message, at), number(*us)),
-            ViewWrite::Reply(row) => {
-                let parent = ReplyOfRow { parent_us: row.thread_us };
-                self.put(bucket(Table::ReplyOf, &row.bucket), number(row.us), &parent);
-                self.put(thread(row.thread_us), number(row.us), row);
+    fn view(&mut self, log: &LogId, write: &ViewWrite) {
+        let Ok(()) = for_each_row(write, |view, name, change| {
+            let Some((partition, key)) = locate(log, view, name) else { return Ok::<_, Infallible>(()) };
+            match change {
+                RowChange::Put(row) => self.put(partition, key, row),
+                RowChange::PutMessage(row) => self.put(partition, key, row),
+                RowChange::Remove => self.remove(partition, key),
+                RowChange::RemoveAll => {
+                    let RowName::Time { us, .. } = name else { unreachable!("only reactions go together") };
+                    self.rows.retain(|(of, longer), _| *of != partition || !longer.starts_with(&key));
+                    self.cleared.insert((partition, us));
+                }
             }
-            // The row in `reply_of` holds no content, and stays until retention drops its bucket.
-            ViewWrite::ReplyGone { parent_us, us } => self.remove(thread(*parent_us), number(*us)),
-            ViewWrite::Reaction { bucket: at, us, name, user, seq } => {
-                self.put(
-                    bucket(Table::Reaction, at),
-                    keys::reaction(*us, name, user),
-                    &ReactionRow { seq: *seq },
-                );
-            }
-            ViewWrite::ReactionGone { bucket: at, us, name, user } => {
-                self.remove(bucket(Table::Reaction, at), keys::reaction(*us, name, user));
-            }
-            ViewWrite::ReactionsGone { bucket: at, us } => {
-                let (partition, prefix) = (bucket(Table::Reaction, at), number(*us));
-                self.rows.retain(|(of, key), _| *of != partition || !key.starts_with(&prefix));
-                self.cleared.insert((partition, *us));
-            }
-            ViewWrite::Member { user, row } => self.put(own(Table::Member), text(user.as_str()), row),
-            ViewWrite::MemberGone { user } => self.remove(own(Table::Member), text(user.as_str())),
-            ViewWrite::Joined { channel, row } => self.put(own(Table::Joined), text(channel.as_str()), row),
-            ViewWrite::Mark { channel, row } => self.put(own(Table::Mark), text(channel.as_str()), row),
-            ViewWrite::Token { hash, row } => self.put(keys::of_token(hash), text(hash), row),
-            ViewWrite::User { user, row } => self.put(shared(Table::User), text(user.as_str()), row),
-            ViewWrite::Conversation { channel, row } => {
-                self.put(shared(Table::Conversation), text(channel.as_str()), row);
-            }
-            ViewWrite::Workspace(row) => {
-                self.put(keys::global(Table::Workspace, 0u64), text(log.workspace.as_str()), row);
-            }
-            ViewWrite::Item { id, row } => self.put(items(kind_of(row)), text(id), row),
-            ViewWrite::ItemGone { kind, id } => self.remove(items(*kind), text(id)),
-            ViewWrite::Due(row) if row.dues.is_empty() => {
-                self.remove(keys::of_due(log), text(&keys::log_name(log)))
-            }
-            ViewWrite::Due(row) => self.put(keys::of_due(log), text(&keys::log_name(log)), row),
-            ViewWrite::Redact { .. } => {} // see `compile`
-        }
+            Ok(())
+        });
     }
+}
+
+/// Returns the partition and the key of a view's row. Those of a removed reply's row in `reply_of` are unknown. It
+/// holds no content, and stays until retention drops its bucket.
+fn locate(log: &LogId, view: View, name: RowName) -> Option<(Partition, Vec<u8>)> {
+    let (part, key): (u64, _) = match name {
+        RowName::Time { us, bucket } => (bucket?.into(), keys::number(us)),
+        RowName::Reply { parent_us, us } => (parent_us, keys::number(us)),
+        RowName::Reaction { us, bucket, name, user } => (bucket.into(), keys::reaction(us, name, user)),
+        RowName::Item(kind, id) => (kind as u64, keys::text(id)),
+        RowName::Id(id) => (0, keys::text(id)),
+        RowName::TokenHash(hash) => return Some((keys::of_token(hash), keys::text(hash))),
+        RowName::Only if view == View::Due => (0, keys::text(&keys::log_name(log))),
+        RowName::Only => (0, keys::text(log.workspace.as_str())),
+    };
+    let partition = match view {
+        View::Message => keys::of_log(Table::Message, log, part),
+        View::Thread => keys::of_log(Table::Thread, log, part),
+        View::ReplyOf => keys::of_log(Table::ReplyOf, log, part),
+        View::Reaction => keys::of_log(Table::Reaction, log, part),
+        View::Item => keys::of_log(Table::Item, log, part),
+        View::Member => keys::whole_log(Table::Member, log),
+        View::Joined => keys::whole_log(Table::Joined, log),
+        View::Mark => keys::whole_log(Table::Mark, log),
+        View::User => keys::of_workspace(Table::User, &log.workspace),
+        View::Conversation => keys::of_workspace(Table::Conversation, &log.workspace),
+        View::Workspace => keys::global(Table::Workspace, 0u64),
+        View::Due => keys::of_due(log),
+        View::Token => unreachable!("a token is named by its hash"),
+    };
+    Some((partition, key))
 }
 
 impl CassandraStore {

@@ -2,11 +2,11 @@
 
 use crate::engine::{EngineError, Result};
 use crate::indexes::{self, unparsed};
-use crate::keys::{Key, KeyReader};
 use crate::replica::own_token;
 use crate::slots;
 use crate::tables::{BodyKey, Definition, HasBody, damaged, defs, get, open, open_with_body, read_table};
 use actors_store::bulk::{Bucket, ChunkSender, Chunker, Part, Row};
+use actors_store::keys::{Key, KeyReader};
 use actors_store::replica::{ExportCursor, Response};
 use actors_store::{LogId, ViewWrite};
 use cluster::ownership::claims::SLOTS_PER_PARTITION;

@@ -2,8 +2,8 @@
 
 use super::PendingLog;
 use crate::engine::{EngineError, Result};
-use crate::keys::Key;
 use crate::tables::{Tables, damaged, put};
+use actors_store::keys::Key;
 use actors_store::{BatchId, INLINE_BODY_MAX, LogId};
 use prost::Message;
 use prost::bytes::Bytes;

@@ -1,9 +1,9 @@
 //! Erases the earlier versions of messages, and the names of deleted files, that an older release left in the logs.
 
 use crate::engine::Result;
-use crate::keys::{Key, KeyReader};
 use crate::tables::{BodyKey, Tables, get, open_header, open_with_body};
 use crate::views::item_key;
+use actors_store::keys::{Key, KeyReader};
 use actors_store::{audit_log, erasure};
 use proto::ts::Micros;
 use proto::v1::{Event, ItemKind, LogRow, MessageRow, ReplyOfRow};

@@ -1,9 +1,9 @@
-//! The embedded engine's keys: tuples encoded so that byte order equals tuple order.
+//! The keys of the embedded engine and of PostgreSQL: tuples encoded so that byte order equals tuple order.
 //!
 //! Ids end with a zero byte, which no id contains. Free text is escaped: 0 becomes `00 FF`, and `00 01` ends the text.
 //! Numbers are big-endian. The workspace comes first in every key except in "token", "active" and the indexes.
 
-use actors_store::LogId;
+use crate::LogId;
 use cluster::ownership::slots::Slot;
 use proto::id::{ChannelId, ConversationId, UserId, WorkspaceId};
 use smallvec::SmallVec;
