@@ -66,6 +66,7 @@ pub struct RunningNode {
     node: Option<Node>,
     /// The store, if this node hosts it.
     store: Option<RedbStore>,
+    database: Option<cells_data::database::OpenDatabase>,
     /// Whether the node is in a cluster and needs no other node to reach its store.
     shares_own_store: bool,
     drain_window: Duration,
@@ -106,8 +107,8 @@ impl RunningNode {
             true => Some(open_store(&host, &directory, config.storage.clone()).await?),
             false => None,
         };
-        let own = database::engine(database, store.clone(), config.cluster.is_clustered());
-        let identity = database::identity(&host, &config, own.as_ref()).await?;
+        let own = database::engine(database.as_ref(), store.clone(), config.cluster.is_clustered());
+        let identity = database::identity(&host, database.as_ref(), own.as_ref()).await?;
         let handles =
             Box::pin(cluster_mode::join_if_clustered(&host, &me, &config, &own_url, identity)).await?;
         if let (Some(handles), Some(store)) = (&handles, &store) {
@@ -123,6 +124,7 @@ impl RunningNode {
             let starting =
                 start_and_bootstrap(&host, &config, &me, own, identity, handles.as_ref(), &gateway, network);
             let (started, seeded) = Box::pin(starting).await?;
+            database::attach(&started, database.as_ref(), &config).await;
             sign_in = sign_in::prepare(&started, directory.path(), &ready.base_url, seeded.is_some()).await;
             files::attach(&started.context, &config, blobs);
             attach_http_clients(&started, &config);
@@ -149,6 +151,7 @@ impl RunningNode {
             gateway,
             node,
             store,
+            database,
             shares_own_store: handles.is_some() && identity.is_some(),
             drain_window,
             name_lost,
@@ -175,6 +178,12 @@ impl RunningNode {
                 return obstacle.cause().to_owned();
             }
         }
+    }
+    /// Completes when the database has gone back in time. Stops the node at once, because it remembers lost events.
+    pub(crate) async fn store_went_back(&self) {
+        let Some(database) = &self.database else { return std::future::pending().await };
+        database.went_back().await;
+        self.node.iter().for_each(Node::kill);
     }
     /// Stops accepting work, drains clients, finishes in-flight requests and closes the store. Returns true if all of
     /// that completed within `limit`.
@@ -299,7 +308,7 @@ async fn start_and_bootstrap(
     let node = starting.await.unwrap_or(Err(BootError::Replaced))?;
     node.context.router.extensions().insert(config.regions().map_err(JoinError::Region)?);
     node.context.router.extensions().insert(network);
-    if handles.is_some() || config.cassandra.is_enabled() || node.context.router.has_homes() {
+    if handles.is_some() || config.database().is_some() || node.context.router.has_homes() {
         node.watch_readiness();
     }
     let settling = async {

@@ -148,6 +148,7 @@ run_area() {
   case $1 in
     sdk) sdk_tests ;;
     web) web_tests && javascript_linter ;;
+    postgres) area_tests postgres && postgres_tests ;;
     cassandra) area_tests cassandra && cassandra_tests ;;
     docs) docs_tests && site_tests ;;
     package) package_tests ;;

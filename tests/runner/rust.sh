@@ -5,6 +5,7 @@
 # The `node` area takes everything that is not listed here, so every test belongs to an area.
 declare -A PACKAGES=(
   [store]='actors-store actors-files-contract actors-files actors-retention cells-store-redb cells-files cells-data'
+  [postgres]='cells-store-postgres'
   [cassandra]='cells-store-cassandra'
   [slack]='actors-model actors-slack actors-access actors-conversations actors-edge actors-api actors-accounts actors-apps'
   [search]='actors-search cells-search cells-kafka'
@@ -23,14 +24,16 @@ declare -A MODULES=(
   [released]='released'
 )
 
-# These tests belong to the `cassandra` and `cluster` areas, whatever their module.
+# These tests belong to the `postgres`, `cassandra` and `cluster` areas, whatever their module.
+ON_POSTGRES='binary(suite) & test(postgres::)'
 ON_CASSANDRA='binary(suite) & test(cassandra::)'
 LOADED_CLUSTERS='binary(suite) & test(/^kill::(nodes|cables|cells)/)'
 # These only compute, and depend on no real time.
 COMPUTING='(binary(suite) & test(/^world::scenarios::/) | package(simulations-model))'
 CLAMAV='test(/^stored_data::(scans|retention::a_released_backup)/)'
 # The servers tier: tests that need user namespaces, or a program other than Python, Node.js and Chromium.
-SERVERS="binary(suite) & ($ON_CASSANDRA | $CLAMAV | test(as_it_ships) | test(up::bus) | test(search::servers) \
+SERVERS="binary(suite) & ($ON_POSTGRES | $ON_CASSANDRA | $CLAMAV \
+| test(as_it_ships) | test(up::bus) | test(search::servers) \
 | test(stored_data::s3) | test(stored_data::images::convert) | test(monitoring::prometheus) \
 | test(production::systemd) | test(disk::full::) | test(kill::cables))"
 
@@ -52,7 +55,7 @@ rust_tests() {
   counted "$1" nextest_counts "${nextest[@]}" --filterset "($2) - ($unavailable)" "${@:3}"
 }
 
-# area_tests AREA: builds and runs an area's tests, except for those that need Cassandra.
+# area_tests AREA: builds and runs an area's tests, except for those that need a database.
 area_tests() {
   local packages filter modules
   if [ "$1" = node ]; then
@@ -65,7 +68,7 @@ area_tests() {
     build_tests --tests "${packages[@]/#/--package=}"
     filter="test(/^(${MODULES[$1]:-})::/)"
   fi
-  filter="kind(lib) | (binary(suite) & $filter) - ($ON_CASSANDRA) - ($LOADED_CLUSTERS)"
+  filter="kind(lib) | (binary(suite) & $filter) - ($ON_POSTGRES) - ($ON_CASSANDRA) - ($LOADED_CLUSTERS)"
   case $1 in
     session) filter+=' | binary(costs)' ;;
     cluster) filter+=" | $LOADED_CLUSTERS" ;;

@@ -30,7 +30,7 @@ run_tiers() {
     build_binaries --bins --test suite
     build_tests --workspace --test suite
   fi
-  ! contains servers "$@" || filter+=" | ($SERVERS) - ($ON_CASSANDRA)"
+  ! contains servers "$@" || filter+=" | ($SERVERS) - ($ON_POSTGRES) - ($ON_CASSANDRA)"
 
   in_background when_idle lint_and_simulate
   in_background when_idle in_tier basic computing_tests
@@ -39,6 +39,6 @@ run_tiers() {
     find_search_servers
   rust_tests rust "$filter"
   in_tier basic sdk_tests docs_tests web_tests
-  in_tier servers cassandra_tests package_tests
+  in_tier servers postgres_tests cassandra_tests package_tests
   wait_for_background
 }

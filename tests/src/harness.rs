@@ -8,6 +8,7 @@ pub mod http;
 pub mod lan;
 pub mod metrics;
 pub mod port;
+pub mod postgres;
 pub mod scratch;
 pub mod up;
 pub mod values;

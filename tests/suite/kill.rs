@@ -12,6 +12,7 @@ mod load;
 mod nodes;
 mod operation;
 mod pause;
+mod postgres;
 mod recorder;
 mod scheduled;
 mod verify;

@@ -1,5 +1,5 @@
 //! The store contract: one set of tests that runs on every engine. The engines are the in-memory store, the same store
-//! behind the wire protocol, redb on a simulated disk, redb on a real file, and a real Cassandra.
+//! behind the wire protocol, redb on a simulated disk, redb on a real file, and a real Cassandra and PostgreSQL.
 
 mod appends;
 mod bodies;
@@ -13,6 +13,7 @@ mod faults;
 mod group_commit;
 mod indexes;
 mod logs;
+mod postgres;
 mod power_loss;
 mod replica;
 mod retention;
@@ -131,6 +132,7 @@ macro_rules! contract {
         mod wire { $($(#[test] fn $test() { super::on_remote_store(super::$part::$test); })+)+ }
         mod redb { $($(#[test] fn $test() { super::on_redb(super::$part::$test); })+)+ }
         mod on_cassandra { $($(#[test] fn $test() { super::cassandra::on_engine(super::$part::$test); })+)+ }
+        mod on_postgres { $($(#[test] fn $test() { super::postgres::on_engine(super::$part::$test); })+)+ }
         mod file { $($(#[test] fn $test() { super::on_a_file(super::$part::$test); })+)+ }
     };
 }

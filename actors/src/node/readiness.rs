@@ -88,6 +88,8 @@ struct Checked {
     full_store: Option<NodeId>,
     /// Why no workspace can be written, if all wait for their standbys.
     blocked_writes: Option<String>,
+    /// The database's settings that can lose writes.
+    store_issues: Vec<String>,
 }
 
 /// A node's latest results. Clones share them.
@@ -128,6 +130,12 @@ impl Node {
         obstacle.ends_readiness(now.saturating_sub(since), is_journaling).then_some(obstacle)
     }
 
+    /// Replaces the health issues about the database's settings, and logs new ones. They do not affect readiness.
+    pub fn set_store_issues(&self, issues: Vec<String>) {
+        let known = std::mem::replace(&mut self.checks().lock().store_issues, issues.clone());
+        issues.iter().filter(|issue| !known.contains(issue)).for_each(|issue| tracing::warn!("{issue}"));
+    }
+
     /// Adds the sentences about obstacles that a list of health issues lacks.
     pub(super) fn add_obstacles(&self, issues: &mut Vec<String>) {
         // The other issues name the nodes that a failover waits for.
@@ -138,6 +146,7 @@ impl Node {
                 issues.push(cause);
             }
         }
+        issues.extend(self.checks().lock().store_issues.clone());
         issues.extend(
             self.gateway.write_behind().and_then(|queues| queues.missing_workspace_issue(&self.me.id)),
         );
@@ -227,8 +236,8 @@ impl Node {
         let others =
             Some(self.cluster.as_ref()?.rpc.on_other_stores()).filter(|others| !others.is_empty())?;
         let cause = format!(
-            "{} has no link to {}, because they use different stores. Correct cassandra.url or the store's data \
-             directory; after a restore or a copy, restart all nodes on the new store",
+            "{} has no link to {}, because they use different stores. Correct the database's URL or the store's \
+             data directory; after a restore or a copy, restart all nodes on the new store",
             self.me.id,
             listed(&others)
         );

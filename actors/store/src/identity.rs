@@ -22,6 +22,21 @@ pub struct StoreIdentity {
     pub is_restored: bool,
 }
 
+/// The time at which the store was last found to have lost the end of its logs. Later events reuse the lost seqs.
+#[derive(Debug, Clone, Copy)]
+#[non_exhaustive]
+pub struct WentBack {
+    /// The time, by the database's clock.
+    pub at_us: proto::ts::Micros,
+}
+
+impl WentBack {
+    /// Takes a Unix time in seconds.
+    pub fn at_second(at_s: u64) -> Self {
+        Self { at_us: at_s.saturating_mul(1_000_000) }
+    }
+}
+
 /// Returns the log that holds the identity.
 pub fn log_id() -> LogId {
     let conversation = ConversationId::parse(CONVERSATION).expect("the constant is a valid id");

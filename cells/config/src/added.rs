@@ -20,11 +20,13 @@ pub struct Settings {
 }
 
 /// New sections, and new keys of the sections of [`Config`]. Each field has its section's name, and a
-/// `#[non_exhaustive]` type. A secret is never a value: a key that ends in `_file` names its file.
+/// `#[non_exhaustive]` type. A key that ends in `_file` names the file of a secret.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Added {
+    /// PostgreSQL, in place of the embedded store.
+    pub postgres: cells_store_postgres::Config,
     /// The mail server's connection limit and OAuth login.
     pub notifications: cells_settings::notifications::Added,
 }

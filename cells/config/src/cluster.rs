@@ -94,14 +94,12 @@ impl Cluster {
             ));
         }
         if has_database && !node.has_role("gateway") && !node.has_role("channels") {
-            return Err(
-                "node.roles: with cassandra.url, a node needs role \"gateway\" or \"channels\"".into()
-            );
+            return Err("node.roles: with a database, a node needs role \"gateway\" or \"channels\"".into());
         }
         match (node.has_role("store"), self.store.as_str()) {
             (_, "") if has_database => Ok(()),
             _ if has_database => {
-                Err("cluster.store: must be empty, because with cassandra.url there is no store node".into())
+                Err("cluster.store: must be empty, because with a database there is no store node".into())
             }
             (true, "") => Ok(()),
             (true, name) if name == node.name => Ok(()),

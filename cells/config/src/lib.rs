@@ -8,12 +8,14 @@ mod addresses;
 mod aliases;
 mod cluster;
 mod compat;
+mod database;
 mod regions;
 mod replication;
 pub mod spelling;
 
 pub use added::{Added, Settings};
 pub use cluster::Cluster;
+pub use database::DatabaseConfig;
 pub use replication::Replication;
 
 use ::cluster::charm::peer_report::is_url;
@@ -236,7 +238,10 @@ fn merge(sources: Sources) -> Result<Table, ConfigError> {
         }
     }
     for (flag, section, key, value) in sources.flags {
-        set_value(&mut table, flag, section, key, &value)?;
+        let values = if flag == "--store" { database::urls(&value).into() } else { vec![(section, &*value)] };
+        values
+            .into_iter()
+            .try_for_each(|(section, value)| set_value(&mut table, flag, section, key, value))?;
     }
     for set in sources.sets {
         let split = set.split_once('=').and_then(|(name, value)| Some((name.split_once('.')?, value)));
@@ -265,8 +270,13 @@ fn has_current_name(variable: &str) -> bool {
 fn read(path: &Path) -> Result<Table, ConfigError> {
     let text = text_file::read(path).map_err(|e| ConfigError::Unreadable(path.to_owned(), e))?;
     let wrong = |why: String| ConfigError::File(path.to_owned(), why);
-    let mut table: Table =
-        toml::from_str(&text).map_err(|e| wrong(format!("{e}{}", text_file::syntax_hint(&text))))?;
+    let mut table: Table = toml::from_str(&text).map_err(|error| {
+        let why = error.to_string();
+        // The error quotes its line, which may be a URL with a password.
+        let lines: Vec<&str> =
+            why.split('\n').filter(|line| !line.contains("postgres") || !line.contains("://")).collect();
+        wrong(format!("{}{}", lines.join("\n"), text_file::syntax_hint(&text)))
+    })?;
     let defaults = defaults();
     for (section, keys) in &mut table {
         let at = |key: Option<&str>, why: String| {
@@ -389,10 +399,8 @@ impl Settings {
             ));
         }
         self.regions().map_err(ConfigError::Senseless)?;
-        self.cluster.check(&self.node, self.cassandra.is_enabled()).map_err(ConfigError::Senseless)?;
-        if self.cassandra.is_enabled() {
-            self.cassandra.check().map_err(|error| ConfigError::Senseless(error.to_string()))?;
-        }
+        self.cluster.check(&self.node, self.database().is_some()).map_err(ConfigError::Senseless)?;
+        self.check_database().map_err(ConfigError::Senseless)?;
         self.check_region_urls().map_err(ConfigError::Senseless)?;
         self.bus.check().map_err(ConfigError::Senseless)?;
         self.network.check().map_err(ConfigError::Senseless)?;

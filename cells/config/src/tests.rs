@@ -9,6 +9,7 @@ const SECTIONS: &[(&str, &str, &str)] = &[
     ("replication", include_str!("replication.rs"), "Replication"),
     ("gateway", include_str!("../../settings/src/gateway.rs"), "Config"),
     ("storage", include_str!("../../store-redb/src/lib.rs"), "StorageConfig"),
+    ("postgres", include_str!("../../store-postgres/src/config.rs"), "Config"),
     ("cassandra", include_str!("../../store-cassandra/src/config.rs"), "Config"),
     ("files", include_str!("../../files/src/blobs.rs"), "Config"),
     ("events", include_str!("../../settings/src/events.rs"), "Config"),

@@ -12,6 +12,7 @@ pub use ends::Location;
 use actors_store::bulk::{BulkStore, Digest, Part, Row, fingerprint};
 use actors_store::{LogId, audit_log, identity};
 use anyhow::{Context, Result, anyhow, ensure};
+use cells_config::Settings;
 use cells_store_cassandra::Config;
 use cluster::host::Host;
 use ends::{Source, Target};
@@ -33,6 +34,8 @@ pub struct CopyRequest {
     pub to: Location,
     /// The settings for both keyspaces, apart from their URLs.
     pub cassandra: Config,
+    /// The same for PostgreSQL.
+    pub postgres: cells_store_postgres::Config,
     /// Whether a target directory is for `waggle up`.
     pub is_for_up: bool,
 }
@@ -40,7 +43,15 @@ pub struct CopyRequest {
 impl CopyRequest {
     /// Describes a copy.
     pub fn new(from: Location, to: Location, cassandra: Config, is_for_up: bool) -> Self {
-        Self { from, to, cassandra, is_for_up }
+        Self { from, to, cassandra, postgres: Default::default(), is_for_up }
+    }
+
+    /// Describes a copy whose databases take all but their URLs from these settings.
+    pub fn with_settings(from: Location, to: Location, settings: &Settings, is_for_up: bool) -> Self {
+        Self {
+            postgres: settings.added.postgres.clone(),
+            ..Self::new(from, to, settings.cassandra.clone(), is_for_up)
+        }
     }
 }
 
@@ -77,8 +88,8 @@ pub async fn copy(host: &Host, request: &CopyRequest, progress: &ProgressBar) ->
     let mut work: Vec<(&Part, Digest)> = parts.iter().zip(digests).collect();
     // The target gets an identity of its own.
     work.retain(|(part, _)| **part != Part::Log(identity::log_id()));
-    if let Some(keyspace) = target.with_audit_log().await? {
-        Box::pin(audit::merge(host, source.store(), keyspace)).await?;
+    if let Some(store) = target.with_audit_log().await? {
+        Box::pin(audit::merge(host, source.store(), store)).await?;
         work.retain(|(part, _)| **part != Part::Log(audit_log::log_id()));
     }
     let copies = stream::iter(work);

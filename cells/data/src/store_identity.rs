@@ -63,7 +63,12 @@ async fn was_restored(store: &dyn Store) -> Result<bool, StoreError> {
 }
 
 /// Appends a new identity after this head. Returns whether it was applied.
-async fn append(host: &Host, store: &dyn Store, head: &Head, is_restored: bool) -> Result<bool, StoreError> {
+async fn append(
+    host: &Host,
+    store: &(impl Store + ?Sized),
+    head: &Head,
+    is_restored: bool,
+) -> Result<bool, StoreError> {
     let mut batch = BatchId([0; 16]);
     host.entropy().fill(&mut batch.0);
     let texts = (head.tail == 0).then_some("created").into_iter().chain(is_restored.then_some("restored"));
@@ -90,9 +95,22 @@ async fn append(host: &Host, store: &dyn Store, head: &Head, is_restored: bool) 
     Ok(matches!(store.append(append).await?, Appended::Applied | Appended::Already))
 }
 
+/// Renews the identity of a database that went back in time, once for all nodes. The head's epoch records the time.
+pub(crate) async fn renew_once(host: &Host, store: &dyn Store, went_back_s: u64) -> Result<(), StoreError> {
+    for _ in 0..ATTEMPTS_MAX {
+        let head = store.head(&log_id()).await?.map(|(_, head)| head).unwrap_or_default();
+        if head.epoch >= went_back_s
+            || append(host, store, &Head { epoch: went_back_s, ..head }, true).await?
+        {
+            return Ok(());
+        }
+    }
+    Err(StoreError::Busy)
+}
+
 /// Separates a restored or copied store from its source, before any node starts on it. It gets a new identity, and
 /// loses the source's members, cells and drains. The slots keep their epochs, and the new nodes take them over.
-pub(crate) async fn renew(host: &Host, store: &(impl Store + Claims)) -> Result<()> {
+pub(crate) async fn renew(host: &Host, store: &(impl Store + Claims + ?Sized)) -> Result<()> {
     let raced = "another process is writing to the store";
     let leaves = store.enrol(MembershipChange::default()).await?;
     if !leaves.is_empty() {

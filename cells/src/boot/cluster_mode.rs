@@ -241,8 +241,8 @@ async fn check_store(
     match others.first().filter(|_| others.len() > same.len()) {
         Some((theirs, seed)) => Err(JoinError::Region(format!(
             "cannot join the cluster: this node uses the store {own}, but the seed {seed} uses the store \
-             {theirs:016x}. Nothing was started. Correct cassandra.url, node.data or cluster.seeds. After a restore or \
-             a copy, stop all nodes before you start any on the new store"
+             {theirs:016x}. Nothing was started. Correct the database's URL, node.data or cluster.seeds. After a \
+             restore or a copy, stop all nodes before you start any on the new store"
         ))),
         None => Ok(()),
     }

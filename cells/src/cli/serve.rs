@@ -85,6 +85,10 @@ fn serve(
         let is_replaced = tokio::select! {
             () = stop.requested() => false,
             () = running.replaced() => true,
+            () = running.store_went_back() => bail!(
+                "exiting, because the database went back in time: it was restored, or failed over to a server that \
+                 may lack acknowledged writes. Start the node again to continue from what the database has"
+            ),
             cause = running.outnumbered() => bail!("exiting, because most nodes use another store: {cause}"),
         };
         tracing::info!(is_replaced, "draining");

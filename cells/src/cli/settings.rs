@@ -7,8 +7,8 @@ use std::path::PathBuf;
 /// Settings that are not specific to one command.
 #[derive(Debug, Clone, Args)]
 pub(super) struct Settings {
-    /// Keep the data in Cassandra or ScyllaDB: cassandra://HOST:PORT[,HOST:PORT]/KEYSPACE [default: the embedded
-    /// store].
+    /// Keep the data in a database: postgres://USER@HOST:PORT/DATABASE, or cassandra://HOST:PORT/KEYSPACE. Both take
+    /// several hosts, with commas [default: the embedded store].
     #[arg(long, value_name = "URL")]
     store: Option<String>,
     /// Initial content for an empty data directory.

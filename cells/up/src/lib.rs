@@ -136,9 +136,9 @@ impl LocalCluster {
     ) -> Result<Self, UpError> {
         let directory = DataDirectory::lock(&options.data)?;
         let mut regions = LocalRegions::bind(&host, &options, &topology).await?;
-        if let Some(database) = &topology.database {
-            // Create the keyspace and report problems once, instead of in every node.
-            cells_store_cassandra::connect(&host, database).await?;
+        if let Some(database) = &topology.any_database() {
+            // Create the schema and report problems once, instead of in every node.
+            cells_data::database::OpenDatabase::for_node(&host, database, false).await?;
         }
         let plan =
             ClusterPlan::make(directory.path(), &options, topology, regions.addresses(), host.now_us())?;

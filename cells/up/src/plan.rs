@@ -10,6 +10,7 @@ use cells_transport::credentials::folder::{AUTHORITY_FILE, CredentialFileError};
 use cluster::node::{CellId, NameError, NodeId};
 use hyper::Uri;
 use proto::ts::Micros;
+use std::os::unix::fs::PermissionsExt;
 use std::{
     collections::BTreeMap,
     fs, io,
@@ -111,7 +112,7 @@ impl ClusterPlan {
         now: Micros,
     ) -> Result<Self, PlanError> {
         let (alone, moved) = (root.join(STANDALONE_STORE_FILE), root.join(STORE).join(STANDALONE_STORE_FILE));
-        if alone.exists() && topology.database.is_none() {
+        if alone.exists() && topology.any_database().is_none() {
             return Err(PlanError::Alone(alone, moved));
         }
         let store = topology.process_name(STORE);
@@ -213,7 +214,7 @@ impl ClusterPlan {
 
     /// Returns the arguments for the store node, which starts first. There is none if the nodes use a database.
     pub(super) fn store(&self) -> Option<NodeSpec> {
-        self.topology.database.is_none().then(|| self.spec(&self.store))
+        self.topology.any_database().is_none().then(|| self.spec(&self.store))
     }
     /// Writes the configurations of the home region's nodes with this seed address, and returns their arguments.
     pub(super) fn nodes(&self, seed: &str) -> Result<Vec<NodeSpec>, PlanError> {
@@ -281,7 +282,7 @@ impl ClusterPlan {
             Bootstrap::Demo if name == FIRST_NODE => "demo",
             _ => "none",
         };
-        let database = self.topology.database.as_ref();
+        let database = self.topology.any_database();
         // Without a store node, the first node is the seed.
         let is_first = name == self.topology.process_name(FIRST_NODE);
         let seed = seeds.first().copied().filter(|_| database.is_some() && is_first);
@@ -325,9 +326,13 @@ impl ClusterPlan {
         }
         self.add_region_settings(name, &mut table);
         let file = folder.join(CONFIG_FILE);
-        table.extend(database.map(|database| ("cassandra".to_owned(), database_section(database))));
+        let cassandra = self.topology.database.as_ref();
+        table.extend(cassandra.map(|database| ("cassandra".to_owned(), database_section(database))));
         write_added(&self.topology.added, &mut table);
-        let written = fs::create_dir_all(&folder).and_then(|()| fs::write(&file, table.to_string()));
+        // The database's URL may contain a password.
+        let written = fs::create_dir_all(&folder)
+            .and_then(|()| fs::File::create(&file)?.set_permissions(fs::Permissions::from_mode(0o600)))
+            .and_then(|()| fs::write(&file, table.to_string()));
         written.map_err(|error| PlanError::File(file, error))
     }
 }

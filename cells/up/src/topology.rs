@@ -12,7 +12,7 @@ pub(super) const STORE_CELL: &str = "store";
 pub struct Topology {
     /// The number of cells. If it is set, the node count applies to each cell, and the store is in none of them.
     pub cells: Option<usize>,
-    /// The database that all nodes connect to. If it is set, the cluster has no store node.
+    /// The Cassandra that all nodes connect to. If it is set, the cluster has no store node.
     pub database: Option<cells_store_cassandra::Config>,
     /// The number of regions. The first has the cells, and each other has one further cell of gateways.
     pub regions: Option<usize>,
@@ -46,6 +46,14 @@ impl Topology {
     /// Returns the number of nodes in all cells, not counting the store node.
     pub fn node_count(&self, nodes_per_cell: usize) -> usize {
         (self.cells.unwrap_or(1) + self.region_count() - 1) * nodes_per_cell
+    }
+
+    /// Returns the database of any engine, if the nodes use one.
+    pub(super) fn any_database(&self) -> Option<cells_config::DatabaseConfig> {
+        let mut settings = cells_config::Settings::default();
+        settings.base.cassandra = self.database.clone().unwrap_or_default();
+        settings.added = self.added.clone();
+        settings.database()
     }
 
     /// Returns the index of the storing region.

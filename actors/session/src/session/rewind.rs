@@ -1,4 +1,5 @@
-//! Checks a client's cursors after a region's failover, which can lose the end of a log and reuse its seqs.
+//! Checks a client's cursors after the failover of a region or of a database, which can lose the end of a log and
+//! reuse its seqs.
 
 use super::Session;
 use actors_channel::channel::load;
@@ -6,6 +7,7 @@ use actors_channel::home;
 use actors_replication::Replication;
 use actors_slack::native;
 use actors_store::LogId;
+use actors_store::identity::WentBack;
 use bytes::Bytes;
 use proto::frame::WireForm;
 use proto::id::ChannelId;
@@ -15,6 +17,8 @@ use proto::v1::{Cursor, SkipTo};
 use std::collections::{BTreeMap, BTreeSet};
 
 const HOUR_US: u64 = 3_600_000_000;
+/// How far a node's clock may be behind the database's.
+const CLOCK_SKEW_US: u64 = 60_000_000;
 
 /// The result of the check.
 #[derive(Default)]
@@ -43,10 +47,62 @@ impl Rewind {
 impl Session {
     /// Lowers the cursors that lie beyond a cut. `known` is their generation, if the client has named it.
     pub(super) async fn rewind(&self, cursors: &mut [Cursor], known: Option<u32>) -> Result<Rewind, Refusal> {
-        if !self.context().router.has_homes() {
-            return Ok(Rewind::default());
+        let router = &self.context().router;
+        let mut rewind = match router.has_homes() {
+            true => Box::pin(self.check_cursors(cursors, known)).await?,
+            false => Rewind::default(),
+        };
+        if let Some(WentBack { at_us, .. }) = router.extensions().get()
+            && self.is_recent(at_us)
+            && !cursors.is_empty()
+        {
+            Box::pin(self.check_restored(cursors, at_us, &mut rewind)).await?;
         }
-        Box::pin(self.check_cursors(cursors, known)).await
+        Ok(rewind)
+    }
+
+    fn is_recent(&self, at_us: u64) -> bool {
+        self.context().host.now_us().saturating_sub(at_us) / HOUR_US
+            < self.context().config.resume_window_hours
+    }
+
+    /// Returns the last seq of which the user may learn in each log. Reading other logs would reveal their size.
+    async fn last_readable(&self) -> Result<BTreeMap<ChannelId, u64>, Refusal> {
+        let own =
+            [ChannelId::User(self.login.user.clone()), ChannelId::Workspace(self.login.workspace.clone())];
+        let mut readable = BTreeMap::from(own.map(|own| (own, u64::MAX)));
+        for (channel, row) in self.joined().await? {
+            readable.insert(channel.into(), if row.left { row.left_seq.max(row.seq) } else { u64::MAX });
+        }
+        Ok(readable)
+    }
+
+    /// Trusts only the cursors whose event is from before the store went back. Any other may be that of a lost event.
+    async fn check_restored(
+        &self,
+        cursors: &mut [Cursor],
+        at_us: u64,
+        rewind: &mut Rewind,
+    ) -> Result<(), Refusal> {
+        let mut readable = self.last_readable().await?;
+        for cursor in cursors {
+            let Ok(channel) = ChannelId::parse(&cursor.channel) else { continue };
+            let mut seq = cursor.seq.min(readable.remove(&channel).unwrap_or_default());
+            if seq > 0 {
+                let log = LogId::new(self.login.workspace.clone(), channel);
+                let page = self.context().store.log(&log, seq - 1, 1).await?;
+                seq = seq.min(page.tail);
+                if seq > 0 && page.events.iter().all(|event| event.us + CLOCK_SKEW_US >= at_us) {
+                    rewind.uncertain.insert(cursor.channel.clone());
+                }
+            }
+            if seq < cursor.seq {
+                cursor.seq = seq;
+                rewind.rewound.retain(|earlier| earlier.channel != cursor.channel);
+                rewind.rewound.push(cursor.clone());
+            }
+        }
+        Ok(())
     }
 
     async fn check_cursors(&self, cursors: &mut [Cursor], known: Option<u32>) -> Result<Rewind, Refusal> {
@@ -64,16 +120,8 @@ impl Session {
         else {
             return Ok(rewind);
         };
-        let is_recent =
-            context.host.now_us().saturating_sub(at_us) / HOUR_US < context.config.resume_window_hours;
-        // The last seq of which the user may learn in each log. Other logs are not read, which would reveal their size.
-        let mut readable = BTreeMap::from(
-            [ChannelId::User(self.login.user.clone()), ChannelId::Workspace(workspace.clone())]
-                .map(|own| (own, u64::MAX)),
-        );
-        for (channel, row) in self.joined().await? {
-            readable.insert(channel.into(), if row.left { row.left_seq.max(row.seq) } else { u64::MAX });
-        }
+        let is_recent = self.is_recent(at_us);
+        let mut readable = self.last_readable().await?;
         let store = &*context.store;
         for cursor in cursors {
             let Ok(channel) = ChannelId::parse(&cursor.channel) else { continue };

@@ -1,11 +1,11 @@
 //! The audit log's part in a copy or a restore.
 
+use crate::database::Engine;
 use actors_admin::audit::{Action, AuditLog, Outcome};
 use actors_store::bulk::{BulkStore, Part, Row};
 use actors_store::{Store, ViewWrite, audit_log};
 use anyhow::{Result, ensure};
 use cells_operator::caller::this_process;
-use cells_store_cassandra::CassandraStore;
 use cells_store_redb::RedbStore;
 use cluster::host::Host;
 use futures::future::try_join;
@@ -15,13 +15,13 @@ use tokio::sync::mpsc;
 
 /// Appends the source's entries to an audit log that the target already has, because `store migrate` has created it.
 /// Skips the entries that are there, so it can be repeated.
-pub(super) async fn merge(host: &Host, source: &dyn BulkStore, target: &CassandraStore) -> Result<()> {
-    let (wanted, log) = (entries(source).await?, AuditLog::new(host.clone(), Arc::new(target.clone())));
-    let present: BTreeSet<String> = entries(target).await?.into_iter().collect();
+pub(super) async fn merge(host: &Host, source: &dyn BulkStore, target: Arc<dyn Engine>) -> Result<()> {
+    let (wanted, log) = (entries(source).await?, AuditLog::new(host.clone(), target.clone()));
+    let present: BTreeSet<String> = entries(&*target).await?.into_iter().collect();
     for text in wanted.iter().filter(|text| !present.contains(*text)) {
         log.record_copied(text.clone()).await?;
     }
-    let present: BTreeSet<String> = entries(target).await?.into_iter().collect();
+    let present: BTreeSet<String> = entries(&*target).await?.into_iter().collect();
     ensure!(
         wanted.iter().all(|text| present.contains(text)),
         "verification failed: audit entries are missing"

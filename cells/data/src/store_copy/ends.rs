@@ -2,12 +2,13 @@
 
 use super::{CopyRequest, audit};
 use crate::backup::{Destination, up_store_folder};
+use crate::database::{Engine, OpenDatabase};
+use actors_store::audit_log;
 use actors_store::bulk::{BulkStore, Digest, Part};
-use actors_store::{Store, audit_log};
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use cells_config::spelling;
+use cells_config::{DatabaseConfig, spelling};
 use cells_machine::data_directory::{DataDirectory, STORE_FILE};
-use cells_store_cassandra::{CassandraStore, Config, Database};
+use cells_store_cassandra::Config;
 use cells_store_redb::RedbBulk;
 use cells_store_redb::dump::OfflineStore;
 use cluster::host::Host;
@@ -15,10 +16,7 @@ use std::{fmt, fs, path::PathBuf, str::FromStr, sync::Arc};
 
 /// The start of the name of an unfinished store file. The source's fingerprint follows.
 const PARTIAL_PREFIX: &str = "store.redb.copying-";
-/// Minimum time limit for a statement, in ms. A copy's statements are larger than a node's, and no user waits for them.
-const TIMEOUT_MS_MIN: u64 = 30_000;
-
-/// The number of logs that an empty keyspace may have: the audit log and its identity.
+/// The number of logs that an empty database may have: the audit log and its identity.
 const OWN_LOGS: usize = 2;
 
 /// A store, as the command line names it.
@@ -29,12 +27,18 @@ pub enum Location {
     Directory(PathBuf),
     /// The keyspace with this URL.
     Keyspace(String),
+    /// The PostgreSQL database with this URL.
+    Postgres(String),
 }
 
 impl FromStr for Location {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
+        if cells_store_postgres::is_url(text) {
+            let config = cells_store_postgres::Config::default().with_url(text);
+            return config.check().map(|()| Self::Postgres(config.url)).map_err(|error| error.to_string());
+        }
         if !text.contains("://") && !text.starts_with("cassandra:") {
             return Ok(Self::Directory(spelling::expand_home(text.as_ref())));
         }
@@ -48,18 +52,22 @@ impl fmt::Display for Location {
         match self {
             Self::Directory(path) => path.display().fmt(f),
             Self::Keyspace(url) => url.fmt(f),
+            Self::Postgres(url) => cells_store_postgres::without_password(url).fmt(f),
         }
     }
 }
 
-async fn connect(host: &Host, request: &CopyRequest, url: &str) -> Result<(Database, Config)> {
-    let timeout_ms = request.cassandra.timeout_ms.max(TIMEOUT_MS_MIN);
-    let config = Config { url: url.to_owned(), timeout_ms, ..request.cassandra.clone() };
-    Ok((Database::connect(host, &config).await?, config))
-}
-
-async fn open_keyspace(host: &Host, database: &Database, config: &Config) -> Result<CassandraStore> {
-    Ok(CassandraStore::new(host.clone(), database.open().await?, config.limits()))
+async fn connect(host: &Host, request: &CopyRequest, at: &Location, creates: bool) -> Result<OpenDatabase> {
+    let config = match at {
+        Location::Keyspace(url) => {
+            DatabaseConfig::Cassandra(Config { url: url.clone(), ..request.cassandra.clone() })
+        }
+        Location::Postgres(url) => DatabaseConfig::Postgres(request.postgres.with_url(url)),
+        Location::Directory(_) => bail!("{at} is no database"),
+    };
+    OpenDatabase::for_copy(host, config, creates)
+        .await?
+        .with_context(|| format!("{at} holds no data; check --from"))
 }
 
 /// The store that is read.
@@ -69,9 +77,9 @@ pub(super) enum Source {
         store: RedbBulk,
         _lock: DataDirectory,
     },
-    Keyspace {
-        store: CassandraStore,
-        database: Box<Database>,
+    Database {
+        store: Arc<dyn Engine>,
+        database: OpenDatabase,
     },
 }
 
@@ -90,16 +98,14 @@ impl Source {
                 let store = OfflineStore::open(file).map_err(|error| in_use(&error))?;
                 Self::File { store: RedbBulk::new(host.clone(), store), _lock: lock }
             }
-            Location::Keyspace(url) => {
-                let (database, config) = connect(host, request, url).await?;
-                ensure!(database.check().await?.schema_version > 0, "{from} holds no data; check --from");
-                let store = open_keyspace(host, &database, &config).await?;
-                let unfinished = store.unfinished_copy().await?;
+            _ => {
+                let database = connect(host, request, from, false).await?;
+                let unfinished = database.unfinished_copy().await?;
                 ensure!(
                     unfinished.is_none(),
                     "{from} is the target of an unfinished copy; finish that one first"
                 );
-                Self::Keyspace { store, database: Box::new(database) }
+                Self::Database { store: database.engine(), database }
             }
         };
         Box::pin(source.check_unused(request)).await?;
@@ -109,14 +115,14 @@ impl Source {
     pub(super) fn store(&self) -> &dyn BulkStore {
         match self {
             Self::File { store, .. } => store,
-            Self::Keyspace { store, .. } => store,
+            Self::Database { store, .. } => &**store,
         }
     }
 
-    /// Fails if the database reports that nodes are connected to the keyspace.
+    /// Fails if the database reports that nodes are connected to it.
     pub(super) async fn check_unused(&self, request: &CopyRequest) -> Result<()> {
-        let Self::Keyspace { database, .. } = self else { return Ok(()) };
-        let (others, silent) = database.listed_users().await;
+        let Self::Database { database, .. } = self else { return Ok(()) };
+        let (others, silent) = database.other_users().await?;
         for node in silent {
             eprintln!(
                 "waggle: warning: database node {node} does not list its clients; make sure that all nodes are stopped"
@@ -148,62 +154,59 @@ impl Source {
 pub(super) enum Target {
     /// The file gets the name of a store only when it is complete.
     File { store: RedbBulk, partial: PathBuf, destination: Destination },
-    /// A row in the keyspace keeps nodes out until it is complete.
-    Keyspace(CassandraStore),
+    /// A row in the database keeps nodes out until it is complete.
+    Database { store: Arc<dyn Engine>, database: OpenDatabase },
 }
 
 impl Target {
     /// Opens an empty target, or one that has a part of this same source. Returns true in the second case.
     pub(super) async fn open(host: &Host, request: &CopyRequest, fingerprint: u64) -> Result<(Self, bool)> {
         let to = &request.to;
-        let url = match to {
-            Location::Directory(path) => {
-                let destination = Destination::lock(path, request.is_for_up)?;
-                let partial = destination.file(&format!("{PARTIAL_PREFIX}{fingerprint:016x}"));
-                for entry in fs::read_dir(destination.file(""))? {
-                    let entry = entry?;
-                    if entry.file_name().to_string_lossy().starts_with(PARTIAL_PREFIX)
-                        && ![partial.clone(), partial.with_added_extension("wal")].contains(&entry.path())
-                    {
-                        bail!(unfinished(to, &format!("Remove {}", entry.path().display())));
-                    }
+        if let Location::Directory(path) = to {
+            let destination = Destination::lock(path, request.is_for_up)?;
+            let partial = destination.file(&format!("{PARTIAL_PREFIX}{fingerprint:016x}"));
+            for entry in fs::read_dir(destination.file(""))? {
+                let entry = entry?;
+                if entry.file_name().to_string_lossy().starts_with(PARTIAL_PREFIX)
+                    && ![partial.clone(), partial.with_added_extension("wal")].contains(&entry.path())
+                {
+                    bail!(unfinished(to, &format!("Remove {}", entry.path().display())));
                 }
-                let is_resumed = partial.exists();
-                let store =
-                    OfflineStore::open(&partial).context("cannot open the unfinished copy; remove it")?;
-                return Ok((
-                    Self::File { store: RedbBulk::new(host.clone(), store), partial, destination },
-                    is_resumed,
-                ));
             }
-            Location::Keyspace(url) => url,
-        };
-        let (database, config) = connect(host, request, url).await?;
-        let store = open_keyspace(host, &database, &config).await?;
-        if let Some(begun) = store.unfinished_copy().await? {
-            ensure!(begun == fingerprint, unfinished(to, "Drop that keyspace or name a new one"));
-            return Ok((Self::Keyspace(store), true));
+            let is_resumed = partial.exists();
+            let store = OfflineStore::open(&partial).context("cannot open the unfinished copy; remove it")?;
+            return Ok((
+                Self::File { store: RedbBulk::new(host.clone(), store), partial, destination },
+                is_resumed,
+            ));
         }
-        let is_empty = !store.logs(None, OWN_LOGS + 1).await?.iter().any(super::is_ordinary)
-            && super::read(&store, &Part::Shared, None).await?.rows == 0;
+        let database = connect(host, request, to, true).await?;
+        let (store, kind) =
+            (database.engine(), if matches!(to, Location::Keyspace(_)) { "keyspace" } else { "schema" });
+        if let Some(begun) = database.unfinished_copy().await? {
+            ensure!(begun == fingerprint, unfinished(to, &format!("Drop that {kind} or name a new one")));
+            return Ok((Self::Database { store, database }, true));
+        }
+        let is_empty = !database.some_logs(OWN_LOGS + 1).await?.iter().any(super::is_ordinary)
+            && super::read(&*store, &Part::Shared, None).await?.rows == 0;
         ensure!(
-            is_empty && store.begin_copy(fingerprint).await?,
-            "{to} is not empty and was left unchanged. Name a new keyspace, and start no node on it before the copy"
+            is_empty && database.begin_copy(fingerprint).await?,
+            "{to} is not empty and was left unchanged. Name a new {kind}, and start no node on it before the copy"
         );
-        Ok((Self::Keyspace(store), false))
+        Ok((Self::Database { store, database }, false))
     }
 
     pub(super) fn store(&self) -> &dyn BulkStore {
         match self {
             Self::File { store, .. } => store,
-            Self::Keyspace(store) => store,
+            Self::Database { store, .. } => &**store,
         }
     }
 
-    /// Returns the keyspace, if it has an audit log already.
-    pub(super) async fn with_audit_log(&self) -> Result<Option<&CassandraStore>> {
-        let Self::Keyspace(store) = self else { return Ok(None) };
-        Ok(store.head(&audit_log::log_id()).await?.map(|_| store))
+    /// Returns the database, if it has an audit log already.
+    pub(super) async fn with_audit_log(&self) -> Result<Option<Arc<dyn Engine>>> {
+        let Self::Database { store, .. } = self else { return Ok(None) };
+        Ok(store.head(&audit_log::log_id()).await?.map(|_| store.clone()))
     }
 
     /// Lets nodes start on the target, and records the copy in it.
@@ -217,11 +220,10 @@ impl Target {
                 let file = destination.install(host, &partial).await?;
                 audit::record_in_file(host, &file, "store.copy").await;
             }
-            Self::Keyspace(store) => {
-                Box::pin(crate::store_identity::renew(host, &store)).await?;
-                // A refusal means that a concurrent copy of the same source has finished.
-                store.finish_copy().await?;
-                audit::record(host, Arc::new(store), "store.copy").await;
+            Self::Database { store, database } => {
+                Box::pin(crate::store_identity::renew(host, &*store)).await?;
+                database.finish_copy().await?;
+                audit::record(host, store, "store.copy").await;
             }
         }
         Ok(())

@@ -1,15 +1,18 @@
 //! `waggle admin store`: inspects the stored data and maintains the database. Only `stat` needs a running node.
 
+mod postgres;
+
 use crate::cli::stop::THREAD_STOP_TIMEOUT;
 use crate::cli::{output, table, terminal};
 use actors_admin::audit::{Action, AuditLog, Outcome};
-use anyhow::{Context, Result, ensure};
-use cells_config::Sources;
+use anyhow::{Context, Result};
+use cells_config::{DatabaseConfig, Sources};
 use cells_machine::{Machine, Threads};
 use cells_operator::caller::this_process;
 use cells_store_cassandra::schema::{Report, Step, VERSION};
 use cells_store_cassandra::{CassandraStore, Database};
 use clap::{Args, Subcommand};
+use cluster::host::Host;
 use serde_json::json;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -18,7 +21,7 @@ use std::sync::Arc;
 /// A command that connects to the database itself.
 #[derive(Debug, Subcommand)]
 pub(super) enum DatabaseCommand {
-    /// Create the Cassandra keyspace, or bring its schema to the version of this build.
+    /// Create the database's schema, or bring it to the version of this build.
     Migrate {
         /// Print the statements and change nothing.
         #[arg(long)]
@@ -26,20 +29,20 @@ pub(super) enum DatabaseCommand {
         #[command(flatten)]
         database: DatabaseArgs,
     },
-    /// Report the replication, commit log mode and schema version of the Cassandra keyspace. Fails unless they are
+    /// Report the replication, durability settings and schema version of the database. Fails unless they are
     /// suitable for this build.
     Check(DatabaseArgs),
-    /// Copy all data from the embedded store to Cassandra, or back. Stop all nodes first.
+    /// Copy all data from one store to another, of any engine. Stop all nodes first.
     Copy(super::store_copy::StoreCopy),
 }
 
 /// Names the database in the same ways as `waggle serve`.
 #[derive(Debug, Args)]
 pub(super) struct DatabaseArgs {
-    /// The database: cassandra://HOST:PORT[,HOST:PORT]/KEYSPACE.
+    /// The database: postgres://USER@HOST:PORT/DATABASE, or cassandra://HOST:PORT/KEYSPACE.
     #[arg(long, value_name = "URL")]
     store: Option<String>,
-    /// A node's configuration file, for its section `cassandra`.
+    /// A node's configuration file, for its section `postgres` or `cassandra`.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Override any setting. May be repeated.
@@ -48,22 +51,29 @@ pub(super) struct DatabaseArgs {
 }
 
 impl DatabaseArgs {
-    /// Connects to the database and runs `work` on it.
-    fn with_database<T>(self, work: impl AsyncFnOnce(Database) -> Result<T>) -> Result<T> {
+    /// Runs the work for the configured engine.
+    fn with_database<T>(
+        self,
+        on_postgres: impl AsyncFnOnce(&Host, &cells_store_postgres::Config) -> Result<T>,
+        on_cassandra: impl AsyncFnOnce(Database) -> Result<T>,
+    ) -> Result<T> {
         let flags = self.store.map(|url| ("--store", "cassandra", "url", url)).into_iter().collect();
         let sources =
             Sources { file: self.config, environment: std::env::vars().collect(), flags, sets: self.set };
-        let config = cells_config::Settings::load_without_files(sources)?.base.cassandra;
-        ensure!(
-            config.is_enabled(),
-            "no database is configured; pass --store cassandra://HOST:PORT/KEYSPACE or --config FILE. The embedded \
-             store migrates itself when it opens"
-        );
+        let settings = cells_config::Settings::load_without_files(sources)?;
+        let config = settings.database().context(
+            "no database is configured; pass --store URL or --config FILE. The embedded store migrates itself when it \
+             opens",
+        )?;
         let machine = Machine::start(Threads { shards: 1, ..Threads::default() });
         let machine = machine.context("cannot start the runtime threads")?;
         let host = machine.host();
-        let result =
-            machine.block_on(Box::pin(async { work(Database::connect(&host, &config).await?).await }));
+        let result = machine.block_on(Box::pin(async {
+            match &config {
+                DatabaseConfig::Postgres(config) => on_postgres(&host, config).await,
+                _ => on_cassandra(Database::connect(&host, &settings.cassandra).await?).await,
+            }
+        }));
         machine.stop(THREAD_STOP_TIMEOUT);
         result
     }
@@ -72,11 +82,15 @@ impl DatabaseArgs {
 impl DatabaseCommand {
     pub(super) fn run(self, json: bool) -> ExitCode {
         let result = match self {
-            Self::Migrate { dry_run, database } => {
-                database.with_database(async |database| migrate(&database, dry_run, json).await)
-            }
+            Self::Migrate { dry_run, database } => database.with_database(
+                async |host, config| postgres::migrate(host, config, dry_run, json).await,
+                async |database| migrate(&database, dry_run, json).await,
+            ),
             Self::Copy(copy) => return copy.run(json),
-            Self::Check(database) => database.with_database(async |database| check(&database, json).await),
+            Self::Check(database) => database.with_database(
+                async |host, config| postgres::check(host, config, json).await,
+                async |database| check(&database, json).await,
+            ),
         };
         result.map_or_else(|error| output::fail(&error), |()| ExitCode::SUCCESS)
     }

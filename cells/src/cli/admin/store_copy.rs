@@ -12,13 +12,13 @@ use std::{path::PathBuf, process::ExitCode};
 
 #[derive(Debug, Args)]
 pub(super) struct StoreCopy {
-    /// The source: a data directory, or cassandra://HOST:PORT[,HOST:PORT]/KEYSPACE. No node may be using it.
+    /// The source: a data directory, or a database's URL as for `waggle serve --store`. No node may be using it.
     #[arg(long, value_name = "STORE")]
     from: String,
     /// The target, in the same form. It must be empty, or hold an interrupted copy of the same source.
     #[arg(long, value_name = "STORE")]
     to: String,
-    /// A configuration file with the other settings of the section `cassandra`.
+    /// A configuration file with the other settings of the sections `postgres` and `cassandra`.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Override any setting, such as cassandra.username. May be repeated.
@@ -56,7 +56,7 @@ impl StoreCopy {
             flags: Vec::new(),
             sets: self.set,
         })?;
-        let request = CopyRequest::new(from, to, config.base.cassandra, self.up);
+        let request = CopyRequest::with_settings(from, to, &config, self.up);
         let style = ProgressStyle::with_template("{msg} {wide_bar} {human_pos}/{human_len}, {eta} left")?;
         let progress = ProgressBar::no_length().with_style(style).with_finish(ProgressFinish::AndClear);
         let machine = Machine::start(Threads { shards: 1, ..Threads::default() })?;

@@ -1,0 +1,177 @@
+//! Opens the engine that the settings name, and hides what differs between databases from nodes and copies.
+
+use actors_store::bulk::BulkStore;
+use actors_store::identity::StoreIdentity;
+use actors_store::{LogId, Store, StoreError};
+use anyhow::Result;
+use cells_config::DatabaseConfig;
+use cells_store_cassandra::{self as cassandra, CassandraStore, OpenError};
+use cells_store_postgres::{self as postgres, PostgresStore};
+use cluster::host::Host;
+use cluster::ownership::claims::Claims;
+use std::sync::Arc;
+
+/// Minimum time limit for a copy's statements, in ms. They are larger than a node's, and no user waits for them.
+const COPY_TIMEOUT_MS_MIN: u64 = 30_000;
+
+/// What every database's engine implements.
+pub trait Engine: Store + Claims + BulkStore {}
+impl<T: Store + Claims + BulkStore> Engine for T {}
+
+/// An open database. Clones share it.
+#[derive(Clone)]
+pub struct OpenDatabase(pub(crate) Kind);
+
+#[derive(Clone)]
+pub(crate) enum Kind {
+    /// Only a copy keeps the `connection`, through which it lists the keyspace's other users.
+    Cassandra {
+        store: CassandraStore,
+        keyspace: String,
+        connection: Option<Arc<cassandra::Database>>,
+    },
+    Postgres(PostgresStore),
+}
+
+fn unknown_engine() -> ! {
+    unreachable!("every engine of the settings is opened here")
+}
+
+impl OpenDatabase {
+    /// Opens a database for a node, and creates a missing schema. The error has Cassandra's type for every engine,
+    /// because the released errors of a start can take no other.
+    #[cluster::boxed]
+    pub async fn for_node(host: &Host, config: &DatabaseConfig, has_peers: bool) -> Result<Self, OpenError> {
+        Ok(Self(match config {
+            DatabaseConfig::Cassandra(config) => {
+                let store = cassandra::connect(host, config).await?;
+                if has_peers {
+                    store.enable_replication().await?;
+                }
+                Kind::Cassandra { store, keyspace: config.check()?.keyspace, connection: None }
+            }
+            DatabaseConfig::Postgres(config) => {
+                let connected = postgres::connect(host, config).await;
+                Kind::Postgres(connected.map_err(|error| OpenError::Setting(error.to_string()))?)
+            }
+            _ => unknown_engine(),
+        }))
+    }
+
+    /// Opens either end of a copy. Returns `None` if the schema is missing and `creates` is false.
+    #[cluster::boxed]
+    pub(crate) async fn for_copy(host: &Host, config: DatabaseConfig, creates: bool) -> Result<Option<Self>> {
+        Ok(Some(Self(match config {
+            DatabaseConfig::Cassandra(mut config) => {
+                config.timeout_ms = config.timeout_ms.max(COPY_TIMEOUT_MS_MIN);
+                let database = cassandra::Database::connect(host, &config).await?;
+                if !creates && database.check().await?.schema_version == 0 {
+                    return Ok(None);
+                }
+                let store = CassandraStore::new(host.clone(), database.open().await?, config.limits());
+                Kind::Cassandra {
+                    store,
+                    keyspace: config.check()?.keyspace,
+                    connection: Some(Arc::new(database)),
+                }
+            }
+            DatabaseConfig::Postgres(mut config) => {
+                config.timeout_ms = config.timeout_ms.max(COPY_TIMEOUT_MS_MIN);
+                let database = postgres::Database::connect(host, &config).await?;
+                if !creates && database.schema_version().await? == 0 {
+                    return Ok(None);
+                }
+                Kind::Postgres(database.open().await?)
+            }
+            _ => unknown_engine(),
+        })))
+    }
+
+    /// Returns the store.
+    pub fn engine(&self) -> Arc<dyn Engine> {
+        match &self.0 {
+            Kind::Cassandra { store, .. } => Arc::new(store.clone()),
+            Kind::Postgres(store) => Arc::new(store.clone()),
+        }
+    }
+
+    /// Returns the store's identity. Creates it if necessary, and renews it if the database has gone back in time.
+    #[cluster::boxed]
+    pub async fn identity(&self, host: &Host) -> Result<StoreIdentity, StoreError> {
+        let store = self.engine();
+        if let Some(at_s) = self.went_back_at() {
+            crate::store_identity::renew_once(host, &*store, at_s).await?;
+        }
+        let identity = crate::store_identity::establish(host, &*store).await?;
+        Ok(match &self.0 {
+            Kind::Cassandra { keyspace, .. } => identity.in_keyspace(keyspace),
+            Kind::Postgres(_) => identity,
+        })
+    }
+
+    /// Completes when the database has lost acknowledged writes, or may have. It then serves this process no more.
+    pub async fn went_back(&self) {
+        match &self.0 {
+            Kind::Cassandra { .. } => std::future::pending().await,
+            Kind::Postgres(store) => store.went_back().await,
+        }
+    }
+
+    /// Returns the Unix time in seconds at which that last happened before this process opened the database.
+    pub fn went_back_at(&self) -> Option<u64> {
+        match &self.0 {
+            Kind::Cassandra { .. } => None,
+            Kind::Postgres(store) => store.went_back_at(),
+        }
+    }
+
+    /// Returns the server's settings that can lose acknowledged writes. Cassandra's prevent the start instead.
+    pub async fn unsafe_settings(&self) -> Result<Vec<String>, StoreError> {
+        match &self.0 {
+            Kind::Cassandra { .. } => Ok(Vec::new()),
+            Kind::Postgres(store) => Ok(store.report().await?.unsafe_settings),
+        }
+    }
+
+    /// Returns the number of other processes that use the store, and the database's nodes that did not say.
+    pub(crate) async fn other_users(&self) -> Result<(usize, Vec<String>), StoreError> {
+        match &self.0 {
+            Kind::Cassandra { connection, .. } => {
+                Ok(connection.as_ref().expect("only a copy asks this").listed_users().await)
+            }
+            Kind::Postgres(store) => Ok((store.other_users().await?, Vec::new())),
+        }
+    }
+
+    /// Returns at least `count` of the store's logs, or all.
+    pub(crate) async fn some_logs(&self, count: usize) -> Result<Vec<LogId>, StoreError> {
+        match &self.0 {
+            Kind::Cassandra { store, .. } => store.logs(None, count).await,
+            Kind::Postgres(store) => Ok(store.all_heads().await?.into_iter().map(|(log, _)| log).collect()),
+        }
+    }
+
+    /// Returns the fingerprint of the source of a copy that has begun and not finished.
+    pub(crate) async fn unfinished_copy(&self) -> Result<Option<u64>, StoreError> {
+        match &self.0 {
+            Kind::Cassandra { store, .. } => store.unfinished_copy().await,
+            Kind::Postgres(store) => store.unfinished_copy().await,
+        }
+    }
+
+    /// Keeps nodes from starting on the store. Returns false if another copy has begun.
+    pub(crate) async fn begin_copy(&self, fingerprint: u64) -> Result<bool, StoreError> {
+        match &self.0 {
+            Kind::Cassandra { store, .. } => store.begin_copy(fingerprint).await,
+            Kind::Postgres(store) => store.begin_copy(fingerprint).await,
+        }
+    }
+
+    pub(crate) async fn finish_copy(&self) -> Result<(), StoreError> {
+        match &self.0 {
+            // A refusal means that a concurrent copy of the same source has finished.
+            Kind::Cassandra { store, .. } => store.finish_copy().await.map(drop),
+            Kind::Postgres(store) => store.finish_copy().await,
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! The settings of the engine: the section `postgres`.
+
+use crate::OpenError;
+use crate::url::{Address, without_password};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+/// The highest value of `connections_max`.
+const CONNECTIONS_MAX: usize = 256;
+
+/// Settings for PostgreSQL. Unknown keys are errors.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Config {
+    /// The database, as `postgres://USER@HOST:PORT[,HOST:PORT]/DATABASE?sslmode=verify-full`. Empty: use
+    /// another store. Every node connects to the database itself, so no node needs the role store.
+    pub url: String,
+    /// File that contains the user's password. It is read for each new connection, and replaces a
+    /// password in the URL.
+    pub password_file: PathBuf,
+    /// Maximum number of pooled connections from this node. One of them makes all writes.
+    pub connections_max: usize,
+    /// Time limit for one statement, in ms.
+    pub timeout_ms: u64,
+    /// Do not count the server's settings as a fault. Set it if the provider keeps commits safe by other
+    /// means, such as replicated disks, or if you accept that a failure can lose acknowledged messages.
+    pub accept_unsafe_settings: bool,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            url: String::new(),
+            password_file: PathBuf::new(),
+            connections_max: 5,
+            timeout_ms: 10_000,
+            accept_unsafe_settings: false,
+        }
+    }
+}
+
+impl fmt::Debug for Config {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Config").field("url", &without_password(&self.url)).finish_non_exhaustive()
+    }
+}
+
+impl Config {
+    /// Returns these settings with another URL.
+    #[must_use]
+    pub fn with_url(&self, url: &str) -> Self {
+        Self { url: url.to_owned(), ..self.clone() }
+    }
+
+    /// Returns whether a database is configured.
+    pub fn is_enabled(&self) -> bool {
+        !self.url.is_empty()
+    }
+
+    /// Validates the settings of a configured database.
+    pub fn check(&self) -> Result<(), OpenError> {
+        if !(2..=CONNECTIONS_MAX).contains(&self.connections_max) {
+            return Err(OpenError::Setting(
+                "connections_max",
+                format!("must be from 2 to {CONNECTIONS_MAX}"),
+            ));
+        }
+        if self.timeout_ms == 0 {
+            return Err(OpenError::Setting("timeout_ms", "must be at least 1".into()));
+        }
+        Address::parse(&self.url).map(drop)
+    }
+}
+
+/// Reads a setting's file, without the byte order mark that some editors add.
+pub(crate) fn read_text(setting: &'static str, file: &Path) -> Result<String, OpenError> {
+    let unusable = |error| OpenError::Setting(setting, format!("cannot read {}: {error}", file.display()));
+    Ok(std::fs::read_to_string(file).map_err(unusable)?.replace('\u{feff}', ""))
+}

@@ -1,0 +1,156 @@
+//! Appends. The node checks the fence against the head that it knows, and the server applies the rows only if the
+//! head is still the same.
+
+use super::rows::{
+    BucketRecord, HeadRecord, KeyRow, Kind, OutboxRecord, bucket_key, single, stored_bytes, view_of,
+};
+use super::{ATTEMPTS_MAX, PostgresStore, Result, indexes};
+use crate::session::{Change, Entry, Filter, Range};
+use actors_store::fence::{self, BucketAction};
+use actors_store::keys::Key;
+use actors_store::view_rows::{RowChange, View, for_each_row};
+use actors_store::{Append, Appended, LogId, StoreError, ViewWrite, body_hash, erasure, key_hash, replica};
+use proto::id::ChannelId;
+use proto::record::seal_at;
+use proto::v1::{Event, Head, LogRow};
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::Arc;
+
+impl PostgresStore {
+    pub(super) async fn append_in_order(self, append: Arc<Append>) -> Result<Appended> {
+        let key = Kind::Head.of(&append.log);
+        let mut known = self.known_head(&append.log).lock_owned().await;
+        let mut guess = known.take().or_else(|| (append.tail == 0).then(Vec::new));
+        for _ in 0..ATTEMPTS_MAX {
+            let is_guess = guess.is_some();
+            let [stored, next_bucket] = match guess.take() {
+                Some(stored) => [stored, Vec::new()],
+                None => {
+                    let next_bucket = bucket_key(&append.log, append.bucket.saturating_add(1));
+                    self.fetch([Range::single(&key), Range::single(&next_bucket)]).await?
+                }
+            };
+            let newest = single(&stored)?.map(|HeadRecord { bucket, head }| (bucket, head));
+            let older = || single::<BucketRecord>(&next_bucket).map(|next| next?.previous);
+            let action = match fence::check_condition(&append, newest.clone(), older)? {
+                Ok(action) => action,
+                Err(_) if is_guess => continue,
+                Err(outcome) => return Ok(outcome),
+            };
+            let value =
+                seal_at(key.bytes(), &HeadRecord { bucket: append.bucket, head: fence::next_head(&append) });
+            let mut change = Change::swap(&key, stored_bytes(&stored), value.clone());
+            if action == BucketAction::Opens {
+                open_bucket(&mut change, &append, newest.map(|(_, head)| head));
+            }
+            self.add_rows(&mut change, &append).await?;
+            if self.session.write(change).await? {
+                *known = Some(vec![Entry { key: key.bytes().to_vec(), value }]);
+                return Ok(Appended::Applied);
+            }
+        }
+        Err(StoreError::Busy)
+    }
+
+    async fn add_rows(&self, change: &mut Change, append: &Append) -> Result<()> {
+        let (log, mut erasures) = (&append.log, erasure::of_views(&append.views));
+        for mut event in append.events.iter().cloned() {
+            if let Some(current) = erasures.remove(&event.seq) {
+                erasure::apply(&mut event, current);
+            }
+            add_event(
+                change,
+                log,
+                &LogRow { event: Some(event), batch: append.batch.0.to_vec(), ..LogRow::default() },
+            );
+        }
+        // The swap of the head proves that no other append has changed these events since this read.
+        let earlier = self.get_each::<LogRow>(erasures.keys().map(|seq| Kind::Event.of(log).u64(*seq)));
+        for (row, (seq, current)) in earlier.await?.into_iter().zip(erasures) {
+            let Some(mut row) = row else { continue };
+            row.event.iter_mut().for_each(|event| erasure::apply(event, current));
+            change.replace(&Kind::Event.of(log).u64(seq), &row);
+        }
+        for minute in fence::minutes(append) {
+            change.mark_active(&Kind::Minutes.of_slot(append.slot), minute, &Key::default().and_log(log));
+        }
+        if replica::has_outbox(append) {
+            let record =
+                OutboxRecord { append: replica::encode_append(&replica::without_outbox(append.clone())) };
+            change.put(&Kind::Outbox.of(log).u64(append.tail + append.events.len() as u64), &record);
+        }
+        self.add_views(change, log, &append.views).await
+    }
+
+    /// Adds view writes. A workspace's log does not replace a row that a conversation's own log may have written.
+    pub(super) async fn add_views(
+        &self,
+        change: &mut Change,
+        log: &LogId,
+        views: &[ViewWrite],
+    ) -> Result<()> {
+        let mut created = BTreeMap::new();
+        for write in views {
+            match (write, &log.channel) {
+                (ViewWrite::Conversation { channel, row }, ChannelId::Workspace(_)) => {
+                    _ = created.insert(channel, row)
+                }
+                _ => add_view(change, log, write),
+            }
+        }
+        let (prefix, mut ranges) = (view_of(View::Conversation, log), Vec::new());
+        for channel in created.keys() {
+            let head = Kind::Head.of(&LogId::of_conversation(&log.workspace, channel));
+            ranges.extend([Range::single(&prefix.clone().id(channel.as_str())), Range::single(&head)]);
+        }
+        let found = self.fetch_all(&ranges, Filter::default()).await?;
+        for ((channel, row), [old, head]) in created.into_iter().zip(found.as_chunks().0) {
+            if old.is_empty() || head.is_empty() {
+                change.put_unless_changed(
+                    &prefix.clone().id(channel.as_str()),
+                    stored_bytes(old).to_vec(),
+                    row,
+                );
+            }
+        }
+        Ok(())
+    }
+}
+
+fn open_bucket(change: &mut Change, append: &Append, previous: Option<Head>) {
+    let Event { seq: first_seq, us: first_us, .. } = append.events[0];
+    change.put(
+        &bucket_key(&append.log, append.bucket),
+        &BucketRecord { first_seq, first_us, dropped: false, previous },
+    );
+}
+
+pub(super) fn add_event(change: &mut Change, log: &LogId, row: &LogRow) {
+    let Some(event) = &row.event else { return };
+    change.put(&Kind::Event.of(log).u64(event.seq), row);
+    if !event.key.is_empty() {
+        let key = key_hash(&event.sender, &event.key);
+        let row = KeyRow {
+            key_high: (key >> 64) as u64,
+            key_low: key as u64,
+            us: event.us,
+            body: body_hash(event),
+        };
+        change.put(&Kind::IdempotencyKey.of(log).u64(event.seq), &row);
+    }
+}
+
+fn add_view(change: &mut Change, log: &LogId, write: &ViewWrite) {
+    indexes::update(change, log, write);
+    let Ok(()) = for_each_row(write, |view, name, row| {
+        let key = name.key(view_of(view, log));
+        match row {
+            RowChange::Put(row) => change.put_bytes(&key, row.sealed(key.bytes())),
+            RowChange::PutMessage(row) => change.put(&key, row),
+            RowChange::Remove => change.delete(Range::single(&key)),
+            RowChange::RemoveAll => change.delete(Range::prefixed(&key)),
+        }
+        Ok::<_, Infallible>(())
+    });
+}

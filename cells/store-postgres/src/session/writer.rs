@@ -1,0 +1,258 @@
+//! The one task that makes this process's writes.
+//!
+//! Owns: the queue of changes, and the attachment to a primary.
+//! Promises: the changes that wait during one commit share the next; a change that the server rejects fails alone.
+//! May lose: nothing. Each change is applied, refused, failed, or reported as unknown.
+//! Never does: send a change again whose outcome is unknown, or keep a transaction open between two round trips.
+
+use super::change::{Change, Step};
+use super::confirmed::Confirmed;
+use super::{Shared, count_statement};
+use crate::connection::{Parameters, only_row};
+use crate::error::{Cause, Failure};
+use crate::pool::Primary;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{mpsc, oneshot};
+use tokio_postgres::Row;
+use tokio_postgres::types::{ToSql, Type};
+
+/// An idle process commits this often. That finds a failover, and leaves a mark by which it would notice a restore.
+pub(super) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
+/// While a commit takes longer than this, the writer looks for a promoted standby at this interval.
+const SLOW_COMMIT: Duration = Duration::from_secs(1);
+/// Delay between two searches while there is no primary.
+const SEARCH_INTERVAL: Duration = Duration::from_millis(250);
+/// Minimum interval between two warnings about failed writes.
+const WARNING_INTERVAL: Duration = Duration::from_secs(10);
+/// A transaction takes no further change after this many, or after this many bytes.
+const BATCH_CHANGES_MAX: usize = 128;
+const BATCH_BYTES_MAX: usize = 1024 * 1024;
+const WENT_BACK: &str =
+    "the database was restored, or failed over to a server that may lack acknowledged writes";
+
+pub(super) struct Queued {
+    pub change: Change,
+    pub reply: oneshot::Sender<Result<bool, Failure>>,
+}
+
+/// The values of the table `store` that must not change while a process runs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct StoreRow {
+    id: i64,
+    went_back_s: i64,
+}
+
+pub(super) struct Writer {
+    shared: Arc<Shared>,
+    write_sql: String,
+    store: Option<StoreRow>,
+    /// The primary to which this process last tried to attach.
+    tried: Primary,
+    /// When the last search for the primary ended.
+    searched_at: Duration,
+    next_warning_at: Duration,
+}
+
+impl Writer {
+    #[cluster::boxed]
+    pub async fn start(shared: Arc<Shared>) -> Result<Self, Failure> {
+        let write_sql = format!("SELECT * FROM {}.write($1, $2, $3, $4, $5, $6, $7)", shared.pool.schema);
+        let mut writer = Self {
+            tried: shared.pool.primary(),
+            shared,
+            write_sql,
+            store: None,
+            searched_at: Duration::ZERO,
+            next_warning_at: Duration::ZERO,
+        };
+        writer.attach().await?;
+        writer.set_outage(None);
+        Ok(writer)
+    }
+
+    pub fn went_back_s(&self) -> u64 {
+        self.store.map_or(0, |store| store.went_back_s.cast_unsigned())
+    }
+
+    #[cluster::boxed]
+    pub async fn run(mut self, mut queue: mpsc::Receiver<Queued>) {
+        let host = self.shared.pool.host.clone();
+        while !self.shared.went_back.is_cancelled() {
+            let first = match host.timeout(HEARTBEAT_INTERVAL, queue.recv()).await {
+                Ok(None) => return,
+                first => first.ok().flatten(),
+            };
+            let Err(cause) = self.commit(fill_batch(first, &mut queue)).await else { continue };
+            if cause == Cause::NoWrites && host.monotonic() < self.searched_at + SLOW_COMMIT {
+                continue;
+            }
+            while let Err(failure) = self.reconnect().await {
+                self.set_outage(Some(failure.text.clone()));
+                while let Ok(unsent) = queue.try_recv() {
+                    _ = unsent.reply.send(Err(Failure::new(Cause::NoPrimary, &failure.text)));
+                }
+                if queue.is_closed() || self.shared.went_back.is_cancelled() {
+                    return;
+                }
+                host.sleep(SEARCH_INTERVAL).await;
+            }
+            self.searched_at = host.monotonic();
+            self.set_outage(None);
+        }
+    }
+
+    fn set_outage(&self, outage: Option<String>) {
+        metrics::gauge!("waggle_postgres_primary_reachable").set(f64::from(outage.is_none()));
+        let before = std::mem::replace(&mut self.shared.status.lock().outage, outage.clone());
+        match outage {
+            Some(cause) if before.is_none() => tracing::warn!(cause, "no PostgreSQL primary can be used"),
+            None if before.is_some() => {
+                tracing::info!(primary = self.shared.pool.primary_name(), "PostgreSQL is back")
+            }
+            _ => {}
+        }
+    }
+
+    /// Commits a batch and answers its callers. Fails if the primary may have changed.
+    async fn commit(&mut self, batch: Vec<Queued>) -> Result<(), Cause> {
+        let (mut parts, mut result) = (vec![batch], Ok(()));
+        while let Some(mut part) = parts.pop() {
+            let outcome = match result {
+                Ok(()) => self.send(&part).await,
+                Err(_) => Err(Failure::new(Cause::NoPrimary, "the previous write failed")),
+            };
+            match outcome.as_ref().map_err(|failure| failure.cause) {
+                Err(Cause::Rejected | Cause::DiskFull) if part.len() > 1 => {
+                    parts.extend([part.split_off(part.len() / 2), part]);
+                    continue;
+                }
+                Ok(_) | Err(Cause::Rejected | Cause::DiskFull) => {}
+                Err(cause) => result = Err(cause),
+            }
+            let now = self.shared.pool.host.monotonic();
+            if let Some(failure) = outcome.as_ref().err().filter(|_| now >= self.next_warning_at) {
+                tracing::warn!(cause = failure.text, "a write to PostgreSQL failed");
+                self.next_warning_at = now + WARNING_INTERVAL;
+            }
+            for (index, queued) in (0..).zip(part) {
+                // The caller may have stopped waiting.
+                _ = queued
+                    .reply
+                    .send(outcome.as_ref().map(|refused| !refused.contains(&index)).map_err(Clone::clone));
+            }
+        }
+        result
+    }
+
+    /// Sends changes as one transaction, and returns the indexes of the refused ones.
+    #[cluster::boxed]
+    async fn send(&self, batch: &[Queued]) -> Result<Vec<i32>, Failure> {
+        let mut steps: Vec<(i32, &Step)> = Vec::new();
+        for (index, queued) in (0..).zip(batch) {
+            steps.extend(queued.change.steps.iter().map(|step| (index, step)));
+        }
+        steps.sort_by_key(|(_, step)| step.lock_order());
+        let changes: Vec<i32> = steps.iter().map(|(index, _)| *index).collect();
+        let actions: Vec<i8> = steps.iter().map(|(_, step)| step.action as i8).collect();
+        let keys: Vec<&[u8]> = steps.iter().map(|(_, step)| &*step.key).collect();
+        let values: Vec<&[u8]> = steps.iter().map(|(_, step)| &*step.value).collect();
+        let operands: Vec<Option<&[u8]>> = steps.iter().map(|(_, step)| step.operand.as_deref()).collect();
+        let commits = self.shared.status.lock().commits;
+        let parameters: [(&(dyn ToSql + Sync), Type); 7] = [
+            (&self.shared.id, Type::INT8),
+            (&commits, Type::INT8),
+            (&changes, Type::INT4_ARRAY),
+            (&actions, Type::CHAR_ARRAY),
+            (&keys, Type::BYTEA_ARRAY),
+            (&values, Type::BYTEA_ARRAY),
+            (&operands, Type::BYTEA_ARRAY),
+        ];
+        let row = self.call(&self.write_sql, &parameters).await?;
+        metrics::counter!("waggle_postgres_changes_total").increment(batch.len() as u64);
+        let confirmed = Confirmed::parse(row.try_get(3)?, row.try_get(4)?)
+            .ok_or_else(|| Failure::new(Cause::Unknown, "the server sent a snapshot in an unknown form"))?;
+        let mut status = self.shared.status.lock();
+        (status.commits, status.confirmed) =
+            (row.try_get(1)?, row.try_get::<_, bool>(2)?.then_some(confirmed));
+        Ok(row.try_get(0)?)
+    }
+
+    /// Runs a statement that writes. A frozen primary closes no connection, so only the search ends the wait for it.
+    async fn call(&self, sql: &str, parameters: Parameters<'_>) -> Result<Row, Failure> {
+        let pool = &self.shared.pool;
+        let search = async {
+            loop {
+                pool.host.sleep(SLOW_COMMIT).await;
+                // Finding another primary fails the statement. Finding none proves nothing about a busy server.
+                _ = pool.find_primary(pool.probe_timeout()).await;
+            }
+        };
+        let rows = tokio::select! {
+            biased;
+            rows = pool.query(sql, parameters) => rows,
+            never = search => never,
+        };
+        count_statement("write", rows.is_ok());
+        only_row(rows?)
+    }
+
+    /// Finds the primary, and attaches to it if it is another process than before.
+    #[cluster::boxed]
+    async fn reconnect(&mut self) -> Result<(), Failure> {
+        let pool = self.shared.pool.clone();
+        // A search during the failed statement may have found it already.
+        let searched = pool.primary();
+        if std::mem::replace(&mut self.tried, searched.clone()) == searched {
+            pool.find_primary(pool.probe_timeout()).await?;
+            self.tried = pool.primary();
+        }
+        // This is a read, so that a primary that takes no writes still serves reads.
+        let (id, commits) = (self.shared.id, self.shared.status.lock().commits);
+        let check =
+            format!("SELECT FROM {}.read({id}, {commits}, '{{}}', '{{}}', '{{}}', NULL, NULL)", pool.schema);
+        match pool.query(&check, &[]).await {
+            Err(failure) if failure.cause == Cause::NoPrimary => self.attach().await,
+            checked => checked.map(drop),
+        }
+    }
+
+    async fn attach(&mut self) -> Result<(), Failure> {
+        let Shared { pool, id, status, went_back } = &*self.shared;
+        let (commits, was_synchronous) = {
+            let mut status = status.lock();
+            status.attachments += 1;
+            (status.commits, status.confirmed.is_some())
+        };
+        let (store_id, went_back_s) = self.store.map(|store| (store.id, store.went_back_s)).unzip();
+        let parameters: [(&(dyn ToSql + Sync), Type); 5] = [
+            (id, Type::INT8),
+            (&store_id, Type::INT8),
+            (&went_back_s, Type::INT8),
+            (&commits, Type::INT8),
+            (&was_synchronous, Type::BOOL),
+        ];
+        let row = self
+            .call(&format!("SELECT * FROM {}.attach($1, $2, $3, $4, $5)", pool.schema), &parameters)
+            .await?;
+        let found = StoreRow { id: row.try_get(0)?, went_back_s: row.try_get(1)? };
+        if *self.store.get_or_insert(found) != found {
+            went_back.cancel();
+            return Err(Failure::new(Cause::NoPrimary, WENT_BACK));
+        }
+        self.send(&[]).await.map(drop)
+    }
+}
+
+fn fill_batch(first: Option<Queued>, queue: &mut mpsc::Receiver<Queued>) -> Vec<Queued> {
+    let (mut batch, mut bytes) = (Vec::new(), 0);
+    let waiting = first.into_iter().chain(std::iter::from_fn(|| queue.try_recv().ok()));
+    for queued in waiting.filter(|queued| !queued.reply.is_closed()) {
+        bytes += queued.change.bytes();
+        batch.push(queued);
+        if batch.len() >= BATCH_CHANGES_MAX || bytes >= BATCH_BYTES_MAX {
+            break;
+        }
+    }
+    batch
+}

@@ -1,0 +1,210 @@
+//! Reads libpq's URLs. The driver reads most of one, but lacks the parameters for certificates, and would try several
+//! hosts one after another. No error repeats any part of a URL that may be a password.
+
+use crate::OpenError;
+use crate::tls::{TlsOptions, Verify};
+use percent_encoding::percent_decode_str;
+use std::time::Duration;
+use tokio_postgres::config::{Host, SslMode};
+
+const SCHEMES: [&str; 2] = ["postgres://", "postgresql://"];
+const FORM: &str = "postgres://USER@HOST:PORT/DATABASE, with special characters percent-encoded";
+const DEFAULT_SCHEMA: &str = "waggle";
+const DEFAULT_PORT: u16 = 5432;
+/// Maximum length of a name in PostgreSQL.
+const NAME_BYTES_MAX: usize = 63;
+/// Firewalls forget connections that are silent for some minutes.
+const KEEPALIVE_IDLE: Duration = Duration::from_secs(30);
+/// Parameters that mean nothing here: the engine always uses the primary, and the last four are for other clients.
+const IGNORED: [&str; 9] = [
+    "target_session_attrs",
+    "load_balance_hosts",
+    "client_encoding",
+    "gssencmode",
+    "sslsni",
+    "pgbouncer",
+    "connection_limit",
+    "pool_timeout",
+    "supa",
+];
+
+/// Returns whether a text is meant as the URL of a PostgreSQL database.
+pub fn is_url(text: &str) -> bool {
+    let scheme = text.trim().split_once(':').map(|(scheme, _)| scheme.to_ascii_lowercase());
+    matches!(scheme.as_deref(), Some("postgres" | "postgresql"))
+}
+
+/// Returns a URL in the form in which it may be shown.
+pub fn without_password(url: &str) -> String {
+    let Some(Parts { scheme, login, hosts, database, query }) = Parts::of(url) else {
+        return if url.is_empty() { String::new() } else { "(not a valid URL)".into() };
+    };
+    let user = login.map(|login| format!("{}@", split(login, ':').0)).unwrap_or_default();
+    let kept: Vec<&str> =
+        query.split('&').filter(|pair| !decode(split(pair, '=').0).ends_with("password")).collect();
+    format!("{scheme}{user}{hosts}/{database}?{}", kept.join("&")).trim_end_matches('?').to_owned()
+}
+
+/// The parts of a URL, not yet decoded.
+struct Parts<'a> {
+    scheme: &'a str,
+    login: Option<&'a str>,
+    hosts: &'a str,
+    database: &'a str,
+    query: &'a str,
+}
+
+fn split(text: &str, at: char) -> (&str, &str) {
+    text.split_once(at).unwrap_or((text, ""))
+}
+
+fn decode(text: &str) -> String {
+    percent_decode_str(text).decode_utf8_lossy().into_owned()
+}
+
+impl<'a> Parts<'a> {
+    fn of(url: &'a str) -> Option<Self> {
+        let (scheme, rest) = url.trim().split_at(url.trim().find("://")? + "://".len());
+        SCHEMES.iter().find(|known| known.eq_ignore_ascii_case(scheme))?;
+        // People paste passwords without encoding them, so the login ends at the last `@` outside the parameters.
+        let starts = ["?user=", "&user=", "?password=", "&password="];
+        let end = starts.iter().filter_map(|start| rest.find(start)).min().unwrap_or(rest.len());
+        let at = rest[..end].rfind('@');
+        let (path, query) = split(at.map_or(rest, |at| &rest[at + 1..]), '?');
+        let (hosts, database) = split(path, '/');
+        Some(Self { scheme, login: at.map(|at| &rest[..at]), hosts, database, query })
+    }
+}
+
+/// One host of a URL.
+pub(crate) struct Endpoint {
+    /// The host and port, for messages.
+    pub name: String,
+    pub driver: tokio_postgres::Config,
+}
+
+/// Everything that a URL says.
+pub(crate) struct Address {
+    pub endpoints: Vec<Endpoint>,
+    /// The schema's name, in quotes.
+    pub schema: String,
+    pub tls: TlsOptions,
+}
+
+fn invalid(why: impl Into<String>) -> OpenError {
+    OpenError::Setting("url", why.into())
+}
+
+impl Address {
+    pub fn parse(url: &str) -> Result<Self, OpenError> {
+        let parts = Parts::of(url).ok_or_else(|| invalid(format!("write it as {FORM}")))?;
+        let (mut schema, mut mode) = (DEFAULT_SCHEMA.to_owned(), None);
+        let (mut tls, mut for_driver) = (TlsOptions::default(), Vec::new());
+        for pair in parts.query.split('&').filter(|pair| !pair.is_empty()) {
+            match split(pair, '=') {
+                ("schema", name) => schema = decode(name),
+                ("sslmode", name) => mode = Some(name),
+                ("ssl", "true") => mode = mode.or(Some("require")),
+                ("sslrootcert", "system") => tls.verify = Verify::Name,
+                ("sslrootcert", file) => tls.roots = Some(decode(file).into()),
+                ("sslcert", file) => tls.certificate = Some(decode(file).into()),
+                ("sslkey", file) => tls.key = Some(decode(file).into()),
+                ("passfile", _) => return Err(invalid("put the password alone into postgres.password_file")),
+                ("keepalives_count", count) => for_driver.push(format!("keepalives_retries={count}")),
+                (name, _) if IGNORED.contains(&name) => {}
+                _ => for_driver.push(pair.to_owned()),
+            }
+        }
+        let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_';
+        if !(1..=NAME_BYTES_MAX).contains(&schema.len()) || !schema.bytes().all(is_plain) {
+            return Err(invalid("schema must have 1 to 63 lower-case letters, digits or underscores"));
+        }
+        let (mode, query) = (apply_mode(mode, &mut tls)?, for_driver.join("&").replace('@', "%40"));
+        let endpoints = parts.hosts.split(',').map(|host| endpoint(&parts, host.trim(), &query, mode));
+        Ok(Self { endpoints: endpoints.collect::<Result<_, _>>()?, schema: format!("\"{schema}\""), tls })
+    }
+}
+
+/// Decides what is verified. A URL that names authorities has them checked, as in libpq.
+fn apply_mode(mode: Option<&str>, tls: &mut TlsOptions) -> Result<SslMode, OpenError> {
+    let asked = match mode {
+        Some("disable") => return Ok(SslMode::Disable),
+        Some("verify-full") => Verify::Name,
+        Some("verify-ca") if tls.roots.is_none() => return Err(invalid("verify-ca needs sslrootcert=FILE")),
+        None | Some("allow" | "prefer" | "require" | "verify-ca") if tls.roots.is_some() => Verify::Authority,
+        None | Some("allow" | "prefer" | "require") => Verify::Nothing,
+        Some(_) => return Err(invalid("sslmode must be disable, prefer, require, verify-ca or verify-full")),
+    };
+    tls.verify = tls.verify.max(asked);
+    Ok(if mode == Some("require") || tls.verify > Verify::Nothing {
+        SslMode::Require
+    } else {
+        SslMode::Prefer
+    })
+}
+
+fn endpoint(parts: &Parts, host: &str, query: &str, mode: SslMode) -> Result<Endpoint, OpenError> {
+    let defaults = format!("application_name=waggle&keepalives_idle={}", KEEPALIVE_IDLE.as_secs());
+    let parsed = format!("postgres://{host}/{}?{defaults}&{query}", parts.database).parse();
+    let mut driver: tokio_postgres::Config = parsed.map_err(|error| match query.contains("password=") {
+        true => invalid(format!("a parameter is invalid; write it as {FORM}")),
+        false => invalid(format!("{}; write it as {FORM}", crate::error::with_causes(&error))),
+    })?;
+    driver.ssl_mode(mode);
+    if let Some((user, password)) = parts.login.map(|login| split(login, ':')) {
+        driver.user(decode(user));
+        if !password.is_empty() {
+            driver.password(percent_decode_str(password).collect::<Vec<u8>>());
+        }
+    }
+    let name = match driver.get_hosts() {
+        [Host::Tcp(host)] => format!("{host}:{}", driver.get_ports().first().unwrap_or(&DEFAULT_PORT)),
+        [Host::Unix(folder)] => folder.display().to_string(),
+        _ => return Err(invalid(format!("name each host once; write it as {FORM}"))),
+    };
+    Ok(Endpoint { name, driver })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_the_forms_that_providers_print() {
+        for (url, names, verify) in [
+            (
+                "postgresql://u:p@a.example/d?sslmode=require&channel_binding=require",
+                "a.example:5432",
+                Verify::Nothing,
+            ),
+            ("postgres://u.ref:p@a:6543/postgres?pgbouncer=true", "a:6543", Verify::Nothing),
+            (
+                "postgres://u@a,[::1]:7/d?target_session_attrs=primary&sslmode=verify-full",
+                "a:5432 ::1:7",
+                Verify::Name,
+            ),
+            ("postgres://u@a/d?sslmode=require&sslrootcert=ca.pem", "a:5432", Verify::Authority),
+            ("postgres://u@a/d?sslrootcert=system", "a:5432", Verify::Name),
+            ("postgres://u:p@/d?host=/cloudsql/a:b:c", "/cloudsql/a:b:c", Verify::Nothing),
+            ("postgres://a/d?user=u@a&options=endpoint%3De", "a:5432", Verify::Nothing),
+        ] {
+            let address = Address::parse(url).expect(url);
+            let found: Vec<&str> = address.endpoints.iter().map(|endpoint| &*endpoint.name).collect();
+            assert_eq!((&*found.join(" "), address.tls.verify), (names, verify), "{url}");
+        }
+    }
+
+    #[test]
+    fn a_password_is_used_whole_and_never_shown() {
+        for password in ["secret", "a@secret", "a/secret?b=c#d", "a:secret"] {
+            let url = format!("postgres://u:{password}@a/d");
+            let address = Address::parse(&url).expect("a URL");
+            assert_eq!(address.endpoints[0].driver.get_password(), Some(password.as_bytes()));
+            assert_eq!(without_password(&url), "postgres://u@a/d");
+        }
+        assert_eq!(without_password("postgres://a/d?password=se@cret&user=u"), "postgres://a/d?user=u");
+        for url in ["postgres://u:secret", "postgres:u:secret@a", "postgres://a/d?password=a&secret=b"] {
+            assert!(!Address::parse(url).err().expect(url).to_string().contains("secret"));
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! Real PostgreSQL servers on loopback, started by `tests/servers/postgres/postgres.sh`.
+
+use super::eventually;
+use anyhow::{Context, Result, ensure};
+use std::io::{BufRead, BufReader};
+use std::process::{Child, Command, Stdio};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+
+const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/servers/postgres/postgres.sh");
+
+/// A server. It ends and its data is deleted when it is dropped, or when the test process ends.
+pub struct Postgres {
+    port: String,
+    data: String,
+    /// The script, which runs until its standard input closes.
+    script: Child,
+}
+
+async fn output(program: &str, words: &[&str]) -> Result<String> {
+    let done = tokio::process::Command::new(program).args(words).stdin(Stdio::null()).output().await?;
+    ensure!(done.status.success(), "{words:?} failed: {}", String::from_utf8_lossy(&done.stderr));
+    Ok(String::from_utf8_lossy(&done.stdout).trim().to_owned())
+}
+
+impl Postgres {
+    /// Starts a server, or a standby of `primary`, and blocks until it is up.
+    pub fn start(primary: Option<&Self>) -> Result<Self> {
+        let mut script = Command::new(SCRIPT)
+            .arg("serve")
+            .env("POSTGRES_PRIMARY", primary.map_or("", |primary| &primary.port))
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()?;
+        let mut line = String::new();
+        BufReader::new(script.stdout.take().context("its stdout is piped")?).read_line(&mut line)?;
+        let (port, data) =
+            line.trim().split_once(' ').context("PostgreSQL did not start; install `postgresql`")?;
+        Ok(Self { port: port.to_owned(), data: data.to_owned(), script })
+    }
+
+    /// Runs a statement as the superuser, and returns its output.
+    pub async fn sql(&self, sql: &str) -> Result<String> {
+        output("psql", &["-qAtX", &format!("postgres://postgres@127.0.0.1:{}/waggle", self.port), "-c", sql])
+            .await
+    }
+
+    /// Waits until a query returns true in its first row.
+    pub async fn until(&self, sql: &str) -> Result<()> {
+        eventually(sql, async || Ok(self.sql(sql).await?.starts_with('t').then_some(()))).await
+    }
+
+    /// Makes commits wait for a standby.
+    pub async fn require_standby(&self) -> Result<()> {
+        self.sql("ALTER SYSTEM SET synchronous_standby_names = '*'").await?;
+        self.control(&["reload"]).await?;
+        self.until("SELECT sync_state = 'sync' FROM pg_stat_replication").await
+    }
+
+    /// Runs `pg_ctl`.
+    pub async fn control(&self, words: &[&str]) -> Result<()> {
+        output(SCRIPT, &[&["ctl", &self.data], words].concat()).await.map(drop)
+    }
+
+    /// Sends a signal such as `KILL` or `STOP` to all of the server's processes.
+    pub async fn signal(&self, name: &str) -> Result<()> {
+        output(SCRIPT, &["signal", &self.data, name]).await.map(drop)
+    }
+}
+
+impl Drop for Postgres {
+    fn drop(&mut self) {
+        // Waiting closes the script's standard input.
+        let _ = self.script.wait();
+    }
+}
+
+/// Returns the URL that names all of these servers.
+pub fn url_of(servers: &[&Postgres]) -> String {
+    let hosts: Vec<String> = servers.iter().map(|server| format!("127.0.0.1:{}", server.port)).collect();
+    format!("postgres://waggle:test-password@{}/waggle", hosts.join(","))
+}
+
+/// Returns the URL of a new schema, on the server of `POSTGRES_URL` or on one that is started on first use.
+#[allow(clippy::disallowed_methods, reason = "the test runner may supply the server")]
+pub fn new_url() -> String {
+    static SHARED: OnceLock<Postgres> = OnceLock::new();
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    let own = |_| url_of(&[SHARED.get_or_init(|| Postgres::start(None).expect("PostgreSQL"))]);
+    let server = std::env::var("POSTGRES_URL").unwrap_or_else(own);
+    format!("{server}?schema=test_{}_{}", std::process::id(), NEXT.fetch_add(1, Relaxed))
+}
