@@ -45,7 +45,7 @@ FILE_POSTS, FILE_CHANNELS = 32_000, 32
 SETTINGS = {**PLAIN, "actors.overload_delay_ms": 0, "cassandra.timeout_ms": 20000}
 COUNTERS = {
     "calls": re.compile(r'waggle_store_calls_total\S*[{,]op\w*="(\w+)"'),
-    "statements": re.compile(r'waggle_cassandra_statements_total\S*kind="(\w+)"'),
+    "statements": re.compile(r'waggle_(?:cassandra|postgres)_statements_total\S*kind="(\w+)"'),
 }
 Figures = dict[str, float]
 
@@ -213,21 +213,22 @@ def on_cassandra(repeats: int, scale: float) -> Samples:
         return asyncio.run(measure(Samples("workday-cassandra"), deployment, repeats, scale))
 
 
+async def measure_busy(samples: Samples, deployment: Deployment, repeats: int, scale: float) -> Samples:
+    """A compressed day that keeps the database's threads awake. Clients mark at once, so that no timer merges marks."""
+    people = people_at(scale * BUSY_SHARE)
+    office, rate = await open_office(deployment, people, "at-once"), people * POSTS_PER_PERSON_S * BUSY_SPEED
+    await office.work(rate, 2 * SECONDS)
+    for _ in range(repeats):
+        samples.add(**rounded(await sample(office, deployment, rate, SECONDS), 4))
+    await office.finish()
+    return samples
+
+
 def busy(repeats: int, scale: float) -> Samples:
-    """A compressed day that keeps Cassandra's threads awake. Clients mark at once, so that no timer merges marks."""
-
-    async def run(deployment: Deployment) -> Samples:
-        samples, people = Samples("workday-busy"), people_at(scale * BUSY_SHARE)
-        office, rate = await open_office(deployment, people, "at-once"), people * POSTS_PER_PERSON_S * BUSY_SPEED
-        await office.work(rate, 2 * SECONDS)
-        for _ in range(repeats):
-            samples.add(**rounded(await sample(office, deployment, rate, SECONDS), 4))
-        await office.finish()
-        return samples
-
     with Cassandra() as server, Node(None, {**SETTINGS, "cassandra.url": server.url("day")}) as node:
         clocks = {"waggle": node.cpu_s, "database": server.cpu_s}
-        return asyncio.run(run(Deployment(node, [node.port], [node.pid, server.pid], clocks)))
+        deployment = Deployment(node, [node.port], [node.pid, server.pid], clocks)
+        return asyncio.run(measure_busy(Samples("workday-busy"), deployment, repeats, scale))
 
 
 def in_cluster(repeats: int, scale: float) -> Samples:
