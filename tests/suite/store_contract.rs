@@ -2,6 +2,7 @@
 //! behind the wire protocol, redb on a simulated disk, redb on a real file, and a real Cassandra and PostgreSQL.
 
 mod appends;
+mod bad_appends;
 mod bodies;
 mod builders;
 mod cassandra;

@@ -505,6 +505,21 @@ tests:
               runbook_url: docs/operating/alerts.md#waggleerrorbudgetburning
       - { eval_time: 17m, alertname: WaggleErrorBudgetBurning, exp_alerts: [] }
 
+  - name: A log is blocked for five minutes.
+    interval: 1m
+    input_series:
+      - { series: waggle_cassandra_unwritable_appends_total, values: 0x5 30+30x4 150x20 }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: WaggleAppendsUnwritable, exp_alerts: [] }
+      - eval_time: 7m
+        alertname: WaggleAppendsUnwritable
+        exp_alerts:
+          - exp_labels: { severity: page }
+            exp_annotations:
+              summary: Cassandra refuses the writes of some channels.
+              runbook_url: docs/operating/alerts.md#waggleappendsunwritable
+      - { eval_time: 25m, alertname: WaggleAppendsUnwritable, exp_alerts: [] }
+
   - name: The mail server refuses some messages, then all for two hours.
     interval: 1m
     input_series:

@@ -221,6 +221,13 @@ groups:
           summary: "The disk of {{ $labels.node }} is full, so posts are refused."
           runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglediskfull"
 
+      - alert: WaggleAppendsUnwritable
+        expr: sum(increase(waggle_cassandra_unwritable_appends_total[10m])) > 0
+        labels: { severity: page }
+        annotations:
+          summary: "Cassandra refuses the writes of some channels."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#waggleappendsunwritable"
+
       - alert: WaggleOverloaded
         expr: |
           (waggle_overload_level >= 3)

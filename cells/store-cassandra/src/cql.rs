@@ -124,6 +124,12 @@ pub fn table_cql(keyspace: &str, table: Table) -> TableCql {
     }
 }
 
+/// Reads the key and the write timestamp of every row of a table.
+pub fn select_stamps(keyspace: &str, table: Table) -> String {
+    let Layout { name, partition: [scope, part], key, .. } = layout(table);
+    format!("SELECT {scope}, {part}, {key}, WRITETIME(value) FROM \"{keyspace}\".{name}")
+}
+
 /// The statements on a register. Its rows are never deleted and never expire.
 pub struct RegisterCql {
     pub create: String,
@@ -131,6 +137,7 @@ pub struct RegisterCql {
     pub get_with_redo: String,
     pub insert: String,
     pub update: String,
+    pub update_if_record: String,
     pub set_version: String,
     pub list_first: String,
     pub list_next: String,
@@ -151,6 +158,9 @@ pub fn register_cql(keyspace: &str, (name, key): (&str, &str)) -> RegisterCql {
         ),
         update: format!(
             "UPDATE {table} SET version = ?, record = ?, redo = ? WHERE {key} = ? IF version = ?"
+        ),
+        update_if_record: format!(
+            "UPDATE {table} SET version = ?, record = ?, redo = ? WHERE {key} = ? IF record = ?"
         ),
         set_version: format!("UPDATE {table} SET version = ? WHERE {key} = ? IF EXISTS"),
         list_first: format!("SELECT {key} FROM {table} LIMIT ?"),
@@ -190,10 +200,13 @@ pub fn schema_cql(keyspace: &str) -> SchemaCql {
     }
 }
 
+/// The option that creates a keyspace without tablets.
+pub const WITHOUT_TABLETS: &str = " AND tablets = {'enabled': false}";
+
 /// Creates a keyspace. Tablets are off on ScyllaDB, because older versions have no conditional writes with them.
 pub fn create_keyspace(keyspace: &str, datacenter: &str, replicas: usize, is_scylla: bool) -> String {
     let datacenter = datacenter.replace('\'', "''");
-    let tablets = if is_scylla { " AND tablets = {'enabled': false}" } else { "" };
+    let tablets = if is_scylla { WITHOUT_TABLETS } else { "" };
     format!(
         "CREATE KEYSPACE IF NOT EXISTS \"{keyspace}\" WITH replication = \
          {{'class': 'NetworkTopologyStrategy', '{datacenter}': {replicas}}}{tablets}"
@@ -241,11 +254,14 @@ pub const KEYSPACE: &str =
 pub const TABLE_NAMES: &str = "SELECT table_name FROM system_schema.tables WHERE keyspace_name = ?";
 pub const HEAD_COLUMNS: &str =
     "SELECT column_name FROM system_schema.columns WHERE keyspace_name = ? AND table_name = 'head'";
-/// The commit log mode of the node that receives the statement, on Cassandra 4.0 and later.
-pub const COMMIT_LOG_CASSANDRA: &str =
-    "SELECT value FROM system_views.settings WHERE name = 'commitlog_sync'";
-/// The same on ScyllaDB, where the value is a JSON string.
-pub const COMMIT_LOG_SCYLLA: &str = "SELECT value FROM system.config WHERE name = 'commitlog_sync'";
+/// A setting of the node that receives the statement, on Cassandra 4.0 and later. On ScyllaDB, the value is JSON.
+pub fn setting(name: &str, is_scylla: bool) -> String {
+    let table = if is_scylla { "system.config" } else { "system_views.settings" };
+    format!("SELECT value FROM {table} WHERE name = '{name}'")
+}
+/// Whether ScyllaDB limits the size of values in each table. Versions without such limits reject the statement.
+pub const GUARDED_TABLES_SCYLLA: &str =
+    "SELECT large_data_guardrails_enabled FROM system_schema.scylla_tables WHERE keyspace_name = ?";
 /// The version of the ScyllaDB node that receives the statement. `system.local` names a version of Cassandra instead.
 pub const VERSION_SCYLLA: &str = "SELECT version FROM system.versions";
 /// The drivers of the connections to the node that receives the statement.

@@ -88,11 +88,11 @@ impl Database {
         }
         self.verify(&report)?;
         report.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
-        let driver = Driver::prepare(self.session.clone(), &self.keyspace).await;
+        let driver = Driver::prepare(self.session.clone(), &self.keyspace, report.write_bytes_max()).await;
         Ok(Arc::new(driver.map_err(during("prepare the statements"))?) as Arc<dyn Statements>)
     }
 
-    /// Fails if a node must not run on the keyspace that this report describes.
+    /// Fails if a node must not run on the keyspace that this report describes, or if the report lists problems.
     pub fn verify(&self, report: &Report) -> Result<(), OpenError> {
         let (keyspace, found) = (self.keyspace.clone(), report.schema_version);
         schema::refuse_newer(&keyspace, found)?;
@@ -100,6 +100,9 @@ impl Database {
         report.require_durability(&self.config)?;
         if found < schema::VERSION_MIN {
             return Err(OpenError::OlderSchema { keyspace, found, needed: schema::VERSION });
+        }
+        if !report.problems.is_empty() {
+            return Err(OpenError::Problems(report.problems.join("\n- ")));
         }
         Ok(())
     }

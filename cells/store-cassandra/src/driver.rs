@@ -35,6 +35,7 @@ struct RegisterStatements {
     get_with_redo: PreparedStatement,
     insert: PreparedStatement,
     update: PreparedStatement,
+    update_if_record: PreparedStatement,
     set_version: PreparedStatement,
     list_first: PreparedStatement,
     list_next: PreparedStatement,
@@ -45,6 +46,7 @@ struct Prepared {
     tables: BTreeMap<Table, TableStatements>,
     registers: BTreeMap<Register, RegisterStatements>,
     keyspace: String,
+    write_bytes_max: Option<usize>,
     /// The statements on `head` once a migration has renamed its key while this process was running.
     fenced_head: OnceLock<RegisterStatements>,
 }
@@ -54,7 +56,11 @@ pub struct Driver(Arc<Prepared>);
 
 impl Driver {
     /// Prepares every statement.
-    pub async fn prepare(session: Arc<Session>, keyspace: &str) -> Result<Self, PrepareError> {
+    pub async fn prepare(
+        session: Arc<Session>,
+        keyspace: &str,
+        write_bytes_max: Option<usize>,
+    ) -> Result<Self, PrepareError> {
         let tables: Vec<_> =
             Table::ALL.iter().map(|table| Box::pin(prepare_table(&session, keyspace, *table))).collect();
         let registers: Vec<_> = Register::ALL
@@ -64,7 +70,7 @@ impl Driver {
         let tables = try_join_all(tables).await?.into_iter().collect();
         let registers = try_join_all(registers).await?.into_iter().collect();
         let (keyspace, fenced_head) = (keyspace.to_owned(), OnceLock::new());
-        Ok(Self(Arc::new(Prepared { session, tables, registers, keyspace, fenced_head })))
+        Ok(Self(Arc::new(Prepared { session, tables, registers, keyspace, write_bytes_max, fenced_head })))
     }
 }
 
@@ -125,6 +131,7 @@ async fn prepare_keyed(
         get_with_redo: idempotent(session, cql.get_with_redo).await?,
         insert: Box::pin(session.prepare(cql.insert)).await?,
         update: Box::pin(session.prepare(cql.update)).await?,
+        update_if_record: Box::pin(session.prepare(cql.update_if_record)).await?,
         set_version: Box::pin(session.prepare(cql.set_version)).await?,
         list_first: idempotent(session, cql.list_first).await?,
         list_next: idempotent(session, cql.list_next).await?,
@@ -243,13 +250,7 @@ impl Statements for Driver {
     fn swap(&self, Swap { register, key, expected, to }: Swap) -> StatementFuture<bool> {
         let prepared = self.0.clone();
         Box::pin(async move {
-            let mut values = vec![
-                number(to.version),
-                CqlValue::Blob(to.record),
-                CqlValue::Blob(to.redo),
-                CqlValue::Text(key),
-            ];
-            values.extend(expected.map(number));
+            let values = swap_values(key, to, expected.map(number));
             let result = prepared.on_register(register, |register| {
                 let statement = if expected.is_some() { &register.update } else { &register.insert };
                 prepared.session.execute_unpaged(statement, &values).map_err(classify).boxed()
@@ -269,6 +270,30 @@ impl Statements for Driver {
         })
     }
 
+    fn swap_if_record(
+        &self,
+        register: Register,
+        key: String,
+        record: Vec<u8>,
+        to: Versioned,
+    ) -> StatementFuture<bool> {
+        let (prepared, values) = (self.0.clone(), swap_values(key, to, Some(CqlValue::Blob(record))));
+        Box::pin(async move {
+            let result = prepared.on_register(register, |register| {
+                prepared
+                    .session
+                    .execute_unpaged(&register.update_if_record, &values)
+                    .map_err(classify)
+                    .boxed()
+            });
+            was_applied(result.await?)
+        })
+    }
+
+    fn write_bytes_max(&self) -> Option<usize> {
+        self.0.write_bytes_max
+    }
+
     fn list(&self, register: Register, after: Option<String>, limit: usize) -> StatementFuture<Vec<String>> {
         let prepared = self.0.clone();
         Box::pin(async move {
@@ -281,6 +306,11 @@ impl Statements for Driver {
             Ok(rows.into_iter().filter_map(|mut row| column(&mut row, 0)?.into_string()).collect())
         })
     }
+}
+
+fn swap_values(key: String, to: Versioned, expected: Option<CqlValue>) -> Vec<CqlValue> {
+    let row = [number(to.version), CqlValue::Blob(to.record), CqlValue::Blob(to.redo), CqlValue::Text(key)];
+    row.into_iter().chain(expected).collect()
 }
 
 /// Reads the outcome of a conditional write. The columns after the first differ between Cassandra and ScyllaDB.

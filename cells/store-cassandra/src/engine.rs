@@ -6,6 +6,7 @@
 mod active;
 mod append;
 mod backfill;
+mod blocked;
 mod bulk;
 mod claims;
 mod coalescer;
@@ -57,6 +58,9 @@ use std::time::Duration;
 
 type Result<T, E = actors_store::StoreError> = std::result::Result<T, E>;
 
+/// The size of the largest write, in bytes. The database takes half a commit log segment, which is 16 MiB by default.
+pub(crate) const WRITE_BYTES_MAX: usize = 8 * 1024 * 1024;
+
 /// Limits on the statements of one process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
@@ -77,6 +81,9 @@ struct Shared {
     is_replicating: AtomicBool,
     selects: Coalescer<Select, Arc<Vec<Row>>>,
     gets: Coalescer<Get, Option<Versioned>>,
+    /// Maximum size of a redo record. It leaves room in a write for the other appends of a batch.
+    redo_bytes_max: usize,
+    failing: blocked::FailingLogs,
     locks: locks::Locks,
     journals: journal::Journals,
     watermarks: watermarks::Watermarks,
@@ -87,6 +94,7 @@ struct Shared {
 impl CassandraStore {
     /// Creates a store on these statements.
     pub fn new(host: Host, statements: Arc<dyn Statements>, limits: Limits) -> Self {
+        let write_bytes_max = statements.write_bytes_max().unwrap_or(usize::MAX).min(WRITE_BYTES_MAX);
         let gate = Gate::new(host.clone(), statements, limits);
         let (for_selects, for_gets) = (gate.clone(), gate.clone());
         let select = move |select: Select| -> StoreFuture<Arc<Vec<Row>>> {
@@ -104,6 +112,8 @@ impl CassandraStore {
             gate,
             is_migrated: AtomicBool::new(false),
             is_replicating: AtomicBool::new(false),
+            redo_bytes_max: write_bytes_max / 8 * 7,
+            failing: blocked::FailingLogs::default(),
             locks: locks::Locks::default(),
             journals: journal::Journals::default(),
             watermarks: watermarks::Watermarks::default(),
@@ -135,14 +145,15 @@ impl Store for CassandraStore {
         Box::pin(self.settle(log, ReadMode::Quorum).map_ok(|head| head.map(|head| (head.bucket, head.head))))
     }
     fn heads(&self, logs: Vec<LogId>) -> StoreFuture<Vec<Option<Head>>> {
-        let heads = all(logs.iter().map(|log| self.settle(log, ReadMode::Quorum)).collect());
+        let heads =
+            all(logs.iter().map(|log| self.isolated(log, self.settle(log, ReadMode::Quorum))).collect());
         Box::pin(heads.map_ok(|heads| heads.into_iter().map(|head| Some(head?.head)).collect()))
     }
     fn activation_snapshot(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
         on_log!(self.read_activation(log))
     }
     fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
-        on_log!(self.read_log(log, after, limit))
+        self.isolated(log, on_log!(self.read_log(log, after, limit)))
     }
     fn keys(&self, log: &LogId, bucket: u32) -> StoreFuture<Vec<KeyRecord>> {
         self.read_keys(log, bucket)

@@ -75,11 +75,19 @@ pub enum OpenError {
         "cannot index the existing rows: {0}. Nodes of this build keep working; run `waggle admin store migrate` again"
     )]
     Indexing(String),
+    #[error(
+        "ScyllaDB enforces tablets, on which lightweight transactions need version 2025.4, but not every node reports \
+         that version or a later one. No keyspace was created; upgrade ScyllaDB, or set \
+         `tablets_mode_for_new_keyspaces: enabled`"
+    )]
+    TabletsEnforced,
+    #[error("nodes can start on this database, but it has problems:\n- {0}")]
+    Problems(String),
     #[error("another process is changing the schema of keyspace {0}; try again when it has finished")]
     Locked(String),
     #[error(
         "cannot {action}: {cause}. Check that a majority of the database's nodes is up and that the role has this \
-         permission, and try again"
+         permission (docs/operating/production.md lists the GRANT statements), and try again"
     )]
     Statement { action: &'static str, cause: String },
 }

@@ -1,7 +1,9 @@
 //! Inspects a keyspace, and brings it to the schema version of this build.
 
 mod migrate;
+mod risks;
 mod scylladb;
+mod stamps;
 
 pub use migrate::Step;
 
@@ -28,7 +30,7 @@ pub(crate) const VERSION_MIN: usize = 1;
 const REPLICAS: usize = 3;
 
 /// The state of a keyspace and of the nodes that hold it.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Default, Serialize)]
 #[non_exhaustive]
 pub struct Report {
     /// The keyspace's name.
@@ -51,10 +53,16 @@ pub struct Report {
     pub needed_version: usize,
     /// Whether the database is ScyllaDB.
     pub is_scylla: bool,
+    /// The replication settings of `system_auth`. Empty unless logins depend on that keyspace.
+    pub auth_replication: BTreeMap<String, String>,
+    /// What [`Database::inspect`] has found that an operator must correct.
+    pub problems: Vec<String>,
+    /// The tables in which it has checked only some rows.
+    pub partly_checked: Vec<String>,
 }
 
 /// A node of the database.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Default, Serialize)]
 #[non_exhaustive]
 pub struct NodeReport {
     /// The node's CQL address.
@@ -65,6 +73,10 @@ pub struct NodeReport {
     pub commit_log: Option<String>,
     /// The version of ScyllaDB. `None` on Cassandra, or if the node did not report it.
     pub scylla_version: Option<String>,
+    /// The size of the largest write that fits the node's commit log, if the node reported it.
+    pub write_bytes_max: Option<usize>,
+    /// The size of the largest value that the node's guardrails allow, if they limit it.
+    pub value_bytes_max: Option<usize>,
 }
 
 impl Report {
@@ -119,6 +131,14 @@ impl Report {
             silent.map(|node| format!("database node {} did not report its commit log mode", node.address)),
         );
         warnings.extend(self.version_warnings());
+        warnings.extend(self.rack_warning());
+        warnings.extend(self.risks().into_iter().filter(|risk| !self.problems.contains(risk)));
+        if !self.partly_checked.is_empty() {
+            warnings.push(format!(
+                "only some timestamps were checked in the tables {}; after a restore or a copy, pass --all-rows",
+                self.partly_checked.join(", ")
+            ));
+        }
         let risk = self.durability_risk();
         warnings.extend(
             risk.map(|(risk, _)| format!("{risk}, so a power failure could lose acknowledged messages")),
@@ -138,11 +158,10 @@ impl Database {
     /// Reports the keyspace's replication and schema version, and each node's commit log mode. Changes nothing.
     #[cluster::boxed]
     pub async fn check(&self) -> Result<Report, OpenError> {
-        let settings = self.keyspace_settings().await?;
+        let settings = self.keyspace_settings(&self.keyspace).await?;
         let exists = settings.is_some();
         let (replication, durable_writes) = settings.unwrap_or((BTreeMap::new(), true));
-        let replicas = replication.get(&self.datacenter).or_else(|| replication.get("replication_factor"));
-        let replicas = replicas.and_then(|count| count.parse().ok()).unwrap_or(0);
+        let replicas = replicas_in(&replication, &self.datacenter);
         let (keyspace, datacenter) = (self.keyspace.clone(), self.datacenter.clone());
         if exists && replicas == 0 {
             return Err(OpenError::NoReplicas { keyspace, datacenter });
@@ -164,34 +183,56 @@ impl Database {
             schema_version,
             needed_version,
             is_scylla: self.is_scylla(),
+            auth_replication: Box::pin(self.auth_replication()).await?,
+            ..Report::default()
         })
     }
 
-    /// Returns the keyspace's replication settings and `durable_writes`, if it exists.
-    async fn keyspace_settings(&self) -> Result<Option<(BTreeMap<String, String>, bool)>, OpenError> {
-        let rows = self.query(local(cql::KEYSPACE), (self.keyspace.clone(),)).await;
+    /// Like [`Self::check`], and also lists the problems that do not prevent a node's start. It reads the timestamps of
+    /// all rows, or of the first ones of each table.
+    #[cluster::boxed]
+    pub async fn inspect(&self, all_rows: bool) -> Result<Report, OpenError> {
+        let mut report = self.check().await?;
+        report.problems = report.risks();
+        if (VERSION_MIN..=VERSION).contains(&report.schema_version) {
+            self.check_stamps(all_rows, &mut report).await?;
+        }
+        Ok(report)
+    }
+
+    /// Returns a keyspace's replication settings and `durable_writes`, if it exists.
+    async fn keyspace_settings(
+        &self,
+        keyspace: &str,
+    ) -> Result<Option<(BTreeMap<String, String>, bool)>, OpenError> {
+        let rows = self.query(local(cql::KEYSPACE), (keyspace.to_owned(),)).await;
         Ok(rows.map_err(during("read the keyspace's settings"))?.pop())
     }
 
+    /// Reads one text from a node's own tables.
+    async fn read_from(&self, node: &Arc<Node>, query: &str) -> Option<String> {
+        Some(Box::pin(self.query::<(String,)>(on_node(query, node), ())).await.ok()?.pop()?.0)
+    }
+
+    async fn setting(&self, node: &Arc<Node>, name: &str) -> Option<String> {
+        self.read_from(node, &cql::setting(name, self.is_scylla())).await
+    }
+
     async fn node_report(&self, node: Arc<Node>) -> NodeReport {
-        let read = |text: &str| {
-            let statement = on_node(text, &node);
-            async move { Some(self.query::<(String,)>(statement, ()).await.ok()?.pop()?.0) }
-        };
-        let (commit_log, scylla_version) = if self.is_scylla() {
-            let mode = read(cql::COMMIT_LOG_SCYLLA)
-                .await
-                .map(|setting| scylladb::commit_log_mode(&setting).to_owned());
-            (mode, read(cql::VERSION_SCYLLA).await)
-        } else {
-            (read(cql::COMMIT_LOG_CASSANDRA).await, None)
-        };
-        NodeReport {
+        let mut report = NodeReport {
             address: node.address.to_string(),
             rack: node.rack.clone().unwrap_or_default(),
-            commit_log,
-            scylla_version,
+            commit_log: self.setting(&node, "commitlog_sync").await,
+            ..NodeReport::default()
+        };
+        if self.is_scylla() {
+            report.commit_log = report.commit_log.map(|mode| scylladb::commit_log_mode(&mode).to_owned());
+            report.scylla_version = self.read_from(&node, cql::VERSION_SCYLLA).await;
         }
+        if report.commit_log.is_some() {
+            (report.write_bytes_max, report.value_bytes_max) = self.size_limits(&node).await;
+        }
+        report
     }
 
     /// Returns the schema version. Fails if the keyspace holds another application's tables.
@@ -239,6 +280,12 @@ impl Database {
         let typed = rows.rows::<R>().map_err(|error| error.to_string())?;
         typed.collect::<Result<_, _>>().map_err(|error| error.to_string())
     }
+}
+
+/// Returns the number of replicas that these replication settings give a data centre.
+fn replicas_in(replication: &BTreeMap<String, String>, datacenter: &str) -> usize {
+    let replicas = replication.get(datacenter).or_else(|| replication.get("replication_factor"));
+    replicas.and_then(|count| count.parse().ok()).unwrap_or(0)
 }
 
 /// Returns a query of a table that each node keeps for itself.

@@ -200,6 +200,21 @@ pub trait Statements: Send + Sync + 'static {
     fn set_version(&self, _register: Register, _key: String, _version: u64) -> StatementFuture<bool> {
         Box::pin(async { Ok(false) })
     }
+    /// Replaces a register's content if it has this record, in order with its swaps, and returns whether it did.
+    /// Without this statement, an append whose rows cannot be written blocks the other logs of its batch.
+    fn swap_if_record(
+        &self,
+        _register: Register,
+        _key: String,
+        _record: Vec<u8>,
+        _to: Versioned,
+    ) -> StatementFuture<bool> {
+        Box::pin(async { Err(StatementError::Rejected("records cannot be compared".into())) })
+    }
+    /// Returns the size of the largest write that the replicas can store, if it is known.
+    fn write_bytes_max(&self) -> Option<usize> {
+        None
+    }
     /// Returns up to `limit` keys of a register that follow `after`, in an arbitrary but stable order.
     fn list(&self, register: Register, after: Option<String>, limit: usize) -> StatementFuture<Vec<String>>;
 }

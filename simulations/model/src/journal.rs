@@ -4,6 +4,7 @@
 //! reads the head's row, and attaches the log. One more process only reads a tail. Each event erases the text of the
 //! one before it. There is no time: any writer may take a log at any step, and a swap may commit at any step after it
 //! was sent. A writer that has crashed or given up its journal is one that takes no further step.
+//! A writer may fail to complete the other log's append, which then stays in the batch.
 
 use crate::search::{self, Report};
 use stateright::{Model, Property};
@@ -31,6 +32,8 @@ enum Rules {
     ReplaySkipped,
     /// The new owner leaves the batch in the closed journal.
     ClearSkipped,
+    /// The new owner removes its append without comparing the batch.
+    BlindRemoval,
     /// An attachment does not compare the register.
     BlindAttachment,
     /// An owner sends its next batch before the rows of the last are written.
@@ -71,6 +74,8 @@ enum Next {
     WriteRows(Batch),
     Close(usize, u8),
     Replay(usize, u8, Batch),
+    /// Takes the place of `Replay` if the other log's rows cannot be written.
+    ReplayOwn(usize, u8, Batch),
     Attach(usize, u8, u8),
     ReadJournal(u8),
     ReadRow(u8, u8),
@@ -114,8 +119,8 @@ impl State {
     }
 
     /// Runs a writer's next step, and returns the one after it.
-    fn write(&mut self, at: usize, rules: Rules) -> Next {
-        match self.next[at] {
+    fn write(&mut self, at: usize, next: Next, rules: Rules) -> Next {
+        match next {
             Next::Swap(batch) if !self.journals[at].is_closed => {
                 self.journals[at] = Journal { is_closed: false, number: self.journals[at].number + 1, batch };
                 for (log, event) in events(batch) {
@@ -154,6 +159,14 @@ impl State {
                 if batch[log].is_some() && rules != Rules::ClearSkipped {
                     self.journals[usize::from(old)].batch = Batch::default();
                 }
+                Next::Attach(log, old, self.heads[log].seq)
+            }
+            Next::ReplayOwn(log, old, mut batch) => {
+                if self.journals[usize::from(old)].batch != batch && rules != Rules::BlindRemoval {
+                    return Next::Close(log, old);
+                }
+                batch[log].take().into_iter().for_each(|event| self.apply(log, event));
+                self.journals[usize::from(old)].batch = batch;
                 Next::Attach(log, old, self.heads[log].seq)
             }
             Next::Attach(log, old, tail) if self.registers[log] == old || rules == Rules::BlindAttachment => {
@@ -234,6 +247,9 @@ impl Model for Rules {
     fn actions(&self, state: &State, steps: &mut Vec<Step>) {
         for (at, next) in state.next.into_iter().enumerate() {
             steps.extend((next != Next::Nothing).then_some(Step::Run(at, next)));
+            if let Next::Replay(log, old, batch @ [Some(_), Some(_)]) = next {
+                steps.push(Step::Run(at, Next::ReplayOwn(log, old, batch)));
+            }
             if matches!((next, self), (Next::Nothing, _) | (Next::WriteRows(_), Self::BatchReplaced)) {
                 steps.extend(state.beginnings(at).into_iter().map(|next| Step::Plan(at, next)));
             }
@@ -244,7 +260,7 @@ impl Model for Rules {
         let mut state = state.clone();
         match step {
             Step::Run(READER, _) => state.next[READER] = state.read(*self),
-            Step::Run(at, _) => state.next[at] = state.write(at, *self),
+            Step::Run(at, next) => state.next[at] = state.write(at, next, *self),
             Step::Plan(at, next) => {
                 state.next[at] = next;
                 match next {
@@ -286,6 +302,7 @@ pub fn check_all() -> impl Iterator<Item = Report> {
         (Rules::CloseSkipped, Some(UNIQUE)),
         (Rules::ReplaySkipped, Some(FRESH)),
         (Rules::ClearSkipped, Some(ERASED)),
+        (Rules::BlindRemoval, Some(ERASED)),
         (Rules::BlindAttachment, Some(UNIQUE)),
         (Rules::BatchReplaced, Some(READABLE)),
         (Rules::AckBeforeRows, Some(READABLE)),

@@ -80,6 +80,10 @@ struct State {
     condition: Condition,
     /// Whether statements of older engines on heads are rejected.
     is_fenced: bool,
+    /// A table whose writes fail, and their error.
+    unwritable: Option<(Table, StatementError)>,
+    /// Swaps with a larger redo record are rejected.
+    value_bytes_max: Option<usize>,
     sent: BTreeMap<&'static str, u64>,
 }
 
@@ -143,6 +147,22 @@ impl SimDatabase {
     pub fn set_condition(&self, condition: Condition) {
         self.world.narrate(|| format!("the database is {condition:?}"));
         self.state.lock().condition = condition;
+    }
+
+    /// Makes all writes to a table fail with an error, or ends that.
+    pub fn set_unwritable(&self, fault: Option<(Table, StatementError)>) {
+        self.state.lock().unwritable = fault;
+    }
+
+    /// Rejects swaps with a larger redo record, as a guardrail does.
+    pub fn limit_values(&self, bytes_max: usize) {
+        self.state.lock().value_bytes_max = Some(bytes_max);
+    }
+
+    /// Returns the number of journals, open or closed.
+    pub fn journals(&self) -> usize {
+        let keys = self.state.lock().registers.list(Register::Cell, None, usize::MAX);
+        keys.iter().filter(|key| key.starts_with("journal/")).count()
     }
 
     /// Returns the number of statements of each kind since the last call.
@@ -222,6 +242,12 @@ impl Connection {
         )
     }
 
+    /// Sends a statement that has no effect and fails.
+    fn refuse<T>(&self, kind: &'static str, error: StatementError) -> StatementFuture<T> {
+        let sent = self.send(kind, |_, _, _| ());
+        Box::pin(async move { sent.await.and(Err(error)) })
+    }
+
     /// Schedules a statement's effect and its response.
     fn send<T: Send + 'static>(
         &self,
@@ -276,6 +302,12 @@ impl Statements for Connection {
         if self.is_older && batch.scope != "all" {
             batch.writes.retain(|write| !matches!(write.table, Table::Workspace | Table::Token | Table::Due));
         }
+        let unwritable = self.database.state.lock().unwritable.clone();
+        if let Some((table, error)) = unwritable
+            && batch.writes.iter().any(|write| write.table == table)
+        {
+            return self.refuse("write", error);
+        }
         self.send("write", move |state, outcome, rng| {
             if outcome == Outcome::AppliedInPart {
                 let tables = rng.next_u64();
@@ -291,6 +323,9 @@ impl Statements for Connection {
     }
 
     fn swap(&self, swap: Swap) -> StatementFuture<bool> {
+        if self.database.state.lock().value_bytes_max.is_some_and(|max| swap.to.redo.len() > max) {
+            return self.refuse("swap", StatementError::Rejected("a value is too large".into()));
+        }
         if swap.key.starts_with("journal/") {
             self.database.world.count("cassandra.journal.swaps", 1);
         }
@@ -303,6 +338,25 @@ impl Statements for Connection {
         self.database.world.count("cassandra.journal.closes", 1);
         self.send_to(("swap", register), move |state, outcome, rng| {
             state.registers.set_version((register, key), version, outcome != Outcome::AppliedInPart, rng)
+        })
+    }
+
+    fn swap_if_record(
+        &self,
+        register: Register,
+        key: String,
+        record: Vec<u8>,
+        to: Versioned,
+    ) -> StatementFuture<bool> {
+        self.database.world.count("cassandra.journal.partial_clears", 1);
+        self.send_to(("swap", register), move |state, outcome, rng| {
+            state.registers.swap_if_record(
+                (register, key),
+                &record,
+                to,
+                outcome != Outcome::AppliedInPart,
+                rng,
+            )
         })
     }
 

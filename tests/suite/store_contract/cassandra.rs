@@ -11,7 +11,7 @@ use actors_store::Store;
 use cells_machine::{Machine, Threads};
 use cells_store_cassandra::statement::{
     Batch, Change, Get, ReadMode, Register, Row, Select, StatementError, StatementFuture, Statements, Swap,
-    Versioned,
+    Table, Versioned,
 };
 use cells_store_cassandra::{CassandraStore, Config, Database};
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
@@ -54,6 +54,8 @@ enum Fault {
     RedoNotReplicated,
     /// The statements are those of a program that was written before journals.
     NoSetVersion,
+    /// Writes to this table are rejected.
+    Denied(Table),
 }
 
 #[derive(Default)]
@@ -138,6 +140,9 @@ impl Statements for Connection {
         })
     }
     fn write(&self, mut batch: Batch) -> StatementFuture<()> {
+        if batch.writes.iter().any(|write| self.observed().fault == Fault::Denied(write.table)) {
+            return Box::pin(async { Err(StatementError::Rejected("no permission".into())) });
+        }
         // The first two kinds are written in the background.
         let kind = match &batch.writes[0].change {
             _ if batch.scope == "watermark" => "watermark",
@@ -175,6 +180,18 @@ impl Statements for Connection {
             return Box::pin(async { Ok(false) });
         }
         self.send("close", SERVER.statements.set_version(register, format!("{}{key}", self.prefix), version))
+    }
+    fn swap_if_record(
+        &self,
+        register: Register,
+        key: String,
+        record: Vec<u8>,
+        to: Versioned,
+    ) -> StatementFuture<bool> {
+        self.send(
+            "removal",
+            SERVER.statements.swap_if_record(register, format!("{}{key}", self.prefix), record, to),
+        )
     }
     fn list(&self, register: Register, after: Option<String>, limit: usize) -> StatementFuture<Vec<String>> {
         let prefix = self.prefix.clone();

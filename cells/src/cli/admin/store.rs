@@ -31,7 +31,13 @@ pub(super) enum DatabaseCommand {
     },
     /// Report the replication, durability settings and schema version of the database. Fails unless they are
     /// suitable for this build.
-    Check(DatabaseArgs),
+    Check {
+        /// Check the timestamps of all Cassandra rows, instead of 100,000 in each table. Use it after a restore.
+        #[arg(long)]
+        all_rows: bool,
+        #[command(flatten)]
+        database: DatabaseArgs,
+    },
     /// Copy all data from one store to another, of any engine. Stop all nodes first.
     Copy(super::store_copy::StoreCopy),
 }
@@ -87,9 +93,9 @@ impl DatabaseCommand {
                 async |database| migrate(&database, dry_run, json).await,
             ),
             Self::Copy(copy) => return copy.run(json),
-            Self::Check(database) => database.with_database(
+            Self::Check { all_rows, database } => database.with_database(
                 async |host, config| postgres::check(host, config, json).await,
-                async |database| check(&database, json).await,
+                async |database| check(&database, all_rows, json).await,
             ),
         };
         result.map_or_else(|error| output::fail(&error), |()| ExitCode::SUCCESS)
@@ -125,8 +131,8 @@ async fn record_migration(database: &Database) -> Result<()> {
     Ok(AuditLog::new(host, Arc::new(store)).record(action, Outcome::Done).await?)
 }
 
-async fn check(database: &Database, json: bool) -> Result<()> {
-    let report = database.check().await?;
+async fn check(database: &Database, all_rows: bool, json: bool) -> Result<()> {
+    let report = database.inspect(all_rows).await?;
     let verdict = database.verify(&report);
     if json {
         let mut value = serde_json::to_value(&report)?;

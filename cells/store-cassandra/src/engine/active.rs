@@ -16,6 +16,7 @@ use actors_store::page::rows_max;
 use actors_store::{ACTIVE_ROWS_MAX, ListPage, LogId, StoreFuture};
 use cluster::ownership::claims::{self, SLOTS_PER_PARTITION};
 use cluster::ownership::slots::Slot;
+use futures::FutureExt;
 use proto::v1::{ActiveRow, Head};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -321,9 +322,15 @@ impl CassandraStore {
         let mut logs = logs.into_iter();
         while rows.len() <= limit && logs.len() > 0 {
             let next: Vec<LogId> = logs.by_ref().take(limit + 1 - rows.len()).collect();
-            let reads: Vec<_> = next.iter().map(|log| self.settle(log, ReadMode::Quorum)).collect();
+            let reads: Vec<_> =
+                next.iter().map(|log| self.settle(log, ReadMode::Quorum).map(Ok).boxed()).collect();
             let heads = all(reads).await?;
-            rows.extend(next.into_iter().zip(heads).filter_map(|(log, head)| Some((log, head?.head))));
+            for (log, head) in next.into_iter().zip(heads) {
+                // A blocked log must not prevent the recovery of the others. Its next activation recovers it.
+                if head.is_ok() || !self.is_blocked(&log) {
+                    rows.extend(head?.map(|head| (log, head.head)));
+                }
+            }
         }
         Ok(first_page(rows, limit))
     }

@@ -6,7 +6,7 @@ use super::records::{JournalEntry, LogHead, Redo};
 use super::rows::Writes;
 use super::watermarks::Numbered;
 use super::{CassandraStore, Result, keys, outbox, redo};
-use crate::statement::{Register, Swap, Versioned};
+use crate::statement::{ReadMode, Register, StatementError, Swap, Versioned};
 use actors_store::fence::{self, BucketAction};
 use actors_store::replica::has_outbox;
 use actors_store::{Append, Appended, LogId, StoreError, ViewWrite};
@@ -18,9 +18,6 @@ use proto::v1::Head;
 use std::convert::Infallible;
 use std::sync::Arc;
 
-/// Maximum size of a redo record in bytes. The database rejects a write of half a commit log segment, which is 16 MiB
-/// by default. Channels keep their appends well below this.
-const REDO_BYTES_MAX: usize = 7 * 1024 * 1024;
 /// An append takes further attempts if another process has reset or attached the log, or closed the journal.
 const ATTEMPTS_MAX: usize = 4;
 
@@ -113,7 +110,7 @@ impl CassandraStore {
             seal_at(&keys::redo_location(name, head.position()), condensed.as_ref().unwrap_or(&redo))
         };
         // A committed append whose writes the database rejects would block its log for ever.
-        if sealed.len() > REDO_BYTES_MAX
+        if sealed.len() > self.0.redo_bytes_max
             || redo.writes.iter().any(|write| write.key.len() > keys::KEY_BYTES_MAX)
         {
             return Err(StoreError::Full(format!(
@@ -121,7 +118,7 @@ impl CassandraStore {
                 sealed.len()
             )));
         }
-        // Likewise for a damaged row that it erases, which would also block the other logs of its batch.
+        // Likewise for a damaged row that it erases.
         let erased = redo.redacted.iter().chain(redo.revised.iter().flat_map(|revision| &revision.seqs));
         let reads = self.read_events(log, erased.copied());
         reads.await?;
@@ -142,13 +139,18 @@ impl CassandraStore {
         let numbered = self.number_head(&mut head);
         let record = seal_at(name.as_bytes(), &head);
         let to = Versioned { version: head.position(), record, redo: sealed };
-        let swap = Swap { register: Register::Head, key: name, expected, to };
+        let swap = Swap { register: Register::Head, key: name.clone(), expected, to };
         self.0.host.fault(FaultPoint::StoreCommit);
         let is_applied = match self.0.gate.run("swap", |statements| statements.swap(swap)).await {
             Ok(is_applied) => is_applied,
             Err(Failure::NotSent(error)) => {
                 self.complete(&numbered);
                 return Err(error);
+            }
+            Err(Failure::Sent(StatementError::Rejected(why))) => {
+                self.confirm_rejection(Register::Head, &name, expected, &why).boxed().await?;
+                self.complete(&numbered);
+                return Err(rejected(log, &why));
             }
             Err(failure) if planted!(SwapTimeoutIsRefused) => return Err(failure.into()),
             Err(Failure::Sent(error)) => return Err(StoreError::Unknown(error.to_string())),
@@ -166,6 +168,20 @@ impl CassandraStore {
             self.mark_settled(log, &head);
         }
         Ok(Attempt::Applied)
+    }
+
+    /// Proves that a rejected swap has left its register unchanged, or fails with `Unknown`. The rejection alone is no
+    /// proof, because the driver may have tried another coordinator first.
+    pub(super) async fn confirm_rejection(
+        &self,
+        register: Register,
+        key: &str,
+        expected: Option<u64>,
+        why: &str,
+    ) -> Result<()> {
+        let stored = self.get(register, key, ReadMode::Serial).await;
+        let is_unchanged = stored.is_ok_and(|stored| stored.map(|stored| stored.version) == expected);
+        is_unchanged.then_some(()).ok_or_else(|| StoreError::Unknown(why.to_owned()))
     }
 
     /// Returns the outcome of an append that does not fit this head, or `None` if it fits.
@@ -211,6 +227,17 @@ fn next_head(append: &Append, previous: Option<&LogHead>) -> LogHead {
         }
     }
     next
+}
+
+/// Reports an append that the database will not commit. Clients see the error, so only the node's log has the cause.
+pub fn rejected(log: &LogId, why: &str) -> StoreError {
+    metrics::counter!("waggle_cassandra_unwritable_appends_total").increment(1);
+    tracing::warn!(
+        ?log,
+        why,
+        "the database rejected an append; check its size limits and the role's permissions"
+    );
+    StoreError::Full("the database rejected this write, and the server's log has the cause".into())
 }
 
 /// Converts an error that occurred after the swap was sent.

@@ -58,6 +58,7 @@ pub struct Gate {
 impl Gate {
     pub fn new(host: Host, statements: Arc<dyn Statements>, limits: Limits) -> Arc<Self> {
         metrics::gauge!("waggle_cassandra_breaker_open").set(0.0);
+        metrics::counter!("waggle_cassandra_unwritable_appends_total").increment(0);
         Arc::new(Self {
             host,
             statements,

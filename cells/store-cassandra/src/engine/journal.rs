@@ -6,11 +6,16 @@
 //! - A batch is replaced only after all its plain writes are done.
 //! - Any process may *close* a journal, which then commits nothing more.
 //! - A log leaves a journal only when that is closed and holds no append of the log.
+//!
+//! Suppose a batch holds a reply in log A and a post in log B, and the database refuses the table of threads. The
+//! writer gives up the journal, which has the only copy of the reply. B must not wait for A. It cannot leave its post
+//! behind either, because a later deletion would miss that copy. So B removes the appends that are written, and keeps
+//! A's. That swap compares the batch, because a delayed one could otherwise bring back a removed append.
 
 mod reader;
 mod writer;
 
-use super::records::{JournalBatch, JournalEntries, LogHead, Progress};
+use super::records::{JournalBatch, JournalEntries, JournalEntry, LogHead, Progress};
 use super::rows::all;
 use super::{CassandraStore, keys};
 use crate::statement::{ReadMode, Register, Swap, Versioned};
@@ -34,7 +39,7 @@ const ENABLED_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 const ACTIVATED_MAX: usize = 1 << 20;
 /// Maximum number of this process's journals, and of closed ones, that it remembers.
 const REMEMBERED_MAX: usize = 4096;
-/// Maximum number of attempts to close a journal.
+/// Maximum number of attempts to close a journal, or to remove an append from it.
 const CLOSE_ATTEMPTS_MAX: usize = 8;
 /// How often and how long an erasure waits for a journal's process to replace a batch, before it closes the journal.
 const REPLACEMENT_CHECKS_MAX: usize = 30;
@@ -188,6 +193,10 @@ impl CassandraStore {
 
     /// Closes a journal, and returns its last batch.
     async fn close(&self, id: u64) -> Result<JournalBatch, StoreError> {
+        // This precedes the turn, whose holder may be waiting for the writes of other logs.
+        if let Some(batch) = self.0.journals.0.lock().closed.get(&id).cloned() {
+            return Ok(batch);
+        }
         let (key, mut failure) = (key_of(id), StoreError::Busy);
         let _turn = self.0.locks.turn(Register::Cell, &key).await;
         for _ in 0..CLOSE_ATTEMPTS_MAX {
@@ -214,28 +223,61 @@ impl CassandraStore {
         Ok(())
     }
 
-    /// Closes a journal. If its batch has an append of this log, completes the whole batch and removes it.
+    /// Closes a journal. If its batch has an append of this log, completes and removes that append, and all others
+    /// whose rows can be written.
     async fn close_and_clear(&self, log: &LogId, id: u64) -> Result<(), StoreError> {
-        if !self.close(id).await?.may_hold(log) {
+        let (key, batch) = (key_of(id), self.close(id).await?);
+        if !batch.may_hold(log) {
             return Ok(());
         }
-        let key = key_of(id);
+        // A log whose own rows cannot be written fails here, without making others wait for the turn.
+        self.complete_in(log, id, batch.number).boxed().await?;
         let _turn = self.0.locks.turn(Register::Cell, &key).await;
-        let batch = self.read_journal(id).await?.batch;
-        if batch.logs.is_empty() {
-            return Ok(());
+        for _ in 0..CLOSE_ATTEMPTS_MAX {
+            let batch = self.read_journal(id).await?.batch;
+            if !batch.may_hold(log) {
+                return Ok(());
+            }
+            let mut others = self.read_entries(id, batch.number).await?;
+            others.retain(|entry| {
+                entry.log != keys::log_name(log) && batch.logs.contains(&hash_of(&entry.log))
+            });
+            let replay = |entry: JournalEntry| {
+                let store = self.clone();
+                async move { Ok(store.apply_entry(&entry).await.is_err().then_some(entry)) }.boxed()
+            };
+            let unwritten = all(others.into_iter().map(replay).collect()).await?;
+            if self.keep_only(id, &batch, unwritten.into_iter().flatten().collect()).boxed().await? {
+                return Ok(());
+            }
+            // Another process has removed appends first.
+            let (_, batch) = self.register(Register::Cell, &key, ReadMode::Serial).await?;
+            self.0.journals.remember_closed(id, batch);
         }
-        let entries = self.read_entries(id, batch.number).await?;
-        let replay = |entry| {
-            let store = self.clone();
-            async move { store.apply_entry(&entry).await }.boxed()
-        };
-        all(entries.into_iter().map(replay).collect()).await?;
-        let empty = JournalBatch { number: batch.number + 1, logs: Vec::new() };
-        if !self.swap_in(Register::Cell, &key, (Some(CLOSED), CLOSED), &empty).await? {
+        Err(StoreError::Busy)
+    }
+
+    /// Removes all other appends from a closed journal's batch. Returns false if the batch has changed.
+    async fn keep_only(
+        &self,
+        id: u64,
+        batch: &JournalBatch,
+        entries: Vec<JournalEntry>,
+    ) -> Result<bool, StoreError> {
+        let (key, logs) = (key_of(id), entries.iter().map(|entry| hash_of(&entry.log)).collect());
+        // A higher number tells readers that the whole batch is written.
+        let rest = JournalBatch { number: batch.number + u64::from(entries.is_empty()), logs };
+        if !entries.is_empty() {
+            let redo = seal_at(&keys::redo_location(&key, rest.number), &JournalEntries { entries });
+            let (expected, record) = (seal_at(key.as_bytes(), batch), seal_at(key.as_bytes(), &rest));
+            let next = Versioned { version: CLOSED, record, redo };
+            if !self.0.gate.run("swap", |to| to.swap_if_record(Register::Cell, key, expected, next)).await? {
+                return Ok(false);
+            }
+        } else if !self.swap_in(Register::Cell, &key, (Some(CLOSED), CLOSED), &rest).await? {
             return Err(Register::Cell.damaged(&key, "it was closed, and is open again"));
         }
-        self.0.journals.remember_closed(id, empty);
-        Ok(())
+        self.0.journals.remember_closed(id, rest);
+        Ok(true)
     }
 }

@@ -151,8 +151,9 @@ impl Register {
 
 fn damaged(table: &str, key: impl Display, why: impl Display) -> StoreError {
     StoreError::Damaged(format!(
-        "row {key} of table {table}: {why}. The row was left as it is; repair the keyspace or restore the row from a \
-         backup"
+        "row {key} of table {table}: {why}. The row was left as it is; repair the keyspace or restore a backup. A \
+         single row must be restored with its original `USING TIMESTAMP`, or it can never change again; see \
+         docs/operating/cassandra.md"
     ))
 }
 

@@ -244,7 +244,9 @@ impl CassandraStore {
         for Revision { seqs, content } in &redo.revised {
             erasures.extend(seqs.iter().map(|seq| (*seq, Some(content))));
         }
-        self.erase(log, erasures, stamp(position, Phase::Rows), writes).await
+        let result = self.erase(log, erasures, stamp(position, Phase::Rows), writes).await;
+        self.record_writes(log, position, &result);
+        result
     }
 
     /// Reads the rows of these events.

@@ -58,13 +58,16 @@ impl Database {
         if pending.is_empty() {
             return Ok(pending);
         }
-        self.check().await?.require_conditional_writes()?;
+        let report = self.check().await?;
+        report.require_conditional_writes()?;
         let is_upgrade = pending[0].version > 1;
         if is_upgrade && let (older @ 1.., _) = Box::pin(self.older_users()).await {
             return Err(OpenError::OlderUsers(self.keyspace.clone(), older));
         }
         for statement in self.preparation().await? {
-            self.change_schema(statement).await?;
+            if let Err(error) = self.change_schema(statement.clone()).await {
+                self.change_schema(report.fall_back_to_tablets(&statement, error)?).await?;
+            }
         }
         let (cql, holder) = (cql::schema_cql(&self.keyspace), self.host.entropy().next_u64().cast_signed());
         self.lock(&cql.lock, holder).await?;
@@ -90,7 +93,7 @@ impl Database {
     /// Returns the statements that precede the lock. A role may lack the permission to create a keyspace that exists.
     async fn preparation(&self) -> Result<Vec<String>, OpenError> {
         let (keyspace, is_scylla) = (&self.keyspace, self.is_scylla());
-        let is_missing = self.keyspace_settings().await?.is_none();
+        let is_missing = self.keyspace_settings(keyspace).await?.is_none();
         if is_missing {
             self.discover_nodes().await?;
         }
@@ -160,7 +163,7 @@ impl Database {
     }
 
     async fn engine(&self) -> Result<CassandraStore, OpenError> {
-        let driver = Driver::prepare(self.session.clone(), &self.keyspace).await;
+        let driver = Driver::prepare(self.session.clone(), &self.keyspace, None).await;
         let driver = Arc::new(driver.map_err(during("prepare the statements"))?);
         Ok(CassandraStore::new(self.host.clone(), driver, self.limits()))
     }

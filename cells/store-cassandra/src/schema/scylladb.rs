@@ -1,7 +1,7 @@
 //! What ScyllaDB must be and do for Waggle to run on it. The rules follow its source code.
 
 use super::{NodeReport, Report};
-use crate::OpenError;
+use crate::{OpenError, cql};
 
 /// A major and a minor version. The enterprise edition and all releases after 6.2 have a year as their major version.
 type Version = (u32, u32);
@@ -48,6 +48,19 @@ impl Report {
         Ok(())
     }
 
+    /// Returns the statement that creates the keyspace with tablets, if this one failed because they are enforced.
+    pub(super) fn fall_back_to_tablets(
+        &self,
+        statement: &str,
+        error: OpenError,
+    ) -> Result<String, OpenError> {
+        let is_enforced = error.to_string().contains("tablets_mode_for_new_keyspaces");
+        let statement = statement.strip_suffix(cql::WITHOUT_TABLETS).filter(|_| is_enforced).ok_or(error)?;
+        let with_tablets = Self { tablets: true, ..self.clone() };
+        with_tablets.require_conditional_writes().map_err(|_| OpenError::TabletsEnforced)?;
+        Ok(statement.to_owned())
+    }
+
     pub(super) fn version_warnings(&self) -> impl Iterator<Item = String> {
         let silent = self.nodes.iter().filter(|node| self.is_scylla && version(node).is_none());
         silent.map(|node| {
@@ -67,23 +80,31 @@ mod tests {
     /// Returns the report of nodes with this setting and these versions. An empty version is an unknown one.
     fn report(commitlog_sync: &str, tablets: bool, versions: &[&str]) -> Report {
         let node = |version: &&str| NodeReport {
-            address: "db".into(),
-            rack: "rack".into(),
             commit_log: Some(commit_log_mode(commitlog_sync).into()),
             scylla_version: (!version.is_empty()).then(|| (*version).into()),
+            ..NodeReport::default()
         };
         Report {
-            keyspace: "waggle".into(),
-            datacenter: "dc".into(),
-            replication: Default::default(),
-            replicas: 3,
             durable_writes: true,
             tablets,
             nodes: versions.iter().map(node).collect(),
-            schema_version: 1,
-            needed_version: 1,
             is_scylla: true,
+            ..Report::default()
         }
+    }
+
+    #[test]
+    fn enforced_tablets_are_used_where_they_have_transactions() {
+        let create = |is_scylla| cql::create_keyspace("waggle", "dc", 3, is_scylla);
+        let retry = |version, cause: &str| {
+            let error = OpenError::Statement { action: "create", cause: cause.into() };
+            report("batch", false, &[version]).fall_back_to_tablets(&create(true), error)
+        };
+        let enforced = "`tablets_mode_for_new_keyspaces: enforced`";
+        assert_eq!(retry("2025.4.1", enforced).unwrap(), create(false));
+        assert!(matches!(retry("2025.3.5", enforced), Err(OpenError::TabletsEnforced)));
+        assert!(matches!(retry("", enforced), Err(OpenError::TabletsEnforced)));
+        assert!(matches!(retry("2025.4.1", "no permission"), Err(OpenError::Statement { .. })));
     }
 
     #[test]

@@ -75,6 +75,22 @@ impl Registers {
         self.swap(swap, commits, rng)
     }
 
+    /// Like [`Self::swap`], but compares the record.
+    pub fn swap_if_record(
+        &mut self,
+        (register, key): (Register, String),
+        record: &[u8],
+        to: Versioned,
+        commits: bool,
+        rng: &Entropy,
+    ) -> bool {
+        let entry = self.0.entry((register, key.clone())).or_default();
+        entry.finish_accepted(rng);
+        let expected =
+            entry.committed.as_ref().filter(|stored| stored.record == record).map(|stored| stored.version);
+        expected.is_some() && self.swap(Swap { register, key, expected, to }, commits, rng)
+    }
+
     pub fn list(&self, register: Register, after: Option<&str>, limit: usize) -> Vec<String> {
         let stored = self.0.iter().filter(|(_, entry)| entry.committed.is_some() || entry.is_seen);
         let keys = stored.filter(|((of, key), _)| *of == register && Some(key.as_str()) > after);

@@ -1,11 +1,11 @@
 //! Journals: shared swaps, takeovers, readers in other processes, and erasure.
 
-use super::super::builders::{LogBuilder, texts};
+use super::super::builders::{LogBuilder, member, texts};
 use super::{Connection, Fault, on_connection};
 use crate::prelude::in_process::*;
 use actors_store::replica;
 use cells_store_cassandra::CassandraStore;
-use cells_store_cassandra::statement::{Get, ReadMode, Register, Statements};
+use cells_store_cassandra::statement::{Get, ReadMode, Register, Statements, Table};
 use std::cell::Cell;
 
 /// Returns an engine, and logs of two posts that are attached to its journal.
@@ -152,5 +152,22 @@ fn a_cancelled_append_is_not_overwritten_by_the_next() {
         second.batch.0.reverse();
         drop(store.append(first).now_or_never());
         assert!(matches!(store.append(second).await, Ok(Appended::Refused(_))));
+    });
+}
+
+#[test]
+fn a_log_leaves_a_batch_whose_other_append_cannot_be_written() {
+    on_connection(async |connection| {
+        let (store, mut logs) = owner_of(&connection, 2).await;
+        connection.observed().fault = Fault::Denied(Table::Member);
+        let (blocked, written) = (logs[0].with(vec![member("U1", 3)]), logs[1].posts(&["written"]));
+        logs[1].advance(&written);
+        let (appends, outcomes) = join(store.append(blocked.clone()), store.append(written)).remote_handle();
+        super::SERVER.machine.host().spawn("appenders", appends);
+        assert!(matches!(outcomes.await, (Err(StoreError::Unknown(_)), Ok(Appended::Applied))));
+        logs[1].post(&store, &["next"]).await;
+        assert_eq!(connection.count("removal"), 1);
+        assert!(!redo_records(&connection).await.contains("written"));
+        assert_eq!(connection.another().engine().append(blocked).await, Ok(Appended::Already));
     });
 }

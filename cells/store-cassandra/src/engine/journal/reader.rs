@@ -145,7 +145,12 @@ impl CassandraStore {
     }
 
     /// Completes a log's append in a batch. Returns its head or a later one, unless the batch was replaced.
-    async fn complete_in(&self, log: &LogId, id: u64, number: u64) -> Result<Option<LogHead>, StoreError> {
+    pub(super) async fn complete_in(
+        &self,
+        log: &LogId,
+        id: u64,
+        number: u64,
+    ) -> Result<Option<LogHead>, StoreError> {
         if let Some(head) = self.cached_in(log, id).filter(|head| head.batch >= number) {
             return Ok(Some(head));
         }

@@ -1,11 +1,12 @@
 //! The task that writes this process's journal. A batch takes the appends that arrived during the previous one.
 
+use super::super::append::rejected;
 use super::super::gate::Failure;
 use super::super::locks::Turn;
 use super::super::records::{JournalBatch, JournalEntries, JournalEntry};
 use super::super::{CassandraStore, Shared, keys};
 use super::{hash_of, key_of};
-use crate::statement::{ReadMode, Register, Swap, Versioned};
+use crate::statement::{ReadMode, Register, StatementError, Swap, Versioned};
 use actors_store::row_keys::kind_of;
 use actors_store::{Append, LogId, StoreError};
 use cluster::host::{FaultPoint, Host};
@@ -34,6 +35,14 @@ const ATTEMPTS_MAX: usize = 3;
 
 /// Whether an append was committed. It was not if the journal is closed or was given up.
 type Outcome = Result<bool, StoreError>;
+
+/// The known result of a batch's swap.
+enum Swapped {
+    Committed,
+    Closed,
+    /// The database would not run the swap, for this reason. The journal is unchanged.
+    Rejected(String),
+}
 
 struct Waiter {
     log: LogId,
@@ -95,23 +104,43 @@ async fn run(host: Host, shared: Weak<Shared>, id: u64, mut requests: mpsc::Rece
             false => host.timeout(IDLE_TIME, requests.recv()).await.unwrap_or(Some(None)),
         };
         let (Some(first), Some(store)) = (first, shared.upgrade().map(CassandraStore)) else { break };
-        let (batch, waiters) = take_batch(&host, first, &mut requests, number + 1, due).await;
+        let mut batches = vec![take_batch(&host, first, &mut requests, due).await];
         due = host.monotonic() + READ_STATE_INTERVAL;
-        let outcome = store.swap_batch(id, number + 1, &batch).boxed().await;
-        if outcome == Ok(true) {
-            (number, is_empty) = (number + 1, waiters.is_empty());
-            let steps = batch.entries.iter().zip(waiters).map(|(entry, waiter)| store.finish(entry, waiter));
-            if join_all(steps.collect::<Vec<_>>()).await.contains(&false) {
-                break;
+        let mut is_usable = true;
+        while is_usable && let Some((mut batch, mut waiters)) = batches.pop() {
+            batch.entries.iter_mut().for_each(|entry| entry.head.batch = number + 1);
+            match store.swap_batch(id, number + 1, &batch).boxed().await {
+                Ok(Swapped::Committed) => {
+                    (number, is_empty) = (number + 1, waiters.is_empty());
+                    let steps =
+                        batch.entries.iter().zip(waiters).map(|(entry, waiter)| store.finish(entry, waiter));
+                    is_usable = !join_all(steps.collect::<Vec<_>>()).await.contains(&false);
+                }
+                // Halving the batch finds the appends that are too large by themselves.
+                Ok(Swapped::Rejected(_)) if waiters.len() > 1 => {
+                    let half = waiters.len() / 2;
+                    batches.push((
+                        JournalEntries { entries: batch.entries.split_off(half) },
+                        waiters.split_off(half),
+                    ));
+                    batches.push((batch, waiters));
+                }
+                Ok(Swapped::Rejected(why)) => {
+                    waiters
+                        .into_iter()
+                        .for_each(|waiter| drop(waiter.outcome.send(Err(rejected(&waiter.log, &why)))));
+                }
+                outcome @ (Ok(Swapped::Closed) | Err(StoreError::Unknown(_))) => {
+                    is_usable = false;
+                    requests.close();
+                    report(waiters, &outcome.map(|_| false));
+                }
+                Err(error) => report(waiters, &Err(error)),
             }
-            continue;
         }
-        let was_sent = matches!(outcome, Ok(_) | Err(StoreError::Unknown(_)));
-        if was_sent {
+        if !is_usable {
             requests.close();
-        }
-        waiters.into_iter().for_each(|waiter| drop(waiter.outcome.send(outcome.clone())));
-        if was_sent {
+            batches.into_iter().for_each(|(_, waiters)| report(waiters, &Ok(false)));
             break;
         }
     }
@@ -119,6 +148,10 @@ async fn run(host: Host, shared: Weak<Shared>, id: u64, mut requests: mpsc::Rece
     while let Some(request) = requests.recv().await {
         request.into_iter().for_each(|(_, waiter)| drop(waiter.outcome.send(Ok(false))));
     }
+}
+
+fn report(waiters: Vec<Waiter>, outcome: &Outcome) {
+    waiters.into_iter().for_each(|waiter| drop(waiter.outcome.send(outcome.clone())));
 }
 
 /// Returns whether an append holds only read marks and the entries of inboxes, for which no person waits.
@@ -134,13 +167,11 @@ async fn take_batch(
     host: &Host,
     first: Request,
     requests: &mut mpsc::Receiver<Request>,
-    number: u64,
     due: Duration,
 ) -> (JournalEntries, Vec<Waiter>) {
     let (mut entries, mut waiters, mut bytes) = (Vec::new(), Vec::new(), 0);
     let (mut next, mut may_wait) = (first, true);
-    while let Some((mut entry, waiter)) = next {
-        entry.head.batch = number;
+    while let Some((entry, waiter)) = next {
         bytes += entry.redo.len();
         may_wait &= waiter.may_wait;
         entries.push(entry);
@@ -161,7 +192,7 @@ async fn take_batch(
 
 impl CassandraStore {
     /// Swaps in a batch. Every error after the swap was sent is `Unknown`.
-    async fn swap_batch(&self, id: u64, number: u64, batch: &JournalEntries) -> Outcome {
+    async fn swap_batch(&self, id: u64, number: u64, batch: &JournalEntries) -> Result<Swapped, StoreError> {
         let (key, logs) = (key_of(id), batch.entries.iter().map(|entry| hash_of(&entry.log)).collect());
         let record = seal_at(key.as_bytes(), &JournalBatch { number, logs });
         let to =
@@ -172,20 +203,26 @@ impl CassandraStore {
         for _ in 0..ATTEMPTS_MAX {
             match self.0.gate.run("swap", |statements| statements.swap(swap.clone())).await {
                 Ok(true) => {}
-                Ok(false) if unknown.is_none() || planted!(SwapTimeoutIsRefused) => return Ok(false),
+                Ok(false) if unknown.is_none() || planted!(SwapTimeoutIsRefused) => {
+                    return Ok(Swapped::Closed);
+                }
                 // No other process writes this version, so it proves that an earlier attempt was applied.
                 Ok(false) => match self.get(Register::Cell, &swap.key, ReadMode::Serial).await {
                     Ok(Some(stored)) if stored.version == number => {}
                     _ => break,
                 },
                 Err(Failure::NotSent(error)) if unknown.is_none() => return Err(error),
+                Err(Failure::Sent(StatementError::Rejected(why))) if unknown.is_none() => {
+                    self.confirm_rejection(Register::Cell, &swap.key, swap.expected, &why).await?;
+                    return Ok(Swapped::Rejected(why));
+                }
                 Err(failure) => {
                     unknown = Some(StoreError::from(failure).to_string());
                     continue;
                 }
             }
             self.0.host.fault(FaultPoint::StoreCommitted);
-            return Ok(true);
+            return Ok(Swapped::Committed);
         }
         Err(StoreError::Unknown(unknown.unwrap_or_default()))
     }
