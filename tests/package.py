@@ -33,6 +33,11 @@ FILES = {
     "share/doc/waggle/default.toml",
     "share/doc/waggle/waggle.toml",
     "share/fish/vendor_completions.d/waggle.fish",
+    "share/waggle/production/cluster.conf",
+    "share/waggle/production/envoy-cells.yaml",
+    "share/waggle/production/envoy.yaml",
+    "share/waggle/production/waggle-envoy.service",
+    "share/waggle/production/waggle.toml",
 }
 
 
