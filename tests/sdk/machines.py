@@ -29,8 +29,8 @@ PAGES = {
     "three-zones": "docs/operating/three-zones.md",
     "upgrading": "docs/operating/upgrading.md",
 }
-# The languages of blocks that hold no commands.
-NOT_SHELL = ("toml", "json", "yaml")
+# The languages of blocks that hold no shell commands.
+NOT_SHELL = ("toml", "json", "yaml", "sql")
 # The page and the heading of each section that a test runs.
 TESTED: set[tuple[str, str]] = set()
 

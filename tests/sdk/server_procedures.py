@@ -90,6 +90,9 @@ class ServerProcedures(machines.Machines):
         self.assertEqual({cell["cell"]: cell["up"] for cell in cells}, {"zone-a": 2, "zone-b": 2, "zone-c": 2})
         self.assertIn("https://chat.example.com/", self.run_on("c1", install[3]))
         self.sign_in("a1", "acme", "ada")
+        client = self.client("a1")
+        self.assertTrue(client.users_info(user=client.auth_test()["user_id"])["user"]["is_owner"])
+        self.assertIn("general", [channel["name"] for channel in client.users_conversations()["channels"]])
         self.post(*NODES)
 
     def cells_with_slots(self) -> set[str]:

@@ -1,6 +1,8 @@
 //! `waggle serve --store` and `waggle admin store` on a real Cassandra: the schema, bad settings, logins and outages.
 
+pub(crate) mod guide;
 mod migration;
+mod restored_rows;
 
 use crate::prelude::*;
 use rcgen::{CertificateParams, KeyPair};
@@ -117,10 +119,11 @@ async fn a_foreign_keyspace_and_a_newer_schema_are_left_unchanged() -> Result<()
     Ok(())
 }
 
-/// Writes a self-signed certificate for 127.0.0.1 and its key to one file, and returns the file's path.
+/// Writes a self-signed certificate for the nodes' addresses and its key to one file, and returns the file's path.
 fn certificate(folder: &ScratchDir, name: &str) -> Result<String> {
     let key = KeyPair::generate()?;
-    let certificate = CertificateParams::new(["127.0.0.1".to_owned()])?.self_signed(&key)?;
+    let certificate =
+        CertificateParams::new([1, 2, 3].map(|node| format!("127.0.0.{node}")))?.self_signed(&key)?;
     folder.write(name, &(key.serialize_pem() + &certificate.pem()))
 }
 
@@ -144,15 +147,27 @@ async fn ride_out_an_outage(cassandra: &Cassandra, node: &Node) -> Result<()> {
     Ok(())
 }
 
+/// Checks that a post which the database rejects is refused, and that its channel takes the next one.
+async fn exceed_the_guardrail(node: &Node) -> Result<()> {
+    let (bob, channel) = node.person_in("bob", "essays").await?;
+    let long = json!({ "channel": channel, "text": "語".repeat(39_000) });
+    let refused = node.api("chat.postMessage", &bob.token, long).await?;
+    assert_contains(&refused.to_string(), &["the database rejected this write"]);
+    node.post(&bob.token, &channel, "short").await?;
+    assert_eq!(history(node, &bob.token, &channel).await?, ["short"]);
+    Ok(())
+}
+
 /// One test covers these, because each server of its own takes long to start.
 #[tokio::test]
-async fn tls_passwords_a_periodic_commit_log_and_an_outage() -> Result<()> {
+async fn tls_passwords_a_periodic_commit_log_a_guardrail_and_an_outage() -> Result<()> {
     let files = ScratchDir::new()?;
     let (trusted, other) = (certificate(&files, "trusted.pem")?, certificate(&files, "other.pem")?);
     let settings = format!(
         "authenticator: PasswordAuthenticator\nclient_encryption_options: {{enabled: true, optional: false, \
          require_client_auth: true, keystore: {trusted}, truststore: {trusted}, \
-         ssl_context_factory: {{class_name: org.apache.cassandra.security.PEMBasedSslContextFactory}}}}"
+         ssl_context_factory: {{class_name: org.apache.cassandra.security.PEMBasedSslContextFactory}}}}\n\
+         column_value_size_fail_threshold: 100KiB"
     );
     let cassandra =
         Cassandra::start(1, &[("CASSANDRA_SETTINGS", &settings), ("CASSANDRA_COMMITLOG_SYNC", "periodic")])?;
@@ -166,14 +181,13 @@ async fn tls_passwords_a_periodic_commit_log_and_an_outage() -> Result<()> {
     assert_no_start(&url, &env, &["cannot reach the database", "certificate"]).await?;
     env[0].1 = &trusted;
     assert_no_start(&url, &env, &["requires a username and a password"]).await?;
-    env.extend([
-        ("WAGGLE_CASSANDRA__USERNAME", "cassandra"),
-        ("WAGGLE_CASSANDRA__PASSWORD_FILE", &*password),
-    ]);
+    // Guardrails do not apply to a superuser.
+    let admin = guide::superuser(&cassandra, Path::new(&trusted)).await?;
+    guide::run(&admin, "CREATE ROLE waggle WITH LOGIN = true AND PASSWORD = 'right'").await?;
+    env.extend([("WAGGLE_CASSANDRA__USERNAME", "waggle"), ("WAGGLE_CASSANDRA__PASSWORD_FILE", &*password)]);
     std::fs::write(&password, "wrong\n")?;
     assert_no_start(&url, &env, &["refused the login", "cassandra.password_file"]).await?;
-    // This is the default password of a new Cassandra.
-    std::fs::write(&password, "cassandra\n")?;
+    std::fs::write(&password, "right\n")?;
     assert_no_start(&url, &env, &["commit log is periodic", "commitlog_sync: batch", "accept_periodic"])
         .await?;
 
@@ -182,6 +196,13 @@ async fn tls_passwords_a_periodic_commit_log_and_an_outage() -> Result<()> {
         ("WAGGLE_CASSANDRA__TIMEOUT_MS", "5000"),
     ]);
     let node = Node::open(on_database(&url, &env)).await?;
-    assert_contains(&node.log(), &["only 1 of the recommended 3 replicas", "is periodic"]);
+    assert_contains(
+        &node.log(),
+        &["only 1 of the recommended 3 replicas", "is periodic", "column_value_size"],
+    );
+    let check = waggle(&["admin", "store", "check", "--store", &url], &env).await?;
+    assert!(!check.status.success());
+    assert_contains(&utf8(&check.stderr), &["at most 102400 bytes", "column_value_size_fail_threshold"]);
+    Box::pin(exceed_the_guardrail(&node)).await?;
     Box::pin(ride_out_an_outage(&cassandra, &node)).await
 }

@@ -28,7 +28,7 @@ usage: cassandra.sh VERB
   status          one line a node: number, state, address, pid, resident memory
   contact         ADDRESS:PORT of every node, comma separated
   run CMD...      start, wait, CMD with CASSANDRA_CONTACT set, stop and wipe whatever happens
-  nodetool ARG... for a node whose _JVM_FLAGS have -Dcassandra.jmx.local.port=PORT; pass -p PORT
+  nodetool ARG... for node 1, if it was started with CASSANDRA_JMX_PORT; pass -p PORT
   wipe            stop and delete this cluster's data
 environment: CASSANDRA_NODES 1..3, _CLUSTER waggle, _NET 127.0.0, _PORT 9042|auto, _HEAP 512M, _COMMITLOG_SYNC batch|group|periodic,
              _GROUP_MS 5, _WAIT_S 120, _DATA folder, _STATE folder, _JAVA java, _JVM_FLAGS, _LOG INFO,
@@ -157,20 +157,22 @@ confined() {
 }
 
 start_one() {
-  local i=$1 dir=$data/node$1
+  local i=$1 dir=$data/node$1 jmx=
+  [ "$i" != 1 ] || jmx=${CASSANDRA_JMX_PORT:-}
   pid_of "$i" >/dev/null && return
   open "$(address "$i")" "$port" && die "$(address "$i"):$port is taken; set CASSANDRA_PORT=auto or another CASSANDRA_NET"
   mkdir -p "$dir"
   [ ! -e "$dir/system.log" ] || mv "$dir/system.log" "$dir/system.log.1"
   settings "$i" >"$dir/cassandra.yaml"
   log_settings "$dir" >"$dir/logback.xml"
-  printf 'dc=%s\nrack=rack1\n' "${datacenters[i - 1]:-datacenter1}" >"$dir/rackdc.properties"
+  printf 'dc=%s\nrack=rack%s\n' "${datacenters[i - 1]:-datacenter1}" "$i" >"$dir/rackdc.properties"
   # shellcheck disable=SC2046,SC2086
   confined setsid "${CASSANDRA_JAVA:-java}" $(java_flags) -Xms"$heap" -Xmx"$heap" -Xss256k -XX:+ExitOnOutOfMemoryError -XX:+PerfDisableSharedMem \
     ${CASSANDRA_JVM_FLAGS:--XX:TieredStopAtLevel=1 -XX:+UseSerialGC} -Djava.net.preferIPv4Stack=true -Djava.io.tmpdir="$dir" \
     -Dcassandra.config="file://$dir/cassandra.yaml" -Dcassandra.storagedir="$dir" -Dlogback.configurationFile="$dir/logback.xml" \
-    -Dcassandra-rackdc.properties="file://$dir/rackdc.properties" \
+    -Dcassandra-rackdc.properties="file://$dir/rackdc.properties" ${jmx:+-Dcassandra.jmx.local.port=$jmx} \
     -Dcassandra.ring_delay_ms=1000 -Dcassandra.skip_wait_for_gossip_to_settle=0 -Dcassandra.superuser_setup_delay_ms=0 \
+    -Dcassandra.auth_bcrypt_gensalt_log2_rounds=4 \
     -cp "$classes/*" org.apache.cassandra.service.CassandraDaemon </dev/null >"$dir/console.log" 2>&1 9>&- &
   echo $! >"$dir/pid"
   disown $!
@@ -182,12 +184,14 @@ start() {
   { flock 9; for i in $(chosen "$@"); do start_one "$i"; done; } 9>"$data/lock"
 }
 
-# A node is up when it serves CQL, and the cluster is when each has seen every other one up.
+# A node is up when it serves CQL, and the cluster is when each has seen every other one up. A node forgets a peer
+# that falls silent while it starts, and sends it no schema changes until it has seen it again.
 up() {
   open "$(address "$1")" "$port" || return 1
   local j
   for j in $(all); do
-    [ "$j" = "$1" ] || grep -F "/$(address "$j"):$storage is now " "$data/node$1/system.log" | tail -n 1 | grep -q UP || return 1
+    [ "$j" = "$1" ] || grep -E "/$(address "$j"):$storage (is now|has been silent) " "$data/node$1/system.log" |
+      tail -n 1 | grep -q UP || return 1
   done
 }
 wait_up() {

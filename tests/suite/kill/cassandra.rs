@@ -30,13 +30,13 @@ struct Run {
 }
 
 impl Run {
-    async fn start(contact: &str, env: &[(&str, &str)]) -> Result<Self> {
-        let config = Config { url: new_url(contact), timeout_ms: 60_000, ..Config::default() };
+    async fn start(config: Config, env: &[(&str, &str)]) -> Result<Self> {
+        let config = Config { timeout_ms: 60_000, ..config };
         let machine = Machine::start(Threads { shards: 1, workers: 1, blocking_max: 1 })?;
         Box::pin(cells_store_cassandra::connect(&machine.host(), &config)).await?;
         let database = Box::pin(Database::connect(&machine.host(), &config)).await?;
         let replicas = Box::pin(database.check()).await?.replicas;
-        ensure!(replicas == contact.split(',').count(), "the keyspace has {replicas} replicas on {contact}");
+        ensure!(replicas == config.url.split(',').count(), "{} has {replicas} replicas", config.url);
         drop(database);
         let serve = serve_options(env).cells(CELLS.len(), 1).args(&["--store", &config.url]);
         let cells = Node::balanced(serve).await?;
@@ -137,7 +137,8 @@ async fn lacks_last_event(statements: &dyn Statements, log: &str) -> Result<bool
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_owner_killed_before_its_view_writes_loses_nothing() -> Result<()> {
-    let mut run = Box::pin(Run::start(&shared_contact(), &[PATIENT])).await?;
+    let config = Config { url: new_url(&shared_contact()), ..Config::default() };
+    let mut run = Box::pin(Run::start(config, &[PATIENT])).await?;
     Box::pin(run.kill_within_an_append()).await?;
     run.served("the kill of an owner within an append").await?;
     Box::pin(run.verify()).await
@@ -145,23 +146,47 @@ async fn an_owner_killed_before_its_view_writes_loses_nothing() -> Result<()> {
 
 mod three_replicas {
     use super::*;
+    use crate::cassandra::guide::{GuideDatabase, login_of};
     use tests::harness::cassandra::Cassandra;
+
+    /// How long Cassandra caches roles and permissions by default.
+    const AUTH_CACHE_TIME: Duration = Duration::from_secs(2);
+    /// The node whose tokens include the role `waggle`. By default, no other has that role.
+    const ROLE_OWNER: &str = "1";
 
     async fn restart_replicas(cassandra: &Cassandra) -> Result<()> {
         cassandra.control(&["start"]).await?;
         cassandra.control(&["wait"]).await
     }
 
-    /// Starts three replicas and three cells with the default timeouts.
-    async fn start() -> Result<(Cassandra, Run)> {
-        let cassandra = Cassandra::start(3, &[])?;
-        let run = Box::pin(Run::start(&cassandra.contact, &[])).await?;
-        Ok((cassandra, run))
+    /// Starts the production guide's database, and three cells with the default timeouts.
+    async fn start() -> Result<(GuideDatabase, Run)> {
+        let database = Box::pin(GuideDatabase::start(false)).await?;
+        let run = Box::pin(Run::start(database.config.clone(), &login_of(&database.config))).await?;
+        Ok((database, run))
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn the_guides_login_outlasts_the_zone_that_first_held_it() -> Result<()> {
+        let database = Box::pin(GuideDatabase::start(true)).await?;
+        let serve = serve_options(&login_of(&database.config)).env(&[PATIENT]);
+        let node = Node::open(serve.args(&["--store", &database.config.url])).await?;
+        let (ann, channel) = node.person_in("ann", "tea").await?;
+        database.cassandra.control(&["kill", ROLE_OWNER]).await?;
+        sleep(AUTH_CACHE_TIME).await;
+        assert_contains(&database.check().await?, &["did not report"]);
+        for _ in 0..20 {
+            node.post(&ann.token, &channel, "after").await?;
+        }
+        let page = node.ok("conversations.history", &ann.token, json!({ "channel": channel })).await?;
+        assert_eq!(elements(&page["messages"]).filter(|message| message["text"] == "after").count(), 20);
+        Ok(())
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn a_frozen_and_a_killed_replica_lose_nothing() -> Result<()> {
-        let (cassandra, run) = start().await?;
+        let (database, run) = start().await?;
+        let cassandra = &database.cassandra;
         cassandra.control(&["pause", "2"]).await?;
         run.served("the freeze of a replica").await?;
         cassandra.control(&["resume", "2"]).await?;
@@ -175,7 +200,8 @@ mod three_replicas {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn a_killed_owner_and_a_lost_zone_lose_nothing() -> Result<()> {
-        let (cassandra, mut run) = start().await?;
+        let (database, mut run) = start().await?;
+        let cassandra = &database.cassandra;
         let cell = Box::pin(run.kill_within_an_append()).await?;
         run.served("the kill of an owner within an append").await?;
         run.cells.restart_cell(&cell).await?;
@@ -192,7 +218,8 @@ mod three_replicas {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn killing_everything_loses_nothing() -> Result<()> {
-        let (cassandra, mut run) = start().await?;
+        let (database, mut run) = start().await?;
+        let cassandra = &database.cassandra;
         CELLS.iter().try_for_each(|cell| run.cells.signal_cell(cell, libc::SIGSTOP))?;
         for replica in ["1", "2", "3"] {
             cassandra.control(&["kill", replica]).await?;
@@ -200,7 +227,7 @@ mod three_replicas {
         for cell in CELLS {
             run.cells.kill_cell(cell).await?;
         }
-        restart_replicas(&cassandra).await?;
+        restart_replicas(cassandra).await?;
         let nodes: Vec<String> = run.cells.members().into_iter().map(|node| node.name).collect();
         run.cells.restart_nodes(&nodes).await?;
         run.served("the kill and restart of everything").await?;
