@@ -172,7 +172,7 @@ start_one() {
     -Dcassandra.config="file://$dir/cassandra.yaml" -Dcassandra.storagedir="$dir" -Dlogback.configurationFile="$dir/logback.xml" \
     -Dcassandra-rackdc.properties="file://$dir/rackdc.properties" ${jmx:+-Dcassandra.jmx.local.port=$jmx} \
     -Dcassandra.ring_delay_ms=1000 -Dcassandra.skip_wait_for_gossip_to_settle=0 -Dcassandra.superuser_setup_delay_ms=0 \
-    -Dcassandra.auth_bcrypt_gensalt_log2_rounds=4 \
+    -Dcassandra.auth_bcrypt_gensalt_log2_rounds=4 -Dcassandra.schema_pull_interval_ms=5000 \
     -cp "$classes/*" org.apache.cassandra.service.CassandraDaemon </dev/null >"$dir/console.log" 2>&1 9>&- &
   echo $! >"$dir/pid"
   disown $!
