@@ -14,7 +14,8 @@ use actors_model::item_table::PutCondition;
 use actors_notifications::account as mail;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
-use proto::id::WorkspaceId;
+use actors_store::StoreError;
+use proto::id::{ConversationId, WorkspaceId};
 use proto::v1::{ConversationKind, Credential, UserRow};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -281,6 +282,17 @@ async fn managed_by(
     });
     all.retain(|one| !one.is_expired(context) && Details::of(&one.credential).link.is_empty());
     Ok(all)
+}
+
+/// Returns whether an open invitation names a channel.
+#[cluster::boxed]
+pub async fn lead_to(
+    context: &Context,
+    workspace: &WorkspaceId,
+    channel: &ConversationId,
+) -> Result<bool, StoreError> {
+    let (all, id) = (invitations(context, workspace).all().await?, channel.to_string());
+    Ok(all.iter().any(|one| !one.is_expired(context) && Details::of(&one.credential).channels.contains(&id)))
 }
 
 /// Lists the open invitations that a user manages, or all of them.

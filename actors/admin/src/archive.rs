@@ -11,6 +11,7 @@ mod destinations;
 mod export;
 mod files;
 pub(crate) mod jobs;
+mod local_changes;
 mod message;
 mod messages;
 #[doc(hidden)]
@@ -21,6 +22,7 @@ mod users;
 use crate::{AdminError, find};
 use actors_channel::router::back_off;
 use actors_context::Context;
+use actors_deletion::Erasure;
 use actors_model::archive::time;
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::workspace_log::NAME_CHARS_MAX;
@@ -91,19 +93,13 @@ async fn execute_with_retry(
     }
 }
 
-/// Returns whether a conversation's latest event was not imported. If so, users have taken it over, and an archive must
-/// not change its state.
-async fn has_local_activity(context: &Context, log: &LogId) -> Result<bool, AdminError> {
-    let Some((_, head)) = context.store.head(log).await? else { return Ok(false) };
-    let last = context.store.log(log, head.tail.saturating_sub(1), 1).await?;
-    Ok(last.events.last().is_some_and(|event| !event.past))
-}
-
 /// Looks up the user ids of an archive in a workspace, and caches the results.
 struct UserLookup<'a> {
     context: &'a Context,
     workspace: &'a WorkspaceId,
     known: BTreeMap<String, Option<UserId>>,
+    /// The erased ones among the users that were found.
+    erased: BTreeMap<UserId, Erasure>,
 }
 
 impl<'a> UserLookup<'a> {
@@ -111,19 +107,28 @@ impl<'a> UserLookup<'a> {
     fn new(context: &'a Context, workspace: &'a WorkspaceId, pending_users: &Value) -> Self {
         let pending = items(pending_users).iter().filter_map(Value::as_str);
         let known = pending.map(|id| (id.to_owned(), UserId::parse(id).ok())).collect();
-        Self { context, workspace, known }
+        Self { context, workspace, known, erased: BTreeMap::new() }
     }
     /// Returns the user with this id, if there is one.
     async fn find(&mut self, id: &str) -> Result<Option<UserId>, AdminError> {
         if let Some(known) = self.known.get(id) {
             return Ok(known.clone());
         }
-        let found = match UserId::parse(id) {
-            Ok(user) => self.context.store.user(self.workspace, &user).await?.map(|_| user),
-            Err(_) => None,
-        };
+        let mut found = None;
+        if let Ok(user) = UserId::parse(id)
+            && let Some(row) = self.context.store.user(self.workspace, &user).await?
+        {
+            if row.erased {
+                self.erased.insert(user.clone(), Erasure::of(self.context, self.workspace, &user).await?);
+            }
+            found = Some(user);
+        }
         self.known.insert(id.to_owned(), found.clone());
         Ok(found)
+    }
+    /// Returns what was deleted with a user that [`Self::find`] has returned, if the user is erased.
+    fn erasure(&self, user: Option<&UserId>) -> Option<Erasure> {
+        self.erased.get(user?).copied()
     }
     /// Returns the distinct existing users in a list of ids.
     async fn find_all(&mut self, ids: &Value) -> Result<BTreeSet<UserId>, AdminError> {

@@ -203,7 +203,7 @@ async fn scan(
     Ok((found, next.map(|hash| format!("{}g", hash.get(..CURSOR_DIGITS).unwrap_or(&hash)))))
 }
 
-fn webhook_channel(row: &TokenRow) -> Option<ConversationId> {
+pub(crate) fn webhook_channel(row: &TokenRow) -> Option<ConversationId> {
     row.scopes.iter().find_map(|scope| scope.strip_prefix(webhook::SCOPE)?.strip_prefix(':')?.parse().ok())
 }
 

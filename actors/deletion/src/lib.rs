@@ -19,6 +19,7 @@ mod steps;
 
 pub use count::{Count, count};
 pub use homes::{forget_lost_account, list_in_old_home, prepare_copy, repeat_in_new_home};
+pub use records::Erasure;
 pub use runner::{attach_file_storage, install, timer_fired};
 
 use actors_context::Context;

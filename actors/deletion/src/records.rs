@@ -9,7 +9,7 @@ use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_store::system_logs::SystemLog;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
-use proto::id::WorkspaceId;
+use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
@@ -39,6 +39,34 @@ fn record_of(item: ItemRow) -> Option<Deletion> {
 
 pub(crate) async fn get(context: &Context, log: &LogId, id: &str) -> Result<Option<Deletion>, StoreError> {
     Ok(context.store.item(log, ItemKind::Deletion, id).await?.and_then(record_of))
+}
+
+/// What was deleted with an erased person.
+#[derive(Debug, Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct Erasure {
+    /// Their messages, topics and purposes.
+    pub messages: bool,
+    /// Their files.
+    pub files: bool,
+}
+
+impl Erasure {
+    /// Combines all erasures of an erased person. Without a record, as in another region, everything counts as deleted.
+    #[cluster::boxed]
+    pub async fn of(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<Self, StoreError> {
+        let mut found = None::<Self>;
+        for (messages, files) in [(false, false), (false, true), (true, false), (true, true)] {
+            let (workspace, subject) = (workspace.to_string(), user.to_string());
+            let id = id_of(&Deletion { workspace, subject, messages, files, ..Deletion::default() });
+            if get(context, &log(), &id).await?.is_some() {
+                let all = found.get_or_insert_default();
+                all.messages |= messages;
+                all.files |= files;
+            }
+        }
+        Ok(found.unwrap_or(Self { messages: true, files: true }))
+    }
 }
 
 /// Stores a new record, unless the same deletion is running.

@@ -127,6 +127,9 @@ pub async fn advance(
     let Some(owner) = link.owner(context, &linked, &sender).await? else {
         return Ok(Progress::Skipped("file_no_owner".into()));
     };
+    if context.store.user(&link.workspace, &owner).await?.is_some_and(|row| row.erased) {
+        return Ok(Progress::Skipped("user_erased".into()));
+    }
     Box::pin(quota::check(context, &link.workspace, &owner, linked.size, None)).await?;
     if is_in_archive {
         let upload = Box::pin(link.begin(context, &owner, &linked)).await?;

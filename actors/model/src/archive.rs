@@ -16,7 +16,7 @@ pub const USERS: &str = "users.json";
 /// The user list in an export of a whole organisation.
 pub const ORG_USERS: &str = "org_users.json";
 
-/// The start of the ids of a workspace's preferences that name the local channel for a channel of an archive.
+/// The start of the ids of a workspace's preferences in which imports record their destinations.
 pub const DESTINATION_PREFIX: &str = "import:";
 
 /// One of the four lists of conversations at the root.
@@ -116,6 +116,7 @@ pub fn reason(why: &str) -> &str {
         "same_timestamp" => "another message of the conversation has the same timestamp",
         "too_many_files" => "a message keeps its first 100 files",
         "truncated" => "the text after 250 characters",
+        "user_erased" => "it belongs to a person who has been erased here",
         "user_not_named" => "the archive counts the reaction but does not name its user",
         "user_not_found" => "a user is missing from the archive's user list",
         other => other,

@@ -54,3 +54,16 @@ async fn a_channel_that_was_made_private_is_not_published() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_deleted_channel_does_not_displace_a_new_one_with_its_name() -> Result<()> {
+    let (node, mut archive) = (Node::start().await?, ArchiveFiles::default());
+    archive.list("channels.json", json!({ "id": "C0PLANS", "name": "plans", "created": 1_500_000_000 }));
+    archive.import(&node, "demo").await?;
+    node.operate("channel delete plans --confirm plans").await?;
+    let new = json!({ "channel": node.operate("channel create plans").await? });
+    assert_adds_nothing(&node, &archive).await?;
+    let info = node.ok("conversations.info", &token(&node, "demo", "admin").await?, new).await?;
+    assert_fields(&info["channel"], json!({ "name": "plans", "is_archived": false }));
+    Ok(())
+}

@@ -8,8 +8,9 @@ use super::commands::{
     Messages, Reactions, Settle, Step, Users,
 };
 use super::contents::{ListReadable, Person, PersonalItems, ReadFile};
+use super::local_changes::LocalChanges;
 use super::unrecovered::Unrecovered;
-use super::{export, files, has_local_activity, items};
+use super::{export, files, items};
 use crate::command::Command;
 use crate::{AdminError, usage};
 use actors_context::Context;
@@ -103,7 +104,8 @@ impl Confined<'_> {
             | Settle::VERB => {
                 let channel = channel_id(&args["channel"])?;
                 let log = Context::conversation(&self.job.workspace, &channel);
-                if self.require_open(&channel).await? && has_local_activity(self.context, &log).await? {
+                if self.require_open(&channel).await? && LocalChanges::read(self.context, &log).await?.exist()
+                {
                     let mut answer = json!({});
                     add_skipped(&mut answer, "changed_locally", items(&args["messages"]).len());
                     return Ok(answer);

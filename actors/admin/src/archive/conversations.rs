@@ -4,10 +4,11 @@
 //! Two conversations of one archive are never merged. A check returns the `namesake`, the channel that has the name. If
 //! that belongs to another conversation of the archive, the caller sets `separate`.
 
+use super::local_changes::{self, LocalChanges};
 use super::results::LocalConversation;
 use super::{
-    ImportCounts, Mode, UserLookup, execute_with_retry, has_local_activity, import_command, items,
-    multiline_text, seconds, target, time, with_suffix,
+    ImportCounts, Mode, UserLookup, execute_with_retry, import_command, items, multiline_text, seconds,
+    target, time, with_suffix,
 };
 use super::{commands, destinations};
 use crate::{AdminError, find};
@@ -17,15 +18,15 @@ use actors_model::archive::ConversationList;
 use actors_model::command::{Command, Operation};
 use actors_model::workspace_log::NAME_CHARS_MAX;
 use actors_model::{follow_ups, names};
-use actors_store::{LogId, MessageRange, READ_ROWS_MAX, message_pages};
+use actors_store::{LogId, live::with_deleted};
 use proto::id::{self, ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::{ID_EPOCH_US, Micros};
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
 use proto::v1::{
-    Archived, ConversationAdded, ConversationKind, ItemKept, ItemRow, Joined, MessageKind, MessageRow, Pin,
-    PurposeSet, TopicSet, Unarchived,
+    Archived, ConversationAdded, ConversationKind, ItemKept, ItemKind, ItemRow, Joined, Pin, PurposeSet,
+    TopicSet, Unarchived,
 };
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -79,13 +80,16 @@ pub(super) async fn import_conversation(
     let created_us = Some(seconds(&source["created"])).filter(|us| *us > ID_EPOCH_US).unwrap_or(first_us);
     let mut users = UserLookup::new(context, &workspace, &args.pending_users);
     let members = users.find_all(&source["members"]).await?;
-    if matches!(kind, ConversationKind::Im | ConversationKind::Mpim)
-        && !all_found(&members, &source["members"])
-    {
+    let is_direct = matches!(kind, ConversationKind::Im | ConversationKind::Mpim);
+    if is_direct && !all_found(&members, &source["members"]) {
         // With a member missing, this would be a different direct conversation.
         return Err(Refusal::Named("user_not_found").into());
     }
-    let members: Vec<UserId> = members.into_iter().collect();
+    if is_direct && members.len() == 1 && users.erasure(members.first()).is_some() {
+        return Err(Refusal::Named("user_erased").into());
+    }
+    let members =
+        members.into_iter().filter(|user| is_direct || users.erasure(Some(user)).is_none()).collect();
     let creator = users.find(source["creator"].as_str().unwrap_or_default()).await?;
     // The creation time cannot be in the future.
     let created_us = created_us.min(first_us).min(context.host.now_us());
@@ -160,6 +164,10 @@ async fn find_destination(
     if is_public && destinations::is_private_history(context, workspace, imported.first_us).await? {
         return Err(made_private.into());
     }
+    if with_deleted(&*context.store).conversation(workspace, &id).await?.is_some_and(|row| row.deleted) {
+        // Another channel may have the name by now.
+        return Err(Refusal::Named("channel_deleted").into());
+    }
     let name = normalize_name(imported.source["name"].as_str().unwrap_or_default(), &id);
     let here = match find::channel(context, workspace, &name).await {
         Ok(here) => here,
@@ -178,7 +186,7 @@ async fn find_destination(
     {
         // Either the imported history fits after the existing one, or it was imported there before.
         (here.clone(), Action::Reuse)
-    } else if has_no_posts(context, &log).await? {
+    } else if local_changes::is_unused(context, workspace, &here, &row).await? {
         (id, Action::Replace)
     } else {
         (id, Action::Create)
@@ -186,15 +194,7 @@ async fn find_destination(
     Ok(Destination { channel, name, action, namesake: Some(here) })
 }
 
-/// Returns whether a conversation has only system messages, such as joins.
-async fn has_no_posts(context: &Context, log: &LogId) -> Result<bool, AdminError> {
-    let range = MessageRange { from_us: 0, to_us: Micros::MAX, newest_first: true, limit: READ_ROWS_MAX };
-    let is_post = |row: MessageRow| matches!(row.kind(), MessageKind::Plain | MessageKind::Tombstone);
-    let are_posts = message_pages::map(&*context.store, log, 0, range, is_post).await?;
-    Ok(are_posts.len() < READ_ROWS_MAX && !are_posts.contains(&true))
-}
-
-/// Renames and archives a channel without posts, such as a new workspace's default channels. The imported channel takes
+/// Renames and archives an unused channel, such as a new workspace's `#general`. The imported channel takes
 /// over its name and members.
 async fn replace_empty_channel(
     context: &Context,
@@ -274,35 +274,44 @@ async fn create(
 pub(super) async fn finalize(context: &Context, args: &commands::Settle) -> Result<Value, AdminError> {
     let (workspace, channel, log) = target(context, &args.workspace, &args.channel).await?;
     let source = &args.conversation;
-    if has_local_activity(context, &log).await? {
+    let local = LocalChanges::read(context, &log).await?;
+    if local.is_latest {
         // Local changes since the import take precedence. For example, a removed member stays removed.
         return Ok(json!(ImportCounts::default()));
     }
     let row = context.store.conversation(&workspace, &channel).await?.unwrap_or_default();
     let mut users = UserLookup::new(context, &workspace, &args.pending_users);
-    let mut steps = Vec::new();
-    let mut missing = users.find_all(&source["members"]).await?;
-    if !missing.is_empty() {
-        let there = context.all_members(&log).await?;
-        there.iter().for_each(|(user, _)| _ = missing.remove(user));
+    let (mut steps, mut counts) = (Vec::new(), ImportCounts::default());
+    for user in missing_members(&mut users, &log, &source["members"]).await? {
+        // A private channel that is in use has messages which the archive's members were never meant to read.
+        if local.exist()
+            && (row.kind() != ConversationKind::Public
+                || context.all_joined(&workspace, &user).await?.iter().any(|(id, _)| *id == channel))
+        {
+            counts.skip("members: they have left the channel here, or it is private and in use");
+        } else {
+            steps.push((None, Body::Joined(Joined { user: user.to_string(), inviter: String::new() })));
+        }
     }
-    for user in missing {
-        let joined = Joined { user: user.to_string(), inviter: String::new() };
-        steps.push((None, Body::Joined(joined)));
-    }
-    let mut counts = ImportCounts::default();
     if let Some((by, topic, set_us)) = description(&source["topic"], row.topic_us, &mut counts) {
         steps.push((users.find(by).await?, Body::TopicSet(TopicSet { topic, set_us })));
     }
     if let Some((by, purpose, set_us)) = description(&source["purpose"], row.purpose_us, &mut counts) {
         steps.push((users.find(by).await?, Body::PurposeSet(PurposeSet { purpose, set_us })));
     }
+    steps
+        .extract_if(.., |(by, _)| users.erasure(by.as_ref()).is_some_and(|erasure| erasure.messages))
+        .for_each(|_| counts.skip("topics and purposes: their author has been erased here"));
     for pin in items(&source["pins"]) {
         let Some(target_us) = time(&pin["id"]) else {
             counts.skip("pins: only pins of messages are imported");
             continue;
         };
-        if context.store.message(&log, target_us).await?.is_some() {
+        if local.may_concern(target_us) {
+            if context.store.item(&log, ItemKind::Pin, &target_us.to_string()).await?.is_none() {
+                counts.skip("pins: users have changed the conversation since its import");
+            }
+        } else if context.store.message(&log, target_us).await?.is_some() {
             let by = users.find(pin["user"].as_str().unwrap_or_default()).await?;
             let item = ItemRow { what: Some(What::Pin(Pin { target_us })), ..ItemRow::default() };
             let kept = ItemKept { id: target_us.to_string(), item: Some(item), ..ItemKept::default() };
@@ -312,7 +321,13 @@ pub(super) async fn finalize(context: &Context, args: &commands::Settle) -> Resu
         }
     }
     // The final request also sets the archived status, to either value.
-    match source["is_archived"].as_bool() {
+    match source["is_archived"].as_bool().filter(|archived| *archived != row.archived) {
+        Some(archived)
+            if local.exist()
+                || (archived && local_changes::is_referenced(context, &workspace, &channel).await?) =>
+        {
+            counts.skip("archived status: the channel is in use here");
+        }
         Some(true) => steps.push((None, Body::Archived(Archived {}))),
         Some(false) => steps.push((None, Body::Unarchived(Unarchived {}))),
         None => {}
@@ -320,7 +335,22 @@ pub(super) async fn finalize(context: &Context, args: &commands::Settle) -> Resu
     for (by, what) in steps {
         counts.record(execute_with_retry(context, &log, import_command(by, 0, 0, what)).await)?;
     }
+    local.record(context, &log).await?;
     Ok(json!(counts))
+}
+
+/// Returns the listed users who are neither members nor erased.
+async fn missing_members(
+    users: &mut UserLookup<'_>,
+    log: &LogId,
+    listed: &Value,
+) -> Result<BTreeSet<UserId>, AdminError> {
+    let mut missing = users.find_all(listed).await?;
+    missing.retain(|user| users.erasure(Some(user)).is_none());
+    if !missing.is_empty() {
+        users.context.all_members(log).await?.iter().for_each(|(user, _)| _ = missing.remove(user));
+    }
+    Ok(missing)
 }
 
 /// Returns the author, text and time of an archive's topic or purpose, unless the local one is more recent. Older

@@ -1,31 +1,45 @@
-//! Remembers which local channel has received each channel of an archive.
+//! Remembers which local channel or user stands for each one of an archive.
 //!
 //! A channel that an import creates keeps the archive's id. One that was matched by name has another id, and its name
 //! cannot find it again: after a rename, a deletion or a change to private, the next import would publish the same
-//! history in a new channel. The workspace's log therefore records such a match.
+//! history in a new channel. The workspace's log therefore records such a match. It does the same for a user, whom
+//! the next import would otherwise create again after an erasure or a change of address.
 
 use super::execute_with_retry;
 use crate::AdminError;
+use actors_channel::channel::load::all_pages;
 use actors_context::{Context, items};
 use actors_model::{archive::DESTINATION_PREFIX, privacy};
-use proto::id::{ConversationId, WorkspaceId};
+use actors_store::READ_ROWS_MAX;
+use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::{ConversationRow, ItemKind};
+use std::fmt::Display;
 
-fn item_id(source: &ConversationId) -> String {
+fn item_id(source: &impl Display) -> String {
     format!("{DESTINATION_PREFIX}{source}")
 }
 
-/// Records a match by name. This must precede the first imported message.
-pub(super) async fn remember(
+/// Records a match by name or address. This must precede the first imported message.
+pub(super) async fn remember<Id: Display>(
     context: &Context,
     workspace: &WorkspaceId,
-    source: &ConversationId,
-    local: &ConversationId,
+    source: &Id,
+    local: &Id,
 ) -> Result<(), Refusal> {
     let command = items::set_value(item_id(source), local.to_string());
     execute_with_retry(context, &Context::workspace(workspace), command).await.map(drop)
+}
+
+/// Returns the user who was matched with a user of an archive.
+pub(super) async fn find_user(
+    context: &Context,
+    workspace: &WorkspaceId,
+    source: &UserId,
+) -> Result<Option<UserId>, AdminError> {
+    let local = context.value(&Context::workspace(workspace), &item_id(source)).await?;
+    Ok(local.and_then(|local| UserId::parse(&local).ok()))
 }
 
 /// Returns the channel that has the archive's id, or that was matched with it. Refuses if the latter is deleted.
@@ -49,7 +63,12 @@ pub(super) async fn is_private_history(
     workspace: &WorkspaceId,
     first_us: Micros,
 ) -> Result<bool, AdminError> {
-    for (id, _) in context.all_items(&Context::workspace(workspace), ItemKind::Preference).await? {
+    // The records of matches sort earlier, and there can be one for each user.
+    let (log, start) = (Context::workspace(workspace), Some(privacy::ITEM_ID.to_owned()));
+    let read = |after: Option<String>| {
+        context.store.items(&log, ItemKind::Preference, after.or_else(|| start.clone()), READ_ROWS_MAX)
+    };
+    for (id, _) in all_pages(read).await? {
         if let Some(channel) = privacy::channel_of_item(&id)
             && context.store.message(&Context::conversation(workspace, &channel), first_us).await?.is_some()
         {

@@ -1,10 +1,12 @@
 //! Imports an archive's messages, with their original timestamps, and reactions into a conversation.
 
 use super::commands;
+use super::local_changes::LocalChanges;
 use super::{ImportCounts, Mode, RETRIES_MAX, UserLookup, import_command, items, message, target, time};
 use crate::AdminError;
 use actors_channel::router::back_off;
 use actors_context::Context;
+use actors_deletion::Erasure;
 use actors_model::command::Command;
 use actors_model::conversation::is_reaction_name;
 use actors_model::names;
@@ -14,7 +16,7 @@ use proto::id::UserId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::event::Body;
-use proto::v1::{Posted, Reacted};
+use proto::v1::{File, MessageKind, Posted, Reacted};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -51,7 +53,9 @@ pub(super) async fn import_messages(
             continue;
         }
         let by = user_lookup.find(message::author(message)).await?;
-        match message::posted(message, by.is_some(), &context.config) {
+        let erasure = user_lookup.erasure(by.as_ref()).unwrap_or_default();
+        let posted = message::posted(message, by.is_some(), &context.config);
+        match posted.and_then(|posted| without_erased(posted, message, erasure)) {
             Ok(posted) => {
                 let dropped = message::files(message).iter().skip(message::FILES_MAX);
                 dropped.for_each(|_| counts.skip("attached files: too_many_files"));
@@ -63,6 +67,10 @@ pub(super) async fn import_messages(
     pending.sort_by_key(|pending| pending.us);
     match mode {
         Mode::Write => {
+            let local = LocalChanges::read(context, &log).await?;
+            if local.is_latest && pending.last().is_some_and(|newest| !local.may_concern(newest.us)) {
+                local.record(context, &log).await?;
+            }
             let posted = post(context, &log, &pending, &mut counts).await;
             actors_retention::record_import(context, &workspace).await?;
             posted?;
@@ -70,6 +78,20 @@ pub(super) async fn import_messages(
         Mode::Check => predict(context, &log, &pending, &mut counts).await?,
     }
     Ok(json!(counts))
+}
+
+/// Removes what the erasure of a message's author would have deleted. A parent leaves a tombstone for its replies.
+fn without_erased(mut posted: Posted, source: &Value, erasure: Erasure) -> Result<Posted, &'static str> {
+    if erasure.messages {
+        let tombstone = Posted { kind: MessageKind::Tombstone.into(), ..Posted::default() };
+        return (super::number(&source["reply_count"]) > 0.0).then_some(tombstone).ok_or("user_erased");
+    }
+    if erasure.files {
+        for file in posted.content.iter_mut().flat_map(|content| &mut content.files) {
+            *file = File { id: std::mem::take(&mut file.id), deleted: true, ..File::default() };
+        }
+    }
+    Ok(posted)
 }
 
 /// Counts the messages as [`post`] would, without sending them.
@@ -157,8 +179,7 @@ pub(super) async fn import_reactions(
 ) -> Result<Value, AdminError> {
     let (workspace, _, log) = target(context, &args.workspace, &args.channel).await?;
     let mut counts = ImportCounts::default();
-    // Do not restore reactions that users have removed since the import.
-    let is_in_use = super::has_local_activity(context, &log).await?;
+    let local = LocalChanges::read(context, &log).await?;
     let mut user_lookup = UserLookup::new(context, &workspace, &args.pending_users);
     let mut commands = Vec::new();
     for message in items(&args.messages) {
@@ -166,6 +187,8 @@ pub(super) async fn import_reactions(
             counts.skip("bad_timestamp");
             continue;
         };
+        // Do not restore reactions that users have removed since the import.
+        let is_in_use = local.may_concern(target_us);
         for reaction in items(&message["reactions"]) {
             let name = names::fold(reaction["name"].as_str().unwrap_or_default().trim().trim_matches(':'));
             for user in items(&reaction["users"]) {
@@ -195,6 +218,9 @@ pub(super) async fn import_reactions(
         .buffered(IN_FLIGHT_MAX);
     while let Some(answer) = answers.next().await {
         counts.record(answer)?;
+    }
+    if mode == Mode::Write && counts.new > 0 {
+        local.record(context, &log).await?;
     }
     Ok(json!(counts))
 }

@@ -1,11 +1,11 @@
-//! Imports users. Each is matched by id, email address or name, and otherwise created.
+//! Imports users. Each is matched by id, earlier match, email address or name, and otherwise created.
 //!
 //! Two users of one archive are never merged. The caller first asks for the matches, and lists as `separate` the users
 //! whose match belongs to another user of the archive.
 
-use super::commands;
 use super::results::ImportedUsers;
 use super::{ImportCounts, Mode, execute_with_retry, import_command, items, number, text};
+use super::{commands, destinations};
 use crate::{AdminError, find};
 use actors_context::Context;
 use actors_edge::edge_cache;
@@ -29,6 +29,8 @@ const NAME_ATTEMPTS_MAX: usize = 20;
 #[derive(Default)]
 struct ExistingUsers {
     ids: BTreeMap<String, UserId>,
+    /// The matches of earlier imports, by the id in the archive.
+    matched: BTreeMap<String, UserId>,
     emails: BTreeMap<String, UserId>,
     /// Users by name, with their email address. Users with different addresses are distinct even if their names match.
     names: BTreeMap<String, (UserId, String)>,
@@ -54,10 +56,19 @@ impl ExistingUsers {
                 }
             }
         });
+        for wanted in batch {
+            if let Ok(id) = UserId::parse(wanted["id"].as_str().unwrap_or_default())
+                && !known.ids.contains_key(id.as_str())
+                && let Some(local) = destinations::find_user(context, workspace, &id).await?
+            {
+                known.matched.insert(id.to_string(), local);
+            }
+        }
         Ok(known)
     }
     fn find(&self, user: &Value) -> Option<&UserId> {
-        let by_id = self.ids.get(user["id"].as_str().unwrap_or_default());
+        let id = user["id"].as_str().unwrap_or_default();
+        let by_id = self.ids.get(id).or_else(|| self.matched.get(id));
         let address = email(user);
         let by_name = || {
             let (id, other) = self.names.get(&name(user))?;
@@ -92,6 +103,12 @@ pub(super) async fn import_users(
         let found = if separate.contains(&user["id"]) { known.ids.get(archive_id) } else { known.find(user) };
         if let Some(local_id) = found {
             counts.known += 1;
+            if mode == Mode::Write
+                && !known.matched.contains_key(archive_id)
+                && let Some(source) = UserId::parse(archive_id).ok().filter(|id| id != local_id)
+            {
+                destinations::remember(context, &workspace, &source, local_id).await?;
+            }
             if mode == Mode::Write
                 && local_id.as_str() == archive_id
                 && known.without_profile.contains(local_id)
@@ -236,7 +253,7 @@ mod tests {
                 ("alex".to_owned(), (user("U4"), "alex@here.example".to_owned())),
             ]
             .into(),
-            without_profile: BTreeSet::new(),
+            ..ExistingUsers::default()
         };
         let found = |value: Value| known.find(&value).map(UserId::to_string);
         let profile = json!({ "email": "Ann@example.org" });

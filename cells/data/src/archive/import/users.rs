@@ -56,7 +56,9 @@ impl Import<'_> {
         let ids: BTreeSet<String> = members.filter_map(|id| id.as_str().map(str::to_owned)).collect();
         let users: Vec<Value> = ids.iter().map(|id| json!({ "id": id })).collect();
         for users in users.chunks(BATCH_ROWS_MAX) {
-            if self.check_users(users)?.counts.new != 0 {
+            // Without a list of users no id is translated, so an earlier import's match does not count.
+            let found = self.check_users(users)?;
+            if found.counts.new != 0 || found.ids.iter().any(|(id, local_id)| id != local_id) {
                 return Err(ArchiveError::unusable(format!(
                     "the archive has no {USERS}, and the workspace lacks some of its users. Add the file first, \
                      because a later import cannot correct the authors of messages"
