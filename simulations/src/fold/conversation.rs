@@ -197,8 +197,9 @@ impl ConversationFold {
             let parent = self.messages.get(&posted.thread_us);
             let parent = parent.ok_or_else(|| invalid_event(event, "replies to a missing message"))?;
             unless(parent.thread_us == 0, event, || "has a reply as its thread parent".into())?;
-            let gone = parent.kind() == MessageKind::Tombstone;
-            unless(!gone || event.past, event, || "replies to a tombstone".into())?;
+            let gone = parent.kind() == MessageKind::Tombstone
+                && self.threads.get(&posted.thread_us).is_none_or(|replies| replies.is_empty());
+            unless(!gone || event.past, event, || "replies to a tombstone without replies".into())?;
             self.threads.entry(posted.thread_us).or_default().insert(event.us);
         }
         let content = posted.content.clone().unwrap_or_default();

@@ -116,7 +116,13 @@ fn rejects_invalid_conversation_events() {
     let mut late = conversation_events();
     late.extend(log(vec![("UANN", post("x", 19, false)), ("UANN", delete(19))], &[]));
     (late[21].seq, late[21].us) = (22, us(22));
-    assert_eq!(ConversationFold::of(&late[..22]).unwrap_err(), "seq 22 replies to a tombstone");
+    let mut emptied = late[..22].to_vec();
+    emptied.insert(
+        21,
+        v1::Event { seq: 22, us: us(22), sender: "UANN".into(), body: Some(delete(20)), ..late[20].clone() },
+    );
+    (emptied[22].seq, emptied[22].us) = (23, us(23));
+    assert_eq!(ConversationFold::of(&emptied).unwrap_err(), "seq 23 replies to a tombstone without replies");
     late.remove(21);
     (late[21].seq, late[21].us, late[21].sender) = (22, us(22), "UBOB".into());
     assert_eq!(ConversationFold::of(&late).unwrap_err(), "seq 22 deletes a missing message");

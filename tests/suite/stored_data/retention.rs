@@ -25,8 +25,12 @@ pub(super) async fn assert_expires(node: &Node, installation: &Installation) -> 
     eventually("old messages expire", async || Ok(installation.history(node, &old).await?.len() == 3))
         .await?;
     assert_eq!(installation.history(node, &old).await?[0]["text"], "recent");
+    installation
+        .post(node, json!({ "channel": old, "text": "late reply", "thread_ts": parent["ts"] }))
+        .await?;
     let thread = installation.call(node, "conversations.replies", parent).await?["messages"].clone();
     assert_eq!((&thread[0]["subtype"], &thread[1]["text"]), (&json!("tombstone"), &json!("recent reply")));
+    assert_eq!(thread[2]["text"], "late reply");
     installation.download(node, &file["url_private"]).await?;
 
     set("1s").await?;

@@ -360,11 +360,14 @@ fn deleted_parent_becomes_an_immutable_tombstone() {
     }
     assert_eq!(fixture.run_as("UANN", edit(parent, "y")), Err("cant_update_message"));
     for us in [parent, first] {
-        assert_eq!(fixture.run_as("UANN", reply(us, "y")), Err("thread_not_found"));
+        let late = fixture.run_as("UANN", reply(us, "y")).unwrap();
+        assert_eq!(fixture.parent(parent), (2, late));
+        fixture.run_as("UANN", delete(late)).unwrap();
     }
     assert!(fixture.run_as("UBOB", edit(first, "y")).is_ok(), "the replies remain editable");
     fixture.run_as("UBOB", delete(first)).unwrap();
     assert_eq!(fixture.parent(parent), (0, 0));
+    assert_eq!(fixture.run_as("UANN", reply(parent, "y")), Err("thread_not_found"));
 }
 
 #[test]

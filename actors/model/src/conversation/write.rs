@@ -41,19 +41,16 @@ impl Conversation {
         }))
     }
 
-    /// Returns the parent for a reply to `us`: `us` itself, or its parent if `us` is a reply.
+    /// Returns the parent for a reply to `us`: `us` itself, or its parent if `us` is a reply. A thread whose parent
+    /// is deleted or has expired stays open while it has replies.
     fn parent_of(&self, us: Micros) -> Result<Micros, Box<Decision>> {
         if us == 0 {
             return Ok(0);
         }
         match self.rows.find(us) {
             MessageLookup::Unknown => Err(Box::new(Decision::Need(MissingRow::Message(us)))),
-            MessageLookup::Row(row) if row.kind() != MessageKind::Tombstone => {
-                if row.thread_us == 0 {
-                    Ok(us)
-                } else {
-                    self.parent_of(row.thread_us)
-                }
+            MessageLookup::Row(row) if row.kind() != MessageKind::Tombstone || row.reply_count > 0 => {
+                if row.thread_us == 0 { Ok(us) } else { self.parent_of(row.thread_us) }
             }
             MessageLookup::Absent | MessageLookup::Row(_) => {
                 Err(Box::new(Decision::refuse("thread_not_found")))

@@ -327,7 +327,9 @@ impl Tail<'_> {
     async fn parent(&self, thread_us: Micros) -> Result<Micros> {
         let Some(us @ 1..) = self.mapped(thread_us) else { return Ok(0) };
         let parent = self.recovery.context.store.message(&self.log, us).await?;
-        Ok(parent.filter(|row| row.kind() != v1::MessageKind::Tombstone).map_or(0, |row| row.us))
+        Ok(parent
+            .filter(|row| row.kind() != v1::MessageKind::Tombstone || row.reply_count > 0)
+            .map_or(0, |row| row.us))
     }
 
     /// Repeats a join only if the user could join by themselves.
