@@ -97,3 +97,30 @@ fn a_pass_reads_nothing_for_workspaces_with_nothing_due() {
         }
     });
 }
+
+#[test]
+fn pins_and_stars_of_expired_messages_free_their_places() {
+    LocalNode::acme(async |node| {
+        let (ann, channel) = node.person_in("ann", "tea").await;
+        let target_us = proto::ts::parse(&node.post(&ann, &channel, "old").await).unwrap();
+        let tea = Context::conversation(&ann.ids().0, &channel.parse().unwrap());
+        let star = What::Star(v1::Star { channel: channel.clone(), target_us });
+        for (log, what) in [(ann.log(), star), (tea.clone(), What::Pin(v1::Pin { target_us }))] {
+            for id in 0..actors_api::items::ITEMS_MAX {
+                node.context
+                    .put_item(&log, &id.to_string(), what.clone(), PutCondition::Absent)
+                    .await
+                    .unwrap();
+            }
+        }
+        let new = json!({ "channel": channel, "timestamp": node.post(&ann, &channel, "new").await });
+        for method in ["stars.add", "pins.add"] {
+            assert_eq!(node.answer(&ann, method, new.clone()).await["error"], "limit_reached");
+        }
+        // A retention pass sends this command.
+        node.system(tea, Operation::Delete { target_us }).await.unwrap();
+        for method in ["stars.add", "pins.add"] {
+            node.ok(&ann, method, new.clone()).await;
+        }
+    });
+}
