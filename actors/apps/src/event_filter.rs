@@ -187,12 +187,29 @@ impl EventFilter {
         for slack_event in events.iter_mut().filter(|slack_event| slack_event["type"] == "message") {
             slack_event.insert("channel_type".into(), kind.into());
         }
+        if kind == "group" {
+            events.iter_mut().for_each(|slack_event| self.name_as_private(slack_event));
+        }
         if kind != "im" {
             events.extend(app_mention(&events[0], self.login.user.as_str()));
         }
         events.extend(link_shared(&events[0], &self.app.unfurl_domains));
         events.extend(user_events::group_rename(&self.context, &self.login, id, event).await?);
         Ok(events)
+    }
+
+    /// Renames the event of a private channel that has a public one's id, because it was converted or imported. An app
+    /// that subscribes only to the public name keeps that.
+    fn name_as_private(&self, event: &mut Object) {
+        let (name, actor_field) = match event["type"].as_str() {
+            Some("channel_archive") => ("group_archive", "user"),
+            Some("channel_unarchive") => ("group_unarchive", "actor_id"),
+            _ => return,
+        };
+        if self.app.events.is_empty() || self.app.events.iter().any(|wanted| wanted == name) {
+            let actor = event.remove("user").unwrap_or_default();
+            event.extend(object(json!({ "type": name, actor_field: actor })));
+        }
     }
 
     /// Reads the rows that Slack's events include in addition to the log event. They are current, so they may reflect

@@ -66,3 +66,29 @@ fn an_administrator_cannot_return_through_the_bot_that_created_the_channel() {
         assert_eq!(team.command(&team.admin, "token.create", bot).await, "invalid_arguments");
     });
 }
+
+#[test]
+fn an_app_hears_the_archiving_under_the_name_to_which_it_subscribes() {
+    Team::test(async |team| {
+        let (node, here) = (team.node, json!({ "channel": team.tea }));
+        node.operate("channel.make_private", here.clone()).await;
+        for prefix in ["group", "channel"] {
+            let (mut manifest, events) = (
+                manifest_named(&format!("{prefix}bot")),
+                ["archive", "unarchive"].map(|what| format!("{prefix}_{what}")),
+            );
+            manifest["oauth_config"] = json!({ "scopes": { "bot": ["groups:read"] } });
+            manifest["settings"]["event_subscriptions"] = json!({ "bot_events": events });
+            let (bot, token) = app(node, manifest).await;
+            node.invite(&team.owner, &team.tea, &bot.id).await;
+            let mut socket = node.app(&token).await;
+            socket.next_unchecked().await;
+            for (method, event) in
+                ["conversations.archive", "conversations.unarchive"].into_iter().zip(events)
+            {
+                node.ok(&team.owner, method, here.clone()).await;
+                assert_eq!(next_event(&mut socket, "channel", &team.tea).await["type"], event);
+            }
+        }
+    });
+}
