@@ -1,7 +1,7 @@
 //! `calls.*`: calls that a provider carries, and that messages show in a `call` block.
 //!
 //! The user or bot that adds a call owns it. Only the owner posts, updates and ends it. A reader of one of its
-//! messages can read the call, and the members there can join and leave it.
+//! messages can read and leave the call, and the members there can join it.
 
 mod record;
 pub mod room_url;
@@ -121,7 +121,8 @@ pub async fn info(call: &Call) -> ApiResult {
 
 /// `calls.update`.
 pub async fn update(call: &Call) -> ApiResult {
-    change(call, &[], |record| require_running(record).and(set_details(call, record))).await
+    change(call, InConversation::Attend, &[], |record| require_running(record).and(set_details(call, record)))
+        .await
 }
 
 /// `calls.end`: succeeds even if the call has ended.
@@ -132,13 +133,13 @@ pub async fn end(call: &Call) -> ApiResult {
         record.left.append(&mut record.active);
         Ok(())
     };
-    change(call, &[], end).await
+    change(call, InConversation::Read, &[], end).await
 }
 
 /// `calls.participants.add`.
 pub async fn add_participants(call: &Call) -> ApiResult {
     let people = participants(call).await?;
-    change(call, &people, |record| join(record, &people)).await
+    change(call, InConversation::Attend, &people, |record| join(record, &people)).await
 }
 
 /// `calls.participants.remove`.
@@ -148,7 +149,11 @@ pub async fn remove_participants(call: &Call) -> ApiResult {
         record.left.extend(record.active.extract_if(.., |one| people.iter().any(|other| one.is(other))));
         Ok(())
     };
-    change(call, &people, leave).await
+    // A participant may have left the conversation before the call.
+    let has_joined =
+        Record::read(call, &Id(&call.args).id()?).await?.active.contains(&Participant::of(call.user()));
+    let action = if has_joined { InConversation::Read } else { InConversation::Attend };
+    change(call, action, &people, leave).await
 }
 
 fn join(record: &mut Record, people: &[Participant]) -> Result<(), Failure> {
@@ -177,10 +182,11 @@ fn is_owner(call: &Call, id: &str) -> bool {
 /// Changes the requested call, if the caller owns it or is the only participant whom the change concerns.
 async fn change(
     call: &Call,
+    action: InConversation,
     concerned: &[Participant],
     change: impl Fn(&mut Record) -> Result<(), Failure>,
 ) -> ApiResult {
-    let id = requested(call, InConversation::Attend).await?.id;
+    let id = requested(call, action).await?.id;
     if !is_owner(call, &id) && concerned != [Participant::of(call.user())] {
         return Err(Failure::named("not_allowed"));
     }

@@ -2,7 +2,8 @@
 
 use crate::Context;
 use actors_model::command::{Command, Operation};
-use actors_model::item_table::PutCondition;
+use actors_model::conversation::calls;
+use actors_model::item_table::{CALL_PREFIX, PutCondition};
 use actors_store::{LogId, StoreError};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
@@ -46,6 +47,26 @@ impl Context {
         when: PutCondition,
     ) -> Result<(), Refusal> {
         self.execute(log.clone(), Command::system("", keep(id, what, when))).await.map(drop)
+    }
+
+    /// Removes the item of a call. Nobody can leave or end the call afterwards, so its messages first show it as ended.
+    #[cluster::boxed]
+    pub async fn remove_call(&self, log: &LogId, id: String, item: &ItemRow) -> Result<(), Refusal> {
+        for (channel, us) in calls::messages_of(item) {
+            let conversation = Self::conversation(&log.workspace, &channel);
+            let content =
+                self.store.message(&conversation, us).await?.and_then(|row| row.content).unwrap_or_default();
+            if let Some(ended) =
+                calls::ended(&content, id.trim_start_matches(CALL_PREFIX), self.host.now_us())
+            {
+                match self.execute(conversation, calls::show(us, &ended)).await {
+                    // The message or its channel may be gone by now.
+                    Ok(_) | Err(Refusal::Named(_)) => {}
+                    Err(refusal) => return Err(refusal),
+                }
+            }
+        }
+        self.remove_item(log, ItemKind::FileRecord, id).await.map(drop)
     }
 
     /// Removes an item in the server's name, if it exists. Of concurrent calls, exactly one returns true.

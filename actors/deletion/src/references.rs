@@ -2,10 +2,12 @@
 
 use crate::{StepResult, Subject, Task, logs};
 use actors_channel::channel::load::all_pages;
-use actors_context::Context;
+use actors_context::{Context, Pages};
 use actors_model::command::Operation;
-use actors_model::item_table::{PutCondition, USER_KINDS, WORKSPACE_KINDS};
+use actors_model::conversation::calls;
+use actors_model::item_table::{CALL_PREFIX, PutCondition, USER_KINDS, WORKSPACE_KINDS};
 use actors_store::LogId;
+use actors_store::live::with_deleted;
 use proto::id::UserId;
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
@@ -27,6 +29,9 @@ const NOTIFICATION_KINDS: &[ItemKind] = &[ItemKind::Listener, ItemKind::Preferen
 impl Task<'_> {
     pub(crate) async fn erase_in_logs_of(&self, owner: &UserId) -> StepResult {
         let log = Context::user(self.workspace, owner);
+        if matches!(self.subject, Subject::Channel(_)) || self.record.subject == owner.as_str() {
+            self.remove_calls(&log).await?;
+        }
         if *self.subject != Subject::Workspace && self.record.subject != owner.as_str() {
             return self.erase_references(&log, REFERRING_KINDS).await;
         }
@@ -55,6 +60,27 @@ impl Task<'_> {
         }
         self.leave_usergroups(&own).await?;
         self.erase_references(&own, WORKSPACE_KINDS).await
+    }
+
+    /// Removes all calls of an erased person. For a channel, it removes those that only deleted channels have shown.
+    async fn remove_calls(&self, log: &LogId) -> StepResult {
+        let store = with_deleted(&*self.context.store);
+        let mut pages = Pages::new(|after| store.items(log, ItemKind::FileRecord, after, logs::PAGE_ITEMS));
+        while let Some(mut rows) = pages.next_rows().await? {
+            rows.retain(|(id, _)| id.starts_with(CALL_PREFIX));
+            for (id, item) in rows {
+                let messages = calls::messages_of(&item);
+                let mut is_deleted = !messages.is_empty();
+                for (channel, _) in messages {
+                    is_deleted &=
+                        store.conversation(self.workspace, &channel).await?.is_some_and(|row| row.deleted);
+                }
+                if is_deleted || matches!(self.subject, Subject::User { .. }) {
+                    self.context.remove_call(log, id, &item).await?;
+                }
+            }
+        }
+        Ok(())
     }
 
     async fn erase_references(&self, log: &LogId, kinds: &[ItemKind]) -> StepResult {

@@ -83,6 +83,12 @@ impl Team<'_> {
         assert_eq!(self.command(&self.admin, "settings.set", change).await, "ok");
     }
 
+    async fn delete_channel(&self, name: &str) {
+        self.node.operate("channel.delete", json!({ "channel": name, "confirm": name })).await;
+        let list = async || self.node.operate("deletion.list", json!({})).await.to_string();
+        self.node.until("the deletion ends", async || !list().await.contains("running")).await;
+    }
+
     async fn socket(&self, user: &SlackUser) -> SlackSocket {
         let mut socket = self.node.native();
         assert_eq!(frame(&mut socket, json!({ "hello": { "token": user.token } })).await, "ok");

@@ -3,7 +3,7 @@
 use crate::Call;
 use actors_context::{Context, items};
 use actors_model::calendar::DAY_US;
-use actors_model::command::{Command, Operation};
+use actors_model::command::Command;
 use actors_model::conversation::calls;
 use actors_model::item_table::{CALL_PREFIX, PutCondition};
 use actors_slack::failure::Failure;
@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// A call that has not changed for this long may be removed. Its messages keep their copies.
+/// A call that has not changed for this long may be removed. Its messages then show it as ended.
 const LIFETIME_US: Micros = 30 * DAY_US;
 /// Number of its owner's calls whose age a new call checks.
 const SWEPT_MAX: usize = 8;
@@ -73,7 +73,7 @@ pub(super) struct Record {
     pub(super) date_end: Option<u64>,
     pub(super) active: Vec<Participant>,
     pub(super) left: Vec<Participant>,
-    /// The conversation and the time of each message that shows the call.
+    /// The conversation and the time of each message that shows the call. [`calls::messages_of`] reads it too.
     pub(super) messages: Vec<(String, Micros)>,
     /// Grows with each change that messages show. It follows the clock, so that it still does after a failover.
     pub(super) revision: u64,
@@ -118,8 +118,7 @@ impl Record {
             call.context.store.items(&log, ItemKind::FileRecord, Some(after), SWEPT_MAX).await?.rows
         {
             if id.starts_with(CALL_PREFIX) && row.updated_us + LIFETIME_US < call.context.host.now_us() {
-                let remove = Command::system("", Operation::Drop { kind: ItemKind::FileRecord, id });
-                try_execute(call, log.clone(), remove).await?;
+                Context { once: None, ..call.context.clone() }.remove_call(&log, id, &row).await?;
             }
         }
         if self.write(call).await? { Ok(self) } else { Self::read(call, &self.id).await }

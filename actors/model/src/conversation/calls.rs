@@ -4,9 +4,11 @@ use super::message_cache::MessageLookup;
 use super::{Conversation, append_silent, check_content};
 use crate::aggregate::{Decision, MissingRow};
 use crate::command::{Command, Operation};
+use proto::id::ConversationId;
 use proto::ts::Micros;
 use proto::v1::event::Body;
-use proto::v1::{Content, Edited};
+use proto::v1::item_row::What;
+use proto::v1::{Content, Edited, ItemRow};
 use serde_json::Value;
 
 fn call_blocks(content: &Content) -> impl Iterator<Item = Value> + use<> {
@@ -31,6 +33,25 @@ pub fn is_running(content: &Content) -> bool {
 /// does not mark the message as edited.
 pub fn show(target_us: Micros, call: &Value) -> Command {
     Command::system("", Operation::Unfurl { target_us, attachments: call.to_string() })
+}
+
+/// Returns a message's copy of a running call as it is after the call's end, for [`show`].
+pub fn ended(content: &Content, id: &str, end_us: Micros) -> Option<Value> {
+    let mut call = call_blocks(content).find(|block| block["call_id"] == id)?["call"].take();
+    call["revision"] = end_us.max(call["revision"].as_u64()?.saturating_add(1)).into();
+    let state = call.get_mut("v1").filter(|state| state["has_ended"] == false)?;
+    (state["has_ended"], state["date_end"]) = (true.into(), (end_us / 1_000_000).into());
+    state["active_participants"] = Value::Array(Vec::new());
+    Some(call)
+}
+
+/// Returns the conversation and the time of each message that follows a stored call.
+pub fn messages_of(item: &ItemRow) -> Vec<(ConversationId, Micros)> {
+    let Some(What::FileRecord(stored)) = &item.what else { return Vec::new() };
+    let record: Value = serde_json::from_str(&stored.text).unwrap_or_default();
+    let messages: Vec<(String, Micros)> =
+        serde_json::from_value(record["messages"].clone()).unwrap_or_default();
+    messages.into_iter().filter_map(|(channel, us)| Some((channel.parse().ok()?, us))).collect()
 }
 
 impl Conversation {

@@ -83,7 +83,7 @@ fn only_its_owner_shows_a_call_and_a_retried_post_stays_one() {
 }
 
 #[test]
-fn erasing_a_person_erases_their_calls() {
+fn erasing_a_person_ends_and_erases_their_calls() {
     Team::test(async |team| {
         team.set("call_url", PATTERN).await;
         let (context, id) = (&team.node.context, team.start_call(&team.member).await["call"]["id"].take());
@@ -93,6 +93,45 @@ fn erasing_a_person_erases_their_calls() {
         assert!(has_room().await);
         team.node.operate("user.erase", json!({ "user": "member", "confirm": "member" })).await;
         eventually("the erasure", async || Ok(!has_room().await)).await.unwrap();
+        let page =
+            team.node.answer(&team.owner, "conversations.history", json!({ "channel": team.tea })).await;
+        let shown = page["messages"].array().iter().find_map(|message| message.pointer("/blocks/0/call/v1"));
+        assert_fields(shown.unwrap(), json!({ "has_ended": true, "active_participants": [] }));
         assert_eq!(team.method(&team.owner, "calls.info", json!({ "id": id })).await, "not_found");
+    });
+}
+
+#[test]
+fn people_leave_and_end_a_call_after_leaving_its_public_channel() {
+    Team::test(async |team| {
+        team.set("call_url", PATTERN).await;
+        let (node, id) = (team.node, team.start_call(&team.member).await["call"]["id"].take());
+        let admin = json!({ "id": id, "users": [{ "slack_id": team.admin.id }] });
+        node.ok(&team.admin, "calls.participants.add", admin.clone()).await;
+        for user in [&team.member, &team.admin] {
+            node.ok(user, "conversations.leave", json!({ "channel": team.tea })).await;
+        }
+        let left = node.ok(&team.admin, "calls.participants.remove", admin.clone()).await;
+        assert_eq!(left["call"]["users"], json!([{ "slack_id": team.member.id }]));
+        assert_eq!(team.method(&team.admin, "calls.participants.add", admin).await, "not_found");
+        assert!(node.ok(&team.member, "calls.end", json!({ "id": id })).await["call"]["date_end"].is_u64());
+    });
+}
+
+#[test]
+fn a_call_goes_with_the_last_channel_that_shows_it() {
+    Team::test(async |team| {
+        let (node, bot) = (team.node, &team.bot);
+        let add = json!({ "external_unique_id": "x", "join_url": "https://meet.example/merger", "title": "merger" });
+        let id = node.ok(bot, "calls.add", add).await["call"]["id"].take();
+        for channel in [&team.tea, &node.channel(bot, "plans").await] {
+            let post = json!({ "channel": channel, "blocks": [{ "type": "call", "call_id": id }] });
+            assert_eq!(team.method(bot, "chat.postMessage", post).await, "ok");
+        }
+        for (name, code) in [("tea", "ok"), ("plans", "not_found")] {
+            team.delete_channel(name).await;
+            assert_eq!(team.method(bot, "calls.info", json!({ "id": id })).await, code);
+            assert_eq!(format!("{:?}", node.events(&bot.log()).await).contains("merger"), code == "ok");
+        }
     });
 }
