@@ -33,14 +33,21 @@ fn texts(value: &Value) -> impl Iterator<Item = &str> {
     value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice).iter().filter_map(Value::as_str)
 }
 
+/// Returns whether a request's argument `value` is a list of channels, separated by commas.
+pub fn lists_channels(args: &Value) -> bool {
+    args["setting"] == "default_channels" && args["value"] != "none"
+}
+
 /// Removes every text from an entry's arguments and error that could be a name or an address.
 pub fn remove_names(entry: &mut Value) {
     let verb = entry["verb"].as_str().unwrap_or_default();
     let keeps_name = NEUTRAL_VERBS.iter().any(|start| verb.starts_with(start));
     let keeps_all = verb.starts_with("settings.");
+    let has_channels = lists_channels(&entry["args"]);
     let is_kept = |name: &str, text: &str| match name {
         "workspace" => false,
         "name" => keeps_name,
+        "value" if has_channels => is_id(text),
         "ts" => text.parse::<f64>().is_ok(),
         _ => {
             keeps_all
@@ -80,7 +87,9 @@ impl Subject<'_> {
 
     fn is_named_by(&self, entry: &Value) -> bool {
         let args = entry["args"].as_object().into_iter().flatten().filter(|(name, _)| *name != "workspace");
-        let mut all = args.map(|(_, value)| value).chain([&entry["id"]]).flat_map(texts);
+        let list = entry["args"]["value"].as_str().filter(|_| lists_channels(&entry["args"]));
+        let listed = list.into_iter().flat_map(|list| list.split(',')).map(str::trim);
+        let mut all = args.map(|(_, value)| value).chain([&entry["id"]]).flat_map(texts).chain(listed);
         let is_name = |text: &str| self.names.contains(text) || (self.is_name)(text);
         self.is_in_workspace(entry)
             && (self.id == self.workspace || all.any(|text| is_name(text.trim_start_matches(['@', '#']))))
@@ -169,6 +178,23 @@ pub async fn forget_matching<'a>(
     .await?;
     // The entry that links a name to the id is rewritten last, so that a repeated run still finds the others.
     rewrites.sort_by_key(|(log, row, _)| (linking.contains(log), Reverse(row.us)));
+    for (log, row, text) in rewrites {
+        Appender::shared(context, log).write(Write::rewrite(row, text)).await?;
+    }
+    Ok(())
+}
+
+/// Removes the names of default channels, which release 0.2.0 stored in a workspace's own log.
+#[cluster::boxed]
+pub async fn forget_default_channels(context: &Context, workspace: &WorkspaceId) -> Result<(), StoreError> {
+    let mut rewrites = Vec::new();
+    read_all(context, &[audit_log::of_workspace(workspace)], |log, row, mut entry| {
+        if lists_channels(&entry["args"]) && !texts(&entry["args"]["value"]).all(is_id) {
+            remove_names(&mut entry);
+            rewrites.push((log.clone(), row, entry.to_string()));
+        }
+    })
+    .await?;
     for (log, row, text) in rewrites {
         Appender::shared(context, log).write(Write::rewrite(row, text)).await?;
     }

@@ -99,6 +99,9 @@ impl Task<'_> {
                 if *subject == Subject::Workspace {
                     actors_audit::forget_workspace(context, workspace).boxed().await?;
                 }
+                if matches!(subject, Subject::Channel(_)) {
+                    actors_audit::names::forget_default_channels(context, workspace).await?;
+                }
                 notices::add(context, record).boxed().await?;
                 next.names.clear();
             }

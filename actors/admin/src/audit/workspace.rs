@@ -59,7 +59,11 @@ pub async fn action(
     if let Some(name) = named.get("name").cloned().filter(|_| command.verb.starts_with("user.")) {
         named.entry("user").or_insert(name);
     }
-    for argument in ["user", "member", "to", "channel"] {
+    let list = args["value"].as_str().filter(|_| actors_audit::names::lists_channels(args));
+    if let Some(list) = list {
+        named.insert("value".to_owned(), list.split(',').map(str::trim).collect());
+    }
+    for argument in ["user", "member", "to", "channel"].into_iter().chain(list.map(|_| "value")) {
         let names = match named.get_mut(argument) {
             Some(Value::Array(names)) => &mut names[..],
             Some(name) => std::slice::from_mut(name),
@@ -68,7 +72,7 @@ pub async fn action(
         for name in names.iter_mut().take(RESOLVED_NAMES_MAX) {
             let text = name.as_str().unwrap_or_default();
             let id = match argument {
-                "channel" => find::channel(context, workspace, text).await.map(|id| id.to_string()),
+                "channel" | "value" => find::channel(context, workspace, text).await.map(|id| id.to_string()),
                 _ => find::user(context, workspace, text).await.map(|id| id.to_string()),
             };
             // The command itself reports a name that cannot be found.

@@ -139,15 +139,19 @@ const ROLES: Record<string, string> = {
 export type Names = Map<string, string>;
 
 const person = (id: string) => (/^[UW]/.test(id) ? displayName(id) : t("someone"));
+const channel = (id: string, names: Names) => (names.has(id) ? `#${names.get(id)}` : t("a channel"));
 const WORDINGS: Record<string, (text: string, names: Names) => string | undefined> = {
   user: person,
   to: person,
-  channel: (id, names) => (names.has(id) ? `#${names.get(id)}` : t("a channel")),
+  channel,
   usergroup: (id, names) => (names.has(id) ? t("the group {name}", { name: names.get(id) }) : t("a user group")),
   role: (role) => ROLES[role],
   setting: (setting) => SETTING_LABELS[setting],
-  // An address or a list of channels is shown as it is.
-  value: (value) => (/^\w+$/.test(value) ? valueLabel(value) : value),
+  value: (value, names) => {
+    if (/^[CG][A-Z0-9]+$/.test(value)) return channel(value, names);
+    // An address is shown as it is.
+    return /^\w+$/.test(value) ? valueLabel(value) : value;
+  },
   period: periodInWords,
   kind: (kind) => SIGN_IN_METHODS[kind] ?? kind.replace("-", " "),
   mode: (mode) => mode.replace("admins", t("only administrators")),

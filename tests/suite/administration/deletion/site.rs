@@ -117,6 +117,11 @@ impl Site {
         let reported = channel.write(node, CHANNEL).await?;
         channel.decorate(node, CHANNEL, &reported).await?;
         node.admin_line("channel join --workspace demo --channel zqchannel --user admin").await?;
+        node.operate("settings set default_channels general,zqchannel").await?;
+        let call = json!({ "external_unique_id": "1", "title": CHANNEL, "join_url": "https://meet.example/zqchannel" });
+        let id = node.ok("calls.add", &ann, call).await?["call"]["id"].take();
+        let shown = channel.post(node, json!({ "blocks": [{ "type": "call", "call_id": id }] })).await?;
+        channel.call(node, "chat.delete", json!({ "ts": shown })).await?;
 
         node.admin_line("workspace create zqspace-old").await?;
         let token = person(node, "zqspace-old", WORKSPACE).await?;

@@ -137,3 +137,19 @@ fn members_install_an_app_once_the_setting_allows_it() {
         assert!(install(&team.member.token).await);
     });
 }
+
+#[test]
+fn the_audit_log_keeps_no_name_of_a_deleted_default_channel() {
+    use actors_audit::appender::{Appender, Write};
+    Team::test(async |team| {
+        let (node, wombat) = (team.node, team.node.channel(&team.owner, "wombat").await);
+        team.set("default_channels", "tea, #wombat").await;
+        // Release 0.2.0 stored the names.
+        let old = json!({ "verb": "settings.set", "args": { "setting": "default_channels", "value": "tea,wombat" } });
+        let log = actors_store::audit_log::of_workspace(&team.owner.ids().0);
+        Appender::shared(&node.context, log.clone()).write(Write::new(old.to_string())).await.unwrap();
+        team.delete_channel("wombat").await;
+        assert_eq!(team.audited("settings.set").await[0]["args"]["value"], json!([team.tea, wombat]));
+        assert!(!format!("{:?}", node.events(&log).await).contains("wombat"));
+    });
+}
