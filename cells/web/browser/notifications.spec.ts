@@ -152,3 +152,57 @@ test("the service worker shows a push message until it is read", async ({ server
   await button(page, "Turn off push on this device").click();
   await expect.poll(devices).toBe(0);
 });
+
+test("the service worker resubscribes, shows a message once and a late ring as missed", async ({ server, visit }) => {
+  const { ada, path } = await team(server);
+  const page = await visit(path, { as: ada, permissions: ["notifications"], serviceWorkers: "allow" });
+  await page.evaluate(standIn);
+  await openSettings(page);
+  await button(page, "Turn on push on this device").click();
+  const records = () => page.evaluate(async () => (await (await caches.open("push")).keys()).length);
+  await expect.poll(records).toBe(1);
+  const worker = page.context().serviceWorkers()[0] ?? (await page.context().waitForEvent("serviceworker"));
+  const old = await page.evaluate(async () => (await PushManager.prototype.getSubscription())?.toJSON());
+  const shown = await worker.evaluate(async (old) => {
+    const fire = (type: string, fields: object) =>
+      new Promise((waitUntil) => dispatchEvent(Object.assign(new Event(type), fields, { waitUntil })));
+    const subscribe = async () => ({ toJSON: () => ({ ...old, endpoint: `${old?.endpoint}/new` }) });
+    Object.assign(PushManager.prototype, { subscribe });
+    await fire("pushsubscriptionchange", { oldSubscription: old });
+    // This tray ignores tags.
+    const tray = new Set<NotificationOptions>();
+    Object.assign(ServiceWorkerRegistration.prototype, {
+      showNotification: async (_title: string, options: NotificationOptions) => tray.add(options),
+      getNotifications: async () => [...tray].map((one) => ({ ...one, close: () => tray.delete(one) })),
+    });
+    navigator.setAppBadge = async () => {};
+    const ring = (ageMs: number) => ({ body: "Call", call: true, tag: `D1/${(Date.now() - ageMs) * 1000}` });
+    const hello = { body: "Hello", call: false, tag: "C1/1" };
+    for (const push of [hello, hello, ring(0), ring(46_000)]) await fire("push", { data: { json: () => push } });
+    return [...tray].map(({ body, requireInteraction }) => `${body}: ${requireInteraction}`);
+  }, old);
+  expect(shown).toEqual(["Hello: false", "Call: true", "Missed call: false"]);
+
+  const call = async (route: string, data = {}) =>
+    (await page.request.post(`/web/notifications/${route}`, { data, headers: { origin: server.url } })).json();
+  expect((await call("info")).devices).toBe(1);
+  await call("unsubscribe", { endpoint: `${old?.endpoint}/new` });
+  expect((await call("info")).devices).toBe(0);
+  await button(page, /^Turn off push/).click();
+  await expect.poll(records).toBe(0);
+});
+
+test("two tabs show one notification", async ({ server, visit }) => {
+  const { ada, bob, channel } = await team(server);
+  const first = await visit("/client/people", { as: ada });
+  await first.context().addInitScript(standIn);
+  const tabs = [first, await first.context().newPage()];
+  for (const tab of tabs) {
+    await tab.goto(first.url());
+    await expect(button(tab, /^Account/).getByRole("img", { name: "online" })).toBeVisible();
+  }
+  await server.post(bob, channel, `For <@${ada.id}>`);
+  for (const tab of tabs) await expect(tab).toHaveTitle(/^\(1\)/);
+  const shown = async () => (await Promise.all(tabs.map((tab) => tab.evaluate("shown")))).flat();
+  await expect.poll(shown).toEqual(["For @Ada"]);
+});

@@ -1,7 +1,7 @@
 // The service worker. It serves the client without a network, receives shared content and shows push messages.
 
 import { SHARE_PATH, storeShare } from "../client/state/share";
-import { openNotification, showPush } from "./push";
+import { openNotification, resubscribe, showPush } from "./push";
 import { cachedPath, installRelease, removeOldReleases, serve } from "./release";
 
 declare const self: ServiceWorkerGlobalScope;
@@ -14,6 +14,7 @@ async function receiveShare(request: Request): Promise<Response> {
 self.addEventListener("install", (event) => event.waitUntil(installRelease().then(() => self.skipWaiting())));
 self.addEventListener("activate", (event) => event.waitUntil(removeOldReleases().then(() => self.clients.claim())));
 self.addEventListener("push", (event) => event.waitUntil(showPush(event.data?.json())));
+self.addEventListener("pushsubscriptionchange", (event) => event.waitUntil(resubscribe(event.oldSubscription)));
 self.addEventListener("notificationclick", (event) => event.waitUntil(openNotification(event.notification)));
 
 self.addEventListener("fetch", (event) => {

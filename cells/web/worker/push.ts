@@ -1,8 +1,13 @@
-// Shows the server's push messages, and opens the message when one is clicked.
+// Shows the server's push messages, opens the message when one is clicked, and keeps the subscription alive.
+
+import { teamsWithPush } from "../client/state/pushRecords";
+import { replaceNotification } from "../client/state/replaceNotification";
 
 declare const self: ServiceWorkerGlobalScope;
 
 const REQUEST_TIMEOUT_MS = 10_000;
+/** A call rings for this long. A push service keeps its message for hours while the device is offline. */
+const RING_MS = 45_000;
 
 interface Push {
   title: string;
@@ -17,14 +22,15 @@ interface Push {
 
 export async function showPush({ title, body, path, tag, team, more = 0, call }: Push): Promise<void> {
   const earlier = more ? `\nand ${more} earlier ${more === 1 ? "message" : "messages"}` : "";
+  const isMissed = call && Date.now() - Number(tag.split("/")[1]) / 1000 >= RING_MS;
   const options = {
-    body: body + earlier,
+    body: (isMissed ? "Missed call" : body) + earlier,
     tag,
     icon: "/icon-192.png",
     data: { path, team, more },
-    requireInteraction: call,
+    requireInteraction: call && !isMissed,
   };
-  await self.registration.showNotification(title, options);
+  await replaceNotification(self.registration, title, options);
   if (team) await closeRead(team, tag).catch(() => {});
   await updateBadge();
 }
@@ -32,6 +38,24 @@ export async function showPush({ title, body, path, tag, team, more = 0, call }:
 async function post<Result>(path: string, headers: Record<string, string>, args: object): Promise<Result> {
   const init = { method: "POST", body: JSON.stringify(args), signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) };
   return (await fetch(path, { ...init, headers: { "content-type": "application/json", ...headers } })).json();
+}
+
+/** Replaces a subscription that the browser has ended. If that fails, the page does it when it is next opened. */
+export async function resubscribe(old?: PushSubscription | null): Promise<void> {
+  for (const team of await teamsWithPush()) await resubscribeIn(team, old?.endpoint).catch(() => {});
+}
+
+async function resubscribeIn(team: string, oldEndpoint?: string): Promise<void> {
+  const headers = { "waggle-workspace": team };
+  const { push_key } = await post<{ push_key?: string | null }>("/web/notifications/info", headers, {});
+  if (!push_key) return;
+  // This returns the new subscription if the browser has already made one.
+  const options = { userVisibleOnly: true, applicationServerKey: push_key };
+  const { endpoint, keys } = (await self.registration.pushManager.subscribe(options)).toJSON();
+  const { ok } = await post<{ ok: boolean }>("/web/notifications/subscribe", headers, { endpoint, ...keys });
+  if (ok && oldEndpoint && oldEndpoint !== endpoint) {
+    await post("/web/notifications/unsubscribe", headers, { endpoint: oldEndpoint });
+  }
 }
 
 /** Browsers end a subscription whose pushes show nothing. So reading causes no push, and the next one catches up. */

@@ -2,8 +2,9 @@
 
 import { signal } from "@preact/signals";
 import { t } from "../ui/i18n";
-import { RequestError, retrying, web } from "./http";
+import { RequestError, retrying, session, web } from "./http";
 import { askForNotifications, permission } from "./notifications";
+import { recordPush } from "./pushRecords";
 import { isSavedByAnyone, load, save } from "./storage";
 
 export interface NotificationInfo {
@@ -21,6 +22,7 @@ export const notificationInfo = () => retrying(() => web<NotificationInfo>("noti
 function setPush(isOn: boolean): void {
   isPushOn.value = isOn;
   save("push", isOn || undefined);
+  recordPush(session.peek()?.team.id ?? "", isOn).catch(() => {});
 }
 
 async function subscribe(key: string): Promise<void> {
@@ -58,7 +60,10 @@ export async function turnPushOff(): Promise<void> {
 
 /** Subscribes again after each start, because the browser may have a new endpoint and the user a new session. */
 export async function renewPush(): Promise<void> {
-  if (!isPushSupported || !load("push") || Notification.permission !== "granted") return;
+  if (!isPushSupported) return;
+  // An earlier session may have left its record for the service worker.
+  if (!load("push")) return setPush(false);
+  if (Notification.permission !== "granted") return;
   const { push_key } = await notificationInfo();
   if (!push_key) return;
   await subscribe(push_key);

@@ -3,10 +3,14 @@
 import type { Client, LogEvent } from "@waggle/client";
 import { conversation } from "./conversations";
 import { toUs } from "./message";
+import { replaceNotification } from "./replaceNotification";
 import { navigate } from "./router";
+import { load } from "./storage";
 import type { ThreadItem } from "./threads";
 
 const OPEN_MAX = 50;
+/** The other tabs receive a message within this time. */
+const CLAIM_MS = 10_000;
 const open = new Set<Notification>();
 
 interface Subject {
@@ -23,8 +27,24 @@ function subjectOf({ tag = "", data }: Notification): Subject {
   return { channel, us: Number(us), threadUs: toUs(String(data?.path).match(/thread_ts=([\d.]+)/)?.[1] ?? "0") };
 }
 
+/** Returns whether this is the first tab to show a tag. Safari would show the notification of each. */
+function claim(tag?: string): Promise<boolean> {
+  if (!tag || !navigator.locks) return Promise.resolve(true);
+  return new Promise((resolve) => {
+    const hold = async (lock: Lock | null): Promise<void> => {
+      resolve(Boolean(lock));
+      if (lock) await new Promise((release) => setTimeout(release, CLAIM_MS));
+    };
+    navigator.locks.request(`notification:${tag}`, { ifAvailable: true }, hold).catch(() => resolve(true));
+  });
+}
+
 export async function showNotification(title: string, path: string, more: NotificationOptions): Promise<void> {
   const options = { ...more, icon: "/icon-192.png", data: { path } };
+  if (!(await claim(more.tag))) return;
+  const worker = await registration().catch(() => undefined);
+  // A push of the same message can close only a notification that belongs to the service worker.
+  if (worker?.active && load("push")) return replaceNotification(worker, title, options);
   try {
     const shown = new Notification(title, options);
     shown.onclick = () => {
@@ -36,7 +56,7 @@ export async function showNotification(title: string, path: string, more: Notifi
     for (const oldest of open) if (open.size > OPEN_MAX && open.delete(oldest)) oldest.close();
   } catch {
     // Phone browsers allow notifications only from a service worker.
-    await (await registration())?.showNotification(title, options);
+    if (worker) await replaceNotification(worker, title, options);
   }
 }
 
