@@ -4,6 +4,7 @@ mod analysis;
 mod cache;
 mod contract;
 mod delayed_commits;
+mod denied;
 mod kafka;
 mod language;
 mod opensearch;

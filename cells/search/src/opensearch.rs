@@ -119,13 +119,20 @@ impl OpenSearchIndex {
         let down = || self.error("it is unreachable, and requests resume when it responds");
         let response = response.ok_or_else(down)?.map_err(failed)?;
         let status = response.status();
-        if [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&status) {
+        if status == StatusCode::UNAUTHORIZED {
             return Err(self.error("access was denied; check search.username and search.password_file"));
         }
         if status == StatusCode::PAYLOAD_TOO_LARGE {
             return Ok((status, Value::Null));
         }
-        let body = serde_json::from_slice(&response.bytes().await.map_err(failed)?);
+        let bytes = response.bytes().await.map_err(failed)?;
+        let body = serde_json::from_slice::<Value>(&bytes);
+        if status == StatusCode::FORBIDDEN {
+            // A proxy or a hosted service answers in a format of its own.
+            let (body, text) = (body.unwrap_or_default(), String::from_utf8_lossy(&bytes));
+            let reason = body["error"]["reason"].as_str().unwrap_or(&text).replace(char::is_control, " ");
+            return Err(self.error(format!("access was denied; check the role of search.username: {reason}")));
+        }
         Ok((status, body.map_err(|_| self.error(format!("the response ({status}) is not JSON")))?))
     }
 
