@@ -329,7 +329,8 @@ async fn start_and_bootstrap(
     cells_outbound::traces::start(&node, &config.traces).map_err(BootError::Traces)?;
     journal::open(&node, &config.node.data).await?;
     let (url, owns_channels) = (&config.actors.public_url, config.node.has_role("channels"));
-    cells_outbound::notifications::start(&node, &config.notifications, &config.courier, url, owns_channels)
+    let (base, added) = (&config.notifications, &config.added.notifications);
+    cells_outbound::notifications::start_with(&node, base, added, &config.courier, url, owns_channels)
         .map_err(BootError::Notifications)?;
     if config.bus.is_enabled() {
         node.use_bus(cells_bus::Valkey::new(host.clone(), config.bus.clone()), config.bus.gateways_min);

@@ -1,6 +1,7 @@
 //! Notifications by email and Web Push, on real processes and the servers of `tests/servers`.
 
 mod durability;
+mod hosted_mail;
 mod inbox;
 mod mail;
 mod message_text;

@@ -14,7 +14,7 @@ const SPELLINGS: &[(&str, &str, &str)] = &[
     ("actors.gateway_url", "Own", "'own'"),
     ("cassandra.url", "Cassandra://db1, db2:9042/chat/", "'cassandra://db1,db2:9042/chat'"),
     ("notifications.smtp_url", "SMTPS://mail.example.com\r", "'smtps://mail.example.com'"),
-    ("notifications.smtp_connections_max", " 3", "3"),
+    ("notifications.smtp_connections_max", " 5", "5"),
     ("events.kafka", "a:9092, b:9092,", "'a:9092,b:9092'"),
     ("gateway.listen", "9000", "'127.0.0.1:9000'"),
     ("gateway.listen", ":9000", "'0.0.0.0:9000'"),
@@ -135,10 +135,10 @@ fn an_error_names_the_setting_and_what_it_takes() -> Result<()> {
 
 #[test]
 fn an_added_key_shares_its_section_and_is_never_ignored() -> Result<()> {
-    let sets = ["notifications.smtp_connections_max=3", "notifications.push=off"];
+    let sets = ["notifications.smtp_connections_max=5", "notifications.push=off"];
     let sources = || Sources { sets: sets.map(String::from).into(), ..Sources::default() };
     let settings = Settings::load(sources())?;
-    assert_eq!((settings.added.notifications.smtp_connections_max, settings.notifications.push), (3, false));
+    assert_eq!((settings.added.notifications.smtp_connections_max, settings.notifications.push), (5, false));
     assert!(load(sources()).unwrap_err().to_string().contains("smtp_connections_max is set"));
     let [misspelled, ..] = from_each_source("notifications.smtp_connections", "3")?;
     assert!(misspelled.unwrap_err().contains("`smtp_connections_max`"));

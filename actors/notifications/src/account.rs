@@ -18,8 +18,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::time::Duration;
 
-/// Maximum duration of an attempt, including the wait for a connection. A browser may be waiting for it.
+/// Maximum duration of an attempt, including the wait for a connection.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(15);
+/// Maximum duration of all attempts of [`send`]. A browser may be waiting for them.
+const SEND_TIMEOUT: Duration = ATTEMPT_TIMEOUT;
+/// The pause before each attempt of [`send`], in seconds.
+const SEND_PAUSES_S: [u64; 3] = [0, 1, 2];
 /// The pause before each attempt of [`notify`], in seconds.
 const PAUSES_S: [u64; 5] = [0, 5, 60, 300, 900];
 /// Number of random bytes in a `Message-ID`.
@@ -132,12 +136,25 @@ async fn attempt(notifier: &Notifier, workspace: &WorkspaceId, mut mail: Mail) -
         if let Ok(Some(team)) = workspaces::row(context, workspace).await {
             mail.subject = format!("[{}] {}", one_line(&team.name), mail.subject);
         }
-        let _connection = notifier.0.mail_attempts.acquire().await;
+        let _connection = notifier.0.mail_connections.acquire().await;
         mailer.send(mail).await
     };
     let sent = context.host.timeout(ATTEMPT_TIMEOUT, Box::pin(sent)).await;
     sent.unwrap_or_else(|_| Err(SendError::Unreachable("the mail server did not answer in time".to_owned())))
         .inspect_err(|error| tracing::warn!(%workspace, %error, "cannot send an email about an account"))
+}
+
+/// Makes an attempt after each pause, until one has a final result. Returns whether the email was accepted.
+async fn deliver(notifier: &Notifier, workspace: &WorkspaceId, mail: Mail, pauses_s: &[u64]) -> bool {
+    for pause in pauses_s {
+        notifier.0.context.host.sleep(Duration::from_secs(*pause)).await;
+        match attempt(notifier, workspace, mail.clone()).await {
+            Ok(()) => return true,
+            Err(SendError::Gone(_)) => return false,
+            Err(SendError::Refused(_) | SendError::Unreachable(_)) => {}
+        }
+    }
+    false
 }
 
 /// Sends an email, and waits until the mail server has accepted it. Refusals: `mail_disabled`, `mail_failed`.
@@ -150,8 +167,15 @@ pub async fn send(
     text: &str,
 ) -> Result<(), Refusal> {
     let notifier = Notifier::of(context).filter(Notifier::has_mail).ok_or(Refusal::Named("mail_disabled"))?;
-    let sent = attempt(&notifier, workspace, draft(context, to, subject, text)).await;
-    sent.map_err(|_| Refusal::Named("mail_failed"))
+    let sent = deliver(&notifier, workspace, draft(context, to, subject, text), &SEND_PAUSES_S);
+    match context.host.timeout(SEND_TIMEOUT, Box::pin(sent)).await {
+        Ok(true) => Ok(()),
+        Ok(false) => Err(Refusal::Named("mail_failed")),
+        Err(_) => {
+            tracing::warn!(%workspace, "cannot send an email about an account: it was not accepted in time");
+            Err(Refusal::Named("mail_failed"))
+        }
+    }
 }
 
 /// Sends an email in the background, with retries, if there is a mail server and an address. The email may hold a
@@ -164,11 +188,6 @@ pub fn notify(context: &Context, workspace: &WorkspaceId, to: &str, subject: &st
             tracing::warn!(%workspace, "dropped an email about an account: too many are waiting");
             return;
         };
-        for pause in PAUSES_S {
-            notifier.0.context.host.sleep(Duration::from_secs(pause)).await;
-            if let Ok(()) | Err(SendError::Gone(_)) = attempt(&notifier, &workspace, mail.clone()).await {
-                return;
-            }
-        }
+        deliver(&notifier, &workspace, mail, &PAUSES_S).await;
     });
 }

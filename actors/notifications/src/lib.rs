@@ -50,8 +50,6 @@ const SECRET_ITEM_ID: &str = "secret";
 const MAIL_QUEUE: &str = "mail";
 /// The start of the id of a device's queue.
 const PUSH_QUEUE: &str = "push:";
-/// Maximum number of concurrent attempts, and thus of connections to the mail server.
-const MAIL_ATTEMPTS_MAX: usize = 8;
 /// Maximum number of concurrent attempts to push.
 const PUSH_ATTEMPTS_MAX: usize = 64;
 /// Maximum number of attempts that run or wait. A further one is repeated when its lease ends.
@@ -76,7 +74,9 @@ struct Shared {
     context: Context,
     settings: Settings,
     secret: OnceCell<String>,
+    /// Notifications wait here first, so that an email about an account does not queue behind all of them.
     mail_attempts: Semaphore,
+    mail_connections: Semaphore,
     push_attempts: Semaphore,
     waiting: Semaphore,
 }
@@ -88,11 +88,13 @@ pub struct Notifier(Arc<Shared>);
 impl Notifier {
     /// Starts the service. Only a node that may own logs needs to follow them. Call it at most once.
     pub fn start(context: &Context, settings: Settings, follows_logs: bool) {
+        let connections = settings.mailer.as_ref().map_or(1, |mailer| mailer.connections_max());
         let this = Self(Arc::new(Shared {
             context: context.clone(),
             settings,
             secret: OnceCell::new(),
-            mail_attempts: Semaphore::new(MAIL_ATTEMPTS_MAX),
+            mail_attempts: Semaphore::new(connections),
+            mail_connections: Semaphore::new(connections),
             push_attempts: Semaphore::new(PUSH_ATTEMPTS_MAX),
             waiting: Semaphore::new(WAITING_MAX),
         }));

@@ -177,8 +177,17 @@ impl Attempt<'_> {
                 self.next_us = Some(due_us);
                 Ok(Some("early"))
             }
+            None if let Some(until_us) = self.paused_until_us(&destination) => {
+                self.next_us = Some(until_us);
+                Ok(Some("throttled"))
+            }
             None => Box::pin(self.send(destination, &row, &unread)).await.map(|()| None),
         }
+    }
+
+    fn paused_until_us(&self, destination: &Destination) -> Option<Micros> {
+        let Destination::Push(device) = destination else { return None };
+        self.notifier.0.settings.pusher.as_ref()?.paused_until_us(device)
     }
 
     /// Drops all messages that are not finished yet.
@@ -218,7 +227,11 @@ impl Attempt<'_> {
                     return Err(Failed("address", "the stored email address is damaged".to_owned()));
                 }
                 (Destination::Mail, Some(mailer), _) => {
-                    mailer.send(compose::mail(notifier, workspace, (&user, row), unread).await?)
+                    let mail = compose::mail(notifier, workspace, (&user, row), unread).await?;
+                    Box::pin(async move {
+                        let _connection = notifier.0.mail_connections.acquire().await;
+                        mailer.send(mail).await
+                    })
                 }
                 (Destination::Push(device), _, Some(pusher)) => {
                     let key = notifier.key(Some(workspace), "vapid").await?;

@@ -1,7 +1,11 @@
 //! The interfaces to the mail server and to push services.
 
 use futures::future::BoxFuture;
+use proto::ts::Micros;
 use proto::v1::PushDevice;
+
+/// The default of [`Mailer::connections_max`].
+const CONNECTIONS_MAX: usize = 8;
 
 /// A plain-text email to one user. The name and the subject contain no control characters.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,6 +43,10 @@ pub enum SendError {
 pub trait Mailer: Send + Sync + 'static {
     /// Makes one attempt.
     fn send(&self, mail: Mail) -> BoxFuture<'_, Result<(), SendError>>;
+    /// Returns the maximum number of concurrent attempts.
+    fn connections_max(&self) -> usize {
+        CONNECTIONS_MAX
+    }
 }
 
 /// Sends Web Push messages. `key` is the private VAPID key (RFC 8292).
@@ -47,6 +55,10 @@ pub trait Pusher: Send + Sync + 'static {
     fn public_key(&self, key: &[u8; 32]) -> Option<String>;
     /// Returns whether a subscription has a usable endpoint and keys.
     fn is_valid(&self, device: &PushDevice) -> bool;
+    /// Returns the time until which the device's push service has asked to get no request for it.
+    fn paused_until_us(&self, _device: &PushDevice) -> Option<Micros> {
+        None
+    }
     /// Makes one attempt, only to a host that the server is allowed to contact.
     fn send(
         &self,

@@ -19,7 +19,7 @@ use cluster::host::Host;
 use connector::{GuardedConnector, HostExecutor};
 use futures::{FutureExt, future::BoxFuture};
 use http_body_util::{BodyExt, Full, Limited};
-use hyper::{Request, Response, StatusCode, Uri, body::Incoming, header};
+use hyper::{HeaderMap, Request, Response, StatusCode, Uri, body::Incoming, header};
 use hyper_util::client::legacy::{self, Client, connect::capture_connection};
 use hyper_util::rt::TokioTimer;
 use proxy::Route;
@@ -32,7 +32,7 @@ use tokio::net::lookup_host;
 use url::Url;
 
 /// Maximum number of redirects that one request follows (Slack's limit).
-const REDIRECTS_MAX: usize = 2;
+pub(crate) const REDIRECTS_MAX: usize = 2;
 /// An idle connection is closed after this time. Many servers close theirs after 5 s, and would lose a request that is
 /// sent at that moment.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
@@ -96,29 +96,35 @@ impl HyperHttpClient {
     }
 
     /// Posts the same headers and body to the URL and to the targets of its redirects, within one timeout.
-    async fn deliver(self, webhook: WebhookRequest) -> Result<WebhookResponse, DeliveryError> {
+    pub(crate) async fn deliver(
+        &self,
+        webhook: WebhookRequest,
+        redirects_max: usize,
+    ) -> Result<(WebhookResponse, HeaderMap), DeliveryError> {
         let deadline = self.host.monotonic() + Duration::from_millis(self.config.timeout_ms);
         let mut url = webhook.url.clone();
-        let (mut response, mut location) = self.exchange(&url, &webhook, deadline).await?;
-        for _ in 0..REDIRECTS_MAX {
-            let Some(next) = location else { break };
-            url = redirect_target(&url, &next)?;
-            (response, location) = match self.exchange(&url, &webhook, deadline).await {
+        let (mut response, mut headers) = self.exchange(&url, &webhook, deadline).await?;
+        for _ in 0..redirects_max {
+            // 303 is excluded: it says that the request was processed, so posting it again would repeat its effect.
+            let is_redirect = matches!(response.status, 301 | 302 | 307 | 308);
+            let Some(next) = headers.get(header::LOCATION).filter(|_| is_redirect) else { break };
+            url = redirect_target(&url, &String::from_utf8_lossy(next.as_bytes()))?;
+            (response, headers) = match self.exchange(&url, &webhook, deadline).await {
                 // The app's first URL was reached, so this counts as an attempt.
                 Err(DeliveryError::Unreached(why)) => return Err(redirect_failure(&why)),
                 result => result?,
             };
         }
-        Ok(response)
+        Ok((response, headers))
     }
 
-    /// Sends one request. Returns the response, and its `Location` if it redirects the request.
+    /// Sends one request. Returns the response and its headers.
     async fn exchange(
         &self,
         url: &str,
         webhook: &WebhookRequest,
         deadline: Duration,
-    ) -> Result<(WebhookResponse, Option<String>), DeliveryError> {
+    ) -> Result<(WebhookResponse, HeaderMap), DeliveryError> {
         let target = Target::parse(url)?;
         let mut request = Request::post(&target.url).header(header::HOST, host_header(&target.url));
         request = request.header(header::USER_AGENT, "Waggle");
@@ -140,23 +146,21 @@ impl HyperHttpClient {
         }
     }
 
-    async fn read(&self, response: Response<Incoming>) -> (WebhookResponse, Option<String>) {
+    async fn read(&self, response: Response<Incoming>) -> (WebhookResponse, HeaderMap) {
         let (head, body) = response.into_parts();
         let status = head.status.as_u16();
         let is_final = head.headers.get(NO_RETRY).is_some_and(|value| value == "1");
-        // 303 is excluded: it says that the request was processed, so posting it again would repeat its effect.
-        let location = head.headers.get(header::LOCATION).filter(|_| matches!(status, 301 | 302 | 307 | 308));
-        let location = location.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
         let body = Limited::new(body, self.config.answer_bytes_max).collect().await;
         // Discard an oversized body. The status still shows whether the app accepted the request.
         let body = body.map(|body| body.to_bytes().to_vec()).unwrap_or_default();
-        (WebhookResponse { status, is_final, body }, location)
+        (WebhookResponse { status, is_final, body }, head.headers)
     }
 }
 
 impl OutboundHttpClient for HyperHttpClient {
     fn post(&self, webhook: WebhookRequest) -> BoxFuture<'static, Result<WebhookResponse, DeliveryError>> {
-        self.clone().deliver(webhook).boxed()
+        let client = self.clone();
+        async move { Ok(client.deliver(webhook, REDIRECTS_MAX).await?.0) }.boxed()
     }
     fn download(&self, url: &str) -> BoxFuture<'static, Result<RemoteFile, DeliveryError>> {
         self.download_with_url(url).map(|result| result.map(|(_, file)| file)).boxed()

@@ -3,7 +3,7 @@
 mod push;
 mod smtp;
 
-pub use cells_settings::notifications::Config;
+pub use cells_settings::notifications::{Added, Config};
 
 use actors::node::Node;
 use actors_notifications::transport::{Mailer, Pusher};
@@ -13,8 +13,10 @@ use std::time::Duration;
 
 /// Maximum delay of a notification, in ms: one day.
 const DELAY_MS_MAX: u64 = 86_400_000;
+/// Maximum length of a server's reason in the log, in characters.
+const REASON_CHARS_MAX: usize = 300;
 
-/// Starts the node's notifications. It contacts no server. The error names an invalid setting.
+/// Like [`start_with`], with the defaults of [`Added`].
 pub fn start(
     node: &Node,
     config: &Config,
@@ -22,6 +24,19 @@ pub fn start(
     public_url: &str,
     owns_channels: bool,
 ) -> Result<(), String> {
+    start_with(node, config, &Added::default(), outbound, public_url, owns_channels)
+}
+
+/// Starts the node's notifications. It contacts no server. The error names an invalid setting.
+pub fn start_with(
+    node: &Node,
+    config: &Config,
+    added: &Added,
+    outbound: &crate::http_client::Config,
+    public_url: &str,
+    owns_channels: bool,
+) -> Result<(), String> {
+    added.check(config)?;
     let delay = |name: &str, ms: u64| match ms {
         0..=DELAY_MS_MAX => Ok(Duration::from_millis(ms)),
         _ => Err(format!("notifications.{name}: {ms} is more than a day")),
@@ -33,9 +48,9 @@ pub fn start(
         push_delay: delay("push_delay_ms", config.push_delay_ms)?,
     };
     if !config.smtp_url.is_empty() {
-        settings.mailer =
-            Some(Arc::new(smtp::SmtpMailer::new(node.context.host.clone(), config, public_url)?)
-                as Arc<dyn Mailer>);
+        settings.mailer = Some(
+            Arc::new(smtp::SmtpMailer::new(&node.context, config, added, public_url)?) as Arc<dyn Mailer>
+        );
     }
     if config.push {
         let pusher = push::WebPusher::new(&node.context, outbound, &config.push_contact, public_url)?;
@@ -43,4 +58,10 @@ pub fn start(
     }
     Notifier::start(&node.context, settings, owns_channels);
     Ok(())
+}
+
+/// Shortens a server's text to one line for the log.
+fn one_line(text: &str) -> String {
+    let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    words.chars().filter(|c| !c.is_control()).take(REASON_CHARS_MAX).collect()
 }

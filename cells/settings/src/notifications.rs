@@ -71,7 +71,7 @@ pub struct Added {
 impl Default for Added {
     fn default() -> Self {
         Self {
-            smtp_connections_max: 8,
+            smtp_connections_max: 3,
             smtp_oauth_token_url: String::new(),
             smtp_oauth_client_id: String::new(),
             smtp_oauth_client_secret_file: PathBuf::new(),

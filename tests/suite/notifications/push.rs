@@ -104,3 +104,26 @@ async fn a_direct_call_rings_without_the_delay() -> Result<()> {
     assert_eq!(caller.ok("drafts/list", json!({})).await?["drafts"], json!([]), "a call is no draft");
     Ok(())
 }
+
+#[tokio::test]
+async fn retry_after_holds_back_retries_and_new_messages() -> Result<()> {
+    let busy = MockServer::start(|request| {
+        let wait = if request.path == "/date" { "Fri, 01 Jan 2100 00:00:00 GMT" } else { "3600" };
+        hyper::Response::builder().status(429).header("retry-after", wait).body(String::new()).ok()
+    });
+    let (service, busy) = (PushService::start().await?, busy.await?);
+    let (team, bob) = Team::with_bob(options(None, &[PRIVATE])).await?;
+    let mut browser = team.browser("bob").await?;
+    let device = service.subscribe(&browser.ok("notifications/info", json!({})).await?["push_key"]).await?;
+    for path in ["date", "seconds"] {
+        browser
+            .ok("notifications/subscribe", with(&device, "endpoint", &format!("{}{path}", busy.url)))
+            .await?;
+    }
+    for postponed in [2, 4] {
+        team.say(&bob.id, "hello").await?;
+        team.until(&series("postponed", "push", "throttled"), postponed).await?;
+    }
+    assert_eq!(busy.take().len(), 2);
+    Ok(())
+}

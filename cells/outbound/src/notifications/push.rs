@@ -4,14 +4,19 @@
 mod crypto;
 mod tokens;
 
-use crate::http_client::{self, HyperHttpClient};
+use crate::http_client::{self, HyperHttpClient, REDIRECTS_MAX};
 use actors_context::Context;
-use actors_context::http_client::{OutboundHttpClient, WebhookRequest, WebhookResponse};
+use actors_context::http_client::{WebhookRequest, WebhookResponse};
 use actors_notifications::transport::{Pusher, SendError};
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
 use cells_network::Network;
+use cluster::cache::Cache;
 use cluster::host::Host;
 use futures::{FutureExt, future::BoxFuture};
+use hyper::header::RETRY_AFTER;
+use jiff::fmt::rfc2822::DateTimeParser;
+use parking_lot::Mutex;
+use proto::ts::Micros;
 use proto::v1::PushDevice;
 use std::sync::OnceLock;
 use tokens::Tokens;
@@ -23,14 +28,18 @@ const TIMEOUT_MS: u64 = 10_000;
 const RESPONSE_BYTES_MAX: usize = 4096;
 /// The time for which a push service keeps a message for a device that is offline, in seconds.
 const TTL_S: u64 = 4 * 3600;
-/// Maximum length of a push service's reason in the log, in characters.
-const REASON_CHARS_MAX: usize = 300;
+/// The longest pause that a push service can ask for: one day.
+const PAUSE_MAX_US: Micros = 86_400_000_000;
+/// Maximum number of endpoints whose pause is remembered.
+const PAUSES_MAX: usize = 10_000;
 
 pub(super) struct WebPusher {
     host: Host,
     outbound: http_client::Config,
     network: Network,
     tokens: Tokens,
+    /// The end of each endpoint's `Retry-After`.
+    pauses: Mutex<Cache<String, Micros>>,
     /// Created at the first push, because it loads the system's root certificates.
     client: OnceLock<HyperHttpClient>,
 }
@@ -54,6 +63,7 @@ impl WebPusher {
             outbound,
             network,
             tokens: Tokens::new(contact, public_url)?,
+            pauses: Mutex::new(Cache::new(PAUSES_MAX)),
             client: OnceLock::new(),
         })
     }
@@ -88,6 +98,10 @@ impl Pusher for WebPusher {
         self.parse(device).is_some()
     }
 
+    fn paused_until_us(&self, device: &PushDevice) -> Option<Micros> {
+        self.pauses.lock().get(&device.endpoint).copied().filter(|until_us| *until_us > self.host.now_us())
+    }
+
     fn send(
         &self,
         key: [u8; 32],
@@ -103,7 +117,11 @@ impl Pusher for WebPusher {
             });
             let unreachable =
                 |error| SendError::Unreachable(format!("cannot reach the push service: {error}"));
-            let response = client.post(request).await.map_err(unreachable)?;
+            let (response, headers) = client.deliver(request, REDIRECTS_MAX).await.map_err(unreachable)?;
+            let retry_after = headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok());
+            if let Some(until_us) = retry_after.and_then(|text| pause_end_us(text, self.host.now_us())) {
+                self.pauses.lock().insert(device.endpoint.clone(), until_us);
+            }
             let reason = || reason(&device, &response);
             match response.status {
                 200..=299 => Ok(()),
@@ -115,12 +133,20 @@ impl Pusher for WebPusher {
     }
 }
 
+/// Reads a `Retry-After`, which is a number of seconds or a date.
+fn pause_end_us(text: &str, now_us: Micros) -> Option<Micros> {
+    let until_us = match text.parse::<u64>() {
+        Ok(seconds) => now_us.saturating_add(seconds.saturating_mul(1_000_000)),
+        Err(_) => DateTimeParser::new().parse_timestamp(text).ok()?.as_microsecond().try_into().ok()?,
+    };
+    Some(until_us.min(now_us + PAUSE_MAX_US))
+}
+
 /// Describes a refusal on one line. It leaves out the endpoint's path, which identifies the device.
 fn reason(device: &PushDevice, response: &WebhookResponse) -> String {
     let url = Url::parse(&device.endpoint).ok();
     let service = url.as_ref().and_then(Url::host_str).unwrap_or_default();
-    let body = String::from_utf8_lossy(&response.body).split_whitespace().collect::<Vec<_>>().join(" ");
-    let body: String = body.chars().filter(|c| !c.is_control()).take(REASON_CHARS_MAX).collect();
+    let body = super::one_line(&String::from_utf8_lossy(&response.body));
     let separator = if body.is_empty() { "" } else { ": " };
     format!("the push service {service} answered with status {}{separator}{body}", response.status)
 }

@@ -1,14 +1,18 @@
 //! Sends email through the configured SMTP server, on one connection per message.
 
-use super::Config;
+mod oauth;
+
+use super::{Added, Config};
+use actors_context::Context;
 use actors_notifications::transport::{Mail, Mailer, SendError};
 use cluster::breaker::ServiceBreaker;
 use futures::{FutureExt, future::BoxFuture};
 use lettre::message::Mailbox;
 use lettre::message::header::{ContentType, HeaderName, HeaderValue};
-use lettre::transport::smtp::authentication::Credentials;
-use lettre::transport::smtp::{Error, extension::ClientId};
+use lettre::transport::smtp::authentication::{Credentials, Mechanism};
+use lettre::transport::smtp::{AsyncSmtpTransportBuilder, Error, extension::ClientId};
 use lettre::{Address, AsyncSmtpTransport, AsyncTransport, Message, Tokio1Executor};
+use oauth::AccessTokens;
 use url::{Host, Url};
 
 /// The enhanced status codes (RFC 3463) that blame the recipient's address, or the message's size or format. Only these
@@ -18,14 +22,23 @@ const UNDELIVERABLE: &[&str] =
     &["5.1.1", "5.1.2", "5.1.3", "5.1.4", "5.1.6", "5.1.10", "5.2.1", "5.2.3", "5.3.4", "5.6.0", "5.6.7"];
 
 pub(super) struct SmtpMailer {
-    transport: AsyncSmtpTransport<Tokio1Executor>,
+    builder: AsyncSmtpTransportBuilder,
+    username: String,
+    /// Present for an OAuth login. A password is in `builder`.
+    tokens: Option<AccessTokens>,
+    connections_max: usize,
     from: Mailbox,
     breaker: ServiceBreaker,
 }
 
 impl SmtpMailer {
     /// The error names an invalid setting. It does not quote the URL, which may contain a password.
-    pub(super) fn new(host: cluster::host::Host, config: &Config, public_url: &str) -> Result<Self, String> {
+    pub(super) fn new(
+        context: &Context,
+        config: &Config,
+        added: &Added,
+        public_url: &str,
+    ) -> Result<Self, String> {
         let invalid = |error: &dyn std::fmt::Display| {
             format!(
                 "notifications.smtp_url is not smtps://HOST, smtp://HOST?tls=required or smtp://HOST: {error}"
@@ -39,10 +52,12 @@ impl SmtpMailer {
         }
         let builder = AsyncSmtpTransport::<Tokio1Executor>::from_url(&config.smtp_url);
         let mut builder = builder.map_err(|error| invalid(&error))?;
-        if !config.smtp_username.is_empty() {
-            if url.scheme() != "smtps" && url.query() != Some("tls=required") {
-                return Err("notifications.smtp_username needs smtps:// or ?tls=required in smtp_url".into());
-            }
+        let has_login = !config.smtp_username.is_empty();
+        if has_login && url.scheme() != "smtps" && url.query() != Some("tls=required") {
+            return Err("notifications.smtp_username needs smtps:// or ?tls=required in smtp_url".into());
+        }
+        let tokens = added.uses_oauth().then(|| AccessTokens::new(context, added)).transpose()?;
+        if has_login && tokens.is_none() {
             let file = &config.smtp_password_file;
             let password = cells_machine::text_file::read(file).map_err(|error| {
                 format!("cannot read notifications.smtp_password_file {}: {error}", file.display())
@@ -60,9 +75,12 @@ impl SmtpMailer {
             builder = builder.hello_name(ClientId::Domain(hello_name(public_url, from.email.domain())));
         }
         Ok(Self {
-            transport: builder.build::<Tokio1Executor>(),
+            builder,
+            username: config.smtp_username.clone(),
+            tokens,
+            connections_max: added.smtp_connections_max,
             from,
-            breaker: ServiceBreaker::new(host, "smtp"),
+            breaker: ServiceBreaker::new(context.host.clone(), "smtp"),
         })
     }
 
@@ -98,12 +116,29 @@ impl SmtpMailer {
 }
 
 impl Mailer for SmtpMailer {
+    fn connections_max(&self) -> usize {
+        self.connections_max
+    }
+
     fn send(&self, mail: Mail) -> BoxFuture<'_, Result<(), SendError>> {
         async move {
             let is_ascii = mail.address.is_ascii();
             let message = self.message(mail)?;
+            let mut builder = self.builder.clone();
+            if let Some(tokens) = &self.tokens {
+                let login = Credentials::new(self.username.clone(), Box::pin(tokens.get()).await?);
+                builder = builder.credentials(login).authentication(vec![Mechanism::Xoauth2]);
+            }
             let sent = async {
-                self.transport.send(message).await.map(drop).map_err(|error| classify(&error, is_ascii))
+                let Err(error) = builder.build::<Tokio1Executor>().send(message).await else { return Ok(()) };
+                let Some((tokens, reply)) = self.tokens.as_ref().zip(token_refusal(&error)) else {
+                    return Err(classify(&error, is_ascii));
+                };
+                tokens.discard().await;
+                Err(SendError::Refused(format!(
+                    "the mail server refused the OAuth token ({reply}); check notifications.smtp_username, the \
+                     scope, and the client's permission to send as that user"
+                )))
             };
             let down = || SendError::Unreachable("cannot use the mail server: it is unreachable".to_owned());
             self.breaker
@@ -123,6 +158,17 @@ fn hello_name(public_url: &str, sender_domain: &str) -> String {
         Some(domain) if domain.contains('.') => domain.to_owned(),
         // Parsing converts an international name to ASCII.
         _ => Host::parse(sender_domain).map_or_else(|_| sender_domain.to_owned(), |host| host.to_string()),
+    }
+}
+
+/// Returns the server's reply if it refuses an access token. Microsoft answers with 535. Google answers with a
+/// challenge, which lettre reports as its own error.
+fn token_refusal(error: &Error) -> Option<String> {
+    let text = error.to_string();
+    match error.status().map(u16::from) {
+        Some(530..=539) => Some(text),
+        None if error.is_client() && text.contains("challenge") => Some("status 334".to_owned()),
+        _ => None,
     }
 }
 
