@@ -3,7 +3,7 @@
 # shellcheck shell=bash disable=SC2154 # tests/run sets the variables.
 
 # The commits of the releases, oldest first.
-RELEASES=(ceaf4d3 427d8617 5e51ed64)
+RELEASES=(ceaf4d3 427d8617 5e51ed64 9d918a5b)
 UPGRADES='test(kill::cells::from_release)'
 # How long each scenario runs, and each variant with another cluster size, unless its episodes take longer.
 SCENARIO_SECONDS=30
@@ -225,6 +225,11 @@ nightly_mutants() {
 
 nightly_rustdoc() {
   check_rustdoc
+}
+
+nightly_semver() {
+  check semver-self-test tests/nightly/semver --self-test
+  check semver tests/nightly/semver "${RELEASES[-1]}"
 }
 
 nightly_parsers() {

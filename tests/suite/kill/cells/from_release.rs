@@ -17,6 +17,8 @@ const FIRST_RELEASE: &str = "ceaf4d3";
 const SECOND_RELEASE: &str = "427d8617";
 /// This release has Cassandra schema 2.
 const THIRD_RELEASE: &str = "5e51ed64";
+/// Version 0.2.0.
+const FOURTH_RELEASE: &str = "9d918a5b";
 const NODES: usize = 2;
 /// A stopping node drains its sessions within 1 s.
 const DRAIN_WINDOW: (&str, &str) = ("WAGGLE_NODE__DRAIN_WINDOW_MS", "1000");
@@ -69,7 +71,16 @@ async fn second_release_is_upgraded_node_by_node_and_gains_two_cells() -> Result
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn second_release_is_upgraded_cell_by_cell() -> Result<()> {
-    let mut cells = Node::balanced(released_cells(SECOND_RELEASE)?).await?;
+    Box::pin(upgrade_cells(SECOND_RELEASE)).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn fourth_release_is_upgraded_cell_by_cell() -> Result<()> {
+    Box::pin(upgrade_cells(FOURTH_RELEASE)).await
+}
+
+async fn upgrade_cells(commit: &str) -> Result<()> {
+    let mut cells = Node::balanced(released_cells(commit)?).await?;
     let traffic = Box::pin(Traffic::start(&cells, true)).await?;
     Box::pin(upgrade_store(&mut cells, &traffic)).await?;
     for cell in CELLS {
