@@ -8,6 +8,7 @@ mod append;
 mod backfill;
 mod blocked;
 mod bulk;
+mod capture;
 mod claims;
 mod coalescer;
 mod export;
@@ -29,6 +30,8 @@ mod retention;
 mod rows;
 mod snapshots;
 mod watermarks;
+
+pub use capture::{Capture, Cut};
 
 use crate::statement::{Get, ReadMode, Row, Select, Statements, Table, Versioned};
 use actors_store::indexes::ChangeKey;
@@ -77,6 +80,7 @@ pub struct CassandraStore(Arc<Shared>);
 struct Shared {
     host: Host,
     gate: Arc<Gate>,
+    is_capturing: AtomicBool,
     is_migrated: AtomicBool,
     is_replicating: AtomicBool,
     selects: Coalescer<Select, Arc<Vec<Row>>>,
@@ -110,6 +114,7 @@ impl CassandraStore {
             gets: Coalescer::new(host.clone(), get),
             host,
             gate,
+            is_capturing: AtomicBool::new(false),
             is_migrated: AtomicBool::new(false),
             is_replicating: AtomicBool::new(false),
             redo_bytes_max: write_bytes_max / 8 * 7,
@@ -139,7 +144,10 @@ impl Store for CassandraStore {
     fn append_shared(&self, append: Arc<Append>) -> StoreFuture<Appended> {
         actors_store::fence::assert_valid_append(&append);
         let store = self.clone();
-        Box::pin(async move { store.run_append(&append).await })
+        Box::pin(async move {
+            store.capture_append(&append).await?;
+            store.run_append(&append).await
+        })
     }
     fn head(&self, log: &LogId) -> StoreFuture<Option<(u32, Head)>> {
         Box::pin(self.settle(log, ReadMode::Quorum).map_ok(|head| head.map(|head| (head.bucket, head.head))))
@@ -345,10 +353,10 @@ impl Store for CassandraStore {
         Box::pin(async move { store.read_changed_logs(from, after, limit).await })
     }
     fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> StoreFuture<usize> {
-        on_log!(self.drop_log_rows(log, before_us, keep))
+        on_log!(self.drop_log_rows_captured(log, before_us, keep))
     }
     fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize> {
-        on_log!(self.drop_views(log, before_us))
+        on_log!(self.drop_views_captured(log, before_us))
     }
     fn replica(&self, request: Request) -> StoreFuture<Response> {
         Box::pin(self.clone().answer(request))

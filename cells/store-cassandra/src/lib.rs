@@ -17,7 +17,7 @@ mod users;
 
 pub use config::{Address, Config};
 pub use database::Database;
-pub use engine::{CassandraStore, Limits};
+pub use engine::{Capture, CassandraStore, Cut, Limits};
 pub use error::OpenError;
 
 use cluster::host::Host;

@@ -26,8 +26,8 @@ impl CassandraStore {
         self.0.is_migrated.load(Relaxed)
     }
 
-    /// Like [`Self::is_migrated`], but asks the database until the answer is yes.
-    pub(crate) async fn check_migrated(&self) -> Result<bool> {
+    /// Returns whether the keyspace has its indexes. Asks the database until the answer is yes.
+    pub async fn check_migrated(&self) -> Result<bool> {
         if !self.is_migrated() && self.get(Register::Cell, INDEXED, ReadMode::Quorum).await?.is_some() {
             self.0.is_migrated.store(true, Relaxed);
         }

@@ -134,7 +134,10 @@ impl CassandraStore {
         let mut cursor = match cursor {
             Some(bytes) => {
                 let cursor = Cursor::decode(bytes.as_slice()).map_err(|_| export_outdated(log))?;
-                self.check_cursor(log, &cursor).await?;
+                // A busy log may drop a bucket during every export. A count shows whether that has lost any events.
+                if purpose == Purpose::Replica || self.was_reset(log, &cursor.head).await? {
+                    self.check_cursor(log, &cursor).await?;
+                }
                 cursor
             }
             None => {
