@@ -107,6 +107,7 @@ impl RunningNode {
             true => Some(open_store(&host, &directory, config.storage.clone()).await?),
             false => None,
         };
+        let for_backups = database.as_ref().map(|database| database.for_backups(&host));
         let own = database::engine(database.as_ref(), store.clone(), config.cluster.is_clustered());
         let identity = database::identity(&host, database.as_ref(), own.as_ref()).await?;
         let handles =
@@ -114,7 +115,7 @@ impl RunningNode {
         if let (Some(handles), Some(store)) = (&handles, &store) {
             serve_store(handles, store, &config.cluster.members).await?;
         }
-        files::serve_backups(&host, directory.path(), store.as_ref(), blobs.as_ref())?;
+        files::serve_backups(&host, &config, directory.path(), store.as_ref(), for_backups, blobs.as_ref())?;
         let name_lost = handles.as_ref().map(|handles| handles.name_lost.clone()).unwrap_or_default();
         gateway.set_phase(Phase::Claiming);
         let mut ready = ReadyInfo::of(&config, own_url, handles.as_ref().map(|handles| &handles.address));

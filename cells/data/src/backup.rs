@@ -1,15 +1,19 @@
-//! Backups of the embedded store and its files.
+//! Backups of a store and its files.
 //!
-//! The node that has the store streams a backup to each connection on a Unix socket in its data directory. The
+//! A node that uses the store directly streams a backup to each connection on a Unix socket in its data directory. The
 //! `waggle admin` process writes it to a ZIP file, so the node needs no access to the destination.
 
+mod catch_up;
 mod restore;
 mod save;
 mod source;
+mod staging;
+mod work_folder;
 
-pub use restore::{Destination, Verified, restore, verify};
+pub use restore::{Destination, Verified, restore, restore_to_database, verify};
 pub use save::save;
 pub use source::Source;
+pub use staging::{Database, Staging};
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -42,6 +46,8 @@ mod frame {
     pub(super) const ABANDON: u8 = b'A';
     /// Names an earlier entry whose file was deleted before the snapshot.
     pub(super) const OBSOLETE: u8 = b'O';
+    /// Shows that the node is still reading its database.
+    pub(super) const WORKING: u8 = b'W';
     /// Ends the backup with its summary, in JSON.
     pub(super) const DONE: u8 = b'.';
     /// Ends the backup with the reason for its failure.

@@ -1,5 +1,6 @@
 //! Opens the engine that the settings name, and hides what differs between databases from nodes and copies.
 
+use crate::backup;
 use actors_store::bulk::BulkStore;
 use actors_store::identity::StoreIdentity;
 use actors_store::{LogId, Store, StoreError};
@@ -20,10 +21,10 @@ impl<T: Store + Claims + BulkStore> Engine for T {}
 
 /// An open database. Clones share it.
 #[derive(Clone)]
-pub struct OpenDatabase(pub(crate) Kind);
+pub struct OpenDatabase(Kind);
 
 #[derive(Clone)]
-pub(crate) enum Kind {
+enum Kind {
     /// Only a copy keeps the `connection`, through which it lists the keyspace's other users.
     Cassandra {
         store: CassandraStore,
@@ -92,6 +93,17 @@ impl OpenDatabase {
         match &self.0 {
             Kind::Cassandra { store, .. } => Arc::new(store.clone()),
             Kind::Postgres(store) => Arc::new(store.clone()),
+        }
+    }
+
+    /// Returns the source of this node's backups. Every node calls it once, because Cassandra's take part in all.
+    pub fn for_backups(&self, host: &Host) -> backup::Database {
+        match self.0.clone() {
+            Kind::Cassandra { store, .. } => backup::Database::on_cassandra(host, store),
+            Kind::Postgres(store) => backup::Database::with_snapshots(self.engine(), move || {
+                let store = store.clone();
+                Box::pin(async move { store.snapshot().await })
+            }),
         }
     }
 

@@ -63,17 +63,24 @@ pub(super) fn attach(context: &Context, config: &Config, blobs: Option<Arc<dyn B
     context.host.spawn("retention", actors_retention::run_periodically(context.clone()));
 }
 
-/// Serves backups, if this node has the embedded store.
+/// Serves backups, if this node has the embedded store, or has a database and a role that opens the file storage.
 pub(super) fn serve_backups(
     host: &Host,
+    config: &Config,
     data: &Path,
     store: Option<&RedbStore>,
+    database: Option<backup::Database>,
     blobs: Option<&Arc<dyn BlobStore>>,
 ) -> Result<(), BootError> {
-    let Some(store) = store else { return Ok(()) };
+    let source = match (store, database) {
+        (Some(store), _) => backup::Source::new(host.clone(), store.clone(), blobs.cloned()),
+        (None, Some(database)) if config.node.has_role("gateway") || config.node.has_role("store") => {
+            backup::Source::of_database(host.clone(), database, data, blobs.cloned())
+        }
+        _ => return Ok(()),
+    };
     let path = data.join(backup::SOCKET_FILE);
     let listener = cells_operator::bind(&path).map_err(|error| BootError::Operator(path, error))?;
-    let source = backup::Source::new(host.clone(), store.clone(), blobs.cloned());
     host.spawn("backups", source.serve(listener));
     Ok(())
 }

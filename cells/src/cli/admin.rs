@@ -44,9 +44,9 @@ enum SpecialCommand {
     Import(Import),
     /// Export a workspace in Slack's export format.
     Export(Export),
-    /// Save a consistent backup of a running node's embedded store and files.
+    /// Save a consistent backup of a running node's store and files.
     Backup(backup::Backup),
-    /// Restore a backup into a data directory that has no store. Needs no running node.
+    /// Restore a backup into an empty data directory or database. Needs no running node.
     Restore(backup::Restore),
     /// Manage the certificates with which nodes authenticate each other.
     #[command(subcommand)]

@@ -69,15 +69,26 @@ impl BulkStore for RedbBulk {
 
     fn import(&self, part: &Part, rows: Vec<Row>) -> StoreFuture<()> {
         let part = part.clone();
-        self.run(move |database| {
-            let mut transaction = database.begin_write()?;
-            transaction.set_quick_repair(true);
-            let mut tables = Tables::open(&transaction)?;
-            rows.into_iter().try_for_each(|row| tables.import(&part, row))?;
-            drop(tables);
-            Ok(transaction.commit()?)
-        })
+        self.run(move |database| import(database, vec![(part, rows)]))
     }
+}
+
+impl OfflineStore {
+    /// Writes exported rows of any number of parts in one transaction.
+    pub fn import(&self, chunks: Vec<(Part, Vec<Row>)>) -> Result<(), StoreError> {
+        self.run(|database| import(database, chunks))
+    }
+}
+
+fn import(database: &Database, chunks: Vec<(Part, Vec<Row>)>) -> Result<()> {
+    let mut transaction = database.begin_write()?;
+    transaction.set_quick_repair(true);
+    let mut tables = Tables::open(&transaction)?;
+    for (part, rows) in chunks {
+        rows.into_iter().try_for_each(|row| tables.import(&part, row))?;
+    }
+    drop(tables);
+    Ok(transaction.commit()?)
 }
 
 fn all_heads(snapshot: &ReadTransaction) -> Result<Vec<(LogId, Head)>> {

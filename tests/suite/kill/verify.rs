@@ -85,14 +85,20 @@ pub(super) async fn check_store(
     recorder: &Recorder,
     readers: &[String],
 ) -> Result<Verdict> {
-    let tenant = tenant(store).await?;
-    let logs = read_back(store, &tenant).await?;
+    let logs = check_views(store).await?;
     check_history(&recorder.oracle.history(), &logs, readers)?;
-    views::check(store, &tenant, &logs, &Entropy::from_u64(1)).await?;
     let noted = recorder.oracle.history();
     let runs = noted.shown.values().flatten().flat_map(|(_, shown)| &shown.runs);
     let shown = runs.map(|run| run.prints.len()).sum();
     Ok(Verdict { acks: recorder.acks(), retried: recorder.retried(), events: logs.events(), shown })
+}
+
+/// Checks that the views of a store that no node is using equal its logs. Returns the logs.
+pub(super) async fn check_views(store: &dyn Store) -> Result<Logs> {
+    let tenant = tenant(store).await?;
+    let logs = read_back(store, &tenant).await?;
+    views::check(store, &tenant, &logs, &Entropy::from_u64(1)).await?;
+    Ok(logs)
 }
 
 /// Returns the store's only workspace.

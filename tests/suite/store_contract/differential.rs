@@ -1,6 +1,8 @@
 //! Differential test of the two engines. It applies random histories of every kind of write and compares every result.
 //! Every few steps it reopens the embedded store and compares all reads.
 
+mod backups;
+
 use super::builders::{LogBuilder, STEP_US, conversation, row, slot, user, workspace};
 use super::{Engine, config};
 use crate::inline::InlineRuntime;

@@ -1,9 +1,11 @@
-//! Verifies a backup, and restores it into a data directory that has no store.
+//! Verifies a backup, and restores it into a data directory that has no store, or into an empty database.
 //!
 //! Nothing is written until the whole archive has been verified. The store file gets its name last, so an interrupted
 //! restore leaves no store and can be run again.
 
+use super::work_folder::WorkFolder;
 use super::{FILES_PREFIX, LAYOUT, MANIFEST_ENTRY, Manifest, ROWS_ENTRY, Summary, up_store_folder};
+use crate::store_copy::{self, CopyRequest, Location};
 use crate::store_identity;
 use actors_files::blobs::BlobStore;
 use actors_files::inventory::is_blob_name;
@@ -15,7 +17,7 @@ use cells_machine::data_directory::{DataDirectory, STORE_FILE};
 use cells_store_redb::dump::{FORMAT, OfflineStore, RawRow};
 use cluster::host::Host;
 use futures::TryStreamExt;
-use indicatif::ProgressBar;
+use indicatif::{ProgressBar, ProgressStyle};
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -85,8 +87,7 @@ pub struct Destination {
 impl Destination {
     /// Creates and locks the directory. With `is_for_up`, the store goes where `waggle up` expects it.
     pub fn lock(data: &Path, is_for_up: bool) -> Result<Self> {
-        let directory = DataDirectory::lock(data)
-            .map_err(|error| anyhow!("{error}; stop that process, or choose another directory"))?;
+        let directory = lock(data)?;
         let (root, of_up) = (directory.path().to_owned(), up_store_folder(directory.path()));
         for file in [root.join(STORE_FILE), of_up.join(STORE_FILE)] {
             ensure!(
@@ -124,9 +125,56 @@ pub async fn restore(
     (destination, config): (&Destination, &Config),
     progress: &ProgressBar,
 ) -> Result<()> {
+    restore_files(host, backup, (destination.directory.path(), config), progress).await?;
+    let partial = destination.file(PARTIAL_FILE);
+    let written = match backup.write_store(&partial, progress) {
+        Ok(()) => destination.install(host, &partial).await,
+        Err(error) => Err(error),
+    };
+    if written.is_err() {
+        let _ = fs::remove_file(&partial); // the next attempt removes it too
+    }
+    let file = written.context("cannot write the store; check the free space and run the command again")?;
+    Box::pin(store_copy::audit::record_in_file(host, &file, "store.restore")).await;
+    Ok(())
+}
+
+/// Like [`restore`], into a database. It copies a temporary store in the data directory, so it can be resumed.
+pub async fn restore_to_database(
+    host: &Host,
+    backup: &mut Verified,
+    (to, config): (Location, &cells_config::Settings),
+    progress: &ProgressBar,
+) -> Result<()> {
+    let directory = lock(&config.node.data)?;
+    restore_files(host, backup, (directory.path(), &config.base), progress).await?;
+    let folder = WorkFolder::create(directory.path())?;
+    backup.write_store(&folder.path().join(STORE_FILE), progress).with_context(|| {
+        format!(
+            "cannot unpack the store in {}; check the free space, or pass another --data",
+            folder.path().display()
+        )
+    })?;
+    let request =
+        CopyRequest::with_settings(Location::Directory(folder.path().to_owned()), to, config, false);
+    progress.set_style(ProgressStyle::with_template("{msg} {wide_bar} {human_pos}/{human_len}")?);
+    Box::pin(store_copy::copy(host, &request, progress)).await.map(drop)
+}
+
+fn lock(data: &Path) -> Result<DataDirectory> {
+    DataDirectory::lock(data)
+        .map_err(|error| anyhow!("{error}; stop that process, or choose another directory"))
+}
+
+/// Writes the files that the configured file storage lacks.
+async fn restore_files(
+    host: &Host,
+    backup: &mut Verified,
+    (data, config): (&Path, &Config),
+    progress: &ProgressBar,
+) -> Result<()> {
     let blobs: Box<dyn BlobStore> = if config.files.store.is_empty() {
-        let folder =
-            config.files_folder(destination.directory.path()).unwrap_or_else(|| destination.file("files"));
+        let folder = config.files_folder(data).unwrap_or_else(|| data.join("files"));
         let opened = FolderBlobs::open(host.clone(), &folder);
         Box::new(opened.with_context(|| format!("cannot use the folder {}", folder.display()))?)
     } else {
@@ -147,16 +195,6 @@ pub async fn restore(
             format!("cannot write the file {name}; fix the cause and run the command again")
         })?;
     }
-    let partial = destination.file(PARTIAL_FILE);
-    let written = match backup.write_store(&partial, progress) {
-        Ok(()) => destination.install(host, &partial).await,
-        Err(error) => Err(error),
-    };
-    if written.is_err() {
-        let _ = fs::remove_file(&partial); // the next attempt removes it too
-    }
-    let file = written.context("cannot write the store; check the free space and run the command again")?;
-    Box::pin(crate::store_copy::audit::record_in_file(host, &file, "store.restore")).await;
     Ok(())
 }
 

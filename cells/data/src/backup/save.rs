@@ -77,6 +77,7 @@ fn receive(node: UnixStream, file: File, progress: &ProgressBar) -> Result<Summa
                 blobs.remove(current.trim_start_matches(FILES_PREFIX));
             }
             frame::OBSOLETE => _ = blobs.remove(text().trim_start_matches(FILES_PREFIX)),
+            frame::WORKING => progress.tick(),
             frame::DONE => break serde_json::from_slice(&payload)?,
             frame::FAILED => bail!("{}", text()),
             _ => bail!("the node runs another version of Waggle; use the same binary for the backup"),

@@ -4,17 +4,20 @@
 //! node therefore sends the files that a snapshot refers to first. If one has disappeared, it takes a newer snapshot
 //! and sends the few files that are new in it. It sends the rows of the first snapshot whose files are complete.
 
-use super::{FILES_PREFIX, FRAME_BYTES_MAX, ROWS_ENTRY, STALL_TIMEOUT, Summary, frame};
+use super::work_folder::WorkFolder;
+use super::{Database, FILES_PREFIX, FRAME_BYTES_MAX, ROWS_ENTRY, STALL_TIMEOUT, Staging, Summary, frame};
 use actors_admin::audit::{Action, AuditLog, Outcome};
 use actors_files::blobs::BlobStore;
 use actors_files::inventory;
-use actors_store::StoreError;
+use actors_store::{Store, StoreError};
 use anyhow::{Context, Result, bail};
 use cells_operator::caller;
 use cells_store_redb::RedbStore;
 use cells_store_redb::dump::{FORMAT, FileReference, RawRow, Snapshot};
 use cluster::host::Host;
 use futures::StreamExt;
+use proto::ts::Micros;
+use std::path::{Path, PathBuf};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{UnixListener, UnixStream};
@@ -24,19 +27,40 @@ use tokio::sync::Semaphore;
 const SNAPSHOTS_MAX: usize = 50;
 /// Backoff after a failed accept.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
+/// How often the client hears from a node that is reading its database.
+const WORKING_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Where a node's rows are.
+#[derive(Clone)]
+enum Origin {
+    Embedded(RedbStore),
+    /// A database, and the data directory for its temporary copy.
+    Database(Database, PathBuf),
+}
 
 /// The data that a node backs up.
 #[derive(Clone)]
 pub struct Source {
     host: Host,
-    store: RedbStore,
+    origin: Origin,
     blobs: Option<Arc<dyn BlobStore>>,
 }
 
 impl Source {
     /// Describes a node's store and its file storage, if it has one.
     pub fn new(host: Host, store: RedbStore, blobs: Option<Arc<dyn BlobStore>>) -> Self {
-        Self { host, store, blobs }
+        Self { host, origin: Origin::Embedded(store), blobs }
+    }
+
+    /// Like [`Self::new`], for a node on a database. Removes the temporary copy that a crash has left in `data`.
+    pub fn of_database(
+        host: Host,
+        database: Database,
+        data: &Path,
+        blobs: Option<Arc<dyn BlobStore>>,
+    ) -> Self {
+        WorkFolder::remove_leftover(data);
+        Self { host, origin: Origin::Database(database, data.to_owned()), blobs }
     }
 
     /// Sends a backup to each connection, one at a time, until the process shuts down.
@@ -58,7 +82,11 @@ impl Source {
                 if let Err(error) = Box::pin(sender.audit()).await {
                     tracing::warn!(%error, "cannot record the backup in the audit log");
                 }
-                let result = Box::pin(sender.send_backup()).await;
+                let mut staging = None;
+                let result = Box::pin(sender.send_backup(&mut staging)).await;
+                if let Some(mut staging) = staging {
+                    staging.close().await;
+                }
                 drop(permit);
                 let (tag, text) = match result {
                     Ok(summary) => (frame::DONE, serde_json::json!(summary).to_string()),
@@ -78,8 +106,7 @@ impl Source {
     }
 
     /// Takes a snapshot, and lists the blobs that it refers to.
-    async fn snapshot(&self) -> Result<(Snapshot, BTreeSet<String>)> {
-        let store = self.store.clone();
+    async fn snapshot(&self, store: RedbStore) -> Result<(Snapshot, BTreeSet<String>)> {
         self.blocking(move || {
             let (snapshot, mut names) = (store.snapshot()?, BTreeSet::new());
             snapshot.visit_files(|reference| {
@@ -114,14 +141,18 @@ impl Sender {
 
     /// Records who is given a backup.
     async fn audit(&self) -> Result<()> {
-        let Source { host, store, .. } = &self.source;
+        let host = &self.source.host;
+        let store: Arc<dyn Store> = match &self.source.origin {
+            Origin::Embedded(store) => Arc::new(store.clone()),
+            Origin::Database(database, _) => database.store.clone(),
+        };
         let action = Action::new(
             caller::of_socket(host, &self.stream).await?,
             "",
             "store.backup",
             &serde_json::Value::Null,
         );
-        let log = AuditLog::new(host.clone(), Arc::new(store.clone()));
+        let log = AuditLog::new(host.clone(), store);
         Ok(log.record(action, Outcome::Done).await?)
     }
 
@@ -132,11 +163,29 @@ impl Sender {
         Ok(())
     }
 
-    async fn send_backup(&mut self) -> Result<Summary> {
+    /// Returns an embedded store with everything that was acknowledged before the call, and the time of its state.
+    async fn current_store(&mut self, staging: &mut Option<Staging>) -> Result<(RedbStore, Micros)> {
+        let host = self.source.host.clone();
+        let staging = match &self.source.origin {
+            Origin::Embedded(store) => return Ok((store.clone(), host.now_us())),
+            Origin::Database(database, data) => {
+                staging.get_or_insert_with(|| Staging::new(host.clone(), database, data))
+            }
+        };
+        let mut refresh = staging.refresh();
+        loop {
+            if let Ok(refreshed) = host.timeout(WORKING_INTERVAL, &mut refresh).await {
+                return refreshed;
+            }
+            self.send(frame::WORKING, &[]).await?;
+        }
+    }
+
+    async fn send_backup(&mut self, staging: &mut Option<Staging>) -> Result<Summary> {
         let mut absent_before = BTreeSet::new();
         for _ in 0..SNAPSHOTS_MAX {
-            let created_us = self.source.host.now_us();
-            let (snapshot, names) = self.source.snapshot().await?;
+            let (store, created_us) = self.current_store(staging).await?;
+            let (snapshot, names) = self.source.snapshot(store).await?;
             let mut absent = BTreeSet::new();
             for name in &names {
                 if !self.sent.contains(name) && !self.send_blob(name).await? {
@@ -158,7 +207,7 @@ impl Sender {
             summary.warnings.extend(absent.first().map(|first| {
                 format!(
                     "{} stored files are missing on the node and therefore in the backup, such as {first}. Check \
-                     files.store or files.folder on the node that has the store",
+                     files.store or files.folder on that node",
                     absent.len()
                 )
             }));

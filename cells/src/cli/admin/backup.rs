@@ -2,15 +2,17 @@
 
 use super::super::terminal::escape_lines;
 use super::super::{exit, output, request};
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, ensure};
 use cells_config::Sources;
 use cells_data::backup;
 use cells_data::backup::{Destination, SOCKET_FILE, Summary, up_store_folder};
+use cells_data::store_copy::Location;
 use cells_machine::{Machine, Threads};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use std::os::unix::net::UnixStream;
-use std::{path::PathBuf, process::ExitCode};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 
 #[derive(Debug, Args)]
 pub(super) struct Backup {
@@ -25,7 +27,10 @@ pub(super) struct Restore {
     /// The data directory to restore into [default: $WAGGLE_DATA or ./waggle-data].
     #[arg(long, value_name = "DIR")]
     data: Option<String>,
-    /// The node's configuration file, for its data directory and file storage.
+    /// Restore into the database with this URL [default: the configured database, unless --data is given].
+    #[arg(long, value_name = "URL")]
+    store: Option<String>,
+    /// The node's configuration file, for its data directory, database and file storage.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Override any setting, such as files.store. May be repeated.
@@ -50,13 +55,12 @@ impl Backup {
         let mut is_absent = false;
         let connect = || {
             let socket = data.join(SOCKET_FILE);
-            let of_up =
-                |error| UnixStream::connect(up_store_folder(&data).join(SOCKET_FILE)).map_err(|_| error);
+            let of_up = |error| connect_within_up(&data).ok_or(error);
             UnixStream::connect(&socket).or_else(of_up).map_err(|error| {
                 is_absent = true;
                 anyhow!(
-                    "cannot connect to a node with the embedded store at {}: {error}. Start the node, or pass the \
-                     data directory of the node that has the store as --node. Back up Cassandra with its own tools",
+                    "cannot connect to a node that serves backups at {}: {error}. Start the node, or pass the \
+                     data directory of the node that has the store as --node. With a database, that is any gateway",
                     socket.display()
                 )
             })
@@ -80,17 +84,54 @@ impl Restore {
     }
 
     fn restore(self) -> Result<Summary> {
+        let has_directory = self.data.is_some();
         let flags = self.data.map(|data| ("--data", "node", "data", data)).into_iter().collect();
         let environment = std::env::vars().collect();
         let config =
             cells_config::Settings::load(Sources { file: self.config, environment, flags, sets: self.set })?;
+        let configured =
+            config.database().filter(|_| !has_directory).map(|database| database.url().to_owned());
+        let database = self.store.or(configured).as_deref().map(parse_database).transpose()?;
         let mut verified = backup::verify(&self.file, &progress("verifying"))?;
-        let destination = Destination::lock(&config.node.data, self.up)?;
         let machine = Machine::start(Threads { shards: 1, ..Threads::default() })?;
         let (host, progress) = (machine.host(), progress("restoring"));
-        machine.block_on(backup::restore(&host, &mut verified, (&destination, &config.base), &progress))?;
+        if let Some(to) = database {
+            machine.block_on(Box::pin(backup::restore_to_database(
+                &host,
+                &mut verified,
+                (to, &config),
+                &progress,
+            )))?;
+        } else {
+            let destination = Destination::lock(&config.node.data, self.up)?;
+            machine.block_on(backup::restore(
+                &host,
+                &mut verified,
+                (&destination, &config.base),
+                &progress,
+            ))?;
+        }
         Ok(verified.summary().clone())
     }
+}
+
+/// Connects to the store node of `waggle up`, or to any of its gateways if it runs on a database.
+fn connect_within_up(data: &Path) -> Option<UnixStream> {
+    let connect = |folder: PathBuf| UnixStream::connect(folder.join(SOCKET_FILE)).ok();
+    connect(up_store_folder(data)).or_else(|| {
+        // The folders of any other directory may belong to different installations.
+        data.join(cells_operator::SOCKET_FILE).symlink_metadata().ok()?;
+        data.read_dir().ok()?.flatten().find_map(|entry| connect(entry.path()))
+    })
+}
+
+fn parse_database(url: &str) -> Result<Location> {
+    let location = url.parse().map_err(anyhow::Error::msg::<String>).context("--store")?;
+    ensure!(
+        !matches!(location, Location::Directory(_)),
+        "--store takes a database's URL; name a directory with --data"
+    );
+    Ok(location)
 }
 
 /// Returns a byte counter that is shown on a terminal until it is dropped.

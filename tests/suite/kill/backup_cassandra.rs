@@ -1,0 +1,75 @@
+//! A backup of two cells on a real Cassandra under load, restored to a directory and to another keyspace.
+
+use super::recorder::Recorder;
+use super::verify;
+use crate::cassandra::PATIENT;
+use crate::prelude::*;
+use cells_machine::{Machine, Threads};
+use cells_store_cassandra::Config;
+use cells_store_redb::RedbStore;
+use std::cell::Cell;
+use tests::harness::cassandra::{new_url, shared_contact};
+
+/// Replies to one thread without a pause, edits each reply, reacts to it, and deletes every second one.
+async fn keep_writing(node: &Node, user: &TestUser, channel: &str, is_done: &Cell<bool>) -> Result<()> {
+    let call = async |method: &str, mut arguments: Value| {
+        arguments["channel"] = channel.into();
+        anyhow::Ok(Box::pin(node.ok(method, &user.token, arguments)).await?["ts"].clone())
+    };
+    let parent = call("chat.postMessage", json!({ "text": "parent" })).await?;
+    for is_deleted in [false, true].into_iter().cycle().take_while(|_| !is_done.get()) {
+        let ts = call("chat.postMessage", json!({ "text": "reply", "thread_ts": parent })).await?;
+        call("chat.update", json!({ "ts": ts, "text": "edited" })).await?;
+        call("reactions.add", json!({ "timestamp": ts, "name": "eyes" })).await?;
+        if is_deleted {
+            call("chat.delete", json!({ "ts": ts })).await?;
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_backup_under_load_restores_into_both_engines() -> Result<()> {
+    let [from, to] = [(); 2].map(|()| new_url(&shared_contact()));
+    waggle_ok(&["admin", "store", "migrate", "--store", &from], &[PATIENT]).await?;
+    let cells = Node::balanced(
+        serve_options(&[PATIENT]).set(&["actors.api_rate_factor=0"]).cells(2, 1).args(&["--store", &from]),
+    )
+    .await?;
+    let (ann, recorder) = (cells.person("ann").await?, Recorder::open(&cells).await?);
+    let channels = [cells.channel("one", &[&ann]).await?, cells.channel("two", &[&ann]).await?];
+    let (embedded, on_database) = (ScratchDir::new()?, Arc::new(ScratchDir::new()?));
+    let (file, is_saved) = (embedded.file("backup.zip"), Cell::new(false));
+    let writing = channels.iter().map(|channel| Box::pin(keep_writing(&cells, &ann, channel, &is_saved)));
+    let saving = async { cells.admin(&["backup", &file]).await.map(|_| is_saved.set(true)) };
+    tokio::try_join!(try_join_all(writing), Box::pin(saving))?;
+    cells.stop_all().await?;
+
+    let restore = async |data: &ScratchDir, more: &[&str]| {
+        let data = format!("node.data={}", arg(&data.path()));
+        waggle_ok(&[&["admin", "restore", &file, "--set", &data], more].concat(), &[]).await
+    };
+    restore(&embedded, &[]).await?;
+    restore(&on_database, &["--set", &format!("cassandra.url={to}")]).await?;
+    assert_refused(restore(&on_database, &["--store", &from]).await, &["not empty", "left unchanged"]);
+    assert_refused(restore(&on_database, &["--store", "folder"]).await, &["URL", "--data"]);
+    let leftover = on_database.path().join("store.redb.staging");
+    assert!(!leftover.exists() && !on_database.path().join("store.redb").exists());
+
+    let machine = Machine::start(Threads { shards: 1, workers: 2, blocking_max: 4 })?;
+    let store = RedbStore::open_file_briefly(machine.host(), &embedded.path().join("store.redb"))?;
+    let logs = Box::pin(verify::check_views(&store)).await?;
+    store.close().await;
+    let config = Config { url: to.clone(), timeout_ms: 60_000, ..Config::default() };
+    let keyspace = cells_store_cassandra::connect(&machine.host(), &config).await?;
+    assert_eq!(Box::pin(verify::check_views(&keyspace)).await?.events(), logs.events());
+
+    fs::create_dir(&leftover)?;
+    let node = Node::serve(serve_options(&[PATIENT]).on(on_database).args(&["--store", &to])).await?;
+    assert!(!leftover.exists(), "a start removes what a crash has left");
+    for channel in &channels {
+        assert!(logs.tail(&recorder.name_of(channel)) > 5, "{channel} lacks the load");
+        node.post(&ann.token, channel, "after the restore").await?;
+    }
+    Ok(())
+}
