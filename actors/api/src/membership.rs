@@ -3,7 +3,7 @@
 use crate::access::ChangeKind;
 use crate::conversations::conversation_json;
 use crate::items::ItemErrors;
-use crate::{ApiResult, Call, access, args};
+use crate::{ApiResult, Call, access, args, read_state};
 use actors_access::visibility;
 use actors_context::Context;
 use actors_conversations::create_conversation::NewConversation;
@@ -216,6 +216,11 @@ pub async fn mark(call: &Call) -> ApiResult {
         visibility::seen(login, id, target.membership().clone()).ok_or_else(Failure::channel_not_found)?;
     access::may_change(call, conversation.row.kind(), ChangeKind::Whole)?;
     call.require_in(&conversation, InConversation::Attend)?;
+    // Slack's clients mark a message as unread by moving the mark back.
+    let own = Context::user(call.workspace(), call.user());
+    if call.context.views().mark(&own, &conversation.id).await?.is_some_and(|mark| mark.us > us) {
+        read_state::keep_unread(call, &conversation.id).await?;
+    }
     target.mark_last(&call.context, login).await?;
     Ok(json::Object::new())
 }

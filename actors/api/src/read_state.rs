@@ -12,6 +12,7 @@ use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use actors_store::MessageRange;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
+use proto::id::ConversationId;
 use proto::refusal::Refusal;
 use proto::ts::{self, Micros};
 use serde_json::{Value, json};
@@ -87,16 +88,16 @@ pub async fn mark_unread(call: &Call) -> ApiResult {
     let (context, log) = (&call.context, call.log(&conversation.id));
     let row = context.store.message(&log, us).await?.filter(|row| row.thread_us == 0 || row.reply_broadcast);
     let row = row.ok_or_else(|| Failure::named("message_not_found"))?;
-    let last_us = context.store.head(&log).await?.map_or(0, |(_, head)| head.last_us);
-    references::set(
-        context,
-        call.workspace(),
-        call.user(),
-        Reference::new(Role::Unread, &conversation.id, 0, last_us),
-    )
-    .await?;
+    keep_unread(call, &conversation.id).await?;
     read_marks::mark_before(context, &call.me.login, &conversation.id, &row).await?;
     Ok(Object::new())
+}
+
+/// Prepares to move the caller's mark back: the messages that they have written so far no longer read anything.
+pub(crate) async fn keep_unread(call: &Call, channel: &ConversationId) -> Result<(), Failure> {
+    let last_us = call.context.store.head(&call.log(channel)).await?.map_or(0, |(_, head)| head.last_us);
+    let reference = Reference::new(Role::Unread, channel, 0, last_us);
+    Ok(references::set(&call.context, call.workspace(), call.user(), reference).await?)
 }
 
 /// `conversations.receipts`: the read marks of the other people in a small conversation.

@@ -17,14 +17,13 @@ pub(crate) async fn count_fields(
     mark: Option<&MarkRow>,
 ) -> Result<Object, Failure> {
     let store = &*call.context.store;
-    let mark = match mark {
+    let joined_seq = store.member(log, call.user()).await?.map_or(0, |member| member.seq);
+    // A mark from an earlier membership does not count.
+    let mark = match mark.filter(|mark| mark.seq >= joined_seq) {
         Some(mark) => *mark,
-        None => {
-            let joined_seq = store.member(log, call.user()).await?.map_or(0, |member| member.seq);
-            unread::mark_at_join(store, log, joined_seq).await?
-        }
+        None => unread::mark_at_join(store, log, joined_seq).await?,
     };
-    let unread = unread::count(store, log, mark).await?;
+    let unread = unread::count_for(store, log, call.user(), mark).await?;
     Ok(json::object(json!({ "unread_count": unread, "unread_count_display": unread })))
 }
 

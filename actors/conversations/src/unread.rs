@@ -1,21 +1,24 @@
-//! Unread counts without deleted messages.
+//! Applies [the unread rule](actors_model::unread) to a conversation.
 //!
-//! The difference of two running counts includes messages that were deleted since. If the log has any event but a
-//! message after the mark, the messages that remain are counted instead.
+//! The difference of two running counts includes deleted messages and the reader's own. The newest messages after the
+//! mark are therefore read and counted.
 
 use actors_model::message_text::Mentions;
+use actors_model::unread::{EXAMINED_MAX, ReadPosition};
+use actors_model::user_log::reference::{Reference, Role};
 use actors_store::{LogId, MessageRange, Store, StoreError, message_pages};
+use proto::id::UserId;
 use proto::ts::Micros;
-use proto::v1::{Head, MarkRow, MessageKind, MessageRow};
+use proto::v1::{Head, ItemKind, MarkRow, MessageKind, MessageRow};
 
 /// Maximum number of messages that are counted. With more, the count is an upper bound.
-pub const COUNTED_MAX: usize = 100;
+pub const COUNTED_MAX: usize = EXAMINED_MAX;
 
 /// The part of a conversation that follows a read mark.
 #[derive(Default)]
 #[non_exhaustive]
 pub struct Unread {
-    /// The mark, with its counts raised by the deleted messages that follow it.
+    /// The read position, with its counts raised by the later messages that are not unread.
     pub mark: MarkRow,
     /// The newest messages after the mark, newest first.
     pub newest: Vec<MessageRow>,
@@ -23,36 +26,60 @@ pub struct Unread {
     may_have_gaps: bool,
     /// The time before which deletions are not known, or 0.
     pub unchecked_before_us: Micros,
+    /// Whether more messages may be unread than `newest` has.
+    pub is_partial: bool,
+    /// Decides which messages are unread.
+    pub position: ReadPosition,
 }
 
 impl Unread {
-    /// Reads at most one page of messages.
+    /// Like [`Self::read_from`], for a reader who has written nothing.
     pub async fn read(
         store: &dyn Store,
         log: &LogId,
         head: &Head,
+        mark: MarkRow,
+    ) -> Result<Self, StoreError> {
+        Self::read_from(store, log, head, mark, ReadPosition::at(mark.us)).await
+    }
+
+    /// Reads at most one page of messages. `position` is that of the mark.
+    pub async fn read_from(
+        store: &dyn Store,
+        log: &LogId,
+        head: &Head,
         mut mark: MarkRow,
+        mut position: ReadPosition,
     ) -> Result<Self, StoreError> {
         if head.countable <= mark.countable {
-            return Ok(Self { mark, may_have_gaps: true, ..Self::default() });
+            return Ok(Self { mark, position, may_have_gaps: true, ..Self::default() });
         }
-        let may_have_gaps = head.tail.saturating_sub(mark.seq) != head.countable - mark.countable;
-        let limit = if may_have_gaps { COUNTED_MAX } else { 1 };
-        let range = MessageRange { from_us: mark.us + 1, to_us: head.last_us, newest_first: true, limit };
-        let newest = store.message_page(log, 0, range).await?;
-        if newest.len() == limit || message_pages::is_full(&newest) {
-            let unchecked_before_us = newest.last().filter(|_| may_have_gaps).map_or(0, |row| row.us);
-            return Ok(Self { mark, newest, may_have_gaps, unchecked_before_us });
+        let range = MessageRange {
+            from_us: mark.us + 1,
+            to_us: head.last_us,
+            newest_first: true,
+            limit: COUNTED_MAX,
+        };
+        let mut newest = store.message_page(log, 0, range).await?;
+        let mut is_partial = newest.len() == COUNTED_MAX || message_pages::is_full(&newest);
+        if let Some(own) = position.advance(&newest) {
+            (mark.us, mark.seq, is_partial) = (own.us, own.seq, false);
+            newest.retain(|row| row.us > mark.us);
         }
-        let posts = || newest.iter().filter(|row| row.kind() == MessageKind::Plain);
-        let broadcasts = posts()
-            .filter_map(|row| row.content.as_ref())
-            .filter(|content| Mentions::of(content).is_broadcast());
-        mark.countable = mark.countable.max(head.countable.saturating_sub(posts().count() as u64));
-        if head.broadcast > mark.broadcast {
+        let may_have_gaps =
+            !is_partial || head.tail.saturating_sub(mark.seq) != head.countable - mark.countable;
+        let unchecked_before_us =
+            newest.last().filter(|_| is_partial && may_have_gaps).map_or(0, |row| row.us);
+        let posts = newest.iter().filter(|row| row.kind() == MessageKind::Plain);
+        let (unread, own): (Vec<_>, Vec<_>) = posts.partition(|row| position.is_unread(row));
+        let read_max = mark.countable.max(head.countable.saturating_sub(unread.len() as u64));
+        mark.countable = if is_partial { read_max.min(mark.countable + own.len() as u64) } else { read_max };
+        if !is_partial && head.broadcast > mark.broadcast {
+            let contents = unread.iter().filter_map(|row| row.content.as_ref());
+            let broadcasts = contents.filter(|content| Mentions::of(content).is_broadcast());
             mark.broadcast = mark.broadcast.max(head.broadcast.saturating_sub(broadcasts.count() as u64));
         }
-        Ok(Self { mark, newest, may_have_gaps: true, unchecked_before_us: 0 })
+        Ok(Self { mark, newest, may_have_gaps, unchecked_before_us, is_partial, position })
     }
 
     /// Returns whether a message that was posted after the mark is shown in the conversation, if that is known.
@@ -67,6 +94,26 @@ impl Unread {
 pub async fn count(store: &dyn Store, log: &LogId, mark: MarkRow) -> Result<u64, StoreError> {
     let head = store.head(log).await?.map(|(_, head)| head).unwrap_or_default();
     Ok(head.countable.saturating_sub(Unread::read(store, log, &head, mark).await?.mark.countable))
+}
+
+/// Returns the number of messages that are unread for a user with this mark.
+#[cluster::boxed]
+pub async fn count_for(
+    store: &dyn Store,
+    log: &LogId,
+    user: &UserId,
+    mark: MarkRow,
+) -> Result<u64, StoreError> {
+    let head = store.head(log).await?.map(|(_, head)| head).unwrap_or_default();
+    if head.countable <= mark.countable {
+        return Ok(0);
+    }
+    let id = Reference::new(Role::Unread, &log.channel, 0, 0).id();
+    let item = store.item(&LogId::of_user(&log.workspace, user), ItemKind::Thread, &id).await?;
+    let settled_us = item.and_then(|item| Reference::of_item((id, item))).map_or(0, |found| found.at_us);
+    let unread =
+        Unread::read_from(store, log, &head, mark, ReadPosition::at(mark.us).of(user, settled_us)).await?;
+    Ok(head.countable.saturating_sub(unread.mark.countable))
 }
 
 /// Returns a mark at the event with which a user joined, because earlier messages do not count as unread.

@@ -133,7 +133,7 @@ async fn marked_frame(
     let v1::Marked { target_us: us, seq, countable, broadcast, .. } = *marked;
     let (log, mark) =
         (Context::conversation(&login.workspace, &id), v1::MarkRow { us, seq, countable, broadcast });
-    let unread = crate::unread::count(&*context.store, &log, mark).await?;
+    let unread = crate::unread::count_for(&*context.store, &log, &login.user, mark).await?;
     Ok(Some(object(json!({
         "type": format!("{}_marked", kind_name(row.kind())),
         "channel": id.as_str(),

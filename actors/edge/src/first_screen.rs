@@ -10,7 +10,6 @@ use actors_conversations::create_conversation::DIRECT_MEMBERS_MAX;
 use actors_conversations::unread::{self, Unread};
 use actors_model::access::InConversation;
 use actors_model::login::Login;
-use actors_model::user_log::reference::Role;
 use actors_notifications::inbox::references::References;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_store::StoreError;
@@ -37,7 +36,7 @@ pub struct Entry {
     pub members: Vec<UserId>,
     /// The head of the conversation's log.
     pub head: Head,
-    /// The user's read position. Its counts are raised by the deleted messages that follow it.
+    /// The user's read position. Its counts are raised by the later messages that are not unread.
     pub read: MarkRow,
     /// The times of the unread messages that mention the user by name, group or keyword.
     pub mentions: Vec<Micros>,
@@ -202,20 +201,13 @@ async fn entry(
     }
     let (id, head, (references, mentions)) =
         (&entry.conversation.id, &entry.head, own.read(context, login).await?);
-    let mut unread = Unread::read(&**store, &log, head, read).await?;
-    // A user has read everything before their own message, unless they have marked the conversation as unread since.
-    if let Some(newest) = unread.newest.first()
-        && newest.sender == login.user.as_str()
-        && newest.us > references.at_us(Role::Unread, id, 0)
-    {
-        entry.read =
-            MarkRow { us: newest.us, seq: head.tail, countable: head.countable, broadcast: head.broadcast };
-        return Ok(Some(entry));
-    }
+    let position = references.in_conversation(&login.user, id, read.us);
+    let unread = Unread::read_from(&**store, &log, head, read, position).await?;
+    let counter = mentions::Counter { context, login, channel: id, log: &log, unread: &unread };
     if let Some(all) = mentions.get(id.as_str()) {
-        entry.mentions = mentions::unread(context, &log, &unread, all).await?;
+        entry.mentions = counter.personal(all).await?;
     }
-    mentions::discount_broadcasts(context, &log, head, &mut unread).await?;
-    entry.read = unread.mark;
+    let broadcast = counter.read_broadcasts(head, &entry.mentions).await?;
+    entry.read = MarkRow { broadcast, ..unread.mark };
     Ok(Some(entry))
 }

@@ -3,12 +3,15 @@
 
 use actors_context::Context;
 use actors_conversations::unread::Unread;
+use actors_model::login::Login;
 use actors_model::user_log::reference::Role;
 use actors_notifications::inbox::references::{self, References};
+use actors_notifications::inbox::{is_addressed, mentions_everyone};
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use proto::id::ConversationId;
 use proto::ts::Micros;
 use proto::v1::event::Body;
-use proto::v1::{Head, MessageKind};
+use proto::v1::{Head, MessageRow};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Number of the newest events that are searched.
@@ -42,44 +45,88 @@ pub(crate) async fn recent(
     Ok(mentions)
 }
 
-/// Returns those of a conversation's mentions that are unread and shown in it, oldest first.
-pub(crate) async fn unread(
-    context: &Context,
-    log: &LogId,
-    unread: &Unread,
-    all: &BTreeSet<Micros>,
-) -> Result<Vec<Micros>, StoreError> {
-    let (mut kept, mut lookups) = (Vec::new(), 0..LOOKUPS_MAX);
-    for us in all.range(unread.mark.us + 1..).rev() {
-        let counts = match unread.shows(*us) {
-            Some(is_shown) => is_shown,
-            None => lookups.next().is_none() || is_shown(context, log, *us).await?,
-        };
-        kept.extend(counts.then_some(*us));
-    }
-    kept.reverse();
-    Ok(kept)
+/// Counts the unread messages of one conversation whose present text mentions the user.
+pub(crate) struct Counter<'a> {
+    pub(crate) context: &'a Context,
+    pub(crate) login: &'a Login,
+    pub(crate) channel: &'a ConversationId,
+    pub(crate) log: &'a LogId,
+    pub(crate) unread: &'a Unread,
 }
 
-/// Where too many messages are unread to count them, discounts the newest mentions of everyone while they are deleted.
-pub(crate) async fn discount_broadcasts(
-    context: &Context,
-    log: &LogId,
-    head: &Head,
-    unread: &mut Unread,
-) -> Result<(), StoreError> {
-    if unread.unchecked_before_us != 0 && head.broadcast > unread.mark.broadcast {
-        for one in references::broadcasts(context, log).await? {
-            if one.at_us <= unread.mark.us || is_shown(context, log, one.at_us).await? {
-                break;
-            }
-            unread.mark.broadcast = head.broadcast.min(unread.mark.broadcast + 1);
+impl Counter<'_> {
+    /// Returns those of the mentions by name, group or keyword that count, oldest first.
+    pub(crate) async fn personal(&self, all: &BTreeSet<Micros>) -> Result<Vec<Micros>, StoreError> {
+        let (mut kept, mut lookups) = (Vec::new(), 0..LOOKUPS_MAX);
+        for &us in all.range(self.unread.mark.us + 1..).rev() {
+            let counts = match (self.listed(us), self.unread.shows(us)) {
+                (Some(row), _) => self.is_personal(row).await?,
+                (None, Some(is_shown)) => is_shown,
+                (None, None) if lookups.next().is_none() => true,
+                (None, None) => self.is_personal(&self.look_up(us).await?).await?,
+            };
+            kept.extend(counts.then_some(us));
         }
+        kept.reverse();
+        Ok(kept)
     }
-    Ok(())
-}
 
-async fn is_shown(context: &Context, log: &LogId, us: Micros) -> Result<bool, StoreError> {
-    let row = context.store.message(log, us).await?;
-    Ok(row.is_some_and(|row| row.kind() == MessageKind::Plain && (row.thread_us == 0 || row.reply_broadcast)))
+    /// Returns the running count of mentions of everyone, less those that count. A message that is also among the
+    /// `personal` mentions counts only there.
+    pub(crate) async fn read_broadcasts(&self, head: &Head, personal: &[Micros]) -> Result<u64, StoreError> {
+        let Unread { mark, newest, is_partial, .. } = self.unread;
+        if head.broadcast <= mark.broadcast {
+            return Ok(mark.broadcast);
+        }
+        let counts =
+            |row: &MessageRow| self.is_news(row) && mentions_everyone(row) && !personal.contains(&row.us);
+        if !is_partial {
+            let (mut read, mut lookups) = (head.broadcast, 0..LOOKUPS_MAX);
+            for row in newest {
+                if counts(row)
+                    && (row.edited_us == 0 || lookups.next().is_none() || self.was_broadcast(row).await?)
+                {
+                    read = read.saturating_sub(1);
+                }
+            }
+            return Ok(read.max(mark.broadcast));
+        }
+        // Too many messages are unread to read them all. Beyond the page, the first mention that counts ends the check.
+        let mut read = mark.broadcast;
+        for one in references::broadcasts(self.context, self.log).await? {
+            match self.listed(one.at_us) {
+                Some(row) => read += u64::from(!counts(row)),
+                None if one.at_us <= mark.us || counts(&self.look_up(one.at_us).await?) => break,
+                None => read += 1,
+            }
+        }
+        Ok(read.min(head.broadcast))
+    }
+
+    fn listed(&self, us: Micros) -> Option<&MessageRow> {
+        self.unread.newest.iter().find(|row| row.us == us)
+    }
+
+    /// Returns an empty row, which is never unread, for a message that the conversation does not show.
+    async fn look_up(&self, us: Micros) -> Result<MessageRow, StoreError> {
+        let row = self.context.store.message(self.log, us).await?;
+        Ok(row.filter(|row| row.thread_us == 0 || row.reply_broadcast).unwrap_or_default())
+    }
+
+    fn is_news(&self, row: &MessageRow) -> bool {
+        self.unread.position.is_unread(row) && !self.unread.position.is_own(row)
+    }
+
+    async fn is_personal(&self, row: &MessageRow) -> Result<bool, StoreError> {
+        Ok(self.is_news(row)
+            && (row.edited_us == 0 || is_addressed(self.context, self.login, self.channel, row).await?))
+    }
+
+    /// Returns whether a message mentioned everyone when it was posted. An edit cannot add such a mention.
+    async fn was_broadcast(&self, row: &MessageRow) -> Result<bool, StoreError> {
+        let events = self.context.store.log(self.log, row.seq.saturating_sub(2), 2).await?.events;
+        Ok(
+            !matches!(&events[..], [before, post] if post.seq == row.seq && post.broadcast == before.broadcast),
+        )
+    }
 }

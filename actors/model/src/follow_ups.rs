@@ -4,7 +4,7 @@
 use crate::command::{Command, Operation};
 use crate::item_table::PutCondition;
 use crate::message_text::Mentions;
-use crate::privacy;
+use crate::{privacy, unread};
 use actors_store::LogId;
 use proto::id::{self, ChannelId, ConversationId, UserId};
 use proto::refusal::Refusal;
@@ -163,7 +163,8 @@ fn post_command(
     content: Content,
     (thread_us, reply_broadcast): (u64, bool),
 ) -> Command {
-    let verb = Operation::Post { content, thread_us, reply_broadcast, client_msg_id: String::new() };
+    let verb =
+        Operation::Post { content, thread_us, reply_broadcast, client_msg_id: unread::DEFERRED.into() };
     Command::system(timestamped_key(&format!("due:{}:{}", log.channel, event.seq), event), verb)
 }
 

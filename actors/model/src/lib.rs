@@ -26,6 +26,7 @@ pub mod row_cache;
 pub mod schedule;
 pub mod scopes;
 pub mod time_zone;
+pub mod unread;
 pub mod user_log;
 pub mod words;
 pub mod workspace_log;

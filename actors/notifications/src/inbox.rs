@@ -8,7 +8,7 @@ mod followed;
 pub(crate) mod record;
 pub mod references;
 
-pub use activity::{Activity, ActivityItem};
+pub use activity::{Activity, ActivityItem, is_addressed, mentions_everyone};
 pub use followed::FollowedThread;
 
 use actors_access::visibility;

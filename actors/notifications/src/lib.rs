@@ -15,6 +15,7 @@ pub mod inbox;
 mod logs;
 pub mod prefs;
 mod quiet_hours;
+mod seen;
 mod sender;
 mod sink;
 pub mod threads;

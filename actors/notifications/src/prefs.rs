@@ -169,10 +169,15 @@ impl Prefs {
             return false;
         }
         facts.is_direct
-            || facts.mentioned.contains(user)
             || (facts.is_broadcast && !channel.ignores_broadcasts)
             || (facts.followers.contains(user) && !self.ignores_threads)
             || (facts.is_in_channel && level == Level::Everything)
+            || self.is_addressed(user, facts)
+    }
+
+    /// Returns whether a message has the user's name, one of their groups or one of their keywords.
+    pub(super) fn is_addressed(&self, user: &UserId, facts: &Facts) -> bool {
+        facts.mentioned.contains(user)
             || self.keywords.iter().any(|(_, keyword)| facts.text().contains(keyword))
     }
 

@@ -22,7 +22,7 @@ use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
-use proto::v1::{Event, MessageRow, NotificationQueue, QueuedMessage};
+use proto::v1::{Event, MessageKind, MessageRow, NotificationQueue, QueuedMessage};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -31,7 +31,7 @@ use tokio::sync::OnceCell;
 /// An older message notifies nobody, however far the consumer is behind.
 const AGE_MAX_US: Micros = 24 * 3600 * 1_000_000;
 /// An older event enters no inbox.
-const INBOX_AGE_MAX_US: Micros = 7 * AGE_MAX_US;
+pub(crate) const INBOX_AGE_MAX_US: Micros = 7 * AGE_MAX_US;
 /// For more candidates than this, the conversation's members are listed instead of looked up.
 const LOOKUPS_MAX: usize = 8;
 
@@ -323,6 +323,8 @@ fn new_post(event: &Event) -> Option<MessageRow> {
         content: Some(content.clone()),
         thread_us: posted.thread_us,
         reply_broadcast: posted.reply_broadcast,
+        kind: MessageKind::Plain.into(),
+        client_msg_id: posted.client_msg_id.clone(),
         ..MessageRow::default()
     })
 }

@@ -4,13 +4,14 @@
 //! records that a user follows a thread for another reason, or has left it. A user who replies or is named after
 //! leaving follows it again.
 
-use super::inbox::references;
+use super::inbox::references::{self, References};
 use super::logs;
 use actors_channel::views::Views;
 use actors_context::{Context, items};
 use actors_model::message_text::Mentions;
+use actors_model::unread::{EXAMINED_MAX, ReadPosition};
 use actors_model::user_log::reference::{Reference, Role};
-use actors_store::{LogId, MessageRange, StoreError, message_pages};
+use actors_store::{LogId, MessageRange, StoreError};
 use proto::id::UserId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -21,8 +22,6 @@ use std::collections::BTreeSet;
 const FOLLOWING: &str = "true";
 /// Number of subscriptions per read. A read continues into other threads' items.
 const PAGE: usize = 32;
-/// Number of later replies in which a user's own is looked for.
-const LATER_REPLIES_MAX: usize = 100;
 
 fn prefix(kind: &str, log: &LogId, thread_us: Micros) -> String {
     format!("{kind}:{}:{thread_us}:", log.channel)
@@ -103,19 +102,17 @@ pub(super) async fn has_left(
     Ok(is_left(item.and_then(items::value_of), parent, user))
 }
 
-/// Returns whether a user has left a thread after this reply was posted.
-pub(super) async fn has_left_since(
+/// Returns the time at which a user left a thread, or 0.
+pub(super) async fn left_us(
     context: &Context,
     log: &LogId,
-    reply: &MessageRow,
+    thread_us: Micros,
     user: &UserId,
-) -> Result<bool, StoreError> {
-    let id = follow_id(log, reply.thread_us, user);
+) -> Result<Micros, StoreError> {
+    let id = follow_id(log, thread_us, user);
     let item = context.store.item(&logs::threads(&log.workspace), ItemKind::Preference, &id).await?;
-    Ok(item
-        .filter(|item| item.updated_us > reply.us)
-        .and_then(items::value_of)
-        .is_some_and(|value| value != FOLLOWING))
+    let us = item.as_ref().map_or(0, |item| item.updated_us);
+    Ok(if item.and_then(items::value_of).is_some_and(|value| value != FOLLOWING) { us } else { 0 })
 }
 
 /// Returns a message's sender, and the users that it names.
@@ -185,18 +182,25 @@ pub(super) async fn followers_in(
     }
 }
 
-/// Returns whether a user has marked a reply as read in its thread, or has replied after it.
+/// Returns whether a user has seen a reply in its thread.
 pub(super) async fn has_read(
     context: &Context,
+    references: &References,
     log: &LogId,
     reply: &MessageRow,
     user: &UserId,
 ) -> Result<bool, StoreError> {
-    if read_us(context.views().uncached(), log, reply.thread_us, user).await? >= reply.us {
-        return Ok(true);
+    let stored_us = read_us(context.views().uncached(), log, reply.thread_us, user).await?;
+    let mut position =
+        ReadPosition::at(stored_us).of(user, references.at_us(Role::Reply, &log.channel, reply.thread_us));
+    if stored_us < reply.us {
+        let range = MessageRange {
+            from_us: reply.us + 1,
+            to_us: Micros::MAX,
+            newest_first: true,
+            limit: EXAMINED_MAX,
+        };
+        position.advance(&context.store.message_page(log, reply.thread_us, range).await?);
     }
-    let (from_us, to_us) = (reply.us + 1, Micros::MAX);
-    let range = MessageRange { from_us, to_us, newest_first: true, limit: LATER_REPLIES_MAX };
-    let is_own = |row: MessageRow| row.sender == user.as_str();
-    Ok(message_pages::map(&*context.store, log, reply.thread_us, range, is_own).await?.contains(&true))
+    Ok(position.read_us() >= reply.us)
 }

@@ -1,7 +1,9 @@
 //! Checks a queued message against the present: it must exist, be unread, and still concern a user who may read it.
 
 use super::facts::{self, FactReader};
+use super::inbox::references::References;
 use super::prefs::Prefs;
+use super::seen::Seen;
 use super::threads;
 use actors_context::Context;
 use actors_model::access::{Actor, InConversation, Place};
@@ -31,6 +33,8 @@ pub(super) struct Checker<'a> {
     prefs: &'a Prefs,
     /// The time of the last message read in each conversation.
     marks: BTreeMap<ConversationId, Micros>,
+    references: References,
+    seen: Seen<'a>,
     /// The conversations that were checked. `None` means that the user is not a member.
     conversations: BTreeMap<ConversationId, Option<(ConversationRow, FactReader)>>,
 }
@@ -44,7 +48,9 @@ impl<'a> Checker<'a> {
     ) -> Result<Self, StoreError> {
         let marks = context.store.marks(workspace, user).await?;
         let marks = marks.into_iter().map(|(channel, mark)| (channel, mark.us)).collect();
-        Ok(Self { context, workspace, user, prefs, marks, conversations: BTreeMap::new() })
+        let references = References::read(context, workspace, user).await?;
+        let seen = Seen::new(context, context.views().uncached(), user);
+        Ok(Self { context, workspace, user, prefs, marks, references, seen, conversations: BTreeMap::new() })
     }
 
     pub(super) async fn check(&mut self, queued: &QueuedMessage) -> Result<Verdict, StoreError> {
@@ -76,17 +82,18 @@ impl<'a> Checker<'a> {
         Ok(Ok(Unread { channel, channel_name, row, rings: facts.rings() }))
     }
 
-    /// A conversation's mark covers a reply only if the reply is shown there, or the mark is in the same thread.
-    async fn is_read(&self, log: &LogId, mark_us: Micros, row: &MessageRow) -> Result<bool, StoreError> {
-        if row.thread_us == 0 || (row.reply_broadcast && mark_us >= row.us) {
-            return Ok(mark_us >= row.us);
+    /// A conversation's mark also covers a reply if it is at a later one, which only their thread shows.
+    async fn is_read(&mut self, log: &LogId, mark_us: Micros, row: &MessageRow) -> Result<bool, StoreError> {
+        let is_seen = self.seen.in_conversation(&self.references, log, mark_us, row).await?;
+        if is_seen || row.thread_us == 0 {
+            return Ok(is_seen);
         }
         if mark_us >= row.us {
             let marked = self.context.store.message(log, mark_us).await?;
-            if marked.is_some_and(|marked| marked.thread_us == row.thread_us) {
+            if marked.is_some_and(|marked| marked.thread_us == row.thread_us && !marked.reply_broadcast) {
                 return Ok(true);
             }
         }
-        threads::has_read(self.context, log, row, self.user).await
+        threads::has_read(self.context, &self.references, log, row, self.user).await
     }
 }

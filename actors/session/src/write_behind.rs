@@ -316,7 +316,7 @@ fn command_of(sender: &UserId, row: &JournalRow) -> Command {
         content: row.content.clone().unwrap_or_default(),
         thread_us: row.thread_us,
         reply_broadcast: row.reply_broadcast,
-        client_msg_id: String::new(),
+        client_msg_id: actors_model::unread::DEFERRED.into(),
     };
     // An earlier attempt may be in flight or applied.
     Command { attempt: 1, ..Command::by(sender, post).keyed(row.key.clone()) }

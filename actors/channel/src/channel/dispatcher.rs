@@ -7,7 +7,7 @@ use super::{ChannelMessage, ChannelState, load};
 use crate::home;
 use crate::router::{Router, back_off};
 use actors_model::command::{Command, Operation};
-use actors_model::follow_ups;
+use actors_model::{follow_ups, unread};
 use actors_store::{LogId, READ_ROWS_MAX, Store, StoreError};
 use cluster::host::{FaultPoint, Host};
 use proto::refusal::Refusal;
@@ -88,7 +88,7 @@ async fn identify_post(
     let Some(fired) = fired.first().filter(|event| event.seq == seq) else { return Ok(true) };
     let Some((due_us, id)) = follow_ups::timer_occurrence(own, fired) else { return Ok(true) };
     if let Operation::Post { client_msg_id, .. } = Arc::make_mut(&mut command.verb) {
-        client_msg_id.clone_from(&id);
+        *client_msg_id = format!("{}{id}", unread::DEFERRED);
     }
     let generation = home::generation(fired.epoch);
     if generation == 0 {
@@ -100,7 +100,7 @@ async fn identify_post(
         let events = store.log(log, after, READ_ROWS_MAX).await?.events;
         for event in &events {
             if event.sender == sender
-                && matches!(&event.body, Some(Body::Posted(post)) if post.client_msg_id == id)
+                && matches!(&event.body, Some(Body::Posted(post)) if unread::unlabelled(&post.client_msg_id) == id)
             {
                 return Ok(false);
             }

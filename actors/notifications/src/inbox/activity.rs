@@ -4,7 +4,10 @@ use super::{Inbox, references};
 use crate::directory::Directory;
 use crate::facts::FactReader;
 use crate::prefs::Prefs;
+use crate::seen::Seen;
 use crate::threads;
+use actors_context::Context;
+use actors_model::login::Login;
 use actors_model::message_text::Mentions;
 use actors_model::user_log::reference::{Reference, Role};
 use actors_slack::json::conversation::VisibleConversation;
@@ -34,14 +37,31 @@ pub struct Activity<'a> {
     inbox: Inbox<'a>,
     position: Option<Reference>,
     marks: BTreeMap<ConversationId, MarkRow>,
+    seen: Seen<'a>,
     prefs: Prefs,
     /// A directory that has only this user's keywords.
     keywords: Directory,
 }
 
 /// Returns whether a message has `@channel`, `@here` or `@everyone`.
-pub(super) fn mentions_everyone(message: &MessageRow) -> bool {
+pub fn mentions_everyone(message: &MessageRow) -> bool {
     message.content.as_ref().is_some_and(|content| Mentions::of(content).is_broadcast())
+}
+
+/// Returns whether a message's present text has a user's name, one of their groups or one of their keywords.
+#[cluster::boxed]
+pub async fn is_addressed(
+    context: &Context,
+    login: &Login,
+    channel: &ConversationId,
+    row: &MessageRow,
+) -> Result<bool, StoreError> {
+    let Login { workspace, user, .. } = login;
+    // Without its thread, the reader does not look for followers.
+    let (log, row) = (Context::conversation(workspace, channel), MessageRow { thread_us: 0, ..row.clone() });
+    let facts = FactReader::new(&log, channel, false).read(context, &row).await?;
+    Ok(facts.mentioned.contains(user)
+        || Prefs::read_in(context.views(), workspace, user).await?.is_addressed(user, &facts))
 }
 
 impl<'a> Activity<'a> {
@@ -52,7 +72,15 @@ impl<'a> Activity<'a> {
         let (prefs, mut keywords) =
             (Prefs::read_in(views, &login.workspace, &login.user).await?, Directory::default());
         keywords.add(login.user.clone(), prefs.listener());
-        Ok(Self { position: inbox.references.newest(Role::Activity).pop(), inbox, marks, prefs, keywords })
+        let seen = Seen::new(inbox.context, inbox.context.views(), &login.user);
+        Ok(Self {
+            position: inbox.references.newest(Role::Activity).pop(),
+            inbox,
+            marks,
+            seen,
+            prefs,
+            keywords,
+        })
     }
 
     /// Returns the time up to which the user has read their activity.
@@ -131,8 +159,8 @@ impl<'a> Activity<'a> {
         let found =
             self.inbox.resolve(reference).await?.filter(|(_, row)| row.kind() != MessageKind::Tombstone);
         let Some((conversation, row)) = found else { return Ok(None) };
-        let is_seen = reference.role != Role::Reaction && self.has_read(&conversation.id, &row);
-        let is_unread = !is_seen && self.is_new(reference);
+        let is_unread = self.is_new(reference)
+            && (reference.role == Role::Reaction || !self.has_read(&conversation.id, &row).await?);
         let reason = match reference.role {
             _ if is_unread_only && !is_unread => None,
             Role::Reaction => self.has_reactions(&conversation.id, row.us).await?.then_some("reaction"),
@@ -145,10 +173,11 @@ impl<'a> Activity<'a> {
         self.inbox.views.has_other_reactor(&self.inbox.log(channel), us, &self.inbox.login.user).await
     }
 
-    fn has_read(&self, channel: &ConversationId, row: &MessageRow) -> bool {
-        let is_shown = row.thread_us == 0 || row.reply_broadcast;
-        (is_shown && self.marks.get(channel).is_some_and(|mark| mark.us >= row.us))
-            || self.inbox.references.at_us(Role::Read, channel, row.thread_us) >= row.us
+    async fn has_read(&mut self, channel: &ConversationId, row: &MessageRow) -> Result<bool, StoreError> {
+        let (references, log) = (&self.inbox.references, self.inbox.log(channel));
+        let mark_us = self.marks.get(channel).map_or(0, |mark| mark.us);
+        Ok(references.at_us(Role::Read, channel, row.thread_us) >= row.us
+            || self.seen.in_conversation(references, &log, mark_us, row).await?)
     }
 
     /// Returns the strongest reason why a message's present text concerns the user.

@@ -2,6 +2,7 @@
 
 use super::{Inbox, references};
 use crate::{run_all, threads};
+use actors_model::unread::{EXAMINED_MAX, ReadPosition};
 use actors_model::user_log::reference::{Reference, Role};
 use actors_slack::json::conversation::VisibleConversation;
 use actors_store::{MessageRange, StoreError};
@@ -9,8 +10,6 @@ use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::{MessageKind, MessageRow};
 
-/// Maximum number of unread replies that are counted in a thread.
-const UNREAD_MAX: usize = 100;
 /// Number of a thread's newest replies that come with it.
 const LATEST_REPLIES: usize = 3;
 
@@ -23,7 +22,7 @@ pub struct FollowedThread {
     pub latest: Vec<Micros>,
     /// The time up to which the user has read it.
     pub read_us: Micros,
-    /// The number of replies after that.
+    /// The number of unread replies.
     pub unread: usize,
 }
 
@@ -53,14 +52,20 @@ impl Inbox<'_> {
         Ok(is_shown.then_some((conversation, parent)))
     }
 
-    /// Returns a thread's conversation if the thread has unread replies. It reads none of them.
+    /// Returns a thread's conversation if the thread has unread replies. It reads them only if the last is the user's.
     #[cluster::boxed]
     pub async fn unread_thread(
         &mut self,
         thread: &Reference,
     ) -> Result<Option<VisibleConversation>, StoreError> {
         let Some((conversation, parent)) = self.parent(thread).await? else { return Ok(None) };
-        Ok((parent.latest_reply_us > self.read_us(thread)).then_some(conversation))
+        if parent.latest_reply_us <= self.read_us(thread) {
+            return Ok(None);
+        }
+        let last = self.views.outline(&self.log(&conversation.id), parent.latest_reply_us).await?;
+        let is_unread = last.is_some_and(|last| last.sender != self.login.user.as_str())
+            || self.thread(thread).await?.is_some_and(|thread| thread.unread > 0);
+        Ok(is_unread.then_some(conversation))
     }
 
     /// Reads a thread, unless it is gone or the user has lost access to it.
@@ -68,16 +73,15 @@ impl Inbox<'_> {
     pub async fn thread(&mut self, thread: &Reference) -> Result<Option<FollowedThread>, StoreError> {
         let Some((conversation, parent)) = self.parent(thread).await? else { return Ok(None) };
         let read_us = self.read_us(thread);
-        let limit = if parent.latest_reply_us > read_us { UNREAD_MAX } else { LATEST_REPLIES };
+        let limit = if parent.latest_reply_us > read_us { EXAMINED_MAX } else { LATEST_REPLIES };
         let range = MessageRange { from_us: 0, to_us: Micros::MAX, newest_first: true, limit };
         let replies = self.context.store.message_page(&self.log(&conversation.id), parent.us, range).await?;
         // The consumer has yet to move the read position past a very recent reply of the user.
-        let own =
-            replies.iter().find(|reply| reply.us > thread.at_us && reply.sender == self.login.user.as_str());
-        let read_us = own.map_or(read_us, |reply| reply.us.max(read_us));
-        let unread = replies.iter().filter(|reply| reply.us > read_us).count();
+        let mut position = ReadPosition::at(read_us).of(&self.login.user, thread.at_us);
+        position.advance(&replies);
+        let unread = replies.iter().filter(|reply| position.is_unread(reply)).count();
         let latest = replies.iter().take(LATEST_REPLIES).rev().map(|reply| reply.us).collect();
-        Ok(Some(FollowedThread { conversation, latest, read_us, unread }))
+        Ok(Some(FollowedThread { conversation, latest, read_us: position.read_us(), unread }))
     }
 
     /// Marks the replies of all threads as read, up to a time.

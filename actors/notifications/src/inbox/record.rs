@@ -1,14 +1,16 @@
 //! The consumer's work for inboxes: turns a conversation's new events into references. Repeating it changes nothing.
 
-use super::references::{self, BROADCASTS_MAX};
+use super::references::{self, BROADCASTS_MAX, References};
 use crate::directory::Directory;
-use crate::facts::Facts;
+use crate::facts::{self, Facts};
+use crate::sink::INBOX_AGE_MAX_US;
 use crate::{logs, run_all, threads};
 use actors_channel::views::Views;
 use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
+use actors_model::unread::{self, EXAMINED_MAX};
 use actors_model::user_log::reference::{Reference, Role};
-use actors_store::{LogId, StoreError};
+use actors_store::{LogId, MessageRange, StoreError};
 use futures::FutureExt;
 use proto::id::UserId;
 use proto::refusal::Refusal;
@@ -22,7 +24,9 @@ use std::sync::Arc;
 struct Replies {
     first_us: Micros,
     last_us: Micros,
-    /// The follower's own last reply, or 0.
+    /// Whether the first one is the follower's own.
+    is_first_own: bool,
+    /// The last one that the follower wrote in person, or 0.
     own_us: Micros,
 }
 
@@ -88,7 +92,7 @@ impl<'a> Recorder<'a> {
         let added = self.new_followers.entry(post.thread_us).or_default();
         for user in threads::participants(post) {
             let is_new = !facts.followers.contains(&user) && !added.contains(&user);
-            if is_new && !threads::has_left_since(self.context, self.log, post, &user).await? {
+            if is_new && threads::left_us(self.context, self.log, post.thread_us, &user).await? <= post.us {
                 added.insert(user);
             }
         }
@@ -97,9 +101,11 @@ impl<'a> Recorder<'a> {
         }
         for user in facts.followers.iter() {
             let replies = self.users.entry(user.clone()).or_default().threads.entry(post.thread_us);
-            let replies = replies.or_insert(Replies { first_us: post.us, ..Replies::default() });
+            let is_own = post.sender == user.as_str();
+            let replies =
+                replies.or_insert(Replies { first_us: post.us, is_first_own: is_own, ..Replies::default() });
             replies.last_us = post.us;
-            if post.sender == user.as_str() {
+            if is_own && unread::is_in_person(post) {
                 replies.own_us = post.us;
             }
         }
@@ -168,6 +174,35 @@ impl<'a> Recorder<'a> {
         if grows { references::trim(self.context, workspace, user).await } else { Ok(()) }
     }
 
+    /// Returns the first recent reply between two times that addresses a user, unless they have left the thread since.
+    async fn first_addressed(
+        &self,
+        user: &UserId,
+        thread_us: Micros,
+        after_us: Micros,
+        before_us: Micros,
+    ) -> Result<Option<Micros>, StoreError> {
+        let (context, log) = (self.context, self.log);
+        let left_us = threads::left_us(context, log, thread_us, user).await?;
+        let from_us = after_us.max(left_us).max(before_us.saturating_sub(INBOX_AGE_MAX_US)) + 1;
+        if from_us >= before_us {
+            return Ok(None);
+        }
+        let range = MessageRange { from_us, to_us: before_us - 1, newest_first: true, limit: EXAMINED_MAX };
+        let earlier = context.store.message_page(log, thread_us, range).await?;
+        let is_direct = self.conversation.conversation(log).await?.as_ref().is_some_and(facts::is_direct);
+        let stored = References::read_in(context.views(), &Context::user(&log.workspace, user)).await?;
+        let is_addressed = |row: &&MessageRow| {
+            is_direct
+                || (row.reply_broadcast && super::activity::mentions_everyone(row))
+                || stored.at_us(Role::Mention, &log.channel, row.us) != 0
+                || self.users[user].activity.contains_key(&(Role::Mention, row.us))
+        };
+        let mut position = unread::ReadPosition::at(after_us).of(user, 0);
+        position.advance(&earlier);
+        Ok(earlier.iter().filter(|row| position.is_unread(row)).rfind(is_addressed).map(|row| row.us))
+    }
+
     /// The reference that lists the thread is stored last, so a reader that finds it finds the rest too.
     async fn store_thread(
         &self,
@@ -179,12 +214,17 @@ impl<'a> Recorder<'a> {
         let (context, own) = (self.context, Context::user(&self.log.workspace, user));
         let mut read_us = replies.own_us;
         if !is_listed {
-            // The replies from before a thread enters the list are not unread.
             let known_us = threads::read_us(context.views(), self.log, thread_us, user).await?;
             let parent = self.conversation.outline(self.log, thread_us).await?;
             let is_first =
                 parent.is_some_and(|row| row.reply_count == 1 && row.latest_reply_us == replies.first_us);
-            read_us = read_us.max(known_us).max(if is_first { 0 } else { replies.first_us - 1 });
+            read_us = read_us.max(known_us);
+            if !is_first && read_us < replies.first_us {
+                // The replies from before a thread enters the list are not unread, up to one that addresses the user.
+                let addressed_us =
+                    self.first_addressed(user, thread_us, known_us, replies.first_us).boxed().await?;
+                read_us = addressed_us.unwrap_or(replies.first_us + u64::from(replies.is_first_own)) - 1;
+            }
         }
         if read_us != 0 {
             self.advance(&own, Role::Read, thread_us, read_us).await?;

@@ -4,6 +4,7 @@ use crate::{logs, run_all};
 use actors_channel::views::Views;
 use actors_context::Context;
 use actors_model::command::Command;
+use actors_model::unread::ReadPosition;
 use actors_model::user_log::reference::{Reference, Role};
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
 use futures::FutureExt;
@@ -54,6 +55,11 @@ impl References {
     /// Returns the time of a reference, or 0 if there is none.
     pub fn at_us(&self, role: Role, channel: &impl ToString, target_us: Micros) -> Micros {
         self.0.get(&Reference::new(role, channel, target_us, 0).id()).map_or(0, |found| found.at_us)
+    }
+
+    /// Returns the position of their user's mark in a conversation.
+    pub fn in_conversation(&self, user: &UserId, channel: &impl ToString, mark_us: Micros) -> ReadPosition {
+        ReadPosition::at(mark_us).of(user, self.at_us(Role::Unread, channel, 0))
     }
 
     /// Returns the ids of the references beyond the limits.

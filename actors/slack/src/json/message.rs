@@ -2,6 +2,7 @@
 
 use super::stored::StoredJson;
 use super::{Object, file, object};
+use actors_model::unread;
 use actors_store::ReactionCount;
 use proto::id::WorkspaceId;
 use proto::ts::{self, Micros};
@@ -47,8 +48,9 @@ pub fn message_as(form: StoredJson, workspace: &WorkspaceId, channel: &str, row:
             }
         }
     }
-    if !row.client_msg_id.is_empty() {
-        fields.insert("client_msg_id".into(), row.client_msg_id.as_str().into());
+    let client_msg_id = unread::unlabelled(&row.client_msg_id);
+    if !client_msg_id.is_empty() {
+        fields.insert("client_msg_id".into(), client_msg_id.into());
     }
     if row.edited_us != 0 {
         let edited = json!({ "user": row.edited_by, "ts": ts::format(row.edited_us) });

@@ -3,6 +3,7 @@
 //! summary.
 
 use crate::delivery::Delivery;
+use actors_model::unread;
 use proto::ts::{self, Micros};
 use proto::v1::event::Body;
 use proto::v1::{Thread, ThreadStep};
@@ -17,14 +18,15 @@ pub fn subscription_frame(user: &str, delivery: &Delivery) -> Option<String> {
         parent.reply_users.iter().find(|replier| replier.user == user).map_or(0, |replier| replier.count);
     let (is_reply, is_parent) = (event.sender == user, parent.sender == user);
     let begins = if is_parent { parent.reply_count == 1 } else { is_reply && replies == 1 };
-    if !begins && !is_reply {
+    let reads = is_reply && delivery.aside.message.as_deref().is_none_or(unread::is_in_person);
+    if !begins && !reads {
         return None;
     }
     let about = Thread {
         channel: delivery.log.channel.to_string(),
         thread_us: posted.thread_us,
         step: if begins { ThreadStep::Followed } else { ThreadStep::Read }.into(),
-        read_us: if is_reply { event.us } else { parent.us },
+        read_us: if reads { event.us } else { parent.us },
     };
     let mut frame = thread_frame(event.us, &about)?;
     frame["subscription"]["unread_count"] = u32::from(!is_reply).into();

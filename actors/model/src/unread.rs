@@ -1,0 +1,74 @@
+//! The rule for what a user has not seen. Counts, badges, threads, activity and notifications all use it.
+//!
+//! A message of another user is unread until the user marks it as read, or writes after it *in person*, in the same
+//! conversation or thread. The sender alone does not show that. If Bob schedules a message for 9:00 and Ann writes to
+//! him at 8:59, the newest message is Bob's although he has seen nothing. The server therefore labels the posts that
+//! it makes later in a user's name with [`DEFERRED`].
+
+use proto::ts::Micros;
+use proto::v1::{MessageKind, MessageRow};
+
+/// The start of the stored `client_msg_id` of a post from a timer or from the write-behind journal. Every release
+/// stores and forwards that field. A client cannot choose this value, because an idempotency key has no spaces.
+pub const DEFERRED: &str = "deferred ";
+/// Number of the newest messages of a conversation or thread to which readers apply the rule.
+pub const EXAMINED_MAX: usize = 100;
+
+/// Returns a stored `client_msg_id` without the label [`DEFERRED`].
+pub fn unlabelled(client_msg_id: &str) -> &str {
+    client_msg_id.strip_prefix(DEFERRED).unwrap_or(client_msg_id)
+}
+
+/// Returns whether a message's sender wrote it at its time and place. A system message, a deferred or recovered post
+/// and the announcement of a reminder only have their name on them.
+pub fn is_in_person(row: &MessageRow) -> bool {
+    row.kind() == MessageKind::Plain
+        && !row.client_msg_id.starts_with(DEFERRED)
+        && row.content.as_ref().is_some_and(|content| content.written_us == 0 && !content.reminder)
+}
+
+/// How far a user has read one conversation or thread.
+#[derive(Debug, Clone, Default)]
+pub struct ReadPosition {
+    user: Option<String>,
+    read_us: Micros,
+    settled_us: Micros,
+}
+
+impl ReadPosition {
+    /// Returns the position of a stored mark, for a reader who has written nothing.
+    pub fn at(read_us: Micros) -> Self {
+        Self { read_us, ..Self::default() }
+    }
+
+    /// Names the reader. The mark overrides their messages up to `settled_us`: if it is before one of those, they have
+    /// moved it back on purpose.
+    pub fn of(self, user: &impl ToString, settled_us: Micros) -> Self {
+        Self { user: Some(user.to_string()), settled_us, ..self }
+    }
+
+    /// Returns the time up to which all messages are read.
+    pub fn read_us(&self) -> Micros {
+        self.read_us
+    }
+
+    /// Returns whether a message is the reader's own.
+    pub fn is_own(&self, row: &MessageRow) -> bool {
+        self.user.as_ref() == Some(&row.sender)
+    }
+
+    /// Moves the position to the last of these messages that the reader wrote in person, and returns that message.
+    pub fn advance<'a>(&mut self, rows: &'a [MessageRow]) -> Option<&'a MessageRow> {
+        let later = rows.iter().filter(|row| row.us > self.read_us.max(self.settled_us));
+        let last = later.filter(|row| self.is_own(row) && is_in_person(row)).max_by_key(|row| row.us)?;
+        self.read_us = last.us;
+        Some(last)
+    }
+
+    /// Returns whether a message is unread. The reader's own is unread only after "Mark unread", which puts the mark
+    /// one microsecond before the chosen message.
+    pub fn is_unread(&self, row: &MessageRow) -> bool {
+        let is_kept = || row.us <= self.settled_us && (is_in_person(row) || row.us - 1 == self.read_us);
+        row.kind() == MessageKind::Plain && row.us > self.read_us && (!self.is_own(row) || is_kept())
+    }
+}
