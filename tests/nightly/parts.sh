@@ -133,6 +133,7 @@ simulate_for() {
 }
 
 nightly_scenarios() {
+  WAGGLE_UNREAD_SEEDS=50 rust_tests unread 'test(slack::inbox::generated::)'
   # Seed 5 crashed a node at the end of its start, and seed 23 lost the account of a member.
   local kept
   for kept in 5 23; do

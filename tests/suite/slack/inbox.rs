@@ -1,6 +1,7 @@
 //! Threads and activity: what enters them, what leaves them, and their read positions.
 
 mod costs;
+mod generated;
 mod read_state;
 mod workday;
 

@@ -28,7 +28,7 @@ const OPAQUE: [&str; 14] = [
 ];
 
 /// Fields that Slack documents or its web client reads, but that no sample contains.
-const DOCUMENTED: [(&str, &str, &str); 57] = [
+const DOCUMENTED: [(&str, &str, &str); 59] = [
     ("api/chat.stopStream", "channel", "string"),
     ("api/chat.stopStream", "ts", "string"),
     ("api/chat.stopStream", "message", "object"),
@@ -58,6 +58,8 @@ const DOCUMENTED: [(&str, &str, &str); 57] = [
     ("rtm/FileDeletedEvent", "channel_ids[]", "string"),
     ("rtm/ChannelMarkedEvent", "unread_count", "number"),
     ("rtm/ChannelMarkedEvent", "unread_count_display", "number"),
+    ("rtm/GroupMarkedEvent", "unread_count", "number"),
+    ("rtm/GroupMarkedEvent", "unread_count_display", "number"),
     ("rtm/ImMarkedEvent", "unread_count", "number"),
     ("rtm/ImMarkedEvent", "unread_count_display", "number"),
     ("rtm/ReconnectUrlEvent", "url", "string"),

@@ -99,3 +99,59 @@ fn receipts_are_mutual_and_only_for_small_conversations() {
         assert_eq!((read().await.1, seen().await), (false, json!([false, []])));
     });
 }
+
+#[test]
+fn posts_in_a_users_name_read_nothing_and_do_not_count() {
+    LocalNode::paused(MemoryStore::new(), async |node| {
+        node.admin("workspace.create", json!({ "name": "acme" })).await;
+        let team = Team::new(node).await;
+        let (bob, host) = (&team.bob, &node.context.host);
+        let mention = team.say("@bob").await;
+        for expected in [1, 1 + 3 + COUNTED_MAX as u64] {
+            let soon = host.now_us() / 1_000_000 + 5;
+            team.call(bob, "reminders.add", json!({ "text": "tea", "time": soon.to_string() })).await;
+            host.sleep(Duration::from_secs(60)).await;
+            let history = team.call(bob, "conversations.history", json!({ "limit": 1 })).await;
+            let last = &history["messages"][0];
+            assert_eq!((last["text"].str(), last.get("client_msg_id")), ("Reminder: tea", None));
+            let content = Content { written_us: 1, ..text_content("recovered") };
+            let post = Operation::Post {
+                content,
+                thread_us: 0,
+                reply_broadcast: false,
+                client_msg_id: String::new(),
+            };
+            let log = Context::conversation(&bob.ids().0, &team.tea.parse().unwrap());
+            node.context.execute(log, Command::by(&bob.ids().1, post)).await.unwrap();
+            // The first round's three posts are beyond the counted messages in the second.
+            assert_eq!(counts(&team).await, [expected, 1]);
+            for _ in 0..COUNTED_MAX {
+                team.say("more").await;
+            }
+        }
+        team.call(&team.ann, "chat.update", json!({ "ts": mention, "text": "never mind" })).await;
+        assert_eq!(counts(&team).await[1], 0, "behind many unread messages");
+        team.reply(bob, &Value::Null, "back").await;
+        team.say("welcome").await;
+        assert_eq!(counts(&team).await, [1, 0]);
+    });
+}
+
+#[test]
+fn rtm_counts_follow_the_same_rule() {
+    LocalNode::acme(async |node| {
+        let team = Team::new(node).await;
+        let (bob, first) = (&team.bob, team.say("first").await);
+        let mut socket = node.rtm(bob).await;
+        team.reply(bob, &Value::Null, "own").await;
+        team.say("second").await;
+        team.call(bob, "conversations.mark", json!({ "ts": first })).await;
+        assert_eq!(socket.until("group_marked").await["unread_count"], 1);
+        team.call(bob, "conversations.leave", json!({})).await;
+        team.say("missed").await;
+        team.invite(bob).await;
+        team.say("third").await;
+        team.settle().await;
+        assert_eq!(node.ok(bob, "rtm.start", json!({})).await["groups"][0]["unread_count"], 1);
+    });
+}
