@@ -14,8 +14,10 @@ import {
   unreadConversations,
   unreadCount,
 } from "../state/conversations";
+import { myId } from "../state/http";
 import { threadsBadge } from "../state/inbox";
 import { conversationPath } from "../state/router";
+import { seenUs } from "../state/seen";
 import { attention, listedConversations } from "../state/sidebar";
 import { timeline } from "../state/timeline";
 import { Button, IconButton } from "../ui/controls";
@@ -44,9 +46,12 @@ function UnreadCard({ of }: { of: Conversation }): JSX.Element {
   list.changes.track();
   const count = unreadCount(of);
   const isReady = list.isLoaded && !list.hasNewer;
-  const all = isReady
-    ? rowsOf(list, [], undefined).filter(({ message }) => message?.kind === "plain" && message.us > of.readUs)
+  const later = isReady
+    ? rowsOf(list, [], undefined).filter(({ message }) => message?.kind === "plain" && message.us > seenUs(of))
     : [];
+  const ofOthers = later.filter(({ message }) => message?.user !== myId());
+  // The count includes the user's own messages only after "Mark unread".
+  const all = ofOthers.length >= count ? ofOthers : later;
   const rows = all.slice(Math.max(0, all.length - Math.min(count, MESSAGES_SHOWN_MAX)));
   const [first, last] = [rows[0]?.message, rows.at(-1)?.message];
   const read = (): void => (last ? markRead(of, last.us) : reporting(markAllRead([of])));

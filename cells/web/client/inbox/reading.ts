@@ -11,6 +11,7 @@ import {
 } from "../state/conversations";
 import { isAttended } from "../state/notifications";
 import { isSidebarOpen, route } from "../state/router";
+import { seenUs } from "../state/seen";
 import { keptUnreadThread, markThread } from "../state/threads";
 import type { Timeline } from "../state/timeline";
 import { reporting } from "../ui/overlay";
@@ -42,7 +43,7 @@ export function useChannelReading(of: Conversation, list: Timeline): Reading {
   const [isReading, hasUnread, hasThread] = [isLooking() && !isCopy, unreadCount(of) > 0, route.value.threadUs];
   if (of.isKeptUnread) line.current = of.readUs;
   else if (hasUnread && dismissedUs.current !== of.readUs && (isFirst.current || !isReading || !list.isFollowing))
-    line.current ??= of.readUs;
+    line.current ??= seenUs(of);
   isFirst.current = isCopy;
   if (!hasUnread) dismissedUs.current = undefined;
   useEffect(() => () => void (of.isKeptUnread && keepUnread(of, false)), []);

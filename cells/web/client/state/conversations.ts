@@ -9,6 +9,7 @@ import { toTs } from "./message";
 import { completer } from "./queries";
 import { refresher } from "./refresher";
 import { route } from "./router";
+import { readsConversation, seenUs } from "./seen";
 import { displayName } from "./users";
 
 const MARK_INTERVAL_MS = 5000;
@@ -82,9 +83,11 @@ export interface Conversation {
   latestUs: number;
   /** The time of the user's own last message, if that has moved `read` beyond `readUs`. */
   ownUs?: number;
+  /** A value of `readUs` that the server may move back without a mark. */
+  doubtedUs?: number;
   /** The position up to which the server has left deleted messages out of the counts. */
   countedSeq: number;
-  /** What each of the last received posts adds to the counts, by its time. */
+  /** What each of the last received posts of others adds to the counts, by its time. */
   recent: Map<number, Counts>;
   /** Increases when the counts change. */
   version: Signal<number>;
@@ -175,8 +178,10 @@ export const fetchUncertainCounts = refresher(async () => {
   for (const [id, ticket] of asked) if (uncertain.get(id) === ticket) uncertain.delete(id);
   for (const counts of channels) {
     const one = all.get(counts.id);
+    if (!one?.isMember || uncertain.has(one.id)) continue;
     // An older mark means that this tab's own is still on its way.
-    if (!one?.isMember || uncertain.has(one.id) || (counts.read_us ?? 0) < one.readUs) continue;
+    if ((counts.read_us ?? 0) < one.readUs && one.doubtedUs !== one.readUs) continue;
+    one.doubtedUs = undefined;
     adoptCounts(one, counts, counts.seq === client().cursor(one.id));
   }
   if (uncertain.size > 0) fetchUncertainCounts();
@@ -186,6 +191,12 @@ export const fetchUncertainCounts = refresher(async () => {
 export function recount(id: string): void {
   uncertain.set(id, {});
   fetchUncertainCounts();
+}
+
+/** Asks the server for the counts after a message of the user may have ceased to read the earlier ones. */
+export function recountFromMark(one: Conversation): void {
+  one.doubtedUs = one.readUs;
+  recount(one.id);
 }
 
 export function addConversation(info: SlackConversation): Conversation {
@@ -267,16 +278,46 @@ function remember(one: Conversation, us: number, added: Counts): void {
   if (one.recent.size > RECENT_POSTS_MAX) one.recent.delete(one.recent.keys().next().value ?? 0);
   // The mention is in another log, so it may have arrived first.
   if (!added.countable) one.mentions = one.mentions.filter((other) => other !== us);
+  // A message with both kinds of mention counts once.
+  else if (added.broadcast && one.mentions.includes(us)) recount(one.id);
+}
+
+function countAsRead(one: Conversation, added: Counts): void {
+  one.read = { countable: one.read.countable + added.countable, broadcast: one.read.broadcast + added.broadcast };
 }
 
 /** Running counts never decrease, so a deleted message is counted as read. */
 function discount(one: Conversation, us: number, seq: number): void {
   const added = one.recent.get(us);
+  const isUnknown = !added || (added.broadcast > 0 && one.mentions.includes(us));
   remember(one, us, UNCOUNTED);
-  if (us <= Math.max(one.readUs, one.ownUs ?? 0) || seq <= one.countedSeq || !hasCounts(one)) return;
-  if (!added || uncertain.has(one.id)) recount(one.id);
-  if (added)
-    one.read = { countable: one.read.countable + added.countable, broadcast: one.read.broadcast + added.broadcast };
+  if (us <= seenUs(one) || seq <= one.countedSeq || !hasCounts(one)) return;
+  if (isUnknown || uncertain.has(one.id)) recount(one.id);
+  if (added) countAsRead(one, added);
+}
+
+/** The user's own post is never unread. Only one that they wrote in person reads the earlier messages. */
+function applyOwnPost(one: Conversation, event: LogEvent, added: Counts): void {
+  const us = Number(event.us);
+  if (us <= one.readUs || Number(event.seq) <= one.countedSeq) return;
+  const mentions = one.mentions.filter((other) => other > us);
+  if (readsConversation(event)) Object.assign(one, { read: one.head, ownUs: us, mentions, isKeptUnread: false });
+  else countAsRead(one, added);
+  if (uncertain.has(one.id)) recount(one.id);
+}
+
+/** Asks the server if an edit may have removed or restored a mention in an unread message. */
+function applyEdit(one: Conversation, { targetUs, content, unfurled }: NonNullable<LogEvent["edited"]>): void {
+  const us = Number(targetUs);
+  const added = one.recent.get(us);
+  if (unfurled || us <= seenUs(one) || added?.countable === 0 || !hasCounts(one)) return;
+  const isForAll = /<!(channel|everyone|here)[|>]/.test(content?.text ?? "");
+  const hasBroadcasts = (one.head?.broadcast ?? 0) > one.read.broadcast;
+  const changesAll = added ? added.broadcast > 0 && !isForAll : isForAll || hasBroadcasts;
+  const mayChange = changesAll || content?.text?.includes(`<@${myId()}`);
+  if (!one.mentions.includes(us) && (!mayChange || content?.streaming)) return;
+  one.recent.delete(us);
+  recount(one.id);
 }
 
 function applyToCounts(one: Conversation, event: LogEvent): void {
@@ -288,11 +329,16 @@ function applyToCounts(one: Conversation, event: LogEvent): void {
   const broadcast = Number(head.broadcast > (one.head ?? head).broadcast);
   one.head = head;
   one.latestUs = Math.max(one.latestUs, us);
-  if (posted) remember(one, us, isShown && !event.past ? { countable: 1, broadcast } : UNCOUNTED);
-  if (isShown && event.sender === myId() && us > one.readUs)
-    Object.assign(one, { read: head, ownUs: us, isKeptUnread: false });
-  if (deleted) discount(one, Number(deleted.targetUs), Number(event.seq));
-  if (edited && one.mentions.includes(Number(edited.targetUs))) recount(one.id);
+  const added = isShown && !event.past ? { countable: 1, broadcast } : UNCOUNTED;
+  const isOwn = event.sender === myId();
+  if (isShown && isOwn) applyOwnPost(one, event, added);
+  else if (posted) remember(one, us, added);
+  if (deleted) {
+    const targetUs = Number(deleted.targetUs);
+    if (targetUs === seenUs(one) && (isOwn || targetUs === one.ownUs)) recountFromMark(one);
+    discount(one, targetUs, Number(event.seq));
+  }
+  if (edited) applyEdit(one, edited);
   countsChanged(one);
 }
 
@@ -334,9 +380,9 @@ function refreshSoon(id: string): void {
 export function mentioned(id: string, us: number): void {
   const one = ensureConversation(id);
   const added = one.recent.get(us);
-  if (us <= one.readUs || one.mentions.includes(us) || added?.countable === 0) return;
+  if (us <= seenUs(one) || one.mentions.includes(us) || added?.countable === 0) return;
   one.mentions = [...one.mentions, us].slice(-MENTIONS_MAX);
-  if ((!added && us <= one.latestUs) || uncertain.has(id)) recount(id);
+  if ((!added && us <= one.latestUs) || added?.broadcast || uncertain.has(id)) recount(id);
   countsChanged(one);
 }
 

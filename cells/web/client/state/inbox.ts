@@ -9,6 +9,7 @@ import {
   keepUnread,
   mentioned,
   recount,
+  recountFromMark,
   sendMarksOnLeaving,
   trackCounts,
 } from "./conversations";
@@ -18,6 +19,7 @@ import { notifyOfMention } from "./notifications";
 import { channelPrefs } from "./prefs";
 import { refresher } from "./refresher";
 import { route } from "./router";
+import { readsConversation, seenUs } from "./seen";
 import { sendThreadMarks, type ThreadItem } from "./threads";
 import { Excerpt, timelinesOf } from "./timeline";
 
@@ -80,7 +82,7 @@ const activityCount = computed(() => {
   const unread = broadcasts.value.filter(({ channel, ts }) => {
     const one = conversation(channel);
     if (one) trackCounts(one);
-    return one?.isMember && toUs(ts) > Math.max(one.readUs, activityReadUs.value);
+    return one?.isMember && toUs(ts) > Math.max(seenUs(one), activityReadUs.value);
   });
   return new Set([...counts.value.activity, ...unread].map(({ channel, ts }) => channel + ts)).size;
 });
@@ -131,6 +133,7 @@ function userEvent({
   const kind = thread && itemKept?.id.split(":")[0];
   if (named) applyMention(named.channel, Number(named.targetUs));
   if (kind === "mention") applyMention(thread?.channel ?? "", Number(thread?.threadUs));
+  if (kind === "unread") recountFromMark(ensureConversation(thread?.channel ?? ""));
   if (kind === "activity") activityReadUs.value = Number(thread?.readUs ?? 0);
   if (kind === "receipt") {
     if (thread?.channel === route.peek().channel) refreshReceipts();
@@ -140,7 +143,10 @@ function userEvent({
   else if (itemKept?.id === "read_receipts") refreshReceipts();
 }
 
-function conversationEvent(channel: string, { us, sender, deleted, edited, unreacted }: LogEvent): void {
+function conversationEvent(channel: string, event: LogEvent): void {
+  const { us, sender, deleted, edited, unreacted } = event;
+  if (readsConversation(event) && (isFetching || counts.peek().activity.some((one) => one.channel === channel)))
+    refreshInbox();
   if (deleted)
     broadcasts.value = broadcasts
       .peek()

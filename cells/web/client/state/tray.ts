@@ -5,6 +5,7 @@ import { conversation } from "./conversations";
 import { toUs } from "./message";
 import { replaceNotification } from "./replaceNotification";
 import { navigate } from "./router";
+import { readsConversation, seenUs } from "./seen";
 import { load } from "./storage";
 import type { ThreadItem } from "./threads";
 
@@ -71,7 +72,10 @@ export async function closeNotifications(isDone: (subject: Subject) => boolean):
   }
 }
 
-const isRead = ({ channel, us, threadUs }: Subject): boolean => !threadUs && us <= (conversation(channel)?.readUs ?? 0);
+function isRead({ channel, us, threadUs }: Subject): boolean {
+  const one = conversation(channel);
+  return !threadUs && one !== undefined && us <= seenUs(one);
+}
 
 function closedBy(log: string, { marked, deleted, conversationLeft, itemKept }: LogEvent): typeof isRead | undefined {
   const thread = itemKept?.id?.startsWith("read:") && (itemKept.item?.thread as ThreadItem | undefined);
@@ -85,7 +89,7 @@ function closedBy(log: string, { marked, deleted, conversationLeft, itemKept }: 
 export function closeNotificationsWhenRead(client: Client): void {
   client.on("state", (state) => state === "online" && closeNotifications(isRead));
   client.on("event", (log, event) => {
-    const isDone = closedBy(log, event);
+    const isDone = readsConversation(event) ? isRead : closedBy(log, event);
     if (isDone) void closeNotifications(isDone);
   });
 }

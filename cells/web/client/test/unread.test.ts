@@ -197,3 +197,37 @@ test("posts, @channel and joins cause no request, and notify no reader of anothe
   await page.advance(1000);
   assert.deepEqual([other(), request.mock.callCount()], [before, 0]);
 });
+
+test("a post that the server makes in the user's name reads nothing and does not count", async (t) => {
+  const page = await Page.open(t);
+  await page.deliver(GENERAL, nth(1));
+  await page.deliver(MY_LOG, mention(10));
+  const own = { sender: ME, broadcast: "1" };
+  const kinds = [{ clientMsgId: "deferred " }, { content: { reminder: true } }, { content: { writtenUs: "5" } }];
+  await page.deliver(GENERAL, ...kinds.map((posted, at) => nth(at + 2, { ...own, posted })));
+  assert.deepEqual(counts(page), { unread: 1, mentions: 1 });
+  await page.deliver(GENERAL, nth(5, own));
+  await page.deliver(MY_LOG, mention(10));
+  assert.deepEqual(counts(page), { unread: 0, mentions: 0 });
+});
+
+test("asks about an edit only if it may change a mention", async (t) => {
+  const page = await Page.open(t);
+  const answer = t.mock.fn(() => ({ channels: [{ id: GENERAL, read_broadcast: 1 }] }));
+  page.methods["conversations.counts"] = answer;
+  await page.deliver(GENERAL, nth(1, { broadcast: "1" }));
+  for (const [calls, text] of ["<!channel> corrected", "never mind"].entries()) {
+    await page.deliver(GENERAL, { edited: { targetUs: "10", content: { text } }, countable: "1", broadcast: "1" });
+    await page.advance(1000);
+    assert.deepEqual([counts(page), answer.mock.callCount()], [{ unread: 1, mentions: 1 - calls }, calls]);
+  }
+});
+
+test("deleting the answer that read a conversation takes the server's earlier position", async (t) => {
+  const state = { id: GENERAL, seq: 0, countable: 2 };
+  const page = await Page.open(t, { conversations: [{ ...state, read_us: 20, read_countable: 2 }] });
+  page.methods["conversations.counts"] = () => ({ channels: [{ ...state, seq: 1, read_countable: 1 }] });
+  await page.deliver(GENERAL, deletion(2, 2, { sender: ME }));
+  await page.advance(1000);
+  assert.equal(counts(page).unread, 1);
+});

@@ -34,6 +34,8 @@ export interface Content {
   botId?: string;
   redacted?: boolean;
   me?: boolean;
+  /** Whether it announces a reminder that its sender has set. */
+  reminder?: boolean;
   streamed?: boolean;
   streaming?: boolean;
   /** The original time of a message that was recovered from a lost region. */
@@ -59,7 +61,7 @@ export interface LogEvent {
   countable?: Int64;
   broadcast?: Int64;
   past?: boolean;
-  posted?: { content?: Content; threadUs?: Int64; replyBroadcast?: boolean; kind?: string };
+  posted?: { content?: Content; threadUs?: Int64; replyBroadcast?: boolean; kind?: string; clientMsgId?: string };
   edited?: { targetUs: Int64; content?: Content; unfurled?: boolean };
   deleted?: { targetUs: Int64 };
   reacted?: { targetUs: Int64; name: string };

@@ -1,0 +1,14 @@
+// What the user has seen in a conversation besides their read mark.
+
+import type { LogEvent } from "@waggle/client";
+import { myId } from "./http";
+
+/** Returns the time up to which the user has seen a conversation. */
+export const seenUs = ({ readUs, ownUs = 0 }: { readUs: number; ownUs?: number }): number => Math.max(readUs, ownUs);
+
+/** Whether the user has just written this in the conversation. It mirrors `actors/model/src/unread.rs`. */
+export function readsConversation({ sender, past, posted }: LogEvent): boolean {
+  if (!posted || past || sender !== myId() || (posted.threadUs && !posted.replyBroadcast)) return false;
+  const { writtenUs, reminder, redacted } = posted.content ?? {};
+  return !writtenUs && !reminder && !redacted && !posted.clientMsgId?.startsWith("deferred ");
+}
