@@ -327,6 +327,42 @@ tests:
               runbook_url: docs/operating/alerts.md#wagglecertificateexpiring
       - { eval_time: 4m, alertname: WaggleCertificateExpiring, exp_alerts: [] }
 
+  - name: PostgreSQL fails over quickly, and later has faults that last.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_postgres_primary_reachable{instance="a:1"}', values: 1x3 0x1 1x13 0x19 1x20 }
+      - { series: 'waggle_postgres_statement_failures_total{instance="a:1", kind="write"}', values: 0x3 2x15 3+1x19 22x20 }
+      - { series: 'waggle_store_unsafe_settings{instance="a:1"}', values: 0x3 1x1 0x13 1x19 0x20 }
+    alert_rule_test:
+      - { eval_time: 1m15s, alertname: WagglePostgresUnreachable, exp_alerts: [] }
+      - eval_time: 9m
+        alertname: WagglePostgresUnreachable
+        exp_alerts:
+          - exp_labels: { severity: page, instance: "a:1", node: a, cell: c1, region: eu }
+            exp_annotations:
+              summary: a has no PostgreSQL primary.
+              runbook_url: docs/operating/alerts.md#wagglepostgresunreachable
+      - { eval_time: 12m, alertname: WagglePostgresUnreachable, exp_alerts: [] }
+      - { eval_time: 1m15s, alertname: WagglePostgresWritesFail, exp_alerts: [] }
+      - eval_time: 9m
+        alertname: WagglePostgresWritesFail
+        exp_alerts:
+          - exp_labels: { severity: page, instance: "a:1", node: a, cell: c1, region: eu }
+            exp_annotations:
+              summary: Writes of a to PostgreSQL keep failing.
+              runbook_url: docs/operating/alerts.md#wagglepostgreswritesfail
+      - { eval_time: 12m, alertname: WagglePostgresWritesFail, exp_alerts: [] }
+      - { eval_time: 1m15s, alertname: WaggleStoreUnsafe, exp_alerts: [] }
+      - eval_time: 9m
+        alertname: WaggleStoreUnsafe
+        exp_alerts:
+          - exp_labels: { severity: ticket }
+            exp_annotations:
+              summary: The database's settings can lose acknowledged messages.
+              runbook_url: docs/operating/alerts.md#wagglestoreunsafe
+      - { eval_time: 12m, alertname: WaggleStoreUnsafe, exp_alerts: [] }
+
   - name: A disk becomes full, and then has space again.
     interval: 15s
     input_series:

@@ -212,6 +212,34 @@ groups:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.node }} expires within 21 days, or has expired."
           runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglecertificateexpiring"
 
+      - alert: WagglePostgresUnreachable
+        expr: |
+          (waggle_postgres_primary_reachable == 0)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.node }} has no PostgreSQL primary."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglepostgresunreachable"
+
+      - alert: WagglePostgresWritesFail
+        expr: |
+          (sum by (instance) (increase(waggle_postgres_statement_failures_total{kind="write"}[1m])) > 0)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "Writes of {{ $labels.node }} to PostgreSQL keep failing."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglepostgreswritesfail"
+
+      - alert: WaggleStoreUnsafe
+        expr: max(waggle_store_unsafe_settings) > 0
+        for: 2m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The database's settings can lose acknowledged messages."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglestoreunsafe"
+
       - alert: WaggleDiskFull
         expr: |
           (waggle_store_full == 1)
