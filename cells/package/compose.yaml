@@ -12,6 +12,8 @@ services:
       WAGGLE_ACTORS__PUBLIC_URL: ${CHAT_URL:?set it to the https URL that the certificate covers}
       WAGGLE_GATEWAY__TLS_CERT: /etc/waggle/tls/fullchain.pem
       WAGGLE_GATEWAY__TLS_KEY: /etc/waggle/tls/key.pem
+      # A PostgreSQL URL. Empty: the embedded store, in the volume.
+      WAGGLE_POSTGRES__URL: ${CHAT_DATABASE_URL:-}
       # This keeps /metrics off the published port.
       WAGGLE_GATEWAY__METRICS_LISTEN: 0.0.0.0:9165
     volumes:

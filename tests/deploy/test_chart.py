@@ -8,7 +8,8 @@ from api_server import Namespace
 from containers import ROOT, Container, eventually, new_address, write_certificate
 
 ZONES = ["a", "b", "c"]
-DATABASE = {"cassandra": {"url": "cassandra://127.0.0.1/waggle"}}
+CASSANDRA = {"cassandra": {"url": "cassandra://127.0.0.1/waggle"}}
+POSTGRES = {"postgres": {"url": "postgres://waggle@127.0.0.1/waggle"}}
 
 
 def ids_of(owner: dict) -> list[int | None]:
@@ -79,7 +80,7 @@ class Chart(ChartTest):
     def test_nodes_and_migration_get_the_account_annotations_and_volumes(self) -> None:
         namespace, role = self.namespace, {"eks.amazonaws.com/role-arn": "arn:aws:iam::1:role/chat"}
         namespace.install(
-            settings=DATABASE,
+            settings=CASSANDRA,
             serviceAccount={"create": True, "annotations": role},
             userId="auto",
             groupId="auto",
@@ -104,7 +105,7 @@ class Chart(ChartTest):
             )
 
         # Null removes a default, as `--reuse-values` does for a value that the installed chart lacks.
-        namespace.install(settings=DATABASE, serviceAccount={"name": "existing"}, userId=None, groupId=None)
+        namespace.install(settings=CASSANDRA, serviceAccount={"name": "existing"}, userId=None, groupId=None)
         for owner in (namespace.get("statefulset/chat"), namespace.migration()):
             self.assertEqual(owner["spec"]["template"]["spec"]["serviceAccountName"], "existing")
             self.assertEqual(ids_of(owner), [65532] * 3)
@@ -113,7 +114,7 @@ class Chart(ChartTest):
     def test_server_accepts_three_zones_and_their_upgrade(self) -> None:
         namespace = self.namespace
         namespace.issue_certificates(ZONES)
-        values = {"zones": ZONES, "settings": DATABASE}
+        values = {"zones": ZONES, "settings": POSTGRES}
         namespace.install(**values, monitoring={"enabled": True})
         migration = namespace.migration()
         namespace.pod(migration, "migrate", new_address())
@@ -144,6 +145,7 @@ class Chart(ChartTest):
             "heldZones": ["d"],
             "nodesPerZone": 1,
             "replicas": 3,
+            "settings": CASSANDRA | POSTGRES,
             "userId": 0,
             "podAnnotations": {"scrape": True},
             "serviceAccount": {"annotations": {"role": "chat"}},

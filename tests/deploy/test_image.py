@@ -1,6 +1,7 @@
 """Tests the image, the Compose file, the checksums and the bill of materials."""
 
 import json
+import os
 import shutil
 import signal
 import unittest
@@ -31,6 +32,10 @@ class Release(unittest.TestCase):
         shutil.copy(ROOT / "cells/package/compose.yaml", project)
         (project / "tls").mkdir()
         write_certificate(address, project / "tls/fullchain.pem", project / "tls/key.pem")
+        # The nightly part `postgres` names a database.
+        database = os.environ.get("POSTGRES_URL")
+        if database:
+            (project / ".env").write_text(f"CHAT_DATABASE_URL='{database}?sslmode=disable&schema=compose'\n")
         command = tools() / "docker-compose", "config", "--format=json"
         service = json.loads(run(*command, cwd=project, env={"CHAT_URL": f"https://{address}/"}))["services"]["waggle"]
         self.assertEqual(service["image"], image().name)
@@ -49,3 +54,4 @@ class Release(unittest.TestCase):
             self.assertEqual(node.texts(token, channel)[-len(texts) :], texts)
             self.assertRaises(urllib.error.HTTPError, node.get, f"{node.url}/metrics")
             self.assertEqual(node.stop(), 0)
+        self.assertEqual((mounts["/var/lib/waggle"] / "store.redb").exists(), not database)

@@ -1,4 +1,4 @@
-"""Runs the chart's six nodes on the Cassandra at CASSANDRA_CONTACT. Each pod that returns has a new address."""
+"""Runs the chart's six nodes on CASSANDRA_CONTACT, or else on POSTGRES_URL. A pod returns with a new address."""
 
 import os
 import signal
@@ -11,8 +11,11 @@ from test_chart import ZONES, ChartTest
 class ThreeZones(ChartTest):
     def test_cluster_follows_its_pods_to_new_addresses(self) -> None:
         self.namespace.issue_certificates(ZONES)
-        database = {"url": f"cassandra://{os.environ['CASSANDRA_CONTACT']}/chart", "timeout_ms": 20000}
-        notes = self.namespace.install(zones=ZONES, settings={"cassandra": database})
+        if contact := os.environ.get("CASSANDRA_CONTACT"):
+            settings = {"cassandra": {"url": f"cassandra://{contact}/chart", "timeout_ms": 20000}}
+        else:
+            settings = {"postgres": {"url": f"{os.environ['POSTGRES_URL']}?schema=chart"}}
+        notes = self.namespace.install(zones=ZONES, settings=settings)
         job, spec = self.namespace.pod(self.namespace.migration(), "migrate", new_address())
         job.execute(" ".join(["waggle", *spec["args"]]))
         nodes = self.start({f"chat-{zone}-{ordinal}": new_address() for zone in ZONES for ordinal in (0, 1)})

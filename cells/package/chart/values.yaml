@@ -8,8 +8,10 @@ image:
 publicUrl: ""
 
 # Values of the machines' label topology.kubernetes.io/zone. Each becomes a cell and a StatefulSet. This needs
-# settings.cassandra.url, settings.files.store and the Secrets of `issue-certificates`. Empty: one standalone node.
+# settings.postgres.url or settings.cassandra.url, settings.files.store and the Secrets of `issue-certificates`.
+# Empty: one standalone node.
 zones: []
+# At least 2, because an upgrade replaces one pod of every zone at the same time.
 nodesPerZone: 2
 # Zones whose pods an upgrade leaves as they are.
 heldZones: []

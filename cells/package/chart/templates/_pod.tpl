@@ -11,6 +11,13 @@ app.kubernetes.io/component: node
 {{- $account.name | default (empty $account.create | ternary "" .Release.Name) }}
 {{- end }}
 
+{{/* The URL of the database. It is empty for the embedded store. */}}
+{{- define "waggle.database" -}}
+{{- $urls := list (dig "postgres" "url" "" .Values.settings) (dig "cassandra" "url" "" .Values.settings) | compact }}
+{{- if gt (len $urls) 1 }}{{ fail "set only one of settings.postgres.url and settings.cassandra.url" }}{{ end }}
+{{- join "" $urls }}
+{{- end }}
+
 {{/* The fields that the pods of the nodes and of the migration share. `volumes` comes last, to be continued. */}}
 {{- define "waggle.pod" -}}
 automountServiceAccountToken: false

@@ -1,5 +1,5 @@
-{{- if and .Values.migrateSchema (dig "cassandra" "url" "" .Values.settings) (not .Values.heldZones) }}
-# The command refuses while a node of an older release is connected, and is then retried.
+{{- if and .Values.migrateSchema (include "waggle.database" .) (not .Values.heldZones) }}
+# On Cassandra, the command refuses while a node of an older release is connected, and is then retried.
 apiVersion: batch/v1
 kind: Job
 metadata:
