@@ -37,6 +37,7 @@ FILES = {
     "share/waggle/production/envoy-cells.yaml",
     "share/waggle/production/envoy.yaml",
     "share/waggle/production/waggle-envoy.service",
+    "share/waggle/production/waggle-postgres.toml",
     "share/waggle/production/waggle.toml",
 }
 

@@ -24,6 +24,7 @@ from test_readme import TOP, Shell, sections
 PAGES = {
     "runbook": "docs/operating/runbook.md",
     "production": "docs/operating/production.md",
+    "production-cassandra": "docs/operating/production-cassandra.md",
     "data": "docs/operating/data.md",
     "retention": "docs/administering/retention.md",
     "three-zones": "docs/operating/three-zones.md",

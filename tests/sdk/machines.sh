@@ -18,10 +18,8 @@ scp() {
   cp "${@:1:$#-1}" "$MACHINES/${target%%:*}${target#*:}"
 }
 
-# aws s3 sync DIRECTORY s3://BUCKET: uploads with the key and the endpoint of the machine's service.
+# aws s3 sync DIRECTORY s3://BUCKET: uploads with the key and the endpoint in the environment.
 aws() (
-  # shellcheck source=/dev/null
-  source "$ROOT/etc/waggle/environment"
   find "$3" -type f -printf '%P\n' | while read -r file; do
     curl --silent --show-error --fail --upload-file "$3/$file" --aws-sigv4 aws:amz:us-east-1:s3 \
       --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" --header 'x-amz-content-sha256: UNSIGNED-PAYLOAD' \
@@ -43,7 +41,7 @@ sleep() {
 systemctl() {
   case "$*" in
     daemon-reload | 'enable waggle') ;;
-    'start waggle') start_service ;;
+    'start waggle' | 'enable --now waggle') start_service ;;
     'stop waggle') stop_service ;;
     'restart waggle') stop_service && start_service ;;
     *) echo "no stand-in for: systemctl $*" && return 1 ;;

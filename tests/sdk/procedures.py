@@ -8,7 +8,8 @@ import tomllib
 import unittest
 
 import machines
-import server_procedures  # noqa: F401 - The import registers the sections that its tests run.
+import postgres_procedures  # noqa: F401 - These two imports register the sections that their tests run.
+import server_procedures  # noqa: F401
 from machines import PAGES, TESTED, commands, runs, wait_for
 from node import binary
 from test_readme import TOP
@@ -88,7 +89,7 @@ class Standalone(machines.Machines):
         self.posted.pop()
         self.post("one")
 
-    @runs("production", "Cell weights")
+    @runs("production-cassandra", "Cell weights")
     def test_the_weights_are_replaced_by_a_rename(self, change: list[str]) -> None:
         cells = self.folder / "one/etc/envoy/envoy-cells.yaml"
         cells.parent.mkdir()

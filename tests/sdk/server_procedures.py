@@ -15,7 +15,7 @@ KEY = "AWS_ACCESS_KEY_ID=waggle-test AWS_SECRET_ACCESS_KEY=waggle-test-secret"
 NODES = [f"{zone}{number}" for zone in "abc" for number in (1, 2)]
 
 
-class ServerProcedures(machines.Machines):
+class WithBucket(machines.Machines):
     def start_s3(self) -> str:
         """Starts a server with the bucket `waggle-files`, and returns its URL."""
         with socket.create_server(("127.0.0.1", 0)) as free:
@@ -29,6 +29,8 @@ class ServerProcedures(machines.Machines):
         wait_for(lambda: subprocess.run(check).returncode == 0, "the S3 server to start")
         return url
 
+
+class ServerProcedures(WithBucket):
     @runs("data", "S3")
     def test_files_go_into_the_bucket(self, up: list[str]) -> None:
         self.install_standalone("one")
@@ -39,7 +41,7 @@ class ServerProcedures(machines.Machines):
         objects = (self.folder / "s3/buckets/waggle-files").rglob("xl.meta")
         self.assertTrue(any(b"kept" in file.read_bytes() for file in objects))
 
-    @runs("data", "Moving to Cassandra and back")
+    @runs("data", "Moving between stores")
     def test_data_moves_to_cassandra(self, move: list[str]) -> None:
         self.install_standalone("one")
         self.serve("one", "waggle serve")
@@ -67,16 +69,15 @@ class ServerProcedures(machines.Machines):
             self.assertGreater(count, 0, pattern)
         return config
 
-    def install_production(self, names: list[str], keyspace: str) -> str:
-        """Gives the machines the shipped configuration and a new bucket. Returns the URL of their keyspace."""
+    def install_production(self, names: list[str], keyspace: str) -> None:
+        """Gives the machines the shipped configuration and a new bucket."""
         environment = f"{KEY} AWS_ENDPOINT_URL={self.start_s3()}".replace(" ", "\n")
         database = f"cassandra://{os.environ['CASSANDRA_CONTACT']}/{keyspace}_{os.getpid()}"
         for name in names:
             self.install(name, self.production_config(name, database), environment)
             (self.folder / name / "etc/waggle/cassandra-password").write_bytes(b"\xef\xbb\xbfsecret\r\n")
-        return database
 
-    @runs("production", "2. Issue certificates", "3. Install the nodes")
+    @runs("production-cassandra", "2. Issue certificates", "3. Install the nodes")
     def test_three_zones_are_set_up(self, issue: list[str], install: list[str]) -> None:
         self.run_on("admin", issue[0])
         self.install_production(NODES, "production")
@@ -94,43 +95,3 @@ class ServerProcedures(machines.Machines):
         self.assertTrue(client.users_info(user=client.auth_test()["user_id"])["user"]["is_owner"])
         self.assertIn("general", [channel["name"] for channel in client.users_conversations()["channels"]])
         self.post(*NODES)
-
-    def cells_with_slots(self) -> set[str]:
-        nodes = json.loads(self.operate("a1", "cluster status --json"))["nodes"]
-        return {node["cell"] for node in nodes if node["slots"]}
-
-    @runs(
-        "three-zones",
-        "1. Prepare",
-        "2. Configure the nodes",
-        "3. Move the data",
-        "4. Start the cluster",
-        "6. Drain a zone",
-    )
-    def test_one_node_grows_to_three_zones(
-        self, prepare: list[str], issue: list[str], move: list[str], start: list[str], drain: list[str]
-    ) -> None:
-        names = ["a1", "b1", "c1"]
-        self.install_standalone("a1")
-        self.start("a1")
-        self.sign_in("a1")
-        self.post("a1")
-        file = self.upload("a1")
-        self.run_on("a1", prepare[0])
-        self.run_on("admin", issue[0])
-        database = self.install_production(names, "grown")
-        self.run_on("a1", move[0], {self.localized("a1", "cassandra://10.0.1.5,10.0.2.5,10.0.3.5/waggle"): database})
-        for name in names:
-            self.run_on(name, start[0])
-        for name in names:
-            self.ready(name)
-        self.run_on("b1", start[1])
-        self.assertEqual(self.cells_with_slots(), {"zone-a", "zone-b", "zone-c"})
-        self.post(*names)
-        self.assert_downloads("c1", file)
-        self.run_on("a1", drain[0])
-        self.assertEqual(self.cells_with_slots(), {"zone-a", "zone-c"})
-        self.post("a1", "c1")
-        self.run_on("a1", drain[1])
-        self.assertIn("zone-b", self.cells_with_slots())
-        self.post("b1")

@@ -87,7 +87,7 @@ pub enum OpenError {
     Locked(String),
     #[error(
         "cannot {action}: {cause}. Check that a majority of the database's nodes is up and that the role has this \
-         permission (docs/operating/production.md lists the GRANT statements), and try again"
+         permission (docs/operating/production-cassandra.md lists the GRANT statements), and try again"
     )]
     Statement { action: &'static str, cause: String },
 }

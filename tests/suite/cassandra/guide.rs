@@ -22,7 +22,7 @@ pub(crate) struct GuideDatabase {
 
 /// Returns the guide's code blocks in a language.
 fn blocks(language: &str) -> Result<Vec<String>> {
-    let guide = fs::read_to_string(repository_path("docs/operating/production.md"))?;
+    let guide = fs::read_to_string(repository_path("docs/operating/production-cassandra.md"))?;
     Ok(guide.split("```").filter_map(|block| block.strip_prefix(language)).map(String::from).collect())
 }
 
