@@ -108,6 +108,28 @@ nightly_clients() {
   counted cassandra-javascript javascript_counts on_cassandra npm test --prefix tests/sdk/javascript
 }
 
+nightly_postgres() {
+  have_postgres postgres && have_postgres_clients postgres || return 0
+  on_postgres postgres-nightly "${POSTGRES_NIGHTLY[@]}"
+  if have_kubernetes postgres-deploy; then
+    WAGGLE_BINARY=$WAGGLE PYTHONPATH=tests/deploy counted postgres-deploy python_counts "$postgres" run \
+      env -u CASSANDRA_CONTACT python3 -m unittest -v -k ThreeZones -k test_compose three_zones test_image
+  fi
+  # The server's user may be unable to read the cache in the home directory.
+  local newest
+  newest=$(mktemp -d --tmpdir waggle-postgres.XXXXXX) && chmod 755 "$newest"
+  if step install-postgres-newest micromamba create --yes --quiet --prefix "$newest/server" --override-channels \
+    --channel conda-forge postgresql; then
+    local -x POSTGRES_BIN=$newest/server/bin
+    "$POSTGRES_BIN/postgres" --version
+    counted rust-postgres-newest nextest_counts "$postgres" run "${nextest[@]}" --filterset "$ON_POSTGRES"
+    on_postgres postgres-newest "${POSTGRES_GUIDES[@]}" "${POSTGRES_NODES[@]}" "${POSTGRES_NIGHTLY[@]}"
+  else
+    skip postgres-newest "needs micromamba, which installs conda-forge's postgresql"
+  fi
+  rm -rf "$newest"
+}
+
 nightly_keycloak() {
   have_node keycloak || return 0
   if have browsers chromium chromium-headless-shell fonts-inter fonts-noto-color-emoji &&

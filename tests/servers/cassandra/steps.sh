@@ -29,9 +29,10 @@ cassandra_tests() {
     else
       skip server-procedures "needs micromamba, which installs conda-forge's minio-server"
     fi
+    ! have_postgres cassandra-copies || tests+=(-k ThroughCassandra)
     required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
     counted cassandra-sdk python_counts on_cassandra \
       env PYTHONPATH=tests/sdk "$venv/bin/python" -m unittest -v "${tests[@]}" \
-      test_tour test_slack_sdk server_procedures storing_regions
+      test_tour test_slack_sdk server_procedures storing_regions postgres_data
   fi
 }
