@@ -212,7 +212,8 @@ impl Node {
         });
         let (leave, others) = started.unzip();
         start_background_work(&gateway, others.as_ref(), &endpoint, appender.claims.is_exclusive());
-        host.spawn_critical("lost slots", recover_lost_slots(context.clone(), lost, (relay.mailbox, peers)));
+        let recovery = recover_lost_slots(context.clone(), root.clone(), lost, (relay.mailbox, peers));
+        host.spawn_critical("lost slots", recovery);
         let ((replaced_sender, replaced), claimed) = (watch::channel(false), claimed.claimed);
         let node = Self {
             context,
@@ -289,10 +290,21 @@ impl Node {
     /// Saves the apps' cursors and stops the actors. No request is served afterwards.
     #[cluster::boxed]
     pub async fn shut_down(&self) {
+        self.save_progress().await;
+        self.stop_actors();
+    }
+
+    /// The first half of [`Self::shut_down`]: appends the journaled posts, and saves the apps' cursors.
+    #[cluster::boxed]
+    pub async fn save_progress(&self) {
         if let Some(queues) = self.gateway.write_behind() {
             queues.wait_until_empty(JOURNAL_FLUSH_TIMEOUT).await;
         }
         AppDispatchers::of(&self.context).save(&self.context.host).await;
+    }
+
+    /// The second half of [`Self::shut_down`].
+    pub fn stop_actors(&self) {
         self.root.stop(Some("the node is shutting down".into()));
         self.leave.iter().for_each(LeaveHandle::leave_gossip);
     }

@@ -70,6 +70,7 @@ pub struct RunningNode {
     /// Whether the node is in a cluster and needs no other node to reach its store.
     shares_own_store: bool,
     drain_window: Duration,
+    telemetry: Telemetry,
     /// Cancelled when another process takes over this node's name.
     name_lost: CancellationToken,
     /// The data directory lock. It is the last field, so it is released last.
@@ -155,6 +156,7 @@ impl RunningNode {
             database,
             shares_own_store: handles.is_some() && identity.is_some(),
             drain_window,
+            telemetry: telemetry.clone(),
             name_lost,
             _directory: directory,
         })
@@ -190,6 +192,7 @@ impl RunningNode {
     /// that completed within `limit`.
     pub async fn stop(self, limit: Duration) -> bool {
         let until = self.host.monotonic() + limit;
+        self.telemetry.note_drain();
         self.gateway.drain();
         let window = self.drain_window.min(limit);
         let left = || until.saturating_sub(self.host.monotonic());
@@ -206,8 +209,10 @@ impl RunningNode {
         // Stop the actors only after the requests accepted before the listener closed have been answered.
         let answered = self.host.timeout(left(), answered).await.is_ok();
         if let Some(node) = &self.node {
-            node.shut_down().await;
+            node.save_progress().await;
         }
+        self.telemetry.note_end_of_work();
+        self.node.iter().for_each(Node::stop_actors);
         let closed = match &self.store {
             Some(store) => self.host.timeout(left(), store.close()).await.is_ok(),
             None => true,

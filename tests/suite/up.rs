@@ -5,6 +5,7 @@ mod balancer_rules;
 mod balancers;
 mod bus;
 mod cell_traffic;
+mod clean_stop;
 mod credential_rotation;
 mod edge_cache;
 mod fan_out;

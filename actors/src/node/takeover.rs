@@ -186,6 +186,7 @@ async fn recover_workspace(
 /// recently active channels are activated. It also starts the recovery of workspaces that arrive from other regions.
 pub(super) async fn recover_lost_slots(
     context: Context,
+    root: ractor::ActorCell,
     lost: ChangedSlots,
     (relay, peers): (mpsc::Sender<RelayMessage>, Option<Peers>),
 ) {
@@ -195,6 +196,10 @@ pub(super) async fn recover_lost_slots(
         peers.iter().for_each(|peers| peers.request_resubscribe(&slots));
         if relay.send(RelayMessage::Renew(slots.clone())).await.is_err() {
             return;
+        }
+        // The slots of a stopping node end with their supervisor, and have not failed.
+        if root.get_status() >= ractor::ActorStatus::Stopping {
+            continue;
         }
         match active_logs(&context, &slots).await {
             Ok(logs) => {

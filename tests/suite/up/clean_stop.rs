@@ -1,0 +1,26 @@
+//! A stop on request is no cause for a warning.
+
+use crate::prelude::*;
+
+#[tokio::test]
+async fn a_clean_stop_logs_no_warning() -> Result<()> {
+    let options = || serve_options(&[]).set(&["log.filter=info"]);
+    for options in [options(), options().up(2), options().up(1).args(&["--storing-regions", "2"])] {
+        let data = Arc::new(ScratchDir::new()?);
+        let (node, ann, channel) = Node::with_channel(options.on(data.clone())).await?;
+        node.post(&ann.token, &channel, "last words").await?;
+        assert_eq!(node.stop().await?, 0);
+        let log = data.log_tail(usize::MAX);
+        let (mut draining, mut warnings) = (BTreeSet::new(), Vec::new());
+        for record in log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()) {
+            let process = record["process"].to_string();
+            if record["message"] == "draining" {
+                draining.insert(process);
+            } else if draining.contains(&process) && record["level"] != "INFO" {
+                warnings.push(record);
+            }
+        }
+        assert!(!draining.is_empty() && warnings.is_empty(), "{warnings:?} in {log}");
+    }
+    Ok(())
+}
