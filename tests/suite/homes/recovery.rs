@@ -12,6 +12,7 @@ use crate::prelude::in_process::*;
 use actors_model::command::CommandResult;
 use actors_regions::recovery;
 use actors_session::session::{self, Incoming};
+use actors_store::replica;
 use proto::frame::{self, WireForm};
 use proto::v1::server_frame::Frame as Say;
 use proto::v1::{self, Cursor, MessageKind, MessageRow};
@@ -220,6 +221,32 @@ async fn a_failover_lowers_read_marks_beyond_the_cut_and_reports_lost_membership
             && reasons(&world, &team).await == ["inconsistency join_lost", "inconsistency leave_lost"]
     };
     world.until("the check of the cuts", is_checked).await;
+}
+
+/// Gives the isolated standby one log as the home has it.
+async fn ship_only(world: &World, log: &LogId) {
+    let rows = world.rows("a", &log.workspace).await.remove(log).unwrap();
+    replica::reset(&world.store("b"), log).await.unwrap();
+    replica::import(&world.store("b"), log, rows, world.context("a").host.now_us()).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failover_reports_a_conversation_without_a_log_and_repeats_a_leave_with_its_seq() {
+    let (world, team) = Box::pin(replicated()).await;
+    let (a, b, bob) = (world.context("a"), world.context("b"), user_id("bob"));
+    isolate(&world, &team).await;
+    world.on_acme("a", "channel.create", json!({ "name": "new" })).await;
+    let left = run(&a, &team.log(), Command::by(&bob, Operation::Leave)).await;
+    // The next appends record that the follow-ups are done, so the new home does not repeat them.
+    sleep(Duration::from_secs(1)).await;
+    world.post("a", &team, "later").await;
+    world.on_acme("a", "user.create", json!({ "name": "kim" })).await;
+    for log in [LogId::of_workspace(&team.id), team.log()] {
+        ship_only(&world, &log).await;
+    }
+    promote(&world).await;
+    world.until("the report", async || reasons(&world, &team).await == ["inconsistency log_lost"]).await;
+    assert_eq!(b.all_joined(&team.id, &bob).await.unwrap()[0].1.left_seq, left.seq);
 }
 
 /// Resumes the team's channel, and describes the frames that the client gets within a second.

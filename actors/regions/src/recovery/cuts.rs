@@ -16,6 +16,8 @@ use std::collections::BTreeMap;
 
 /// A conversation that is younger than this may still wait for the follow-up that starts its log.
 const CREATION_US_MAX: u64 = 2_000_000;
+/// Maximum number of pages of a log that are searched for a leave.
+const LEAVE_PAGES_MAX: usize = 16;
 
 struct Check<'a> {
     context: &'a Context,
@@ -112,12 +114,10 @@ impl Check<'_> {
                     if row.seq > self.cut(&channel).await? {
                         self.report(&channel, row.seq, user.as_str(), "join_lost").await?;
                     } else {
+                        let seq = self.leave_after(row.seq, user, &channel).await?;
                         self.tell(
                             user,
-                            Command::system(
-                                "",
-                                Operation::NoteLeft { channel: channel.clone(), seq: row.seq + 1 },
-                            ),
+                            Command::system("", Operation::NoteLeft { channel: channel.clone(), seq }),
                         )
                         .await?;
                     }
@@ -127,6 +127,25 @@ impl Check<'_> {
             self.rewind_membership(user, &channel, row).boxed().await?;
         }
         Ok(())
+    }
+
+    /// Returns the seq of the leave that follows a join, at which the user's replay ends. The leave's own notice may
+    /// only be late, and would not correct it. If the log no longer shows it, returns the earliest possible seq.
+    async fn leave_after(&self, joined: u64, user: &UserId, channel: &ConversationId) -> Result<u64> {
+        let (log, mut after) = (LogId::of_conversation(self.workspace, channel), joined);
+        let is_leave = |body: &Body| matches!(body, Body::Left(left) if left.user == user.as_str());
+        for _ in 0..LEAVE_PAGES_MAX {
+            let events = self.context.store.log(&log, after, READ_ROWS_MAX).await?.events;
+            // A gap could hide a leave, and the replay would then show what was posted in the user's absence.
+            if events.first().is_none_or(|first| first.seq != after + 1) {
+                break;
+            }
+            if let Some(leave) = events.iter().find(|event| event.body.as_ref().is_some_and(is_leave)) {
+                return Ok(leave.seq);
+            }
+            after += events.len() as u64;
+        }
+        Ok(joined + 1)
     }
 
     /// Replaces a user's record of a lost join or leave. Its seq would make the next ones look like repeats.

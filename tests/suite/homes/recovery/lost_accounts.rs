@@ -1,7 +1,7 @@
 //! An account whose own log has reached the standby, although its creation has not.
 
 use super::erasure::{delete, open_files};
-use super::{isolate, promote, replicated, report_after_return, run};
+use super::{isolate, promote, reasons, replicated, report_after_return, run};
 use crate::homes::{Team, World};
 use crate::prelude::in_process::*;
 use actors_files::blobs::BlobStore;
@@ -92,4 +92,11 @@ async fn a_file_that_a_message_shows_stays_until_the_workspace_is_deleted() {
     delete(&world, "workspace.delete", json!({ "confirm": "acme" })).await;
     assert_eq!(stored(&world, "b", &kim).await, [""; 0]);
     assert_eq!(names_in(&blobs[1], "kept/"), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_whose_account_is_lost_is_reported_before_the_old_home_returns() {
+    let (world, kim, _blobs) = Box::pin(lose_account(true)).await;
+    promote(&world).await;
+    world.until("the report", async || reasons(&world, &kim).await == ["inconsistency user_lost"]).await;
 }
