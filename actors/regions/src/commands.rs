@@ -86,6 +86,16 @@ impl Wish {
         let mode = self.mode.unwrap_or(if present.standby.is_some() { present.mode } else { default });
         self.standby.clone().map_or(Protection::NONE, |standby| Protection { standby: Some(standby), mode })
     }
+
+    /// Returns whether the operator has chosen the level of protection, and thereby accepts what an override took.
+    fn is_explicit(&self) -> bool {
+        self.standby.is_none() || self.mode.is_some()
+    }
+
+    fn apply(&self, home: &mut Home, default: Mode) {
+        home.want(self.after(&home.wanted(), default));
+        home.plan.overridden.take_if(|_| self.is_explicit());
+    }
 }
 
 impl Region {
@@ -149,7 +159,7 @@ impl Standby {
             self.remove && records.iter().any(|(_, record)| record.as_ref().is_some_and(is_diverged));
         let store = region.replication.store_id().await?;
         let order = |home: &mut Home| {
-            home.want(wish.after(&home.wanted(), Mode::Async));
+            wish.apply(home, Mode::Async);
             if discards {
                 home.discard(store);
             }
@@ -178,11 +188,14 @@ impl RegionStandby {
     async fn apply(self, context: &Context) -> Result<NewDefault, AdminError> {
         let region = Region::required(context)?;
         let wish = region.wish(self.region.as_deref(), self.mode.as_deref(), self.remove)?;
-        let wanted = wish.after(&region.default_protection().await?, Mode::Async);
+        let default = region.default_protection().await?;
+        let wanted = wish.after(&default.wanted, Mode::Async);
         if let Some(peer) = &wanted.standby {
             region.require_reachable(peer).await?;
         }
-        region.set_default_protection(&wanted).await?;
+        region
+            .set_default_protection(wanted.clone(), default.overridden.filter(|_| !wish.is_explicit()))
+            .await?;
         actors_context::changes::record();
         let (mut after, mut more, mut changed) = (None, true, 0);
         while more {
@@ -195,7 +208,7 @@ impl RegionStandby {
                 record.is_some() || page.rows.iter().any(|(of, row)| of == id && !row.deleted)
             });
             region.check_ids(wanted.standby.as_ref(), &records).await?;
-            let order = |home: &mut Home| home.want(wish.after(&home.wanted(), wanted.mode));
+            let order = |home: &mut Home| wish.apply(home, wanted.mode);
             changed += region.update(region.id(), records, &order).await?.len();
         }
         let mode = wanted.standby.is_some().then_some(wanted.mode);

@@ -120,7 +120,11 @@ impl Directory for Region {
         Box::pin(async move {
             let default = self.default_protection().await?;
             let records = self.records_of(vec![id.clone()]).await?;
-            self.update(self.id(), records, &|home: &mut Home| home.want(default.clone())).await.map(drop)
+            let order = |home: &mut Home| {
+                home.want(default.wanted.clone());
+                home.plan.overridden = default.overridden;
+            };
+            self.update(self.id(), records, &order).await.map(drop)
         })
     }
 }

@@ -9,6 +9,7 @@ mod erasure;
 pub mod files;
 mod job;
 pub mod logs;
+mod overridden;
 mod peer;
 mod plan;
 mod readiness;

@@ -14,6 +14,11 @@ pub(crate) struct Protection {
 
 impl Protection {
     pub(crate) const NONE: Self = Self { standby: None, mode: Mode::Async };
+
+    /// Returns whether this protects as well as a standby in that mode.
+    pub(crate) fn covers(&self, mode: Mode) -> bool {
+        self.standby.is_some() && (self.mode == Mode::Sync || mode == Mode::Async)
+    }
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -36,6 +41,9 @@ pub(crate) struct Plan {
     /// Whether the home continues alone. Writes do not wait for the standby, and it does not become ready.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_suspended: bool,
+    /// The mode before an override took `sync` or the standby away, until an operator restores that or gives it up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) overridden: Option<Mode>,
 }
 
 /// One change of a home record, with the work that must precede it.
@@ -81,6 +89,7 @@ impl Home {
         if self.plan.moving_to.is_none() && self.wanted() == self.current() {
             (self.plan.wanted, self.plan.is_sync_temporary) = (None, false);
         }
+        self.plan.overridden = self.plan.overridden.filter(|mode| !self.wanted().covers(*mode));
         self.record.plan =
             if self.plan == Plan::default() { Value::Null } else { serde_json::json!(self.plan) };
         self.record
@@ -285,8 +294,8 @@ impl Home {
         self.record.stores.insert(self.record.home.clone(), store);
         self.record.divergence = Divergence::None;
         (self.record.stage, self.record.mode) = (Stage::Returning, self.wanted().mode);
-        let Plan { wanted, term, is_term_unshared, .. } = std::mem::take(&mut self.plan);
-        self.plan = Plan { wanted, term, is_term_unshared, is_new_home: true, ..Plan::default() };
+        let Plan { wanted, term, is_term_unshared, overridden, .. } = std::mem::take(&mut self.plan);
+        self.plan = Plan { wanted, term, is_term_unshared, overridden, is_new_home: true, ..Plan::default() };
         if term.is_some() {
             self.suspend();
         }
@@ -301,6 +310,7 @@ impl Home {
         }
         self.plan.moving_to.take_if(|to| *to == *lost);
         if self.wanted().standby.as_ref() == Some(lost) {
+            self.plan.overridden = self.plan.overridden.or(Some(self.wanted().mode));
             self.want(Protection { standby: (!is_destroyed).then(|| lost.clone()), mode: Mode::Async });
         }
         if is_standby {

@@ -4,12 +4,13 @@ use crate::plan::{Home, Protection};
 use actors_admin::AdminError;
 use actors_admin::audit::{Action, AuditLog, Caller, Outcome};
 use actors_context::Context;
-use actors_replication::{HomeRecord, Replication};
+use actors_replication::{HomeRecord, Mode, Replication};
 use actors_store::{READ_ROWS_MAX, StoreError};
 use cluster::node::RegionId;
 use cluster::ownership::slots::Slot;
 use futures::future::try_join_all;
 use proto::id::WorkspaceId;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// Number of workspaces that a command reads or changes at a time.
@@ -21,6 +22,16 @@ const DEFAULT_NOTE: &str = "default-standby";
 
 /// Workspaces with their stored records.
 pub(crate) type Records = Vec<(WorkspaceId, Option<HomeRecord>)>;
+
+/// The standby of new workspaces.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct DefaultProtection {
+    #[serde(flatten)]
+    pub(crate) wanted: Protection,
+    /// See [`crate::plan::Plan::overridden`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) overridden: Option<Mode>,
+}
 
 #[derive(Clone)]
 pub(crate) struct Region {
@@ -127,12 +138,20 @@ impl Region {
     }
 
     /// Returns the standby of new workspaces.
-    pub(crate) async fn default_protection(&self) -> Result<Protection, StoreError> {
-        let Some(note) = self.replication.note(DEFAULT_NOTE).await? else { return Ok(Protection::NONE) };
+    pub(crate) async fn default_protection(&self) -> Result<DefaultProtection, StoreError> {
+        let Some(note) = self.replication.note(DEFAULT_NOTE).await? else {
+            return Ok(DefaultProtection { wanted: Protection::NONE, overridden: None });
+        };
         serde_json::from_str(&note).map_err(|error| StoreError::Damaged(format!("{DEFAULT_NOTE}: {error}")))
     }
 
-    pub(crate) async fn set_default_protection(&self, default: &Protection) -> Result<(), StoreError> {
+    pub(crate) async fn set_default_protection(
+        &self,
+        wanted: Protection,
+        overridden: Option<Mode>,
+    ) -> Result<(), StoreError> {
+        let default =
+            DefaultProtection { overridden: overridden.filter(|mode| !wanted.covers(*mode)), wanted };
         Box::pin(self.replication.set_note(DEFAULT_NOTE, Some(serde_json::json!(default).to_string()))).await
     }
 

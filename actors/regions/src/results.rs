@@ -18,6 +18,8 @@ define_results! {
         moving_to: Option<RegionId>,
         step: Option<String>,
         logs_done: Option<usize>,
+        /// The mode before an override, while the workspace has less protection than then.
+        overridden: Option<Mode>,
         /// All steps of a move, in its dry run.
         #[serde(skip_serializing_if = "Option::is_none")]
         steps: Option<Vec<String>>,

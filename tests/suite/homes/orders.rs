@@ -308,3 +308,39 @@ async fn a_node_is_unready_while_a_lost_standby_blocks_every_write_and_an_overri
         world.post("a", &team, "two").await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn health_reports_what_an_override_took_until_an_operator_restores_or_accepts_it() {
+    let (again, remove) = (json!({ "region": "b" }), json!({ "remove": true }));
+    let in_mode = |mode| json!({ "region": "b", "mode": mode });
+    for (mode, destroyed, order, expected) in [
+        ("sync", false, in_mode("sync"), [2, 0]),
+        ("sync", false, in_mode("async"), [2, 0]),
+        ("sync", true, again.clone(), [2, 2]),
+        ("sync", true, remove, [2, 0]),
+        ("async", true, again.clone(), [2, 0]),
+        ("async", false, again, [0, 0]),
+    ] {
+        let (world, team) = start(2).await;
+        world.operate("a", "region.standby", in_mode(mode)).await;
+        shows(&world, "a", &team, json!({ "mode": mode, "state": "ready" })).await;
+        world.cut("a", "b");
+        world.operate("a", "region.override", json!({ "lost": "b", "destroyed": destroyed })).await;
+        world.heal("a", "b");
+        world.operate("a", "workspace.create", json!({ "name": "later" })).await;
+        let later = world.operate("a", "workspace.home", json!({ "workspace": "later" })).await;
+        assert_eq!(later["overridden"], json!((expected[0] > 0).then_some(mode)));
+        // One issue is about the workspaces, and one about the default.
+        let issues = async || {
+            world
+                .operate("a", "cluster.health", json!({}))
+                .await
+                .to_string()
+                .matches("an override has")
+                .count()
+        };
+        let before = issues().await;
+        world.operate("a", "region.standby", order.clone()).await;
+        assert_eq!([before, issues().await], expected, "{mode} {destroyed} {order}");
+    }
+}

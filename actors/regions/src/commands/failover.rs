@@ -259,6 +259,8 @@ async fn loss_rows(
 #[derive(Serialize)]
 struct Overridden {
     changed: usize,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
 impl Override {
@@ -283,9 +285,11 @@ impl Override {
         require_consent(grants.claim(&region, &lost, false).await, &lost, self.ignore_witness)?;
         let records: Records = homes.into_iter().map(|(id, home)| (id, Some(home.record))).collect();
         actors_context::changes::record();
-        if region.default_protection().await?.standby.as_ref() == Some(&lost) {
+        let default = region.default_protection().await?;
+        if default.wanted.standby.as_ref() == Some(&lost) {
             let standby = (!self.destroyed).then(|| lost.clone());
-            region.set_default_protection(&Protection { standby, mode: Mode::Async }).await?;
+            let overridden = default.overridden.or(Some(default.wanted.mode));
+            region.set_default_protection(Protection { standby, mode: Mode::Async }, overridden).await?;
         }
         // A workspace that has only waited to hear from the standby is served again without a new record.
         let mut changed = BTreeSet::new();
@@ -309,6 +313,6 @@ impl Override {
         };
         changed.extend(region.update(region.id(), records, &change).await?.into_iter().map(|(id, _)| id));
         Box::pin(region.replication.assume_heard(&lost)).await?;
-        Ok(Overridden { changed: changed.len() })
+        Ok(Overridden { changed: changed.len(), warnings: Box::pin(region.lost_protection()).await })
     }
 }

@@ -131,6 +131,7 @@ impl Region {
             moving_to: home.plan.moving_to,
             step,
             logs_done,
+            overridden: home.plan.overridden,
             ..HomeRow::default()
         })
     }
@@ -140,7 +141,9 @@ impl Region {
 pub fn health(context: &Context) -> Option<BoxFuture<'static, (Value, Vec<String>)>> {
     let region = Region::of(context)?;
     Some(Box::pin(async move {
-        let loss = region.replication.health_issues().await.unwrap_or_else(|error| vec![error.to_string()]);
+        let mut loss =
+            region.replication.health_issues().await.unwrap_or_else(|error| vec![error.to_string()]);
+        loss.extend(Box::pin(region.lost_protection()).await);
         match region.peers().await {
             Ok(peers) => (json!(peers), peers.iter().filter_map(Peer::issue).chain(loss).collect()),
             Err(error) => (json!([]), vec![format!("the home records cannot be read: {error}")]),
@@ -151,7 +154,7 @@ pub fn health(context: &Context) -> Option<BoxFuture<'static, (Value, Vec<String
 impl Status {
     async fn apply(self, context: &Context) -> Result<RegionStatus, AdminError> {
         let region = Region::required(context)?;
-        let (peers, default) = (region.peers().await?, region.default_protection().await?);
+        let (peers, default) = (region.peers().await?, region.default_protection().await?.wanted);
         let sum = |count: fn(&Peer) -> usize| peers.iter().map(count).sum::<usize>();
         Ok(RegionStatus {
             region: region.id().to_string(),
