@@ -104,6 +104,14 @@ pub trait Homes: Send + Sync + 'static {
     fn standing(&self, workspace: &WorkspaceId) -> StoreFuture<Standing>;
     /// Returns how often this region's copy of a workspace has been removed, or rewound after a failover.
     fn discards(&self, workspace: &WorkspaceId) -> StoreFuture<u32>;
+    /// Returns whether the store has stopped answering, so that the node cannot learn of a failover from it.
+    fn is_outdated(&self) -> bool {
+        false
+    }
+    /// Returns the generation in the last record that the node has read of a workspace, however long ago, or else 0.
+    fn last_generation(&self, _workspace: &WorkspaceId) -> u32 {
+        0
+    }
 }
 
 /// Returns the error for a workspace of another region.

@@ -24,6 +24,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const LEASE: Duration = Duration::from_millis(600);
 /// An allowance for clocks that run at different rates.
 const LEASE_MARGIN: Duration = Duration::from_millis(60);
+/// The time after the end of the lease at which the store counts as lost, and not as slow.
+const OUTDATED_AFTER: Duration = Duration::from_secs(1);
 /// Maximum number of cached workspaces. The oldest entry goes first.
 const CACHED_MAX: usize = 100_000;
 /// Maximum number of changes that a subscriber may leave unread.
@@ -347,6 +349,15 @@ impl Homes for Replication {
     fn standing(&self, workspace: &WorkspaceId) -> StoreFuture<Standing> {
         let (this, workspace) = (self.clone(), workspace.clone());
         Box::pin(async move { Ok(this.standing_by(this.record(&workspace).await?.as_deref())) })
+    }
+
+    fn is_outdated(&self) -> bool {
+        self.0.host.monotonic() >= self.0.directory.cache.lock().valid_until + OUTDATED_AFTER
+    }
+
+    fn last_generation(&self, workspace: &WorkspaceId) -> u32 {
+        let cache = self.0.directory.cache.lock();
+        cache.records.peek(workspace).and_then(Option::as_ref).map_or(0, |record| record.generation)
     }
 
     fn discards(&self, workspace: &WorkspaceId) -> StoreFuture<u32> {

@@ -151,7 +151,13 @@ impl Relocations {
         this
     }
 
-    fn send_workspace_away(&self, host: &Host, workspace: &WorkspaceId) {
+    /// Returns the workspaces that have connections here, on a node with peer regions.
+    pub fn workspaces(&self) -> BTreeSet<WorkspaceId> {
+        self.0.lock().workspaces.values().cloned().collect()
+    }
+
+    /// Asks the connections of a workspace that has left this region to reconnect.
+    pub fn send_workspace_away(&self, host: &Host, workspace: &WorkspaceId) {
         let Index { groups, workspaces, departing, left, .. } = &mut *self.0.lock();
         let Some(Group { connections, .. }) = groups.get_mut(&Placement::slot_of(workspace)) else { return };
         let numbers: Vec<u64> =

@@ -9,6 +9,7 @@
 mod awaiting;
 mod connections;
 mod locator;
+mod lost_store;
 pub(crate) mod questions;
 pub(crate) mod routing_key;
 pub(crate) mod tunnel;
@@ -105,7 +106,9 @@ impl Gateway {
     pub fn forward_to(&self, regions: Vec<RegionId>, transport: Arc<dyn PeerRegions>) {
         let connections = Connections::new(&self.0.host, &self.0.config, transport);
         let (places, awaiting) = (PlaceCache::default(), Semaphore::new(self.0.config.calls_max));
-        self.0.forwarding.get_or_init(|| Forwarding { regions, connections, places, awaiting });
+        if self.0.forwarding.set(Forwarding { regions, connections, places, awaiting }).is_ok() {
+            self.0.host.spawn("new homes", self.clone().follow_new_homes());
+        }
     }
 
     /// Serves a connection on which a gateway of another region forwards its clients.

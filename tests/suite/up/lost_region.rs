@@ -1,4 +1,4 @@
-//! The Rust client leaves a storing region whose processes are killed.
+//! A storing region whose processes are killed: where its clients go, and what its operator sees.
 
 use super::storing_regions::admin;
 use crate::prelude::*;
@@ -16,12 +16,16 @@ async fn relay(listener: TcpListener, to: &str) -> Result<()> {
     }
 }
 
+async fn protect(regions: &Value) -> Result<()> {
+    admin(&regions[0], "workspace standby --workspace acme --region region-2 --mode sync").await?;
+    let row = async || admin(&regions[1], "workspace home --workspace acme").await;
+    eventually("a ready standby", async || Ok(row().await.is_ok_and(|row| row.contains("ready")))).await
+}
+
 async fn lose_home(home: &Node) -> Result<()> {
     let (regions, ann) = (&home.ready["regions"], home.person("ann").await?);
     let channel = home.channel("talk", &[&ann]).await?;
-    admin(&regions[0], "workspace standby --workspace acme --region region-2 --mode sync").await?;
-    let row = async || admin(&regions[1], "workspace home --workspace acme").await;
-    eventually("a ready standby", async || Ok(row().await.is_ok_and(|row| row.contains("ready")))).await?;
+    protect(regions).await?;
     let options = ClientOptions { backoff_base_ms: 100, ..home.options(&ann) };
     let (sender, reader) = (connected(options.clone()).await?, connected(options).await?);
     let keys = Vec::from_iter((0..POSTS).map(|_| KeyGenerator::default().make()));
@@ -55,4 +59,44 @@ async fn a_sender_and_a_reader_follow_a_failover_and_get_each_post_once() -> Res
         failed = relay(listener, second.context("the second region's address")?) => failed,
         done = step("the loss of the home", Box::pin(lose_home(&home))) => done?,
     }
+}
+
+fn two_regions() -> ServeOptions {
+    serve_options(&[]).up(1).args(&["--storing-regions", "2", "--region-rtt-ms", "2"])
+}
+
+#[tokio::test]
+async fn a_region_whose_store_alone_has_died_forwards_its_clients_to_the_new_home() -> Result<()> {
+    let (home, ann, channel) = Node::with_channel(two_regions()).await?;
+    let (regions, bob) = (&home.ready["regions"], home.person("bob").await?);
+    protect(regions).await?;
+    let reader = home.client(&ann).await?;
+    home.kill_nodes(&["store"]).await?;
+    admin(&regions[1], "region failover --from region-1").await?;
+    // The gateway has seen only Ann's token.
+    for token in [&ann.token, &bob.token] {
+        eventually("the new home", async || Ok(home.api("auth.test", token, json!({})).await?["ok"] == true))
+            .await?;
+    }
+    home.post(&ann.token, &channel, "forwarded").await?;
+    let has_post =
+        async || Ok(reader.events(&channel).iter().filter_map(text_of).any(|text| text == "forwarded"));
+    eventually("the post at a client that only reads", has_post).await?;
+    assert_ne!(Browser::at(&home.base_url).ok("info", json!({})).await?["workspace"], Value::Null);
+    Ok(())
+}
+
+#[tokio::test]
+async fn health_fails_after_an_override_until_sync_is_restored() -> Result<()> {
+    let home = Node::open(two_regions()).await?;
+    let regions = &home.ready["regions"];
+    protect(regions).await?;
+    home.signal_node("region-2-node-1", libc::SIGSTOP)?;
+    let overridden = admin(&regions[0], "region override --lost region-2 --json").await;
+    home.signal_node("region-2-node-1", libc::SIGCONT)?;
+    assert!(overridden?.contains("in async instead of sync"));
+    let (code, health) = home.until_health(|health| !health.contains("unreachable")).await?;
+    assert!(code == Some(1) && health.contains("--region region-2 --mode sync"), "{health}");
+    protect(regions).await?;
+    eventually("a healthy region", async || Ok(home.cluster(&["health"]).await?.0 == Some(0))).await
 }

@@ -53,6 +53,16 @@ impl Router {
         self.home_state().is_some()
     }
 
+    /// See [`Homes::is_outdated`].
+    pub fn has_outdated_homes(&self) -> bool {
+        self.home_state().is_some_and(|state| state.homes.is_outdated())
+    }
+
+    /// See [`Homes::last_generation`].
+    pub fn last_generation(&self, workspace: &WorkspaceId) -> u32 {
+        self.home_state().map_or(0, |state| state.homes.last_generation(workspace))
+    }
+
     /// Returns a workspace's standing if the node has peer regions, and knows it without a read.
     pub fn known_standing(&self, workspace: &WorkspaceId) -> Option<Standing> {
         self.home_state()?.homes.cached(workspace)

@@ -36,7 +36,7 @@ pub(super) enum Home {
 pub(super) struct Place {
     pub(super) workspace: Option<WorkspaceId>,
     pub(super) home: Home,
-    generation: u32,
+    pub(super) generation: u32,
 }
 
 /// One region's knowledge of a workspace that matches a key.
@@ -78,20 +78,30 @@ impl PlaceCache {
 }
 
 impl Forwarder<'_> {
-    /// Fails if the store, or a region that may know the key, does not answer.
+    /// Fails if no region claims the key, and the store or a region that may know it does not answer.
     pub(super) async fn locate(self, key: &RoutingKey) -> Result<Place, Failure> {
         let (places, host) = (&self.state.places, &self.context.host);
         let cached = places.0.lock().get_fresh(key, host.monotonic()).cloned();
+        if self.context.router.has_outdated_homes()
+            && let Some(place) = Box::pin(self.locate_without_store(key, cached.as_ref())).await
+        {
+            if cached.is_none_or(|cached| cached.home != place.home) {
+                places.insert(key, &place, host.monotonic());
+            }
+            return Ok(place);
+        }
         let mut is_new = cached.is_none();
         let mut place = match cached {
             Some(place) => place,
-            None if *key == RoutingKey::Only => Box::pin(self.only_workspace()).await?,
+            None if *key == RoutingKey::Only => Box::pin(self.only_workspace(self.matches(key).await?)).await,
             None => Box::pin(self.search(key)).await?,
         };
         if let Some(workspace) = &place.workspace {
-            // While this store is down, the cached home stands. It may be a region that still works.
+            // While this store is down, the cached home stands, unless it is known to be replaced.
             let own = self.describe(workspace).await;
-            if place.home == Home::Changing || own.is_ok_and(|own| own.generation > place.generation) {
+            let known =
+                own.map_or_else(|_| self.context.router.last_generation(workspace), |own| own.generation);
+            if place.home == Home::Changing || known > place.generation {
                 let by_id = RoutingKey::Workspace(workspace.to_string());
                 let found = Box::pin(self.search_home(&by_id)).await?;
                 // The home has deleted or lost the workspace. The local route would serve this region's copy.
@@ -123,7 +133,7 @@ impl Forwarder<'_> {
     }
 
     /// Returns the first region that is the home in `generation` or a later one.
-    async fn ask_peers(self, key: &RoutingKey, generation: u32) -> Result<Place, Failure> {
+    pub(super) async fn ask_peers(self, key: &RoutingKey, generation: u32) -> Result<Place, Failure> {
         let mut answers = FuturesUnordered::new();
         for region in &self.state.regions {
             answers.push(self.matches_in(region.clone(), key));
@@ -143,8 +153,7 @@ impl Forwarder<'_> {
     }
 
     /// Finds the only workspace of the regions that answer. People can still sign in while a region is down.
-    async fn only_workspace(self) -> Result<Place, Failure> {
-        let own = self.matches(&RoutingKey::Only).await?;
+    pub(super) async fn only_workspace(self, own: Vec<Match>) -> Place {
         let mut all: BTreeSet<_> = own.iter().filter_map(|own| own.place(Home::Here).workspace).collect();
         for region in &self.state.regions {
             if all.len() <= 1 {
@@ -153,11 +162,11 @@ impl Forwarder<'_> {
             }
         }
         let workspace = all.pop_first().filter(|_| all.is_empty());
-        Ok(Place {
+        Place {
             home: if workspace.is_some() { Home::Changing } else { Home::Here },
             workspace,
             generation: 0,
-        })
+        }
     }
 
     async fn matches_in(self, region: RegionId, key: &RoutingKey) -> Result<Vec<Place>, Failure> {
