@@ -54,6 +54,6 @@ macro_rules! planted {
 #[macro_export]
 macro_rules! planted {
     ($bug:ident) => {
-        $crate::planted::is($crate::planted::Bug::$bug)
+        $crate::planted::InjectedBug::$bug.is_enabled()
     };
 }

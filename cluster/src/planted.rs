@@ -9,42 +9,56 @@ use std::sync::atomic::{AtomicU8, Ordering};
 static CHOSEN: AtomicU8 = AtomicU8::new(0);
 
 macro_rules! bugs {
-    ($($(#[doc = $about:literal])+ $bug:ident: $name:literal $(alias $alias:literal)? breaks $breaks:literal,)+) => {
-        /// An injected bug.
+    ({ $($first:tt)+ } { $($further:tt)+ }) => {
+        bugs! {
+            /// The first bugs of [`InjectedBug`]. This enum is exhaustive, so it does not grow.
+            enum Bug; $($first)+
+        }
+        bugs! {
+            /// An injected bug.
+            #[non_exhaustive]
+            enum InjectedBug; $($first)+ $($further)+
+        }
+    };
+    (
+        $(#[$meta:meta])+ enum $type:ident;
+        $($(#[doc = $about:literal])+ $bug:ident: $name:literal $(alias $alias:literal)? breaks $breaks:literal,)+
+    ) => {
+        $(#[$meta])+
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         #[repr(u8)]
-        pub enum Bug {
+        pub enum $type {
             $($(#[doc = $about])+ $bug,)+
         }
 
-        impl Bug {
+        impl $type {
             /// All bugs.
-            pub const ALL: &[Bug] = &[$(Bug::$bug),+];
+            pub const ALL: &[Self] = &[$(Self::$bug),+];
 
             /// Looks up a bug by its name, or by the alias under which it was released.
-            pub fn find(name: &str) -> Option<Bug> {
+            pub fn find(name: &str) -> Option<Self> {
                 match name {
-                    $($name $(| $alias)? => Some(Bug::$bug),)+
+                    $($name $(| $alias)? => Some(Self::$bug),)+
                     _ => None,
                 }
             }
             /// Returns the bug's name on the command line.
             pub fn name(self) -> &'static str {
-                match self { $(Bug::$bug => $name,)+ }
+                match self { $(Self::$bug => $name,)+ }
             }
             /// Describes what the code does wrong when the bug is enabled.
             pub fn about(self) -> &'static str {
-                match self { $(Bug::$bug => concat!($($about),+).trim_start(),)+ }
+                match self { $(Self::$bug => concat!($($about),+).trim_start(),)+ }
             }
             /// Returns the rule or invariant that the bug violates.
             pub fn breaks(self) -> &'static str {
-                match self { $(Bug::$bug => $breaks,)+ }
+                match self { $(Self::$bug => $breaks,)+ }
             }
         }
     };
 }
 
-bugs! {
+bugs! {{
     /// The store applies every claim, regardless of the slot's row.
     ClaimUnconditional: "claim-unconditional" breaks "F1",
     /// A restarted node does not reclaim the slots of its previous incarnation.
@@ -289,6 +303,26 @@ bugs! {
     ErasureSkipsSharedLogs: "erasure-skips-shared-logs" breaks "erasure",
     /// A deletion leaves its subject's files.
     ErasureSkipsFiles: "erasure-skips-files" breaks "erasure",
+} {
+    // New bugs go here.
+    /// A `/me` message is acknowledged without being logged.
+    PostLost: "acknowledged-post-lost" breaks "responses",
+    /// `token revoke` reports success without revoking the token.
+    RevocationLost: "acknowledged-revocation-lost" breaks "responses",
+    /// A repeated import does not recognise the channel that the first one has matched by name.
+    ImportForgetsDestination: "import-forgets-destination" breaks "access",
+}}
+
+impl InjectedBug {
+    /// Enables this bug for the process, in place of any other.
+    pub fn enable(self) {
+        CHOSEN.store(self as u8 + 1, Ordering::Relaxed);
+    }
+
+    /// Returns whether this bug is enabled.
+    pub fn is_enabled(self) -> bool {
+        CHOSEN.load(Ordering::Relaxed) == self as u8 + 1
+    }
 }
 
 impl Bug {

@@ -6,6 +6,7 @@
 mod conversation;
 mod deletion;
 mod items;
+pub(crate) mod losses;
 mod user;
 mod workspace;
 

@@ -185,6 +185,11 @@ pub static SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(storing_regions::lost_disks::run(world, settings)),
     },
     Scenario {
+        name: "lost-store",
+        about: "one of two storing regions loses only its store, and its gateways pass their clients on",
+        run: |world, settings| Box::pin(storing_regions::lost_store::run(world, settings)),
+    },
+    Scenario {
         name: "witness",
         about: "automatic failover between storing regions: lost places, gray and flapping links, a frozen witness",
         run: |world, settings| Box::pin(storing_regions::witness::run(world, settings)),

@@ -1,10 +1,12 @@
 //! The generated workload. One client calls every *surface*: each Web API method, command, browser route and SCIM
 //! route. It draws a row of the [access table](table), a kind of caller and the objects, and makes that *case*.
 //!
-//! Its oracles use only the table and the logs, and none of the product's policy code.
+//! Its oracles use only the table, the responses and the logs, and none of the product's policy code.
 
 mod access;
+mod acks;
 mod case;
+mod effects;
 mod facts;
 mod markers;
 mod peers;
@@ -14,6 +16,7 @@ mod stored;
 pub mod table;
 mod transport;
 
+use crate::fold::losses::Losses;
 use crate::invariants::{availability, reached_surfaces};
 use crate::world::World;
 use crate::world::machine::{Hardware, MachineId};
@@ -69,9 +72,6 @@ pub(crate) trait Installation: Send + Sync + 'static {
     fn home(&self, _workspace: &str) -> usize {
         0
     }
-    fn has_failovers(&self) -> bool {
-        self.sites().len() > 1
-    }
     /// Returns the table's name for this installation's operator. Some commands need a cluster, or two regions.
     fn operator(&self) -> &'static str;
     /// Returns the variables that name its nodes or regions.
@@ -89,6 +89,7 @@ pub(crate) struct Client {
     table: Arc<Table>,
     transport: Transport,
     facts: Facts,
+    acks: acks::Acks,
     markers: Markers,
     population: Population,
     /// Whether no fault has happened yet, so that all outcomes are exact.
@@ -125,6 +126,7 @@ impl Client {
             table: Arc::new(Table::of_workload()),
             facts: Facts::new(workspace),
             transport: Transport { world: world.clone(), machine, host, installation, peers },
+            acks: acks::Acks::default(),
             markers: Markers::default(),
             population: Population::default(),
             is_calm: true,
@@ -182,9 +184,9 @@ impl Client {
     pub(crate) async fn draw(&mut self) -> Checked {
         let (table, deletes) = (self.table.clone(), self.rng.chance(1, DELETION_ONE_IN));
         // An import that a failover cuts leaves logs that disagree, until it is run again.
-        let has_failovers = self.transport.installation.has_failovers();
+        let may_fail_over = self.transport.installation.sites().len() > 1;
         let fits = |row: &&Row| {
-            !(has_failovers && row.imports())
+            !(may_fail_over && row.imports())
                 && (!deletes || DELETIONS.contains(&row.surface.as_str()))
                 && (self.is_calm || !row.needs_calm())
         };
@@ -209,8 +211,8 @@ impl Client {
     }
 
     /// Runs the checks of the stored data, after the faults have ended. It deletes the workspace.
-    pub(crate) async fn finish(&mut self) -> Checked {
-        Box::pin(self.check_stored()).await
+    pub(crate) async fn finish(&mut self, losses: &Losses) -> Checked {
+        Box::pin(self.check_stored(losses)).await
     }
 }
 

@@ -150,7 +150,7 @@ impl Revoke {
         if regions::directory(context).is_some() {
             find::workspace(context, workspace.as_str()).await?;
         }
-        if !row.revoked {
+        if !row.revoked && !cluster::planted!(RevocationLost) {
             let command = LogCommand::system("", Operation::RevokeToken { hash });
             context.execute(Context::user(&workspace, &user), command).await?;
         }

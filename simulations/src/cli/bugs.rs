@@ -33,7 +33,7 @@ mod planted {
     use super::Bugs;
     use crate::cli::run_args::{RunArgs, find_bug};
     use crate::cli::{pool, shrink};
-    use cluster::planted::Bug;
+    use cluster::planted::{Bug, InjectedBug};
     use simulations::names;
     use simulations::reachability::ReachabilityTracker;
     use std::{ops::ControlFlow, process::ExitCode};
@@ -54,18 +54,21 @@ mod planted {
     impl Bugs {
         /// Searches for each bug. The exit code is 1 if any bug was not detected.
         pub fn run(&self) -> anyhow::Result<ExitCode> {
-            let only = self.only.iter().map(|name| find_bug(name)).collect::<anyhow::Result<Vec<Bug>>>()?;
+            let only = self.only.iter().map(|name| find_bug(name)).collect::<anyhow::Result<Vec<_>>>()?;
             println!("{:<28} {:<12} {:>5}  {:<28} description", "bug", "breaks", "seeds", "found by");
             let (mut found_all, mut missed, mut sizes) = (0, 0, Vec::new());
-            for bug in Bug::ALL.iter().filter(|bug| only.is_empty() || only.contains(bug)) {
-                let nodes = bug.is_of_cells().then_some(NODES);
+            for bug in InjectedBug::ALL.iter().filter(|bug| only.is_empty() || only.contains(bug)) {
+                let is = |test: fn(Bug) -> bool| Bug::find(bug.name()).is_some_and(test);
+                let nodes = is(Bug::is_of_cells).then_some(NODES);
                 let scenario = match bug {
-                    Bug::BeaconBeforeAppend | Bug::RefusalHidesFirstTry | Bug::NoEagerRestart => "in-flight",
+                    InjectedBug::BeaconBeforeAppend
+                    | InjectedBug::RefusalHidesFirstTry
+                    | InjectedBug::NoEagerRestart => "in-flight",
                     _ if bug.breaks() == "homes" => "storing-regions",
-                    _ if matches!(bug.breaks(), "access" | "erasure") => "surfaces",
-                    _ if bug.needs_cassandra() => "cassandra",
-                    _ if bug.needs_several_cells() => "cells",
-                    _ if bug.is_of_cut_links() => "failover",
+                    _ if matches!(bug.breaks(), "access" | "erasure" | "responses") => "surfaces",
+                    _ if is(Bug::needs_cassandra) => "cassandra",
+                    _ if is(Bug::needs_several_cells) => "cells",
+                    _ if is(Bug::is_of_cut_links) => "failover",
                     _ => "chaos",
                 };
                 let name = Some(bug.name().into());

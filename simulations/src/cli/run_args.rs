@@ -162,7 +162,7 @@ impl RunArgs {
     pub fn inject_bug(&self) -> anyhow::Result<()> {
         #[cfg(planted)]
         if let Some(name) = &self.bug {
-            cluster::planted::choose(Some(find_bug(name)?));
+            find_bug(name)?.enable();
         }
         Ok(())
     }
@@ -170,6 +170,6 @@ impl RunArgs {
 
 /// Looks up an injected bug by name.
 #[cfg(planted)]
-pub fn find_bug(name: &str) -> anyhow::Result<cluster::planted::Bug> {
-    cluster::planted::Bug::find(name).with_context(|| format!("unknown injected bug {name:?}"))
+pub fn find_bug(name: &str) -> anyhow::Result<cluster::planted::InjectedBug> {
+    cluster::planted::InjectedBug::find(name).with_context(|| format!("unknown injected bug {name:?}"))
 }

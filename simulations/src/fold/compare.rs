@@ -10,11 +10,14 @@ mod user;
 mod workspace;
 
 use super::ConversationFold;
+use super::losses::Losses;
 use actors_store::{ListPage, LogId, Store, StoreError, StoreFuture};
 pub use user::{unread, user_views};
+pub(crate) use workspace::workspace_views_after;
 pub use workspace::{names, workspace_views};
 
 use cluster::host::Entropy;
+use proto::v1::ConversationKind;
 use row::{maps, same};
 use std::collections::BTreeMap;
 
@@ -95,27 +98,35 @@ async fn conversation_row(store: &dyn Store, log: &LogId, fold: &ConversationFol
 /// Checks that each user's log records that user's latest membership in this conversation. Holds once all follow-ups
 /// are done.
 pub async fn joined(store: &dyn Store, log: &LogId, fold: &ConversationFold) -> Result<(), String> {
-    memberships(store, log, fold, false).await
+    memberships(store, log, fold, &Losses::default()).await
 }
 
-/// Like [`joined`]. A failover cuts each log on its own, and then restores who is a member, but not since which seq.
+/// Like [`joined`], after failovers that have cut each log on its own.
 pub(crate) async fn memberships(
     store: &dyn Store,
     log: &LogId,
     fold: &ConversationFold,
-    has_failovers: bool,
+    losses: &Losses,
 ) -> Result<(), String> {
     let channel = log.channel.conversation().ok_or_else(|| format!("{log:?} is not a conversation log"))?;
     for (user, expected) in &fold.moves {
         let view = format!("conversations of {user}");
         let found = user::joined(store, &log.workspace, user).await?;
         let actual = found.get(channel).map(|row| (row.seq, row.left.then_some(row.left_seq)));
-        if has_failovers && matches!(actual, Some((_, None))) == expected.1.is_none() {
+        // The new home restores who is a member, but not since which seq.
+        let is_cut = losses.is_cut(log) || losses.is_cut(&LogId::of_user(&log.workspace, user));
+        if is_cut && matches!(actual, Some((_, None))) == expected.1.is_none() {
             continue;
         }
-        // A member whose account was lost gets no notice. The recovery reports it as `user_lost`.
-        if has_failovers && read(&view, store.user(&log.workspace, user).await)?.is_none() {
-            continue;
+        // A lost account gets no notice. The report must name each channel that still has it as a member.
+        if losses.is_cut(&LogId::of_workspace(&log.workspace)) && losses.lacks_account(&log.workspace, user) {
+            let is_direct = matches!(fold.row.kind(), ConversationKind::Im | ConversationKind::Mpim);
+            let is_reported = losses
+                .entries_of(log)
+                .any(|entry| entry.reason == "user_lost" && entry.target == user.as_str());
+            if is_reported || is_direct || fold.row.deleted || expected.1.is_some() {
+                continue;
+            }
         }
         same(|| format!("{view}, {channel} compared with the conversation log"), &actual, &Some(*expected))?;
     }

@@ -2,6 +2,7 @@
 
 use super::Invariant;
 use crate::fold::compare::Effort;
+use crate::fold::losses::Losses;
 use crate::fold::{ConversationFold, Privileged, UserFold, WorkspaceFold, compare};
 use crate::harness::tenant::{Tenant, log_name};
 use crate::oracle::Logs;
@@ -37,8 +38,8 @@ pub async fn check(store: &dyn Store, tenant: &Tenant, logs: &Logs, rng: &Entrop
         let Ok(channel) = ChannelId::parse(channel) else { continue };
         let log = LogId::new(tenant.workspace.clone(), channel);
         let moderators = tenant.people.iter().take(1).map(|person| person.0.to_string()).collect();
-        check_log(store, &log, events, &Privileged { moderators, ..Privileged::default() }, false, rng)
-            .await?;
+        let privileged = Privileged { moderators, ..Privileged::default() };
+        check_log(store, &log, events, &privileged, &Losses::default(), rng).await?;
     }
     Ok(())
 }
@@ -49,7 +50,7 @@ pub(crate) async fn check_log(
     log: &LogId,
     events: &[Event],
     privileged: &Privileged,
-    has_failovers: bool,
+    losses: &Losses,
     rng: &Entropy,
 ) -> Checked {
     let name = &log_name(log);
@@ -59,7 +60,7 @@ pub(crate) async fn check_log(
             to_violation(name, fold.check_redactions(events))?;
             to_violation(name, compare::conversation(store, log, &fold, rng, Effort::Pass).await)?;
             if fold.members.len() <= NOTIFIED_MEMBERS_MAX {
-                to_violation(name, compare::memberships(store, log, &fold, has_failovers).await)?;
+                to_violation(name, compare::memberships(store, log, &fold, losses).await)?;
             }
             for user in fold.members.keys().take(UNREAD_OF_MAX) {
                 to_violation(name, compare::unread(store, log, user, &fold).await)?;
@@ -71,7 +72,7 @@ pub(crate) async fn check_log(
         }
         ChannelId::Workspace(_) => {
             let fold = to_violation(name, WorkspaceFold::of(events))?;
-            to_violation(name, compare::workspace_views(store, &log.workspace, &fold).await)?;
+            to_violation(name, compare::workspace_views_after(store, &log.workspace, &fold, losses).await)?;
             to_violation(name, compare::names(store, &log.workspace, &fold).await)?;
         }
     }

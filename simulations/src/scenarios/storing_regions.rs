@@ -7,10 +7,12 @@ mod files;
 mod fixture;
 mod link;
 pub(super) mod lost_disks;
+pub(super) mod lost_store;
 pub(super) mod surfaces;
 mod users;
 pub(super) mod witness;
 
+use crate::fold::losses::Failover;
 use crate::invariants::{availability, liveness};
 use crate::scenarios::Settings;
 use crate::world::World;
@@ -133,16 +135,17 @@ impl Fixture {
     /// Cuts the link, promotes the standby, and lets the old home return. Unless `kills`, the old home keeps running.
     async fn fail_over(&self, to: usize, is_sync: bool, kills: bool) -> Checked {
         let (world, lost) = (&self.world, 1 - to);
-        loop {
+        let generation = loop {
             self.set_cut(true);
             world.sleep(Duration::from_millis(500 + self.rng.below(1500))).await;
-            if self.order(to, "workspace.home", json!({})).await?["state"] == "ready" {
-                break;
+            let row = self.order(to, "workspace.home", json!({})).await?;
+            if row["state"] == "ready" {
+                break row["generation"].as_u64().expect("a record has a generation") as u32;
             }
             // The repair of a log had begun.
             self.set_cut(false);
             self.wait_until_ready(lost).await?;
-        }
+        };
         self.set_down(lost, kills);
         let ordered = world.now();
         let result = self.order(to, "region.failover", json!({ "from": NAMES[lost] })).await?;
@@ -150,6 +153,10 @@ impl Fixture {
             .check(result["not_ready"] == 0, || format!("the failover returned {result}"))?;
         world.count("homes.failovers", 1);
         self.wait_for_acks(to).await?;
+        let mut cut = None;
+        if !is_sync && self.options.notes_cuts {
+            cut = Some(Box::pin(checks::cut_logs(self, lost, generation)).await?);
+        }
         self.set_down(lost, false);
         self.set_cut(false);
         if self.rng.chance(1, 2) {
@@ -160,6 +167,11 @@ impl Fixture {
         let bound = result.pointer("/workspaces/0/loss_ms_max").and_then(Value::as_u64);
         let from = bound.map_or(Duration::ZERO, |ms| ordered.saturating_sub(Duration::from_millis(ms)));
         let window = LossWindow { region: lost, during: from..world.now() };
+        self.history.lock().failovers.extend(cut.map(|cut| Failover {
+            generation,
+            during: window.during.clone(),
+            cut,
+        }));
         self.history.lock().loss_windows.extend((!is_sync).then_some(window));
         Ok(())
     }

@@ -3,6 +3,7 @@
 
 use super::{Settings, chaos};
 use crate::faults::Fault;
+use crate::fold::losses::Losses;
 use crate::harness::Harness;
 use crate::harness::deployment::Deployment;
 use crate::invariants::no_panic;
@@ -80,7 +81,7 @@ pub(super) async fn run(world: World, settings: Settings) -> Checked {
             Ok(())
         };
         try_join(Box::pin(faults), cases).await?;
-        client.finish().await?;
+        client.finish(&Losses::default()).await?;
         no_panic::caught(world.metrics(), world.counted(PLANNED_PANICS))
     };
     surfaces::bounded(&world, Box::pin(run)).await

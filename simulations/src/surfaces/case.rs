@@ -83,6 +83,7 @@ impl Client {
             self.world.sleep(RETRY_DELAY).await;
         }
         self.facts.record(self.world.now());
+        self.acks.find_events(&self.facts.fold, self.is_calm)?;
         for mut delivery in deliveries {
             if let Some((workspace, bot)) = delivery.user.split_once('/') {
                 delivery.user = self.facts.fold.bot_key(workspace, bot);
@@ -125,7 +126,9 @@ impl Client {
     }
 
     /// Notes a call's effect on its markers, and passes its response to the oracle.
-    fn record(&mut self, call: &Call, began: Duration, (outcome, mut body): Reply) -> Reply {
+    fn record(&mut self, call: &Call, began: Duration, reply: Reply) -> Reply {
+        self.note_reply(call, &reply);
+        let (outcome, mut body) = reply;
         if call.surface == "command:settings.set" {
             self.population
                 .changed_settings
@@ -302,6 +305,7 @@ impl Client {
         };
         let replaced = call.arguments.to_string().replace(scene.get(name), &id);
         call.arguments = serde_json::from_str(&replaced).expect("ids need no escapes");
+        call.has_wrong_id = true;
         scene.wrong_id = Some((name, way));
         self.world.count_of("surfaces.id", way);
         Ok(())

@@ -3,7 +3,9 @@
 //! Unlike [`crate::fold`], it works while deletions are in progress, and keeps the earlier states.
 
 use super::Installation;
+use super::effects::{self, Statement};
 use super::markers::{self, Subject};
+use actors_channel::home::generation;
 use actors_store::{LogId, READ_ROWS_MAX, Store};
 use proto::id::{ChannelId, WorkspaceId};
 use proto::ts::Micros;
@@ -45,6 +47,16 @@ pub(super) struct State {
     pub(super) deleted_workspaces: BTreeSet<String>,
 }
 
+/// What identifies an event, also after its redaction.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct Origin {
+    pub(super) log: LogId,
+    pub(super) seq: u64,
+    pub(super) us: Micros,
+    pub(super) generation: u32,
+    pub(super) key: String,
+}
+
 /// The fold of all logs.
 #[derive(Default)]
 pub(super) struct Fold {
@@ -60,6 +72,8 @@ pub(super) struct Fold {
     /// The messages that were deleted or edited, by channel and time.
     pub(super) replaced_messages: BTreeSet<(String, Micros)>,
     pub(super) deleted_files: BTreeSet<String>,
+    /// The events that have made each statement about a workspace true or false, in order.
+    pub(super) effects: BTreeMap<(String, Statement), Vec<(bool, Origin)>>,
 }
 
 #[derive(Default)]
@@ -122,6 +136,7 @@ impl Facts {
         let events = store.log(log, seq.saturating_sub(1), READ_ROWS_MAX).await.ok()?.events;
         let (is_complete, mut events) = (events.len() < READ_ROWS_MAX, events.into_iter());
         if seq > 0 && events.next().is_none_or(|last| last.us != us) {
+            // Events that were never acknowledged may vanish. `Acks` notices the loss of the others.
             self.fold = Fold { workspace: self.fold.workspace.clone(), ..Fold::default() };
             return None;
         }
@@ -151,6 +166,12 @@ impl Fold {
 
     fn apply(&mut self, log: &LogId, event: &Event) {
         self.tails.insert(log.clone(), (event.seq, event.us));
+        for (statement, holds) in effects::shown(log, event) {
+            let Event { seq, us, epoch, .. } = *event;
+            let origin =
+                Origin { log: log.clone(), seq, us, generation: generation(epoch), key: event.key.clone() };
+            self.effects.entry((log.workspace.to_string(), statement)).or_default().push((holds, origin));
+        }
         match (&log.channel, &event.body) {
             (ChannelId::Workspace(workspace), Some(body)) => self.apply_to_workspace(workspace, body),
             (ChannelId::Conversation(channel), Some(body)) => {

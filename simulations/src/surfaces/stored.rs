@@ -4,6 +4,7 @@ use super::case::{CaseResult, Stop, tolerate};
 use super::markers::{self, Subject};
 use super::{Client, Site, text};
 use crate::fold::Privileged;
+use crate::fold::losses::Losses;
 use crate::harness::deployment::read_all;
 use crate::invariants::{availability, durability, erasure, refusal_not_applied, views};
 use crate::world::report::{Checked, Violation};
@@ -115,7 +116,7 @@ impl Client {
         Ok(())
     }
 
-    /// Checks that every message that nobody has deleted is found. This also shows that the search for markers works.
+    /// Checks that each logged message that nobody has deleted is in every copy. It also tests the search for markers.
     fn check_present(&self, contents: &Contents, is_home: bool) -> Checked {
         for (number, marker) in self.markers.0.iter().enumerate() {
             let Subject::Message(channel, _) = self.markers.subject(&self.facts.fold, number) else {
@@ -137,8 +138,9 @@ impl Client {
         Ok(())
     }
 
-    async fn check_once(&mut self) -> Checked {
+    async fn check_once(&mut self, losses: &Losses) -> Checked {
         self.observe().await?;
+        Box::pin(self.check_acks(losses)).await?;
         let installation = &self.transport.installation;
         for (number, site) in installation.sites().iter().enumerate() {
             let contents = Box::pin(self.contents(site)).await?;
@@ -151,15 +153,8 @@ impl Client {
                 if installation.home(log.workspace.as_str()) == number {
                     let (events, error) = read_all(store, log).await;
                     error.map_or(Ok(()), |error| Err(unreadable(error)))?;
-                    Box::pin(views::check_log(
-                        store,
-                        log,
-                        &events,
-                        &self.privileged(),
-                        installation.has_failovers(),
-                        &self.rng,
-                    ))
-                    .await?;
+                    Box::pin(views::check_log(store, log, &events, &self.privileged(), losses, &self.rng))
+                        .await?;
                 }
             }
         }
@@ -186,7 +181,7 @@ impl Client {
     }
 
     /// Waits until the stored data is right. Then deletes the workspace, and waits again.
-    pub(super) async fn check_stored(&mut self) -> Checked {
+    pub(super) async fn check_stored(&mut self, losses: &Losses) -> Checked {
         for deletes in [false, true] {
             let (until, mut delay) = (self.world.now() + SETTLED_WITHIN, CHECK_DELAY);
             loop {
@@ -194,7 +189,7 @@ impl Client {
                 // What a user has received is wrong at once.
                 self.observe().await?;
                 let checked = match ready {
-                    Ok(()) => Box::pin(self.check_once()).await,
+                    Ok(()) => Box::pin(self.check_once(losses)).await,
                     Err(why) => Err(availability::INVARIANT.violation(why)),
                 };
                 match checked {

@@ -1,7 +1,8 @@
 //! Each of the workload's own invariants fails when its oracle expects something else than a correct node does.
 
 use super::*;
-use crate::invariants::{Invariant, access_rules, audiences, erasure};
+use crate::fold::losses::Failover;
+use crate::invariants::{Invariant, access_rules, audiences, durability, erasure};
 use crate::scenarios::{Settings, surfaces::start};
 use crate::world::report::Checked;
 use crate::world::trace::TraceLevel;
@@ -46,6 +47,45 @@ fn a_marker_that_reaches_a_stranger_is_found() {
 fn a_stored_marker_of_an_erased_person_is_found() {
     assert_violates(&erasure::INVARIANT, |mut client| {
         client.facts.fold.state.users.values_mut().for_each(|user| user.is_erased = true);
-        Box::pin(async move { client.finish().await })
+        Box::pin(async move { client.finish(&Losses::default()).await })
+    });
+}
+
+/// Makes the client see the acknowledgement of a new user, which no node has sent.
+fn acknowledge_user(client: &mut Client) {
+    let (workspace, surface) = (client.facts.fold.workspace.clone(), "command:user.create".to_owned());
+    let call = transport::Call { workspace, surface, ..transport::Call::default() };
+    client.note_reply(&call, &(Outcome::Done, serde_json::json!({ "id": "ULOST" })));
+}
+
+#[test]
+fn an_acknowledged_write_that_no_log_has_is_found() {
+    assert_violates(&durability::INVARIANT, |mut client| {
+        acknowledge_user(&mut client);
+        Box::pin(async move {
+            assert!(client.observe().await.is_err());
+            client.check_acks(&Losses::default()).await
+        })
+    });
+}
+
+#[test]
+fn an_acknowledged_event_may_vanish_only_by_an_async_failover_that_reports_it() {
+    assert_violates(&durability::INVARIANT, |mut client| {
+        Box::pin(async move {
+            acknowledge_user(&mut client);
+            let workspace = client.facts.fold.workspace.clone();
+            let log = actors_store::LogId::of_workspace(&proto::id::WorkspaceId::parse(&workspace).unwrap());
+            let mut entry = actors_regions::recovery::Entry::default();
+            (entry.log, entry.seq) = (log.channel.to_string(), 2);
+            let origin = facts::Origin { log, seq: 2, us: 1, generation: 0, key: String::new() };
+            let effects =
+                [((workspace, effects::Statement::Active("ULOST".into())), vec![(true, origin)])].into();
+            client.acks.find_events(&facts::Fold { effects, ..facts::Fold::default() }, true).unwrap();
+            let losses = Losses { failovers: vec![Failover::default()], report: vec![entry] };
+            client.check_acks(&losses).await.unwrap();
+            assert!(client.check_acks(&Losses { failovers: Vec::new(), ..losses.clone() }).await.is_err());
+            client.check_acks(&Losses { report: Vec::new(), ..losses }).await
+        })
     });
 }

@@ -62,6 +62,8 @@ pub(super) struct Call {
     pub(super) credential: String,
     pub(super) surface: String,
     pub(super) arguments: Value,
+    /// Whether it names something foreign, deleted or missing, so that its success promises no change.
+    pub(super) has_wrong_id: bool,
 }
 
 #[derive(Clone)]

@@ -73,6 +73,7 @@ fn every_surface_succeeds_and_is_refused_in_a_batch_of_generated_calls() {
     assert!(never_done.iter().all(|surface| NEEDS_A_LOSS.contains(&surface.as_str())), "{never_done:?}");
     assert_eq!(without("refused"), [""; 0]);
     assert_counted(&runs, "surfaces", &["app_requests", "mails", "markers_erased", "unknown_outcomes"], 1);
+    assert_counted(&runs, "surfaces", &["acknowledged_writes"], 1000);
     assert_counted(&runs, "surfaces.id", &["foreign", "deleted", "missing"], 1);
 }
 
@@ -176,6 +177,11 @@ fn moves_and_failovers_between_regions_keep_acknowledged_commands() {
 fn a_region_on_empty_or_older_disks_destroys_nothing() {
     let lines = assert_pass("lost-disks", "0..7", 8);
     assert!(lines.iter().any(|line| line.contains("disks.divergences")), "{lines:?}");
+}
+
+#[test]
+fn gateways_without_a_store_forward_only_to_the_present_home() {
+    assert_pass("lost-store", "1..2", 2);
 }
 
 #[test]

@@ -28,6 +28,9 @@ pub(super) async fn remember<Id: Display>(
     source: &Id,
     local: &Id,
 ) -> Result<(), Refusal> {
+    if cluster::planted!(ImportForgetsDestination) {
+        return Ok(());
+    }
     let command = items::set_value(item_id(source), local.to_string());
     execute_with_retry(context, &Context::workspace(workspace), command).await.map(drop)
 }

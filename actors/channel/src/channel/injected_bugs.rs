@@ -11,7 +11,18 @@ use proto::v1::event::Body;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-/// The body of `ReactionLikeTyping`: forwards a command as a typing event and acknowledges it without logging it.
+/// Returns whether an enabled bug passes this event to [`forward_like_typing`].
+pub(super) fn is_not_logged(body: &Body) -> bool {
+    match body {
+        Body::Reacted(_) if cluster::planted!(ReactionLikeTyping) => true,
+        Body::Posted(posted) if cluster::planted!(PostLost) => {
+            posted.content.iter().any(|content| content.me)
+        }
+        _ => false,
+    }
+}
+
+/// Forwards a command as a typing event and acknowledges it without logging it.
 pub(super) fn forward_like_typing(
     args: &ChannelArgs,
     command: &Command,

@@ -24,7 +24,6 @@ use proto::key::KeyError;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::Event;
-use proto::v1::event::Body;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -190,7 +189,7 @@ impl ChannelState {
         now: Micros,
     ) {
         let Some(hot) = &mut self.hot else { return };
-        if cluster::planted!(ReactionLikeTyping) && matches!(draft.body, Body::Reacted(_)) {
+        if injected_bugs::is_not_logged(&draft.body) {
             return injected_bugs::forward_like_typing(&self.args, &command, reply, hot.log.durable(), now);
         }
         let at = self.args.host().monotonic();

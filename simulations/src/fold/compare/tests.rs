@@ -1,12 +1,14 @@
 //! Tests the comparisons with views as the product writes them, and with one corruption of each view.
 
 use super::*;
+use crate::fold::losses::Failover;
 use crate::fold::samples::{channel, conversation_events, us, user_events, user_id, workspace_events};
 use crate::fold::{UserFold, WorkspaceFold};
 use actors_model::aggregate::Aggregate;
 use actors_model::conversation::{Conversation, ConversationLimits};
 use actors_model::user_log::UserLog as Own;
 use actors_model::workspace_log::WorkspaceLog as Workspace;
+use actors_regions::recovery::Entry;
 use actors_store::memory::MemoryStore;
 use actors_store::{Append, Appended, BatchId, ViewWrite};
 use cluster::ownership::slots::Slot;
@@ -352,4 +354,52 @@ fn reports_membership_missing_from_user_log() {
         append_log(&store, &log(ChannelId::User(user_id(user))), user_events()[..1].to_vec(), 0, bent);
     }
     assert_eq!(now(joined(&store, &conversation_log(), &fold)), Ok(()));
+}
+
+fn entry(log: &str, kind: &str, target: &str, reason: &str) -> Entry {
+    let mut entry = Entry::default();
+    [entry.log, entry.kind, entry.target, entry.reason] = [log, kind, target, reason].map(String::from);
+    entry
+}
+
+/// Asserts that a comparison passes only if the workspace's log was cut, and the report has all of these entries.
+fn assert_needs_cut_and(report: &[Entry], compare: impl Fn(&Losses) -> Result<(), String>) {
+    let losses = |cut: LogId| Losses {
+        failovers: vec![Failover { cut: [cut].into(), ..Failover::default() }],
+        report: report.to_vec(),
+    };
+    let complete = losses(LogId::of_workspace(&workspace()));
+    assert_eq!(compare(&complete), Ok(()));
+    assert!(compare(&losses(conversation_log())).is_err());
+    for missing in 0..report.len() {
+        let mut incomplete = complete.clone();
+        incomplete.report.remove(missing);
+        assert!(compare(&incomplete).is_err());
+    }
+}
+
+#[test]
+fn a_conversation_without_a_creation_needs_a_cut_and_a_report() {
+    let fold = WorkspaceFold::of(&workspace_events()).unwrap();
+    for deleted in [false, true] {
+        let (store, row) = (MemoryStore::new(), ConversationRow { deleted, ..ConversationRow::default() });
+        let views = vec![ViewWrite::Conversation { channel: channel("C9"), row }];
+        append_log(&store, &LogId::of_workspace(&workspace()), workspace_events(), 0, views);
+        assert_needs_cut_and(&[entry("ws:T1", "conversationAdded", "C9", "no_effect")], |losses| {
+            now(workspace_views_after(&store, &workspace(), &fold, losses))
+        });
+    }
+}
+
+#[test]
+fn a_member_without_an_account_needs_a_cut_and_a_report() {
+    let mut fold = ConversationFold::default();
+    fold.moves.insert(user_id("UANN"), (1, None));
+    let report = [
+        entry("ws:T1", "userAdded", "UANN", "grants_access"),
+        entry("C1", "inconsistency", "UANN", "user_lost"),
+    ];
+    assert_needs_cut_and(&report, |losses| {
+        now(memberships(&MemoryStore::new(), &conversation_log(), &fold, losses))
+    });
 }

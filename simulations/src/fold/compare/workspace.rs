@@ -3,8 +3,8 @@
 use super::items::items;
 use super::row::{maps, same};
 use super::{read, read_all_pages};
+use crate::fold::losses::Losses;
 use crate::fold::{ConversationEntry, WorkspaceFold};
-use actors_channel::home;
 use actors_store::{LogId, Store};
 use proto::id::{ChannelId, ConversationId, WorkspaceId};
 use proto::v1::ConversationRow;
@@ -25,6 +25,16 @@ pub async fn workspace_views(
     workspace: &WorkspaceId,
     fold: &WorkspaceFold,
 ) -> Result<(), String> {
+    workspace_views_after(store, workspace, fold, &Losses::default()).await
+}
+
+/// Like [`workspace_views`], after failovers that have cut each log on its own.
+pub(crate) async fn workspace_views_after(
+    store: &dyn Store,
+    workspace: &WorkspaceId,
+    fold: &WorkspaceFold,
+    losses: &Losses,
+) -> Result<(), String> {
     let found = read("workspaces", store.workspaces().await)?;
     let found = found.into_iter().find(|(id, _)| id == workspace).map(|(_, row)| row);
     same(|| format!("workspace {workspace}"), &found, &fold.workspace)?;
@@ -39,19 +49,13 @@ pub async fn workspace_views(
 
     let view = format!("conversations of {workspace}");
     let mut rows = conversations(store, workspace).await?;
-    // A recovery does not repeat the creation of a deleted conversation, whose own log may have arrived.
-    rows.retain(|channel, row| !row.deleted || fold.conversations.contains_key(channel));
     let log = LogId::new(workspace.clone(), ChannelId::Workspace(workspace.clone()));
     let head = read(&format!("the head of {}", log.channel), store.head(&log).await)?;
-    // Nor that of one whose own log has arrived from an earlier generation, and has already written its row.
-    let generation = head.as_ref().map_or(0, |(_, head)| home::generation(head.epoch));
-    let unlisted: Vec<_> =
-        rows.keys().filter(|channel| !fold.conversations.contains_key(*channel)).cloned().collect();
-    for channel in unlisted {
-        let own = read(&view, store.log(&LogId::of_conversation(workspace, &channel), 0, 1).await)?;
-        if own.events.first().is_some_and(|first| home::generation(first.epoch) < generation) {
-            rows.remove(&channel);
-        }
+    // A conversation's own log may have arrived and written its row. A recovery then only reports the lost creation.
+    if losses.is_cut(&log) {
+        rows.retain(|channel, _| {
+            fold.conversations.contains_key(channel) || !losses.lacks_creation(workspace, channel)
+        });
     }
     let actual =
         rows.iter().map(|(channel, row)| (channel, creation_fields(row.kind, &row.creator, row.created_us)));

@@ -42,17 +42,19 @@ struct Booted {
 }
 
 /// Passes every incoming connection on the machine to a gateway for its node.
-pub(crate) fn serve_http(world: &World, machine: MachineId, node: &Node) {
+pub(crate) fn serve_http(world: &World, machine: MachineId, node: &Node) -> Gateway {
     let host = &node.context.host;
     let gateway = Gateway::new(host.clone(), Config::default(), Arc::new(String::new));
     gateway.open(node.clone());
+    let served = gateway.clone();
     let (spawner, mut listener) = (host.clone(), world.listen(machine, PORT));
     host.spawn("listener", async move {
         while let Some(stream) = listener.accept().await {
             let peer = IpAddr::from(Ipv4Addr::from(stream.peer().machine.0));
-            spawner.spawn("http", gateway.clone().serve(stream, peer));
+            spawner.spawn("http", served.clone().serve(stream, peer));
         }
     });
+    gateway
 }
 
 impl Deployment {

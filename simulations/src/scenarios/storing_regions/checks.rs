@@ -9,7 +9,7 @@ use crate::invariants::{
 use crate::oracle::Logs;
 use crate::scenarios::failover::cassandra::{check_views, read_log};
 use crate::world::report::{Checked, Violation};
-use actors_channel::home::generation;
+use actors_channel::home::{self, generation};
 use actors_store::bulk::Row;
 use actors_store::{LogId, READ_ROWS_MAX, Store, StoreError, replica};
 use proto::v1::Event;
@@ -62,6 +62,38 @@ async fn check_prefix(fixture: &Fixture, log: &LogId) -> Option<Checked> {
     }))
 }
 
+/// Returns the logs of which the lost region has more than the new home has inherited from that generation.
+pub(super) async fn cut_logs(fixture: &Fixture, lost: usize, generation: u32) -> Checked<BTreeSet<LogId>> {
+    let (old, new) = (fixture.regions[lost].store(), fixture.regions[1 - lost].store());
+    let deadline = fixture.deadline();
+    loop {
+        match compare_tails(&*old, &*new, generation).await {
+            Ok(cut) => return Ok(cut),
+            Err(error) => deadline.retry(unreadable(error)).await?,
+        }
+    }
+}
+
+async fn compare_tails(
+    old: &dyn Store,
+    new: &dyn Store,
+    generation: u32,
+) -> Result<BTreeSet<LogId>, StoreError> {
+    let (mut cut, mut cursor) = (BTreeSet::new(), Some(String::new()));
+    while let Some(after) = cursor {
+        let (logs, next) = actors_regions::logs::page(old, &workspace(), &after).await?;
+        for (log, head) in logs.iter().zip(old.heads(logs.clone()).await?) {
+            if let Some(head) = head
+                && home::cut(new, log, generation).await? < head.tail
+            {
+                cut.insert(log.clone());
+            }
+        }
+        cursor = next;
+    }
+    Ok(cut)
+}
+
 /// Stops the users, and checks the final logs.
 pub(super) async fn finish(fixture: &Fixture, home: usize, channels: &[LogId]) -> Checked {
     let (world, store) = (&fixture.world, fixture.regions[home].store());
@@ -82,8 +114,14 @@ pub(super) async fn finish(fixture: &Fixture, home: usize, channels: &[LogId]) -
     }
     fixture.wait_until_ready(home).await?;
     let context = fixture.any_node(home).expect("the faults have ended").node.context;
-    let report = actors_regions::recovery::report(&context, &workspace(), None, READ_ROWS_MAX).await;
-    let report = report.map_err(unreadable)?.0;
+    let (mut report, mut after) = (Vec::new(), Some(String::new()));
+    while after.is_some() {
+        let page = actors_regions::recovery::report(&context, &workspace(), after, READ_ROWS_MAX).await;
+        let (entries, next) = page.map_err(unreadable)?;
+        report.extend(entries);
+        after = next;
+    }
+    fixture.history.lock().report.clone_from(&report);
     world.narrate(|| format!("the recovery report: {}", json!(report)));
     let reported: BTreeSet<String> = report.into_iter().map(|entry| entry.key).collect();
     let mut logs = Logs::default();

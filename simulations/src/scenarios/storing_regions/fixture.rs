@@ -65,6 +65,7 @@ pub(super) struct RunningNode {
     pub(super) incarnation: MachineIncarnation,
     pub(super) node: Node,
     pub(super) services: Services,
+    pub(super) gateway: cells_http::Gateway,
 }
 
 pub(super) struct Region {
@@ -137,6 +138,19 @@ impl Region {
         if let Backend::Cassandra(_, database) = &self.backend { database.dump() } else { String::new() }
     }
 
+    /// Makes the store silent for the nodes, or lets it answer again.
+    pub(super) fn set_store_lost(&self, world: &World, is_lost: bool) {
+        match &self.backend {
+            Backend::Cassandra(_, database) => {
+                database.set_condition(if is_lost { Condition::Down } else { Condition::Healthy })
+            }
+            _ if is_lost => {
+                self.machines.iter().for_each(|node| world.partition(*node, self.store_machine.1))
+            }
+            _ => world.heal_all(),
+        }
+    }
+
     pub(super) fn snapshot(&self, world: &World) -> Snapshot {
         self.backend.snapshot(world)
     }
@@ -175,11 +189,20 @@ pub(super) struct Options {
     /// The time within which each step of an episode must finish.
     pub(super) step_timeout: Duration,
     pub(super) witness: WitnessSettings,
+    /// Whether a failover in `async` compares both stores, to find the logs that it has cut.
+    pub(super) notes_cuts: bool,
+    /// Whether each region's store is apart from its nodes, and its gateways forward clients.
+    pub(super) loses_store: bool,
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Self { step_timeout: super::STEP_TIMEOUT, witness: WitnessSettings::default() }
+        Self {
+            step_timeout: super::STEP_TIMEOUT,
+            witness: WitnessSettings::default(),
+            notes_cuts: false,
+            loses_store: false,
+        }
     }
 }
 
@@ -187,7 +210,7 @@ impl Default for Options {
 pub(super) type Callee = (MachineIncarnation, Host, Services);
 
 pub(super) struct Fixture {
-    options: Options,
+    pub(super) options: Options,
     pub(super) world: World,
     pub(super) rng: Entropy,
     /// The machine of users, the operator and the checks.
@@ -204,7 +227,8 @@ pub(super) struct Fixture {
 impl Fixture {
     /// Boots both regions. Consecutive seeds run all of a scenario's `episodes` on one deployment.
     pub(super) fn start(world: &World, episodes: usize, options: Options) -> Arc<Self> {
-        let deployment = *world.in_turn(&DEPLOYMENTS, episodes);
+        let deployment =
+            *world.in_turn(if options.loses_store { &DEPLOYMENTS[1..] } else { &DEPLOYMENTS[..] }, episodes);
         let fixture = Arc::new(Self {
             options,
             world: world.clone(),
@@ -241,7 +265,7 @@ impl Fixture {
                 let incarnation = world.incarnation(machine).expect("the machine was just booted");
                 let link =
                     Arc::new(Link { fixture: self.clone(), region: at, to: 1 - at, caller: incarnation });
-                let mut peering = Peering::new(region_id(at), [region_id(1 - at)].into(), link);
+                let mut peering = Peering::new(region_id(at), [region_id(1 - at)].into(), link.clone());
                 peering.witness = self.options.witness.clone();
                 let services = peering.services.clone();
                 let starting = Box::pin(region.start_node(host, node_id(at, number), peering));
@@ -252,10 +276,13 @@ impl Fixture {
                 } else if let Some(node) = started {
                     let blobs = actors_regions::files::attach(&node.context, Arc::new(region.blobs.clone()));
                     node.context.files.open(&node.context, blobs, crate::surfaces::FILE_LIMITS);
-                    crate::harness::deployment::serve_http(world, machine, &node);
+                    let gateway = crate::harness::deployment::serve_http(world, machine, &node);
+                    if self.options.loses_store {
+                        gateway.forward_to(vec![region_id(1 - at)], link);
+                    }
                     let root = node.clone();
                     world.on_crash(machine, move |_: Crash| root.kill());
-                    region.nodes.lock().insert(number, RunningNode { incarnation, node, services });
+                    region.nodes.lock().insert(number, RunningNode { incarnation, node, services, gateway });
                 }
             }
             world.sleep(POLL_INTERVAL).await;

@@ -4,12 +4,15 @@ use super::fixture::{Callee, Fixture, WITNESS, region_id};
 use crate::world::machine::MachineIncarnation;
 use actors_replication::RegionLink;
 use bytes::Bytes;
+use cells_http::forwarding::{PeerRegions, RegionStream};
+use cluster::node::NodeId;
 use cluster::region::RegionId;
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::sync::oneshot;
+use tokio_util::sync::CancellationToken;
 
 /// The least delay in one direction, and the most that is added to it, in microseconds.
 const DELAY_US: u64 = 40_000;
@@ -18,6 +21,8 @@ const JITTER_US: u64 = 20_000;
 const DUPLICATE_US_MAX: u64 = 8_000_000;
 const DUPLICATE_PERCENT: u64 = 8;
 const DROP_PERCENT: u64 = 1;
+/// The capacity of a connection between two gateways.
+const BUFFER_BYTES: usize = 64 * 1024;
 
 /// One node's end of the link.
 #[derive(Clone)]
@@ -112,5 +117,21 @@ impl RegionLink for Link {
             link.fixture.world.sleep_of(Some(link.caller), Duration::from_micros(DELAY_US)).await;
             Err("the connection was lost".to_owned())
         })
+    }
+}
+
+/// Forwarded clients have connections of their own, without faults.
+impl PeerRegions for Link {
+    fn connect(&self, _: RegionId) -> BoxFuture<'_, Result<(RegionStream, CancellationToken), String>> {
+        Box::pin(async move {
+            self.fixture.world.sleep_of(Some(self.caller), Duration::from_micros(DELAY_US)).await;
+            let (here, there) = tokio::io::duplex(BUFFER_BYTES);
+            self.fixture.any_node(self.to).ok_or("no node runs")?.gateway.serve_forwarded(Box::new(there));
+            Ok((Box::new(here) as RegionStream, CancellationToken::new()))
+        })
+    }
+
+    fn is_own_node(&self, node: &NodeId) -> bool {
+        node.as_str().starts_with(region_id(self.region).as_str())
     }
 }

@@ -2,6 +2,7 @@
 
 use super::fixture::{Fixture, NAMES, Options};
 use super::users;
+use crate::fold::losses::Losses;
 use crate::harness::operations::workspace;
 use crate::scenarios::Settings;
 use crate::surfaces::{self, Client, Installation, Site};
@@ -53,7 +54,8 @@ impl Installation for Regions {
 pub(in crate::scenarios) async fn run(world: World, _: Settings) -> Checked {
     let run = async {
         // The workload adds about a hundred logs, which a recovery visits one by one.
-        let options = Options { step_timeout: 4 * super::STEP_TIMEOUT, ..Options::default() };
+        let options =
+            Options { step_timeout: 4 * super::STEP_TIMEOUT, notes_cuts: true, ..Options::default() };
         let fixture = Fixture::start(&world, super::EPISODES as usize, options);
         let channels = Box::pin(users::start(&fixture)).await?;
         let regions = Arc::new(Regions { fixture: fixture.clone(), home: AtomicUsize::new(0) });
@@ -76,7 +78,11 @@ pub(in crate::scenarios) async fn run(world: World, _: Settings) -> Checked {
         let (home, ()) = try_join(Box::pin(super::run_checked_episode(&fixture, &channels)), cases).await?;
         regions.home.store(home, Relaxed);
         client.sweep(false).await?;
-        client.finish().await
+        let losses = {
+            let history = fixture.history.lock();
+            Losses { failovers: history.failovers.clone(), report: history.report.clone() }
+        };
+        client.finish(&losses).await
     };
     surfaces::bounded(&world, Box::pin(run)).await
 }

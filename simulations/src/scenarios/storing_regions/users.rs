@@ -1,6 +1,7 @@
 //! The workload. Each user stays with a region until it refuses, and then repeats the command in the other one.
 
 use super::fixture::{Fixture, NAMES, POLL_INTERVAL};
+use crate::fold::losses::Failover;
 use crate::harness::operations::{channel_id, workspace};
 use crate::harness::tenant::Tenant;
 use crate::invariants::{availability, liveness};
@@ -52,6 +53,8 @@ pub(super) struct History {
     /// Every log that a command may have reached.
     pub(super) logs: BTreeSet<LogId>,
     pub(super) loss_windows: Vec<LossWindow>,
+    pub(super) failovers: Vec<Failover>,
+    pub(super) report: Vec<actors_regions::recovery::Entry>,
     pub(super) is_over: bool,
     pub(super) users_done: usize,
 }
