@@ -451,7 +451,10 @@ impl LinkReader {
         let answer = move |what| {
             let Err(error) = rpc.send(&to, class, service, what) else { return };
             metrics::counter!("waggle_answers_lost_total").increment(1);
-            tracing::warn!(peer = %to, %error, "cannot send an RPC response");
+            // The end of a link has its own record, and is normal when the caller stops.
+            if error != LinkError::Down {
+                tracing::warn!(peer = %to, %error, "cannot send an RPC response");
+            }
             if matches!(error, LinkError::TooLarge { .. }) {
                 let lost = Answer { number, end: CallEnd::Unknown.into(), body: Bytes::new() };
                 let _ = rpc.send(&to, class, service, What::Answer(lost));
