@@ -4,7 +4,7 @@
 //! sentence whose text seems to hold more of the time is therefore refused. Quotes around the text settle the matter.
 
 use super::parse_time::{Present, WORDS_MAX};
-use super::words::{count, span, weekdays};
+use super::words::{clock, count, span, weekday, weekdays};
 
 /// Words that change the meaning of a time on either side of them.
 const QUALIFIERS: &str = "except excluding but not unless until till through thru before after from starting \
@@ -15,6 +15,9 @@ const BEFORE_A_TIME: &str = "first second third fourth fifth other alternate fol
 /// Words that do so only after a time.
 const AFTER_A_TIME: &str = "at on in for during this utc gmt bst cet cest et est edt ct cst cdt mt mst mdt pt pst pdt \
     ist jst aest";
+/// Words that introduce a time anywhere in a text.
+const PREPOSITIONS: &str =
+    "at on in by around @ until till through before after from starting except next this";
 
 impl Present {
     /// Splits `to call Bob tomorrow at 9am` or `in an hour to call Bob` into the text and the time.
@@ -43,12 +46,24 @@ impl Present {
         cuts(sentence).rev().take(WORDS_MAX).filter(|(_, time)| self.phrase(time).is_some()).last()
     }
 
+    /// Returns whether a text has a time anywhere. A day after `for` or `about` is only a subject.
+    fn has_a_time(&self, words: &[&str]) -> bool {
+        let is_phrase = |part: &[&str]| self.phrase(&part.join(" ")).is_some();
+        let is_introduced =
+            |part: &[&str]| is_in(PREPOSITIONS, part[0]) && (is_phrase(part) || is_phrase(&part[1..]));
+        let is_day = |word: &str| word == "today" || (word.ends_with("day") && weekday(word).is_some());
+        has_recurrence(words)
+            || words.iter().copied().any(is_time_word)
+            || words.windows(2).any(|pair| is_day(pair[1]) && !is_in("for about", pair[0]))
+            || words.windows(2).chain(words.windows(3)).any(is_introduced)
+    }
+
     /// Returns whether the text after a time has more of that time.
     fn continues_a_time(&self, text: &str) -> bool {
         let text = without_quotations(text);
         match &words(&text)[..] {
             [] => false,
-            all if has_recurrence(all) => true,
+            all if self.has_a_time(all) => true,
             ["to", end, ..] => self.phrase(end).is_some(),
             [first, ..] => {
                 is_in(QUALIFIERS, first) || is_in(AFTER_A_TIME, first) || self.phrase(first).is_some()
@@ -61,7 +76,7 @@ impl Present {
         let text = without_quotations(text);
         match &words(&text)[..] {
             [] => false,
-            all if has_recurrence(all) || all.contains(&"tomorrow") || all.contains(&"tonight") => true,
+            all if self.has_a_time(all) => true,
             [.., start, "to"] => {
                 *start == "quarter" || count(start).is_some() || self.phrase(start).is_some()
             }
@@ -86,9 +101,21 @@ fn is_in(list: &str, word: &str) -> bool {
     list.split(' ').any(|listed| listed == word)
 }
 
+/// Returns whether a word states a time by itself, as `5pm`, `25/12` and `mon-fri` do.
+fn is_time_word(word: &str) -> bool {
+    is_in("tomorrow tonight annually", word)
+        || (word.ends_with('m') && clock(&[word.trim_start_matches('@')]).is_some())
+        || (word.contains('/') && word.split('/').all(|part| part.parse::<u16>().is_ok()))
+        || word.split_once(['-', '–', '/']).is_some_and(|(from, to)| weekday(from).and(weekday(to)).is_some())
+}
+
 /// Returns whether `every` precedes a day, a number or a unit of time, and not a word such as `door`.
 fn has_recurrence(words: &[&str]) -> bool {
-    let is_period = |word: &str| weekdays(&[word]).or(count(word)).is_some() || span(&["1", word]).is_some();
+    let is_period = |word: &str| {
+        is_in("quarter fortnight", word)
+            || weekdays(&[word]).or(count(word)).is_some()
+            || span(&["1", word]).is_some()
+    };
     words.windows(2).any(|pair| is_in("every each", pair[0]) && is_period(pair[1]))
 }
 

@@ -145,3 +145,13 @@ fn the_reply_states_the_rule() {
         assert_eq!(super::recurrence_json(&friday().read(phrase, None).unwrap()), expected, "{phrase}");
     }
 }
+
+#[test]
+fn a_divided_or_uncertain_time_is_refused() {
+    let sentences = "tomorrow to call Bob at 5pm|at 5pm to call Bob tomorrow|to call on Monday by 5pm|\
+        to call Monday @ 5pm|to call 25/12 at 5pm|to call 5pm EST tomorrow|every day to take pills until Friday|\
+        to call Mon-Fri at 9am|to pay every quarter on the 1st|to pay annually on March 3|to call tonight at 12";
+    for sentence in sentences.split('|') {
+        assert_eq!(friday().split(sentence), None, "{sentence}");
+    }
+}

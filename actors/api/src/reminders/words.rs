@@ -70,6 +70,10 @@ pub(super) fn clock(words: &[&str]) -> Option<Time> {
         {
             let at =
                 if rest.is_empty() { Time::new(usual_hour(part)?, 0, 0, 0).ok()? } else { digits(rest)? };
+            if at.hour() == 12 && matches!(*part, "evening" | "night") {
+                // This is not noon, and the day of that midnight is uncertain.
+                return None;
+            }
             let earliest = if *part == "night" { 5 } else { 1 };
             let is_late = *part != "morning" && (earliest..12).contains(&at.hour());
             Time::new(at.hour() + if is_late { 12 } else { 0 }, at.minute(), 0, 0).ok()
