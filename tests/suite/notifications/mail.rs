@@ -39,8 +39,14 @@ async fn a_refused_mail_is_sent_later_unless_the_refusal_is_permanent() -> Resul
 #[tokio::test]
 async fn trouble_with_the_sending_account_keeps_the_mail() -> Result<()> {
     let (team, mail, bob) = Team::with_mail(&[]).await?;
-    let replies =
-        ["550 5.7.30 no passwords", "554 5.2.0 quota", "554 5.2.2 full", "550 5.4.5 limit", "554 paused"];
+    let replies = [
+        "550 5.7.30 no passwords",
+        "554 5.2.0 quota",
+        "554 5.2.2 full",
+        "550 5.4.5 limit",
+        "554 paused",
+        "550 5.1.1 Sender address rejected",
+    ];
     for (sent, reply) in replies.into_iter().enumerate() {
         mail.refuse(Some(reply))?;
         team.say(&bob.id, "hello").await?;

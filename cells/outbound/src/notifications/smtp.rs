@@ -132,7 +132,7 @@ impl Mailer for SmtpMailer {
             let sent = async {
                 let Err(error) = builder.build::<Tokio1Executor>().send(message).await else { return Ok(()) };
                 let Some((tokens, reply)) = self.tokens.as_ref().zip(token_refusal(&error)) else {
-                    return Err(classify(&error, is_ascii));
+                    return Err(classify(&error, is_ascii, &self.from.email));
                 };
                 tokens.discard().await;
                 Err(SendError::Refused(format!(
@@ -172,12 +172,22 @@ fn token_refusal(error: &Error) -> Option<String> {
     }
 }
 
+/// Returns whether a reply names the sender. Servers use the same codes for both addresses, and lettre does not tell
+/// which command failed.
+fn blames_sender(reply: &str, sender: &Address) -> bool {
+    let (reply, address) = (reply.to_lowercase(), sender.to_string().to_lowercase());
+    let mut words = reply.split([' ', '<', '>', ':', ';', ',', '\'']).map(|word| word.trim_end_matches('.'));
+    words.any(|word| word == "sender" || word == address) || reply.contains("from address")
+}
+
 /// Decides whether a failed message is tried again. `is_ascii` describes the recipient's address.
-fn classify(error: &Error, is_ascii: bool) -> SendError {
+fn classify(error: &Error, is_ascii: bool, sender: &Address) -> SendError {
     let is_permanent = match error.status() {
         Some(_) => {
             let reply = std::error::Error::source(error).map(ToString::to_string).unwrap_or_default();
-            error.is_permanent() && UNDELIVERABLE.contains(&reply.split(' ').next().unwrap_or_default())
+            error.is_permanent()
+                && !blames_sender(&reply, sender)
+                && UNDELIVERABLE.contains(&reply.split(' ').next().unwrap_or_default())
         }
         // The client does not offer such an address to a server without this extension.
         None => !is_ascii && error.is_client() && error.to_string().contains("SMTPUTF8"),

@@ -52,12 +52,21 @@ struct TokenResponse {
     error_description: Option<String>,
 }
 
-/// Some providers quote the number.
+/// Some providers quote the number, or give it a fraction.
 #[derive(Deserialize)]
 #[serde(untagged)]
 enum Seconds {
-    Number(u64),
+    Number(f64),
     Text(String),
+}
+
+impl Seconds {
+    fn whole(self) -> Option<u64> {
+        match self {
+            Self::Number(number) => Some(number as u64),
+            Self::Text(text) => text.parse::<f64>().ok().map(|number| number as u64),
+        }
+    }
 }
 
 /// The contents of the secret files. Each request reads them, so a new secret needs no restart.
@@ -151,10 +160,7 @@ impl AccessTokens {
         if let Some(pair) = in_file.zip(body.refresh_token.filter(|token| !token.is_empty())) {
             *rotated = Some(pair);
         }
-        let lifetime_s = body.expires_in.and_then(|seconds| match seconds {
-            Seconds::Number(number) => Some(number),
-            Seconds::Text(text) => text.parse().ok(),
-        });
+        let lifetime_s = body.expires_in.and_then(Seconds::whole);
         Ok((token, Duration::from_secs(lifetime_s.unwrap_or(DEFAULT_LIFETIME_S))))
     }
 
@@ -172,6 +178,18 @@ impl AccessTokens {
             url: self.settings.smtp_oauth_token_url.clone(),
             headers: vec![("content-type", "application/x-www-form-urlencoded".to_owned())],
             body: Serializer::new(String::new()).extend_pairs(given).finish().into_bytes(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lifetime_may_have_a_fraction_or_quotes() {
+        for text in ["60", "60.0", "\"60\"", "\"60.5\""] {
+            assert_eq!(serde_json::from_str::<Seconds>(text).unwrap().whole(), Some(60), "{text}");
         }
     }
 }
