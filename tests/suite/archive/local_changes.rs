@@ -107,7 +107,8 @@ fn a_private_channel_gains_no_reader_and_a_default_channel_stays_open() {
         let [ann, bob] = node.people(["ann", "bob"]).await;
         let own = node.private_channel(&ann, "board").await;
         node.post(&ann, &own, "secret").await;
-        let source = json!({ "id": "G0BOARD", "name": "board", "is_private": true, "members": [bob.id] });
+        let source =
+            json!({ "id": "G0BOARD", "name": "board", "is_private": true, "members": [ann.id, bob.id] });
         assert_eq!(import(node, &source, &[message(&later(node).await, &bob.id, "hi")]).await["id"], own);
         assert!(!is_member(node, &own, &bob).await);
 
@@ -156,5 +157,31 @@ fn people_keep_their_erasure_role_and_deactivation() {
         let thread =
             node.answer(&cat, "conversations.replies", json!({ "channel": "C0NEW", "ts": OLD })).await;
         assert_eq!(thread["messages"][1]["text"], "kept");
+    });
+}
+
+#[test]
+fn private_history_stays_apart_from_a_namesake_with_an_unlisted_member() {
+    LocalNode::acme(async |node| {
+        let [ann, cy] = node.people(["ann", "cy"]).await;
+        for (id, name) in [("G0OLDER", "older"), ("G0NEWER", "newer")] {
+            node.private_channel(&cy, name).await;
+            let ts = if name == "older" { OLD.to_owned() } else { later(node).await };
+            let source = json!({ "id": id, "name": name, "is_private": true, "members": [ann.id] });
+            let local = import(node, &source, &[message(&ts, &ann.id, "secret")]).await;
+            assert_eq!(local["name"], format!("{name}-imported"));
+            assert_eq!([is_member(node, id, &ann).await, is_member(node, id, &cy).await], [true, false]);
+        }
+    });
+}
+
+#[test]
+fn a_channel_with_a_scheduled_message_is_not_replaced() {
+    LocalNode::acme(async |node| {
+        let ann = node.person("ann").await;
+        let (own, at) = (node.channel(&ann, "news").await, node.context.host.now_us() / 1_000_000 + 3600);
+        node.ok(&ann, "chat.scheduleMessage", json!({ "channel": own, "text": "hi", "post_at": at })).await;
+        let source = json!({ "id": "C0NEWS", "name": "news" });
+        assert_eq!(import(node, &source, &[message(OLD, &ann.id, "old")]).await["name"], "news-imported");
     });
 }

@@ -1,6 +1,6 @@
 //! A repeated import, after an administrator has changed the existing channel that the first one went into.
 
-use super::fixtures::{ArchiveFiles, message};
+use super::fixtures::{ArchiveFiles, CHANNEL, INES, OMAR, TS, channel, message, small};
 use super::{counts, history, token};
 use crate::prelude::*;
 
@@ -65,5 +65,46 @@ async fn a_deleted_channel_does_not_displace_a_new_one_with_its_name() -> Result
     assert_adds_nothing(&node, &archive).await?;
     let info = node.ok("conversations.info", &token(&node, "demo", "admin").await?, new).await?;
     assert_fields(&info["channel"], json!({ "name": "plans", "is_archived": false }));
+    Ok(())
+}
+
+#[tokio::test]
+async fn access_that_ended_at_the_source_is_reported() -> Result<()> {
+    let (node, mut archive) = (Node::start().await?, small("plan", "plan"));
+    archive.list("groups.json", channel("G0BOARD", "board", &[INES, OMAR]));
+    archive.import(&node, "demo").await?;
+    archive.put("users.json", json!([{ "id": INES }, { "id": OMAR, "deleted": true }]));
+    archive.put("channels.json", json!([]));
+    archive
+        .put("groups.json", json!([channel("G0BOARD", "board", &[INES]), channel(CHANNEL, "plan", &[INES])]));
+    archive.list("board/2024-03-01.json", message(TS, INES, "secret"));
+    let report = assert_adds_nothing(&node, &archive).await?;
+    for reason in ["does not list", "still public here", "stays active here"] {
+        assert!(report["skipped"].to_string().contains(reason), "{report}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_stranger_is_deactivated() -> Result<()> {
+    let (node, mut archive) = (Node::start().await?, small("plan", "plan"));
+    archive.list("users.json", json!({ "id": "U0EVE", "name": "eve", "is_stranger": true }));
+    archive.import(&node, "demo").await?;
+    let info =
+        node.ok("users.info", &token(&node, "demo", "admin").await?, json!({ "user": "U0EVE" })).await?;
+    assert_eq!(info["user"]["deleted"], true);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_deleted_channel_is_not_mistaken_for_a_converted_one() -> Result<()> {
+    let (node, mut archive) = (Node::start().await?, small("plan", "plan"));
+    archive.list("channels.json", channel("C0GONE", "gone", &[INES]));
+    archive.list("gone/2024-03-01.json", message(TS, INES, "hi"));
+    archive.import(&node, "demo").await?;
+    node.operate("channel make-private --channel plan").await?;
+    node.operate("channel delete gone --confirm gone").await?;
+    let report = assert_adds_nothing(&node, &archive).await?;
+    assert!(report["skipped"].to_string().contains("channel_deleted"), "{report}");
     Ok(())
 }

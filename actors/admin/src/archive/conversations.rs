@@ -25,8 +25,8 @@ use proto::ts::{ID_EPOCH_US, Micros};
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
 use proto::v1::{
-    Archived, ConversationAdded, ConversationKind, ItemKept, ItemKind, ItemRow, Joined, Pin, PurposeSet,
-    TopicSet, Unarchived,
+    Archived, ConversationAdded, ConversationKind, ItemKept, ItemKind, ItemRow, Joined, MemberRow, Pin,
+    PurposeSet, TopicSet, Unarchived,
 };
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -58,6 +58,17 @@ impl ImportedConversation<'_> {
     fn id(&self) -> Result<ConversationId, AdminError> {
         let id = self.source["id"].as_str().unwrap_or_default();
         ConversationId::parse(id).map_err(|error| AdminError::Usage(error.to_string()))
+    }
+
+    /// Returns the memberships of a local channel that would show this private history to somebody who is not listed.
+    async fn unlisted_readers(&self, context: &Context, log: &LogId) -> Result<Vec<MemberRow>, AdminError> {
+        if self.kind == ConversationKind::Public {
+            return Ok(Vec::new());
+        }
+        let listed: BTreeSet<&str> =
+            items(&self.source["members"]).iter().filter_map(Value::as_str).collect();
+        let members = context.all_members(log).await?.into_iter();
+        Ok(members.filter(|(user, _)| !listed.contains(user.as_str())).map(|(_, row)| row).collect())
     }
 }
 
@@ -155,18 +166,25 @@ async fn find_destination(
     if let Some((channel, row)) = destinations::find(context, workspace, &id).await? {
         return match row.kind() {
             kind if kind == imported.kind => {
+                let log = Context::conversation(workspace, &channel);
+                let unlisted = imported.unlisted_readers(context, &log).await?;
+                // Only an invitation after the creation proves that no import added the member.
+                if unlisted.iter().any(|member| member.inviter.is_empty() || member.seq <= 1) {
+                    return Err(Refusal::Named("member_not_listed").into());
+                }
                 Ok(Destination { channel, name: row.name, action: Action::Reuse, namesake: None })
             }
             ConversationKind::Private if is_public => Err(made_private.into()),
+            ConversationKind::Public => Err(Refusal::Named("channel_is_public_here").into()),
             _ => Err(Refusal::Named("method_not_supported_for_channel_type").into()),
         };
-    }
-    if is_public && destinations::is_private_history(context, workspace, imported.first_us).await? {
-        return Err(made_private.into());
     }
     if with_deleted(&*context.store).conversation(workspace, &id).await?.is_some_and(|row| row.deleted) {
         // Another channel may have the name by now.
         return Err(Refusal::Named("channel_deleted").into());
+    }
+    if is_public && destinations::is_private_history(context, workspace, imported.first_us).await? {
+        return Err(made_private.into());
     }
     let name = normalize_name(imported.source["name"].as_str().unwrap_or_default(), &id);
     let here = match find::channel(context, workspace, &name).await {
@@ -179,7 +197,10 @@ async fn find_destination(
     let row = context.store.conversation(workspace, &here).await?.unwrap_or_default();
     let log = Context::conversation(workspace, &here);
     let head = context.store.head(&log).await?.map(|(_, head)| head).unwrap_or_default();
-    let (channel, action) = if separate || row.kind() != imported.kind {
+    let (channel, action) = if separate
+        || row.kind() != imported.kind
+        || !imported.unlisted_readers(context, &log).await?.is_empty()
+    {
         (id, Action::Create)
     } else if head.last_us < imported.created_us
         || context.store.message(&log, imported.first_us).await?.is_some()

@@ -87,7 +87,24 @@ pub(super) async fn is_unused(
     Ok(are_joins.len() < READ_ROWS_MAX
         && !are_joins.contains(&false)
         && context.store.items(&log, ItemKind::Bookmark, None, 1).await?.rows.is_empty()
-        && !is_referenced(context, workspace, channel).await?)
+        && !is_referenced(context, workspace, channel).await?
+        && !has_scheduled_message(context, workspace, channel).await?)
+}
+
+/// Reads the log of every user, because the author need not be a member.
+async fn has_scheduled_message(
+    context: &Context,
+    workspace: &WorkspaceId,
+    channel: &ConversationId,
+) -> Result<bool, AdminError> {
+    for (user, _) in context.all_users(workspace).await? {
+        for (_, row) in context.all_items(&Context::user(workspace, &user), ItemKind::Scheduled).await? {
+            if matches!(&row.what, Some(What::Scheduled(message)) if message.channel == channel.as_str()) {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
 }
 
 /// Returns whether the default channels, an open invitation, a user group or a webhook name a channel.

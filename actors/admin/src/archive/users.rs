@@ -71,7 +71,7 @@ impl ExistingUsers {
         let by_id = self.ids.get(id).or_else(|| self.matched.get(id));
         let address = email(user);
         let by_name = || {
-            let (id, other) = self.names.get(&name(user))?;
+            let (id, other) = self.names.get(&name(user)).filter(|_| user["is_stranger"] != true)?;
             (address.is_empty() || other.is_empty()).then_some(id)
         };
         by_id.or_else(|| self.emails.get(&address)).or_else(by_name)
@@ -116,6 +116,11 @@ pub(super) async fn import_users(
             {
                 let row = context.store.user(&workspace, local_id).await?.unwrap_or_default();
                 import_profile(context, &workspace, local_id, user, row.email).await?;
+            }
+            if user["deleted"] == true
+                && context.store.user(&workspace, local_id).await?.is_some_and(|row| !row.deactivated)
+            {
+                counts.skip("deactivations: the user is deactivated in the archive, but stays active here");
             }
             ids.insert(archive_id.to_owned(), local_id.as_str().into());
             continue;
@@ -201,11 +206,13 @@ async fn import_profile(
     let field = |name: &str| text(&profile[name], FIELD_CHARS_MAX);
     let roles = [("is_owner", Role::Owner), ("is_admin", Role::Admin)];
     let role = roles.into_iter().find_map(|(flag, role)| (user[flag] == true).then_some(role));
+    // A stranger belongs to another organisation, and only shared a channel with the source workspace.
+    let is_stranger = user["is_stranger"] == true;
     let changed = UserChanged {
         user: id.to_string(),
         real_name: real_name(user),
         display_name: field("display_name"),
-        deactivated: user["deleted"] == true,
+        deactivated: is_stranger || user["deleted"] == true,
         erased: false,
         profile: Some(UserProfile {
             title: field("title"),
@@ -222,8 +229,8 @@ async fn import_profile(
             tz_offset: number(&user["tz_offset"]) as i32,
         }),
         email,
-        guest: user["is_restricted"] == true,
-        role: role.map_or(0, |role| role.to_wire().into()),
+        guest: is_stranger || user["is_restricted"] == true,
+        role: role.filter(|_| !is_stranger).map_or(0, |role| role.to_wire().into()),
         ..UserChanged::default()
     };
     execute_with_retry(context, &log, import_command(None, 0, 0, Body::UserChanged(changed))).await?;
@@ -261,6 +268,7 @@ mod tests {
         assert_eq!(found(json!({ "id": "U9", "name": "ann", "profile": profile })), Some("U2".into()));
         assert_eq!(found(json!({ "id": "U9", "name": "Ann" })), Some("U3".into()));
         assert_eq!(found(json!({ "id": "U9", "name": "bob" })), None);
+        assert_eq!(found(json!({ "id": "U9", "name": "ann", "is_stranger": true })), None);
         let other = json!({ "email": "alex@there.example" });
         assert_eq!(found(json!({ "id": "U9", "name": "alex", "profile": other })), None, "another Alex");
     }

@@ -367,7 +367,7 @@ impl<'a> Import<'a> {
                 self.taken_channels.insert(answer.id.clone());
                 Ok(answer.id)
             }
-            Err(ArchiveError::Refused(why)) => Err(why.trim_start_matches("refused: ").to_owned()),
+            Err(ArchiveError::Refused(why)) => Err(explain(why.trim_start_matches("refused: ")).to_owned()),
             Err(error) => return Err(error),
         };
         state.local_id = Some(local_id.clone());
@@ -426,6 +426,21 @@ impl<'a> Import<'a> {
             self.request::<commands::Reactions, _>(json!({ "channel": local_id, "messages": messages }))?;
         self.summary.add_response("reactions", &answer);
         Ok(())
+    }
+}
+
+/// Explains a refusal of a conversation that needs the operator's decision.
+fn explain(why: &str) -> &str {
+    match why {
+        "member_not_listed" => {
+            "the private channel has a member here whom the archive does not list; give it another id in the \
+             archive to import it separately"
+        }
+        "channel_is_public_here" => {
+            "the channel is private in the archive, but its earlier history is still public here; hide that with \
+             `waggle admin channel make-private`"
+        }
+        other => other,
     }
 }
 
