@@ -56,8 +56,8 @@ impl Database {
         let attempt = |(table, column): (&str, &str)| {
             let table = format!("{}.{table}", self.0.schema);
             format!(
-                "INSERT INTO {table} SELECT * FROM {table} WHERE false; DELETE FROM {table} WHERE false;
-                 UPDATE {table} SET {column} = {column} WHERE false;"
+                "INSERT INTO {table} SELECT * FROM {table} WHERE false ON CONFLICT ({column}) DO NOTHING;
+                 DELETE FROM {table} WHERE false; UPDATE {table} SET {column} = {column} WHERE false;"
             )
         };
         let tables =

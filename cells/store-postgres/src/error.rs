@@ -111,6 +111,7 @@ fn remedy(code: &str, text: &str) -> Option<&'static str> {
              CONNECT, CREATE ON DATABASE name TO user"
         }
         "42P07" | "42703" => "The schema has another program's tables; add ?schema=NAME to postgres.url",
+        "42P10" => "A table lacks its primary key; let pg_restore finish",
         "25006" => {
             "The server is read-only. Name the primary in postgres.url, and check default_transaction_read_only, \
              which providers set when a disk is nearly full"

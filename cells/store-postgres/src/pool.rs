@@ -109,6 +109,11 @@ impl Pool {
         Connection::open(&self.host, &driver, self.tls.clone(), close).await
     }
 
+    /// Closes the idle connections. They keep the role's settings from the time of their login.
+    pub fn close_idle(&self) {
+        self.current.lock().idle.clear();
+    }
+
     /// Takes an idle connection to the primary, or opens one.
     pub async fn take(&self) -> Result<Connection, Failure> {
         let (endpoint, close) = {

@@ -28,10 +28,13 @@ const IGNORED: [&str; 9] = [
     "supa",
 ];
 
-/// Returns whether a text is meant as the URL of a PostgreSQL database.
+/// Returns whether a text is meant to name a PostgreSQL database, even if it is misspelled or in libpq's other form.
 pub fn is_url(text: &str) -> bool {
-    let scheme = text.trim().split_once(':').map(|(scheme, _)| scheme.to_ascii_lowercase());
-    matches!(scheme.as_deref(), Some("postgres" | "postgresql"))
+    let text = text.trim().to_ascii_lowercase();
+    match text.split_once("://") {
+        Some((scheme, _)) => scheme.contains("postg"),
+        None => ["postgres:", "postgresql:", "password=", "host="].iter().any(|part| text.contains(part)),
+    }
 }
 
 /// Returns a URL in the form in which it may be shown.
@@ -203,7 +206,14 @@ mod tests {
             assert_eq!(without_password(&url), "postgres://u@a/d");
         }
         assert_eq!(without_password("postgres://a/d?password=se@cret&user=u"), "postgres://a/d?user=u");
-        for url in ["postgres://u:secret", "postgres:u:secret@a", "postgres://a/d?password=a&secret=b"] {
+        for url in [
+            "postgres://u:secret",
+            "postgres:u:secret@a",
+            "postgres://a/d?password=a&secret=b",
+            "host=a password=secret",
+            "jdbc:postgresql://a/d?password=secret",
+        ] {
+            assert!(is_url(url));
             assert!(!Address::parse(url).err().expect(url).to_string().contains("secret"));
         }
     }

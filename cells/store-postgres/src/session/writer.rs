@@ -201,6 +201,7 @@ impl Writer {
     #[cluster::boxed]
     async fn reconnect(&mut self) -> Result<(), Failure> {
         let pool = self.shared.pool.clone();
+        pool.close_idle();
         // A search during the failed statement may have found it already.
         let searched = pool.primary();
         if std::mem::replace(&mut self.tried, searched.clone()) == searched {
