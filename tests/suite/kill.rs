@@ -3,7 +3,7 @@
 //!
 //! The suite runs the short form. `WAGGLE_KILLS=100` runs the long form, and `WAGGLE_KILL_SEED` sets the random seed.
 
-mod backup_cassandra;
+mod backup;
 mod cables;
 mod cassandra;
 mod cells;

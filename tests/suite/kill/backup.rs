@@ -1,14 +1,14 @@
-//! A backup of two cells on a real Cassandra under load, restored to a directory and to another keyspace.
+//! A backup of two cells on a real database under load, restored to a directory and to another database.
 
 use super::recorder::Recorder;
 use super::verify;
 use crate::cassandra::PATIENT;
 use crate::prelude::*;
+use cells_config::{Settings, Sources};
+use cells_data::database::OpenDatabase;
 use cells_machine::{Machine, Threads};
-use cells_store_cassandra::Config;
 use cells_store_redb::RedbStore;
 use std::cell::Cell;
-use tests::harness::cassandra::{new_url, shared_contact};
 
 /// Replies to one thread without a pause, edits each reply, reacts to it, and deletes every second one.
 async fn keep_writing(node: &Node, user: &TestUser, channel: &str, is_done: &Cell<bool>) -> Result<()> {
@@ -28,9 +28,25 @@ async fn keep_writing(node: &Node, user: &TestUser, channel: &str, is_done: &Cel
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_backup_under_load_restores_into_both_engines() -> Result<()> {
-    let [from, to] = [(); 2].map(|()| new_url(&shared_contact()));
+mod cassandra {
+    use tests::harness::cassandra::{new_url, shared_contact};
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_backup_under_load_restores_into_both_engines() -> anyhow::Result<()> {
+        Box::pin(super::back_up_and_restore("cassandra", [(); 2].map(|()| new_url(&shared_contact())))).await
+    }
+}
+
+mod postgres {
+    use tests::harness::postgres::new_url;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_backup_under_load_restores_into_both_engines() -> anyhow::Result<()> {
+        Box::pin(super::back_up_and_restore("postgres", [new_url(), new_url()])).await
+    }
+}
+
+async fn back_up_and_restore(section: &str, [from, to]: [String; 2]) -> Result<()> {
     waggle_ok(&["admin", "store", "migrate", "--store", &from], &[PATIENT]).await?;
     let cells = Node::balanced(
         serve_options(&[PATIENT]).set(&["actors.api_rate_factor=0"]).cells(2, 1).args(&["--store", &from]),
@@ -41,7 +57,18 @@ async fn a_backup_under_load_restores_into_both_engines() -> Result<()> {
     let (embedded, on_database) = (ScratchDir::new()?, Arc::new(ScratchDir::new()?));
     let (file, is_saved) = (embedded.file("backup.zip"), Cell::new(false));
     let writing = channels.iter().map(|channel| Box::pin(keep_writing(&cells, &ann, channel, &is_saved)));
-    let saving = async { cells.admin(&["backup", &file]).await.map(|_| is_saved.set(true)) };
+    let saving = async {
+        for channel in &channels {
+            eventually("replies", async || {
+                let page =
+                    Box::pin(cells.ok("conversations.history", &ann.token, json!({ "channel": channel })))
+                        .await?;
+                Ok(page["messages"][0]["reply_count"].as_u64() > Some(1))
+            })
+            .await?;
+        }
+        cells.admin(&["backup", &file]).await.map(|_| is_saved.set(true))
+    };
     tokio::try_join!(try_join_all(writing), Box::pin(saving))?;
     cells.stop_all().await?;
 
@@ -50,7 +77,7 @@ async fn a_backup_under_load_restores_into_both_engines() -> Result<()> {
         waggle_ok(&[&["admin", "restore", &file, "--set", &data], more].concat(), &[]).await
     };
     restore(&embedded, &[]).await?;
-    restore(&on_database, &["--set", &format!("cassandra.url={to}")]).await?;
+    restore(&on_database, &["--set", &format!("{section}.url={to}")]).await?;
     assert_refused(restore(&on_database, &["--store", &from]).await, &["not empty", "left unchanged"]);
     assert_refused(restore(&on_database, &["--store", "folder"]).await, &["URL", "--data"]);
     let leftover = on_database.path().join("store.redb.staging");
@@ -60,9 +87,10 @@ async fn a_backup_under_load_restores_into_both_engines() -> Result<()> {
     let store = RedbStore::open_file_briefly(machine.host(), &embedded.path().join("store.redb"))?;
     let logs = Box::pin(verify::check_views(&store)).await?;
     store.close().await;
-    let config = Config { url: to.clone(), timeout_ms: 60_000, ..Config::default() };
-    let keyspace = cells_store_cassandra::connect(&machine.host(), &config).await?;
-    assert_eq!(Box::pin(verify::check_views(&keyspace)).await?.events(), logs.events());
+    let sets = vec![format!("{section}.url={to}"), format!("{section}.timeout_ms=60000")];
+    let config = Settings::load(Sources { sets, ..Sources::default() })?.database().context("a database")?;
+    let database = OpenDatabase::for_node(&machine.host(), &config, false).await?.engine();
+    assert_eq!(Box::pin(verify::check_views(&*database)).await?.events(), logs.events());
 
     fs::create_dir(&leftover)?;
     let node = Node::serve(serve_options(&[PATIENT]).on(on_database).args(&["--store", &to])).await?;
