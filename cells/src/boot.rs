@@ -98,11 +98,7 @@ impl RunningNode {
         host.spawn_critical("listener", gateway.clone().with_tls(tls).listen(listener));
 
         let database = database::connect(&host, &config).await?;
-        let me = Me {
-            id: NodeId::parse(&config.node.name)?,
-            boot: BootId(host.entropy().next_u64()),
-            cell: CellId::parse(&config.node.cell)?,
-        };
+        let me = this_node(&host, &config)?;
         let has = |role| config.node.has_role(role);
         let store = match has("store") && database.is_none() {
             true => Some(open_store(&host, &directory, config.storage.clone()).await?),
@@ -140,12 +136,7 @@ impl RunningNode {
         }
         Box::pin(storing_regions::start_witness(&host, &config, &me)).await?;
         scrape.attach(node.as_ref());
-        let gateway_id = me.id.to_string();
-        metrics::gauge!("ws_connections_active", "region" => "0", "gateway_id" => gateway_id).increment(0.0);
-        match node.clone().filter(|_| has("gateway")) {
-            Some(node) => gateway.open(node),
-            None => gateway.set_phase(Phase::Ready),
-        }
+        open_gateway(&gateway, &me, node.clone().filter(|_| has("gateway")));
         Ok(Self {
             ready,
             sign_in,
@@ -221,6 +212,21 @@ impl RunningNode {
         let _ = std::fs::remove_file(&self.ready.operator);
         let _ = std::fs::remove_file(self._directory.path().join(cells_data::backup::SOCKET_FILE));
         drained && answered && closed
+    }
+}
+
+fn this_node(host: &Host, config: &Config) -> Result<Me, BootError> {
+    let (id, cell) = (NodeId::parse(&config.node.name)?, CellId::parse(&config.node.cell)?);
+    Ok(Me { id, boot: BootId(host.entropy().next_u64()), cell })
+}
+
+/// Reports the process as ready, and lets clients in if it has a node for them.
+fn open_gateway(gateway: &Gateway, me: &Me, node: Option<Node>) {
+    metrics::gauge!("ws_connections_active", "region" => "0", "gateway_id" => me.id.to_string())
+        .increment(0.0);
+    match node {
+        Some(node) => gateway.open(node),
+        None => gateway.set_phase(Phase::Ready),
     }
 }
 

@@ -2,7 +2,7 @@ use super::*;
 use std::fmt::Write;
 use std::fs;
 
-/// Each section's name, the source file that defines it, and its struct's name. A section with two structs has two rows.
+/// Each section's name, the source file that defines it, and its struct's name. Two structs take two rows.
 const SECTIONS: &[(&str, &str, &str)] = &[
     ("node", include_str!("lib.rs"), "Node"),
     ("cluster", include_str!("cluster.rs"), "Cluster"),
@@ -83,7 +83,7 @@ fn loaded(environment: &[(&str, &str)], sets: &[&str]) -> Result<Config, ConfigE
 #[test]
 fn default_toml_matches_the_doc_comments() {
     let text = explained();
-    if std::env::var("WAGGLE_TABLE").is_ok_and(|mode| mode == "write") {
+    if std::env::var_os("WAGGLE_TABLE").is_some_and(|mode| mode == "write") {
         return fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/default.toml"), text).unwrap();
     }
     assert!(text == EXPLAINED, "cells/config/default.toml should be:\n{text}");

@@ -12,6 +12,7 @@ mod regions;
 mod search;
 mod store;
 mod store_copy;
+mod store_postgres;
 
 use super::remote::NodeOptions;
 use super::request::parse;

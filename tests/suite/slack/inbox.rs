@@ -2,6 +2,7 @@
 
 mod costs;
 mod generated;
+mod model;
 mod read_state;
 mod workday;
 

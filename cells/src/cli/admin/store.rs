@@ -1,7 +1,6 @@
 //! `waggle admin store`: inspects the stored data and maintains the database. Only `stat` needs a running node.
 
-mod postgres;
-
+use super::store_postgres as postgres;
 use crate::cli::stop::THREAD_STOP_TIMEOUT;
 use crate::cli::{output, table, terminal};
 use actors_admin::audit::{Action, AuditLog, Outcome};
@@ -171,6 +170,6 @@ fn warn(report: &Report) {
     report.warnings().iter().for_each(|warning| eprintln!("waggle: warning: {}", terminal::escape(warning)));
 }
 
-fn print(text: &str) -> Result<()> {
+pub(super) fn print(text: &str) -> Result<()> {
     output::print(format!("{}\n", terminal::escape_lines(text)).as_bytes()).map(drop)
 }

@@ -2,11 +2,9 @@
 //!
 //! `WAGGLE_UNREAD_SEEDS=N` runs more seeds. A failure prints its seed and steps.
 
-mod model;
-
+use super::model::{Author, Badges, Model, Post, Step, Text};
 use crate::prelude::in_process::*;
 use cluster::host::Entropy;
-use model::{Author, Badges, Model, Post, Step, Text};
 
 const SEEDS: u64 = 3;
 const ROUNDS: usize = 5;

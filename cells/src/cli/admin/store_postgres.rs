@@ -1,6 +1,6 @@
 //! `waggle admin store check` and `migrate` for PostgreSQL.
 
-use super::print;
+use super::store::print;
 use anyhow::{Result, ensure};
 use cells_store_postgres::{Config, Database, Report, SCHEMA_VERSION};
 use cluster::host::Host;
@@ -8,7 +8,8 @@ use serde::Serialize;
 use serde_json::json;
 
 const SUMMARY: &str = "create the tables and functions";
-const NO_STANDBY: &str = "the server has no standby. Unless its provider replicates the disk, losing it loses all writes since its last backup";
+const NO_STANDBY: &str = "the server has no standby. Unless its provider replicates the disk, losing \
+                          it loses all writes since its last backup";
 
 /// The JSON output of `check`.
 #[derive(Serialize)]
