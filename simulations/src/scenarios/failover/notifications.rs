@@ -1,5 +1,5 @@
-//! The notifications scenario. Users mention each other and delete some of these messages, while nodes crash or pause,
-//! the store restarts, and the mail server refuses some emails.
+//! The notifications scenario. Users mention absent users and delete some of these messages, while nodes crash or
+//! pause, the store restarts, and the mail server refuses some emails.
 //!
 //! The scenario checks that:
 //! - every mention that was not deleted is mailed to its user, and to nobody else;
@@ -33,8 +33,10 @@ use std::time::Duration;
 const INVARIANT: Invariant = Invariant::of_scenario("notifications");
 /// Default duration, in virtual hours.
 const HOURS: f64 = 0.045;
-const USERS: usize = 6;
-/// Number of times that each user is mentioned. One email can quote them all.
+/// Number of users who write. Each mentions one who never does, because a post would read the earlier mentions.
+const WRITERS: usize = 6;
+const USERS: usize = 2 * WRITERS;
+/// Number of times that each absent user is mentioned. One email can quote them all.
 const MENTIONS: usize = 16;
 /// One in this many mentions gets a reply. The same email can quote these too.
 const REPLY_INTERVAL: usize = 4;
@@ -130,7 +132,7 @@ pub async fn run(world: World, settings: Settings) -> Checked {
     }
     world.sleep(Duration::from_secs(2)).await;
     let (span, mut work) = (settings.span_or(HOURS), Vec::new());
-    for person in 0..USERS {
+    for person in 0..WRITERS {
         work.push(write(&fixture, &history, &logs, person, span).boxed());
     }
     work.push(inject_faults(&fixture, &history, span).boxed());
@@ -173,7 +175,7 @@ async fn keep_notifier_running(fixture: &FailoverCluster, number: usize, history
     }
 }
 
-/// Mentions the next user, between posts that mention nobody, and deletes some of the mentions. Some of the
+/// Mentions an absent user, between posts that mention nobody, and deletes some of the mentions. Some of the
 /// others get a reply.
 async fn write(
     fixture: &FailoverCluster,
@@ -187,7 +189,7 @@ async fn write(
         world.sleep(random_span(&rng, 2 * span.as_millis() as u64 / MENTIONS as u64)).await;
         let (log, text) = (&logs[rng.below(logs.len() as u64) as usize], format!("{person}-{number}"));
         Box::pin(post(fixture, log, person, &format!("plain-{text}"), &rng)).await;
-        let verb = operations::post(format!("<@{}> {text}", user((person + 1) % USERS)));
+        let verb = operations::post(format!("<@{}> {text}", user(WRITERS + person)));
         let command = Command::by(&user(person), verb).keyed(format!("mention-{text}"));
         let target_us = Box::pin(retry_until_acked(fixture, log, command, &text, &rng)).await.us;
         let mut deleted = None;
@@ -207,7 +209,7 @@ async fn write(
                 world.count("notifications.replies", 1);
             }
             let mut history = history.lock();
-            let inbox = history.inboxes.entry((person + 1) % USERS).or_default();
+            let inbox = history.inboxes.entry(WRITERS + person).or_default();
             inbox.mentions.push(target_us);
             inbox.threads.extend(has_reply.then_some((target_us, 1)));
         }
