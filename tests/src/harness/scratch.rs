@@ -18,6 +18,10 @@ impl ScratchDir {
     pub fn new() -> Result<Self> {
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let root = std::env::temp_dir().join(format!("waggle-test-{}-{number}", std::process::id()));
+        // A killed test leaves its folder behind, and its process id is used again.
+        if root.exists() {
+            return Self::new();
+        }
         fs::create_dir_all(root.join("data")).with_context(|| format!("creating {}", root.display()))?;
         Ok(Self { root })
     }
