@@ -185,6 +185,7 @@ impl Run<'_> {
 }
 
 fn check_seeds(is_direct: bool) {
+    #[allow(clippy::disallowed_methods, reason = "the nightly run asks for more seeds")]
     let seeds = std::env::var("WAGGLE_UNREAD_SEEDS").map_or(SEEDS, |seeds| seeds.parse().unwrap());
     let mut mailed = 0;
     for seed in (0..seeds).map(|number| 2 * number + u64::from(is_direct)) {
