@@ -54,4 +54,4 @@ class Release(unittest.TestCase):
             self.assertEqual(node.texts(token, channel)[-len(texts) :], texts)
             self.assertRaises(urllib.error.HTTPError, node.get, f"{node.url}/metrics")
             self.assertEqual(node.stop(), 0)
-        self.assertEqual((mounts["/var/lib/waggle"] / "store.redb").exists(), not database)
+        self.assertEqual((mounts["/var/lib/waggle"] / "data/store.redb").exists(), not database)
