@@ -52,7 +52,7 @@ pub struct Request {
     /// Memory of the largest machine.
     #[arg(long, value_name = "GIB", default_value_t = 32, value_parser = from(1))]
     pub node_memory_gib: u64,
-    /// The store. Only Cassandra survives the loss of any cell.
+    /// The store. The embedded one does not survive the loss of its cell.
     #[arg(long, value_enum, default_value_t = StoreKind::Cassandra)]
     pub store: StoreKind,
     /// The embedded store's storage.cache_bytes.

@@ -60,7 +60,7 @@ impl ImportedConversation<'_> {
         ConversationId::parse(id).map_err(|error| AdminError::Usage(error.to_string()))
     }
 
-    /// Returns the memberships of a local channel that would show this private history to somebody who is not listed.
+    /// Returns the members of a local channel whom the archive does not list. Returns none for a public channel.
     async fn unlisted_readers(&self, context: &Context, log: &LogId) -> Result<Vec<MemberRow>, AdminError> {
         if self.kind == ConversationKind::Public {
             return Ok(Vec::new());
