@@ -18,6 +18,10 @@ pub const ORG_USERS: &str = "org_users.json";
 
 /// The start of the ids of a workspace's preferences in which imports record their destinations.
 pub const DESTINATION_PREFIX: &str = "import:";
+/// The start of the ids of those among these items that name a direct conversation. Only links use them.
+pub const DIRECT_DESTINATION_PREFIX: &str = "import:direct:";
+/// Extends an id in an administrator's archive that could be that of a direct conversation here.
+pub const RESERVED_ID_SUFFIX: &str = "K";
 
 /// One of the four lists of conversations at the root.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

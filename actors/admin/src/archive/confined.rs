@@ -16,6 +16,7 @@ use crate::{AdminError, usage};
 use actors_context::Context;
 use actors_files::archives::{Job, Kind};
 use actors_files::import;
+use actors_model::archive::RESERVED_ID_SUFFIX;
 use actors_store::system_logs::SystemLog;
 use proto::id::{ConversationId, ID_RANDOM_CHARS, UserId};
 use proto::refusal::Refusal;
@@ -182,7 +183,7 @@ impl Confined<'_> {
             && id.as_str().len() == 1 + ID_RANDOM_CHARS
             && !self.exists(&id).await?
         {
-            args["conversation"]["id"] = format!("{id}K").into();
+            args["conversation"]["id"] = format!("{id}{RESERVED_ID_SUFFIX}").into();
         }
         let checked = crate::run(self.context, Conversation::CHECK_VERB, &args).await?;
         let channel = channel_id(&checked["id"])?;

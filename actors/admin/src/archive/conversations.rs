@@ -132,6 +132,9 @@ pub(super) async fn import_conversation(
         let log = Context::conversation(&workspace, &channel);
         execute_with_retry(context, &log, import_command(None, 0, 0, Body::Archived(Archived {}))).await?;
     }
+    if is_direct && let Ok(source) = imported.id() {
+        destinations::remember_direct(context, &workspace, &source, &channel).await?;
+    }
     Ok(json!(LocalConversation { id: channel.to_string(), name, new: is_new, namesake: None }))
 }
 

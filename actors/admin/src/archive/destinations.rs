@@ -9,7 +9,8 @@ use super::execute_with_retry;
 use crate::AdminError;
 use actors_channel::channel::load::all_pages;
 use actors_context::{Context, items};
-use actors_model::{archive::DESTINATION_PREFIX, privacy};
+use actors_model::archive::{DESTINATION_PREFIX, DIRECT_DESTINATION_PREFIX};
+use actors_model::privacy;
 use actors_store::READ_ROWS_MAX;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
@@ -33,6 +34,20 @@ pub(super) async fn remember<Id: Display>(
     }
     let command = items::set_value(item_id(source), local.to_string());
     execute_with_retry(context, &Context::workspace(workspace), command).await.map(drop)
+}
+
+/// Records the id that a direct conversation has here, so that links to it can be followed. An earlier record stays.
+pub(super) async fn remember_direct(
+    context: &Context,
+    workspace: &WorkspaceId,
+    source: &ConversationId,
+    local: &ConversationId,
+) -> Result<(), AdminError> {
+    let (log, id) = (Context::workspace(workspace), format!("{DIRECT_DESTINATION_PREFIX}{source}"));
+    if source != local && context.value(&log, &id).await?.is_none() {
+        execute_with_retry(context, &log, items::set_value(id, local.to_string())).await?;
+    }
+    Ok(())
 }
 
 /// Returns the user who was matched with a user of an archive.
