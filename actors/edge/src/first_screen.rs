@@ -1,5 +1,7 @@
 //! Lazy start: reads a user's own conversations with their counts. The cost does not depend on the workspace's size.
 
+pub mod unread_sign;
+
 use crate::edge_cache::{EdgeCache, query};
 use crate::mentions::{self, Mentions};
 use actors_access::visibility;

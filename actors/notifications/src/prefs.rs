@@ -181,6 +181,11 @@ impl Prefs {
             || self.keywords.iter().any(|(_, keyword)| facts.text().contains(keyword))
     }
 
+    /// Returns whether the user has muted a conversation.
+    pub fn is_muted(&self, channel: &str) -> bool {
+        self.channels.get(channel).is_some_and(|set| set.is_muted)
+    }
+
     /// Returns whether the user has muted a conversation, or its mentions of everyone.
     pub(super) fn ignores_broadcasts(&self, channel: &str) -> bool {
         self.channels.get(channel).is_some_and(|set| set.is_muted || set.ignores_broadcasts)
