@@ -4,6 +4,7 @@ mod authors;
 mod fixtures;
 mod large;
 mod layouts;
+mod links;
 mod local_changes;
 mod malformed;
 mod repeated;

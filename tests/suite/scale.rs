@@ -3,6 +3,7 @@
 mod commands;
 mod consumers;
 pub(crate) mod installation;
+mod unread_sign;
 
 use crate::prelude::in_process::*;
 use actors_accounts::Accounts;

@@ -1,6 +1,7 @@
 //! The steps that follow every first factor: the workspace's rules, the second factor, the session and the audit entry.
 
 use crate::credentials::Credentials;
+use crate::links::first;
 use crate::sessions::{self, Person};
 use crate::two_factor::{self, challenges, policy};
 use crate::{CookieChange, Reply, Request, active_person, after_change, audit};
@@ -67,6 +68,9 @@ pub(crate) async fn check_method(
         .ok_or_else(|| Failure::named("account_inactive"))?;
     if method != SSO {
         refuse_if_sso(context, person.0, Some(&row)).await?;
+    }
+    if method == first::BY_FIRST_LINK {
+        first::require_eligible(context, person, &row).await?;
     }
     Ok(row)
 }

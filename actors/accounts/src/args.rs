@@ -5,6 +5,7 @@ actors_api::method_args! {
     Code { code: text("") }
     Email { email: text("") }
     Id { id: text("") }
+    ImportedLinks { links: list }
     Invite { email: text(""), note: text(""), channels: list }
     ListDrafts { id: text }
     Passwords { current: text(""), password: text("") }
@@ -12,4 +13,5 @@ actors_api::method_args! {
     SaveDraft { id: required text, version: required text, content: text(""), saves: list }
     Subscription { endpoint: text(""), p256dh: text(""), auth: text("") }
     Thread { thread_ts: time("thread_not_found") }
+    Unread { version: text("") }
 }

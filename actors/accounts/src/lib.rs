@@ -15,7 +15,9 @@ mod email;
 mod everyone;
 pub mod first_channels;
 mod first_screen;
+mod first_use;
 mod hasher;
+mod imported_links;
 pub mod invitations;
 pub mod links;
 mod messages;
@@ -37,6 +39,7 @@ use actors_slack::json::{self, Object};
 pub use admission::admit;
 use attempts::Attempts;
 pub use first_channels::join_default_channel;
+pub use first_use::is_unused;
 use hasher::Hasher;
 use invitations::joining;
 pub use invitations::joining::checked_names;
@@ -58,6 +61,7 @@ pub const ACTIONS: &[&str] = &[
     "drafts/save",
     "email/change",
     "email/confirm",
+    "imported/links",
     "info",
     "invitation/accept",
     "invitation/check",
@@ -87,6 +91,7 @@ pub const ACTIONS: &[&str] = &[
     "two-factor/enable",
     "two-factor/recovery-codes",
     "two-factor/setup",
+    "unread",
 ];
 
 /// A request from a browser.
@@ -203,6 +208,8 @@ impl Accounts {
             "drafts/save" => Box::pin(drafts::save(&caller().await?)).await,
             "scheduled/update" => actors_api::chat::scheduled::update(&caller().await?).await,
             "members/absent" => Box::pin(absent_members::list(&caller().await?)).await,
+            "imported/links" => Box::pin(imported_links::locate(&caller().await?)).await,
+            "unread" => Box::pin(overview::unread(&caller().await?)).await,
             "account" => Box::pin(overview::own_account(&caller().await?)).await,
             "email/change" => Box::pin(email::change(self, &caller().await?)).await,
             "email/confirm" => Box::pin(email::confirm(&caller().await?)).await,

@@ -1,5 +1,7 @@
 //! One-time sign-in links. Opening a link changes nothing, so a link preview or a mail scanner cannot use it up.
 
+pub mod first;
+
 use crate::admission::Admission;
 use crate::credentials::{Credentials, SECRET_BYTES, expiry, with_data};
 use crate::{Reply, Request, active_person, person_json, sessions, team_json};
@@ -35,6 +37,7 @@ struct ValidLink {
     user: UserId,
     row: UserRow,
     hash: String,
+    is_first: bool,
     /// The address that using the link verifies.
     unverified: Option<String>,
 }
@@ -63,7 +66,11 @@ pub(crate) async fn issue(
     let secret = auth::secret::<SECRET_BYTES>(context);
     let link = with_data(&Link { email: mailed_to.map(str::to_owned) }, expiry(context, ttl));
     links.put(&auth::hash(&secret), link, PutCondition::Absent).await?;
-    Ok(format!("{}signin/{workspace}-{user}-{secret}", account::base_url(context)))
+    Ok(url(context, (workspace, user), &secret))
+}
+
+fn url(context: &Context, (workspace, user): sessions::Person<'_>, secret: &str) -> String {
+    format!("{}signin/{workspace}-{user}-{secret}", account::base_url(context))
 }
 
 fn invalid() -> Failure {
@@ -81,17 +88,24 @@ pub(crate) fn parse(code: &str) -> Option<(WorkspaceId, UserId, String)> {
 
 async fn find(context: &Context, code: &str) -> Result<ValidLink, Failure> {
     let (workspace, user, hash) = parse(code).ok_or_else(invalid)?;
-    let link: Link = links(context, &workspace, &user).read(&hash).await?.ok_or_else(invalid)?;
+    let link: Option<Link> = links(context, &workspace, &user).read(&hash).await?;
+    let is_first = link.is_none();
+    if is_first && !first::exists(context, (&workspace, &user), &hash).await? {
+        return Err(invalid());
+    }
     let row = active_person(context, &workspace, &user).await?.ok_or_else(invalid)?;
+    if is_first {
+        first::require_eligible(context, (&workspace, &user), &row).await?;
+    }
     let mut unverified = None;
-    if let Some(mailed_to) = link.email {
+    if let Some(mailed_to) = link.and_then(|link| link.email) {
         let address = mail::address(context, (&workspace, &user), &row).await?;
         if address.text != mailed_to {
             return Err(invalid());
         }
         unverified = (!address.is_verified).then_some(address.text);
     }
-    Ok(ValidLink { workspace, user, row, hash, unverified })
+    Ok(ValidLink { workspace, user, row, hash, is_first, unverified })
 }
 
 /// Returns the user and the workspace that a link is for.
@@ -104,14 +118,19 @@ pub(crate) async fn check(context: &Context, code: &str) -> ApiResult {
 /// Starts a session and uses up the link. The browser gets the session's key only if this call removed the link, so a
 /// link signs in at most once. The session comes first, so a change of password either finds it or has ended the link.
 pub(crate) async fn confirm(context: &Context, request: &Request<'_>) -> Reply {
-    let ValidLink { workspace, user, hash, unverified, .. } = find(context, &request.text("code")).await?;
+    let ValidLink { workspace, user, hash, is_first, unverified, .. } =
+        find(context, &request.text("code")).await?;
     let person = (&workspace, &user);
     if let Some(address) = unverified {
         mail::mark_verified(context, person, &address).await?;
     }
-    let admission = Admission::begin(context, request, person, sessions::BY_LINK).await?;
-    let failure = match links(context, &workspace, &user).remove(&hash).await {
-        Ok(true) => return admission.finish(context, person, sessions::BY_LINK).await,
+    let (links, method) = match is_first {
+        true => (first::links(context, person), first::BY_FIRST_LINK),
+        false => (links(context, &workspace, &user), sessions::BY_LINK),
+    };
+    let admission = Admission::begin(context, request, person, method).await?;
+    let failure = match links.remove(&hash).await {
+        Ok(true) => return admission.finish(context, person, method).await,
         Ok(false) => invalid(),
         Err(refusal) => refusal.into(),
     };

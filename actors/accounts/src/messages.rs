@@ -27,6 +27,13 @@ fn of_recovery(code: &str) -> Option<&'static str> {
         "reusable_with_email" => "An invitation by email is for one person, so it cannot be reusable.",
         "domain_not_allowed" => "This invitation needs a verified address in one of its domains.",
         "already_invited" => "This address already has three open invitations. Use one of those emails.",
+        "account_used" => {
+            "This account has already been used, so a first sign-in link cannot open it. It needs its password, or a \
+             link by email or from the operator."
+        }
+        "no_first_link" => {
+            "A first sign-in link cannot open the account of an owner, a bot or a deactivated person."
+        }
         "wrong_code" => "This code is wrong or has been used. Enter the next one.",
         "invalid_challenge" => "This sign-in has expired. Start again.",
         "setup_expired" => "This key has expired or was replaced. Start the setup again.",

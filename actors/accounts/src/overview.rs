@@ -1,10 +1,11 @@
 //! Describes an account's means of signing in, and the workspaces to which a browser is signed in.
 
 use crate::sessions::{self, Person};
-use crate::{email, passwords, person_json, team_json, two_factor};
+use crate::{args, email, passwords, person_json, team_json, two_factor};
 use actors_access::session_key::SessionKey;
 use actors_api::{ApiResult, Call};
 use actors_context::Context;
+use actors_edge::first_screen::unread_sign;
 use actors_model::idempotency::Args;
 use actors_notifications::account as mail;
 use actors_slack::failure::Failure;
@@ -79,4 +80,11 @@ pub async fn workspaces(context: &Context, keys: &[SessionKey], channel: &str) -
         listed.push(json!({ "team": team, "user": user, "has_channel": has_channel }));
     }
     Ok(json::object(json!({ "workspaces": listed })))
+}
+
+/// Returns whether the caller has an unread conversation, or null if nothing has changed since `version`.
+pub(crate) async fn unread(call: &Call) -> ApiResult {
+    let known = args::Unread(&call.args).version();
+    let sign = unread_sign::read(&call.context, &call.me.login, &known).await?;
+    Ok(json::object(json!({ "version": sign.version, "has_unread": sign.has_unread })))
 }

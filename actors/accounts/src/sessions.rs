@@ -2,6 +2,8 @@
 //! user. Both have the hash of the session's key as their name.
 
 use crate::credentials::{Credentials, Stored, expiry};
+use crate::first_use::FirstUse;
+use crate::links::first::BY_FIRST_LINK;
 use crate::two_factor::{challenges, policy};
 use crate::{admission, args, everyone, passwords, team_json};
 use actors_access::auth;
@@ -73,6 +75,8 @@ pub(crate) async fn start(
     for hash in sessions.surplus(SESSIONS_MAX).await? {
         end(context, person, &hash).await?;
     }
+    let must_be_first = method == BY_FIRST_LINK;
+    let method = if must_be_first { BY_LINK } else { method };
     let until_us = expiry(context, SESSION_TTL);
     let key = SessionKey::generate(context.host.entropy(), until_us);
     let user_agent = user_agent.chars().take(USER_AGENT_CHARS_MAX).collect();
@@ -85,6 +89,11 @@ pub(crate) async fn start(
     if sessions.get(&key.hash()).await?.is_none() {
         end(context, person, &key.hash()).await?;
         return Err(not_signed_in());
+    }
+    // The user's log orders this session and any concurrent sign-in.
+    if must_be_first && Box::pin(FirstUse::read(context, person)).await? != FirstUse::Token(key.hash()) {
+        discard(context, person, &key).await;
+        return Err(Failure::named("account_used"));
     }
     tracing::info!(workspace = %person.0, user = %person.1, method, "signed in");
     Ok(key)

@@ -1,22 +1,39 @@
-//! Creates one-time sign-in links, for an operator's command and for the first start.
+//! Creates one-time sign-in links, for an operator's command, for an owner and for the first start.
 
+use crate::accounts::explained;
 use crate::bootstrap::{ADMIN, NAME};
+use crate::manager::Manager;
+use crate::page::{self, PAGE_ROWS, Page};
+use crate::users::Listed;
 use crate::{AdminError, arguments, define_commands, find, usage};
-use actors_accounts::{links, passwords, sessions};
+use actors_accounts::{is_unused, links, passwords, sessions};
 use actors_context::Context;
 use actors_slack::failure::Failure;
-use proto::id::WorkspaceId;
+use futures::future::try_join_all;
+use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
+use proto::v1::UserRow;
 use serde::Serialize;
+
+/// Number of accounts that are examined, concurrently, for one page of the unused ones.
+const EXAMINED_MAX: u64 = 50;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
     Create(Workspace) -> Link = "user.link" as "user link", ManageWorkspace, Change;
+    CreateFirst(Manager) -> Link = "user.first_link", ManageWorkspace, Change, Own;
+    ListUnused(Manager) -> Page<Listed> = "user.list_unused", ManageWorkspace, Read, Own;
 }
 
 arguments! {
     /// Print a link that signs a user in to the web client. It works once, within 24 hours.
     struct Create { ..user, ..workspace }
+
+    /// Create a link for a person who has never signed in. It works once, within 7 days, and replaces the earlier one.
+    struct CreateFirst { ..user, ..workspace }
+
+    /// List the people who have never signed in, except owners and deactivated people.
+    struct ListUnused { ..workspace, ..after }
 }
 
 impl Create {
@@ -31,6 +48,34 @@ impl Create {
         }
         let (url, expires_in) = (links::create(context, &workspace, &user).await?, links::LINK_TTL.as_secs());
         Ok(Link { url, user: user.to_string(), workspace: workspace.to_string(), expires_in })
+    }
+}
+
+impl CreateFirst {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Link, AdminError> {
+        let (workspace, user) = (&manager.workspace, manager.user(&self.user).await?);
+        let url = links::first::create(manager.context, (workspace, &user), manager.sender())
+            .await
+            .map_err(explained)?;
+        let expires_in = links::first::TTL.as_secs();
+        Ok(Link { url, user: user.to_string(), workspace: workspace.to_string(), expires_in })
+    }
+}
+
+impl ListUnused {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Page<Listed>, AdminError> {
+        let (context, workspace) = (manager.context, &manager.workspace);
+        let read = |after| context.store.users(workspace, after, PAGE_ROWS);
+        let is_wanted = |_: &UserId, row: &UserRow| links::first::is_candidate(row);
+        let (found, next) = page::scan(read, page::after(self.after)?, Some(EXAMINED_MAX), is_wanted).await?;
+        let proofs: Vec<_> = found.iter().map(|(id, _)| is_unused(context, (workspace, id))).collect();
+        let proofs = try_join_all(proofs).await?;
+        let unused = found.into_iter().zip(proofs).filter(|(_, is_proven)| *is_proven);
+        Ok(Page::until(
+            "users",
+            unused.map(|((id, row), _)| Listed::for_manager(manager, &id, row)).collect(),
+            next,
+        ))
     }
 }
 

@@ -100,7 +100,7 @@ async fn by_existing_account(tenant: Tenant<'_>, claims: &Claims) -> Result<Opti
         Decision::Refuse(Denial::InactiveMatch(user))
     } else if !is_verified {
         Decision::Refuse(Denial::UnverifiedMatch(user))
-    } else if is_provisioned && people::is_unused(context, (workspace, &user)).await? {
+    } else if is_provisioned && actors_accounts::is_unused(context, (workspace, &user)).await? {
         Decision::Link(user)
     } else {
         Decision::Refuse(Denial::NeedsTicket(user))

@@ -7,11 +7,10 @@ use actors_model::command::{Command, Operation};
 use actors_model::names;
 use actors_model::workspace_log::profile;
 use actors_slack::failure::Failure;
-use actors_store::{READ_ROWS_MAX, StoreError};
+use actors_store::StoreError;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::UserRow;
-use proto::v1::event::Body;
 
 /// Maximum length of a derived handle before its number, in characters.
 const HANDLE_CHARS_MAX: usize = 64;
@@ -72,14 +71,6 @@ pub(crate) async fn by_address(
     }
     let snapshot = edge_cache::current(context, workspace).await?;
     Ok(snapshot.read(|directory| directory.users_by_email(address).first().map(|user| user.0.clone())))
-}
-
-/// Returns whether an account has never had a session or a token. Its log shows that even after a deactivation. An
-/// account counts as used if one read does not return its whole log.
-pub(crate) async fn is_unused(context: &Context, (workspace, user): Person<'_>) -> Result<bool, StoreError> {
-    let page = context.store.log(&Context::user(workspace, user), 0, READ_ROWS_MAX).await?;
-    let has_token = page.events.iter().any(|event| matches!(event.body, Some(Body::TokenIssued(_))));
-    Ok(!has_token && page.events.len() as u64 == page.tail)
 }
 
 pub(crate) fn new_id(context: &Context) -> UserId {

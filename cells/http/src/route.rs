@@ -9,6 +9,7 @@ const WEB_READS: &[&str] = &[
     "boot",
     "console/session",
     "drafts/list",
+    "imported/links",
     "info",
     "invitation/check",
     "invitations/list",
@@ -22,6 +23,7 @@ const WEB_READS: &[&str] = &[
     "sso/info",
     "sso/status",
     "token",
+    "unread",
     "workspaces",
 ];
 

@@ -5,7 +5,7 @@ use super::{counts, history, token};
 use crate::prelude::*;
 
 /// Creates a channel, and imports one message into it from a channel with the same name and another id.
-async fn import_by_name(node: &Node, name: &str) -> Result<(String, ArchiveFiles)> {
+pub(super) async fn import_by_name(node: &Node, name: &str) -> Result<(String, ArchiveFiles)> {
     let local = node.admin_line(&format!("channel create {name} --workspace demo")).await?;
     // The history must be later than the channel, and not in the future. A post supplies such a time.
     let Author { token: admin, channel } = Author::in_general(node, "admin").await?;

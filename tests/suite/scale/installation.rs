@@ -99,6 +99,11 @@ impl Running {
     /// Records the store calls since the previous step, or since the start.
     pub(super) async fn record(&self, step: &str) {
         self.sleep(SETTLING).await;
+        self.record_now(step);
+    }
+
+    /// Like [`Self::record`], without the work that follows the step.
+    pub(super) fn record_now(&self, step: &str) {
         self.costs.lock().push((step.to_owned(), std::mem::take(&mut *self.counter.0.lock())));
     }
 

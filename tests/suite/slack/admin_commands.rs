@@ -1,6 +1,7 @@
 //! The commands as a workspace's administrators run them: their effects, and what they keep hidden.
 
 mod apps;
+mod first_links;
 mod outsiders;
 mod scene;
 

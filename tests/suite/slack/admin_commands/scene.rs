@@ -53,6 +53,8 @@ impl<'a> Scene<'a> {
         let mut variables = Box::pin(create_objects(&owner, &person)).await;
         Box::pin(store_credentials(node, &person, verb == "sso.end_sessions")).await;
         variables["session"] = owner.ok("session.list", json!({})).await["sessions"][0]["id"].take();
+        let newcomer = json!({ "workspace": id, "name": format!("{MARKER}-new") });
+        variables["newcomer"] = node.admin("user.create", newcomer).await["id"].take();
         variables["workspace_name"] = name.into();
         let insiders = [caller(&id, "member").await, caller(&id, "guest").await];
         let foreigner = caller(&other, "owner").await;

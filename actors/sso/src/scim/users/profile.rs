@@ -1,7 +1,6 @@
 //! Copies the directory's attributes to a person's profile.
 
 use super::{User, email, full_names, primary};
-use crate::people;
 use crate::scim::error::Error;
 use crate::scim::{Tenant, text};
 use actors_context::Context;
@@ -51,7 +50,7 @@ pub(super) async fn copy(
     if new_zone(before, wanted).is_some() {
         actors_api::time_zone::follow(context, tenant.workspace, &user.id).await?;
     }
-    if is_moved && user.record.is_provisioned && people::is_unused(context, person).await? {
+    if is_moved && user.record.is_provisioned && actors_accounts::is_unused(context, person).await? {
         account::mark_verified(context, person, address).await?;
     } else if is_moved {
         Box::pin(account::announce_change(context, person, &user.row, address)).await;
