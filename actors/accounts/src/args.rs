@@ -12,6 +12,6 @@ actors_api::method_args! {
     People { after: text(""), apps: flag(false) }
     SaveDraft { id: required text, version: required text, content: text(""), saves: list }
     Subscription { endpoint: text(""), p256dh: text(""), auth: text("") }
-    Thread { thread_ts: time("thread_not_found") }
+    Thread { thread_ts: time("thread_not_found"), with_unread: flag(false) }
     Unread { version: text("") }
 }

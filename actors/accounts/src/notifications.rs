@@ -2,9 +2,11 @@
 
 use crate::args;
 use actors_api::{ApiResult, Call, access};
+use actors_notifications::inbox::Inbox;
 use actors_notifications::{Notifier, account, devices, threads};
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
+use proto::ts::{self, Micros};
 use serde_json::json;
 
 /// The start of these calls' actions.
@@ -44,11 +46,26 @@ async fn info(call: &Call) -> ApiResult {
     })))
 }
 
-/// Returns whether the caller follows a thread.
+/// Returns the caller's read position in a thread that has unread replies.
+async fn unread_after(call: &Call, channel: &str, thread_us: Micros) -> Result<Option<Micros>, Failure> {
+    // Every member's client may ask about a thread when it gets a reply. Only one that opens it needs the inbox.
+    if !args::Thread(&call.args).with_unread()? {
+        return Ok(None);
+    }
+    let mut inbox = Inbox::open_cached(&call.context, &call.me.login).await?;
+    let news = inbox.threads_with_news();
+    let Some(reference) = news.iter().find(|one| one.channel == channel && one.target_us == thread_us) else {
+        return Ok(None);
+    };
+    Ok(inbox.thread(reference).await?.filter(|thread| thread.unread > 0).map(|thread| thread.read_us))
+}
+
+/// Returns whether the caller follows a thread, and where its unread replies start.
 async fn thread(call: &Call) -> ApiResult {
     let conversation = access::visible_channel(call).await?;
     access::require_readable(call, &conversation)?;
     let thread_us = args::Thread(&call.args).thread_ts()?.unwrap_or(0);
     let followers = threads::followers(&call.context, &call.log(&conversation.id), thread_us).await?;
-    Ok(json::object(json!({ "following": followers.contains(call.user()) })))
+    let after = unread_after(call, conversation.id.as_str(), thread_us).await?.map(ts::format);
+    Ok(json::object(json!({ "following": followers.contains(call.user()), "unread_after": after })))
 }
