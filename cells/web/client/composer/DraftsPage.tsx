@@ -42,7 +42,7 @@ interface RowProps {
   children: ComponentChildren;
 }
 
-function Row({ channel, threadUs, time, actions, children }: RowProps): JSX.Element {
+export function Row({ channel, threadUs, time, actions, children }: RowProps): JSX.Element {
   const of = conversation(channel);
   const name = of?.info ? label(of) : t("A conversation that you have left");
   return (

@@ -3,9 +3,11 @@
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { confirmDelete, editing } from "../messages/actions";
-import { client } from "../state/connection";
+import { onlineClient } from "../state/connection";
 import { explainPost } from "../state/errors";
+import { RequestError } from "../state/http";
 import type { Message } from "../state/message";
+import { discardPending, sendChange } from "../state/pending";
 import { toTyped } from "../text/markup";
 import { Button } from "../ui/controls";
 import { t } from "../ui/i18n";
@@ -29,7 +31,7 @@ interface InlineProps {
   onClose(): void;
 }
 
-/** It stays open until the server has the change, so a refusal loses nothing. */
+/** It stays open until `onSave` has succeeded, so a refusal loses nothing. */
 export function InlineEditor({ edit, message, audience, onSave, onClose }: InlineProps): JSX.Element {
   const input = useRef<Input>(null);
   const [original] = useState(() =>
@@ -93,7 +95,12 @@ export function MessageEditor({ channel, message }: { channel: string; message: 
     }
     const attachments = message.attachments ? JSON.stringify(message.attachments) : undefined;
     const content = { ...(await resolveContent(written)), attachments, me: message.isAction };
-    return client().send("edit", { channel, targetUs: message.us, content });
+    const answer = sendChange({ kind: "edit", channel, targetUs: message.us, content });
+    const entry = onlineClient() && (await answer);
+    if (!entry?.failure || !frame.current) return true;
+    // The editor is still open with the text, so it shows the refusal itself.
+    discardPending(entry.key);
+    throw new RequestError("refused", entry.failure);
   };
   return (
     <div ref={frame}>

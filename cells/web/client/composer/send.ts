@@ -1,17 +1,16 @@
 // Sends a draft: as a message, a file share or a command, now or later.
 
-import { client } from "../state/connection";
 import { clearDraft, draftKey, loadDraft } from "../state/drafts";
 import { mayBeEmoji } from "../state/emoji";
 import { api, myId, RequestError } from "../state/http";
 import { toTs } from "../state/message";
-import { sendMessage } from "../state/pending";
+import { sendChange, sendMessage, withChanges } from "../state/pending";
 import { timeline } from "../state/timeline";
 import { shareUploads, uploadsOf } from "../state/uploads";
 import { lookUpNames } from "../text/markup";
 import { dateAndTime } from "../ui/format";
 import { t } from "../ui/i18n";
-import { reporting, toast } from "../ui/overlay";
+import { toast } from "../ui/overlay";
 import { checkMentions } from "./AbsentHint";
 import { audienceOf, COMMAND, type Destination, runCommand } from "./commands";
 import { resolveContent, toContent } from "./content";
@@ -24,8 +23,8 @@ function reactToLast({ channel, threadUs }: Destination, name: string): void {
   const { messages, hasNewer } = timeline(channel, threadUs);
   const last = !hasNewer && messages.findLast(({ kind }) => kind === "plain");
   if (!last) throw new RequestError("usage", t("There is no latest message on screen to react to."));
-  if (last.reactions?.some((one) => one.name === name && one.users.includes(myId()))) return;
-  reporting(client().send("react", { channel, targetUs: last.us, name }));
+  if (withChanges(channel, last).reactions?.some((one) => one.name === name && one.users.includes(myId()))) return;
+  void sendChange({ kind: "react", channel, targetUs: last.us, name });
 }
 
 /**

@@ -107,6 +107,28 @@ function RetryButton({ timeline }: { timeline: Timeline }) {
   );
 }
 
+/** Shows the pending messages while the end of their timeline is not loaded. */
+function PendingRows({ timeline }: { timeline: Timeline }) {
+  timeline.changes.track();
+  const messages = pendingIn(timeline);
+  if (messages.length === 0) return null;
+  return (
+    <div class="pending-rows">
+      <div>
+        {messages.map((message) => (
+          <MessageRow
+            key={message.key}
+            {...{ timeline, message }}
+            isContinued={false}
+            isTarget={false}
+            canAct={false}
+          />
+        ))}
+      </div>
+    </div>
+  );
+}
+
 function LoadedList(props: ListProps) {
   const { timeline, targetUs, unreadAfterUs } = props;
   const version = timeline.changes.track();
@@ -215,6 +237,7 @@ export function MessageList(props: ListProps) {
     return (
       <div class="message-list">
         {timeline.error ? <Failure error={timeline.error} retry={() => timeline.open(targetUs)} /> : <Skeleton />}
+        <PendingRows timeline={timeline} />
       </div>
     );
   }
@@ -225,11 +248,14 @@ export function MessageList(props: ListProps) {
   if (shown.current !== timeline.generation) firstLine.current = props.unreadAfterUs;
   shown.current = timeline.generation;
   return (
-    <LoadedList
-      key={timeline.generation}
-      {...props}
-      targetUs={isFirst ? targetUs : undefined}
-      unreadAfterUs={isFirst || props.unreadAfterUs !== firstLine.current ? props.unreadAfterUs : undefined}
-    />
+    <>
+      <LoadedList
+        key={timeline.generation}
+        {...props}
+        targetUs={isFirst ? targetUs : undefined}
+        unreadAfterUs={isFirst || props.unreadAfterUs !== firstLine.current ? props.unreadAfterUs : undefined}
+      />
+      {timeline.hasNewer && <PendingRows timeline={timeline} />}
+    </>
   );
 }

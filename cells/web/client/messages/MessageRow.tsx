@@ -8,6 +8,7 @@ import { UserStatus } from "../navigation/UserStatus";
 import { showProfile } from "../screens/people";
 import { myId } from "../state/http";
 import type { Message } from "../state/message";
+import { withChanges } from "../state/pending";
 import { isPinned } from "../state/pins";
 import { conversationPath, permalink } from "../state/router";
 import type { Timeline } from "../state/timeline";
@@ -22,7 +23,7 @@ import { Icon } from "../ui/Icon";
 import { t } from "../ui/i18n";
 import { Avatar } from "./Avatar";
 import { editing, MessageActions } from "./actions";
-import { Reactions, SavedFlag, SendFailure, ThreadSummary } from "./footers";
+import { ChangeStatus, Reactions, SavedFlag, SendFailure, ThreadSummary } from "./footers";
 import { MessageBody } from "./MessageBody";
 import { linksElsewhere, PageCards } from "./Previews";
 
@@ -89,8 +90,20 @@ function Header({ timeline, message }: { timeline: Timeline; message: Message })
   );
 }
 
-export function MessageRow({ timeline, message, isContinued, isTarget, canAct }: MessageRowProps) {
+function SystemRow({ timeline, message }: { timeline: Timeline; message: Message }) {
+  return (
+    <article class="message system" tabIndex={-1} data-us={message.us}>
+      <Avatar id={message.user} size={20} />
+      <p>
+        <InlineMrkdwn text={message.text} /> <Time timeline={timeline} message={message} />
+      </p>
+    </article>
+  );
+}
+
+export function MessageRow({ timeline, message: stored, isContinued, isTarget, canAct }: MessageRowProps) {
   const { channel } = timeline;
+  const message = withChanges(channel, stored);
   const { us, kind } = message;
   // The actions exist only for the rows in use, which keeps long lists light.
   const [isHovered, setHovered] = useState(false);
@@ -101,16 +114,7 @@ export function MessageRow({ timeline, message, isContinued, isTarget, canAct }:
     else setFocusNow(value);
   };
   const isEditing = editing.value?.us === us && editing.value.timeline === timeline;
-  if (kind === "system") {
-    return (
-      <article class="message system" tabIndex={-1} data-us={us}>
-        <Avatar id={message.user} size={20} />
-        <p>
-          <InlineMrkdwn text={message.text} /> <Time timeline={timeline} message={message} />
-        </p>
-      </article>
-    );
-  }
+  if (kind === "system") return <SystemRow timeline={timeline} message={message} />;
   const isHeaderless = isContinued && !isPinned(channel, us);
   const looks = { continued: isHeaderless, target: isTarget, mentioning: mentionsMe(message) };
   const isOwn = canAct && kind === "plain" && message.user === myId();
@@ -120,6 +124,7 @@ export function MessageRow({ timeline, message, isContinued, isTarget, canAct }:
       tabIndex={-1}
       data-us={us}
       aria-label={`${authorName(message)}, ${timeOfDay(us)}`}
+      data-awaits={message.awaits}
       aria-busy={message.isStreaming}
       onPointerEnter={(event) => setHovered(event.pointerType === "mouse")}
       onPointerLeave={() => setHovered(false)}
@@ -151,9 +156,10 @@ export function MessageRow({ timeline, message, isContinued, isTarget, canAct }:
         {linksElsewhere(message) && <PageCards channel={channel} us={us} isOwn={isOwn} />}
         <Reactions channel={channel} message={message} />
         {!timeline.threadUs && <ThreadSummary channel={channel} message={message} />}
-        <SendFailure message={message} />
+        <SendFailure of={message} />
+        {!isEditing && <ChangeStatus channel={channel} message={message} />}
       </div>
-      {(isHovered || hasFocus) && kind === "plain" && !isEditing && (
+      {(isHovered || hasFocus) && kind === "plain" && !isEditing && message.awaits !== "delete" && (
         <MessageActions timeline={timeline} message={message} canAct={canAct} />
       )}
     </article>

@@ -18,10 +18,10 @@ import {
 } from "lucide";
 import { inboxItems } from "../inbox/menu";
 import { shortcuts } from "../state/apps";
-import { client } from "../state/connection";
 import { ensureConversation } from "../state/conversations";
 import { api, myId } from "../state/http";
 import { type FileInfo, type Message, toTs } from "../state/message";
+import { sendChange } from "../state/pending";
 import { isPinned } from "../state/pins";
 import { isAdmin, isInEditWindow, mayPost } from "../state/rights";
 import { conversationPath, navigate, permalink } from "../state/router";
@@ -42,7 +42,7 @@ export const editing = signal<{ timeline: Timeline; us: number } | undefined>(un
 
 export function toggleReaction(channel: string, message: Message, name: string): void {
   const isMine = message.reactions?.some((reaction) => reaction.name === name && reaction.users.includes(myId()));
-  reporting(client().send(isMine ? "unreact" : "react", { channel, targetUs: message.us, name }));
+  void sendChange({ kind: isMine ? "unreact" : "react", channel, targetUs: message.us, name });
 }
 
 /** Shows a confirmed deletion in a channel that the user has not joined, and so gets no events from. */
@@ -57,8 +57,7 @@ export function confirmDelete(channel: string, targetUs: number): void {
     body: t("It will be removed for everyone. This cannot be undone."),
     yes: t("Delete"),
   };
-  const apply = () => applyUnlessMember(channel, { deleted: { targetUs: String(targetUs) } });
-  confirmThen(question, () => reporting(client().send("delete", { channel, targetUs }).then(apply)));
+  confirmThen(question, () => void sendChange({ kind: "delete", channel, targetUs }));
 }
 
 export const canEdit = (message: Message) =>

@@ -6,7 +6,7 @@ import { myId } from "../state/http";
 import { isThreadUnread } from "../state/inbox";
 import { isSaved } from "../state/later";
 import type { Message } from "../state/message";
-import { discardPending, retryPending } from "../state/pending";
+import { type Change, changesOf, discardPending, failureOf, retryPending } from "../state/pending";
 import { conversationPath } from "../state/router";
 import { displayName } from "../state/users";
 import { EmojiGlyph } from "../text/inline";
@@ -46,10 +46,11 @@ export function Reactions({ channel, message }: Props) {
   const react = (name: string) => toggleReaction(channel, message, name);
   return (
     <div class="reactions">
-      {message.reactions.map(({ name, users, count }) => (
+      {message.reactions.map(({ name, users, count, isPending }) => (
         <button
           key={name}
           type="button"
+          aria-busy={isPending}
           aria-pressed={users.includes(myId())}
           aria-label={tn("{name}, {count} reaction", "{name}, {count} reactions", count, { name })}
           title={t("{people} reacted with :{name}:", { people: names(users.slice(0, NAMES_MAX)), name })}
@@ -84,7 +85,27 @@ export function ThreadSummary({ channel, message: { us, replies } }: Props) {
   );
 }
 
-export function SendFailure({ message: { key = "", failure } }: { message: Message }) {
+export function describeChange(change: Change): string {
+  if (change.kind === "edit") return t("Edit of a message.");
+  if (change.kind === "delete") return t("Deletion of a message.");
+  const { kind, name } = change;
+  return kind === "react" ? t("Reaction “{name}”.", { name }) : t("Removal of the reaction “{name}”.", { name });
+}
+
+/** The user's changes to a message that are waiting or were refused. */
+export function ChangeStatus({ channel, message: { us, awaits } }: Props): JSX.Element {
+  return (
+    <>
+      {awaits && <small class="muted">{awaits === "edit" ? t("Saving…") : t("Deleting…")}</small>}
+      {changesOf(channel, us).map((entry) => {
+        const failure = entry.change && entry.failure && `${describeChange(entry.change)} ${failureOf(entry)}`;
+        return <SendFailure key={entry.key} of={{ key: entry.key, failure }} />;
+      })}
+    </>
+  );
+}
+
+export function SendFailure({ of: { key = "", failure } }: { of: Pick<Message, "key" | "failure"> }) {
   if (!failure) return null;
   return (
     <p class="send-failure" role="alert">

@@ -3,6 +3,7 @@
 import {
   Bell,
   Bookmark,
+  CloudOff,
   Compass,
   Files,
   type IconNode,
@@ -15,6 +16,7 @@ import {
 } from "lucide";
 import type { ComponentType } from "preact";
 import { DraftsPage, draftsBadge } from "../composer/DraftsPage";
+import { UnsentPage, unsentBadge } from "../composer/UnsentPage";
 import { ActivityPage } from "../inbox/ActivityPage";
 import { LaterPage } from "../inbox/LaterPage";
 import { ThreadsPage } from "../inbox/ThreadsPage";
@@ -78,5 +80,6 @@ export const PAGES: Page[] = [
   { name: "people", icon: Users, label: t("People"), component: PeoplePage, key: "E", place: "more" },
   { name: "files", icon: Files, label: t("Files"), component: FilesPage, place: "more" },
   { name: "apps", icon: LayoutGrid, label: t("Apps"), component: AppsPage, place: "more" },
+  { name: "unsent", icon: CloudOff, label: t("Unsent"), component: UnsentPage, badge: unsentBadge, place: "more" },
   { name: "search", icon: Search, label: t("Search"), component: SearchPage, key: "F", place: "nowhere" },
 ];

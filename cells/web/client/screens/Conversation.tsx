@@ -4,6 +4,7 @@ import { Hash, Upload, UserPlus, X } from "lucide";
 import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { attachFiles, Composer } from "../composer/Composer";
+import { UnsentList } from "../composer/UnsentPage";
 import { useChannelReading, useThreadReading } from "../inbox/reading";
 import { MessageList } from "../messages/MessageList";
 import { client } from "../state/connection";
@@ -244,6 +245,7 @@ function Placeholder({ channel }: { channel: string }) {
       ) : (
         placeholder
       )}
+      <UnsentList channel={channel} />
     </div>
   );
 }

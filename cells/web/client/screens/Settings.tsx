@@ -10,6 +10,7 @@ import { forgetCopy } from "../state/copies";
 import { api, isSigningOut, myId, session, token, web } from "../state/http";
 import { clearDevice } from "../state/installation";
 import { askForNotifications, permission } from "../state/notifications";
+import { unsent } from "../state/pending";
 import { clearStorage } from "../state/storage";
 import { chooseWorkspace } from "../state/tab";
 import { refreshUser, user } from "../state/users";
@@ -17,7 +18,7 @@ import { Button, Field, Form, Tabs } from "../ui/controls";
 import { dateAndTime } from "../ui/format";
 import { Icon } from "../ui/Icon";
 import { LANGUAGES, language, setLanguage, t } from "../ui/i18n";
-import { closeOverlay, Dialog, reporting, toast } from "../ui/overlay";
+import { closeOverlay, confirmThen, Dialog, reporting, toast } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 import { setTheme, THEME_LABELS, THEMES, theme } from "../ui/theme";
 import { CurrentPassword, NewPassword } from "./accountFields";
@@ -42,7 +43,7 @@ const METHODS: Record<string, string> = {
 };
 
 /** Ends the session, and removes what this browser has stored for it. */
-export function signOut(): void {
+function endSession(): void {
   const done = async () => {
     await clearDevice();
     clearStorage();
@@ -59,6 +60,16 @@ export function signOut(): void {
       throw error;
     }),
   );
+}
+
+export function signOut(): void {
+  const question = {
+    title: t("Sign out and discard unsent work?"),
+    body: t("Some of your messages or changes have not been sent. Signing out removes them from this browser."),
+    yes: t("Sign out"),
+  };
+  if (unsent.peek().length > 0) confirmThen(question, endSession);
+  else endSession();
 }
 
 function Profile() {

@@ -2,6 +2,7 @@
 
 import { useEffect, useLayoutEffect } from "preact/hooks";
 import { AppModals } from "../blocks/AppModals";
+import { UnsentNotice } from "../composer/UnsentPage";
 import { focusContent, focusRegion, listenForKeys } from "../navigation/keyboard";
 import { PAGES } from "../navigation/pages";
 import { notice } from "../state/connection";
@@ -67,6 +68,7 @@ function Status() {
             </button>
           </p>
         )}
+        <UnsentNotice />
         {notice.value === "closed" && <p class="notice">{t("The connection has ended. Reload the page.")}</p>}
       </div>
       <div class="visually-hidden" role="log" aria-label={t("New messages")}>

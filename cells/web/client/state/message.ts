@@ -21,6 +21,8 @@ export interface Reaction {
   name: string;
   users: string[];
   count: number;
+  /** Whether it includes a change of the user's that the server has not confirmed. */
+  isPending?: boolean;
 }
 
 export interface Message {
@@ -52,6 +54,8 @@ export interface Message {
   replies?: { count: number; users: string[]; latestUs: number };
   /** Why a pending message could not be sent. */
   failure?: string;
+  /** A change of the user's that the server has not confirmed. */
+  awaits?: "edit" | "delete";
 }
 
 interface SlackFile extends Partial<Record<`thumb_${number}`, string>> {

@@ -27,7 +27,7 @@ import { fromEvent } from "./message";
 import { startNavigation } from "./navigation";
 import { notify } from "./notifications";
 import { keepCopy, restoreCopy } from "./offline";
-import { discardPending, restorePending } from "./pending";
+import { settlePending, startPending } from "./pending";
 import { isPinned, loadPins, pins } from "./pins";
 import { applyToPrefs, applyToZone, loadPrefs } from "./prefs";
 import { presenceChanged, reportActivity, startedTyping, stoppedTyping } from "./presence";
@@ -72,8 +72,8 @@ function applyToWorkspaceSettings({ itemKept, userChanged }: LogEvent): void {
 function conversationEvent(channel: string, event: LogEvent): void {
   applyToConversation(channel, event);
   applyToTimelines(channel, event);
+  settlePending(channel, event);
   if (event.posted) {
-    if (event.sender === myId()) discardPending(event.key ?? "");
     stoppedTyping(channel, event.sender ?? "");
     const message = fromEvent(event);
     if (message && !event.past && !event.posted.content?.redacted) notify(ensureConversation(channel), message);
@@ -132,6 +132,7 @@ function reset(channel: string): void {
   // The user's and the workspace's log are the source of everything else. Drafts and pending messages are stored.
   if (channel.includes(":")) reloadThrough(client().regionUrl);
   else reloadTimelines(channel);
+  settlePending(channel);
 }
 
 /** Continues from the server's first load. `copied` is what the page has shown until now. */
@@ -206,5 +207,5 @@ function listen(client: Client): void {
     for (const one of timelines()) if (one.error) void one.open();
   });
   startDrafts();
-  restorePending();
+  startPending();
 }

@@ -13,6 +13,7 @@ interface ClientFrame {
   id: string;
   hello: { cursors: Cursor[] };
   post: Commands["post"] & { key: string };
+  react: Commands["react"] & { key: string };
   mark: Commands["mark"] & { key: string };
   range: { channel: string; after: number; limit: number };
   query: Query;
@@ -72,6 +73,7 @@ export class Page {
   /** The Web API. Other methods fail. */
   readonly methods: Record<string, Method> = {};
   reloadsRequested = 0;
+  window = new EventTarget();
   private socket = new EventTarget();
   private readonly tails = new Map<string, number>();
 
@@ -96,6 +98,7 @@ export class Page {
   private async start(boot: Method): Promise<void> {
     this.app?.client().close();
     await settle();
+    this.window = new EventTarget();
     this.methods.boot = boot;
     this.app = await import(new URL(`modules.js?${loads++}`, import.meta.url).href);
     await this.app.start();
@@ -184,7 +187,7 @@ export class Page {
       setTimeout: (callback: () => void, ms = 0) => schedule(callback, ms),
       window: {},
       navigator: {},
-      addEventListener: () => {},
+      addEventListener: (type: string, listener: EventListener) => page.window.addEventListener(type, listener),
       document: Object.assign(new EventTarget(), { hasFocus: () => true }),
       location: { href: "http://localhost/", origin: "http://localhost", reload: () => page.reloadsRequested++ },
       localStorage: storage(),

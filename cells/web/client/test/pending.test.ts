@@ -125,3 +125,73 @@ test("another user of the browser neither sees nor sends a pending message", asy
   await page.load({ user: { id: BOB, name: "bob" } });
   assert.deepEqual([shown(page), keys(page)], [[], []]);
 });
+
+/** Stores or removes a message as another tab does. This is the format of released clients, and must stay readable. */
+function storeElsewhere(page: Page, key: string, text?: string): void {
+  const name = `waggle:TDEMO:${ME}:pending:${key}`;
+  const entry = { key, post: { channel: GENERAL, content: { text } }, sentMs: Date.now(), afterUs: 0 };
+  if (text) localStorage.setItem(name, JSON.stringify(entry));
+  else localStorage.removeItem(name);
+  page.window.dispatchEvent(Object.assign(new Event("storage"), { key: name }));
+}
+
+test("sends a message that a released client has left in storage", async (t) => {
+  const page = await Page.open(t);
+  storeElsewhere(page, "old", "hi");
+  await page.load();
+  assert.deepEqual([shown(page), keys(page)], [["pending hi"], ["old"]]);
+  await acknowledge(page);
+  assert.deepEqual(page.app.namesStartingWith("pending:"), []);
+});
+
+test("sends another tab's message only if it stays unanswered, or before a later one", async (t) => {
+  const page = await Page.open(t);
+  storeElsewhere(page, "answered", "one");
+  storeElsewhere(page, "left", "two");
+  assert.deepEqual([shown(page), keys(page)], [["pending one", "pending two"], []]);
+  storeElsewhere(page, "answered");
+  await page.advance(2000);
+  assert.deepEqual(keys(page), ["left"]);
+  storeElsewhere(page, "earlier", "three");
+  const later = await send(page);
+  assert.deepEqual(keys(page), ["left", "earlier", later]);
+});
+
+test("a refusal does not bring back a message that another tab has discarded", async (t) => {
+  const page = await Page.open(t);
+  storeElsewhere(page, await send(page));
+  await refuse(page, { code: "is_archived" });
+  assert.deepEqual([shown(page), page.app.namesStartingWith("pending:")], [[], []]);
+});
+
+test("history that loads later does not hide a message that repeats an old one", async (t) => {
+  const page = await Page.open(t, { conversations: [{ id: GENERAL, seq: 1, latest_us: 5 }] });
+  await send(page);
+  await page.show([stored(5, "hi", { user: ME })]);
+  assert.deepEqual(shown(page), ["plain hi", "pending hi"]);
+});
+
+test("asks before the page closes only if storage could not take a message", async (t) => {
+  const page = await Page.open(t);
+  const mayClose = () => page.window.dispatchEvent(new Event("beforeunload", { cancelable: true }));
+  await send(page);
+  assert.equal(mayClose(), true);
+  t.mock.method(Object.getPrototypeOf(localStorage), "setItem", () => assert.fail("storage is full"));
+  await send(page);
+  assert.equal(mayClose(), false);
+});
+
+for (const [code, failures] of Object.entries({ already_reacted: [], is_archived: ["This channel is archived."] })) {
+  test(`a reaction keeps its key across a reload, and is shown until the refusal ${code}`, async (t) => {
+    const page = await Page.open(t);
+    void page.app.sendChange({ kind: "react", channel: GENERAL, targetUs: 5, name: "eyes" });
+    const [first] = page.sent("react");
+    assert.deepEqual(page.app.namesStartingWith("pending:"), [], "a released client would take it for a post");
+    await page.load();
+    const [second] = page.sent("react");
+    const count = () => page.app.withChanges(GENERAL, { us: 5, user: BOB, text: "", kind: "plain" }).reactions?.length;
+    assert.deepEqual([second?.key, count()], [first?.key, 1]);
+    await page.say({ re: second?.id, refused: { code } });
+    assert.deepEqual([count(), page.app.unsent.value.map((one) => one.failure)], [undefined, failures]);
+  });
+}

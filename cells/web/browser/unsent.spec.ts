@@ -1,0 +1,102 @@
+import type { Page } from "@playwright/test";
+import { Link } from "../testing/link";
+import { inspectWithPhone } from "./accessibility";
+import { act, test as base, button, composer, expect, message, say, sidebarLink, team } from "./fixtures";
+
+const test = base.extend<{ link: Link }>({
+  link: async ({ server }, use) => {
+    const link = await Link.to(server.url);
+    await use(link);
+    link.close();
+  },
+});
+
+const unsent = (page: Page) => page.getByRole("list", { name: "Unsent" }).getByRole("listitem");
+
+async function reconnect(page: Page, link: Link): Promise<void> {
+  link.restore();
+  await page.evaluate(() => dispatchEvent(new Event("online")));
+}
+
+test("a message stays visible after its author was removed from the channel", async ({ server, visit, link }) => {
+  const { ada, bob, name } = await team(server);
+  const channel = (await server.api(bob, "conversations.create", { name: "board", is_private: true })).channel.id;
+  const invite = () => server.api(bob, "conversations.invite", { channel, users: ada.id });
+  await invite();
+  const page = await visit(`/client/${channel}`, { as: ada, through: link.url });
+  await expect(composer(page)).toBeVisible();
+  link.cut();
+  await say(page, "The minutes of the meeting");
+  await server.api(bob, "conversations.kick", { channel, user: ada.id });
+  await reconnect(page, link);
+  await expect(unsent(page)).toContainText(/The minutes of the meeting.*Not sent/);
+  await inspectWithPhone(page, "unsent-removed");
+
+  await sidebarLink(page, name).click();
+  await page.reload();
+  await expect(sidebarLink(page, "Unsent 1")).toBeVisible();
+  await page.getByRole("link", { name: "Show unsent" }).click();
+  await button(page, /^Account/).click();
+  await page.getByRole("menuitem", { name: "Sign out" }).click();
+  await button(page.getByRole("dialog", { name: "discard unsent work" }), "Cancel").click();
+  await invite();
+  await button(unsent(page), "Try again").click();
+  await expect(page.getByText("Nothing is waiting")).toBeVisible();
+  expect(await server.texts(bob, channel)).toEqual(["The minutes of the meeting"]);
+});
+
+test("a tab shows and sends a closed tab's message, in a channel that neither has loaded", async ({
+  server,
+  visit,
+  link,
+}) => {
+  const { ada, name, channel } = await team(server);
+  const page = await visit("/", { as: ada, through: link.url });
+  const other = await page.context().newPage();
+  await other.goto("/");
+  for (const tab of [page, other]) await expect(composer(tab)).toBeVisible();
+  link.cut();
+  for (const tab of [page, other]) await sidebarLink(tab, name).click();
+  await say(other, "From the train");
+  for (const tab of [page, other]) await expect(tab.locator("article.pending")).toContainText("From the train");
+  await other.close();
+  await inspectWithPhone(page, "unsent-unloaded");
+  await reconnect(page, link);
+  await expect(message(page, "From the train")).toHaveClass(/plain/);
+  expect(await server.texts(ada, channel)).toEqual(["From the train"]);
+});
+
+test("offline reactions, deletions and edits show at once, and outlast the page", async ({ server, visit, link }) => {
+  const { ada, channel, path } = await team(server);
+  for (const text of ["agreed", "mistake", "typo"]) await server.post(ada, channel, text);
+  const ts = await server.post(ada, channel, "outdated");
+  const page = await visit(path, { as: ada, through: link.url });
+  await expect(message(page, "outdated")).toBeVisible();
+  await expect(composer(page)).toBeVisible();
+  link.cut();
+  for (const name of ["eyes", "+1", "+1"]) await act(page, "agreed", `React with ${name}`);
+  const reactions = message(page, "agreed").getByRole("button", { pressed: true });
+  await expect(reactions).toHaveAttribute("aria-busy", "true");
+  await act(page, "mistake", "More actions", "Delete message");
+  await button(page, "Delete").click();
+  await expect(message(page, "mistake")).toContainText("Deleting…");
+  for (const text of ["typo", "outdated"]) {
+    await act(page, text, "More actions", "Edit message");
+    await page.getByRole("textbox", { name: "Edit message" }).fill(`${text}, corrected`);
+    await button(page, "Save").click();
+    await expect(message(page, `${text}, corrected`)).toContainText("Saving…");
+  }
+  await inspectWithPhone(page, "unsent-changes");
+
+  await page.goto("about:blank");
+  await server.api(ada, "chat.delete", { channel, ts });
+  link.restore();
+  await page.goto(path);
+  await expect.poll(() => server.texts(ada, channel)).toEqual(["agreed", "typo, corrected"]);
+  await expect(page.locator("[data-awaits], .reactions [aria-busy=true]")).toHaveCount(0);
+  await expect(reactions).toHaveAccessibleName("eyes, 1 reaction");
+  await inspectWithPhone(page, "unsent-notice");
+  await page.getByRole("link", { name: "Show unsent" }).click();
+  await expect(unsent(page)).toContainText(/outdated, corrected.*That message no longer exists/);
+  await inspectWithPhone(page, "unsent");
+});
