@@ -5,11 +5,13 @@ import { Download, Upload } from "lucide";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { hasStopped, type Job, JobCard, useJobs } from "../screens/archives";
 import { explain } from "../state/errors";
+import { isOwner } from "../state/rights";
 import { send } from "../state/uploads";
 import { Button } from "../ui/controls";
 import { t } from "../ui/i18n";
 import { reporting } from "../ui/overlay";
 import { admin } from "./commands";
+import { FirstLinks } from "./FirstLinks";
 import { ask, Progress, Section, Toggle } from "./parts";
 
 interface Props {
@@ -157,9 +159,11 @@ function Imports({ jobs, reload }: Props) {
 export function Transfer() {
   const { value, placeholder, reload } = useJobs();
   if (!value) return placeholder;
+  const imported = value.filter(({ kind, state, dry_run }) => kind === "import" && state === "done" && !dry_run);
   return (
     <>
       <Imports jobs={value.filter(({ kind }) => kind === "import")} reload={reload} />
+      {isOwner.value && <FirstLinks imports={imported.map(({ id }) => id).join()} />}
       <Exports jobs={value.filter(({ kind }) => kind === "export")} reload={reload} />
     </>
   );

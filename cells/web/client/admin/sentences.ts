@@ -92,6 +92,7 @@ const ACTIONS: Record<string, string> = {
   "user.deactivate": t("deactivate {user}"),
   "user.end_sessions": t("end the sessions of {user}"),
   "user.erase": t("erase {user}"),
+  "user.first_link": t("create a first sign-in link for {user}"),
   "user.link": t("create a sign-in link for {user}"),
   "user.reactivate": t("reactivate {user}"),
   "user.rename": t("rename {user}"),
@@ -125,6 +126,7 @@ const IRREGULAR: Record<string, string> = {
 const SIGN_IN_METHODS: Record<string, string> = {
   password: t("a password"),
   link: t("a link"),
+  "first-link": t("a first sign-in link"),
   invitation: t("an invitation"),
   sso: t("single sign-on"),
 };

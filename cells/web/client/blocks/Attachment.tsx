@@ -1,9 +1,11 @@
 // Slack's attachments, which also carry link previews.
 
 import { h } from "preact";
+import { isSlackLink } from "../state/importedLinks";
 import { Link } from "../text/inline";
 import { InlineMrkdwn, Mrkdwn } from "../text/Mrkdwn";
 import { unescaped } from "../text/markup";
+import { t } from "../ui/i18n";
 import { AttachmentAction } from "./AttachmentAction";
 import { Blocks } from "./Blocks";
 import { type Json, objects, string } from "./json";
@@ -59,6 +61,11 @@ export function Attachment({ of, position }: { of: Json; position: number }) {
             <small class="muted">
               <InlineMrkdwn text={text("footer")} />
             </small>
+          )}
+          {isSlackLink(text("from_url")) && (
+            <div>
+              <Link url={of.from_url}>{t("View message")}</Link>
+            </div>
           )}
         </div>
         <RemoteImage look="block-thumb" url={of.thumb_url} />

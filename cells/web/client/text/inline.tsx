@@ -4,16 +4,33 @@ import type { ComponentChildren } from "preact";
 import { showProfile } from "../screens/people";
 import { findEmoji } from "../state/emoji";
 import { myId } from "../state/http";
+import { isSlackLink, useImportedPath } from "../state/importedLinks";
 import { conversationPath } from "../state/router";
 import { isMyUsergroup, usergroup } from "../state/usergroups";
 import { withoutBidiControls } from "../state/users";
 import { dateAndTime } from "../ui/format";
 import { referenceText, safeImageUrl, safeUrl, splitReference, unescaped } from "./markup";
 
+/** Opens the imported copy of its target, if there is one. */
+function SlackLink({ href, children }: { href: string; children: ComponentChildren }) {
+  const path = useImportedPath(href);
+  return (
+    <a
+      href={path ?? href}
+      title={path ? undefined : href}
+      target={path ? undefined : "_blank"}
+      rel="noopener noreferrer"
+    >
+      <bdi>{children}</bdi>
+    </a>
+  );
+}
+
 /** A link to a URL from a message. An unsafe URL leaves only the text. */
 export function Link({ url, children }: { url: unknown; children: ComponentChildren }) {
   const href = safeUrl(url);
   if (!href) return <>{children}</>;
+  if (isSlackLink(href)) return <SlackLink href={href}>{children}</SlackLink>;
   return (
     <a href={href} title={href} target="_blank" rel="noopener noreferrer">
       <bdi>{children}</bdi>
