@@ -10,6 +10,7 @@ import { copiedWorkspaces, forgetCopy } from "./state/copies";
 import { RequestError, retrying, web } from "./state/http";
 import { keepInstalled } from "./state/installation";
 import { trackAttention } from "./state/notifications";
+import { watchOtherWorkspaces } from "./state/otherWorkspaces";
 import { address, navigate, route, startRouter } from "./state/router";
 import { start } from "./state/sync";
 import { chooseWorkspace, tabWorkspace } from "./state/tab";
@@ -82,6 +83,7 @@ async function openWorkspace(): Promise<void> {
     trackAttention();
     display(<Workspace />);
     keepInstalled();
+    watchOtherWorkspaces();
   } catch (error) {
     showFailure(error, openWorkspace);
   }

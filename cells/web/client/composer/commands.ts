@@ -1,5 +1,6 @@
 // The built-in slash commands. A command that fails leaves its text in the message box.
 
+import { directChannel } from "../screens/people";
 import { offers } from "../state/apps";
 import { client } from "../state/connection";
 import { type Conversation, ensureConversation, isDirect, label } from "../state/conversations";
@@ -8,9 +9,9 @@ import { api, myId, RequestError } from "../state/http";
 import { sendMessage } from "../state/pending";
 import { channelPrefs, loadPrefs, prefs, saveChannel, snoozedUntilMs } from "../state/prefs";
 import { isAway, setAway } from "../state/presence";
-import { navigate } from "../state/router";
+import { conversationPath, navigate } from "../state/router";
 import { usergroup } from "../state/usergroups";
-import { escaped, toMarkup } from "../text/markup";
+import { escaped, lookUpNames, toMarkup, toTyped } from "../text/markup";
 import { shortTime } from "../ui/format";
 import { t } from "../ui/i18n";
 import { confirmThen, reporting, toast } from "../ui/overlay";
@@ -152,6 +153,25 @@ async function leave(_: string, { channel }: Destination): Promise<void> {
   confirmThen({ title, body: t("You will need an invitation to come back."), yes: t("Leave") }, () => reporting(act()));
 }
 
+/** Only the first name is the recipient, because the message may begin with another one. */
+async function dm(typed: string): Promise<void> {
+  const [, user, rest = ""] = toMarkup(typed).match(/^<@(\w+)>[,:]?(?:\s+(.*))?$/s) ?? [];
+  if (!user) refuse(t("Start with a person of this workspace, as in “/dm @ada Hello”. Nothing was sent."));
+  const content = rest ? toContent(toTyped(rest)) : undefined;
+  const to = { channel: await directChannel([user]), threadUs: 0, replyBroadcast: false };
+  if (content) sendMessage({ ...to, content });
+  navigate(conversationPath(to.channel));
+}
+
+async function join(typed: string): Promise<void> {
+  if (!typed) refuse(t("Name a channel, as in “/join #design”."));
+  const name = `#${typed.replace(/^#/, "").replace(/\s+/g, "-")}`;
+  await lookUpNames(name);
+  const channel = toMarkup(name).match(/^<#(\w+)[^>]*>$/)?.[1] ?? refuse(t("No channel {name} was found.", { name }));
+  if (!ensureConversation(channel).isMember) await api("conversations.join", { channel });
+  navigate(conversationPath(channel));
+}
+
 const BUILT_IN: Command[] = [
   { name: "/remind", usage: t("[me or #channel] [what] [when]"), desc: t("Set a reminder"), run: remind },
   { name: "/status", usage: t("[:emoji:] [text]"), desc: t("Set or clear your status"), run: status },
@@ -162,6 +182,8 @@ const BUILT_IN: Command[] = [
   { name: "/shrug", usage: t("[text]"), desc: t("Add a shrug to your message"), run: shrug },
   { name: "/away", desc: t("Appear as away, or as active again"), run: away },
   { name: "/mute", desc: t("Mute or unmute this conversation"), run: mute },
+  { name: "/dm", usage: t("@person [text]"), desc: t("Send a direct message"), run: dm },
+  { name: "/join", usage: t("#channel"), desc: t("Join and open a channel"), run: join },
   { name: "/leave", desc: t("Leave this channel"), run: leave },
 ];
 

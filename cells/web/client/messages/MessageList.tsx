@@ -4,6 +4,7 @@ import { ArrowDown } from "lucide";
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { Receipts } from "../inbox/Receipts";
+import { DayButton } from "../navigation/JumpToDate";
 import { hasBooted, myId } from "../state/http";
 import { pending, pendingIn } from "../state/pending";
 import type { Timeline } from "../state/timeline";
@@ -46,7 +47,7 @@ function RowContent({ row, timeline, canAct, targetUs, introduction }: ListProps
     <>
       {row.startsDay && (
         <div class="divider day">
-          <span>{dayName(message.us)}</span>
+          {timeline.threadUs ? dayName(message.us) : <DayButton channel={timeline.channel} us={message.us} />}
         </div>
       )}
       {row.startsUnread && (

@@ -7,7 +7,7 @@ import { useNow } from "../state/clock";
 import { refreshDnd, usePausedUntilMs } from "../state/dnd";
 import { user } from "../state/users";
 import { EmojiGlyph } from "../text/inline";
-import { shortTime } from "../ui/format";
+import { hourCycle, shortTime } from "../ui/format";
 import { Icon } from "../ui/Icon";
 import { t } from "../ui/i18n";
 
@@ -70,7 +70,11 @@ export function PauseText({ id }: { id: string }): JSX.Element | null {
 export function LocalTime({ zone }: { zone: string }): JSX.Element | null {
   const now = useNow((Math.floor(Date.now() / MINUTE_MS) + 1) * MINUTE_MS);
   try {
-    const time = new Date(now).toLocaleTimeString(undefined, { timeStyle: "short", timeZone: zone });
+    const time = new Date(now).toLocaleTimeString(undefined, {
+      timeStyle: "short",
+      timeZone: zone,
+      hourCycle: hourCycle.value,
+    });
     return (
       <span class="fact">
         <Icon of={Clock} size={15} /> {t("{time} local time", { time })}

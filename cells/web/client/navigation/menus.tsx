@@ -2,10 +2,13 @@
 
 import {
   ArrowDown,
+  ArrowDownAZ,
   ArrowUp,
   Bell,
   BellOff,
+  CalendarDays,
   CheckCheck,
+  Clock,
   Files,
   FolderInput,
   FolderPlus,
@@ -23,6 +26,7 @@ import { conversationPath, navigate, route } from "../state/router";
 import {
   createSection,
   deleteSection,
+  isByRecency,
   isCustom,
   isMuted,
   listedConversations,
@@ -33,12 +37,14 @@ import {
   sections,
   setOpen,
   setStarred,
+  sortByRecency,
   starred,
 } from "../state/sidebar";
 import { Field, Form } from "../ui/controls";
 import { t } from "../ui/i18n";
 import { closeOverlay, confirmThen, Dialog, type MenuItem, reporting, show, showMenu } from "../ui/overlay";
 import { BookmarkDialog, mayBookmark } from "./Bookmarks";
+import { JumpToDate } from "./JumpToDate";
 
 const NAME_CHARS_MAX = 80;
 
@@ -86,10 +92,16 @@ export function showSectionMenu(event: Event, section: Section): void {
     body: t("Its conversations return to Channels and Direct messages."),
     yes: t("Delete"),
   };
+  const isRecent = isByRecency(section.id);
   showMenu(event, section.name, [
     { label: t("Create a section"), icon: FolderPlus, act: () => show(<SectionDialog />) },
     above && { label: t("Move up"), icon: ArrowUp, act: () => reporting(moveSection(section.id, above.id)) },
     below && { label: t("Move down"), icon: ArrowDown, act: () => reporting(moveSection(section.id, below.id)) },
+    {
+      label: isRecent ? t("Sort by name") : t("Sort by recent activity"),
+      icon: isRecent ? ArrowDownAZ : Clock,
+      act: () => reporting(sortByRecency(section.id, !isRecent)),
+    },
     isCustom(section) && {
       label: t("Rename section"),
       icon: Pencil,
@@ -141,6 +153,7 @@ export function showConversationMenu(event: Event, one: Conversation): void {
   showMenu(event, label(one), [
     unreadCount(one) > 0 && { label: t("Mark as read"), icon: CheckCheck, act: () => reporting(markAllRead([one])) },
     ...(one.isMember ? memberItems(one) : []),
+    { label: t("Jump to a date"), icon: CalendarDays, act: () => show(<JumpToDate channel={one.id} />) },
     { label: t("Files"), icon: Files, act: () => navigate(`/client/files/${one.id}`) },
     mayBookmark(one) && {
       label: t("Add a bookmark"),

@@ -20,9 +20,9 @@ import {
 import { api, hasBooted, myId } from "../state/http";
 import { loadPins, pins } from "../state/pins";
 import { isGuest, may, mayPost } from "../state/rights";
-import { conversationPath, navigate, type Route } from "../state/router";
-import { save } from "../state/storage";
+import { conversationPath, navigate, type Route, route } from "../state/router";
 import { type Timeline, timeline } from "../state/timeline";
+import { recordVisit } from "../state/visits";
 import { InlineMrkdwn } from "../text/Mrkdwn";
 import { Button, IconButton } from "../ui/controls";
 import { Icon } from "../ui/Icon";
@@ -147,17 +147,21 @@ function prepare(list: Timeline, of: Conversation, targetUs: number | undefined)
 function ChannelMessages({ of, targetUs }: { of: Conversation; targetUs?: number }) {
   conversationChanges.track();
   const list = timeline(of.id);
-  useMemo(() => prepare(list, of, targetUs), [targetUs, hasBooted.value]);
+  // Each jump scrolls to its target, even if the previous one had the same.
+  const jump = targetUs && route.value;
+  const jumps = useRef(0);
+  useMemo(() => jump && jumps.current++, [jump]);
+  useMemo(() => prepare(list, of, targetUs), [jump, hasBooted.value]);
   const reading = useChannelReading(of, list);
   useEffect(() => {
-    save("last-conversation", of.id);
+    recordVisit(of.id);
     if (hasBooted.value && (!pins.value[of.id] || !of.isMember)) loadPins(of.id).catch(() => {});
   }, [hasBooted.value]);
   const visit = useRef(targetUs);
   visit.current = targetUs ?? visit.current;
   return (
     <MessageList
-      key={visit.current}
+      key={jumps.current}
       timeline={list}
       label={t("Messages")}
       canAct={canWrite(of)}

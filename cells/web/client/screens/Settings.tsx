@@ -11,11 +11,12 @@ import { api, isSigningOut, myId, session, token, web } from "../state/http";
 import { clearDevice } from "../state/installation";
 import { askForNotifications, permission } from "../state/notifications";
 import { unsent } from "../state/pending";
+import { savePrefs } from "../state/prefs";
 import { clearStorage } from "../state/storage";
 import { chooseWorkspace } from "../state/tab";
 import { refreshUser, user } from "../state/users";
 import { Button, Field, Form, Tabs } from "../ui/controls";
-import { dateAndTime } from "../ui/format";
+import { dateAndTime, hourCycle } from "../ui/format";
 import { Icon } from "../ui/Icon";
 import { LANGUAGES, language, setLanguage, t } from "../ui/i18n";
 import { closeOverlay, confirmThen, Dialog, reporting, toast } from "../ui/overlay";
@@ -34,6 +35,8 @@ const PERMISSIONS: Record<string, string> = {
   denied: t("Blocked. Allow notifications for this site in your browser's settings."),
   unsupported: t("This browser does not offer them for this site."),
 };
+
+const CLOCKS = { "": t("As in the browser"), h23: t("24 hours (16:30)"), h12: t("12 hours (4:30 PM)") };
 
 const METHODS: Record<string, string> = {
   sso: t("single sign-on"),
@@ -116,6 +119,12 @@ function Preferences() {
       </fieldset>
       <SelectField label={t("Language")} options={Object.entries(LANGUAGES)} value={language} onSelect={setLanguage} />
       <TimeZoneSetting />
+      <SelectField
+        label={t("Clock")}
+        options={Object.entries(CLOCKS)}
+        value={hourCycle.value ?? ""}
+        onSelect={(cycle) => reporting(savePrefs({ time24: cycle ? cycle === "h23" : null }))}
+      />
       <ReceiptsSetting />
       <div class="field">
         <strong>{t("Desktop notifications")}</strong>

@@ -5,6 +5,7 @@ import { onSidebarKey } from "../navigation/keyboard";
 import { PageLinks } from "../navigation/PageLinks";
 import { Sections } from "../navigation/Sections";
 import { keyName, Shortcuts } from "../navigation/Shortcuts";
+import { SidebarLists } from "../navigation/SidebarLists";
 import { StatusEditor } from "../navigation/StatusEditor";
 import { StatusText, useStatus } from "../navigation/UserStatus";
 import { usePausedUntilMs } from "../state/dnd";
@@ -75,7 +76,7 @@ export const Sidebar = memo<object>(() => {
         <span class="grow">{t("Jump or search")}</span>
         <kbd>{keyName("Mod")} K</kbd>
       </button>
-      <div class="sidebar-lists">
+      <SidebarLists>
         <PageLinks />
         <Sections />
         {may("invite") && (
@@ -86,7 +87,7 @@ export const Sidebar = memo<object>(() => {
             {t("Invite people")}
           </button>
         )}
-      </div>
+      </SidebarLists>
       {permission.value === "default" && (
         <button type="button" class="sidebar-action hint" onClick={askForNotifications}>
           <span class="conversation-icon">

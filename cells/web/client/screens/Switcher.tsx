@@ -1,15 +1,16 @@
 // The quick switcher, which finds conversations and people and leads to the search page.
 
 import { Search } from "lucide";
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { Avatar } from "../messages/Avatar";
 import { PAGES, type Page } from "../navigation/pages";
 import { UserStatus } from "../navigation/UserStatus";
 import { searchPath } from "../search/query";
 import { type Conversation, conversations, findChannels, title, unreadCount } from "../state/conversations";
-import { conversationPath, navigate } from "../state/router";
+import { conversationPath, navigate, route } from "../state/router";
 import { attention } from "../state/sidebar";
 import { activeUsers, displayName, type SlackUser, searchWords } from "../state/users";
+import { recentVisits } from "../state/visits";
 import { type Choice, ranked, useChoices } from "../ui/choices";
 import { SearchField } from "../ui/controls";
 import { Icon } from "../ui/Icon";
@@ -62,15 +63,24 @@ function pageChoice({ name, icon, label }: Page): Choice & { words: string } {
   return { key: `page:${name}`, words: label, content, pick: () => go(`/client/${name}`) };
 }
 
+/** Returns the conversations: the last visited ones but the open one, then the unread ones, then the active ones. */
+function byRelevance(): Conversation[] {
+  const visited = recentVisits()
+    .filter((id) => id !== route.peek().channel)
+    .reverse();
+  const visit = (one: Conversation) => visited.indexOf(one.id);
+  const weight = (one: Conversation) =>
+    Number(one.isMember) + Math.sign(attention(one).unread) + Math.sign(attention(one).mentions);
+  return conversations().sort((a, b) => visit(b) - visit(a) || weight(b) - weight(a) || b.latestUs - a.latestUs);
+}
+
 export function Switcher() {
   const [query, setQuery] = useState("");
   const typed = query.replace(/^[#@]/, "");
   findChannels(typed);
-  const weight = (one: Conversation) =>
-    Number(one.isMember) + Math.sign(attention(one).unread) + Math.sign(attention(one).mentions);
-  const known = conversations()
-    .filter((one) => !one.info?.is_archived && !(query && one.info?.is_im))
-    .sort((a, b) => weight(b) - weight(a));
+  // A message that arrives meanwhile must not change the choice that Enter opens.
+  const all = useMemo(byRelevance, [conversations().length]);
+  const known = all.filter((one) => !one.info?.is_archived && !(query && one.info?.is_im));
   const candidates = [...known.map(conversationChoice), ...(query ? activeUsers(typed).map(personChoice) : [])];
   if (typed === query) candidates.push(...PAGES.map(pageChoice));
   const choices: Choice[] = ranked(candidates, typed, ({ words }) => words, RESULTS_MAX);

@@ -1,11 +1,15 @@
 // Switches between the workspaces to which this browser is signed in.
 
 import { Check, ChevronDown, Plus } from "lucide";
+import { useEffect } from "preact/hooks";
 import { retrying, type Session, session, web } from "../state/http";
+import { checkWorkspaces, hasUnreadElsewhere, hasUnreadIn } from "../state/otherWorkspaces";
 import { Icon } from "../ui/Icon";
 import { t } from "../ui/i18n";
 import { Dialog, show } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
+
+const ELSEWHERE = t("Unread messages in another workspace");
 
 interface SignedIn {
   team: Session["team"];
@@ -34,6 +38,7 @@ export function WorkspaceList({ of }: { of: SignedIn[] }) {
                   <bdi>@{user.name}</bdi>
                 </small>
               </span>
+              {hasUnreadIn(team.id) && <span class="workspace-unread">{t("Unread")}</span>}
               {team.id === session.value?.team.id && <Icon of={Check} />}
             </a>
           </li>
@@ -44,6 +49,7 @@ export function WorkspaceList({ of }: { of: SignedIn[] }) {
 
 function Workspaces() {
   const { value, placeholder } = useLoaded(signedInWorkspaces, []);
+  useEffect(() => value && checkWorkspaces(value.map(({ team }) => team.id)), [value]);
   return (
     <Dialog label={t("Workspaces")}>
       {value ? <WorkspaceList of={value} /> : placeholder}
@@ -60,6 +66,7 @@ export function WorkspaceMenu() {
       <span class="visually-hidden">{t("Switch workspace:")}</span>
       <bdi>{session.value?.team.name}</bdi>
       <Icon of={ChevronDown} size={16} />
+      {hasUnreadElsewhere() && <span class="unread-elsewhere" role="img" aria-label={ELSEWHERE} title={ELSEWHERE} />}
     </button>
   );
 }

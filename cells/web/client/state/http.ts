@@ -86,12 +86,12 @@ export async function retrying<Result>(request: () => Promise<Result>): Promise<
 }
 
 /** Selects this tab's session among the browser's cookies. */
-export const workspaceHeader = () => ({ "waggle-workspace": tabWorkspace() });
+export const workspaceHeader = (team = tabWorkspace()) => ({ "waggle-workspace": team });
 
-/** Calls a cookie route. */
-export function web<Result>(route: string, body: object = {}): Promise<Result> {
+/** Calls a cookie route, by default in this tab's workspace. */
+export function web<Result>(route: string, body: object = {}, team?: string): Promise<Result> {
   return post(`/web/${route}`, {
-    headers: { "content-type": "application/json", ...workspaceHeader() },
+    headers: { "content-type": "application/json", ...workspaceHeader(team) },
     body: JSON.stringify(body),
     credentials: "include",
   });

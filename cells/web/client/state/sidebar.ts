@@ -28,6 +28,7 @@ export interface Section {
 }
 
 const SECTIONS_MAX = 50;
+const HOLD_MS = 1500;
 const BUILT_IN = new Map([
   ["starred", t("Starred")],
   ["channels", t("Channels")],
@@ -69,8 +70,7 @@ const listed = computed(() =>
 );
 const stored = computed(() => JSON.stringify(prefs.value?.sidebar_sections ?? []));
 
-/** The sections in their order, each with the conversations that it shows. */
-export const sections = computed((): Section[] => {
+const alphabetical = computed((): Section[] => {
   const all = readSections(JSON.parse(stored.value));
   const chosen = new Map(all.flatMap(({ id, channels }) => channels.map((channel) => [channel, id] as const)));
   const shown = new Map<string, Section>(all.map((section) => [section.id, { ...section, channels: [] }]));
@@ -82,6 +82,47 @@ export const sections = computed((): Section[] => {
   }
   return [...shown.values()];
 });
+
+/** The ids of the sections that are sorted by recent activity, with commas between them. */
+const byRecency = computed(() => string(prefs.value?.sidebar_recent_sections));
+export const isByRecency = (id: string): boolean => byRecency.value.split(",").includes(id);
+
+export function sortByRecency(section: string, isOn: boolean): Promise<unknown> {
+  const ids = alphabetical.value.map(({ id }) => id).filter((id) => (id === section ? isOn : isByRecency(id)));
+  return savePrefs({ sidebar_recent_sections: ids.join() });
+}
+
+const heldUs = signal<Map<string, number> | undefined>(undefined);
+let holdTimer: ReturnType<typeof setTimeout> | undefined;
+
+/** Keeps the order for a moment, so that a new message does not move the row at which the user is aiming. */
+export function holdOrder(): void {
+  if (!byRecency.value) return;
+  heldUs.value ??= new Map(conversations().map(({ id, latestUs }) => [id, latestUs]));
+  clearTimeout(holdTimer);
+  holdTimer = setTimeout(() => {
+    heldUs.value = undefined;
+  }, HOLD_MS);
+}
+
+function activityUs(id: string): number {
+  if (heldUs.value) return heldUs.value.get(id) ?? 0;
+  const one = conversation(id);
+  if (one) trackCounts(one);
+  return one?.latestUs ?? 0;
+}
+
+function newestFirst(section: Section): Section {
+  const times = section.channels.map((id) => ({ id, us: activityUs(id) }));
+  return { ...section, channels: times.sort((a, b) => b.us - a.us).map(({ id }) => id) };
+}
+
+const ordered = computed(() =>
+  JSON.stringify(alphabetical.value.map((section) => (isByRecency(section.id) ? newestFirst(section) : section))),
+);
+
+/** The sections in their order, each with the conversations that it shows. */
+export const sections = computed((): Section[] => JSON.parse(ordered.value));
 
 /** Returns the sidebar's conversations in their order. */
 export const listedConversations = (): Conversation[] =>

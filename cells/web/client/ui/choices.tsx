@@ -22,8 +22,14 @@ export function ranked<Entry>(
       .replace(/[\u0300-\u036f]/g, "")
       .toLowerCase();
   const needle = fold(query.trim());
+  // A space, dash, dot or underscore inside the query stands for any of them, so "proj 12" finds `proj-12`.
+  const spaced = (text: string) => text.replace(/[\s._-]+/g, " ");
+  const phrase = spaced(needle);
+  const hasSeparator = phrase.trim().includes(" ");
+  const rankSpaced = (text: string) =>
+    text === phrase ? 0.5 : text.startsWith(phrase) ? 1 : text.includes(phrase) ? 3 : -1;
   const rank = (text: string) => {
-    if (!text.includes(needle)) return -1;
+    if (!text.includes(needle)) return hasSeparator ? rankSpaced(spaced(text)) : -1;
     if (`${text} `.startsWith(`${needle} `)) return 0;
     return text.startsWith(needle) ? 1 : text.includes(` ${needle}`) ? 2 : 3;
   };

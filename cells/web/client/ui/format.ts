@@ -1,16 +1,21 @@
 // Times and quantities in the browser's locale.
 
+import { computed } from "@preact/signals";
+import { prefs } from "../state/prefs";
 import { t } from "./i18n";
 
 const DAY_MS = 86_400_000;
 
+/** The user's choice of clock, stored under Slack's name. Undefined leaves it to the locale. */
+export const hourCycle = computed(() => {
+  const is24 = String(prefs.value?.time24);
+  return is24 === "true" ? "h23" : is24 === "false" ? "h12" : undefined;
+});
+
 /** Creating a format is slow, so each is created on its first use. */
 function formatter(options: Intl.DateTimeFormatOptions) {
-  let format: Intl.DateTimeFormat | undefined;
-  return (us: number) => {
-    format ??= new Intl.DateTimeFormat(undefined, options);
-    return format.format(us / 1000);
-  };
+  const format = computed(() => new Intl.DateTimeFormat(undefined, { ...options, hourCycle: hourCycle.value }));
+  return (us: number) => format.value.format(us / 1000);
 }
 
 export const timeOfDay = formatter({ hour: "numeric", minute: "2-digit" });
