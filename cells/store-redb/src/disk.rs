@@ -10,6 +10,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
+use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// Size of redb's header at the start of the file. In a file whose creation was interrupted, the rest is zero.
 const HEADER_BYTES: u64 = 4096;
@@ -17,6 +18,16 @@ const HEADER_BYTES: u64 = 4096;
 const UNFINISHED_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// Length of redb's magic number.
 const MAGIC_BYTES: usize = 9;
+
+/// Returns whether this thread can pass its other tasks to another thread. A shard and a simulated node cannot.
+pub fn can_block_in_place() -> bool {
+    Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread)
+}
+
+/// Runs disk I/O. If a read in place causes it, the thread's other tasks move first, so a slow disk delays none of them.
+fn blocking<T>(io: impl FnOnce() -> T) -> T {
+    if can_block_in_place() { tokio::task::block_in_place(io) } else { io() }
+}
 
 /// An operating system file with positional reads and writes.
 #[derive(Debug)]
@@ -129,7 +140,7 @@ impl StorageBackend for Disk {
         self.record_error(self.backend.len())
     }
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.record_error(self.backend.read(offset, out))
+        self.record_error(blocking(|| self.backend.read(offset, out)))
     }
     fn set_len(&self, len: u64) -> io::Result<()> {
         self.change(|| self.backend.set_len(len))
@@ -144,7 +155,8 @@ impl StorageBackend for Disk {
         self.record_error(synced)
     }
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.change(|| self.backend.write(offset, data))
+        // A read can write too, to make room in the cache.
+        blocking(|| self.change(|| self.backend.write(offset, data)))
     }
     fn close(&self) -> io::Result<()> {
         Ok(()) // the backend outlives each database; see `release`

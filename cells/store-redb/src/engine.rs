@@ -7,6 +7,9 @@
 mod checkpoint;
 mod commit;
 mod file;
+mod reader;
+
+pub use reader::Reader;
 
 use crate::disk::Disk;
 use crate::pending::{Needs, Pending};
@@ -159,6 +162,8 @@ pub struct Engine {
     writes: std::sync::Mutex<Option<Backlog>>,
     /// Each long snapshot holds a clone.
     long_snapshots: Arc<()>,
+    /// No read runs in place before this time.
+    in_place_from: Mutex<Duration>,
     state: RwLock<State>,
 }
 
@@ -224,8 +229,19 @@ impl Engine {
             closed: false,
         };
         let wal_has_erased = (path.is_some() && wal.as_ref().is_some_and(Wal::has_content)).into();
-        let (writes, long_snapshots, state) = (Default::default(), Arc::default(), RwLock::new(state));
-        Ok(Self { host, path, space, wal, wal_has_erased, config, writes, long_snapshots, state })
+        let ((writes, long_snapshots, in_place_from), state) = (Default::default(), RwLock::new(state));
+        Ok(Self {
+            host,
+            path,
+            space,
+            wal,
+            wal_has_erased,
+            config,
+            writes,
+            long_snapshots,
+            in_place_from,
+            state,
+        })
     }
 
     /// Excludes all other commits and whole checkpoints. While the file is being rewritten, the caller must add the
@@ -260,21 +276,7 @@ impl Engine {
         needs: &Needs,
         work: impl Fn(&ReadTransaction) -> Result<T>,
     ) -> Result<T, StoreError> {
-        self.with_database(|state, database| work(&state.snapshot(database, needs)?))
-    }
-
-    /// Runs `work` on a snapshot and on what `copy` takes from the appends that the snapshot lacks.
-    pub fn read_with_pending<P, T>(
-        &self,
-        copy: impl Fn(&Pending) -> P,
-        work: impl Fn(&ReadTransaction, P) -> Result<T>,
-    ) -> Result<T, StoreError> {
-        self.with_database(|state, database| {
-            let pending = state.pending();
-            let (snapshot, copied) = (database.begin_read()?, copy(&pending));
-            drop(pending);
-            work(&snapshot, copied)
-        })
+        self.reader().read(needs, work)
     }
 
     fn with_database<T>(&self, work: impl Fn(&State, &Database) -> Result<T>) -> Result<T, StoreError> {

@@ -50,7 +50,7 @@ use cluster::host::Host;
 use cluster::node::NodeId;
 use cluster::ownership::claims::{Claim, ClaimOutcome, Claims, ClaimsError, MembershipChange};
 use cluster::ownership::slots::Slot;
-use engine::{Engine, EngineError};
+use engine::{Engine, EngineError, Reader};
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
 use pending::Needs;
@@ -138,7 +138,26 @@ impl RedbStore {
         operation: &'static str,
         work: impl Fn(&ReadTransaction) -> Result<T, EngineError> + Send + 'static,
     ) -> StoreFuture<T> {
-        self.run_read(operation, move |engine| engine.read(&Needs::Nothing, work))
+        self.run_small_read(operation, move |reader| reader.read(&Needs::Nothing, &work))
+    }
+
+    /// Runs a read on the caller's thread if it can, and otherwise on a blocking one.
+    fn run_small_read<T: Send + 'static>(
+        &self,
+        operation: &'static str,
+        work: impl Fn(Reader<'_>) -> Result<T, StoreError> + Send + 'static,
+    ) -> StoreFuture<T> {
+        count(operation);
+        let (host, engine) = (self.host.clone(), self.engine.clone());
+        async move {
+            let Some(found) = engine.read_in_place(&work) else {
+                return host.blocking(move || work(engine.reader())).await.unwrap_or_else(stopping);
+            };
+            // A loop of such reads must let other tasks run.
+            tokio::task::coop::consume_budget().await;
+            Ok(found)
+        }
+        .boxed()
     }
 
     fn run_read<T: Send + 'static>(
@@ -148,11 +167,7 @@ impl RedbStore {
     ) -> StoreFuture<T> {
         count(operation);
         let (host, engine) = (self.host.clone(), self.engine.clone());
-        async move {
-            let answer = host.blocking(move || work(&engine)).await;
-            answer.unwrap_or_else(|| Err(StoreError::Unavailable("this node is stopping".into())))
-        }
-        .boxed()
+        async move { host.blocking(move || work(&engine)).await.unwrap_or_else(stopping) }.boxed()
     }
 
     fn submit(
@@ -163,6 +178,10 @@ impl RedbStore {
         count(operation);
         self.writer.submit(work).boxed()
     }
+}
+
+fn stopping<T>() -> Result<T, StoreError> {
+    Err(StoreError::Unavailable("this node is stopping".into()))
 }
 
 fn count(operation: &'static str) {

@@ -38,7 +38,7 @@ impl RedbStore {
         work: impl Fn(&ReadTransaction, &LogId) -> Result<T> + Send + 'static,
     ) -> StoreFuture<T> {
         let (needs, log) = (Needs::Logs(vec![log.clone()]), log.clone());
-        self.run_read(operation, move |engine| engine.read(&needs, |snapshot| work(snapshot, &log)))
+        self.run_small_read(operation, move |reader| reader.read(&needs, |snapshot| work(snapshot, &log)))
     }
 
     /// Reads anything.
@@ -65,9 +65,9 @@ impl RedbStore {
 
     /// Reads the newest bucket and the head of each log.
     fn read_heads(&self, operation: &'static str, logs: Vec<LogId>) -> StoreFuture<Vec<Option<(u32, Head)>>> {
-        self.run_read(operation, move |engine| {
+        self.run_small_read(operation, move |reader| {
             let copy = |pending: &Pending| logs.iter().map(|log| pending.head(log)).collect::<Vec<_>>();
-            engine.read_with_pending(copy, |snapshot, heads| {
+            reader.read_with_pending(copy, |snapshot, heads| {
                 let head = |(log, head): (_, Option<_>)| {
                     head.map_or_else(|| reads::head(snapshot, log), |head| Ok(Some(head)))
                 };
@@ -131,10 +131,10 @@ impl Store for RedbStore {
     }
     fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
         let log = log.clone();
-        self.run_read("log", move |engine| {
+        self.run_small_read("log", move |reader| {
             let page =
                 |snapshot: &_, pending| reads::log_with_pending(snapshot, &log, (after, limit), pending);
-            engine.read_with_pending(|pending| pending.after(&log, after), page)
+            reader.read_with_pending(|pending| pending.after(&log, after), page)
         })
     }
     fn keys(&self, log: &LogId, bucket: u32) -> StoreFuture<Vec<KeyRecord>> {
@@ -290,7 +290,7 @@ impl Store for RedbStore {
     }
     fn login_snapshots(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
         self.run_read("arrivals", move |engine| {
-            engine.read_with_pending(Pending::tails, |snapshot, tails| {
+            engine.reader().read_with_pending(Pending::tails, |snapshot, tails| {
                 snapshots::login_snapshots(snapshot, &hashes, tails)
             })
         })
