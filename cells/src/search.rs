@@ -13,7 +13,7 @@ pub use crate::compat::search::*;
 /// The embedded index's folder in the data directory.
 const FOLDER: &str = "search";
 /// The longest time for which a change of the embedded index waits for its commit.
-const COMMIT_DELAY: Duration = Duration::from_secs(5);
+const COMMIT_DELAY: Duration = Duration::from_secs(30);
 
 /// Starts the node's indexing. It waits for neither the disk nor OpenSearch. The error names an invalid setting.
 pub(crate) fn start(node: &Node, all: &cells_config::Config) -> Result<(), String> {

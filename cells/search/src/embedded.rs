@@ -9,6 +9,7 @@ mod buffer;
 mod folder;
 mod recent_cursors;
 mod schema;
+mod search;
 
 use actors_channel::consumer::{ConsumerError, SinkFuture};
 use actors_search::condition::Condition;
@@ -188,12 +189,7 @@ impl Index for EmbeddedIndex {
     }
     fn search(&self, request: Request) -> SinkFuture<'_, Hits> {
         let now_us = self.host.now_us();
-        self.run(move |folder| {
-            if folder.is_stale_for(&request)? {
-                folder.flush(now_us)?;
-            }
-            folder.search(&request)
-        })
+        self.run(move |folder| folder.search(&request, now_us))
     }
     fn clear(&self) -> SinkFuture<'_, ()> {
         self.run(OpenFolder::clear)

@@ -60,19 +60,36 @@ fn an_index_that_delays_commits_meets_the_contract() {
 }
 
 #[test]
-fn a_search_commits_only_changes_of_its_result() {
+fn a_search_finds_new_messages_without_a_commit_and_commits_changed_matches() {
     Delayed::run(NEVER, async |delayed| {
         for seq in 2..=50 {
             delayed.write(seq, seq, Some(&format!("note {seq}"))).await;
         }
         assert_eq!(delayed.index.cursors(vec![Delayed::log()]).await, Ok(vec![50]));
         assert_eq!(delayed.search("tea").await, (vec![1], 1));
-        assert_eq!(delayed.search("7").await, (vec![7], 50));
+        assert_eq!(delayed.search("7").await, (vec![7], 1));
+        assert_eq!(delayed.index.count().await, Ok(50));
         delayed.write(51, 7, Some("edited")).await;
         assert_eq!(delayed.search("tea").await, (vec![1], 50));
         assert_eq!(delayed.search("7").await, (vec![], 51));
         delayed.write(52, 1, None).await;
         assert_eq!(delayed.search("tea").await, (vec![], 52));
+    });
+}
+
+#[test]
+fn committed_and_new_matches_are_merged_in_each_order() {
+    Delayed::run(NEVER, async |delayed| {
+        delayed.write(2, 2, Some("tea with milk and two spoons of sugar")).await;
+        delayed.write(3, 3, Some("tea tea tea")).await;
+        for committed in [1, 3] {
+            for (order, expected) in
+                [(Order::Oldest, [1, 2, 3]), (Order::Newest, [3, 2, 1]), (Order::Relevance, [3, 1, 2])]
+            {
+                assert_eq!(found(&delayed.index, phrase("tea"), order).await, expected);
+            }
+            assert_eq!((delayed.committed(), delayed.index.count().await), (committed, Ok(3)));
+        }
     });
 }
 
@@ -114,6 +131,7 @@ fn a_failed_commit_keeps_its_writes_unless_the_index_is_lost() {
         fs::rename(&delayed.folder, &aside).unwrap();
         assert!(delayed.index.count().await.is_err());
         fs::rename(&aside, &delayed.folder).unwrap();
+        assert_eq!(delayed.index.count().await, Ok(2));
         assert_eq!(delayed.search("tea").await, (vec![1, 2], 2));
 
         delayed.write(3, 3, Some("tea")).await;

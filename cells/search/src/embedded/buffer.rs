@@ -2,6 +2,7 @@
 //! they were not committed. It loses the changes together with the moves of their cursors.
 
 use super::folder::OpenFolder;
+use super::schema::{US, message_key};
 use actors_search::condition::Condition;
 use actors_search::document::tag;
 use actors_search::index::{Change, Request};
@@ -11,12 +12,15 @@ use parking_lot::{RwLockUpgradableReadGuard, RwLockWriteGuard};
 use proto::id::{ConversationId, WorkspaceId};
 use proto::ts::Micros;
 use std::collections::BTreeSet;
+use tantivy::collector::Count;
+use tantivy::{Searcher, TantivyDocument};
 
 /// This many changes, or moved cursors, are committed at once.
 const ENTRIES_MAX: usize = 10_000;
 /// So are this many words and tags. Each takes about 56 bytes of memory.
 const WORDS_MAX: usize = 200_000;
-/// Maximum number of changed messages that a search looks up in the index. With more, it commits them.
+/// Maximum number of changed messages that a search looks up in the index, or indexes itself. With more, it
+/// commits them.
 const LOOKUPS_MAX: usize = 256;
 
 #[derive(Default)]
@@ -102,23 +106,45 @@ impl OpenFolder {
         Ok(())
     }
 
-    /// Returns whether a commit could change a search's matches: a buffered message matches, or its committed version.
-    pub(super) fn is_stale_for(&self, request: &Request) -> tantivy::Result<bool> {
+    /// Returns the committed index, and the new messages that match a search and are not in it. Returns `None` if the
+    /// search needs a commit, as it does when a match has been edited or deleted.
+    pub(super) fn buffered_matches(
+        &self,
+        request: &Request,
+    ) -> tantivy::Result<Option<(Searcher, Vec<TantivyDocument>)>> {
         let (Request { workspace, condition, .. }, buffer) = (request, self.buffer.read());
-        let Some(changes) = buffer.changes.get(workspace) else { return Ok(false) };
-        if changes.values().flat_map(|change| &change.document).any(|new| condition.matches_stemmed(new)) {
-            return Ok(true);
-        }
-        let newest_us = self.newest_us()?;
-        let older = changes.keys().filter(|(_, us)| *us <= newest_us).take(LOOKUPS_MAX + 1);
-        let tags: BTreeSet<String> = older.map(|(channel, us)| tag::message(channel, *us)).collect();
-        drop(buffer);
-        match tags.len() {
-            0 => Ok(false),
-            1..=LOOKUPS_MAX => {
-                self.has_match(workspace, &Condition::All(vec![Condition::AnyTag(tags), condition.clone()]))
+        // A commit shows its entries before it empties the buffer, so no message is missing from both.
+        let searcher = self.reader.searcher();
+        let (newest_us, mut new, mut older) = (newest_us(&searcher)?, Vec::new(), BTreeSet::new());
+        for change in buffer.changes.get(workspace).into_iter().flat_map(FastMap::values) {
+            let tag = || tag::message(&change.channel, change.us);
+            let matching = change.document.as_ref().filter(|document| condition.matches_stemmed(document));
+            match (matching, change.us > newest_us) {
+                (Some(document), true) => {
+                    let key = message_key(workspace.as_str(), &tag());
+                    new.push(self.fields.message(&key, workspace, change.version, document));
+                }
+                (Some(_), false) => return Ok(None),
+                (None, false) => _ = older.insert(tag()),
+                (None, true) => {}
             }
-            _ => Ok(true),
+            if new.len().max(older.len()) > LOOKUPS_MAX {
+                return Ok(None);
+            }
         }
+        drop(buffer);
+        if !older.is_empty() {
+            let outdated = Condition::All(vec![Condition::AnyTag(older), condition.clone()]);
+            if searcher.search(&self.fields.query(workspace.as_str(), &outdated), &Count)? > 0 {
+                return Ok(None);
+            }
+        }
+        Ok(Some((searcher, new)))
     }
+}
+
+/// Returns a time that no committed message is newer than.
+fn newest_us(searcher: &Searcher) -> tantivy::Result<Micros> {
+    let mut segments = searcher.segment_readers().iter();
+    segments.try_fold(0, |newest, segment| Ok(segment.fast_fields().u64(US)?.max_value().max(newest)))
 }

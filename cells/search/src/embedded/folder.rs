@@ -6,7 +6,7 @@ use super::schema::{CURSORS, Fields, TOMBSTONES, US, VERSION, message_key};
 use super::without_panic;
 use actors_search::condition::Condition;
 use actors_search::document::tag;
-use actors_search::index::{Change, FORMAT, Hits, Order, Request, TOMBSTONE_LIFETIME};
+use actors_search::index::{Change, FORMAT, TOMBSTONE_LIFETIME};
 use actors_store::LogId;
 use cluster::FastMap;
 use parking_lot::{Mutex, RwLock};
@@ -17,7 +17,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::{fs, io};
-use tantivy::collector::{Count, TopDocs};
+use tantivy::collector::Count;
 use tantivy::directory::MmapDirectory;
 use tantivy::directory::error::OpenWriteError;
 use tantivy::indexer::{IndexWriterOptions, LogMergePolicy, UserOperation};
@@ -40,8 +40,8 @@ const PURGE_INTERVAL_US: Micros = 3600 * 1_000_000;
 const ANY: Condition = Condition::All(Vec::new());
 
 pub(super) struct OpenFolder {
-    fields: Fields,
-    reader: IndexReader,
+    pub(super) fields: Fields,
+    pub(super) reader: IndexReader,
     /// `None` once the folder is closed.
     writer: Mutex<Option<IndexWriter>>,
     recent: Mutex<Arc<RecentCursors>>,
@@ -53,7 +53,7 @@ fn cursor_key(log: &LogId) -> String {
     format!("{}/{}", log.workspace, log.channel)
 }
 
-fn damaged(what: &str) -> TantivyError {
+pub(super) fn damaged(what: &str) -> TantivyError {
     io::Error::new(io::ErrorKind::InvalidData, what).into()
 }
 
@@ -259,35 +259,6 @@ impl OpenFolder {
         let searcher = self.reader.searcher();
         let count = |group| searcher.search(&self.fields.query(group, &ANY), &Count);
         Ok(searcher.num_docs() - (count(CURSORS)? + count(TOMBSTONES)?) as u64)
-    }
-
-    /// Returns a time that no committed message is newer than.
-    pub(super) fn newest_us(&self) -> tantivy::Result<Micros> {
-        let searcher = self.reader.searcher();
-        let mut segments = searcher.segment_readers().iter();
-        segments.try_fold(0, |newest, segment| Ok(segment.fast_fields().u64(US)?.max_value().max(newest)))
-    }
-
-    pub(super) fn has_match(&self, workspace: &WorkspaceId, condition: &Condition) -> tantivy::Result<bool> {
-        Ok(self.reader.searcher().search(&self.fields.query(workspace.as_str(), condition), &Count)? > 0)
-    }
-
-    pub(super) fn search(&self, request: &Request) -> tantivy::Result<Hits> {
-        let (searcher, top) = (self.reader.searcher(), TopDocs::with_limit(request.limit.max(1)));
-        let query = self.fields.query(request.workspace.as_str(), &request.condition);
-        let (total, addresses): (usize, Vec<_>) = if request.order == Order::Relevance {
-            let (total, found) = searcher.search(&query, &(Count, top.order_by_score()))?;
-            (total, found.into_iter().map(|(_, address)| address).collect())
-        } else {
-            let order =
-                if request.order == Order::Newest { tantivy::Order::Desc } else { tantivy::Order::Asc };
-            let (total, found) =
-                searcher.search(&query, &(Count, top.order_by_fast_field::<u64>(US, order)))?;
-            (total, found.into_iter().map(|(_, address)| address).collect())
-        };
-        let hit =
-            |address| self.fields.read_hit(&searcher.doc(address)?).ok_or_else(|| damaged("invalid hit"));
-        Ok(Hits { total, hits: addresses.into_iter().map(hit).collect::<Result<_, _>>()? })
     }
 }
 
