@@ -58,6 +58,11 @@ pub trait Machine: Send + Sync + 'static {
     fn until_tick(&self, period: Duration) -> Duration {
         period
     }
+    /// Completes after the tasks that are ready have run, so that what they produce can join the caller's batch. It
+    /// takes no time on an idle thread.
+    fn after_ready_tasks(&self) -> BoxFuture<'static, ()> {
+        Box::pin(std::future::ready(()))
+    }
     /// Reports that a critical task has panicked. Does nothing where a panic ends the run anyway.
     fn fail(&self, _label: &'static str) {}
     /// Marks a point at which the simulator may stop, delay or crash the node. Does nothing in production.
@@ -105,6 +110,10 @@ impl Host {
     /// Completes at the next turn of work with this period.
     pub fn tick(&self, period: Duration) -> BoxFuture<'static, ()> {
         self.sleep(self.until_tick(period))
+    }
+    /// See [`Machine::after_ready_tasks`].
+    pub fn after_ready_tasks(&self) -> BoxFuture<'static, ()> {
+        self.machine.after_ready_tasks()
     }
     /// Shortens a whole number of periods by at most a twentieth, so that a repeated delay comes to end at a tick.
     pub(crate) fn toward_tick(&self, delay: Duration, period: Duration) -> Duration {

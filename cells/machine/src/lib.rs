@@ -253,6 +253,10 @@ impl Seam for OsHost {
     fn blocking_write(&self, work: Blocking) -> BoxFuture<'static, ()> {
         self.run_blocking(&self.shards[0], work)
     }
+    /// Tokio runs a woken task next, so a writer would otherwise find only the first item of a burst.
+    fn after_ready_tasks(&self) -> BoxFuture<'static, ()> {
+        Box::pin(tokio::task::yield_now())
+    }
     /// Aligns turns to the wall clock, so that a node's heartbeats also arrive together with those of its peers.
     fn until_tick(&self, period: Duration) -> Duration {
         let period_us = u64::try_from(period.as_micros()).unwrap_or(u64::MAX);

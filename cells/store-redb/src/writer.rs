@@ -296,6 +296,9 @@ pub type WriteResults = Vec<Result<WriteOutcome, StoreError>>;
 impl GroupCommitter {
     async fn run(mut self, mut jobs: mpsc::Receiver<WriteJob>) {
         while let Some(first) = self.next_job(&mut jobs).await {
+            if jobs.is_empty() {
+                self.host.after_ready_tasks().await;
+            }
             let mut batch = self.gather(first, &mut jobs);
             let closing = batch.pop_if(|job| matches!(job.work, WriteOp::Close));
             // Survive a panic. Nothing restarts the writer, so the node would keep running and never write again.

@@ -83,6 +83,9 @@ impl Writer {
                 Ok(None) => return,
                 first => first.ok().flatten(),
             };
+            if queue.is_empty() {
+                host.after_ready_tasks().await;
+            }
             let Err(cause) = self.commit(fill_batch(first, &mut queue)).await else { continue };
             if cause == Cause::NoWrites && host.monotonic() < self.searched_at + SLOW_COMMIT {
                 continue;

@@ -276,8 +276,10 @@ impl<T: Transport> ConnectionDriver<'_, T> {
                 Some((_, None, wake_at)) => {
                     // Wait until there is data to send or a heartbeat is due. All idle links send theirs at one tick.
                     let (due_in, tick_in) = (wake_at.saturating_sub(now), host.until_tick(config.heartbeat));
-                    is_tick =
-                        host.timeout(due_in.min(tick_in), wake.notified()).await.is_err() && tick_in < due_in;
+                    match host.timeout(due_in.min(tick_in), wake.notified()).await {
+                        Ok(()) => host.after_ready_tasks().await,
+                        Err(_) => is_tick = tick_in < due_in,
+                    }
                 }
             }
         }
