@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use prost::Message;
 use proto::v1::client_frame::Frame;
-use proto::v1::{ClientFrame, Content, Hello, Post};
+use proto::v1::{ClientFrame, Content, Hello, Mark, Post};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -41,6 +41,11 @@ pub fn post(channel: &str) -> Vec<u8> {
     encode(Frame::Post(Post { channel: channel.into(), key, content, ..Post::default() }))
 }
 
+/// Prepares a read mark.
+pub fn mark(channel: &str, target_us: u64) -> Vec<u8> {
+    encode(Frame::Mark(Mark { channel: channel.into(), key: String::new(), target_us }))
+}
+
 impl Client {
     /// Connects and waits for `welcome`. A `manual` client subscribes to no conversation.
     pub fn connect(port: u16, token: &str, manual: bool) -> Result<Self> {
@@ -53,24 +58,34 @@ impl Client {
             last.rotate_left(1);
             stream.read_exact(&mut last[3..])?;
         }
-        stream.write_all(&encode(Frame::Hello(Hello { token: token.into(), manual, ..Hello::default() })))?;
+        let hello = Hello { token: token.into(), manual, marks_can_wait: true, ..Hello::default() };
+        stream.write_all(&encode(Frame::Hello(hello)))?;
         let mut client = Self(stream);
-        client.receive(WELCOME)?;
+        client.receive(&[WELCOME])?;
         Ok(client)
     }
 
     /// Sends a prepared request and waits for its acknowledgement.
     pub fn request(&mut self, frame: &[u8]) -> Result<()> {
-        self.0.write_all(frame)?;
-        self.receive(ACK)
+        self.send(frame)?;
+        self.receive(&[ACK])
     }
 
     /// Waits for one event.
     pub fn receive_post(&mut self) -> Result<()> {
-        self.receive(DELIVER)
+        self.receive(&[DELIVER])
     }
 
-    fn receive(&mut self, field: u8) -> Result<()> {
+    pub fn send(&mut self, frame: &[u8]) -> Result<()> {
+        Ok(self.0.write_all(frame)?)
+    }
+
+    /// Waits for a mark's acknowledgement and its event, in either order.
+    pub fn receive_mark(&mut self) -> Result<()> {
+        (0..2).try_for_each(|_| self.receive(&[ACK, DELIVER]))
+    }
+
+    fn receive(&mut self, fields: &[u8]) -> Result<()> {
         let (mut header, mut payload) = ([0; 2], [0; FRAME_BYTES_MAX]);
         self.0.read_exact(&mut header)?;
         let (opcode, mut len) = (header[0], usize::from(header[1]));
@@ -81,8 +96,8 @@ impl Client {
         self.0.read_exact(&mut payload[..len])?;
         let frame = payload[..len].strip_prefix(&[1 << 3, 1]).unwrap_or(&payload[..len]);
         ensure!(
-            opcode == BINARY && frame[0] >> 3 == field,
-            "expected field {field}, but got {}",
+            opcode == BINARY && fields.contains(&(frame[0] >> 3)),
+            "expected one of the fields {fields:?}, but got {}",
             frame.escape_ascii()
         );
         Ok(())

@@ -6,6 +6,7 @@
 //! `cargo test --workspace --test costs -- --nocapture` prints the values.
 
 mod client;
+mod hand_overs;
 mod node;
 mod replies;
 
@@ -129,7 +130,8 @@ fn posts_deliveries_idle_sessions_and_replies_stay_within_their_costs() -> Resul
         check("wake-ups per second with idle sessions", wake_ups, IDLE_WAKE_UPS_PER_S_MAX),
     ];
     drop((profiler, sender, clients));
+    let hand_overs = hand_overs::failures(&node, &tokens[..LISTENERS], &channels[CHANNELS - 1])?;
     let replies = replies::failures(node.port(), &tokens[0], [&channels[1], &channels[2]])?;
-    assert_eq!(failures.into_iter().flatten().chain(replies).collect::<Vec<_>>(), [""; 0]);
+    assert_eq!(failures.into_iter().flatten().chain(hand_overs).chain(replies).collect::<Vec<_>>(), [""; 0]);
     Ok(())
 }

@@ -37,6 +37,7 @@ const OPERATORS: usize = 8;
 struct CountingMachine {
     inner: Host,
     polls: Arc<AtomicU64>,
+    blocking_calls: Arc<AtomicU64>,
 }
 
 impl CountingMachine {
@@ -65,10 +66,14 @@ impl cluster::host::Machine for CountingMachine {
     fn spawn_on(&self, shard: usize, label: &'static str, task: BoxFuture<'static, ()>) {
         self.inner.spawn_on(shard, label, self.counted(task));
     }
+    fn after_ready_tasks(&self) -> BoxFuture<'static, ()> {
+        self.inner.after_ready_tasks()
+    }
     fn shards(&self) -> usize {
         self.inner.shards()
     }
     fn blocking(&self, work: Blocking) -> BoxFuture<'static, ()> {
+        self.blocking_calls.fetch_add(1, Relaxed);
         let host = self.inner.clone();
         async move { _ = host.blocking(work).await }.boxed()
     }
@@ -78,6 +83,7 @@ pub struct CountedNode {
     running: RunningNode,
     machine: Machine,
     polls: Arc<AtomicU64>,
+    blocking_calls: Arc<AtomicU64>,
     setup: (Config, Telemetry, TempDir),
 }
 
@@ -95,9 +101,12 @@ impl CountedNode {
         let machine = Machine::start(Threads { shards: 1, workers: 1, ..Threads::default() })?;
         let (inner, polls) = (machine.host(), Arc::<AtomicU64>::default());
         let entropy = inner.entropy().clone();
-        let host = Host::new(Arc::new(CountingMachine { inner, polls: polls.clone() }), entropy);
+        let blocking_calls = Arc::<AtomicU64>::default();
+        let counting =
+            CountingMachine { inner, polls: polls.clone(), blocking_calls: blocking_calls.clone() };
+        let host = Host::new(Arc::new(counting), entropy);
         let running = machine.block_on(Box::pin(RunningNode::start(host, setup.0.clone(), &setup.1)))?;
-        Ok(Self { running, machine, polls, setup })
+        Ok(Self { running, machine, polls, blocking_calls, setup })
     }
 
     /// Stops the node and starts it on the same data, so that no channel is in memory.
@@ -174,11 +183,24 @@ impl CountedNode {
         self.machine.block_on(step(&what, poll(&what, std::iter::repeat(POLL_INTERVAL), has_reached)))?
     }
 
+    /// Returns the sum of all series of a metric.
+    pub fn total(&self, name: &str) -> f64 {
+        metrics::sum(&self.setup.1.render(), name, &[]).expect("the metric exists")
+    }
+
+    pub fn blocking_calls(&self) -> u64 {
+        self.blocking_calls.load(Relaxed)
+    }
+
+    pub fn sleep(&self, time: Duration) {
+        self.machine.block_on(async { self.machine.host().sleep(time).await });
+    }
+
     /// Returns how often tasks are woken while nothing happens.
     pub fn polls_per_s(&self, time: Duration) -> f64 {
         let host = self.machine.host();
         let (polls, began) = (self.polls.load(Relaxed), host.monotonic());
-        self.machine.block_on(async { host.sleep(time).await });
+        self.sleep(time);
         (self.polls.load(Relaxed) - polls) as f64 / (host.monotonic() - began).as_secs_f64()
     }
 }

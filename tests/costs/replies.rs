@@ -17,9 +17,9 @@ const DENSE_OBJECTS: usize = 16_000;
 /// A full page of history.
 const SHORT_MESSAGES: usize = 999;
 
-struct Api<'a> {
-    port: u16,
-    token: &'a str,
+pub struct Api<'a> {
+    pub port: u16,
+    pub token: &'a str,
 }
 
 impl Api<'_> {
@@ -36,7 +36,7 @@ impl Api<'_> {
     }
 
     /// Calls a method and returns the `ts` of its reply.
-    fn call(&self, method: &str, args: &Value) -> Result<Value> {
+    pub fn call(&self, method: &str, args: &Value) -> Result<Value> {
         let mut reply = String::new();
         self.send(method, args)?.read_to_string(&mut reply)?;
         let mut reply: Value = serde_json::from_str(reply.split_once("\r\n\r\n").context("a body")?.1)?;

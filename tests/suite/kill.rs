@@ -10,6 +10,7 @@ mod cells;
 mod first_start;
 mod large_channel;
 mod load;
+mod marks;
 mod nodes;
 mod operation;
 mod pause;

@@ -41,10 +41,12 @@ const ROUND_BYTES_MAX: usize = 8 * 1024 * 1024;
 const ROUND_PAGES: usize = 8;
 /// Maximum number of concurrent store reads.
 const READS_MAX: usize = 8;
-/// Minimum interval between deliveries while the consumer keeps up. It lets the sink work in batches.
+/// The interval between deliveries while the consumer keeps up. It lets the sink work in batches.
 const ROUND_INTERVAL: Duration = Duration::from_millis(300);
+/// Writes that no person waits for start at ticks of this period, on all nodes, so that they share commits.
+pub const WRITE_TICK: Duration = Duration::from_millis(600);
 /// These replace [`ROUND_LOGS_MAX`] and [`ROUND_INTERVAL`] for a sink that prefers large deliveries.
-const LARGE_ROUND: (usize, Duration) = (2048, Duration::from_millis(600));
+const LARGE_ROUND: (usize, Duration) = (2048, WRITE_TICK);
 /// The longest pause after a failed delivery.
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
@@ -398,7 +400,11 @@ impl Consumer {
             return Ok(Duration::ZERO);
         }
         // After a full round, logs may be left that have waited for part of the interval.
-        Ok(interval.saturating_sub(if is_full { backlog.size_and_lag().1 } else { Duration::ZERO }))
+        Ok(if is_full {
+            interval.saturating_sub(backlog.size_and_lag().1)
+        } else {
+            self.0.router.host().until_tick(interval)
+        })
     }
 
     fn publish_gauges(&self) {

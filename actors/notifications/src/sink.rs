@@ -66,6 +66,10 @@ impl Sink for NotificationSink {
         self.slots.save_slots(moves)
     }
 
+    fn prefers_large_deliveries(&self) -> bool {
+        true
+    }
+
     fn appends_slot_cursors(&self) -> bool {
         true
     }

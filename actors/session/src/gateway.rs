@@ -7,6 +7,7 @@
 
 use crate::admission::Admission;
 use crate::disconnects::Disconnects;
+use crate::mark_tick::MarkTick;
 use crate::relocation::{Connection, Registration, Relocations};
 use crate::shard::{GoAway, ShardMessage};
 use crate::watches::PresenceWatches;
@@ -105,6 +106,9 @@ impl SessionPermit {
     pub(crate) fn watches(&self) -> &PresenceWatches {
         &self.gateway.0.watches
     }
+    pub(crate) fn mark_tick(&self) -> &MarkTick {
+        &self.gateway.0.mark_tick
+    }
     /// Returns the node's name.
     pub fn node(&self) -> &str {
         &self.gateway.0.node
@@ -142,6 +146,7 @@ struct GatewayInner {
     /// The number of sessions of each connected user, by a hash of the workspace and the user.
     users: Mutex<BTreeMap<u64, usize>>,
     admission: Admission,
+    mark_tick: MarkTick,
     write_behind: OnceLock<WriteBehind>,
     active: metrics::Gauge,
     next: AtomicUsize,
@@ -172,6 +177,7 @@ impl Gateway {
         crate::write_behind::other_region::serve(&context);
         Self(Arc::new(GatewayInner {
             admission: Admission::new(&context, shards.len()),
+            mark_tick: MarkTick::new(context.host.clone()),
             relocations: Relocations::following_homes(&context),
             context,
             shards,

@@ -8,6 +8,7 @@ pub mod admission;
 mod compat;
 pub mod disconnects;
 pub mod gateway;
+mod mark_tick;
 pub mod peer_service;
 pub mod relay;
 pub mod relocation;

@@ -30,6 +30,7 @@ mod write_behind;
 
 use crate::activity::ConnectionActivity;
 use crate::gateway::SessionPermit;
+use crate::mark_tick::ConnectionMarks;
 use crate::shard::ShardMessage;
 use crate::watches::SessionWatches;
 use crate::write_behind::setting::Setting;
@@ -146,6 +147,8 @@ struct Session {
     echoes: ThinVec<String>,
     /// The state of profile pushes. `None` unless the client asked for them.
     profiles: Option<Box<edge::ProfilePush>>,
+    /// `None` unless the client lets its marks wait.
+    marks: Option<Box<ConnectionMarks>>,
     /// The conversation and time of the last typing notification sent for the user.
     last_typing: Option<(ChannelId, Duration)>,
     /// The users whose presence the client watches. `None` until the client asks for presence.
@@ -353,6 +356,9 @@ impl Session {
     /// Removes the session from the shard's index and sends the close reason to the client.
     async fn shut_down<S: FrameSocket>(mut self: Box<Self>, mut socket: S, ending: EndReason) {
         self.save_resume_state(&ending);
+        if let Some(marks) = &mut self.marks {
+            marks.close(self.permit.mark_tick());
+        }
         if !cluster::planted!(EndNotTold) {
             self.leave_shard().await;
         }

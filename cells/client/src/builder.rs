@@ -1,5 +1,6 @@
 //! Starts a client for a long-running program: one that consumes its events instead of recording them.
 
+use super::state::ClientState;
 use super::{Client, ClientError, ClientOptions};
 use proto::v1;
 use rustls::ClientConfig;
@@ -28,6 +29,7 @@ pub struct ClientBuilder {
     options: ClientOptions,
     tls: Option<Arc<ClientConfig>>,
     profiles: bool,
+    marks_can_wait: bool,
     generation: Option<u32>,
     region_urls: Vec<String>,
 }
@@ -39,6 +41,7 @@ impl ClientBuilder {
             options: ClientOptions { keep_events: false, ..options },
             tls: None,
             profiles: false,
+            marks_can_wait: false,
             generation: None,
             region_urls: Vec::new(),
         }
@@ -53,6 +56,12 @@ impl ClientBuilder {
     /// in [`Client::profile`] when [`Events::next`] returns it.
     pub fn with_profiles(self) -> Self {
         Self { profiles: true, ..self }
+    }
+
+    /// Lets the server store read marks together with those of other clients, which costs it less. [`Client::mark`]
+    /// then takes up to 600 ms longer.
+    pub fn with_waiting_marks(self) -> Self {
+        Self { marks_can_wait: true, ..self }
     }
 
     /// Names the generation to which [`ClientOptions::cursors`] belong. Each `welcome` notice has the generation, and
@@ -72,8 +81,13 @@ impl ClientBuilder {
     /// # Errors
     /// The first attempt at each URL failed. None is repeated, so that a wrong URL or certificate is reported at once.
     pub async fn connect(self) -> Result<(Client, Events), ConnectError> {
-        let client =
-            Client::spawn(self.options, self.tls, true, self.profiles, self.generation, self.region_urls);
+        let mut state = ClientState::new(&self.options);
+        state.generation = self.generation;
+        state.regions.given = self.region_urls;
+        state.users = self.profiles.then(Default::default);
+        state.marks_can_wait = self.marks_can_wait;
+        state.queue = Some(Default::default());
+        let client = Client::spawn(state, self.options, self.tls);
         let first_attempt = client.until(|state| match &state.last_failure {
             _ if state.stats.welcomes > 0 => Some(Ok(())),
             failure => failure.clone().map(Err),

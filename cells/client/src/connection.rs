@@ -213,7 +213,9 @@ async fn run_connection(shared: &Arc<Shared>, mut socket: Socket) -> ConnectionE
     let activity = shared.state().activity.report();
     let wants_profiles = shared.state().users.is_some();
     let generation = shared.state().generation;
+    let marks_can_wait = shared.state().marks_can_wait;
     let hello = v1::Hello {
+        marks_can_wait,
         generation: generation.unwrap_or_default(),
         knows_generation: generation.is_some(),
         activity,

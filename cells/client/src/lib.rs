@@ -168,23 +168,11 @@ pub struct Client {
 impl Client {
     /// Starts a client that connects and reconnects automatically. Must be called inside a tokio runtime.
     pub fn start(options: ClientOptions) -> Self {
-        Self::spawn(options, None, false, false, None, Vec::new())
+        Self::spawn(ClientState::new(&options), options, None)
     }
 
     #[allow(clippy::disallowed_methods, reason = "a client runs outside the server and has no Host")]
-    fn spawn(
-        options: ClientOptions,
-        tls: Option<Arc<rustls::ClientConfig>>,
-        has_queue: bool,
-        profiles: bool,
-        generation: Option<u32>,
-        region_urls: Vec<String>,
-    ) -> Self {
-        let mut state = ClientState::new(&options);
-        state.generation = generation;
-        state.regions.given = region_urls;
-        state.users = profiles.then(Default::default);
-        state.queue = has_queue.then(Default::default);
+    fn spawn(state: ClientState, options: ClientOptions, tls: Option<Arc<rustls::ClientConfig>>) -> Self {
         let shared = Arc::new(Shared {
             options,
             state: Mutex::new(state),

@@ -52,6 +52,8 @@ pub(super) struct ClientState {
     pub(super) watched: Vec<String>,
     /// The users that the server has described, if the program asked for profiles.
     pub(super) users: Option<Users>,
+    /// The option of this name in each `hello`.
+    pub(super) marks_can_wait: bool,
     /// Why the last connection attempt ended before a welcome.
     pub(super) last_failure: Option<String>,
     /// Unsolicited frames from the server, except deliveries.
@@ -93,6 +95,7 @@ impl ClientState {
             queue: None,
             watched: Vec::new(),
             users: None,
+            marks_can_wait: false,
             last_failure: None,
             notices: VecDeque::new(),
             stats: ClientStats::default(),

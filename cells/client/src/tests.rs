@@ -288,7 +288,9 @@ async fn the_client_ends_with_its_last_handle() {
 #[tokio::test]
 async fn a_rewind_drops_queued_events_and_the_next_hello_has_the_new_generation() {
     let (listener, options) = setup().await;
-    let client = Client::spawn(options, None, true, false, Some(3), Vec::new());
+    let mut state = ClientState::new(&options);
+    (state.queue, state.generation) = (Some(Default::default()), Some(3));
+    let client = Client::spawn(state, options, None);
     let cut = v1::Cursor { channel: CHANNEL.to_owned(), seq: 1 };
     for (sent, generation, rewound, seqs) in
         [(3, 3, vec![], vec![1, 2, 3]), (3, 4, vec![cut], vec![2, 3, 4]), (4, 4, vec![], vec![5])]

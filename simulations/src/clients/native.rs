@@ -156,7 +156,8 @@ impl NativeClient {
     async fn run_connection(&mut self, mut socket: Socket) {
         let cursors = self.cursors();
         let (token, client) = (self.token.clone(), format!("device {}", self.person.number));
-        let hello = Hello { token, cursors, client, ..Hello::default() };
+        let marks_can_wait = self.person.number.is_multiple_of(2);
+        let hello = Hello { token, cursors, client, marks_can_wait, ..Hello::default() };
         (self.welcome, self.hang_up, self.opened) = (false, false, self.person.world.now());
         self.sent = SendOrder::default();
         self.paused.clear();

@@ -88,6 +88,7 @@ async fn admit<S: FrameSocket>(
     };
     session.context().returns.forget(&session.login.token_hash);
     session.count_reconnect(&hello);
+    session.marks = hello.marks_can_wait.then(Box::default);
     session.profiles = hello.profiles.then(Box::default);
     session.watch_write_behind();
     session.send_welcome(re, &hello, rewind);
@@ -132,6 +133,7 @@ async fn register_session(
         follow_requests: ThinVec::new(),
         echoes: ThinVec::new(),
         profiles: None,
+        marks: None,
         last_typing: None,
         watching: None,
         write_behind: None,

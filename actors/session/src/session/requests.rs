@@ -260,10 +260,17 @@ impl Session {
             return self.refuse(re, &Refusal::Named("channel_not_found"));
         };
         let (context, login, form) = (self.context().clone(), self.login.clone(), self.form);
-        self.spawn_request(re, "session mark", async move {
+        let work = async move {
             let result = actors_conversations::read_marks::mark(&context, &login, &channel, key, us).await;
             native::reply(re, channel.as_str(), &result, form)
-        });
+        };
+        if let Some(marks) = &mut self.marks
+            && let Some(permit) = self.mailbox.reserve()
+        {
+            let reply = async move { permit.send(ToSession::Frame(Box::new(work.await))) };
+            return marks.add(self.permit.mark_tick(), reply);
+        }
+        self.spawn_request(re, "session mark", work);
     }
 
     fn open_direct(&mut self, re: u64, users: &[String]) {

@@ -23,7 +23,8 @@ export const onlineClient = () => (current?.state === "online" ? current : undef
 
 export function connect(): Client {
   const [url, regionUrls] = [socketUrl(location.origin), otherRegions().map(socketUrl)];
-  const created = new Client({ url, regionUrls, token, name: "waggle-web", profiles: true, backoff: BACKOFF });
+  const options = { name: "waggle-web", profiles: true, marksCanWait: true, backoff: BACKOFF };
+  const created = new Client({ url, regionUrls, token, ...options });
   const noticeLater = () =>
     setTimeout(() => {
       notice.value = "reconnecting";

@@ -391,6 +391,8 @@ const ownMarks = new Set<string>();
 /** The marks that wait for their timers, by conversation. */
 const unsentMarks = new Map<string, number>();
 const markTimers = new Set<string>();
+/** Settles when the server has all sent marks. They wait there, so a Web API call could overtake them. */
+let marksStored: Promise<unknown> = Promise.resolve();
 
 export function marked({ key, marked }: LogEvent): void {
   if (!marked || ownMarks.delete(key ?? "")) return;
@@ -415,7 +417,9 @@ async function sendMark(channel: string): Promise<void> {
   const key = newKey();
   ownMarks.add(key);
   try {
-    if (!(await client().send("mark", { channel, targetUs }, { key })).seq) ownMarks.delete(key);
+    const ack = client().send("mark", { channel, targetUs }, { key });
+    marksStored = ack.catch(() => {});
+    if (!(await ack).seq) ownMarks.delete(key);
   } catch (error) {
     ownMarks.delete(key);
     // For a deleted message, the Web API marks the one before it.
@@ -462,7 +466,7 @@ export function keepUnread(one: Conversation, isKept: boolean): void {
 export async function markUnread(one: Conversation, us: number): Promise<void> {
   keepUnread(one, true);
   // The position must move on the server too, or no event would make the message unread here.
-  if (onlineClient()) await sendMark(one.id);
+  if (onlineClient()) await Promise.all([sendMark(one.id), marksStored]);
   await api("conversations.markUnread", { channel: one.id, ts: toTs(us) }).catch((error) => {
     keepUnread(one, false);
     throw error;
@@ -473,6 +477,7 @@ export async function markUnread(one: Conversation, us: number): Promise<void> {
 export async function markAllRead(list: Conversation[]): Promise<void> {
   const ts = toTs(Math.max(...list.map(({ latestUs }) => latestUs)));
   const ids = list.map(({ id }) => id);
+  if (onlineClient()) await marksStored;
   while (ids.length > 0) await api("conversations.markAll", { channels: ids.splice(0, CHANNELS_PER_CALL).join(), ts });
 }
 

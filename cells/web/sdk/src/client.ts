@@ -33,6 +33,8 @@ export interface ClientOptions {
   name?: string;
   /** Asks for `profiles` events ahead of messages whose author or mentioned users are new to the connection. */
   profiles?: boolean;
+  /** Lets each `mark` wait for up to 600 ms on the server, which then stores many together. */
+  marksCanWait?: boolean;
   backoff?: BackoffOptions;
   /** The default is the global `WebSocket`. Node.js 20 has none; pass the one from the `ws` package. */
   WebSocket?: SocketConstructor;
@@ -269,9 +271,9 @@ export class Client {
     this.schedule(WELCOME_TIMEOUT_MS, () => this.failed());
     const cursors = Object.entries(this.cursors()).map(([channel, seq]) => ({ channel, seq }));
     // A close frame follows a refusal, and says what to do.
-    const { name: client, profiles } = this.options;
+    const { name: client, profiles, marksCanWait } = this.options;
     const known = this.generation === undefined ? {} : { generation: this.generation, knowsGeneration: true };
-    this.request({ hello: { token, cursors, activity, client, profiles, ...known } }, ({ welcome }) => {
+    this.request({ hello: { token, cursors, activity, client, profiles, marksCanWait, ...known } }, ({ welcome }) => {
       if (!welcome) return;
       this.welcome = welcome;
       this.regions.learn(welcome.regionUrls);
