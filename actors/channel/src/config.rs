@@ -66,7 +66,7 @@ pub struct Config {
     /// A new connection must send its first frame within this time, in ms.
     pub hello_timeout_ms: u64,
     /// Interval between pings on an idle connection, in ms. A connection that receives events is pinged at every
-    /// third interval. Three unanswered pings close the connection.
+    /// third interval at most. Three unanswered pings close the connection.
     pub ping_interval_ms: u64,
     /// A connection is closed if a write does not finish within this time, in ms.
     pub write_timeout_ms: u64,

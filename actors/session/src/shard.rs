@@ -270,7 +270,7 @@ impl Shard {
         let typed: Arc<(LogId, UserId)> = Arc::new((log.clone(), user.clone()));
         injected_bugs::typing_crosses_tenants(self, log, &typed);
         for session in entry.subscribers.iter().filter_map(|number| self.sessions.get(number)) {
-            session.send_transient(ToSession::Typing(typed.clone()));
+            session.send_typing(&typed);
         }
     }
 

@@ -2,8 +2,8 @@
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a client has no Host")]
 
 use super::{Client, Shared};
-use proto::v1::Activity;
 use proto::v1::client_frame::Frame as Command;
+use proto::v1::{Activity, Limits};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -19,6 +19,8 @@ struct TimedReport {
 pub(super) struct ActivityState {
     reported: Option<TimedReport>,
     sent: Option<TimedReport>,
+    /// The limits of the current connection, once it has been welcomed.
+    pub(super) limits: Limits,
 }
 
 impl ActivityState {
@@ -38,6 +40,9 @@ impl ActivityState {
     fn due(&self) -> Option<Instant> {
         let reported = self.reported?;
         let Some(sent) = self.sent else { return Some(reported.at) };
+        if let Some(interval) = sent.report.offered_interval(&self.limits) {
+            return Some(sent.at + interval);
+        }
         let interval = sent.report.interval();
         Some(
             sent.at + if reported.at > sent.at { interval.min(reported.report.interval()) } else { interval },
@@ -98,5 +103,10 @@ mod tests {
         assert_eq!(state.sent.unwrap().report.idle_ms, 240_000);
         state.reported = Some(input(241));
         assert_eq!([beat(&mut state), beat(&mut state)], [5, 5]);
+        state.limits.activity_interval_ms = proto::activity::offered_interval_ms(Duration::from_secs(600));
+        state.reported = Some(input(251));
+        assert_eq!([(); 8].map(|()| beat(&mut state)), [20, 20, 20, 20, 20, 20, 20, 60]);
+        state.reported = Some(input(451));
+        assert_eq!([beat(&mut state), beat(&mut state)], [5, 20], "a user who may be away returns promptly");
     }
 }

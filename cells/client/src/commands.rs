@@ -84,6 +84,17 @@ impl Client {
         self.shared.state().outbox.push(command, None);
         self.shared.outgoing.notify_one();
     }
+    /// Limits typing indicators to these conversations, on this connection and later ones. Replaces the previous list.
+    /// An older server sends those of all conversations.
+    pub fn show(&self, channels: &[&str]) {
+        let show = v1::Show { channels: channels.iter().map(|channel| (*channel).to_owned()).collect() };
+        let mut state = self.shared.state();
+        if state.online && state.shown.as_ref() != Some(&show) {
+            state.outbox.push(Command::Show(show.clone()), None);
+        }
+        state.shown = Some(show);
+        self.shared.outgoing.notify_one();
+    }
     /// Subscribes to these users' presence, on this connection and later ones. Replaces the previous list.
     pub fn watch(&self, users: &[&str]) {
         let users: Vec<String> = users.iter().map(|user| (*user).to_owned()).collect();

@@ -139,6 +139,7 @@ fn offline(shared: &Shared) {
     let waiters = {
         let mut state = shared.state();
         state.online = false;
+        state.activity.limits = v1::Limits::default();
         state.receiver.on_disconnect();
         state.outbox.on_disconnect()
     };

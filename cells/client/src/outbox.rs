@@ -59,9 +59,10 @@ fn has_key(command: &Command) -> bool {
 }
 
 impl<W> Outbox<W> {
-    /// Queues a command. Typing, activity and presence subscriptions have no response.
+    /// Queues a command. Typing, `show`, activity and presence subscriptions have no response.
     pub(super) fn push(&mut self, command: Command, waiter: Option<W>) {
-        if matches!(command, Command::Typing(_) | Command::Watch(_) | Command::Activity(_)) {
+        if matches!(command, Command::Typing(_) | Command::Watch(_) | Command::Activity(_) | Command::Show(_))
+        {
             self.fire_and_forget.push_back(command);
             return;
         }

@@ -50,6 +50,8 @@ pub(super) struct ClientState {
     pub(super) queue: Option<VecDeque<(String, v1::Event)>>,
     /// The users whose presence the client watches. Each new connection subscribes to them.
     pub(super) watched: Vec<String>,
+    /// The conversations that the program shows, if it has named them.
+    pub(super) shown: Option<v1::Show>,
     /// The users that the server has described, if the program asked for profiles.
     pub(super) users: Option<Users>,
     /// The option of this name in each `hello`.
@@ -94,6 +96,7 @@ impl ClientState {
             log: Vec::new(),
             queue: None,
             watched: Vec::new(),
+            shown: None,
             users: None,
             marks_can_wait: false,
             last_failure: None,
@@ -190,6 +193,7 @@ impl ClientState {
         self.user.clone_from(&welcome.user);
         self.preferred_gateway.clone_from(&welcome.home);
         self.limits = welcome.limits.unwrap_or_default();
+        self.activity.limits = self.limits;
         self.generation = Some(welcome.generation);
         for cut in &welcome.rewound {
             let remains =
@@ -200,6 +204,9 @@ impl ClientState {
             self.receiver.truncate(&cursor.channel, cursor.seq);
         }
         self.start_channels(&welcome.following);
+        if let Some(show) = &self.shown {
+            self.outbox.push(Command::Show(show.clone()), None);
+        }
         if !self.watched.is_empty() {
             self.outbox.push(Command::Watch(v1::Watch { users: self.watched.clone() }), None);
         }

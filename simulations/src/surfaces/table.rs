@@ -25,8 +25,8 @@ pub const ACTORS: [&str; 13] = [
 const OTHER_NAMES: [&str; 6] =
     ["nobody", "stranger", "workspace_owner", "operator", "cluster_operator", "regions_operator"];
 /// The frames that get no reply when they succeed.
-pub const SILENT_FRAMES: [&str; 6] =
-    ["unfollow", "watch", "activity", "typing", "presence_sub", "presence_query"];
+pub const SILENT_FRAMES: [&str; 7] =
+    ["unfollow", "watch", "activity", "typing", "show", "presence_sub", "presence_query"];
 
 /// A call that accompanies a row.
 #[derive(Debug)]

@@ -42,3 +42,51 @@ async fn presence_reaches_watchers_on_any_node_and_survives_a_failover() -> Resu
     let _back = at(1, &bob).await?;
     wait_for_presence(&subscriber, &bob, true).await
 }
+
+/// Types in both channels until the reader has two indicators from the second. Returns whether the first had any.
+async fn hears_both(typist: &Client, reader: &Client, channels: [&str; 2]) -> Result<bool> {
+    let count = async |channel: &str| {
+        let is_there = |notice: &Say| matches!(notice, Say::Typed(typed) if typed.channel == channel);
+        anyhow::Ok(reader.notices(0, is_there).await?.len())
+    };
+    reader.ping("the server has read `show`").await?;
+    let before = [count(channels[0]).await?, count(channels[1]).await?];
+    let has_heard = async || {
+        for channel in channels {
+            typist.typing(channel);
+            // The post follows the indicator through the same owner.
+            let ack = typist.post(channel, "text", &KeyGenerator::default().make()).await?;
+            reader.applied(channel, ack.seq).await?;
+        }
+        Ok(count(channels[1]).await? >= before[1] + 2)
+    };
+    eventually("typing indicators", has_heard).await?;
+    Ok(count(channels[0]).await? > before[0])
+}
+
+#[tokio::test]
+async fn typing_is_limited_to_shown_conversations_after_a_reconnect_and_a_failover() -> Result<()> {
+    let node = Node::up_healthy(3, &[]).await?;
+    let (ann, bob) = (node.person("ann").await?, node.person("bob").await?);
+    let one = node.create_channel(&ann.token, "one", false).await?;
+    let two = node.create_channel(&ann.token, "two", false).await?;
+    let (one, two) = (one.as_str(), two.as_str());
+    for channel in [one, two] {
+        node.ok("conversations.join", &bob.token, json!({ "channel": channel })).await?;
+    }
+    let owner = node.owner(two).await?;
+    let others = node.members_except(&owner);
+    let typist = client_at(&others[0].url, &ann.token).await?;
+    let reader = client_at(&others[1].url, &bob.token).await?;
+    assert!(hears_both(&typist, &reader, [one, two]).await?, "without `show`");
+    reader.show(&[two]);
+    assert!(!hears_both(&typist, &reader, [one, two]).await?);
+    reader.disconnect();
+    reader.notices(2, |notice| matches!(notice, Say::Welcome(_))).await?;
+    assert!(!hears_both(&typist, &reader, [one, two]).await?, "after a reconnect");
+    node.kill_nodes(&[&owner]).await?;
+    assert!(!hears_both(&typist, &reader, [one, two]).await?, "after a failover");
+    reader.show(&[one]);
+    assert!(!hears_both(&typist, &reader, [two, one]).await?, "after a switch");
+    Ok(())
+}

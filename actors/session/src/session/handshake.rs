@@ -17,6 +17,7 @@ use actors_model::limits::TokenBucket;
 use actors_model::login::Login;
 use actors_slack::native;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use proto::activity::offered_interval_ms;
 use proto::close::CloseCode;
 use proto::frame::{self, WireForm};
 use proto::id::{ChannelId, ConversationId};
@@ -423,6 +424,7 @@ impl Session {
                 text_chars_max: number(config.text_chars_max),
                 ping_interval_ms: u32::try_from(config.ping_interval_ms).unwrap_or(u32::MAX),
                 follows_max: number(config.follows_max),
+                activity_interval_ms: offered_interval_ms(Duration::from_millis(config.idle_away_ms)),
             }),
             following,
             home: self.context().placement.preferred_url(workspace, user, "connect").unwrap_or_default(),

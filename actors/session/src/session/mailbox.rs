@@ -5,10 +5,13 @@
 
 use super::ToSession;
 use actors_slack::delivery::Delivery;
+use actors_store::LogId;
 use parking_lot::{Mutex, MutexGuard};
+use proto::id::{ChannelId, UserId};
 use smallvec::SmallVec;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
+use thin_vec::ThinVec;
 
 /// An ordered batch of messages. Two fit inline, so an idle mailbox needs no allocation, and most batches are no
 /// larger.
@@ -16,6 +19,8 @@ pub type Mail = SmallVec<[ToSession; 2]>;
 
 /// A session is woken at once when it has this many messages, because a larger write saves little more.
 const QUIET_MAX: usize = 32;
+/// A client that shows more conversations than this gets the typing indicators of all.
+const SHOWN_MAX: usize = 100;
 
 #[derive(Default)]
 struct Queue {
@@ -28,6 +33,9 @@ struct Queue {
     /// Whether the shard is going to wake the session for events that it enqueued quietly.
     is_wake_owed: bool,
     waker: Option<Waker>,
+    /// The conversations that the client shows, if it has named them. The list is here so that typing elsewhere does
+    /// not wake the session.
+    shown: Option<ThinVec<ChannelId>>,
 }
 
 struct MailboxInner {
@@ -107,6 +115,11 @@ impl Mailbox {
     /// Like [`Mailbox::poll_take`], but does not wait.
     pub fn try_take(&mut self, mail: &mut Mail) -> bool {
         move_all(&mut self.0.lock(), mail)
+    }
+    /// Limits typing indicators to these conversations. Invalid ids are ignored.
+    pub(super) fn show(&self, channels: &[String]) {
+        let ids = channels.iter().filter_map(|channel| ChannelId::parse(channel).ok());
+        self.0.lock().shown = (channels.len() <= SHOWN_MAX).then(|| ids.collect());
     }
     /// Reserves capacity for one future message. Returns `None` if the mailbox is full.
     pub fn reserve(&self) -> Option<MailboxPermit> {
@@ -198,6 +211,13 @@ impl MailboxSender {
                 queue.mail.push(message);
             }
         });
+    }
+    /// Enqueues a typing indicator as a transient message, unless the client shows only other conversations.
+    pub(crate) fn send_typing(&self, typed: &Arc<(LogId, UserId)>) {
+        let is_shown = self.0.lock().shown.as_ref().is_none_or(|shown| shown.contains(&typed.0.channel));
+        if is_shown {
+            self.send_transient(ToSession::Typing(typed.clone()));
+        }
     }
     /// Returns whether the session has ended.
     pub fn is_closed(&self) -> bool {
@@ -309,6 +329,21 @@ mod tests {
         assert_eq!(taken(&mut mailbox).0, ["1", "2", "3", "4"]);
         sender.wake();
         assert!(send(5).0, "the earlier wake-up has happened");
+    }
+
+    #[test]
+    fn typing_wakes_only_a_session_that_shows_its_conversation() {
+        let typed = Arc::new((event(1).log.clone(), UserId::parse("U1").unwrap()));
+        let wakes = |(shown, count): (&str, usize)| {
+            let (mut mailbox, woken) = (Mailbox::new(4), Arc::new(Woken::default()));
+            let waker = Waker::from(woken.clone());
+            assert!(mailbox.poll_take(&mut Context::from_waker(&waker), &mut Mail::new()).is_pending());
+            mailbox.show(&vec![shown.to_owned(); count]);
+            mailbox.sender().send_typing(&typed);
+            woken.0.load(Relaxed)
+        };
+        assert_eq!([("C1", 1), ("C2", SHOWN_MAX + 1)].map(wakes), [true; 2]);
+        assert_eq!([("C1", 0), ("C2", SHOWN_MAX), ("no id", 1)].map(wakes), [false; 3]);
     }
 
     #[test]

@@ -23,7 +23,7 @@ pub struct PingState {
     unanswered: u32,
     /// Whether events were sent since the last tick.
     sent_events: bool,
-    /// Number of consecutive ticks on which the ping was skipped.
+    /// Number of skipped pings since the last ping, or since the client last sent data.
     skipped: u32,
 }
 
@@ -31,6 +31,10 @@ impl PingState {
     /// Records that a frame arrived from the client.
     pub fn heard(&mut self) {
         self.unanswered = 0;
+    }
+    /// Records that the client sent a frame unasked, which shows as much as an answered ping.
+    pub(super) fn heard_data(&mut self) {
+        self.skipped = 0;
     }
     /// Records that events were sent.
     pub fn sent(&mut self) {
@@ -74,6 +78,19 @@ mod tests {
         });
         assert_eq!(beats, [Spare, Spare, Ping, Spare, Spare, Ping, Spare]);
         assert_eq!(pings.tick(), Ping, "the connection is idle again");
+    }
+
+    #[test]
+    fn connection_with_data_in_both_directions_is_not_pinged_until_the_client_stops() {
+        let mut pings = PingState::default();
+        let beats = [true, false, true, false, false, false, false, false].map(|has_data| {
+            if has_data {
+                pings.heard_data();
+            }
+            pings.sent();
+            pings.tick()
+        });
+        assert_eq!(beats, [Spare, Spare, Spare, Spare, Ping, Ping, Ping, Dead]);
     }
 
     #[test]

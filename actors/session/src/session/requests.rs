@@ -67,6 +67,7 @@ impl Session {
             Incoming::Pong => return,
             Incoming::Text(bytes) | Incoming::Binary(bytes) => bytes,
         };
+        self.pings.heard_data();
         if let Err(retry_after_ms) = self.rate.take(self.context().host.monotonic()) {
             metrics::counter!("waggle_session_rate_limited_total").increment(1);
             return self.refuse_bytes(&bytes, &Refusal::Busy { retry_after_ms });
@@ -93,7 +94,7 @@ impl Session {
         }
     }
 
-    /// Refuses a frame that exceeds the rate limit. The frame is decoded only to get its request id.
+    /// Refuses a frame that exceeds the rate limit. It still applies `show`, which no client would repeat.
     fn refuse_bytes(&mut self, bytes: &Bytes, refusal: &Refusal) {
         match self.form {
             WireForm::Rtm => {
@@ -104,8 +105,11 @@ impl Session {
                 self.out.push(frame::text(rtm::refused(id, -1, &refusal.to_string()).as_bytes()));
             }
             form => {
-                let id = frame::decode_client(bytes, form).map_or(0, |client| client.id);
-                self.refuse(id, refusal);
+                let client = frame::decode_client(bytes, form).unwrap_or_default();
+                match client.frame {
+                    Some(Frame::Show(show)) => self.mailbox.show(&show.channels),
+                    _ => self.refuse(client.id, refusal),
+                }
             }
         }
     }
@@ -171,9 +175,11 @@ impl Session {
         match frame {
             Frame::Hello(_) => self.end(CloseCode::ProtocolError),
             Frame::Ping(ping) => {
+                self.pings.sent();
                 self.out.push(native::server_frame(re, Say::Pong(Pong { note: ping.note }), self.form));
             }
             Frame::Typing(typing) => self.typing(&typing.channel),
+            Frame::Show(show) => self.mailbox.show(&show.channels),
             Frame::Unfollow(unfollow) => self.unsubscribe(&unfollow.channels),
             Frame::Range(range) => self.range(re, &range.channel, range.after, range.limit),
             Frame::Mark(mark) => self.mark(re, &mark.channel, mark.key, mark.target_us),

@@ -7,7 +7,6 @@
 use super::{Shard, ShardMessage};
 use crate::admission::cpu::CpuLoad;
 use crate::admission::turns::yield_now;
-use crate::session::ToSession;
 use actors_channel::fairness::fair_queue::FairQueue;
 use actors_channel::mailbox_limiter::HighWaterMark;
 use actors_channel::overload::{Overload, Shed};
@@ -180,7 +179,7 @@ impl Shard {
             match &*payload {
                 Payload::Events(events) if position + 1 == audience => session.send_events_traced(events),
                 Payload::Events(events) => session.send_events(events),
-                Payload::Typing(typed) => session.send_transient(ToSession::Typing(typed.clone())),
+                Payload::Typing(typed) => session.send_typing(typed),
             }
         }
         *served = end;

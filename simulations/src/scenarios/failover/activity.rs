@@ -5,7 +5,7 @@
 //! - a user becomes away when all of their devices are idle or have stopped reporting, and never through a device that
 //!   reports no activity;
 //! - presence does not change when a gateway is drained or crashes, an idle device reconnects, or an owner crashes;
-//! - a connection receives only the users that it watches.
+//! - a connection receives only the users that it watches, and typing only for the conversations that it shows.
 
 use super::INVARIANT;
 use super::device::{Device, DeviceState, Update};
@@ -16,6 +16,8 @@ use crate::world::machine::Crash;
 use crate::world::{World, report::Checked};
 use actors_context::Context;
 use cluster::host::Entropy;
+use proto::v1::Show;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -67,8 +69,25 @@ impl Run {
     /// Starts a device at the second gateway. It reports activity if it has an idle time.
     fn device(&self, person: usize, idle: Option<Duration>) -> Device {
         let input = idle.map(|idle| (idle, self.fixture.world.now()));
-        let state = DeviceState { person, node: self.gateway, input, ..DeviceState::default() };
+        let shown = (person == IDLE).then(|| Show { channels: vec![self.channel(0)] });
+        let state = DeviceState { person, node: self.gateway, input, shown, ..DeviceState::default() };
         Device::start(&self.fixture, state)
+    }
+
+    fn channel(&self, number: usize) -> String {
+        self.fixture.logs()[number].channel.to_string()
+    }
+
+    /// The watcher types in two channels. The idle device shows the first, and the silent one has named none.
+    async fn check_typing(&self, devices: [&Device; 2], when: &str) -> Checked {
+        let both = [self.channel(0), self.channel(1)];
+        self.watcher.state().typing = both.to_vec();
+        self.fixture.world.sleep(Duration::from_secs(1)).await;
+        let typed = devices.map(|device| std::mem::take(&mut device.state().typed));
+        let expected = [BTreeSet::from([self.channel(0)]), BTreeSet::from(both)];
+        INVARIANT.check(typed == expected, || {
+            format!("{when}: expected typing in {expected:?}, but got {typed:?}")
+        })
     }
 
     fn updates(&self, person: usize) -> Vec<Update> {
@@ -125,6 +144,7 @@ impl Run {
         self.expect(Duration::from_secs(3), SUSPENDED, 2, "after the report has expired").await?;
         device.state().is_suspended = false;
         self.expect(SETTLED_WITHIN, SUSPENDED, 3, "after the next report").await?;
+        self.expect(Duration::from_secs(30), SUSPENDED, 3, "with reports at the offered interval").await?;
         device.state().is_off = true;
         Ok(())
     }
@@ -136,21 +156,22 @@ impl Run {
         self.fixture.world.crash(self.fixture.machine(number), Crash::Process);
     }
 
-    async fn unchanged(&self, when: &str) -> Checked {
+    async fn unchanged(&self, devices: [&Device; 2], when: &str) -> Checked {
         self.expect(RECOVERED_WITHIN, IDLE, 4, when).await?;
+        self.check_typing(devices, when).await?;
         self.expect(Duration::ZERO, SILENT, 1, when).await
     }
 
     /// Checks that the idle user stays away and the silent user stays active, whatever fails.
     async fn survive_faults(&self, idle: &Device, silent: &Device) -> Checked {
         self.crash_owner_of(if self.rng.chance(2, 3) { IDLE } else { SILENT });
-        self.unchanged("after an owner crashed").await?;
+        self.unchanged([idle, silent], "after an owner crashed").await?;
         self.fixture.stop(self.gateway).await;
-        self.unchanged("after the gateway was drained").await?;
+        self.unchanged([idle, silent], "after the gateway was drained").await?;
         self.fixture.world.crash(self.fixture.machine(self.gateway), Crash::Process);
-        self.unchanged("after the gateway crashed").await?;
+        self.unchanged([idle, silent], "after the gateway crashed").await?;
         idle.state().node = self.fixture.nodes;
-        self.unchanged("after the idle device changed gateways").await?;
+        self.unchanged([idle, silent], "after the idle device changed gateways").await?;
         let welcomes = [idle, silent].map(|device| device.state().welcomes);
         INVARIANT.check(welcomes == [4, 3], || format!("the devices connected {welcomes:?} times"))?;
         {

@@ -8,7 +8,10 @@ use actors_model::scopes::Scopes;
 use actors_session::session::Incoming;
 use parking_lot::{Mutex, MutexGuard};
 use proto::frame::{self, WireForm};
-use proto::v1::{Activity, Hello, Watch, client_frame::Frame as Ask, server_frame::Frame as Say};
+use proto::v1::{
+    Activity, Hello, Limits, Show, Typing, Watch, client_frame::Frame as Ask, server_frame::Frame as Say,
+};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,6 +39,13 @@ pub(super) struct DeviceState {
     pub(super) is_suspended: bool,
     pub(super) is_off: bool,
     pub(super) next_report: Duration,
+    pub(super) limits: Limits,
+    /// What it sends after each `hello`, if it names the conversations that it shows.
+    pub(super) shown: Option<Show>,
+    /// The conversations in which its user is about to type.
+    pub(super) typing: Vec<String>,
+    /// The conversations of the typing indicators that it has received.
+    pub(super) typed: BTreeSet<String>,
     pub(super) welcomes: u32,
     pub(super) updates: Vec<Update>,
 }
@@ -44,7 +54,7 @@ impl DeviceState {
     fn report(&mut self, now: Duration) -> Option<Activity> {
         let (idle, at) = self.input.filter(|_| !self.is_suspended)?;
         let report = Activity::new(idle + (now - at));
-        self.next_report = now + report.interval();
+        self.next_report = now + report.offered_interval(&self.limits).unwrap_or(report.interval());
         Some(report)
     }
 }
@@ -83,7 +93,8 @@ impl Device {
         let permit = node.gateway.try_admit().ok()?;
         let (to_server, mut from_server) = connection::open(&node, permit, Some(login));
         let send = |ask| to_server.try_send(connection::encode(0, ask)).ok();
-        greeting.into_iter().try_for_each(send)?;
+        let show = self.state().shown.clone().map(Ask::Show);
+        greeting.into_iter().chain(show).try_for_each(send)?;
         while fixture.world.is_running(incarnation) {
             let received = fixture.with_timeout(incarnation, POLL_INTERVAL, from_server.recv()).await;
             let (mut state, now) = (self.state(), fixture.world.now());
@@ -94,6 +105,9 @@ impl Device {
                 && let Some(report) = state.report(now)
             {
                 send(Ask::Activity(report))?;
+            }
+            if let Some(channel) = state.typing.pop() {
+                send(Ask::Typing(Typing { channel }))?;
             }
             let Some(received) = received else { continue };
             let bytes = received?;
@@ -109,7 +123,11 @@ impl Device {
 
 fn record(state: &mut DeviceState, frame: Say, at: Duration) {
     match frame {
-        Say::Welcome(_) => state.welcomes += 1,
+        Say::Welcome(welcome) => {
+            state.welcomes += 1;
+            state.limits = welcome.limits.unwrap_or_default();
+        }
+        Say::Typed(typed) => _ = state.typed.insert(typed.channel),
         Say::Here(here) => {
             for (users, is_active) in [(here.active, true), (here.away, false)] {
                 let person = |id: &String| id[1..].parse::<usize>().expect("the scenario's ids are numbers");
