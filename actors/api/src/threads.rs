@@ -51,9 +51,19 @@ async fn record_step(call: &Call, step: ThreadStep) -> ApiResult {
     let parent = parent.filter(|row| row.thread_us == 0).ok_or_else(missing)?;
     let log = call.log(&conversation.id);
     call.mark_applied();
-    actors_notifications::threads::record(&call.context, &log, &parent, call.user(), step, read_us).await?;
-    let log = Context::user(call.workspace(), call.user());
-    let about = Thread { channel: conversation.id.to_string(), thread_us, step: step.into(), read_us };
-    ITEM_ERRORS.put(call, log, (THREAD.to_owned(), What::Thread(about)), PutCondition::Either).await?;
+    let record =
+        actors_notifications::threads::record(&call.context, &log, &parent, call.user(), step, read_us);
+    let (own, channel) = (Context::user(call.workspace(), call.user()), conversation.id.to_string());
+    let about = Thread { channel, thread_us, step: step.into(), read_us, ..Thread::default() };
+    let announce = ITEM_ERRORS.put(call, own, (THREAD.to_owned(), What::Thread(about)), PutCondition::Either);
+    if step == ThreadStep::Read {
+        // Both go to the user's log, so they can share an append.
+        let (recorded, announced) = futures::future::join(record, announce).await;
+        recorded?;
+        announced?;
+    } else {
+        record.await?;
+        announce.await?;
+    }
     Ok(Object::new())
 }

@@ -5,6 +5,7 @@
 
 mod activity;
 mod followed;
+mod own_rows;
 pub(crate) mod record;
 pub mod references;
 
@@ -19,20 +20,18 @@ use actors_model::login::Login;
 use actors_model::user_log::reference::Reference;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_store::{LogId, StoreError};
-use futures::future::try_join;
+use own_rows::OwnRows;
 use proto::id::ConversationId;
-use proto::v1::{JoinedRow, MessageRow};
-use references::References;
+use proto::v1::MessageRow;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// One user's inbox, for the duration of a request.
 pub struct Inbox<'a> {
     context: &'a Context,
     views: Views<'a>,
     login: &'a Login,
-    references: References,
-    /// The conversations of which the user is a member, according to the user's log.
-    joined: BTreeMap<ConversationId, JoinedRow>,
+    own: Arc<OwnRows>,
     /// The conversations that were checked. `None` means that the user has no access.
     checked: BTreeMap<ConversationId, Option<VisibleConversation>>,
 }
@@ -41,20 +40,16 @@ impl<'a> Inbox<'a> {
     /// Reads a user's references and conversations.
     #[cluster::boxed]
     pub async fn open(context: &'a Context, login: &'a Login) -> Result<Self, StoreError> {
-        Self::open_in(context, context.views().uncached(), login).await
+        let views = context.views().uncached();
+        let own = Arc::new(OwnRows::read(views, &Context::user(&login.workspace, &login.user)).await?);
+        Ok(Self { context, views, login, own, checked: BTreeMap::new() })
     }
 
     /// Like [`Self::open`], from the owners' caches. It is for callers that show no content.
     #[cluster::boxed]
     pub async fn open_cached(context: &'a Context, login: &'a Login) -> Result<Self, StoreError> {
-        Self::open_in(context, context.views(), login).await
-    }
-
-    async fn open_in(context: &'a Context, views: Views<'a>, login: &'a Login) -> Result<Self, StoreError> {
-        let own = Context::user(&login.workspace, &login.user);
-        let (joined, references) = try_join(views.joined(&own), References::read_in(views, &own)).await?;
-        let joined = joined.into_iter().filter(|(_, row)| !row.left).collect();
-        Ok(Self { context, views, login, references, joined, checked: BTreeMap::new() })
+        let own = OwnRows::read_cached(context, &Context::user(&login.workspace, &login.user)).await?;
+        Ok(Self { context, views: context.views(), login, own, checked: BTreeMap::new() })
     }
 
     fn log(&self, channel: &ConversationId) -> LogId {
@@ -67,7 +62,7 @@ impl<'a> Inbox<'a> {
         reference: &Reference,
     ) -> Result<Option<(VisibleConversation, MessageRow)>, StoreError> {
         let id = ConversationId::parse(&reference.channel).ok();
-        let Some(id) = id.filter(|id| self.joined.contains_key(id)) else { return Ok(None) };
+        let Some(id) = id.filter(|id| self.own.joined.contains_key(id)) else { return Ok(None) };
         if !self.checked.contains_key(&id) {
             let found = visibility::visible_in(self.views, self.login, id.clone()).await?;
             let found =

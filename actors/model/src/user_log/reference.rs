@@ -56,19 +56,44 @@ pub struct Reference {
     pub role: Role,
     /// The time at which it was last stored, or 0.
     pub stored_us: Micros,
+    /// Whether the conversation is known to show a mention's message.
+    pub is_in_channel: bool,
+    /// The parent of a mention's message, if that is known to be a reply, or else 0.
+    pub parent_us: Micros,
 }
 
 impl Reference {
     /// Creates a reference that is not stored yet.
     pub fn new(role: Role, channel: &impl ToString, target_us: Micros, at_us: Micros) -> Self {
-        Self { at_us, channel: channel.to_string(), target_us, role, stored_us: 0 }
+        Self {
+            at_us,
+            channel: channel.to_string(),
+            target_us,
+            role,
+            stored_us: 0,
+            is_in_channel: false,
+            parent_us: 0,
+        }
     }
 
     /// Returns the reference that an item holds, if it holds one.
     pub fn of_item((id, item): (String, ItemRow)) -> Option<Self> {
-        let (role, _) = PREFIXES.into_iter().find(|(_, prefix)| id.split(':').next() == Some(*prefix))?;
-        let Some(What::Thread(Thread { channel, thread_us, read_us, .. })) = item.what else { return None };
-        Some(Self { at_us: read_us, channel, target_us: thread_us, role, stored_us: item.updated_us })
+        let start = id.split(':').next()?;
+        let &(role, _) = PREFIXES.iter().find(|(_, prefix)| start == *prefix)?;
+        let Some(What::Thread(Thread { channel, thread_us, read_us, is_in_channel, parent_us, .. })) =
+            item.what
+        else {
+            return None;
+        };
+        Some(Self {
+            at_us: read_us,
+            channel,
+            target_us: thread_us,
+            role,
+            stored_us: item.updated_us,
+            is_in_channel,
+            parent_us,
+        })
     }
 
     /// Returns the id of its item.
@@ -82,8 +107,14 @@ impl Reference {
 
     /// Returns the operation that stores it. As a command of the system, it only moves the time forwards.
     pub fn keep(&self) -> Operation {
-        let thread =
-            Thread { channel: self.channel.clone(), thread_us: self.target_us, read_us: self.at_us, step: 0 };
+        let thread = Thread {
+            channel: self.channel.clone(),
+            thread_us: self.target_us,
+            read_us: self.at_us,
+            step: 0,
+            is_in_channel: self.is_in_channel,
+            parent_us: self.parent_us,
+        };
         let item = ItemRow { what: Some(What::Thread(thread)), ..ItemRow::default() };
         Operation::Keep { id: self.id(), item, when: PutCondition::Either }
     }

@@ -15,8 +15,7 @@ use actors_store::{LogId, READ_ROWS_MAX, StoreError};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use proto::id::ConversationId;
 use proto::ts::Micros;
-use proto::v1::{MarkRow, MessageKind, MessageRow};
-use std::collections::BTreeMap;
+use proto::v1::{MessageKind, MessageRow};
 
 /// Number of conversations whose mentions of everyone are read concurrently.
 const CONCURRENT_READS: usize = 32;
@@ -36,7 +35,6 @@ pub struct ActivityItem {
 pub struct Activity<'a> {
     inbox: Inbox<'a>,
     position: Option<Reference>,
-    marks: BTreeMap<ConversationId, MarkRow>,
     seen: Seen<'a>,
     prefs: Prefs,
     /// A directory that has only this user's keywords.
@@ -65,22 +63,14 @@ pub async fn is_addressed(
 }
 
 impl<'a> Activity<'a> {
-    /// Reads the user's marks and keywords.
+    /// Reads the user's keywords.
     pub async fn open(inbox: Inbox<'a>) -> Result<Self, StoreError> {
         let (views, login) = (inbox.views, inbox.login);
-        let marks = views.marks(&LogId::of_user(&login.workspace, &login.user)).await?.into_iter().collect();
         let (prefs, mut keywords) =
             (Prefs::read_in(views, &login.workspace, &login.user).await?, Directory::default());
         keywords.add(login.user.clone(), prefs.listener());
         let seen = Seen::new(inbox.context, inbox.context.views(), &login.user);
-        Ok(Self {
-            position: inbox.references.newest(Role::Activity).pop(),
-            inbox,
-            marks,
-            seen,
-            prefs,
-            keywords,
-        })
+        Ok(Self { position: inbox.own.references.newest(Role::Activity).pop(), inbox, seen, prefs, keywords })
     }
 
     /// Returns the time up to which the user has read their activity.
@@ -102,21 +92,23 @@ impl<'a> Activity<'a> {
     #[cluster::boxed]
     pub async fn references(&self, is_unread_only: bool) -> Result<Vec<Reference>, StoreError> {
         let (inbox, mut reads) = (&self.inbox, Vec::new());
-        let joined: Vec<_> = inbox.joined.iter().collect();
+        let joined: Vec<_> = inbox.own.joined.iter().collect();
         for part in joined.chunks(READ_ROWS_MAX) {
             let logs = part.iter().map(|(id, _)| inbox.log(id)).collect();
             for ((id, row), head) in part.iter().zip(inbox.views.heads(logs).await?) {
-                let read = self.marks.get(*id).filter(|_| is_unread_only).copied().unwrap_or_default();
-                if head.is_some_and(|head| head.broadcast > read.broadcast) {
+                let Some(head) = head.filter(|head| head.broadcast > 0) else { continue };
+                let read = inbox.own.marks.get(*id).filter(|_| is_unread_only).copied().unwrap_or_default();
+                if head.broadcast > read.broadcast {
                     reads.push(self.broadcasts(inbox.log(id), row.seq, read.us).boxed());
                 }
             }
         }
         let mut all: Vec<Reference> =
             stream::iter(reads).buffered(CONCURRENT_READS).try_concat().boxed().await?;
-        all.retain(|one| inbox.references.at_us(Role::Mention, &one.channel, one.target_us) == 0);
-        all.extend(inbox.references.newest(Role::Mention));
-        all.extend(inbox.references.newest(Role::Reaction));
+        all.retain(|one| inbox.own.references.at_us(Role::Mention, &one.channel, one.target_us) == 0);
+        let mentions = inbox.own.references.of_role(Role::Mention);
+        all.extend_from_slice(if is_unread_only { inbox.own.new_mentions.as_slice() } else { mentions });
+        all.extend_from_slice(inbox.own.references.of_role(Role::Reaction));
         all.retain(|one| !is_unread_only || self.is_new(one));
         all.sort_by(|a, b| b.cmp(a));
         Ok(all)
@@ -174,8 +166,8 @@ impl<'a> Activity<'a> {
     }
 
     async fn has_read(&mut self, channel: &ConversationId, row: &MessageRow) -> Result<bool, StoreError> {
-        let (references, log) = (&self.inbox.references, self.inbox.log(channel));
-        let mark_us = self.marks.get(channel).map_or(0, |mark| mark.us);
+        let (references, log) = (&self.inbox.own.references, self.inbox.log(channel));
+        let mark_us = self.inbox.own.marks.get(channel).map_or(0, |mark| mark.us);
         Ok(references.at_us(Role::Read, channel, row.thread_us) >= row.us
             || self.seen.in_conversation(references, &log, mark_us, row).await?)
     }

@@ -29,16 +29,16 @@ pub struct FollowedThread {
 impl Inbox<'_> {
     /// Returns the references to threads, newest reply first.
     pub fn threads(&self) -> Vec<Reference> {
-        self.references.newest(Role::Reply)
+        self.own.references.newest(Role::Reply)
     }
 
     /// Returns those of them that may have unread replies.
     pub fn threads_with_news(&self) -> Vec<Reference> {
-        self.threads().into_iter().filter(|thread| thread.at_us > self.read_us(thread)).collect()
+        self.own.new_threads.clone()
     }
 
     fn read_us(&self, thread: &Reference) -> Micros {
-        self.references.at_us(Role::Read, &thread.channel, thread.target_us).max(thread.target_us)
+        self.own.references.at_us(Role::Read, &thread.channel, thread.target_us).max(thread.target_us)
     }
 
     async fn parent(

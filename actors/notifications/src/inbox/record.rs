@@ -51,11 +51,13 @@ pub(crate) struct Recorder<'a> {
     broadcasts: BTreeMap<u64, Micros>,
     /// The authors of the messages that have new reactions.
     authors: BTreeMap<Micros, Option<UserId>>,
+    /// For each new post, whether the conversation shows it, and its parent. An edit tells neither.
+    places: BTreeMap<Micros, (bool, Micros)>,
 }
 
 impl<'a> Recorder<'a> {
     pub(crate) fn new(context: &'a Context, log: &'a LogId, tail: u64) -> Self {
-        let (users, new_followers, broadcasts, authors) = Default::default();
+        let (users, new_followers, broadcasts, authors, places) = Default::default();
         Self {
             context,
             log,
@@ -64,6 +66,7 @@ impl<'a> Recorder<'a> {
             new_followers,
             broadcasts,
             authors,
+            places,
         }
     }
 
@@ -83,6 +86,7 @@ impl<'a> Recorder<'a> {
         directory: &Directory,
     ) -> Result<(), StoreError> {
         self.add_mentions(facts, directory);
+        self.places.insert(post.us, (facts.is_in_channel, post.thread_us));
         if facts.is_in_channel && super::activity::mentions_everyone(post) {
             self.broadcasts.insert(event.broadcast % BROADCASTS_MAX as u64, post.us);
         }
@@ -139,7 +143,13 @@ impl<'a> Recorder<'a> {
     }
 
     async fn advance(&self, to: &LogId, role: Role, target_us: Micros, at_us: Micros) -> Result<(), Refusal> {
-        references::advance(self.context, to, Reference::new(role, &self.log.channel, target_us, at_us)).await
+        let mut reference = Reference::new(role, &self.log.channel, target_us, at_us);
+        if role == Role::Mention
+            && let Some(place) = self.places.get(&target_us)
+        {
+            (reference.is_in_channel, reference.parent_us) = *place;
+        }
+        references::advance(self.context, to, reference).await
     }
 
     /// Only members get references, because other users must not learn of a private conversation.

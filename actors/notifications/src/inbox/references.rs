@@ -14,7 +14,6 @@ use proto::ts::Micros;
 use proto::v1::ItemKind;
 use proto::v1::event::Body;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
 /// Maximum number of threads in a user's list. A thread that was removed returns with its next reply.
 pub const THREADS_MAX: usize = 300;
@@ -30,8 +29,12 @@ pub(super) const BROADCASTS_MAX: usize = 20;
 // One read returns all of a user's references.
 const _: () = assert!(2 * THREADS_MAX + MENTIONS_MAX + REACTIONS_MAX + 2 * POSITIONS_MAX < READ_ROWS_MAX);
 
-/// All references of one user, by item id.
-pub struct References(BTreeMap<String, Reference>);
+/// All references of one user, ordered by role, conversation and message.
+pub struct References(Vec<Reference>);
+
+fn key(reference: &Reference) -> (Role, &str, Micros) {
+    (reference.role, &reference.channel, reference.target_us)
+}
 
 impl References {
     /// Reads them.
@@ -42,19 +45,44 @@ impl References {
 
     pub(super) async fn read_in(views: Views<'_>, log: &LogId) -> Result<Self, StoreError> {
         let rows = views.items(log, ItemKind::Thread).await?;
-        Ok(Self(rows.into_iter().filter_map(|row| Some((row.0.clone(), Reference::of_item(row)?))).collect()))
+        let mut all: Vec<Reference> = rows.into_iter().filter_map(Reference::of_item).collect();
+        all.sort_by(|a, b| key(a).cmp(&key(b)));
+        Ok(Self(all))
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(super) fn of_role(&self, role: Role) -> &[Reference] {
+        &self.0[self.0.partition_point(|one| one.role < role)..self.0.partition_point(|one| one.role <= role)]
+    }
+
+    /// Pairs each reference of a role with the time of the same message's reference of another role, or with 0.
+    pub(super) fn paired(&self, role: Role, other: Role) -> impl Iterator<Item = (&Reference, Micros)> {
+        let mut others = self.of_role(other).iter().peekable();
+        self.of_role(role).iter().map(move |one| {
+            let wanted = (other, one.channel.as_str(), one.target_us);
+            while others.next_if(|next| key(next) < wanted).is_some() {}
+            (one, others.next_if(|next| key(next) == wanted).map_or(0, |found| found.at_us))
+        })
     }
 
     /// Returns those of a role, newest first.
     pub fn newest(&self, role: Role) -> Vec<Reference> {
-        let mut found: Vec<Reference> = self.0.values().filter(|one| one.role == role).cloned().collect();
+        let mut found = self.of_role(role).to_vec();
         found.sort_by(|a, b| b.cmp(a));
         found
     }
 
     /// Returns the time of a reference, or 0 if there is none.
     pub fn at_us(&self, role: Role, channel: &impl ToString, target_us: Micros) -> Micros {
-        self.0.get(&Reference::new(role, channel, target_us, 0).id()).map_or(0, |found| found.at_us)
+        if matches!(role, Role::Activity | Role::Receipt) {
+            return self.of_role(role).first().map_or(0, |only| only.at_us);
+        }
+        let channel = channel.to_string();
+        let found = self.0.binary_search_by(|one| key(one).cmp(&(role, channel.as_str(), target_us)));
+        found.map_or(0, |at| self.0[at].at_us)
     }
 
     /// Returns the position of their user's mark in a conversation.
@@ -68,14 +96,18 @@ impl References {
         for (role, max) in
             [(Role::Reply, THREADS_MAX), (Role::Mention, MENTIONS_MAX), (Role::Reaction, REACTIONS_MAX)]
         {
-            excess.extend(self.newest(role).iter().skip(max).map(Reference::id));
+            let mut all: Vec<&Reference> = self.of_role(role).iter().collect();
+            if all.len() > max {
+                all.select_nth_unstable_by(max, |a, b| b.cmp(a));
+                let newest_removed = all[max].clone();
+                let removed = self.0.extract_if(.., |one| one.role == role && *one <= newest_removed);
+                excess.extend(removed.map(|one| one.id()));
+            }
         }
-        self.0.retain(|id, _| !excess.contains(id));
         for role in [Role::Read, Role::Unread] {
-            let mut unlisted = self.newest(role);
-            unlisted.retain(|one| self.at_us(Role::Reply, &one.channel, one.target_us) == 0);
-            unlisted.sort_by_key(|one| Reverse(one.stored_us));
-            excess.extend(unlisted.iter().skip(POSITIONS_MAX).map(Reference::id));
+            let mut unlisted: Vec<_> = self.paired(role, Role::Reply).filter(|(_, us)| *us == 0).collect();
+            unlisted.sort_by_key(|&(one, _)| Reverse((one.stored_us, one)));
+            excess.extend(unlisted.iter().skip(POSITIONS_MAX).map(|(one, _)| one.id()));
         }
         excess
     }

@@ -27,6 +27,7 @@ pub fn subscription_frame(user: &str, delivery: &Delivery) -> Option<String> {
         thread_us: posted.thread_us,
         step: if begins { ThreadStep::Followed } else { ThreadStep::Read }.into(),
         read_us: if reads { event.us } else { parent.us },
+        ..Thread::default()
     };
     let mut frame = thread_frame(event.us, &about)?;
     frame["subscription"]["unread_count"] = u32::from(!is_reply).into();

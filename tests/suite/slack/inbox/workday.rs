@@ -130,3 +130,34 @@ fn the_cursors_of_a_slot_share_an_item_and_a_new_consumer_continues_at_them() {
         assert!(reads.contains_key("heads") && !reads.contains_key("log"), "{reads:?}");
     });
 }
+
+#[test]
+fn badges_read_no_message_for_mentions_that_were_read_and_a_large_inbox_stays_current() {
+    run(async |team, reads| {
+        let (parent, mut last) = (team.say("question").await, [Value::Null, Value::Null]);
+        for _ in 0..55 {
+            last = [team.say("@bob").await, team.reply(&team.ann, &parent, "@bob").await];
+            pass(team, 2).await;
+        }
+        let steps = [
+            ("conversations.mark", json!({ "ts": last[0] })),
+            ("subscriptions.thread.mark", json!({ "thread_ts": parent, "ts": last[1] })),
+        ];
+        for (method, args) in steps {
+            team.call(&team.bob, method, args).await;
+        }
+        reads.take();
+        for _ in 0..3 {
+            assert_eq!(team.badges(&team.bob).await, [0, 0]);
+        }
+        let reads = reads.take();
+        assert!(!reads.contains_key("message"), "{reads:?}");
+        team.call(&team.bob, "conversations.markUnread", json!({ "ts": last[0] })).await;
+        assert_eq!(team.badges(&team.bob).await, [0, 1]);
+        team.delete(&last[0]).await;
+        assert_eq!(team.badges(&team.bob).await, [0, 0]);
+        team.call(&team.bob, "subscriptions.thread.mark", json!({ "thread_ts": parent, "ts": last[0] }))
+            .await;
+        assert_eq!(team.badges(&team.bob).await, [1, 1]);
+    });
+}

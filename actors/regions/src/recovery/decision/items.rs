@@ -87,7 +87,14 @@ pub(super) fn of_kept<'a>(log: &LogId, kept: &'a v1::ItemKept) -> Decision<'a> {
         | What::Heard(v1::Heard { logs: _ })
         | What::Answered(v1::Answered { options: _ })
         | What::View(v1::View { bot: _, body: _, hash: _, previous: _, errors: _, root: _ })
-        | What::Thread(v1::Thread { channel: _, thread_us: _, step: _, read_us: _ })
+        | What::Thread(v1::Thread {
+            channel: _,
+            thread_us: _,
+            step: _,
+            read_us: _,
+            is_in_channel: _,
+            parent_us: _,
+        })
         | What::Listener(v1::Listener { keywords: _, everything: _, channels: _, devices: _ })
         | What::NotificationQueue(v1::NotificationQueue {
             user: _,
