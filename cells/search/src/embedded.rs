@@ -7,6 +7,7 @@
 
 mod buffer;
 mod folder;
+mod rare_words;
 mod recent_cursors;
 mod schema;
 mod search;

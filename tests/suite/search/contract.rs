@@ -46,6 +46,8 @@ pub(super) fn check(open: impl FnOnce(Host) -> Box<dyn Index>) {
         index.clear().await.unwrap();
         agrees_with_the_definition(index).await;
         index.clear().await.unwrap();
+        rare_words_are_found_only_in_the_named_conversations(index).await;
+        index.clear().await.unwrap();
         newest_version_wins_in_any_order(index).await;
         index.clear().await.unwrap();
         cursors_move_only_from_where_they_are(index).await;
@@ -92,6 +94,16 @@ async fn agrees_with_the_definition(index: &dyn Index) {
             (expected.len(), &expected[..expected.len().min(20)]),
             "{request:?}"
         );
+    }
+}
+
+async fn rare_words_are_found_only_in_the_named_conversations(index: &dyn Index) {
+    let changes = (1..=9).map(|us| change(us, us, Some(if us <= 4 { "green tea" } else { "tea" })));
+    index.apply(changes.collect(), Vec::new()).await.unwrap();
+    let scope = Condition::AnyTag((1..50).map(|number| tag::conversation(&channel(number))).collect());
+    for (word, expected) in [("green", vec![1, 2, 4]), ("tea", vec![1, 2, 4, 5, 7, 8]), ("walrus", vec![])] {
+        let condition = Condition::All(vec![phrase(word), scope.clone()]);
+        assert_eq!(found(index, condition, Order::Oldest).await, expected, "{word}");
     }
 }
 

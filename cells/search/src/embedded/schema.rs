@@ -104,6 +104,18 @@ impl Fields {
         entry
     }
 
+    pub(super) fn word(&self, word: &str) -> Term {
+        Term::from_field_text(self.words, word)
+    }
+
+    /// Returns the term of the messages of a group that have this tag.
+    pub(super) fn tag(&self, group: &str, tag: &str) -> Term {
+        match tag.starts_with(MESSAGE_TAG) {
+            true => self.key(&message_key(group, tag)),
+            false => Term::from_field_text(self.tags, tag),
+        }
+    }
+
     pub(super) fn read_hit(&self, entry: &TantivyDocument) -> Option<Hit> {
         let mut parts = entry.get_first(self.stored)?.as_str()?.split(' ');
         let channel = ConversationId::parse(parts.next()?).ok()?;
@@ -127,10 +139,9 @@ impl Fields {
     }
 
     fn translate(&self, group: &str, condition: &Condition) -> Box<dyn Query> {
-        let word = |word: &str| Term::from_field_text(self.words, word);
-        let tagged = |tag: &String| match tag.starts_with(MESSAGE_TAG) {
-            true => exact(self.key, &message_key(group, tag)),
-            false => exact(self.tags, tag),
+        let word = |word: &str| self.word(word);
+        let tagged = |tag: &String| -> Box<dyn Query> {
+            Box::new(TermQuery::new(self.tag(group, tag), IndexRecordOption::Basic))
         };
         match condition {
             Condition::Phrase(words) => match &words[..] {

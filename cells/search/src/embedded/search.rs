@@ -4,6 +4,7 @@
 //! messages that match go into a small index in memory instead, and the two results are merged.
 
 use super::folder::{OpenFolder, damaged};
+use super::rare_words;
 use super::schema::US;
 use actors_search::index::{Hits, Order, Request};
 use proto::ts::Micros;
@@ -72,9 +73,11 @@ impl OpenFolder {
                 vec![self.reader.searcher()]
             }
         });
-        let query = self.fields.query(request.workspace.as_str(), &request.condition);
         let (mut total, mut found) = (0, Vec::new());
         for searcher in &searchers.0 {
+            let narrowed = rare_words::narrow(&self.fields, searcher, request)?;
+            let condition = narrowed.as_ref().unwrap_or(&request.condition);
+            let query = self.fields.query(request.workspace.as_str(), condition);
             let (count, ranked) = searchers.top(searcher, &*query, request)?;
             total += count;
             found.extend(ranked.into_iter().map(|(rank, address)| (rank, searcher, address)));
