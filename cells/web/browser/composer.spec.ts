@@ -144,10 +144,13 @@ test("drafts, the markup switch and scheduled messages follow the user", async (
   const { ada, channel, path } = await team(server);
   const [laptop, phone] = await Promise.all([visit(path, { as: ada }), visit(path, { as: ada, ...PHONE })]);
   await expect(composer(phone)).toBeVisible();
+  const leaveLaptop = () => laptop.evaluate(() => dispatchEvent(new Event("blur")));
   await composer(laptop).fill("*Agenda*");
+  await leaveLaptop();
   await expect(composer(phone).locator("strong")).toHaveText("Agenda");
   await laptop.context().setOffline(true);
   await type(laptop, "{Shift+Enter}Budget");
+  await leaveLaptop();
   await button(phone, "Send").tap();
   await expect(message(phone, "Agenda")).toHaveClass(/plain/);
   await laptop.context().setOffline(false);

@@ -12,7 +12,7 @@ import {
 import { isAttended } from "../state/notifications";
 import { isSidebarOpen, route } from "../state/router";
 import { seenUs } from "../state/seen";
-import { keptUnreadThread, markThread } from "../state/threads";
+import { keptUnreadThread, readThread } from "../state/threads";
 import type { Timeline } from "../state/timeline";
 import { reporting } from "../ui/overlay";
 
@@ -84,7 +84,7 @@ export function useThreadReading(of: Conversation, list: Timeline): Reading {
     // The effect of an earlier rendering may call this after "Mark unread".
     if (!newest || newest.us <= markedUs.current || keptUnreadThread.peek() || !of.isMember) return;
     markedUs.current = newest.us;
-    markThread(of.id, threadUs, newest.us);
+    readThread(of.id, threadUs, newest.us);
   };
   const onMarkRead = (): void => {
     release();

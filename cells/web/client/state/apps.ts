@@ -21,9 +21,22 @@ interface Offers {
 export const offers = signal<Offers>({ commands: [], app_actions: [] });
 export const modals = signal<Modal[]>([]);
 
-export async function refreshOffers(): Promise<void> {
-  offers.value = await api<Offers>("client.appCommands");
+let isCurrent = false;
+
+/** Makes the next connection fetch the offers again. */
+export function outdateOffers(): void {
+  isCurrent = false;
 }
+
+export async function refreshOffers(): Promise<void> {
+  isCurrent = true;
+  offers.value = await api<Offers>("client.appCommands").catch((error) => {
+    outdateOffers();
+    throw error;
+  });
+}
+
+export const ensureOffers = async () => isCurrent || refreshOffers();
 
 export function shortcuts(ofMessage: boolean) {
   const all = offers.value.app_actions.flatMap(({ app_name, actions }) => actions.map((one) => ({ ...one, app_name })));

@@ -10,8 +10,8 @@ import { isSigningOut, RequestError, web } from "./http";
 import { load, namesStartingWith, save } from "./storage";
 
 /** Each save is an event in the user's log. It waits for a pause in typing, but not for longer than the maximum. */
-const PAUSE_MS = 2000;
-const UNSAVED_MS_MAX = 20_000;
+const PAUSE_MS = 10_000;
+const UNSAVED_MS_MAX = 60_000;
 /** The number of browsers whose latest save a draft records. */
 const BROWSERS_MAX = 8;
 const ATTEMPTS_MAX = 4;

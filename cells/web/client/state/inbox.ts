@@ -1,7 +1,8 @@
-// The unread threads and activity. The server decides what is unread; events say when to ask it again.
+// The unread threads and activity. The server lists them once, and events keep the lists current.
 
 import { computed, signal } from "@preact/signals";
 import type { Client, LogEvent } from "@waggle/client";
+import { Badges, BROADCAST_KEPT_MS, type Entry, LISTED_MAX, type ThreadItem } from "./badges";
 import {
   conversation,
   ensureConversation,
@@ -14,36 +15,40 @@ import {
   trackCounts,
 } from "./conversations";
 import { api, myId } from "./http";
-import { toTs, toUs } from "./message";
+import { toUs } from "./message";
 import { notifyOfMention } from "./notifications";
 import { channelPrefs } from "./prefs";
 import { refresher } from "./refresher";
 import { route } from "./router";
-import { readsConversation, seenUs } from "./seen";
-import { sendThreadMarks, type ThreadItem } from "./threads";
+import { isInPerson, seenUs } from "./seen";
+import { repliedInPerson, sendThreadMarks } from "./threads";
 import { Excerpt, timelinesOf } from "./timeline";
 
-/** The server lists one entry more than this. */
-const BADGE_MAX = 9;
-const BROADCASTS_MAX = 100;
-/** The server lists a mention of everyone usually within the first of these times, and is given the second. */
+const BADGE_MAX = LISTED_MAX - 1;
+/** The server lists a mention of everyone usually within this time. */
 const BROADCAST_LISTED_MS = 1000;
-const BROADCAST_KEPT_MS = 5000;
 
-interface Place {
-  channel: string;
-  ts: string;
-}
+type Counts = Record<"threads" | "activity", { channel: string; ts: string }[]>;
 
-type Counts = Record<"threads" | "activity", Place[]>;
-
-const counts = signal<Counts>({ threads: [], activity: [] });
-/** The open conversation's unread threads, if `counts` may lack some. */
-const threadsHere = signal<Place[]>([]);
-/** Mentions of everyone are counted here, because each would otherwise cause a request from every member. */
-const broadcasts = signal<(Place & { seenMs: number })[]>([]);
-const activityReadUs = signal(0);
-let isFetching = false;
+const badges = new Badges({
+  myId,
+  ask: refreshInbox,
+  loadedMessage(channel, us) {
+    const [found] = timelinesOf(channel).flatMap((one) => one.find(us) ?? []);
+    if (!found) return undefined;
+    const { user, threadUs = 0, isBroadcast = false } = found;
+    return { isOwn: user === myId(), threadUs, isInChannel: !threadUs || isBroadcast };
+  },
+  loadedEndUs(channel, threadUs) {
+    const thread = timelinesOf(channel).find((one) => one.threadUs === threadUs && !one.hasNewer && !one.isCopy.peek());
+    return thread?.messages.at(-1)?.us ?? 0;
+  },
+  seenUs: (channel) => seenUs(ensureConversation(channel)),
+});
+const [threads, activity, broadcasts] = [signal<Entry[]>([]), signal<Entry[]>([]), signal<Entry[]>([])];
+/** The conversations whose unread threads are all listed, although the server has cut the list. */
+const completed = new Set<string>();
+let isStale = true;
 
 /** Increases when the Threads and Activity pages must load again. */
 export const inboxVersion = signal(0);
@@ -52,68 +57,76 @@ export const receiptsVersion = signal(0);
 /** Increases when events of a listed message were skipped. */
 export const gapCount = signal(0);
 
-const refreshThreadsHere = refresher(async () => {
-  const { channel } = route.peek();
-  const isNeeded = channel && counts.peek().threads.length > BADGE_MAX;
-  threadsHere.value = isNeeded ? (await api<Counts>("inbox.counts", { channel })).threads : [];
-});
+function publish(): void {
+  threads.value = badges.threads;
+  activity.value = badges.activity;
+  broadcasts.value = badges.broadcasts;
+}
+
+async function fetchCounts(channel?: string): Promise<void> {
+  const entries = (list: Counts["threads"]): Entry[] => list.map(({ channel, ts }) => ({ channel, us: toUs(ts) }));
+  const askedMs = Date.now();
+  if (!channel) isStale = false;
+  badges.isWaiting = true;
+  const counts = await api<Counts>("inbox.counts", channel ? { channel } : {}).catch((error) => {
+    isStale = true;
+    throw error;
+  });
+  badges.isWaiting = isStale;
+  if (channel) {
+    for (const one of entries(counts.threads)) badges.add("threads", one);
+    completed.add(channel);
+  } else {
+    badges.adopt(entries(counts.threads), entries(counts.activity), askedMs);
+    completed.clear();
+  }
+}
 
 const refreshPages = refresher(async () => void inboxVersion.value++);
 const refreshReceipts = refresher(async () => void receiptsVersion.value++);
 const refreshCounts = refresher(async () => {
-  const askedMs = Date.now();
-  isFetching = true;
-  counts.value = await api<Counts>("inbox.counts").finally(() => {
-    isFetching = false;
-  });
-  broadcasts.value = broadcasts.peek().filter(({ seenMs }) => askedMs - seenMs < BROADCAST_KEPT_MS);
-  refreshThreadsHere();
+  if (isStale) await fetchCounts();
+  const { channel } = route.peek();
+  if (channel && badges.isCut.threads && !completed.has(channel)) await fetchCounts(channel);
+  publish();
 });
 
 function refreshInbox(): void {
+  isStale = true;
   refreshCounts();
   refreshPages();
 }
 
 export const isThreadUnread = (channel: string, us: number): boolean =>
-  [...counts.value.threads, ...threadsHere.value].some((one) => one.channel === channel && toUs(one.ts) === us);
+  threads.value.some((one) => one.channel === channel && one.us === us);
 
 const activityCount = computed(() => {
-  const unread = broadcasts.value.filter(({ channel, ts }) => {
-    const one = conversation(channel);
+  const unread = broadcasts.value.filter(({ channel, us }) => {
+    const [one, { muted, suppress_at_channel }] = [conversation(channel), channelPrefs(channel)];
     if (one) trackCounts(one);
-    return one?.isMember && toUs(ts) > Math.max(seenUs(one), activityReadUs.value);
+    return one?.isMember && us > seenUs(one) && !muted && !suppress_at_channel;
   });
-  return new Set([...counts.value.activity, ...unread].map(({ channel, ts }) => channel + ts)).size;
+  return new Set([...activity.value, ...unread].map(({ channel, us }) => `${channel}/${us}`)).size;
 });
 
 export const threadsBadge = (): { count: number; max: number } => ({
-  count: counts.value.threads.length,
+  count: Math.min(threads.value.length, LISTED_MAX),
   max: BADGE_MAX,
 });
 export const activityBadge = (): { count: number; max: number } => ({ count: activityCount.value, max: BADGE_MAX });
 
 /** Whether a thread or an activity outside muted conversations is unread. */
 export const hasInboxNews = computed(() =>
-  [...counts.value.threads, ...counts.value.activity].some(({ channel }) => !channelPrefs(channel).muted),
+  [...threads.value, ...activity.value].some(({ channel }) => !channelPrefs(channel).muted),
 );
 
 const isListed = (channel: string): boolean => timelinesOf(channel).some((one) => one instanceof Excerpt);
-
-/** Handles a change that may have removed an entry. */
-function changedIn(channel: string): void {
-  const { threads, activity } = counts.peek();
-  if (isFetching || [...threads, ...threadsHere.peek(), ...activity].some((one) => one.channel === channel))
-    refreshCounts();
-  if (isListed(channel)) refreshPages();
-}
 
 function applyMark(channel: string, us: number): void {
   const one = ensureConversation(channel);
   // A mark just before a message is "Mark unread", which the user's other devices must not undo.
   if (timelinesOf(channel).some((list) => list.find(us + 1) && !list.find(us))) keepUnread(one, true);
-  if ((one.head?.countable ?? 0) > one.read.countable) refreshInbox();
-  else changedIn(channel);
+  if (isListed(channel)) refreshPages();
 }
 
 function applyMention(channel: string, us: number): void {
@@ -121,63 +134,53 @@ function applyMention(channel: string, us: number): void {
   notifyOfMention(ensureConversation(channel), us);
 }
 
-function userEvent({
-  itemKept,
-  itemDropped,
-  marked,
-  mentioned: named,
-  conversationLeft,
-  conversationJoined,
-}: LogEvent): void {
+function userEvent({ itemKept, itemDropped, marked, mentioned: named }: LogEvent): void {
   const thread = itemKept?.item?.thread as ThreadItem | undefined;
   const kind = thread && itemKept?.id.split(":")[0];
   if (named) applyMention(named.channel, Number(named.targetUs));
   if (kind === "mention") applyMention(thread?.channel ?? "", Number(thread?.threadUs));
   if (kind === "unread") recountFromMark(ensureConversation(thread?.channel ?? ""));
-  if (kind === "activity") activityReadUs.value = Number(thread?.readUs ?? 0);
   if (kind === "receipt") {
     if (thread?.channel === route.peek().channel) refreshReceipts();
-  } else if (thread || itemDropped?.kind === "ITEM_KIND_THREAD" || conversationJoined || conversationLeft)
-    refreshInbox();
+  } else if (thread || itemDropped?.kind === "ITEM_KIND_THREAD") refreshPages();
   else if (marked) applyMark(marked.channel, Number(marked.targetUs));
   else if (itemKept?.id === "read_receipts") refreshReceipts();
 }
 
 function conversationEvent(channel: string, event: LogEvent): void {
-  const { us, sender, deleted, edited, unreacted } = event;
-  if (readsConversation(event) && (isFetching || counts.peek().activity.some((one) => one.channel === channel)))
-    refreshInbox();
-  if (deleted)
-    broadcasts.value = broadcasts
-      .peek()
-      .filter((one) => one.channel !== channel || toUs(one.ts) !== Number(deleted.targetUs));
-  if (deleted || unreacted || (edited && !edited.unfurled && !edited.content?.streaming)) changedIn(channel);
-  if (sender === myId() || !ensureConversation(channel).recent.get(Number(us))?.broadcast) return;
-  const { muted, suppress_at_channel } = channelPrefs(channel);
-  if (muted || suppress_at_channel) return;
-  broadcasts.value = [...broadcasts.peek(), { channel, ts: toTs(Number(us)), seenMs: Date.now() }].slice(
-    -BROADCASTS_MAX,
-  );
-  if (route.peek().page !== "activity") return;
+  const { us, posted, deleted, edited, unreacted } = event;
+  const isOwn = isInPerson(event);
+  const isBroadcast = Boolean(ensureConversation(channel).recent.get(Number(us))?.broadcast);
+  badges.conversationEvent(channel, event, isOwn, isBroadcast);
+  if (isOwn && posted?.threadUs) repliedInPerson(channel, Number(posted.threadUs), Number(us));
+  const mayChange = isOwn || deleted || unreacted || (edited && !edited.unfurled && !edited.content?.streaming);
+  if (mayChange && isListed(channel)) refreshPages();
+  if (!isBroadcast || route.peek().page !== "activity") return;
   for (const ms of [BROADCAST_LISTED_MS, BROADCAST_KEPT_MS]) setTimeout(refreshPages, ms);
 }
+
+/** Applies an event of the user's log. Must be called before a mark moves the conversation's position. */
+export const applyToBadges = (event: LogEvent): void => badges.userEvent(event);
 
 /** Must be called after the handler that applies events to conversations is registered. */
 export function startInbox(client: Client): void {
   client.on("event", (log, event) => {
     if (log.startsWith("user:")) userEvent(event);
     else if (!log.includes(":")) conversationEvent(log, event);
-    else if (event.erased) refreshInbox();
+    else if (event.erased || (event.itemKept?.item?.usergroup && badges.activity.length > 0)) refreshInbox();
+    publish();
   });
   client.on("reset", (channel) => {
     if (conversation(channel)?.head) recount(channel);
     if (isListed(channel)) gapCount.value++;
-    changedIn(channel);
+    badges.forget(channel);
   });
   client.on("state", (state) => {
     if (state !== "online") return;
-    for (const refresh of [sendThreadMarks, fetchUncertainCounts, refreshInbox, refreshReceipts]) refresh();
+    // The missed events follow, so the counts are fetched only if a request is owed.
+    for (const refresh of [sendThreadMarks, fetchUncertainCounts, refreshCounts, refreshPages, refreshReceipts])
+      refresh();
   });
-  computed(() => route.value.channel).subscribe(refreshThreadsHere);
+  computed(() => route.value.channel).subscribe(() => badges.isCut.threads && refreshCounts());
   sendMarksOnLeaving();
 }

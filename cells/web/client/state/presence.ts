@@ -6,6 +6,7 @@ import { useEffect } from "preact/hooks";
 import { client } from "./connection";
 import { api, myId } from "./http";
 import { refresher } from "./refresher";
+import { route } from "./router";
 
 const WATCH_DELAY_MS = 150;
 const TYPING_SHOWN_MS = 5000;
@@ -37,6 +38,16 @@ export function reportActivity(to: Client): void {
     if (!document.hidden) to.activity();
     watchSoon();
   });
+}
+
+/** Asks for the typing indicators of the open conversation only. */
+export function reportShown(to: Client): void {
+  const report = (): void => {
+    const { channel } = route.peek();
+    to.show(channel && !document.hidden ? [channel] : []);
+  };
+  route.subscribe(report);
+  document.addEventListener("visibilitychange", report);
 }
 
 /** Returns whether a user is online, and watches the user for as long as the component is mounted. */

@@ -6,9 +6,13 @@ import { myId } from "./http";
 /** Returns the time up to which the user has seen a conversation. */
 export const seenUs = ({ readUs, ownUs = 0 }: { readUs: number; ownUs?: number }): number => Math.max(readUs, ownUs);
 
-/** Whether the user has just written this in the conversation. It mirrors `actors/model/src/unread.rs`. */
-export function readsConversation({ sender, past, posted }: LogEvent): boolean {
-  if (!posted || past || sender !== myId() || (posted.threadUs && !posted.replyBroadcast)) return false;
+/** Whether the user has just written this post. It mirrors `actors/model/src/unread.rs`. */
+export function isInPerson({ sender, past, posted }: LogEvent): boolean {
+  if (!posted || past || sender !== myId()) return false;
   const { writtenUs, reminder, redacted } = posted.content ?? {};
   return !writtenUs && !reminder && !redacted && !posted.clientMsgId?.startsWith("deferred ");
 }
+
+/** Whether the user has just written this in the conversation, and not only in a thread. */
+export const readsConversation = (event: LogEvent): boolean =>
+  isInPerson(event) && Boolean(!event.posted?.threadUs || event.posted.replyBroadcast);

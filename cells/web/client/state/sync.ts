@@ -2,7 +2,7 @@
 
 import type { Client, LogEvent } from "@waggle/client";
 import { object } from "../blocks/json";
-import { dropModal, keepModal, refreshOffers } from "./apps";
+import { dropModal, ensureOffers, keepModal, outdateOffers, refreshOffers } from "./apps";
 import { adoptBoot, type Boot } from "./boot";
 import { startCalls } from "./calls";
 import { client, connect } from "./connection";
@@ -21,7 +21,7 @@ import { forgetCopy } from "./copies";
 import { applyToDrafts, startDrafts } from "./drafts";
 import { refreshCustomEmoji } from "./emoji";
 import { bootWith, hasBooted, isSigningOut, myId, RequestError, retrying, session, token, web } from "./http";
-import { startInbox } from "./inbox";
+import { applyToBadges, startInbox } from "./inbox";
 import { startLater } from "./later";
 import { fromEvent } from "./message";
 import { startNavigation } from "./navigation";
@@ -30,7 +30,7 @@ import { keepCopy, restoreCopy } from "./offline";
 import { settlePending, startPending } from "./pending";
 import { isPinned, loadPins, pins } from "./pins";
 import { applyToPrefs, applyToZone, loadPrefs } from "./prefs";
-import { presenceChanged, reportActivity, startedTyping, stoppedTyping } from "./presence";
+import { presenceChanged, reportActivity, reportShown, startedTyping, stoppedTyping } from "./presence";
 import { applyToPreviews, linkedMessages } from "./previews";
 import { renewPush } from "./push";
 import { isPassing } from "./refresher";
@@ -85,6 +85,7 @@ function conversationEvent(channel: string, event: LogEvent): void {
 
 function userEvent(event: LogEvent): void {
   const { conversationJoined: joined, conversationLeft: left, whispered, itemKept, itemDropped } = event;
+  applyToBadges(event);
   applyToDrafts(event);
   applyToScheduled(event);
   applyToPrefs(event);
@@ -112,6 +113,8 @@ function workspaceEvent(event: LogEvent): void {
     const { user: id, name, realName, bot, admin } = userAdded;
     addUsers([{ id, name, real_name: realName, is_bot: bot, is_admin: admin }]);
   } else if (userChanged) {
+    // The user may be an app's bot.
+    outdateOffers();
     if (isUserInUse(userChanged.user)) inBackground(refreshUser(userChanged.user));
   } else if (event.erased?.channel) {
     forgetConversation(event.erased.channel);
@@ -192,13 +195,14 @@ function listen(client: Client): void {
   client.on("typing", (channel, user) => user === myId() || startedTyping(channel, user));
   client.on("presence", presenceChanged);
   reportActivity(client);
+  reportShown(client);
   startNavigation(client);
   startInbox(client);
   startLater(client);
   closeNotificationsWhenRead(client);
   client.on("state", (state) => {
     if (state !== "online") return;
-    inBackground(refreshOffers());
+    inBackground(ensureOffers());
     inBackground(ensureScheduled());
     inBackground(ensureSettings());
     inBackground(reportZone());

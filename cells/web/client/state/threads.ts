@@ -2,6 +2,7 @@
 
 import { signal } from "@preact/signals";
 import type { LogEvent } from "@waggle/client";
+import type { ThreadItem } from "./badges";
 import { api, web } from "./http";
 import { toTs } from "./message";
 import { isPassing, refresher } from "./refresher";
@@ -59,7 +60,38 @@ export const sendThreadMarks = refresher(async () => {
   }
 });
 
+/** A thread's stored position, the user's reply to which the server will move it, and whether that reply was shown. */
+const positions = new Map<string, { readUs?: number; ownUs?: number; isShown?: boolean }>();
+
+function notePosition(key: string, change: { readUs: number } | { ownUs: number }): void {
+  if (positions.size >= THREADS_MAX) positions.clear();
+  positions.set(key, { ...positions.get(key), ...change });
+}
+
+export function repliedInPerson(channel: string, threadUs: number, ownUs: number): void {
+  notePosition(keyOf(channel, threadUs), { ownUs });
+}
+
+/** Marks a thread as read, unless the server has that position or is about to store it for the user's own reply. */
+export function readThread(channel: string, threadUs: number, us: number): void {
+  const key = keyOf(channel, threadUs);
+  // A mark that is on its way could move the position back.
+  const position = unsentMarks.has(key) ? undefined : positions.get(key);
+  if (position?.ownUs === us) position.isShown = true;
+  else if ((position?.readUs ?? 0) < us) markThread(channel, threadUs, us);
+}
+
+/** The server lists a reply last. It has left the position alone if a mark was stored just after the user's reply. */
+function checkOwnReply(channel: string, threadUs: number, listedUs: number): void {
+  const key = keyOf(channel, threadUs);
+  const { readUs, ownUs, isShown } = positions.get(key) ?? {};
+  if (!ownUs || listedUs < ownUs) return;
+  positions.set(key, { readUs });
+  if (isShown) readThread(channel, threadUs, ownUs);
+}
+
 export function markThread(channel: string, threadUs: number, us: number, isBackwards = false): void {
+  positions.delete(keyOf(channel, threadUs));
   if (unsentMarks.size < THREADS_MAX) unsentMarks.set(keyOf(channel, threadUs), { channel, threadUs, us, isBackwards });
   sendThreadMarks();
 }
@@ -72,14 +104,6 @@ export async function markThreadUnread(channel: string, threadUs: number, us: nu
   markThread(channel, threadUs, mark.us, true);
 }
 
-/** An item of the user's log. The start of its id says what it records. */
-export interface ThreadItem {
-  channel?: string;
-  threadUs?: string;
-  readUs?: string;
-  step?: string;
-}
-
 /** Applies an event of the user's log. */
 export function applyToThreads({ itemKept }: LogEvent): void {
   if (!itemKept?.item?.thread) return;
@@ -88,6 +112,8 @@ export function applyToThreads({ itemKept }: LogEvent): void {
   if (step === "THREAD_STEP_FOLLOWED" || itemKept.id.startsWith("reply:"))
     setFollowing(channel, Number(threadUs), true);
   else if (step === "THREAD_STEP_LEFT") setFollowing(channel, Number(threadUs), false);
+  if (itemKept.id.startsWith("read:")) notePosition(key, { readUs: Number(readUs) });
+  if (itemKept.id.startsWith("reply:")) checkOwnReply(channel, Number(threadUs), Number(readUs));
   // A mark that has waited must not undo another device's later one.
   const isOvertaken = itemKept.id.startsWith("read:") && Number(readUs) > (unsentMarks.get(key)?.us ?? Infinity);
   if (isOvertaken && !unsentMarks.get(key)?.isBackwards) unsentMarks.delete(key);

@@ -1,13 +1,13 @@
 // The notifications that the system shows for this page and for the service worker. Reading a message closes its own.
 
 import type { Client, LogEvent } from "@waggle/client";
+import type { ThreadItem } from "./badges";
 import { conversation } from "./conversations";
 import { toUs } from "./message";
 import { replaceNotification } from "./replaceNotification";
 import { navigate } from "./router";
 import { readsConversation, seenUs } from "./seen";
 import { load } from "./storage";
-import type { ThreadItem } from "./threads";
 
 const OPEN_MAX = 50;
 /** The other tabs receive a message within this time. */

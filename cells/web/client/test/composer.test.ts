@@ -55,7 +55,7 @@ function serve(page: Page) {
   return server;
 }
 
-test("a draft of an earlier release is uploaded, and a minute of typing makes three saves", async (t) => {
+test("a draft of an earlier release is uploaded, and a minute of typing makes one save", async (t) => {
   const page = await Page.open(t);
   const server = serve(page);
   localStorage.setItem(`waggle:TDEMO:UADA:${KEY}`, '"old"');
@@ -65,7 +65,7 @@ test("a draft of an earlier release is uploaded, and a minute of typing makes th
     page.app.saveDraft(KEY, "x".repeat(length));
     await page.advance(200);
   }
-  assert.deepEqual([server.requests, server.draft.content.length], [1 + 3, 302]);
+  assert.deepEqual([server.requests, server.draft.content.length], [1 + 1, 302]);
 });
 
 for (const where of ["here", "elsewhere"]) {
@@ -74,7 +74,7 @@ for (const where of ["here", "elsewhere"]) {
     const server = serve(page);
     server.losesAnswers = true;
     page.app.saveDraft(KEY, "hello");
-    await page.advance(2000);
+    await page.advance(10_000);
     assert.equal(server.draft.content, '"hello"');
     page.app.client().close();
     if (where === "here") page.app.clearDraft(KEY, "hello");
@@ -93,7 +93,7 @@ test("a change from elsewhere waits for the end of a composition", async (t) => 
   await page.deliver(MY_LOG, { itemKept: { id: `draft:${GENERAL}:0` } });
   assert.equal(page.app.loadDraft(KEY), "に");
   page.app.isComposing.value = false;
-  await page.advance(2000);
+  await page.advance(10_000);
   assert.equal(page.app.asTyped(page.app.loadDraft(KEY)), "phone\nに");
 });
 

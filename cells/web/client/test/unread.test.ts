@@ -231,3 +231,19 @@ test("deleting the answer that read a conversation takes the server's earlier po
   await page.advance(1000);
   assert.equal(counts(page).unread, 1);
 });
+
+for (const readUs of ["20", "10"]) {
+  test(`the user's reply at 20 is marked only if the server's position, ${readUs}, is before it`, async (t) => {
+    const page = await Page.open(t);
+    const method = t.mock.fn(() => ({}));
+    page.methods["subscriptions.thread.mark"] = method;
+    const reference = (role: string, readUs: string): EventBody => ({
+      itemKept: { id: `${role}:${GENERAL}:5`, item: { thread: { channel: GENERAL, threadUs: "5", readUs } } },
+    });
+    await page.deliver(GENERAL, posted(20, "reply", { sender: ME, posted: { threadUs: "5" } }));
+    page.app.readThread(GENERAL, 5, 20);
+    await page.deliver(MY_LOG, reference("read", readUs), reference("reply", "20"));
+    await page.advance(1000);
+    assert.equal(method.mock.callCount(), Number(readUs === "10"));
+  });
+}

@@ -2,17 +2,21 @@
 
 /** The protocol's idle time is a 32-bit number. */
 const IDLE_MAX_MS = 2 ** 32 - 1;
+/** After this time without input, the user may soon be away, so their next input is reported promptly. */
+const IDLE_AFTER_MS = 120_000;
 
 /** Returns the time from a report to the next one. */
 function interval(idleMs: number): number {
   if (idleMs < 30_000) return 5000;
-  return idleMs < 120_000 ? 15_000 : 60_000;
+  return idleMs < IDLE_AFTER_MS ? 15_000 : 60_000;
 }
 
 export class Activity {
   /** Times are on the wall clock, which also advances while the device sleeps. */
   private lastInputAt?: number;
-  private sent?: { at: number; intervalMs: number };
+  private sent?: { at: number; intervalMs: number; isIdle: boolean };
+  /** The server's interval for a user who is not idle. */
+  private offeredMs?: number;
   private timer?: ReturnType<typeof setTimeout>;
   private write?: (frame: object) => void;
 
@@ -30,11 +34,12 @@ export class Activity {
     if (this.lastInputAt === undefined) return undefined;
     const at = Date.now();
     const idleMs = Math.round(Math.min(Math.max(at - this.lastInputAt, 0), IDLE_MAX_MS));
-    this.sent = { at, intervalMs: interval(idleMs) };
+    this.sent = { at, intervalMs: interval(idleMs), isIdle: idleMs >= IDLE_AFTER_MS };
     return { idleMs };
   }
 
-  connected(write: (frame: object) => void): void {
+  connected(write: (frame: object) => void, offeredMs?: number): void {
+    this.offeredMs = offeredMs;
     this.write = write;
     this.schedule();
   }
@@ -47,7 +52,8 @@ export class Activity {
   private schedule(): void {
     clearTimeout(this.timer);
     if (!this.write || this.lastInputAt === undefined) return;
-    const { at = 0, intervalMs = 0 } = this.sent ?? {};
+    const { at = 0, intervalMs: ownMs = 0, isIdle } = this.sent ?? {};
+    const intervalMs = (this.sent && !isIdle && this.offeredMs) || ownMs;
     const beat = () => {
       this.write?.({ activity: this.report() });
       this.schedule();

@@ -104,6 +104,7 @@ export class Client {
   private mustRenew = false;
   private silentIntervals = 0;
   private watched: string[] = [];
+  private shown?: string[];
 
   constructor(private readonly options: ClientOptions) {
     if (!options.WebSocket && typeof WebSocket === "undefined") {
@@ -174,6 +175,12 @@ export class Client {
   watch(users: string[]): void {
     this.watched = users.slice(0, WATCHED_MAX);
     if (this.state === "online") this.write({ watch: { users: this.watched } });
+  }
+
+  /** Limits `typing` events to these conversations, on this and later connections. An older server sends all. */
+  show(channels: string[]): void {
+    if (this.state === "online" && this.shown?.join() !== channels.join()) this.write({ show: { channels } });
+    this.shown = [...channels];
   }
 
   /** Returns the position of the last event that a channel has emitted. */
@@ -282,7 +289,7 @@ export class Client {
       this.backoff.reset();
       this.keepAlive(welcome.limits.pingIntervalMs);
       this.watchdog.enter("online");
-      this.userActivity.connected((frame) => this.write(frame));
+      this.userActivity.connected((frame) => this.write(frame), welcome.limits.activityIntervalMs);
       if (this.watched.length > 0) this.write({ watch: { users: this.watched } });
       this.outbox.connected((frame, onReply) => this.request(frame, onReply), welcome.limits);
       this.reads.connected((frame, onReply) => this.request(frame, onReply));
@@ -291,15 +298,16 @@ export class Client {
       for (const { channel, seq } of rewound) this.emit("rewound", channel, Number(seq ?? 0));
       this.generation = generation;
       this.streams.follow(following);
+      if (this.shown) this.write({ show: { channels: this.shown } });
       if (this.socket) this.setState("online");
     });
   }
 
-  /** Browsers hide WebSocket pings, so the client sends its own to detect a dead connection. */
+  /** Browsers hide WebSocket pings, so the client sends its own after an interval without any frame. */
   private keepAlive(intervalMs: number): void {
     this.schedule(intervalMs, () => {
       if (++this.silentIntervals >= SILENT_INTERVALS_MAX) return this.failed();
-      this.request({ ping: {} }, () => {});
+      if (this.silentIntervals > 1) this.request({ ping: {} }, () => {});
       this.keepAlive(intervalMs);
     });
   }

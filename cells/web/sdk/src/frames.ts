@@ -100,6 +100,7 @@ export interface Limits {
   textCharsMax: number;
   pingIntervalMs: number;
   followsMax: number;
+  activityIntervalMs?: number;
 }
 
 export interface Welcome {

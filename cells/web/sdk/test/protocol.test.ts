@@ -37,10 +37,10 @@ function scripted(t: TestContext, options: Partial<ClientOptions> = {}) {
     frames(kind: string) {
       return this.sent.filter((frame) => frame[kind]);
     }
-    welcome(following?: object[], regionUrls?: string[]) {
+    welcome(following?: object[], regionUrls?: string[], limits: object = LIMITS) {
       this.fire("open");
       const [{ id, hello }] = this.sent;
-      this.say({ re: id, welcome: { limits: LIMITS, following: following ?? hello.cursors, regionUrls } });
+      this.say({ re: id, welcome: { limits, following: following ?? hello.cursors, regionUrls } });
       return this;
     }
   }
@@ -338,6 +338,40 @@ test("the activity heartbeat slows down without input, and input speeds it up", 
   tick(0);
   assert.deepEqual(last().welcome().sent[0].hello.activity, { idleMs: 9000 });
   for (const invalid of [-1, Number.NaN]) assert.throws(() => client.activity(invalid), RangeError);
+});
+
+test("a busy connection sends three frames a minute if the server offers a longer interval", (t) => {
+  const { client, last, tick } = scripted(t);
+  client.activity();
+  const socket = last().welcome(undefined, undefined, { ...LIMITS, activityIntervalMs: 20_000 });
+  const framesIn = (seconds: number, hasInput: boolean) => {
+    socket.sent.length = 0;
+    for (let second = 0; second < seconds; second++) {
+      if (hasInput) client.activity();
+      socket.say({ beacon: {} });
+      tick(1000);
+    }
+    return socket.sent.length;
+  };
+  assert.deepEqual([framesIn(60, true), framesIn(120, false), framesIn(60, false), framesIn(5, true)], [3, 6, 1, 1]);
+  tick(LIMITS.pingIntervalMs);
+  tick(LIMITS.pingIntervalMs);
+  assert.equal(socket.frames("ping").length, 1, "silence is probed");
+});
+
+test("names the shown conversations after each change and on each connection", (t) => {
+  const { client, last, tick } = scripted(t);
+  const lists = () =>
+    last()
+      .frames("show")
+      .map(({ show }) => show.channels);
+  last().welcome();
+  for (const channels of [["C"], ["C"], []]) client.show(channels);
+  assert.deepEqual(lists(), [["C"], []]);
+  client.reconnect();
+  tick(0);
+  last().welcome();
+  assert.deepEqual(lists(), [[]]);
 });
 
 test("backoff doubles up to its limit, with jitter", () => {
