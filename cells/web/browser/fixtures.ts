@@ -1,6 +1,13 @@
 // A server for the test run, and browsers that are signed in to it.
 
-import { type BrowserContext, type BrowserContextOptions, test as base, expect, type Page } from "@playwright/test";
+import {
+  type BrowserContext,
+  type BrowserContextOptions,
+  test as base,
+  expect,
+  type Locator,
+  type Page,
+} from "@playwright/test";
 import { type Person, Server } from "../testing/server";
 
 export { expect };
@@ -39,7 +46,7 @@ export const test = base.extend<{ visit(path: string, visit?: Visit): Promise<Pa
         expect(response.status()).toBe(200);
       }
       const page = await context.newPage();
-      page.on("pageerror", (error) => problems.push(String(error.stack)));
+      context.on("weberror", (thrown) => problems.push(String(thrown.error().stack)));
       page.on("dialog", (dialog) => problems.push(`dialog: ${dialog.message()}`) && dialog.dismiss());
       page.on("console", (line) => /Content.Security.Policy/.test(line.text()) && problems.push(line.text()));
       page.on(
@@ -86,6 +93,12 @@ export async function act(page: Page, text: string, action: string, menuItem?: s
   await message(page, text).hover();
   await button(message(page, text), action).click();
   if (menuItem) await page.getByRole("menuitem", { name: menuItem }).click();
+}
+
+/** Presses the letter of a message's action. Letters act only after an arrow key has moved the focus. */
+export async function shortcut(article: Locator, letter: string): Promise<void> {
+  await article.press("ArrowLeft");
+  await article.press(letter);
 }
 
 /** Returns a PNG file with a bar chart. */

@@ -98,3 +98,61 @@ test("each kind of text field gets its caret back", async ({ server, visit }) =>
   await interrupt();
   await expect(search).toHaveValue("abc");
 });
+
+test("text after a click goes to the message box, and is never a shortcut", async ({ server, visit }) => {
+  const { ada, bob, channel, path } = await team(server);
+  const texts = ["quince harvest"];
+  await server.post(ada, channel, "quince harvest");
+  const page = await visit(path, { as: ada });
+  const { keyboard } = page;
+  const reply = page.getByRole("textbox", { name: "Reply" });
+  const sends = async (typed: string, text = typed) => {
+    await keyboard.type(`${typed}\n`);
+    texts.push(text);
+    await expect.poll(() => server.texts(bob, channel)).toEqual(texts);
+  };
+  for (const close of [() => button(page, "Close thread").click(), () => reply.press("Escape")]) {
+    await act(page, "quince", "Reply in thread");
+    await close();
+    await expect(composer(page)).toBeFocused();
+    await sends("everyone is here");
+  }
+  await act(page, "quince", "Add reaction");
+  await button(page, "tada").click();
+  await sends("thanks");
+  await keyboard.type("half");
+  await act(page, "quince", "React with eyes");
+  await sends(" done", "half done");
+  await act(page, "quince", "More actions");
+  for (const key of ["ArrowDown", "Escape", "Backspace"]) await keyboard.press(key);
+  await sends("ready");
+  await act(page, "quince", "Reply in thread");
+  await page.getByLabel("Also send to channel").check();
+  await keyboard.type("to all");
+  await expect(reply).toHaveText("to all");
+});
+
+test("Escape during a composition closes nothing", async ({ server, visit }) => {
+  const { ada, channel, path } = await team(server);
+  await server.post(ada, channel, "Hello");
+  const page = await visit(path, { as: ada });
+  const cdp = await page.context().newCDPSession(page);
+  await expect(composer(page)).toBeFocused();
+  for (const [label, open] of [
+    ["Reply", () => act(page, "Hello", "Reply in thread")],
+    ["Edit message", () => act(page, "Hello", "More actions", "Edit message")],
+    ["Search emoji", () => act(page, "Hello", "Add reaction")],
+  ] as const) {
+    const field = page.getByLabel(label, { exact: true });
+    await open();
+    await expect(field).toBeFocused();
+    await cdp.send("Input.imeSetComposition", { text: "か", selectionStart: 1, selectionEnd: 1 });
+    await page.keyboard.press("Escape");
+    await cdp.send("Input.imeSetComposition", { text: "", selectionStart: 0, selectionEnd: 0 });
+    // Safari reports the key after the composition has ended.
+    await cdp.send("Input.dispatchKeyEvent", { type: "rawKeyDown", key: "Escape", windowsVirtualKeyCode: 229 });
+    await expect(field).toBeFocused();
+    await page.keyboard.press("Escape");
+    await expect(field).toHaveCount(0);
+  }
+});

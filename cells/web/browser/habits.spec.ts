@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import type { Page } from "@playwright/test";
 import { inspectWithPhone } from "./accessibility";
 import { dialog, finish } from "./administration";
-import { button, composer, expect, list, message, picture, team, test } from "./fixtures";
+import { button, composer, expect, list, message, picture, shortcut, team, test } from "./fixtures";
 
 async function paste(page: Page, type: string, content: string): Promise<void> {
   await page.evaluate(
@@ -34,7 +34,7 @@ test("keys, commands and pastes work as in Slack", async ({ server, visit }) => 
   await expect(list(page).getByText("New messages")).toBeVisible();
   await page.keyboard.press("Escape");
   await expect(list(page).getByText("New messages")).toBeHidden();
-  await message(page, "hello").press("u");
+  await shortcut(message(page, "hello"), "u");
   await expect(page.getByText("Marked as unread")).toBeVisible();
   await composer(page).press("Escape");
   await expect

@@ -2,7 +2,7 @@
 
 import type { Page } from "@playwright/test";
 import { inspect } from "./accessibility";
-import { act, button, composer, expect, message, say, sidebarLink, team, test } from "./fixtures";
+import { act, button, composer, expect, message, say, shortcut, sidebarLink, team, test } from "./fixtures";
 
 const cards = (page: Page, text = "") => page.locator(".inbox-card").filter({ hasText: text });
 
@@ -50,7 +50,7 @@ test("a reply is unread on every device until it is read on one", async ({ serve
   await message(a, "Friday")
     .getByRole("link", { name: /4 replies/ })
     .click();
-  await a.locator("article", { hasText: "Support knows" }).press("u");
+  await shortcut(a.locator("article", { hasText: "Support knows" }), "u");
   await expect(cards(b)).toContainText("2 new replies");
   await reply("Still there?");
   await expect(cards(b)).toContainText("3 new replies");

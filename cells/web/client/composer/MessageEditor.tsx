@@ -39,8 +39,10 @@ export function InlineEditor({ edit, message, audience, onSave, onClose }: Inlin
   );
   const [value, setValue] = useState(unsaved.get(edit) ?? original);
   const [status, setStatus] = useState<{ isBusy?: boolean; failure?: string }>({});
+  const isNew = !unsaved.has(edit);
   unsaved.set(edit, value);
-  useLayoutEffect(() => input.current?.focus(), []);
+  // A row that returns to the document must not take the focus from a box in which the user is writing.
+  useLayoutEffect(() => void ((isNew || document.activeElement === document.body) && input.current?.focus()), []);
   const submit = (): void => {
     if (status.isBusy) return;
     setStatus({ isBusy: true });
@@ -84,7 +86,9 @@ export function MessageEditor({ channel, message }: { channel: string; message: 
   const edit = editing.peek();
   const close = (): void => {
     if (editing.peek() !== edit) return;
-    if (!isTouchScreen())
+    // The user may have moved to another box while the edit was being saved.
+    const other = document.activeElement?.closest(".composer, input");
+    if (!isTouchScreen() && !other)
       frame.current?.closest(".pane")?.querySelector<HTMLElement>(".composer .message-input")?.focus();
     editing.value = undefined;
   };

@@ -3,6 +3,7 @@
 import type { RefObject } from "preact";
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { inboxActions } from "../inbox/menu";
+import { hasMovedByKeyboard } from "../navigation/typing";
 import { myId } from "../state/http";
 import { isAdmin } from "../state/rights";
 import { conversationPath, navigate } from "../state/router";
@@ -66,7 +67,7 @@ function actionFor(
     const next = event.target === article ? box : article;
     return next ? () => next.focus() : undefined;
   }
-  if (message?.kind !== "plain") return undefined;
+  if (message?.kind !== "plain" || !hasMovedByKeyboard()) return undefined;
   const { channel } = timeline;
   const key = event.key.toLowerCase();
   const { save, remind, unread } = inboxActions(timeline, message);

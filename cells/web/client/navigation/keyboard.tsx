@@ -6,6 +6,7 @@ import { attention, listedConversations } from "../state/sidebar";
 import { show } from "../ui/overlay";
 import { PAGES } from "./pages";
 import { Shortcuts } from "./Shortcuts";
+import { hasMovedByKeyboard, typeInMessageBox, visible, watchTyping } from "./typing";
 
 const PAGE_ROWS = 10;
 /** The parts of the screen, each with the elements that take its focus, best first. */
@@ -17,11 +18,6 @@ const REGIONS: Record<string, string[]> = {
   ".incoming-call": ["a"],
   ".page": ["input, select, button, a"],
 };
-
-const visible = (scope: ParentNode, selector: string): HTMLElement[] =>
-  [...scope.querySelectorAll<HTMLElement>(selector)].filter(
-    (one) => one.offsetParent && getComputedStyle(one).visibility === "visible",
-  );
 
 /** Focuses the best element of a part of the screen, or else the part itself. */
 export function focusRegion(region: HTMLElement | null | undefined): void {
@@ -55,33 +51,10 @@ function stepConversation(step: number, onlyUnread: boolean): void {
   if (next) navigate(conversationPath(next.id));
 }
 
-/** Moves the focus to the message box if a key would write something. The browser then delivers the key there. */
-function typeInMessageBox(event: KeyboardEvent): boolean {
-  const target = event.target as Element;
-  const isCommand = (event.ctrlKey || event.metaKey) && !event.getModifierState("AltGraph");
-  const writes = isCommand ? event.key === "v" : /^(\S|Dead|Process)$/u.test(event.key);
-  if (!writes || event.defaultPrevented || target.closest("input, textarea, select, [contenteditable], dialog"))
-    return false;
-  const box = visible(target.closest(".pane") ?? document, ".composer .message-input").at(-1);
-  box?.focus();
-  return Boolean(box);
-}
-
 /** Handles the keys of the whole page. Returns a function that stops it. */
 export function listenForKeys(): () => void {
   const listening = new AbortController();
-  const early = { signal: listening.signal, capture: true };
-  let pressed: Node | null = null;
-  const onPress = ({ target }: Event): void => {
-    pressed = target as Node;
-  };
-  // Letters are shortcuts on a message or in the sidebar only if the keyboard has put the focus there.
-  const onKeyAfterPress = (event: KeyboardEvent): void => {
-    if (/^(Arrow|Tab|F6|Home|End|Page|Escape)/.test(event.key)) pressed = null;
-    if ((event.target as Node).contains(pressed) && typeInMessageBox(event)) event.stopPropagation();
-  };
-  addEventListener("pointerdown", onPress, early);
-  addEventListener("keydown", onKeyAfterPress, early);
+  watchTyping(listening.signal);
   addEventListener("keydown", onGlobalKey, { signal: listening.signal });
   return () => listening.abort();
 }
@@ -110,7 +83,7 @@ export function onSidebarKey(event: KeyboardEvent): void {
   const step = { ArrowDown: 1, ArrowUp: -1, PageDown: PAGE_ROWS, PageUp: -PAGE_ROWS, Home: -Infinity, End: Infinity }[
     event.key
   ];
-  if (at < 0 || !(step || /^\S$/u.test(event.key))) return;
+  if (at < 0 || !(step || (hasMovedByKeyboard() && /^\S$/u.test(event.key)))) return;
   event.preventDefault();
   const matches = (one: HTMLElement): boolean =>
     one.textContent.trim().toLowerCase().startsWith(event.key.toLowerCase());

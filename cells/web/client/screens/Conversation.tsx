@@ -4,9 +4,11 @@ import { Hash, Upload, UserPlus, X } from "lucide";
 import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { attachFiles, Composer } from "../composer/Composer";
+import { isTouchScreen } from "../composer/input";
 import { UnsentList } from "../composer/UnsentPage";
 import { useChannelReading, useThreadReading } from "../inbox/reading";
 import { MessageList } from "../messages/MessageList";
+import { hasMovedByKeyboard } from "../navigation/typing";
 import { client } from "../state/connection";
 import {
   type Conversation,
@@ -194,17 +196,23 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
   const list = timeline(of.id, threadUs);
   useMemo(() => prepare(list, of, targetUs), [targetUs, hasBooted.value]);
   const reading = useThreadReading(of, list);
-  const close = () => {
+  const [isFromKeyboard] = useState(hasMovedByKeyboard);
+  const close = (event: UIEvent) => {
+    // `detail` counts clicks. A user of the keyboard keeps the place in the list.
+    const toMessage = (isFromKeyboard && event.detail === 0) || isTouchScreen();
     navigate(conversationPath(of.id));
-    requestAnimationFrame(() =>
-      document.querySelector<HTMLElement>(`article[data-us="${threadUs}"]`)?.focus({ preventScroll: true }),
-    );
+    requestAnimationFrame(() => {
+      const message = document.querySelector<HTMLElement>(`article[data-us="${threadUs}"]`);
+      const box = document.querySelector<HTMLElement>(".composer .message-input");
+      if (document.activeElement === document.body)
+        (toMessage ? message : (box ?? message))?.focus({ preventScroll: true });
+    });
   };
   return (
     <aside
       class="thread"
       aria-label={t("Thread")}
-      onKeyDown={(event) => event.key === "Escape" && !event.defaultPrevented && close()}
+      onKeyDown={(event) => event.key === "Escape" && !event.defaultPrevented && close(event)}
     >
       <DropZone list={list} isEnabled={canWrite(of) && mayPost(of, true)}>
         <header class="page-header">
