@@ -33,6 +33,12 @@ test("people and channels are found and shown without listing the workspace", as
     await expect(message(page, "live")).toContainText("@Given Family20");
     await say(page, "pasted @p30, see #harbour.");
     await expect.poll(() => server.texts(bob, channel)).toContain(`pasted <@${id(30)}>, see <#${harbour}|harbour>.`);
+    await say(page, "@Given Family31 and 请＠p32确认。");
+    await expect.poll(() => server.texts(bob, channel)).toContain(`<@${id(31)}> and 请<@${id(32)}>确认。`);
+    await server.api(bob, "conversations.invite", { channel, users: id(58) });
+    await composer(page).pressSequentially("@given f");
+    await expect(page.getByRole("option", { selected: true })).toContainText("@p58");
+    await composer(page).fill("");
     await composer(page).pressSequentially("@family47");
     await expect(page.getByRole("option", { selected: true })).toContainText("@p47");
     await composer(page).fill("");

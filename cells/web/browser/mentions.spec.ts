@@ -1,6 +1,6 @@
 import type { Page } from "@playwright/test";
 import type { Server } from "../testing/server";
-import { inspect } from "./accessibility";
+import { inspect, inspectWithPhone } from "./accessibility";
 import { act, anyComposer, button, composer, expect, message, team, test } from "./fixtures";
 
 const CLIPBOARD = { permissions: ["clipboard-read", "clipboard-write"] };
@@ -161,4 +161,28 @@ test("each way to notify more than five people asks first", async ({ server, vis
       "loud <!channel>!",
       "few <!channel>!",
     ]);
+});
+
+test("a full name mentions its person, and members are suggested first", async ({ server, visit }) => {
+  const { ada, bob, channel, path } = await team(server);
+  const [abel, young] = await Promise.all([server.person("sam", "Sam Abel"), server.person("syoung", "Sam Young")]);
+  await server.api(ada, "conversations.invite", { channel, users: young.id });
+  const page = await visit(path, { as: ada });
+  const sends = async (typed: string, text: string) => {
+    await page.keyboard.type(`${typed}\n`);
+    await expect.poll(async () => (await server.texts(bob, channel)).at(-1)).toBe(text);
+  };
+  await expect(composer(page)).toBeFocused();
+  for (const isRich of [true, false]) {
+    await page.keyboard.type("@Sam ");
+    await expect(page.getByRole("option")).toContainText(["@syoung", "@sam"]);
+    if (isRich) await inspectWithPhone(page, "full-names");
+    await sends("Young please approve", `<@${young.id}> please approve`);
+    await sends("@sam you too", `<@${abel.id}> you too`);
+    await page.keyboard.type("確認は＠Sam A");
+    await expect(page.getByRole("option")).toHaveText([/Sam Abel/]);
+    await sends("\n", `確認は<@${abel.id}>`);
+    await button(page, "Write in markup").click();
+    await anyComposer(page).click();
+  }
 });

@@ -74,11 +74,14 @@ export function Editor({ isInline, draft, audience, onSubmit, attached, tools, c
     setBefore("");
     setActive(NO_FORMATS);
   }, [draft]);
-  const { word, suggestions } = complete(value ? before : "", !isInline);
+  const { word, suggestions } = complete(value ? before : "", !isInline, audience?.channel);
   const choices = suggestions.map(({ text, content }) => ({
     key: text,
     content,
-    pick: () => input.current?.insert(`${text} `, word.length),
+    pick: () => {
+      input.current?.insert(`${text} `, word.length);
+      setBefore("");
+    },
   }));
   const completion = useChoices(t("Suggestions"), choices, word);
   const onKey = (event: KeyboardEvent): void => {

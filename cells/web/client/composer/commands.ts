@@ -11,7 +11,7 @@ import { channelPrefs, loadPrefs, prefs, saveChannel, snoozedUntilMs } from "../
 import { isAway, setAway } from "../state/presence";
 import { conversationPath, navigate } from "../state/router";
 import { usergroup } from "../state/usergroups";
-import { escaped, lookUpNames, toMarkup, toTyped } from "../text/markup";
+import { escaped, lookUpNames, NAME_STOP, toMarkup, toTyped } from "../text/markup";
 import { shortTime } from "../ui/format";
 import { t } from "../ui/i18n";
 import { confirmThen, reporting, toast } from "../ui/overlay";
@@ -201,5 +201,9 @@ export async function runCommand(typed: string, to: Destination): Promise<boolea
   const { run, usage } = allCommands().find(({ name }) => name === command.toLowerCase()) ?? {};
   if (run && !usage && text)
     refuse(t("{command} applies to this conversation. Remove the text after it.", { command }));
-  return (await (run ? run(text, to) : api("chat.command", { channel: to.channel, command, text }))) !== false;
+  return (
+    (await (run
+      ? run(text, to)
+      : api("chat.command", { channel: to.channel, command, text: text.replaceAll(NAME_STOP, "") }))) !== false
+  );
 }

@@ -6,10 +6,12 @@ import { Avatar } from "../messages/Avatar";
 import { conversations, findChannels, isDirect, title } from "../state/conversations";
 import { allEmoji, withSkinTone } from "../state/emoji";
 import { myId } from "../state/http";
+import { knownMembers } from "../state/members";
 import { may } from "../state/rights";
 import { usergroups } from "../state/usergroups";
-import { activeUsers, displayName, searchWords } from "../state/users";
+import { activeUsers, displayName, type SlackUser, searchWords } from "../state/users";
 import { EmojiGlyph } from "../text/inline";
+import { asHandle, folded, UNSPACED, withFullName } from "../text/names";
 import { ranked } from "../ui/choices";
 import { Icon } from "../ui/Icon";
 import { t } from "../ui/i18n";
@@ -37,19 +39,40 @@ export function suggestion(text: string, picture: ComponentChildren, name: strin
   return { text, content };
 }
 
-function people(query: string): Suggestion[] {
-  const all = activeUsers(query).sort((a, b) => Number(a.id === myId()) - Number(b.id === myId()));
-  const found = ranked(all, query, searchWords, SUGGESTIONS_MAX).map(({ id, name }) =>
+/** Members come first, but a complete handle yields only to a member who has that word as a name. */
+function matchingPeople(query: string, channel?: string): SlackUser[] {
+  const members = channel ? knownMembers(channel) : undefined;
+  const named = query ? withFullName(query) : [];
+  // The server is asked for two words at most, so that the rest of a sentence causes no queries.
+  const all = activeUsers(query.split(/\s/, 2).join(" ").trim());
+  const found = /\s/.test(query) ? named : new Set([...ranked(all, query, searchWords, Infinity), ...named]);
+  const start = ` ${folded(query).trim()}`;
+  const rank = (one: SlackUser): number => {
+    const words = members?.has(one.id) && one.id !== myId() ? ` ${folded(searchWords(one))} ` : "";
+    const isHandle = one.name === query.trim();
+    const reasons = [words && isHandle, query && words.includes(`${start} `), isHandle, words.includes(start)];
+    return [...reasons, one.id !== myId(), true].findIndex(Boolean);
+  };
+  return [...found]
+    .map((one) => ({ one, rank: rank(one) }))
+    .sort((a, b) => a.rank - b.rank)
+    .slice(0, SUGGESTIONS_MAX)
+    .map(({ one }) => one);
+}
+
+function people(query: string, channel?: string): Suggestion[] {
+  const found = matchingPeople(query, channel).map(({ id, name }) =>
     suggestion(`@${name}`, <Avatar id={id} size={22} />, displayName(id), `@${name}`),
   );
+  if (/\s/.test(query)) return found;
   const everyone = Object.entries(EVERYONE)
     .filter(([name]) => name.startsWith(query) && may("mention_everyone"))
     .map(([name, detail]) => suggestion(`@${name}`, <Icon of={AtSign} />, name, detail));
   const groups = ranked(usergroups(), query, ({ handle, name }) => `${handle} ${name}`, GROUPS_MAX).map(
     ({ handle, name }) => suggestion(`@${handle}`, <Icon of={Users} />, name, `@${handle}`),
   );
-  const isExact = ({ text }: Suggestion): number => Number(text === `@${query.toLowerCase()}`);
   const others = [...groups, ...everyone];
+  const isExact = (one: Suggestion): number => Number(others.includes(one) && one.text === `@${query}`);
   return [...found.slice(0, SUGGESTIONS_MAX - others.length), ...others].sort((a, b) => isExact(b) - isExact(a));
 }
 
@@ -73,10 +96,22 @@ function commands(query: string): Suggestion[] {
   );
 }
 
-/** Returns the word that ends the text before the caret, and what may replace it. */
-export function complete(before: string, hasCommands: boolean): { word: string; suggestions: Suggestion[] } {
-  const word =
-    before.slice(-100).match(/(?<=^\+?|[\s(])(?:[@#][^\s@#]*|:[a-z+-][\w+-]+|:\d\d\d)$|^\/[^\s/]*$/)?.[0] ?? "";
-  const source = { "@": people, "#": channels, ":": emoji, "/": hasCommands ? commands : undefined }[word.charAt(0)];
+const WORD = /(?<=^\+?|[\s(])(?::[a-z+-][\w+-]+|:\d\d\d)$|^\/[^\s/]*$/;
+/** A person's name may have five words. It may follow the letters and punctuation of text without spaces. */
+const NAME = new RegExp(
+  String.raw`(?<=^|[\s(\u3001-\u303f！（），：；？]|${UNSPACED})(?:#[^\s@＠#]*|[@＠](?:[^\s@＠#]+[^\S\n]){0,4}[^\s@＠#]*)$`,
+  "u",
+);
+
+/** Returns the word or name that ends the text before the caret, and what may replace it in this channel. */
+export function complete(
+  before: string,
+  hasCommands: boolean,
+  channel?: string,
+): { word: string; suggestions: Suggestion[] } {
+  const end = before.slice(-100);
+  const word = (end.match(WORD) ?? end.match(NAME))?.[0] ?? "";
+  if (/^[@＠]/.test(word)) return { word, suggestions: people(asHandle(word.slice(1)), channel) };
+  const source = { "#": channels, ":": emoji, "/": hasCommands ? commands : undefined }[word.charAt(0)];
   return { word, suggestions: source?.(word.slice(1)) ?? [] };
 }

@@ -7,7 +7,6 @@ import { runs } from "../text/lists";
 import { lookUpNames, plainText, toMarkup } from "../text/markup";
 import {
   asLines,
-  asTyped,
   INDENT_MAX,
   isBlank,
   type Line,
@@ -16,6 +15,7 @@ import {
   type Span,
   spanMarkup,
   textSpans,
+  unresolvedText,
   type Written,
   withReferences,
 } from "./lines";
@@ -112,7 +112,7 @@ export function toContent(written: Written): Content {
 
 /** Like `toContent`, after the server has been asked for unknown names. */
 export async function resolveContent(written: Written): Promise<Content> {
-  await lookUpNames(asTyped(written));
+  await lookUpNames(unresolvedText(written));
   return toContent(written);
 }
 

@@ -165,6 +165,13 @@ export const asLines = (written: Written): Line[] =>
 export const asTyped = (written: Written): string =>
   typeof written === "string" ? written : toTyped(linesMarkup(written, true));
 
+/** Returns the text in which names have not become elements yet. */
+export function unresolvedText(written: Written): string {
+  if (typeof written === "string") return written;
+  const spans = written.flatMap((line) => (line.language === undefined ? line.spans : []));
+  return spans.map(({ type, text, style }) => (type === "text" && !style?.code ? text : "")).join("\n");
+}
+
 export const isBlank = (written: Written): boolean =>
   typeof written === "string"
     ? !written.trim()

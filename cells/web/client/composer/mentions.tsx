@@ -11,10 +11,11 @@ import {
   refreshConversation,
 } from "../state/conversations";
 import { may } from "../state/rights";
-import { lookUpNames, plainText, toMarkup, typedNames } from "../text/markup";
+import { nameQueries, plainText, toMarkup } from "../text/markup";
+import { lookUp } from "../text/names";
 import { t, tn } from "../ui/i18n";
 import { ask } from "../ui/overlay";
-import { linesMarkup, type Written, withReferences } from "./lines";
+import { linesMarkup, unresolvedText, type Written, withReferences } from "./lines";
 
 /** A broadcast to more people than this needs a confirmation. */
 const UNCONFIRMED_PEOPLE_MAX = 5;
@@ -58,14 +59,11 @@ function reach(word: string, of: Conversation): string {
 /** Returns the markup of each mention that sending would produce. Unknown names are looked up after a pause. */
 export function useMentions(written: Written): string[] {
   const markup = typeof written === "string" ? toMarkup(written) : linesMarkup(written.map(withReferences));
-  const unknown = markup.replace(/<[^<>]*>/g, " ");
-  const names = typedNames(unknown)
-    .map(([word]) => word)
-    .join(" ");
+  const queries = nameQueries(unresolvedText(written));
   useEffect(() => {
-    const timer = names ? setTimeout(() => lookUpNames(names), LOOK_UP_DELAY_MS) : undefined;
+    const timer = queries.length > 0 ? setTimeout(() => lookUp(queries), LOOK_UP_DELAY_MS) : undefined;
     return () => clearTimeout(timer);
-  }, [names]);
+  }, [JSON.stringify(queries)]);
   return [...new Set(markup.match(MENTION))];
 }
 

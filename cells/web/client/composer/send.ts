@@ -14,7 +14,7 @@ import { toast } from "../ui/overlay";
 import { checkMentions } from "./AbsentHint";
 import { audienceOf, COMMAND, type Destination, runCommand } from "./commands";
 import { resolveContent, toContent } from "./content";
-import { asTyped } from "./lines";
+import { asTyped, unresolvedText } from "./lines";
 import { confirmBroadcast } from "./mentions";
 
 const REACTION = /^\+:([^\s:]+(?:::skin-tone-[2-6])?):$/;
@@ -36,7 +36,7 @@ export async function sendDraft(to: Destination): Promise<boolean> {
   const key = draftKey(channel, threadUs);
   const written = loadDraft(key);
   const [typed, hasFiles] = [asTyped(written), uploadsOf(key).length > 0];
-  const lookUp = lookUpNames(typed);
+  const lookUp = lookUpNames(unresolvedText(written));
   if (lookUp) await lookUp;
   const reaction = !hasFiles && typed.trim().match(REACTION)?.[1];
   if (reaction && mayBeEmoji(reaction)) reactToLast(to, reaction);

@@ -23,6 +23,7 @@ import { refreshCustomEmoji } from "./emoji";
 import { bootWith, hasBooted, isSigningOut, myId, RequestError, retrying, session, token, web } from "./http";
 import { applyToBadges, startInbox } from "./inbox";
 import { startLater } from "./later";
+import { outdateMembers } from "./members";
 import { fromEvent } from "./message";
 import { startNavigation } from "./navigation";
 import { notify } from "./notifications";
@@ -73,6 +74,7 @@ function conversationEvent(channel: string, event: LogEvent): void {
   applyToConversation(channel, event);
   applyToTimelines(channel, event);
   settlePending(channel, event);
+  if (event.joined || event.left) outdateMembers(channel);
   if (event.posted) {
     stoppedTyping(channel, event.sender ?? "");
     const message = fromEvent(event);

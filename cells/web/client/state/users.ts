@@ -48,11 +48,13 @@ const requested = new Set<string>();
 const unasked: string[] = [];
 const changes = new Changes();
 let isComplete = false;
+let listed: SlackUser[] | undefined;
 
 export const withoutBidiControls = (text: string) => text.replace(BIDI_CONTROLS, "");
 
 export function addUsers(list: SlackUser[], complete = false): void {
   for (const user of list) users.set(user.id, user);
+  listed = undefined;
   isComplete ||= complete;
   changes.soon();
 }
@@ -150,12 +152,18 @@ export async function listPeople(args: {
   return { entries: page.users.map(({ id }) => id).filter((id) => id !== SYSTEM_USER), next: page.next };
 }
 
+/** Returns the users that the page holds. It is the same array until one of them changes. */
+export function knownUsers(): SlackUser[] {
+  changes.track();
+  listed ??= [...users.values()].filter(({ id }) => id !== SYSTEM_USER);
+  return listed;
+}
+
 /** Returns the known active users by name. In a large workspace, it also fetches those that match `query`. */
 export function activeUsers(query?: string, limit = MATCHES_DEFAULT): SlackUser[] {
-  changes.track();
   if (!isComplete && query !== undefined) findUsers(query, limit);
-  return [...users.values()]
-    .filter((user) => !user.deleted && user.id !== SYSTEM_USER)
+  return knownUsers()
+    .filter((user) => !user.deleted)
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 

@@ -43,7 +43,7 @@ function stateOf(value: Written): EditorState {
 function textToComplete(state: EditorState): string {
   const { $from, from, empty } = state.selection;
   if (!empty || isInCodeBlock(state) || hasMark(state, marks.code)) return "";
-  return ($from.start() > 1 ? "\n" : "") + state.doc.textBetween($from.start(), from, "", " ");
+  return ($from.start() > 1 ? "\n" : "") + state.doc.textBetween($from.start(), from, "", "\n");
 }
 
 class RichBox implements Input {

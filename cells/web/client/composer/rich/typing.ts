@@ -4,6 +4,7 @@ import { InputRule, inputRules, textblockTypeInputRule, wrappingInputRule } from
 import { type EditorState, Selection } from "prosemirror-state";
 import { findEmoji } from "../../state/emoji";
 import { toMarkup } from "../../text/markup";
+import { knownName, mayContinue } from "../../text/names";
 import { MARKERS, parseSpans, STYLES, type StyleName } from "../lines";
 import { inlineNodes, marks, nodes } from "./schema";
 
@@ -57,6 +58,21 @@ function elementRule(pattern: RegExp, convert: (match: RegExpMatchArray) => stri
   );
 }
 
+/** A name becomes an element at the first space after which it cannot grow: "@Sam " may still become "@Sam Young". */
+const mention = new InputRule(
+  /(?<!\S)[@＠#][^@＠#\ufffc]{1,100}\s$/,
+  (state, [whole], start, end, typed) => {
+    const found = !isLiteral(state, start) && !mayContinue(whole) && knownName(whole);
+    const around = state.doc.nodeAt(start)?.marks ?? state.doc.resolve(end).marks();
+    if (!found || marks.link.isInSet(around) || marks.code.isInSet(around)) return null;
+    const { tr } = state;
+    if (typed) tr.insertText(typed, start + whole.length - typed.length, end);
+    const content = inlineNodes(parseSpans(found.markup)).map((node) => node.mark(around));
+    return tr.replaceWith(start, start + found.length, content).setStoredMarks(state.storedMarks);
+  },
+  { inCodeMark: false },
+);
+
 /** By the time that a skin tone is typed, the name before it has become an element. */
 const skinTone = new InputRule(/\ufffc:skin-tone-([2-6]):$/, ({ doc, tr }, [, tone], start, end) => {
   const emoji = doc.nodeAt(start);
@@ -105,7 +121,7 @@ export const typing = inputRules({
     skinTone,
     elementRule(/(?<![\w:]):([^\s:]+):$/, ([whole, name = ""]) => findEmoji(name) && whole),
     elementRule(/(?<!\S)(\S{2,4})\s$/, ([, face = ""]) => Object.hasOwn(EMOTICONS, face) && `:${EMOTICONS[face]}: `),
-    elementRule(/(?<!\S)([@#][^\s\ufffc]+)\s$/, ([, name]) => toMarkup(`${name} `)),
+    mention,
     elementRule(/\[[^[\]\ufffc]+\]\([^\s()\ufffc]+\)$/, ([whole]) => toMarkup(whole)),
   ],
 });
