@@ -10,6 +10,7 @@ import { useChoices } from "../ui/choices";
 import { IconButton } from "../ui/controls";
 import { t } from "../ui/i18n";
 import { onDemand } from "../ui/lazy";
+import { useChangeReports } from "./changing";
 import { complete } from "./completions";
 import { Formats, formatOfKey, prefersMarkup } from "./Formats";
 import { type Active, type Input, type InputProps, isTouchScreen } from "./input";
@@ -46,6 +47,7 @@ function useBox(frame: RefObject<HTMLElement>, input: RefObject<Input>, isBegun:
   const loaded = hasPainted.value && !prefersMarkup.value ? rich().module?.RichInput : undefined;
   const shown = useRef<ComponentType<InputProps> | undefined>(undefined);
   if (!isComposing.value || !shown.current) shown.current = (!isBegun && loaded) || PlainInput;
+  useChangeReports(frame);
   const hadFocus = frame.current?.querySelector(".message-input") === document.activeElement;
   useLayoutEffect(() => void (hadFocus && input.current?.focus()), [shown.current]);
   useEffect(() => {

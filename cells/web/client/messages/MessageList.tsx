@@ -3,6 +3,7 @@
 import { ArrowDown } from "lucide";
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { boxShiftMaxPx } from "../composer/changing";
 import { Receipts } from "../inbox/Receipts";
 import { DayButton } from "../navigation/JumpToDate";
 import { hasBooted, myId } from "../state/http";
@@ -78,6 +79,8 @@ function useFollowing(timeline: Timeline, startsAtEnd: boolean) {
   const onScroll = () => {
     const list = scroller.current;
     if (!list) return;
+    const backPx = seen.top - list.scrollTop;
+    if (seen.isAtEnd && backPx > 0 && backPx <= boxShiftMaxPx()) list.scrollTop = list.scrollHeight;
     const isNearEnd = list.scrollHeight - list.clientHeight - list.scrollTop <= AT_END_PX;
     if (isNearEnd || list.scrollTop < seen.top) follow(isNearEnd && !timeline.hasNewer);
     seen.top = list.scrollTop;
