@@ -1,6 +1,7 @@
 // The address bar as state.
 
 import { computed, signal } from "@preact/signals";
+import { closeDialogsOnBack, writeHistory } from "../ui/back";
 import { toTs, toUs } from "./message";
 
 export interface Route {
@@ -33,8 +34,7 @@ export const route = computed((): Route => {
 });
 
 export function navigate(path: string, replace = false): void {
-  const isSame = path === location.pathname + location.search;
-  history[replace || isSame ? "replaceState" : "pushState"](null, "", path);
+  writeHistory(path, replace);
   address.value = new URL(location.href);
   isSidebarOpen.value = false;
 }
@@ -47,8 +47,9 @@ export const permalink = (channel: string, us: number, threadUs?: number) =>
 
 /** Follows the browser's history, and handles links within the client without loading the page again. */
 export function startRouter(): void {
+  closeDialogsOnBack();
   addEventListener("popstate", () => {
-    address.value = new URL(location.href);
+    if (address.peek().href !== location.href) address.value = new URL(location.href);
   });
   addEventListener("click", (event) => {
     const link = (event.target as Element).closest?.("a");

@@ -3,6 +3,8 @@
 import type { ComponentChildren } from "preact";
 import { useId, useLayoutEffect, useState } from "preact/hooks";
 
+const EDGE_PX = 8;
+
 export interface Choice {
   key: string;
   content: ComponentChildren;
@@ -41,12 +43,28 @@ export function ranked<Entry>(
     .map(({ entry }) => entry);
 }
 
+/** Limits a list that floats above or below its field to the room there. The rest of it scrolls. */
+function fit(list: HTMLElement | null): void {
+  if (!list?.parentElement || getComputedStyle(list).position !== "absolute") return;
+  const { top, bottom } = list.getBoundingClientRect();
+  const { offsetTop = 0, height = innerHeight } = visualViewport ?? {};
+  const ceiling = Math.max(offsetTop, list.closest(".page, .dialog-body")?.getBoundingClientRect().top ?? 0);
+  const isAbove = top < list.parentElement.getBoundingClientRect().top;
+  list.style.maxHeight = `${(isAbove ? bottom - ceiling : offsetTop + height - top) - EDGE_PX}px`;
+}
+
 /** Returns the list, the ARIA attributes for its text field, and a key handler that says whether it used the key. */
 export function useChoices(label: string, choices: Choice[], query: string) {
   const id = useId();
   const [moved, setMoved] = useState({ query, index: 0 });
   const index = moved.query === query ? Math.min(moved.index, choices.length - 1) : 0;
   const activeId = choices.length > 0 ? `${id}-${Math.max(0, index)}` : undefined;
+  useLayoutEffect(() => {
+    const refit = (): void => fit(document.getElementById(id));
+    refit();
+    visualViewport?.addEventListener("resize", refit);
+    return () => visualViewport?.removeEventListener("resize", refit);
+  });
   useLayoutEffect(() => document.getElementById(activeId ?? "")?.scrollIntoView({ block: "nearest" }), [activeId]);
   const onKey = (event: KeyboardEvent, pickKeys = ["Enter"]): boolean => {
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];

@@ -5,6 +5,7 @@ import { type IconNode, X } from "lucide";
 import { type ComponentChildren, Fragment } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { explain } from "../state/errors";
+import { addDialogEntry } from "./back";
 import { Button, IconButton } from "./controls";
 import { Icon } from "./Icon";
 import { t } from "./i18n";
@@ -148,6 +149,7 @@ export function Layer({ label, look = "", anchor, onClose = closeOverlay, onKeyD
 }
 
 export function Dialog({ children, ...layer }: LayerProps) {
+  useLayoutEffect(addDialogEntry, []);
   return (
     <Layer {...layer}>
       <div class="dialog-title">
