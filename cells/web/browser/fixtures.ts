@@ -8,6 +8,7 @@ import {
   type Locator,
   type Page,
 } from "@playwright/test";
+import { Link } from "../testing/link";
 import { type Person, Server } from "../testing/server";
 
 export { expect };
@@ -20,7 +21,13 @@ interface Visit extends BrowserContextOptions {
   through?: string;
 }
 
-export const test = base.extend<{ visit(path: string, visit?: Visit): Promise<Page> }, { server: Server }>({
+interface Fixtures {
+  visit(path: string, visit?: Visit): Promise<Page>;
+  /** A network to the server that the test can cut. */
+  link: Link;
+}
+
+export const test = base.extend<Fixtures, { server: Server }>({
   server: [
     // biome-ignore lint/correctness/noEmptyPattern: Playwright reads a fixture's dependencies from this pattern.
     async ({}, use) => {
@@ -30,6 +37,11 @@ export const test = base.extend<{ visit(path: string, visit?: Visit): Promise<Pa
     },
     { scope: "worker" },
   ],
+  link: async ({ server }, use) => {
+    const link = await Link.to(server.url);
+    await use(link);
+    link.close();
+  },
   // Every test fails on an uncaught error, a script's dialog, a policy violation or a request to another host.
   visit: async ({ browser, server }, use) => {
     const contexts: BrowserContext[] = [];

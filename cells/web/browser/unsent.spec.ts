@@ -1,15 +1,7 @@
 import type { Page } from "@playwright/test";
-import { Link } from "../testing/link";
+import type { Link } from "../testing/link";
 import { inspectWithPhone } from "./accessibility";
-import { act, test as base, button, composer, expect, message, say, sidebarLink, team } from "./fixtures";
-
-const test = base.extend<{ link: Link }>({
-  link: async ({ server }, use) => {
-    const link = await Link.to(server.url);
-    await use(link);
-    link.close();
-  },
-});
+import { act, button, composer, expect, message, say, sidebarLink, team, test } from "./fixtures";
 
 const unsent = (page: Page) => page.getByRole("list", { name: "Unsent" }).getByRole("listitem");
 
@@ -50,15 +42,17 @@ test("a tab shows and sends a closed tab's message, in a channel that neither ha
   visit,
   link,
 }) => {
-  const { ada, name, channel } = await team(server);
-  const page = await visit("/", { as: ada, through: link.url });
+  const { ada, path } = await team(server);
+  const name = "never-opened";
+  const channel = await server.channel(name, ada);
+  const page = await visit(path, { as: ada, through: link.url });
   const other = await page.context().newPage();
-  await other.goto("/");
+  await other.goto(path);
   for (const tab of [page, other]) await expect(composer(tab)).toBeVisible();
   link.cut();
   for (const tab of [page, other]) await sidebarLink(tab, name).click();
   await say(other, "From the train");
-  for (const tab of [page, other]) await expect(tab.locator("article.pending")).toContainText("From the train");
+  for (const tab of [page, other]) await expect(tab.locator(".pending-rows")).toContainText("From the train");
   await other.close();
   await inspectWithPhone(page, "unsent-unloaded");
   await reconnect(page, link);
