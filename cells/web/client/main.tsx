@@ -5,13 +5,13 @@ import { AcceptInvitation, LinkSignIn, PasswordSignIn, VerifyEmail } from "./scr
 import { SsoReturn } from "./screens/SingleSignOn";
 import { Workspace } from "./screens/Workspace";
 import { signedInWorkspaces } from "./screens/WorkspaceMenu";
-import { conversation } from "./state/conversations";
 import { copiedWorkspaces, forgetCopy } from "./state/copies";
+import { leavesForLink } from "./state/elsewhere";
 import { RequestError, retrying, web } from "./state/http";
 import { keepInstalled } from "./state/installation";
 import { trackAttention } from "./state/notifications";
 import { watchOtherWorkspaces } from "./state/otherWorkspaces";
-import { address, navigate, route, startRouter } from "./state/router";
+import { address, navigate, startRouter } from "./state/router";
 import { start } from "./state/sync";
 import { chooseWorkspace, tabWorkspace } from "./state/tab";
 import { Failure, Skeleton } from "./ui/states";
@@ -27,19 +27,6 @@ function showFailure(error: unknown, retry: () => void): void {
         <Failure error={error} retry={retry} />
       </Card>,
     );
-}
-
-/** A link to a conversation names no workspace. Loads the page again if it belongs to another of the browser's. */
-async function leavesForLink(): Promise<boolean> {
-  const { channel } = route.peek();
-  if (!channel || conversation(channel)?.info) return false;
-  const all = await signedInWorkspaces(channel).catch(() => []);
-  const owners = all.filter((one) => one.has_channel).map((one) => one.team.id);
-  if (!owners[0] || owners.includes(tabWorkspace())) return false;
-  const url = new URL(location.href);
-  url.searchParams.set("team", owners[0]);
-  location.replace(url);
-  return true;
 }
 
 function verifyEmail(code: string): void {

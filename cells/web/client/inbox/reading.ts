@@ -1,6 +1,7 @@
 // When an open conversation or thread counts as read, and where its line above new messages is.
 
-import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { MESSAGE } from "../messages/keys";
 import {
   type Conversation,
   keepUnread,
@@ -9,10 +10,11 @@ import {
   mentionCount,
   unreadCount,
 } from "../state/conversations";
+import { inboxVersion } from "../state/inbox";
 import { isAttended } from "../state/notifications";
 import { isSidebarOpen, route } from "../state/router";
 import { seenUs } from "../state/seen";
-import { keptUnreadThread, readThread } from "../state/threads";
+import { keptUnreadThread, loadUnreadAfter, readThread } from "../state/threads";
 import type { Timeline } from "../state/timeline";
 import { reporting } from "../ui/overlay";
 
@@ -59,7 +61,9 @@ export function useChannelReading(of: Conversation, list: Timeline): Reading {
   };
   useLayoutEffect(() => {
     const onKey = ({ key, defaultPrevented, isComposing, target }: KeyboardEvent): void => {
-      if (key !== "Escape" || defaultPrevented || isComposing || list.isCopy.peek()) return;
+      // "Mark unread" leaves the focus in its message, where Escape also moves the focus.
+      const isUsed = defaultPrevented && !(of.isKeptUnread && (target as Element).closest(MESSAGE));
+      if (key !== "Escape" || isUsed || isComposing || list.isCopy.peek()) return;
       if (!(target as Element).closest(".thread, .editor.inline") && !document.querySelector("dialog[open]"))
         onMarkRead();
     };
@@ -69,7 +73,27 @@ export function useChannelReading(of: Conversation, list: Timeline): Reading {
   return { unreadAfterUs: line.current, onCaughtUp, onMarkRead: of.isKeptUnread && hasUnread ? onMarkRead : undefined };
 }
 
-export function useThreadReading(of: Conversation, list: Timeline): Reading {
+interface UnreadReplies {
+  /** Absent if there were none. */
+  afterUs?: number;
+}
+
+/** Returns what was unread when a thread was opened, once that is known. It asks again after a reconnection. */
+export function useUnreadReplies(of: Conversation, threadUs: number): UnreadReplies | undefined {
+  const [unread, setUnread] = useState<UnreadReplies>();
+  const [hasFailed, setFailed] = useState(false);
+  useLayoutEffect(() => {
+    if (!of.isMember) return;
+    loadUnreadAfter(of.id, threadUs).then(
+      (afterUs) => setUnread((first) => first ?? { afterUs }),
+      () => setFailed(true),
+    );
+  }, [of.isMember, hasFailed && !unread && inboxVersion.value]);
+  return unread;
+}
+
+/** Nothing counts as read before `unread` is known, because the list may yet move to the first unread reply. */
+export function useThreadReading(of: Conversation, list: Timeline, unread?: UnreadReplies): Reading {
   const { threadUs } = list;
   const markedUs = useRef(threadUs);
   const [isReading, kept] = [isLooking() && !list.isCopy.value, keptUnreadThread.value];
@@ -91,5 +115,5 @@ export function useThreadReading(of: Conversation, list: Timeline): Reading {
     mark();
   };
   if (isKept) return { unreadAfterUs: kept.us, onMarkRead };
-  return { onCaughtUp: isReading ? mark : undefined };
+  return { unreadAfterUs: unread?.afterUs, onCaughtUp: isReading && unread ? mark : undefined };
 }

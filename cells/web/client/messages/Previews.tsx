@@ -137,6 +137,10 @@ function LinkedMessage({ channel, us }: Place): JSX.Element | null {
     return (
       <p class="quoted-message muted">{t("This message was deleted, or is in a conversation that you cannot read.")}</p>
     );
+  if ("workspace" in message)
+    return (
+      <p class="quoted-message muted">{t("This link opens your workspace {name}.", { name: message.workspace })}</p>
+    );
   return (
     <QuotedMessage channel={channel} message={message}>
       <a class="source" href={permalink(channel, us, message.threadUs)}>

@@ -6,7 +6,7 @@ import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { attachFiles, Composer } from "../composer/Composer";
 import { isTouchScreen } from "../composer/input";
 import { UnsentList } from "../composer/UnsentPage";
-import { useChannelReading, useThreadReading } from "../inbox/reading";
+import { useChannelReading, useThreadReading, useUnreadReplies } from "../inbox/reading";
 import { MessageList } from "../messages/MessageList";
 import { hasMovedByKeyboard } from "../navigation/typing";
 import { client } from "../state/connection";
@@ -19,6 +19,7 @@ import {
   refreshConversation,
   unreadCount,
 } from "../state/conversations";
+import { leavesForLink } from "../state/elsewhere";
 import { api, hasBooted, myId } from "../state/http";
 import { loadPins, pins } from "../state/pins";
 import { isGuest, may, mayPost } from "../state/rights";
@@ -195,7 +196,8 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
   conversationChanges.track();
   const list = timeline(of.id, threadUs);
   useMemo(() => prepare(list, of, targetUs), [targetUs, hasBooted.value]);
-  const reading = useThreadReading(of, list);
+  const unread = useUnreadReplies(of, threadUs);
+  const reading = useThreadReading(of, list, unread);
   const [isFromKeyboard] = useState(hasMovedByKeyboard);
   const close = (event: UIEvent) => {
     // `detail` counts clicks. A user of the keyboard keeps the place in the list.
@@ -224,7 +226,7 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
           <IconButton icon={X} label={t("Close thread")} onClick={close} />
         </header>
         <MessageList
-          key={targetUs}
+          key={targetUs ?? unread?.afterUs}
           timeline={list}
           label={t("Replies")}
           canAct={canWrite(of)}
@@ -240,8 +242,11 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
 /** Fetches a conversation's details if necessary, and stands in for it while there are none. */
 function Placeholder({ channel }: { channel: string }) {
   const of = conversation(channel);
+  const lookElsewhere = async (error: { code?: string }): Promise<void> => {
+    if (error.code !== "channel_not_found" || !(await leavesForLink())) throw error;
+  };
   const { value: hasLoaded, placeholder } = useLoaded(
-    async () => (of?.info && of.isMember && !of.isOutdated) || refreshConversation(channel),
+    async () => (of?.info && of.isMember && !of.isOutdated) || refreshConversation(channel).catch(lookElsewhere),
     [hasBooted.value],
   );
   if (of?.info) return null;

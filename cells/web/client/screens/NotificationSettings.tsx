@@ -1,7 +1,6 @@
 // The settings of notifications: the user's defaults, one conversation's exceptions, and following a thread.
 
 import { Bell, BellOff } from "lucide";
-import { useEffect } from "preact/hooks";
 import { type Conversation, isDirect } from "../state/conversations";
 import { api } from "../state/http";
 import {
@@ -27,7 +26,7 @@ import {
   turnPushOn,
 } from "../state/push";
 import { CHIME_HZ, isSoundOn, play } from "../state/sound";
-import { follow, isFollowing, loadFollowing } from "../state/threads";
+import { follow, isFollowing } from "../state/threads";
 import { Button, Field } from "../ui/controls";
 import { dateAndTime } from "../ui/format";
 import { t } from "../ui/i18n";
@@ -236,7 +235,6 @@ export function ConversationNotifications({ of }: { of: Conversation }) {
 }
 
 export function FollowButton({ channel, threadUs }: { channel: string; threadUs: number }) {
-  useEffect(() => void loadFollowing(channel, threadUs).catch(() => {}), []);
   const isOn = isFollowing(channel, threadUs);
   if (isOn === undefined) return null;
   return (

@@ -14,11 +14,10 @@ const ELSEWHERE = t("Unread messages in another workspace");
 interface SignedIn {
   team: Session["team"];
   user: { name: string };
-  has_channel: boolean;
 }
 
-export const signedInWorkspaces = async (channel?: string) =>
-  (await retrying(() => web<{ workspaces: SignedIn[] }>("workspaces", { channel }))).workspaces;
+export const signedInWorkspaces = async () =>
+  (await retrying(() => web<{ workspaces: SignedIn[] }>("workspaces"))).workspaces;
 
 /** The links lead out of /client, so that the page loads again. They also open in a new tab. */
 export function WorkspaceList({ of }: { of: SignedIn[] }) {

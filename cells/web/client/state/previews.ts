@@ -4,6 +4,7 @@ import { type Signal, signal } from "@preact/signals";
 import type { LogEvent } from "@waggle/client";
 import { useEffect } from "preact/hooks";
 import { conversation, refreshConversation } from "./conversations";
+import { workspaceWith } from "./elsewhere";
 import { api, RequestError, web } from "./http";
 import { fromSlack, type Message, type SlackMessage, toTs } from "./message";
 
@@ -101,7 +102,7 @@ export const pagePreviews = new MessageCache(async (channel, ts) => {
   return { value: previews, againMs: pending ? RETRY_MIN_MS : undefined };
 });
 
-export const linkedMessages = new MessageCache<Message>(async (channel, ts) => {
+async function readMessage(channel: string, ts: string): Promise<Result<Message>> {
   const only = { channel, ts, oldest: ts, latest: ts, inclusive: true, limit: 1 };
   const { messages } = await api<{ messages: SlackMessage[] }>("conversations.replies", only);
   const found = messages.find((one) => one.ts === ts && one.subtype !== "tombstone");
@@ -111,7 +112,16 @@ export const linkedMessages = new MessageCache<Message>(async (channel, ts) => {
     value: found ? fromSlack(found) : null,
     againMs: conversation(channel)?.isMember ? undefined : RETRY_MAX_MS,
   };
-});
+}
+
+/** For a message in another of the browser's workspaces, it has only that workspace's name. */
+export const linkedMessages = new MessageCache<Message | { workspace: string }>((channel, ts) =>
+  readMessage(channel, ts).catch(async (error) => {
+    const team = error.code === "channel_not_found" && (await workspaceWith(channel));
+    if (!team) throw error;
+    return { value: { workspace: team.name } };
+  }),
+);
 
 /** Returns `undefined` until the first answer, and `null` if the message is deleted or the user may not read it. */
 export function useFetched<T>(cache: MessageCache<T>, channel: string, us: number): T | null | undefined {

@@ -3,8 +3,8 @@
 import { signal } from "@preact/signals";
 import type { LogEvent } from "@waggle/client";
 import type { ThreadItem } from "./badges";
-import { api, web } from "./http";
-import { toTs } from "./message";
+import { api, retrying, web } from "./http";
+import { toTs, toUs } from "./message";
 import { isPassing, refresher } from "./refresher";
 import { route } from "./router";
 
@@ -22,12 +22,27 @@ export function setFollowing(channel: string, threadUs: number, isFollowing: boo
 /** Returns undefined until the state is loaded. */
 export const isFollowing = (channel: string, threadUs: number) => following.value.get(keyOf(channel, threadUs));
 
-export async function loadFollowing(channel: string, threadUs: number): Promise<boolean> {
-  const known = isFollowing(channel, threadUs);
-  if (known !== undefined) return known;
-  const thread = await web<{ following: boolean }>("notifications/thread", { channel, thread_ts: toTs(threadUs) });
+interface ThreadState {
+  following: boolean;
+  /** The read position, if there are unread replies. An older server leaves it out. */
+  unread_after?: string | null;
+}
+
+async function loadState(channel: string, threadUs: number, with_unread: boolean): Promise<ThreadState> {
+  const thread = await web<ThreadState>("notifications/thread", { channel, thread_ts: toTs(threadUs), with_unread });
   if (isFollowing(channel, threadUs) === undefined) setFollowing(channel, threadUs, thread.following);
-  return thread.following;
+  return thread;
+}
+
+export async function loadFollowing(channel: string, threadUs: number): Promise<boolean> {
+  return isFollowing(channel, threadUs) ?? (await loadState(channel, threadUs, false)).following;
+}
+
+/** Returns the time after which a thread's replies are unread, if any are. Also loads whether the user follows it. */
+export async function loadUnreadAfter(channel: string, threadUs: number): Promise<number | undefined> {
+  const waiting = unsentMarks.get(keyOf(channel, threadUs));
+  const { unread_after } = await retrying(() => loadState(channel, threadUs, true));
+  return waiting?.us ?? (unread_after ? toUs(unread_after) : undefined);
 }
 
 export async function follow(channel: string, threadUs: number, isWanted: boolean): Promise<void> {
