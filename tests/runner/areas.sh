@@ -102,6 +102,16 @@ web_tests() {
   fi
 }
 
+engine_tests() {
+  have_node web-engines || return 0
+  if have_engines; then
+    [ -d cells/web/node_modules ] || required web-packages npm ci --no-audit --no-fund --prefix cells/web
+    FORCE_COLOR=0 counted web-engines browser_counts npm run test:engines --prefix cells/web
+  else
+    skip web-engines 'needs WebKit and Firefox (Debian: webkit2gtk-driver firefox-esr xvfb xauth), and micromamba'
+  fi
+}
+
 docs_tests() {
   have_python docs || return 0
   counted docs python_counts python3 -m unittest discover -v -s tests/docs
@@ -147,7 +157,7 @@ run_area() {
   esac
   case $1 in
     sdk) sdk_tests ;;
-    web) web_tests && javascript_linter ;;
+    web) web_tests && engine_tests && javascript_linter ;;
     postgres) area_tests postgres && postgres_tests ;;
     cassandra) area_tests cassandra && cassandra_tests ;;
     docs) docs_tests && site_tests ;;

@@ -14,6 +14,11 @@ lint_and_simulate() {
   in_tier servers external_linters cell_seeds site_tests
 }
 
+# If this fails, `engine_tests` reports what is missing.
+install_engines() {
+  have_engines || true
+}
+
 computing_tests() {
   rust_tests rust-computing "$COMPUTING" --test-threads num-cpus
 }
@@ -37,8 +42,10 @@ run_tiers() {
   in_tier basic find_otlp_receiver find_timeline_browser find_notification_servers find_conformance_runner
   in_tier servers find_cluster_tools find_s3_server find_virus_scanner find_image_converters find_monitoring_tools \
     find_search_servers
+  in_background in_tier servers install_engines
   rust_tests rust "$filter"
+  wait_for_background 1
   in_tier basic sdk_tests docs_tests web_tests
-  in_tier servers postgres_tests cassandra_tests package_tests
+  in_tier servers engine_tests postgres_tests cassandra_tests package_tests
   wait_for_background
 }

@@ -31,6 +31,7 @@ works_python() { python3 -c 'import venv, ensurepip, ssl' 2>/dev/null; }
 works_node() { command -v npm && node -e 'process.exit(+(parseInt(process.versions.node) < 20))'; } >/dev/null 2>&1
 works_chromium() { [ -x "${CHROMIUM:-/usr/lib/chromium/chromium}" ]; }
 works_browsers() { works_chromium && [ -x "${CHROMIUM:-/usr/lib/chromium/chromium-headless-shell}" ]; }
+works_engines() { hash WebKitWebDriver firefox-esr xvfb-run xauth 2>/dev/null; }
 works_openssl() { command -v openssl >/dev/null; }
 works_curl() { command -v curl >/dev/null; }
 works_clamd() { command -v clamd >/dev/null; }
@@ -99,6 +100,10 @@ find_timeline_browser() {
     skip timeline 'needs Chromium (Debian: chromium), or its path in CHROMIUM'
     unavailable+=' | test(world::timeline::page)'
   fi
+}
+
+have_engines() {
+  have engines webkit2gtk-driver firefox-esr xvfb xauth && step install-geckodriver tests/servers/geckodriver fetch
 }
 
 find_virus_scanner() {
