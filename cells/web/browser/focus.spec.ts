@@ -122,7 +122,9 @@ test("text after a click goes to the message box, and is never a shortcut", asyn
   await sends("thanks");
   await keyboard.type("half");
   await act(page, "quince", "React with eyes");
-  await sends(" done", "half done");
+  await keyboard.type(" done");
+  await message(page, "quince").locator(".message-text").click();
+  await sends(", at last", "half done, at last");
   await act(page, "quince", "More actions");
   for (const key of ["ArrowDown", "Escape", "Backspace"]) await keyboard.press(key);
   await sends("ready");

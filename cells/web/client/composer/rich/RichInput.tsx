@@ -46,6 +46,12 @@ function textToComplete(state: EditorState): string {
   return ($from.start() > 1 ? "\n" : "") + state.doc.textBetween($from.start(), from, "", "\n");
 }
 
+/** When the focus returns, the browser puts the caret at the start. Chromium does so before it reports the focus. */
+function restoreCaret(view: EditorView): void {
+  const { anchorNode = null, anchorOffset, isCollapsed } = getSelection() ?? {};
+  if (!view.dom.contains(anchorNode) || (isCollapsed && anchorOffset === 0)) view.focus();
+}
+
 class RichBox implements Input {
   readonly view: EditorView;
   /** The value that the document stands for. */
@@ -70,8 +76,7 @@ class RichBox implements Input {
         },
         handlePaste: pasteSpecially,
         handleDOMEvents: {
-          // Without this, the browser puts the caret at the start when the focus returns.
-          focus: (view) => void (view.dom.contains(getSelection()?.anchorNode ?? null) || view.focus()),
+          focus: restoreCaret,
           keydown: (_, event) => this.onKeyDown(event),
           beforeinput: (_, event) => this.onBeforeInput(event),
           paste: (_, event) => this.props.onPaste?.(event),
