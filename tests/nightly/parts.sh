@@ -141,6 +141,17 @@ nightly_keycloak() {
   fi
 }
 
+nightly_visits() {
+  have_node visits || return 0
+  if have browsers chromium chromium-headless-shell fonts-inter fonts-noto-color-emoji; then
+    required web-packages npm ci --no-audit --no-fund --prefix cells/web
+    WAGGLE_VISIT_SEEDS=1-100 FORCE_COLOR=0 counted visits browser_counts \
+      npm run test:browser --prefix cells/web -- generated.spec
+  else
+    skip visits 'needs Chromium'
+  fi
+}
+
 # ---- Simulation ----
 
 # simulate_for NAME SECONDS EPISODES ARGUMENTS...: runs a seed for each episode, and more until the time is up.
