@@ -1,6 +1,6 @@
 //! Token creation, hashing and lookup. A token's text is shown once and never stored; the store holds only its SHA-256.
 
-use crate::session_key;
+use crate::session_key::{self, SessionKey};
 use actors_channel::views::STALE_MAX;
 use actors_context::Context;
 use actors_context::dormancy::Dormancy;
@@ -78,7 +78,16 @@ const SOCKET_SCOPE: &str = "rtm:stream";
 /// `token_expired`, `account_inactive`. A valid token may come from the [`IdentityCache`].
 #[cluster::boxed]
 pub async fn identify(context: &Context, token: &str) -> Result<Identity, Refusal> {
-    let hash = hash_of(context, token)?;
+    identify_by_hash(context, hash_of(context, token)?).await
+}
+
+/// Like [`identify`], for a browser's cookie.
+#[cluster::boxed]
+pub async fn identify_session(context: &Context, key: &SessionKey) -> Result<Identity, Refusal> {
+    identify_by_hash(context, key.unexpired_hash(context.host.now_us())?).await
+}
+
+async fn identify_by_hash(context: &Context, hash: String) -> Result<Identity, Refusal> {
     let (cache, mut read_at) = (IdentityCache::of(&context.router), context.host.monotonic());
     if let Some((row, user)) = cache.as_ref().and_then(|cache| cache.find(&hash)) {
         return identity(hash, row, Some(user))
@@ -123,7 +132,7 @@ pub fn hash_of(context: &Context, token: &str) -> Result<String, Refusal> {
         return Err(Refusal::Named("not_authed"));
     }
     if token.starts_with(session_key::TOKEN_PREFIX) && token.len() <= TOKEN_BYTES_MAX {
-        return session_key::verify(token, context.host.now_us());
+        return session_key::verify(context, token);
     }
     let has_prefix = ["xoxb-", "xoxp-", "xapp-"].iter().any(|prefix| token.starts_with(prefix));
     let is_well_formed = (has_prefix && token.len() <= TOKEN_BYTES_MAX) || is_webhook_token(token);

@@ -8,11 +8,15 @@
 //! - a copy of the store is not enough to make a token.
 
 use crate::auth;
+use actors_context::Context;
 use aws_lc_rs::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
+use cluster::cache::{FastCache, Sweep, Swept};
 use cluster::host::Entropy;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
+use sha2::{Digest, Sha256};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The prefix of an access token. Slack's web client uses the same one.
@@ -23,6 +27,9 @@ pub const TOKEN_TTL: Duration = Duration::from_secs(600);
 const CLOCK_SKEW_MAX: Duration = Duration::from_secs(300);
 /// The refusal for a token that is past its own expiry or its session's.
 pub const EXPIRED: Refusal = Refusal::Named("token_expired");
+
+/// Maximum number of tokens whose valid signatures a node remembers.
+const VERIFIED_MAX: usize = 65_536;
 
 const KEY_BYTES: usize = 32;
 const TIME_BYTES: usize = 8;
@@ -69,6 +76,11 @@ impl SessionKey {
         row_hash(&self.public_part())
     }
 
+    /// Returns what the verification of a new token would. Having the key makes the signature needless.
+    pub(crate) fn unexpired_hash(&self, now_us: Micros) -> Result<String, Refusal> {
+        if self.until_us <= now_us { Err(EXPIRED) } else { Ok(self.hash()) }
+    }
+
     /// Signs an access token that is valid for [`TOKEN_TTL`] from `now_us`.
     pub fn token(&self, now_us: Micros) -> String {
         let mut bytes = self.public_part();
@@ -88,15 +100,42 @@ fn row_hash(session: &[u8]) -> String {
     auth::hash(&format!("session:{}", hex::encode(session)))
 }
 
+/// The hashes of the tokens whose signatures were valid. A browser sends each token many times.
+struct Verified(FastCache<[u8; 32], ()>);
+
+impl Default for Verified {
+    fn default() -> Self {
+        Self(FastCache::new(VERIFIED_MAX))
+    }
+}
+
+impl Sweep for Verified {
+    fn sweep(&mut self, _: Duration) -> bool {
+        self.0.clear();
+        false
+    }
+}
+
 /// Verifies an access token and returns the hash of its session's token row. Refusals: `invalid_auth`,
 /// `token_expired`.
-pub(crate) fn verify(token: &str, now_us: Micros) -> Result<String, Refusal> {
+pub(crate) fn verify(context: &Context, token: &str) -> Result<String, Refusal> {
+    let verified = context.router.extensions().get_or_default::<Arc<Swept<Verified>>>();
+    let hash = verify_with(&verified, token, context.host.now_us());
+    verified.keep_sweeping(&context.host, "signature expiry", TOKEN_TTL);
+    hash
+}
+
+fn verify_with(verified: &Swept<Verified>, token: &str, now_us: Micros) -> Result<String, Refusal> {
     let bytes = token.strip_prefix(TOKEN_PREFIX).and_then(|text| BASE64.decode(text).ok());
     let bytes = bytes.filter(|bytes| bytes.len() == CLAIM_BYTES + SIGNATURE_BYTES);
     let bytes = bytes.ok_or(auth::INVALID_AUTH)?;
     let (claim, signature) = bytes.split_at(CLAIM_BYTES);
-    let key = UnparsedPublicKey::new(&ED25519, &claim[..KEY_BYTES]);
-    key.verify(claim, signature).map_err(|_| auth::INVALID_AUTH)?;
+    let digest: [u8; 32] = Sha256::digest(&bytes).into();
+    if verified.lock().0.get(&digest).is_none() {
+        let key = UnparsedPublicKey::new(&ED25519, &claim[..KEY_BYTES]);
+        key.verify(claim, signature).map_err(|_| auth::INVALID_AUTH)?;
+        verified.lock().0.insert(digest, ());
+    }
     let time = |at: usize| Micros::from_be_bytes(std::array::from_fn(|index| claim[at + index]));
     let (session_until, token_until) = (time(KEY_BYTES), time(SESSION_BYTES));
     if token_until > now_us + (TOKEN_TTL + CLOCK_SKEW_MAX).as_micros() as u64 {
@@ -116,6 +155,12 @@ mod tests {
     const NOW: Micros = 1_800_000_000_000_000;
     const MINUTE: Micros = 60_000_000;
 
+    /// Each test's calls share what is remembered.
+    fn verify(token: &str, now_us: Micros) -> Result<String, Refusal> {
+        thread_local!(static VERIFIED: Swept<Verified> = Swept::default());
+        VERIFIED.with(|verified| verify_with(verified, token, now_us))
+    }
+
     fn key(until_us: Micros) -> SessionKey {
         SessionKey::from_seed([7; KEY_BYTES], until_us)
     }
@@ -126,6 +171,8 @@ mod tests {
         assert_eq!(verify(&long.token(NOW), NOW + 10 * MINUTE - 1), Ok(long.hash()));
         assert_eq!(verify(&long.token(NOW), NOW + 10 * MINUTE), Err(EXPIRED));
         assert_eq!(verify(&key(NOW + MINUTE).token(NOW), NOW + MINUTE), Err(EXPIRED));
+        assert_eq!(long.unexpired_hash(NOW), Ok(long.hash()));
+        assert_eq!(key(NOW).unexpired_hash(NOW), Err(EXPIRED));
         assert!(long.token(NOW).len() <= auth::TOKEN_BYTES_MAX);
     }
 
@@ -140,6 +187,7 @@ mod tests {
     #[test]
     fn a_changed_or_truncated_token_is_invalid() {
         let token = key(NOW + 100 * MINUTE).token(NOW);
+        assert!(verify(&token, NOW).is_ok());
         for at in TOKEN_PREFIX.len()..token.len() {
             let mut changed = token.clone();
             changed.replace_range(at..=at, if &token[at..=at] == "A" { "Q" } else { "A" });

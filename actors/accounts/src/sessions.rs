@@ -54,8 +54,8 @@ pub(crate) fn not_signed_in() -> Failure {
 /// while the store is unavailable.
 #[cluster::boxed]
 pub async fn identify(context: &Context, key: Option<&SessionKey>) -> Result<Identity, Failure> {
-    let token = key.ok_or_else(not_signed_in)?.token(context.host.now_us());
-    let me = auth::identify(context, &token).await.map_err(|refusal| match refusal {
+    let key = key.ok_or_else(not_signed_in)?;
+    let me = auth::identify_session(context, key).await.map_err(|refusal| match refusal {
         Refusal::Named(_) => not_signed_in(),
         other => other.into(),
     })?;

@@ -30,6 +30,15 @@ impl Extensions {
         self.values.read().iter().find_map(|value| value.downcast_ref()).cloned()
     }
 
+    /// Like [`Self::get`], for a cache that starts empty. Of two concurrent first calls, one's value is kept.
+    pub fn get_or_default<T: Any + Clone + Default + Send + Sync>(&self) -> T {
+        self.get().unwrap_or_else(|| {
+            let value = T::default();
+            self.insert(value.clone());
+            value
+        })
+    }
+
     /// Returns the node's bus, if it has one.
     pub fn bus(&self) -> Option<&Arc<Bus>> {
         self.bus.get()

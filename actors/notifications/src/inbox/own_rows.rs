@@ -77,11 +77,7 @@ impl OwnRows {
 
     /// Reads the rows from the owner's cache, unless this node has kept them and they are current.
     pub(super) async fn read_cached(context: &Context, log: &LogId) -> Result<Arc<Self>, StoreError> {
-        let kept = context.router.extensions().get::<Arc<Swept<Kept>>>().unwrap_or_else(|| {
-            let kept = Arc::new(Swept::<Kept>::default());
-            context.router.extensions().insert(kept.clone());
-            kept
-        });
+        let kept = context.router.extensions().get_or_default::<Arc<Swept<Kept>>>();
         let (known, mut head) = (kept.lock().0.get(log).cloned(), None);
         if let Some(known) = known {
             let current = context.views().heads(vec![log.clone()]).await?.pop().flatten();
