@@ -1,0 +1,135 @@
+//! The parts of the native protocol's JSON that a page acts on, and the forms of times and keys.
+
+use serde::de::{Error, IgnoredAny};
+use serde::{Deserialize, Deserializer};
+use std::hash::{BuildHasher, RandomState};
+use std::time::UNIX_EPOCH;
+
+/// Reads a 64-bit number, which protobuf's JSON writes as a string.
+fn number<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
+    <&str>::deserialize(from)?.parse().map_err(D::Error::custom)
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Frame {
+    #[serde(deserialize_with = "number")]
+    pub re: u64,
+    pub welcome: Welcome,
+    pub ack: Ack,
+    pub refused: Option<IgnoredAny>,
+    pub deliver: Deliver,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Welcome {
+    pub following: Vec<Cursor>,
+    pub home: String,
+    pub limits: Limits,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Limits {
+    pub activity_interval_ms: Option<u64>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Cursor {
+    pub channel: String,
+    #[serde(deserialize_with = "number")]
+    pub seq: u64,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Ack {
+    #[serde(deserialize_with = "number")]
+    pub us: u64,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Deliver {
+    pub channel: String,
+    pub events: Vec<Event>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Event {
+    #[serde(deserialize_with = "number")]
+    pub seq: u64,
+    #[serde(deserialize_with = "number")]
+    pub us: u64,
+    pub sender: String,
+    pub posted: Option<Posted>,
+    pub marked: Option<Marked>,
+    pub item_kept: ItemKept,
+    pub item_dropped: ItemDropped,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Posted {
+    pub content: Content,
+    #[serde(deserialize_with = "number")]
+    pub thread_us: u64,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Content {
+    pub text: String,
+}
+
+#[derive(Deserialize)]
+pub struct Marked {
+    pub channel: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct ItemKept {
+    pub id: String,
+    pub item: Item,
+}
+
+#[derive(Default, Deserialize)]
+pub struct Item {
+    pub thread: Option<Reference>,
+}
+
+/// An entry of a user's inbox. The start of its item's id says what it records.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Reference {
+    pub channel: String,
+    #[serde(deserialize_with = "number")]
+    pub thread_us: u64,
+    #[serde(deserialize_with = "number")]
+    pub read_us: u64,
+    pub step: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct ItemDropped {
+    pub id: String,
+    pub kind: String,
+}
+
+/// Returns the Web API's form of a time.
+pub fn ts(us: u64) -> String {
+    format!("{}.{:06}", us / 1_000_000, us % 1_000_000)
+}
+
+/// Returns an idempotency key, which is a UUIDv7.
+pub fn new_key() -> String {
+    let ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
+    let mut random = [0; 10];
+    random[2..].copy_from_slice(&RandomState::new().hash_one(ms).to_le_bytes());
+    uuid::Builder::from_unix_timestamp_millis(ms, &random).into_uuid().to_string()
+}
