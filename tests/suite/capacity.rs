@@ -34,6 +34,8 @@ async fn plans_and_refusals_match_the_golden_file() -> Result<()> {
         "--connections 200000 --messages-per-second 5000 --members 500 --cells 4 --active-channels 9000 --json",
         "--connections 20000000 --messages-per-second 2000 --members 1 --store embedded --history-years 9 --no-tls \
          --readers 0 --reply-percent 0 --mention-percent 0 --reaction-percent 0",
+        "--connections 5000 --messages-per-second 75 --members 20 --store postgres",
+        "--connections 10 --messages-per-second 75000 --members 1 --store postgres",
         "--connections 10 --messages-per-second 1 --members 11",
         "--connections 10 --messages-per-second 1 --members 1 --cells 2",
         "--connections 10 --messages-per-second 75000 --members 1 --store embedded",
@@ -98,12 +100,39 @@ async fn each_part_of_the_mix_adds_cpu_time() -> Result<()> {
 }
 
 #[tokio::test]
+async fn memory_includes_the_active_people_and_each_gateways_index() -> Result<()> {
+    let mib = async |flags: &str, role: &str| {
+        let plan = json(&format!("--connections 2000 --messages-per-second 30 --members 20 {flags}")).await?;
+        plan[role]["used_memory_mib"].as_u64().context("the plan has no memory")
+    };
+    ensure!(mib("--search embedded", "gateways").await? > mib("--search off", "gateways").await?);
+    for role in ["gateways", "channel_nodes"] {
+        ensure!(mib("--readers 5", role).await? > mib(POSTS_ALONE, role).await?, "{role}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn one_primary_ends_at_the_rate_that_its_plan_names() -> Result<()> {
+    let flags =
+        |rate: u64| format!("--store postgres --connections 99 --members 20 --messages-per-second {rate}");
+    let text = plan(&flags(1)).await?.stdout;
+    let (_, rest) = text.split_once("it ends at ").context("the plan names no limit")?;
+    let most: u64 = rest.split(' ').next().unwrap_or_default().parse()?;
+    let full = json(&flags(most)).await?;
+    assert_eq!(full["store_nodes"]["nodes"], 3);
+    assert_eq!(full["store_nodes"]["cores_each"], 8);
+    plan(&flags(most + 1)).await?.assert_error(1, &["--node-cores", "--store cassandra"]);
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_tier_names_the_resource_that_decides_its_size() -> Result<()> {
     for (flags, role, resource) in [
         ("--history-years 0", "store_nodes", "cpu"),
         ("--node-cores 10000", "store_nodes", "disk"),
         ("--node-cores 10000", "gateways", "connections"),
-        ("--node-cores 10000", "channel_nodes", "minimum"),
+        ("--node-cores 10000 --node-memory-gib 10000", "channel_nodes", "minimum"),
         ("--node-cores 10000 --active-channels 1000000", "channel_nodes", "memory"),
     ] {
         let plan = json(&format!("{EXAMPLE} {flags}")).await?;

@@ -22,10 +22,12 @@ const RECONNECT_SECONDS: f64 = 10.0;
 /// The number of cells of which any two are a majority.
 const CELLS_MIN: u64 = 3;
 const CASSANDRA_REPLICAS: f64 = 3.0;
+/// A primary and two standbys, so that writes continue without any one of them.
+const POSTGRES_SERVERS: u64 = 3;
 const OPENSEARCH_COPIES: f64 = 2.0;
 /// The share of a disk that may be in use. Compaction and merges need the rest.
 const DISK_SHARE_MAX: f64 = 0.7;
-/// The gateways' share of the CPU time for the rest of a day. It was measured on nodes that have both roles.
+/// The gateways' share of the CPU time and memory for the rest of a day. They were measured on nodes with both roles.
 const GATEWAY_DAY_SHARE: f64 = 0.5;
 /// The number of nodes that links on demand are designed for.
 const MESH_NODES_MAX: u64 = 300;
@@ -47,7 +49,7 @@ pub enum Impossible {
     MoreMembersThanConnections { members: u64, connections: u64 },
     #[error(
         "the embedded store is one process, which should take at most {most} messages per second; use --store \
-         cassandra"
+         postgres or cassandra"
     )]
     EmbeddedStoreTooSlow { most: u64 },
     #[error(
@@ -60,6 +62,11 @@ pub enum Impossible {
          divide the workspaces among several clusters"
     )]
     MoreNodesThanSlots { nodes: u64 },
+    #[error(
+        "one PostgreSQL primary on {cores} cores should take at most {most} messages per second; raise --node-cores, \
+         or use --store cassandra"
+    )]
+    PrimaryTooSlow { cores: u64, most: u64 },
 }
 
 /// The resource that decides the number of nodes in a tier.
@@ -99,7 +106,7 @@ pub struct Tier {
     pub nodes: u64,
     /// The cores of each node.
     pub cores_each: u64,
-    /// Absent for Cassandra and OpenSearch, whose memory was not measured.
+    /// Absent for databases and OpenSearch, whose memory was not measured.
     pub memory_gib_each: Option<u64>,
     /// The disk space of each node, for history and its index.
     pub disk_gib_each: u64,
@@ -160,6 +167,7 @@ struct Demand {
     disk_gib: f64,
     /// The work that every node repeats, so that more nodes do not divide it.
     cores_each: f64,
+    memory_mib_each: f64,
     disk_gib_each: f64,
     /// The number of nodes that the limit on connections requires.
     nodes_min: f64,
@@ -179,13 +187,17 @@ fn cores(per_second: f64, microseconds_each: f64) -> f64 {
 }
 
 impl Demand {
+    fn fixed_mib(&self) -> f64 {
+        self.memory_mib_each + measured::PROCESS_MIB
+    }
+
     /// Returns the fewest nodes, equally many in each cell, that meet the demand without one cell.
     fn spread(&self, request: &Request) -> Tier {
         let usable_cores = request.node_cores as f64 * CPU_SHARE_MAX - measured::PROCESS_CORES;
         // If the repeated work alone is too much, the plan names larger machines and has a warning.
         let usable_cores =
             Some(usable_cores - self.cores_each).filter(|left| *left > 0.0).unwrap_or(usable_cores);
-        let usable_mib = request.node_memory_gib as f64 * 1024.0 * SPACE_SHARE_MAX - measured::PROCESS_MIB;
+        let usable_mib = request.node_memory_gib as f64 * 1024.0 * SPACE_SHARE_MAX - self.fixed_mib();
         let per_surviving_cell = |nodes: f64| whole(nodes.max(1.0)).div_ceil(request.cells - 1);
         let by_cpu = per_surviving_cell((self.cores + self.reconnect_cores) / usable_cores);
         let disks = whole(self.disk_gib / DISK_SHARE_MAX / request.node_disk_gib as f64);
@@ -210,18 +222,23 @@ impl Demand {
     fn on(&self, nodes: u64, survivors: u64) -> Tier {
         let fixed_cores = self.cores_each + measured::PROCESS_CORES;
         let cores_each = (self.cores + self.reconnect_cores) / survivors as f64 + fixed_cores;
-        let mib_each = self.memory_mib / survivors as f64 + measured::PROCESS_MIB;
+        let mib_each = self.memory_mib / survivors as f64 + self.fixed_mib();
         Tier {
             nodes,
             cores_each: whole(cores_each / CPU_SHARE_MAX),
             memory_gib_each: Some(whole(mib_each / SPACE_SHARE_MAX / 1024.0)),
             disk_gib_each: whole((self.disk_gib / nodes as f64 + self.disk_gib_each) / DISK_SHARE_MAX),
             used_cores: hundredths(self.cores + nodes as f64 * fixed_cores),
-            used_memory_mib: Some(whole(self.memory_mib + nodes as f64 * measured::PROCESS_MIB)),
+            used_memory_mib: Some(whole(self.memory_mib + nodes as f64 * self.fixed_mib())),
             decided_by: Resource::Minimum,
             nodes_by_cpu: nodes,
         }
     }
+}
+
+/// Returns the memory that people at work need beyond their connections.
+fn people_mib(request: &Request) -> f64 {
+    if request.mix.writes() > 0.0 { request.connections as f64 * measured::PERSON_KIB / 1024.0 } else { 0.0 }
 }
 
 fn gateways(request: &Request) -> Tier {
@@ -238,12 +255,13 @@ fn gateways(request: &Request) -> Tier {
     let mut demand = Demand {
         cores: cores(posts, post_us) + cores(connections, connection_us),
         reconnect_cores: cores(connections / request.cells as f64 / RECONNECT_SECONDS, connect_us),
-        memory_mib: connections * connection_kib / 1024.0,
+        memory_mib: connections * connection_kib / 1024.0 + people_mib(request) * GATEWAY_DAY_SHARE,
         nodes_min: connections / (limits.sessions_max as f64 * SPACE_SHARE_MAX),
         ..Demand::default()
     };
     if request.search_kind() == SearchKind::Embedded {
         demand.cores_each = cores(posts, measured::INDEX_US.max(measured::LIVE_INDEX_US));
+        demand.memory_mib_each = measured::INDEX_MIB;
         demand.disk_gib_each = request.history_gib(measured::INDEX_BYTES);
     }
     demand.spread(request)
@@ -253,8 +271,9 @@ fn channel_nodes(request: &Request) -> Result<Tier, Impossible> {
     let (posts, limits) = (request.messages_per_second as f64, actors_channel::config::Config::default());
     // Without a number of channels, memory holds the messages of the time after which a channel is unloaded.
     let full_caches = posts * limits.channel_idle_ms as f64 / 1000.0 / limits.channel_recent_max as f64;
-    let memory_mib =
-        request.active_channels.map_or(full_caches, |count| count as f64) * measured::CHANNEL_MIB;
+    let memory_mib = request.active_channels.map_or(full_caches, |count| count as f64)
+        * measured::CHANNEL_MIB
+        + people_mib(request) * (1.0 - GATEWAY_DAY_SHARE);
     let feed_us =
         if request.search_kind() == SearchKind::Opensearch { measured::OPENSEARCH_FEED_US } else { 0.0 };
     let post_us =
@@ -267,7 +286,40 @@ fn channel_nodes(request: &Request) -> Result<Tier, Impossible> {
     }
 }
 
+fn postgres_post_us(request: &Request) -> f64 {
+    measured::POSTGRES_APPEND_US + request.mix.scale(measured::POSTGRES_DAY_US)
+}
+
+/// Returns the messages per second that a primary on the largest machine should take.
+fn primary_rate_max(request: &Request) -> u64 {
+    (request.node_cores as f64 * CPU_SHARE_MAX / cores(1.0, postgres_post_us(request))) as u64
+}
+
+/// Plans every server like the primary, because each may become it.
+fn postgres_servers(request: &Request) -> Result<Tier, Impossible> {
+    let most = primary_rate_max(request);
+    if request.messages_per_second > most {
+        return Err(Impossible::PrimaryTooSlow { cores: request.node_cores, most });
+    }
+    let used_cores = cores(request.messages_per_second as f64, postgres_post_us(request));
+    let disk_gib =
+        request.history_gib(measured::POSTGRES_BYTES) + request.day_gib(measured::POSTGRES_DAY_BYTES);
+    Ok(Tier {
+        nodes: POSTGRES_SERVERS,
+        cores_each: whole(used_cores / CPU_SHARE_MAX).max(1),
+        memory_gib_each: None,
+        disk_gib_each: whole(disk_gib / DISK_SHARE_MAX),
+        used_cores: hundredths(used_cores),
+        used_memory_mib: None,
+        decided_by: Resource::Minimum,
+        nodes_by_cpu: POSTGRES_SERVERS,
+    })
+}
+
 fn store_nodes(request: &Request) -> Result<Tier, Impossible> {
+    if request.store == StoreKind::Postgres {
+        return postgres_servers(request);
+    }
     let posts = request.messages_per_second as f64;
     if request.store == StoreKind::Cassandra {
         let post_us = measured::CASSANDRA_APPEND_US + request.mix.scale(measured::CASSANDRA_DAY_US);
@@ -333,7 +385,7 @@ fn notes(request: &Request) -> Vec<String> {
         format!(
             "Disk space is for {history_years} years of messages at {average_percent} % of the given rate."
         ),
-        "Files, search queries, socket buffers and the memory of Cassandra and OpenSearch are not included."
+        "Files, search queries, socket buffers and the memory of the database and OpenSearch are not included."
             .into(),
         format!(
             "Readers of each message: {readers}. Per 100 messages: {reply_percent} replies, {mention_percent} \
@@ -342,6 +394,14 @@ fn notes(request: &Request) -> Vec<String> {
     ];
     if request.store == StoreKind::Embedded {
         notes.push("The embedded store is one process. If its machine is lost, all cells stop.".into());
+    }
+    if request.store == StoreKind::Postgres {
+        notes.push(format!(
+            "One primary takes all writes, and only its used cores are counted. On {} cores it ends at {} messages \
+             per second.",
+            request.node_cores,
+            primary_rate_max(request)
+        ));
     }
     notes
 }

@@ -25,6 +25,8 @@ pub enum StoreKind {
     Cassandra,
     /// One process with the embedded store.
     Embedded,
+    /// PostgreSQL with one primary and two standbys.
+    Postgres,
 }
 
 /// The load to plan for, and the limits on the deployment.
@@ -96,7 +98,7 @@ impl Request {
     pub(crate) fn search_kind(&self) -> SearchKind {
         self.search.unwrap_or(match self.store {
             StoreKind::Cassandra => SearchKind::Opensearch,
-            StoreKind::Embedded => SearchKind::Embedded,
+            StoreKind::Embedded | StoreKind::Postgres => SearchKind::Embedded,
         })
     }
 
