@@ -19,3 +19,5 @@ FORMER_NAMES: dict[str, str] = {
 }
 # P3 named the saturated half of the same run as P2.
 ALIASES: dict[str, str] = {former: name for name, former in FORMER_NAMES.items()} | {"P3": "large-channel"}
+# The busy day is a part of the same run as the day.
+ALIASES |= {"workday-busy": "workday-cassandra"}

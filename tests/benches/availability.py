@@ -10,6 +10,7 @@ import subprocess
 import tempfile
 import threading
 import time
+import uuid
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
@@ -17,11 +18,15 @@ import machine
 from node import PLAIN, Cluster, Node, Town, port_of
 from rows import Samples, rounded
 from servers import Cassandra
-from workday_clients import new_key
 
 WORKSPACES = 12
 PAUSE_SECONDS, DELAYED_SECONDS, POST_SECONDS_MAX = 0.1, 0.25, 60
 FREEZE_SECONDS, AFTER_FAULT_SECONDS = 20, 2
+
+
+def new_key() -> str:
+    """Returns a UUIDv7."""
+    return str(uuid.UUID(int=time.time_ns() // 10**6 << 80 | 7 << 76 | uuid.uuid4().int & (1 << 76) - 1))
 
 
 def post(port: int, town: Town) -> tuple[float, bool]:

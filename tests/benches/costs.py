@@ -11,21 +11,21 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import machine
-import plan
 from archive import admin
 from machine import Watch, rss_kib
-from node import PLAIN, Cluster, Node, Operator, Town, write_lines
+from node import PLAIN, Node, Operator, Town, write_lines
+from office import MEMBERS
 from rows import Samples, rounded
 from scale import cost_ms, cpu_ms, post_all
 from search import CHANNELS, wait_until_indexed, write_archive
 from servers import fetch_json, opensearch
 from subjects import UNINDEXED, connect
+from workday_costs import STORE_CACHE_MIB
 
 SOURCE = "cells/capacity/src/measured.rs"
 BARE = {**PLAIN, **UNINDEXED, "storage.cache_bytes": 4 << 20}
 SOCKETS, USERS, CONVERSATIONS, BROADCASTS = 3000, 100, 18, 10
 SENDERS, FULL_CACHE, EXTRA_CACHE_MIB = 64, 1000, 16
-RATES, RATE_SECONDS = (200, 800), 5
 MESSAGES = 40_000
 # The threads that served the set-up's store reads end after 10 s, and resident memory then falls.
 SETTLE_SECONDS = 12
@@ -88,21 +88,6 @@ def embedded_store(posts: int) -> Costs:
     return costs | {"store_cache_factor": growth_mib / EXTRA_CACHE_MIB}
 
 
-def cluster_posts() -> Costs:
-    """Fits a line to the CPU time of the smallest planned cluster at two rates."""
-    used = []
-    for rate in RATES:
-        with Cluster(2, settings=BARE, cells=3) as cluster:
-            run, processes = plan.run_load(cluster, 400, rate, RATE_SECONDS, size=2), len(cluster.pids)
-        used.append((run["posts_per_s"], run["measured_cores"]))
-    slope, fixed = statistics.linear_regression(*zip(*used, strict=True))
-    return {
-        "post_us": 1e6 * slope,
-        "process_cores": fixed / processes,
-        "process_mib": run["measured_mib"] / processes,
-    }
-
-
 def disk_bytes(paths: Iterable[Path]) -> int:
     return sum(512 * path.stat().st_blocks for path in paths)
 
@@ -148,8 +133,13 @@ def on_opensearch(archive: str, messages: int, repeats: int) -> Iterator[Costs]:
             }
 
 
-def derived(benchmark: str, samples: dict[str, list[float]]) -> Costs:
-    """Returns the unit costs that come from this benchmark."""
+def current() -> Costs:
+    kept = re.findall(r"const (\w+): f64 = (.+);", Path(machine.ROOT, SOURCE).read_text())
+    return {name.lower(): float(value) for name, value in kept}
+
+
+def derived(benchmark: str, samples: dict[str, list[float]], known: Costs) -> Costs:
+    """Returns the unit costs that come from this benchmark, without the parts that the `known` ones cover."""
     medians = {name: statistics.median(values) for name, values in samples.items()}
 
     def rest(figure: str) -> float:
@@ -167,23 +157,39 @@ def derived(benchmark: str, samples: dict[str, list[float]]) -> Costs:
                 "embedded_bytes": medians["alone.stored_bytes"],
                 "embedded_day_bytes": rest("stored_bytes"),
             }
-        case "workday-cluster":
-            return {"day_us": rest("waggle_us"), "embedded_day_us": rest("database_us")}
-        case "workday-cassandra":
-            return {"cassandra_bytes": medians["alone.stored_bytes"], "cassandra_day_bytes": rest("stored_bytes")}
-        case "workday-busy":
-            # At a person's pace, a post costs far more than on a planned node, whose threads rarely sleep.
-            append_us = medians["database_us"] / medians["calls_append"]
-            return {"cassandra_append_us": append_us, "cassandra_day_us": medians["database_us"] - append_us}
+        case "workday-rates":
+            return {
+                "post_us": medians["alone.total_us"] - MEMBERS * known["delivery_us"],
+                "day_us": rest("waggle_us"),
+                "embedded_day_us": rest("database_us"),
+                "process_cores": max(medians["day.fixed_cores"], medians["idle_cores"]) / medians["processes"],
+            }
+        case "workday-memory":
+            person_mib = (medians["all.mib"] - medians["few.mib"]) / (medians["all.people"] - medians["few.people"])
+            covered_mib = medians["few.people"] * person_mib + STORE_CACHE_MIB * known["store_cache_factor"]
+            return {
+                "person_kib": 1024 * person_mib - known["connection_kib"],
+                "process_mib": (medians["few.mib"] - covered_mib) / medians["few.processes"],
+                "index_mib": (medians["indexed.mib"] - medians["few.mib"]) / medians["few.gateways"],
+            }
+        case "workday-cassandra" | "workday-postgres":
+            # At a person's pace, a post costs far more than on a planned server, whose threads rarely sleep.
+            engine, post_us = benchmark.removeprefix("workday-"), medians["busy.database_us"]
+            append_us = post_us / medians["busy.calls_append"]
+            return {
+                f"{engine}_append_us": append_us,
+                f"{engine}_day_us": post_us - append_us,
+                f"{engine}_bytes": medians["alone.stored_bytes"],
+                f"{engine}_day_bytes": rest("stored_bytes"),
+            }
     return {}
 
 
 def source(benchmarks: dict[str, dict[str, list[float]]]) -> str:
     """Returns the planner's source with the costs of these benchmarks replaced."""
-    kept = re.findall(r"const (\w+): f64 = (.+);", Path(machine.ROOT, SOURCE).read_text())
-    costs = {name.lower(): float(value) for name, value in kept}
-    for benchmark, samples in benchmarks.items():
-        costs |= derived(benchmark, samples)
+    costs = current()
+    for benchmark, samples in sorted(benchmarks.items()):
+        costs |= derived(benchmark, samples, costs)
     medians = {name.upper(): float(f"{cost:.3g}") for name, cost in sorted(costs.items())}
     if min(medians.values()) <= 0:
         raise RuntimeError(f"a cost is not positive, so nothing was written; repeat on an idle machine: {medians}")
@@ -200,7 +206,7 @@ def measure(repeats: int, scale: float) -> Samples:
         for _ in range(repeats):
             costs = connections(sockets, has_tls=False) | connections(sockets, has_tls=True)
             costs |= embedded_store(SENDERS * int(FULL_CACHE * scale)) | embedded_history(archive, messages)
-            samples.add(**rounded(costs | cluster_posts()))
+            samples.add(**rounded(costs))
         for costs in on_opensearch(archive, messages, repeats):
             samples.add(**rounded(costs))
     if os.environ.get("WAGGLE_COSTS") == "write":

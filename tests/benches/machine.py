@@ -1,4 +1,5 @@
 """What a run asks of the machine: processes it started, their CPU and memory, and who else was busy meanwhile."""
+import contextlib
 import json
 import os
 import resource
@@ -39,6 +40,13 @@ def cpu_s(pid):
 def rss_kib(pid):
     with open(f"/proc/{pid}/status") as status:
         return next(int(line.split()[1]) for line in status if line.startswith("VmRSS"))
+
+
+def pin(pid: int, core: int) -> None:
+    """Moves all threads of a process to one core."""
+    for thread in os.listdir(f"/proc/{pid}/task"):
+        with contextlib.suppress(ProcessLookupError):
+            os.sched_setaffinity(int(thread), {core})
 
 
 def children_cpu_s():

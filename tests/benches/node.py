@@ -118,9 +118,9 @@ class Operated(machine.Process):
 class Cluster(Operated):
     """Nodes and a store as processes on a fresh directory, all pinned to one core (None: free)."""
 
-    def __init__(self, nodes, core=None, settings=None, cells=None, flags=()):
-        self.data = tempfile.mkdtemp(prefix="data-", dir=machine.OUT)
-        command = [machine.WAGGLE, "up", "--nodes", str(nodes), "--listen", "127.0.0.1:0", "--data", self.data]
+    def __init__(self, nodes, core=None, settings=None, cells=None, flags=(), data=None, binary=None):
+        self.data = data or tempfile.mkdtemp(prefix="data-", dir=machine.OUT)
+        command = [binary or machine.WAGGLE, "up", "--nodes", str(nodes), "--listen", "127.0.0.1:0", "--data", self.data]
         command += ["--cells", str(cells)] if cells else []
         command += flags
         super().__init__(command + settings_of(settings), core, "cluster")
@@ -162,10 +162,10 @@ class Cluster(Operated):
 class Node(Operated):
     """A node on a fresh (or the given) data directory, ready; the directory goes with the `with` block."""
 
-    def __init__(self, core=0, settings=None, data=None):
+    def __init__(self, core=0, settings=None, data=None, binary=None):
         self.data = data or tempfile.mkdtemp(prefix="data-", dir=machine.OUT)
         self.keep = data is not None
-        command = [machine.WAGGLE, "serve", "--listen", "127.0.0.1:0", "--data", self.data]
+        command = [binary or machine.WAGGLE, "serve", "--listen", "127.0.0.1:0", "--data", self.data]
         began = time.monotonic()
         super().__init__(command + settings_of(settings), core, "waggle")
         ready = json.loads(self.line())

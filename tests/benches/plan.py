@@ -1,6 +1,5 @@
 """The row of the capacity planner: two real loads on the smallest planned cluster, beside the planner's prediction."""
 
-import asyncio
 import json
 import time
 from typing import Any
@@ -8,20 +7,22 @@ from typing import Any
 import machine
 import programs
 import workday
+from deployment import CURRENT, six_nodes
 from machine import Meter, Watch, deliveries, post, settle
 from node import PLAIN, Cluster, Town, write_lines
+from office import DAY, POSTS_ALONE, POSTS_PER_PERSON_S, Mix, Seed
 from rows import Samples, rounded
-from workday_clients import POSTS_ALONE, Mix
+from workday_costs import CACHE, STORE_CACHE_MIB
 
 CONNECTIONS, MESSAGES_PER_S, MEMBERS = 5000, 1000, 20
 # The run is long enough to fill the caches of these channels and of the store, as the plan assumes.
-SECONDS, ACTIVE_CHANNELS, STORE_CACHE_MIB = 30, 15, 16
+SECONDS, ACTIVE_CHANNELS = 30, 15
 # The other connections belong to these users, who are in this many quiet channels each.
 IDLE_USERS, QUIET_CHANNELS = 50, 20
 IDLE_SECONDS = 3
 # The day differs in size and mix from the one that gave the unit costs.
-DAY_SCALE, DAY_MIX = 1.6, Mix(readers=3, replies=0.35, mentions=0.1, reactions=0.4)
-CACHE = {"storage.cache_bytes": STORE_CACHE_MIB << 20}
+DAY_SCALE, DAY_SPEED = 0.5, 6
+DAY_MIX = Mix(3, DAY.actions | {"post": 0.4, "reply": 0.35, "mention": 0.1, "reaction": 0.4})
 
 
 def planned(connections: int, rate: int, mix: Mix, *more: str) -> dict[str, Any]:
@@ -31,9 +32,7 @@ def planned(connections: int, rate: int, mix: Mix, *more: str) -> dict[str, Any]
         "messages-per-second": rate,
         "members": MEMBERS,
         "readers": mix.readers,
-        "reply-percent": round(100 * mix.replies),
-        "mention-percent": round(100 * mix.mentions),
-        "reaction-percent": round(100 * mix.reactions),
+        **{f"{kind}-percent": round(100 * mix.actions.get(kind, 0)) for kind in ("reply", "mention", "reaction")},
         "store": "embedded",
         "store-cache-mib": STORE_CACHE_MIB,
     }
@@ -61,9 +60,9 @@ def home_ports(cluster: Cluster) -> list[int]:
     return [cluster.gateways[node["node"]] for node in status["nodes"] if node["cell"] == home]
 
 
-def run_load(cluster: Cluster, connections: int, rate: int, seconds: float, size: int = MEMBERS) -> dict[str, float]:
-    """Measures the idle cluster, and then the cluster under the load. Each busy channel has `size` members."""
-    processes, readers = Processes(cluster), ACTIVE_CHANNELS * size
+def run_load(cluster: Cluster, connections: int, rate: int, seconds: float) -> dict[str, float]:
+    """Measures the idle cluster, and then the cluster under the load."""
+    processes, readers = Processes(cluster), ACTIVE_CHANNELS * MEMBERS
     members = [list(range(channel, readers, ACTIVE_CHANNELS)) for channel in range(ACTIVE_CHANNELS)]
     idle_users = list(range(readers, readers + max(1, IDLE_USERS * connections // CONNECTIONS)))
     town = Town(cluster, readers + len(idle_users), members + [idle_users] * QUIET_CHANNELS)
@@ -80,7 +79,7 @@ def run_load(cluster: Cluster, connections: int, rate: int, seconds: float, size
         count, meter = int(rate * seconds), Meter(processes, one, two, quiet)
         sent = post(first, ACTIVE_CHANNELS, senders, channels, 32, rate, count, core=None)
         used, memory_mib = meter.stop(), processes.memory_mib()
-        missing = size * count - deliveries(settle([one, two], size * sent["acked"]))
+        missing = MEMBERS * count - deliveries(settle([one, two], MEMBERS * sent["acked"]))
     return {
         "measured_cores": round(used["server_cpu_s"] / used["wall_s"], 3),
         "measured_mib": round(memory_mib),
@@ -92,27 +91,28 @@ def run_load(cluster: Cluster, connections: int, rate: int, seconds: float, size
     }
 
 
-async def run_day(cluster: Cluster, people: int, rate: int) -> dict[str, float]:
-    deployment = workday.Deployment.of_cluster(cluster)
-    office = await workday.open_office(deployment, people)
-    office.mix = DAY_MIX
-    await office.work(rate, workday.SECONDS)
-    used = await workday.sample(office, deployment, rate, workday.SECONDS)
-    await office.finish()
-    return {
-        "measured_cores": used["waggle_cores"] + used["database_cores"],
-        "measured_mib": Processes(cluster).memory_mib(),
-        "posts_per_s": used["posts_per_s"],
-        "foreign_core": used["foreign_core"],
-    }
+def run_day(seed: Seed) -> dict[str, float]:
+    with six_nodes(seed, CURRENT, CACHE) as deployment:
+        deployment.warm_up(workday.SECONDS)
+        deployment.pace(DAY_MIX, DAY_SPEED)
+        used = deployment.sample(workday.SECONDS)
+        return {
+            "measured_cores": used["total_cores"],
+            "measured_mib": deployment.memory_mib(),
+            "posts_per_s": used["posts_per_s"],
+            "foreign_core": used["foreign_core"],
+        }
 
 
 def compared(plan: dict[str, Any], run: dict[str, float]) -> dict[str, float]:
+    """Under `waggle up`, the channel nodes are gateways too, so each has an index that the plan lacks."""
+    index_mib = next(cost["value"] for cost in plan["unit_costs"] if cost["name"] == "embedded index's memory")
+    predicted_mib = plan["used_memory_mib"] + plan["channel_nodes"]["nodes"] * index_mib
     return rounded(run) | {
         "predicted_cores": plan["used_cores"],
-        "predicted_mib": plan["used_memory_mib"],
+        "predicted_mib": round(predicted_mib),
         "cores_ratio": round(plan["used_cores"] / run["measured_cores"], 2),
-        "memory_ratio": round(plan["used_memory_mib"] / run["measured_mib"], 2),
+        "memory_ratio": round(predicted_mib / run["measured_mib"], 2),
     }
 
 
@@ -121,18 +121,16 @@ def check_plan(repeats: int, scale: float) -> Samples:
     samples, rate = Samples("plan"), max(1, int(MESSAGES_PER_S * scale))
     connections = max(ACTIVE_CHANNELS * MEMBERS + IDLE_USERS, int(CONNECTIONS * scale))
     # A run at less than half the scale only tries the row out, and is too short to fill the caches.
-    seconds, people = SECONDS if scale >= 0.5 else SECONDS * scale, workday.people_at(DAY_SCALE * scale)
-    day_rate = max(1, round(people * workday.POSTS_PER_PERSON_S))
+    seconds, seed = SECONDS if scale >= 0.5 else SECONDS * scale, Seed(DAY_SCALE * scale)
+    day_rate = max(1, round(seed.people * POSTS_PER_PERSON_S * DAY_SPEED))
     plan = planned(connections, rate, POSTS_ALONE, f"--active-channels={ACTIVE_CHANNELS}")
-    day_plan = planned(people, day_rate, DAY_MIX)
+    day_plan = planned(seed.people, day_rate, DAY_MIX)
     for _ in range(repeats):
         with Cluster(2, settings=PLAIN | CACHE, cells=3) as cluster:
             if plan["nodes"] != len(cluster.pids):
                 raise RuntimeError(f"the plan has {plan['nodes']} nodes, but {len(cluster.pids)} are running")
             samples.add(**compared(plan, run_load(cluster, connections, rate, seconds)))
-        with Cluster(2, settings=workday.SETTINGS | CACHE, cells=3) as cluster:
-            figures = compared(day_plan, asyncio.run(run_day(cluster, people, day_rate)))
-        samples.add(**{f"day.{name}": value for name, value in figures.items()})
+        workday.add(samples, "day.", compared(day_plan, run_day(seed)))
     return samples
 
 

@@ -1,6 +1,5 @@
-"""PostgreSQL: the working day beside Cassandra, and ten minutes of posts into a growing history."""
+"""PostgreSQL: the working day, and ten minutes of posts into a growing history."""
 
-import asyncio
 import contextlib
 import http.client
 import json
@@ -11,7 +10,9 @@ from pathlib import Path
 
 import machine
 import workday
+from deployment import on_database, store_counts
 from node import Node, Town
+from office import SETTINGS, Seed
 from rows import Samples, rounded
 from scale import post_all
 from servers import SCRIPTS
@@ -56,28 +57,13 @@ class Postgres:
         """Returns the size of the tables and their indexes, as they are."""
         return sum(map(self.table_bytes, ("head", "state", "history")))
 
-    def under(self, node: Node) -> workday.Deployment:
-        clocks = {"waggle": node.cpu_s, "database": self.cpu_s}
-        return workday.Deployment(node, [node.port], [node.pid, self.pid], clocks, self.stored_bytes)
-
 
 def day(repeats: int, scale: float) -> Samples:
-    with Postgres() as server, Node(None, workday.SETTINGS | {"postgres.url": server.url}) as node:
-        return asyncio.run(workday.measure(Samples("workday-postgres"), server.under(node), repeats, scale))
-
-
-def busy(repeats: int, scale: float) -> Samples:
-    with Postgres() as server, Node(None, workday.SETTINGS | {"postgres.url": server.url}) as node:
-        return asyncio.run(workday.measure_busy(Samples("workday-busy-postgres"), server.under(node), repeats, scale))
-
-
-def databases(repeats: int, scale: float) -> Samples:
-    """Runs both days on both databases, so that the figures share a build and a machine."""
-    samples = Samples("databases")
-    runs = {"postgres": day, "cassandra": workday.on_cassandra, "postgres.busy": busy, "cassandra.busy": workday.busy}
-    for prefix, run in runs.items():
-        samples.update({f"{prefix}.{name}": values for name, values in run(repeats, scale).items()})
-    return samples
+    samples, seed = Samples("workday-postgres"), Seed(scale)
+    with Postgres() as server, on_database(seed, server, server.url) as deployment:
+        # The upkeep after a restore is no part of the day.
+        server.sql("VACUUM ANALYZE waggle.head, waggle.state, waggle.history")
+        return workday.measure_database(samples, deployment, server.stored_bytes, repeats)
 
 
 def page_ms(connection: http.client.HTTPConnection, town: Town) -> float:
@@ -92,12 +78,12 @@ def page_ms(connection: http.client.HTTPConnection, town: Town) -> float:
 def growth(repeats: int, scale: float) -> Samples:
     """The size of the heads' table under updates, and the newest page of a long history without the node's cache."""
     samples, rounds, sizes = Samples("postgres-growth"), max(2, int(LONG_HISTORY * scale) // ROUND_POSTS), []
-    settings = workday.SETTINGS | UNINDEXED
+    settings = SETTINGS | UNINDEXED
     with Postgres() as server, Node(None, settings | {"postgres.url": server.url}) as node:
         long, new = (Town(node, 1, [[0]], name=name) for name in ("long", "new"))
         others, began = Town(node, OTHER_CHANNELS, [[user] for user in range(OTHER_CHANNELS)]), time.monotonic()
         for done in range(1, rounds + 1):
-            post_all(node, long, ROUND_POSTS, window=64)
+            post_all(node, long, ROUND_POSTS, window=32)
             post_all(node, others, OTHER_CHANNELS)
             sizes.append(server.table_bytes("head") / 1024)
             time.sleep(max(0, began + GROWTH_SECONDS * scale * done / rounds - time.monotonic()))
@@ -105,15 +91,15 @@ def growth(repeats: int, scale: float) -> Samples:
         samples.add(seconds=round(time.monotonic() - began), head_updates=updates, head_first_kib=sizes[0])
         samples.add(head_half_kib=sizes[rounds // 2], head_last_kib=sizes[-1])
         post_all(node, new, 2 * PAGE_MESSAGES)
-        connection, counts = http.client.HTTPConnection("127.0.0.1", node.port), server.under(node).counts
+        connection = http.client.HTTPConnection("127.0.0.1", node.port)
         for _ in range(repeats):
-            before = counts()["statements_read"]
+            before = store_counts([node.port])["statements_read"]
             times = [(page_ms(connection, long), page_ms(connection, new)) for _ in range(PAGE_READS)]
-            if counts()["statements_read"] - before < 2 * PAGE_READS:
+            if store_counts([node.port])["statements_read"] - before < 2 * PAGE_READS:
                 raise RuntimeError("the pages came from a cache")
             long_ms, new_ms = map(statistics.median, zip(*times, strict=True))
             samples.add(**rounded({"long_page_ms": long_ms, "new_page_ms": new_ms}))
     return samples
 
 
-ROWS = {"workday-postgres": day, "workday-busy-postgres": busy, "databases": databases, "postgres-growth": growth}
+ROWS = {"workday-postgres": day, "postgres-growth": growth}

@@ -17,6 +17,7 @@ BUILDS = {
         "LINKS_BENCH": "--bench=links",
         "CASSANDRA_BENCH": "--example=cassandra",
     },
+    "--release -p tests-workday": {"WAGGLE_WORKDAY": "--bin=workday"},
     # These plan, simulate, count or drive a test. They share the build of `tests/run`. In the build above, the
     # simulator would enable Tokio's test clock in the measured binary.
     "--workspace --examples": {

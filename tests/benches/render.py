@@ -133,7 +133,10 @@ def evaluate(expression: str, figures: Measured) -> str:
 
 
 def texts(benchmark: str, figures: Measured) -> dict[str, str]:
-    return {used: evaluate(used, figures) for used in EXPRESSIONS if benchmark_of(used) == benchmark}
+    """Leaves out the baseline's figures if the run had none."""
+    has_baseline = any(name.startswith("baseline.") for name in figures)
+    own = (used for used in EXPRESSIONS if benchmark_of(used) == benchmark)
+    return {used: evaluate(used, figures) for used in own if has_baseline or ".baseline." not in used}
 
 
 def verdicts(benchmark: str, figures: Measured) -> list[str]:

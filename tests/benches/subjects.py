@@ -112,11 +112,7 @@ def start_node(binary: str, core: int | None, settings: dict, data: str) -> Node
         sections = tomllib.loads(subprocess.check_output([binary, "config", "--explain"], text=True))
         known = {f"{section}.{key}" for section, keys in sections.items() for key in keys}
         settings = settings | dict.fromkeys((RATES | settings).keys() - known)
-    default, machine.WAGGLE = machine.WAGGLE, binary
-    try:
-        return Node(core, settings, data)
-    finally:
-        machine.WAGGLE = default
+    return Node(core, settings, data, binary)
 
 
 class Template:

@@ -1,185 +1,119 @@
-"""The cost of a post with the rest of a working day, and of a post alone.
+"""The cost of a post with the rest of a working day, the people that one core carries, and the cost of each action.
 
 | Variable | Default | Meaning |
 |---|---|---|
-| `WORKDAY_MARKS` | `timer` | `at-once` marks messages as the web client of 5e51ed64 does. |
+| `WAGGLE_BASELINE` | None | A build of 9d918a5b. It is measured in turn with `WAGGLE`, with its own web client. |
+| `WORKDAY_CLIENT` | `current` | With `baseline`, people use that web client with `WAGGLE` too. |
 | `WORKDAY_PEOPLE` | 2000 | The rate and the time of the set-up grow with it. |
-| `WORKDAY_SPEED` | 1 | People act this many times as often. Merged calls then gain more than they would in real use. |
-| `WORKDAY_SECONDS` | 10 | The length of a sample. The warm-up is twice as long. |
+| `WORKDAY_SECONDS` | 10 | The length of a sample of the day, and of the warm-up. Other samples are shorter. |
+| `WAGGLE_SEEDS` | target/benches/seeds | Keeps the stores with the people's past. |
 """
 
-import asyncio
-import dataclasses
+import contextlib
+import functools
+import math
 import os
-import re
-import statistics
-import subprocess
-import tempfile
 import time
 import zipfile
-from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import machine
-from node import PLAIN, Cluster, Node, Town, metrics
+from deployment import BUILDS, CURRENT, Build, Deployment, Figures, on_database, one_node, six_nodes
+from node import Node, Town
+from office import DAY, IDLE, POSTS_ALONE, SETTINGS, Mix, Seed, admin, scratch
 from rows import Samples, rounded
 from scale import post_all
 from servers import Cassandra
 from subjects import UNINDEXED
-from workday_clients import DAY, POSTS_ALONE, Office, Person, Room
 
-PEOPLE = int(os.environ.get("WORKDAY_PEOPLE", "2000"))
-WORKSPACE_PEOPLE, MEMBERS = 200, 20
-# Everyone has one channel open, so this many channels for each person give the mix's readers.
-CHANNELS_EACH = MEMBERS // DAY.readers
-# The design load's ratio of posts to connections: one post in 67 s.
-POSTS_PER_PERSON_S = 75_000 / 5_000_000 * float(os.environ.get("WORKDAY_SPEED", "1"))
-MARKS = os.environ.get("WORKDAY_MARKS", "timer")
 SECONDS = float(os.environ.get("WORKDAY_SECONDS", "10"))
-# The busy day has this share of the people, who act this many times as often.
-BUSY_SHARE, BUSY_SPEED = 0.5, 8
+# In the busy day, people act this many times as often.
+BUSY_SPEED = 3
+# The index's commit and the store's checkpoint follow the last post within this time.
+SETTLE_SECONDS = 6
 SEQUENTIAL_POSTS = 200
 FILE_POSTS, FILE_CHANNELS = 32_000, 32
-# The set-up may queue for longer than the limits allow, especially while the JVM is cold.
-SETTINGS = {**PLAIN, "actors.overload_delay_ms": 0, "cassandra.timeout_ms": 20000}
-COUNTERS = {
-    "calls": re.compile(r'waggle_store_calls_total\S*[{,]op\w*="(\w+)"'),
-    "statements": re.compile(r'waggle_(?:cassandra|postgres)_statements_total\S*kind="(\w+)"'),
-}
-Figures = dict[str, float]
+DELIVERY_P99_MS_MAX = 100
+# The search for the limit changes the speed by this factor, and then halves the last step this many times.
+LIMIT_STEP, LIMIT_HALVINGS = 1.5, 2
+LIMIT_FIRST_SPEED, LIMIT_SPEED_MIN = 2, 0.25
+# The rate of each action when it is measured alone, over that of the day's posts. Those with deferred work are last.
+ACTION_SPEEDS = {"activity": 100, "ping": 100, "typing": 20, "first_visit": 2, "search": 1, "reconnect": 3}
+ACTION_SPEEDS |= {"mark": 8, "draft": 3, "reaction": 3, "post": 4, "mention": 3, "reply": 2, "direct": 2}
+# Pings depend on the other traffic, so they are rare while an action is measured.
+QUIET_HEARTBEATS = 0.1
+FLOOR_ROUNDS, FLOOR_PAUSE_MS = 10, 100
 
 
-@dataclasses.dataclass
-class Deployment:
-    """The measured processes. The last one holds the data."""
-
-    server: Node | Cluster
-    ports: list[int]
-    pids: list[int]
-    # Each returns CPU seconds.
-    clocks: dict[str, Callable[[], float]]
-    stored_bytes: Callable[[], float] | None = None
-
-    @staticmethod
-    def of_cluster(cluster: Cluster) -> "Deployment":
-        nodes = [cluster.pids[name] for name in cluster.gateways]
-        (store,) = set(cluster.pids.values()) - set(nodes)
-        clocks = {"waggle": lambda: sum(map(machine.cpu_s, nodes)), "database": lambda: machine.cpu_s(store)}
-        return Deployment(cluster, list(cluster.gateways.values()), [*nodes, store], clocks)
-
-    def cpu_s(self) -> float:
-        return sum(map(machine.cpu_s, self.pids))
-
-    def counts(self) -> Counter[str]:
-        written = re.findall(r"^write_bytes: (\d+)", Path(f"/proc/{self.pids[-1]}/io").read_text(), re.MULTILINE)
-        counts = Counter(written_bytes=int(written[0]))
-        for series, value in (item for port in self.ports for item in metrics(port).items()):
-            for name, pattern in COUNTERS.items():
-                if found := pattern.match(series):
-                    counts.update({f"{name}_{found[1]}": value, name: value})
-        return counts
+def add(samples: Samples, prefix: str, figures: Figures) -> None:
+    samples.add(**rounded({prefix + name: value for name, value in figures.items()}, 4))
 
 
-async def open_office(deployment: Deployment, people: int, marks: str = MARKS) -> Office:
-    """Creates and connects the people, and posts once in each channel, so that a reply has a parent."""
-    office, size, ask_all = Office(marks), min(people, WORKSPACE_PEOPLE), deployment.server.ask_all
-    teams = ask_all([("workspace.create", {"name": f"team{number}"}) for number in range(people // size)])
-    seats = [(team["id"], f"user{number}") for team in teams for number in range(size)]
-    users = ask_all([("user.create", {"workspace": team, "name": name}) for team, name in seats])
-    tokens = ask_all([("token.create", {"workspace": team, "user": name}) for team, name in seats])
-    for user, token in zip(users, tokens, strict=True):
-        office.people.append(Person(office, user["id"], token["token"], deployment.ports[0]))
-
-    async def create(name: str, members: list[Person]) -> Room:
-        room = Room((await members[0].call("conversations.create", name=name))["channel"]["id"], members)
-        await members[0].call("conversations.invite", channel=room.id, users=",".join(one.id for one in members[1:]))
-        return room
-
-    for first in range(0, len(seats), size):
-        team = office.people[first : first + size]
-        shuffled = [person for _ in range(CHANNELS_EACH) for person in office.random.sample(team, size)]
-        groups = range(0, len(shuffled), MEMBERS)
-        office.rooms += await asyncio.gather(*(create(f"room{at}", shuffled[at : at + MEMBERS]) for at in groups))
-    for room in office.rooms:
-        for member in room.members:
-            member.rooms.append(room)
-    for person in office.people:
-        person.room = office.random.choice(person.rooms)
-    await office.connect()
-    office.mix = POSTS_ALONE
-    for first in range(0, len(office.rooms), MEMBERS):
-        await asyncio.gather(*map(office.post, office.rooms[first : first + MEMBERS]))
-    await office.finish()
-    office.mix = DAY
-    return office
+def phase(deployment: Deployment, mix: Mix, seconds: float, speed: float = 1, heartbeat_speed: float = 1) -> Figures:
+    deployment.pace(mix, speed, heartbeat_speed)
+    figures = deployment.sample(seconds)
+    deployment.finish()
+    return figures
 
 
-def people_at(scale: float) -> int:
-    """Returns a number that fills whole channels and workspaces."""
-    step = WORKSPACE_PEOPLE if PEOPLE * scale >= WORKSPACE_PEOPLE else MEMBERS
-    return max(1, round(PEOPLE * scale / step)) * step
+def at_rest(deployment: Deployment, heartbeat_speed: float = 1) -> Figures:
+    """Returns the middle one of three samples without actions, so that deferred work does not count."""
+    deployment.pace(IDLE, heartbeat_speed=heartbeat_speed)
+    time.sleep(SETTLE_SECONDS)
+    samples = [deployment.sample(SECONDS / 10) for _ in range(3)]
+    deployment.finish()
+    return sorted(samples, key=lambda used: used["total_cores"])[1]
 
 
-async def sample(office: Office, deployment: Deployment, rate: float, seconds: float) -> Figures:
-    """Returns the cores in use, and the costs per post. These include the idle time and the people's presence."""
-    counts, sent, meter = deployment.counts(), office.sent.copy(), machine.Meter(deployment)
-    before = {name: clock() for name, clock in deployment.clocks.items()}
-    office.acks_ms.clear()
-    await office.work(rate, seconds)
-    cpu_s, used = {name: clock() - before[name] for name, clock in deployment.clocks.items()}, meter.stop()
-    figures = {f"{name}_cores": value / used["wall_s"] for name, value in cpu_s.items()}
-    counts = deployment.counts() - counts
-    figures["appends_per_s"] = counts["calls_append"] / used["wall_s"]
-    if posts := round(rate * seconds):
-        totals = {f"{name}_us": 1e6 * value for name, value in cpu_s.items()} | dict(sorted(counts.items()))
-        totals["reads"] = counts["calls"] - counts["calls_append"]
-        totals |= {f"sent_{kind}": count for kind, count in sorted((office.sent - sent).items())}
-        figures |= {name: total / posts for name, total in totals.items()}
-        figures |= {"posts_per_s": posts / used["wall_s"], "ack_p50_ms": statistics.median(office.acks_ms)}
-    return figures | {"foreign_core": used["foreign_core"]}
+@contextlib.contextmanager
+def each_build(start: Callable[[Build], contextlib.AbstractContextManager]) -> Iterator[dict[str, Deployment]]:
+    """Yields a warm deployment of each build, by its prefix. While one is measured, the other is idle."""
+    with contextlib.ExitStack() as stack:
+        deployments = {build.prefix: stack.enter_context(start(build)) for build in BUILDS}
+        for deployment in deployments.values():
+            deployment.warm_up(SECONDS)
+        yield deployments
 
 
-async def measure(samples: Samples, deployment: Deployment, repeats: int, scale: float) -> Samples:
-    """Measures the day, and then with one sample each: posts alone, one sender, and no posts."""
+def measure_days(samples: Samples, deployments: dict[str, Deployment], repeats: int) -> None:
+    for prefix, deployment in [*deployments.items()] * repeats:
+        # A deployment that is measured alone keeps its pace between the samples.
+        if not deployment.is_working:
+            deployment.pace(DAY)
+        add(samples, f"{prefix}day.", deployment.sample(SECONDS))
+        if len(deployments) > 1:
+            deployment.finish()
 
-    def add(phase: str, figures: Figures) -> None:
-        samples.add(**rounded({f"{phase}.{name}": value for name, value in figures.items()}, 4))
 
-    async def stored() -> tuple[float, int]:
-        await office.finish()
-        return await asyncio.to_thread(deployment.stored_bytes or float), office.sent["post"]
+def measure_parts(samples: Samples, deployments: dict[str, Deployment]) -> None:
+    """Takes one sample each of no posts, posts alone, and one sender."""
+    for prefix, deployment in deployments.items():
+        deployment.finish()
+        add(samples, f"{prefix}idle.", at_rest(deployment))
+        add(samples, f"{prefix}alone.", phase(deployment, POSTS_ALONE, SECONDS / 2))
+        deployment.office.command("sequence", posts=SEQUENTIAL_POSTS)
+        add(samples, prefix, {"one_sender_p50_ms": deployment.report()["ack_p50_ms"], "people": deployment.people})
 
-    began, people = time.monotonic(), people_at(scale)
-    office, rate = await open_office(deployment, people), people * POSTS_PER_PERSON_S
-    sizes = [await stored()]
-    samples.add(people=people, marks=MARKS, set_up_s=round(time.monotonic() - began))
-    await office.work(rate, 2 * SECONDS)
-    for _ in range(repeats):
-        add("day", await sample(office, deployment, rate, SECONDS))
-    sizes.append(await stored())
-    office.mix = POSTS_ALONE
-    await office.work(rate, SECONDS / 5)
-    add("alone", await sample(office, deployment, rate, SECONDS))
-    office.acks_ms.clear()
-    for _ in range(SEQUENTIAL_POSTS):
-        await asyncio.wait_for(office.post(office.rooms[0]), machine.STEP_S)
-    samples.add(one_sender_p50_ms=round(statistics.median(office.acks_ms), 3))
-    await office.sleep(SECONDS / 10)
-    add("idle", await sample(office, deployment, 0, SECONDS / 2))
-    sizes.append(await stored())
-    for phase, start, end in zip(("day", "alone"), sizes, sizes[1:], strict=False):
-        if deployment.stored_bytes:
-            add(phase, {"stored_bytes": (end[0] - start[0]) / (end[1] - start[1])})
-    return samples
+
+def measure_growth(
+    samples: Samples, deployment: Deployment, stored_bytes: Callable[[], float], day: Callable[[], object]
+) -> None:
+    """Measures the store's growth per post while `day` runs, and then under posts alone."""
+    size, posts = stored_bytes(), deployment.posts
+    for name, run in (("day", day), ("alone", lambda: phase(deployment, POSTS_ALONE, SECONDS / 2, 3 * BUSY_SPEED))):
+        run()
+        deployment.finish()
+        grown = stored_bytes()
+        add(samples, f"{name}.", {"stored_bytes": (grown - size) / (deployment.posts - posts)})
+        size, posts = grown, deployment.posts
 
 
 def row_bytes(node: Node) -> int:
     """Returns the size of the embedded store's rows, which is that of an unpacked backup."""
-    with tempfile.TemporaryDirectory(dir=machine.OUT) as folder:
-        command = [machine.WAGGLE, "admin", "--node", node.operator, "backup", f"{folder}/backup.zip"]
-        subprocess.run(command, check=True, capture_output=True, timeout=machine.STEP_S)
-        with zipfile.ZipFile(command[-1]) as backup:
+    with scratch() as folder:
+        admin(machine.WAGGLE, "--node", node.operator, "backup", f"{folder}/backup.zip")
+        with zipfile.ZipFile(f"{folder}/backup.zip") as backup:
             return sum(entry.file_size for entry in backup.infolist())
 
 
@@ -199,42 +133,108 @@ def file_factor(posts: int) -> float:
 
 
 def embedded(repeats: int, scale: float) -> Samples:
-    samples, factor = Samples("workday"), file_factor(int(FILE_POSTS * min(scale, 1)))
+    samples, seed, factor = Samples("workday"), Seed(scale), file_factor(int(FILE_POSTS * min(scale, 1)))
     samples.add(file_factor=round(factor, 3))
-    with Node(None, SETTINGS) as node:
-        deployment = Deployment(node, [node.port], [node.pid], {"waggle": node.cpu_s}, lambda: factor * row_bytes(node))
-        return asyncio.run(measure(samples, deployment, repeats, scale))
-
-
-def on_cassandra(repeats: int, scale: float) -> Samples:
-    with Cassandra() as server, Node(None, {**SETTINGS, "cassandra.url": server.url("day")}) as node:
-        clocks = {"waggle": node.cpu_s, "database": server.cpu_s, "compiler": server.compiler_cpu_s}
-        deployment = Deployment(node, [node.port], [node.pid, server.pid], clocks, lambda: server.stored_bytes("day"))
-        return asyncio.run(measure(Samples("workday-cassandra"), deployment, repeats, scale))
-
-
-async def measure_busy(samples: Samples, deployment: Deployment, repeats: int, scale: float) -> Samples:
-    """A compressed day that keeps the database's threads awake. Clients mark at once, so that no timer merges marks."""
-    people = people_at(scale * BUSY_SHARE)
-    office, rate = await open_office(deployment, people, "at-once"), people * POSTS_PER_PERSON_S * BUSY_SPEED
-    await office.work(rate, 2 * SECONDS)
-    for _ in range(repeats):
-        samples.add(**rounded(await sample(office, deployment, rate, SECONDS), 4))
-    await office.finish()
+    with each_build(lambda build: one_node(seed, build, {})) as deployments:
+        measure_days(samples, deployments, repeats)
+        measure_parts(samples, deployments)
+        # A backup fills the store's cache, so it must not precede the comparison.
+        own = deployments[CURRENT.prefix]
+        day = functools.partial(phase, own, DAY, SECONDS / 2, BUSY_SPEED)
+        measure_growth(samples, own, lambda: factor * row_bytes(own.server), day)
     return samples
 
 
-def busy(repeats: int, scale: float) -> Samples:
-    with Cassandra() as server, Node(None, {**SETTINGS, "cassandra.url": server.url("day")}) as node:
-        clocks = {"waggle": node.cpu_s, "database": server.cpu_s}
-        deployment = Deployment(node, [node.port], [node.pid, server.pid], clocks)
-        return asyncio.run(measure_busy(Samples("workday-busy"), deployment, repeats, scale))
-
-
 def in_cluster(repeats: int, scale: float) -> Samples:
-    """Runs the smallest planned cluster. The planner counts the index separately, so it is off."""
-    with Cluster(2, settings=SETTINGS | UNINDEXED, cells=3) as cluster:
-        return asyncio.run(measure(Samples("workday-cluster"), Deployment.of_cluster(cluster), repeats, scale))
+    """The planner counts the index separately, so it is off."""
+    samples, seed = Samples("workday-cluster"), Seed(scale)
+    with each_build(lambda build: six_nodes(seed, build, UNINDEXED)) as deployments:
+        measure_days(samples, deployments, repeats)
+        measure_parts(samples, deployments)
+    return samples
 
 
-ROWS = {"workday": embedded, "workday-cassandra": on_cassandra, "workday-busy": busy, "workday-cluster": in_cluster}
+def measure_database(
+    samples: Samples, deployment: Deployment, stored_bytes: Callable[[], float], repeats: int
+) -> Samples:
+    """Measures the day, and then a busy day that keeps the database's threads awake."""
+
+    def days() -> None:
+        measure_days(samples, {"": deployment}, repeats)
+        deployment.pace(DAY, BUSY_SPEED)
+        for _ in range(repeats):
+            add(samples, "busy.", deployment.sample(SECONDS / 2))
+
+    deployment.warm_up(SECONDS)
+    measure_growth(samples, deployment, stored_bytes, days)
+    measure_parts(samples, {"": deployment})
+    return samples
+
+
+def on_cassandra(repeats: int, scale: float) -> Samples:
+    samples, seed = Samples("workday-cassandra"), Seed(scale)
+    with Cassandra() as server, on_database(seed, server, server.url("day")) as deployment:
+        return measure_database(samples, deployment, lambda: server.stored_bytes("day"), repeats)
+
+
+def highest_speed(is_carried: Callable[[float], bool], speed: float) -> float:
+    """Searches from `speed`, and returns the highest that was carried, or 0."""
+    low, high = 0.0, math.inf
+    while not low or high == math.inf:
+        if speed < LIMIT_SPEED_MIN:
+            return 0
+        low, high, speed = (speed, high, speed * LIMIT_STEP) if is_carried(speed) else (low, speed, speed / LIMIT_STEP)
+    for _ in range(LIMIT_HALVINGS):
+        speed = math.sqrt(low * high)
+        low, high = (speed, high) if is_carried(speed) else (low, speed)
+    return low
+
+
+def carries(deployment: Deployment, tried: dict[float, Figures], speed: float) -> bool:
+    figures = tried[speed] = phase(deployment, DAY, SECONDS / 2, speed, heartbeat_speed=speed)
+    p99_ms = figures.get("delivery_p99_ms", math.inf)
+    print(f"# {speed * deployment.people:.0f} people: p99 {p99_ms} ms, {figures['total_cores']:.2f} cores", flush=True)
+    return p99_ms < DELIVERY_P99_MS_MAX and not figures["skipped"]
+
+
+def limit(repeats: int, scale: float) -> Samples:
+    """People act faster, with all their timers, until one core delivers late. Each then stands for several."""
+    samples, seed, speeds = Samples("workday-limit"), Seed(scale), {}
+    with each_build(lambda build: one_node(seed, build, {}, is_pinned=True)) as deployments:
+        for prefix, deployment in [*deployments.items()] * repeats:
+            for other in deployments.values():
+                machine.pin(other.server.pid, 0 if other is deployment else 1)
+            tried: dict[float, Figures] = {}
+            first = speeds.get(prefix) or LIMIT_FIRST_SPEED / scale
+            speed = speeds[prefix] = highest_speed(functools.partial(carries, deployment, tried), first)
+            add(samples, prefix, tried[speed or min(tried)] | {"people": speed * seed.people})
+    return samples
+
+
+def action_cost(deployment: Deployment, action: str, idle: Figures, floor: Figures) -> Figures:
+    """Returns the costs of one action with all that follows from it, above those of the idle node."""
+    used = phase(deployment, Mix(0, {action: 1}), SECONDS / 4, ACTION_SPEEDS[action], QUIET_HEARTBEATS)
+    rate = used["sent_mark_per_s" if action == "mark" else "actions_per_s"]
+    cpu_s, reads, writes = ((used[key] - idle[key]) / rate for key in ("total_cores", "sent_per_s", "received_per_s"))
+    reads, writes = round(reads, 1), max(0, round(writes, 1))
+    floor_us = reads * floor["read_us"] + writes * floor["write_us"]
+    return {"us": 1e6 * cpu_s, "reads": reads, "writes": writes, "floor_us": floor_us}
+
+
+def actions(_repeats: int, scale: float) -> Samples:
+    """One sample of each action alone, on one core."""
+    samples, seed = Samples("workday-actions"), Seed(scale)
+    with machine.Floor(seed.people) as bare:
+        floor = {"write_us": bare.broadcast(1, FLOOR_ROUNDS, FLOOR_PAUSE_MS)[0], "read_us": float(bare.ask("r\n"))}
+    add(samples, "", floor)
+    for build in BUILDS:
+        with one_node(seed, build, {}, is_pinned=True) as deployment:
+            deployment.warm_up(SECONDS)
+            idle = at_rest(deployment, QUIET_HEARTBEATS)
+            for action in ACTION_SPEEDS:
+                add(samples, f"{build.prefix}{action}.", action_cost(deployment, action, idle, floor))
+    return samples
+
+
+ROWS = {"workday": embedded, "workday-cluster": in_cluster, "workday-cassandra": on_cassandra}
+ROWS |= {"workday-limit": limit, "workday-actions": actions}

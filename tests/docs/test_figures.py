@@ -15,7 +15,9 @@ sys.path.append(str(BENCHES))
 render = importlib.import_module("render")
 
 SAMPLES = {"ms": [3, 1, 2], "rate.ours": [4000, 6000, 9000], "rate.peer": [2000, 1000, 3000]}
-CLUSTER_DAY = {"day.waggle_us": [9], "alone.waggle_us": [2], "day.database_us": [4], "alone.database_us": [1]}
+RISES = {"day.waggle_us": [9], "alone.waggle_us": [2], "day.database_us": [4], "alone.database_us": [1]}
+RISES |= {f"{load}.{name}": [5000] for load in ("day", "alone") for name in ("low_per_s", "high_per_s", "total_us")}
+RISES |= {"day.fixed_cores": [14], "idle_cores": [1], "processes": [7]}
 IDENTITY = {"binary": "1", "profile": "dist", "machine": "A machine", "host": "a", "scale": 1, "repeats": 3}
 
 
@@ -59,13 +61,28 @@ class Templates(unittest.TestCase):
                 self.assertEqual(len({row.count("|") for row in table.splitlines()}), 1, table)
 
 
+class WorkingDay(unittest.TestCase):
+    def test_the_search_ends_just_below_the_limit(self) -> None:
+        highest_speed = importlib.import_module("workday").highest_speed
+        for limit in (0.5, 2.0, 37.0):
+            self.assertTrue(limit / 1.11 < highest_speed(limit.__ge__, 2) <= limit, limit)
+        self.assertEqual(highest_speed(lambda _: False, 2), 0)
+
+    def test_memory_is_divided_among_processes_people_and_indexes(self) -> None:
+        samples = {"few.mib": [402], "indexed.mib": [582], "all.mib": [582], "few.people": [160], "all.people": [1600]}
+        samples |= {"few.processes": [7], "few.gateways": [6]}
+        known = {"store_cache_factor": 2, "connection_kib": 8}
+        costs = importlib.import_module("costs").derived("workday-memory", samples, known)
+        self.assertEqual(costs, {"person_kib": 120, "process_mib": 50, "index_mib": 30})
+
+
 class SavedSamples(unittest.TestCase):
     def publish(self, **difference: str) -> tuple[subprocess.CompletedProcess, pathlib.Path]:
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         for name, identity, figures in [
             ("ready", IDENTITY, {"ready_ms": [400]}),
             ("million-channels", IDENTITY | difference, {"next_x": [1]}),
-            ("workday-cluster", IDENTITY, CLUSTER_DAY),
+            ("workday-rates", IDENTITY, RISES),
         ]:
             record = {"identity": identity, "commit": "abc", "figures": figures}
             (folder / f"{name}.json").write_text(json.dumps(record))
@@ -76,16 +93,17 @@ class SavedSamples(unittest.TestCase):
     def test_they_replace_only_their_own_figures_origins_and_costs(self) -> None:
         result, page = self.publish()
         self.assertEqual(result.returncode, 0, result.stderr)
-        measured = ["million-channels", "ready", "workday-cluster"]
+        measured = ["million-channels", "ready", "workday-rates"]
         self.assertIn(f"| `abc` | `dist` | A machine | `{'`, `'.join(measured)}` |", page.read_text())
         self.assertIn("empty data directory, ms | 400 |", page.read_text())
         before, after = render.load(), json.loads((page.parents[2] / render.FIGURES).read_text())
-        self.assertEqual([name for name in before if before[name] != after[name]], measured)
+        self.assertEqual([name for name in after if before.get(name) != after[name]], measured)
         old, new = ((root / "cells/capacity/src/measured.rs").read_text() for root in (ROOT, page.parents[2]))
-        changed = [b for a, b in zip(old.splitlines(), new.splitlines(), strict=True) if a != b]
-        self.assertEqual(
-            changed, ["pub(crate) const DAY_US: f64 = 7.0;", "pub(crate) const EMBEDDED_DAY_US: f64 = 3.0;"]
-        )
+        old, new = (dict(re.findall(r"const (\w+): f64 = (.+);", text)) for text in (old, new))
+        changed = {name: float(value) for name, value in new.items() - old.items()}
+        post_us = round(5000 - 20 * float(old["DELIVERY_US"]), -1)
+        self.assertEqual(old.keys(), new.keys())
+        self.assertEqual(changed, {"DAY_US": 7, "EMBEDDED_DAY_US": 3, "POST_US": post_us, "PROCESS_CORES": 2})
 
     def test_binaries_and_machines_are_not_mixed(self) -> None:
         for key in ("binary", "machine"):

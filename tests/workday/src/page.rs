@@ -157,7 +157,7 @@ impl Page {
         if !is_own && (is_direct || posted.content.text.contains(&self.account.id)) {
             view.is_urgent.set(true);
         }
-        if is_own && is_direct {
+        if is_own && is_direct && self.is_baseline() {
             self.office.start(self.load_receipts());
         }
         if channel == self.shown.get().id {
