@@ -6,10 +6,10 @@ import { WebSocket } from "ws";
 import { Badges, type Entry, LISTED_MAX } from "../client/state/badges";
 import { Client } from "../sdk/src/index";
 import { type Person, Server, type Untyped } from "../testing/server";
-import { button, composer, expect, message, sidebarLink, team, test } from "./fixtures";
+import { button, composer, expect, message, say, sidebarLink, team, test } from "./fixtures";
 
-const SEEDS = Number(process.env.WAGGLE_UNREAD_SEEDS ?? 2);
-const ROUNDS = 30;
+const SEEDS = Number(process.env.WAGGLE_UNREAD_SEEDS ?? 6);
+const ROUNDS = 48;
 
 const entries = (list: Untyped[]): Entry[] =>
   list.map(({ channel, ts }) => ({ channel, us: Number(ts.replace(".", "")) }));
@@ -95,6 +95,14 @@ class History {
     return reply;
   }
 
+  /** Moves a read position forwards or backwards, which does not involve the consumer. */
+  async mark(): Promise<void> {
+    const { ts = "", thread_ts = "" } = this.messages.at(-1 - this.below(1 + this.below(this.messages.length))) ?? {};
+    if (thread_ts)
+      await this.call(this.ada, "subscriptions.thread.mark", { thread_ts, ts: this.below(3) ? ts : thread_ts });
+    else await this.call(this.ada, "conversations.mark", { ts });
+  }
+
   async act(): Promise<unknown> {
     const { ada, bob, messages } = this;
     const text = ["text", `<@${ada.id}>`, `<@${ada.id}>`, "walrus", "<!channel>"][this.below(5)];
@@ -148,18 +156,25 @@ async function checkHistory(server: Server, seed: number, clients: Client[]): Pr
     name: "x",
   };
   // Once the consumer's second batch has an effect, its first is complete.
-  const settle = async (round: number): Promise<void> => {
+  const settle = async (): Promise<void> => {
     for (const _ of [1, 2]) {
       const { us } = await adas.send("react", marker as Untyped);
       await adas.send("unreact", marker as Untyped);
       while (consumedUs < Number(us)) await sleep(5);
     }
+  };
+  const receiveAll = async (round: number): Promise<void> => {
     const arrived = new Promise((done) => adas.on("event", (_, { itemKept }) => itemKept?.id === "round" && done(0)));
     await Promise.all([server.api(ada, "users.prefs.set", { prefs: { round } }), arrived]);
   };
   for (let round = 0; round < ROUNDS; round++) {
-    for (let left = history.below(4); left >= 0; left--) await history.act();
-    await settle(round);
+    // A request repairs every earlier fault of its round, so most rounds have one step.
+    if (round % 4 > 0) await history.mark();
+    else {
+      for (let left = round === 0 ? 12 : history.below(3); left >= 0; left--) await history.act();
+      await settle();
+    }
+    await receiveAll(round);
     const counts = await server.api(ada, "inbox.counts");
     for (const [number, reader] of readers.entries()) {
       reader.catchUp(counts, number % 2 === 1);
@@ -235,4 +250,13 @@ test("replies, mentions, reactions and a reconnect cause only the necessary call
   await sidebarLink(page, name).click();
   await expect.poll(() => lists).toEqual([[channel], [other], [channel]]);
   expect(calls).toEqual(["conversations.replies", "subscriptions.thread.mark"]);
+
+  await server.api(bob, "conversations.mark", { channel, ts: thread_ts });
+  await expect(page.getByText("Seen by Bob")).toBeVisible();
+  await say(page, "Anything else?");
+  await expect(message(page, "Anything else?")).toHaveClass(/plain/);
+  await expect(page.getByText("Seen by Bob")).toBeHidden();
+  const [{ ts }] = (await server.api(bob, "conversations.history", { channel, limit: 1 })).messages;
+  await server.api(bob, "conversations.mark", { channel, ts });
+  await expect(page.getByText("Seen by Bob")).toBeVisible();
 });

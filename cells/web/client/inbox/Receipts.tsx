@@ -6,7 +6,7 @@ import { names } from "../messages/footers";
 import { onlineClient } from "../state/connection";
 import { conversation } from "../state/conversations";
 import { api } from "../state/http";
-import { receiptsVersion } from "../state/inbox";
+import { mayHaveReceipts, receiptsVersion } from "../state/inbox";
 import { toUs } from "../state/message";
 import { prefs, savePrefs } from "../state/prefs";
 import { Icon } from "../ui/Icon";
@@ -25,7 +25,7 @@ export function Receipts({ channel, us }: { channel: string; us: number }): JSX.
   const isWanted = isOn() && of?.isMember && members <= MEMBERS_MAX;
   const { value } = useLoaded(
     async () =>
-      isWanted && onlineClient()
+      isWanted && onlineClient() && mayHaveReceipts(us)
         ? api<{ receipts?: { user: string; ts: string }[] }>("conversations.receipts", { channel })
         : undefined,
     [isWanted, members, receiptsVersion.value],

@@ -16,7 +16,7 @@ import {
 } from "./conversations";
 import { api, myId } from "./http";
 import { toUs } from "./message";
-import { notifyOfMention } from "./notifications";
+import { notifyOfMention, settleReply } from "./notifications";
 import { channelPrefs } from "./prefs";
 import { refresher } from "./refresher";
 import { route } from "./router";
@@ -56,6 +56,12 @@ export const inboxVersion = signal(0);
 export const receiptsVersion = signal(0);
 /** Increases when events of a listed message were skipped. */
 export const gapCount = signal(0);
+
+/** The user's last post during this visit and connection, and the furthest receipt of any conversation. */
+let [postedUs, receiptUs] = [0, 0];
+
+/** Returns false for a message that the user has just sent and that no receipt has reached. */
+export const mayHaveReceipts = (us: number): boolean => us !== postedUs || receiptUs >= us;
 
 function publish(): void {
   threads.value = badges.threads;
@@ -140,7 +146,10 @@ function userEvent({ itemKept, itemDropped, marked, mentioned: named }: LogEvent
   if (named) applyMention(named.channel, Number(named.targetUs));
   if (kind === "mention") applyMention(thread?.channel ?? "", Number(thread?.threadUs));
   if (kind === "unread") recountFromMark(ensureConversation(thread?.channel ?? ""));
+  if (thread?.channel && (kind === "reply" || kind === "read"))
+    settleReply(ensureConversation(thread.channel), Number(thread.threadUs), Number(thread.readUs), kind === "read");
   if (kind === "receipt") {
+    receiptUs = Math.max(receiptUs, Number(thread?.readUs ?? 0));
     if (thread?.channel === route.peek().channel) refreshReceipts();
   } else if (thread || itemDropped?.kind === "ITEM_KIND_THREAD") refreshPages();
   else if (marked) applyMark(marked.channel, Number(marked.targetUs));
@@ -152,6 +161,7 @@ function conversationEvent(channel: string, event: LogEvent): void {
   const isOwn = isInPerson(event);
   const isBroadcast = Boolean(ensureConversation(channel).recent.get(Number(us))?.broadcast);
   badges.conversationEvent(channel, event, isOwn, isBroadcast);
+  if (isOwn && channel === route.peek().channel) postedUs = Number(us);
   if (isOwn && posted?.threadUs) repliedInPerson(channel, Number(posted.threadUs), Number(us));
   const mayChange = isOwn || deleted || unreacted || (edited && !edited.unfurled && !edited.content?.streaming);
   if (mayChange && isListed(channel)) refreshPages();
@@ -177,10 +187,14 @@ export function startInbox(client: Client): void {
   });
   client.on("state", (state) => {
     if (state !== "online") return;
+    postedUs = 0;
     // The missed events follow, so the counts are fetched only if a request is owed.
     for (const refresh of [sendThreadMarks, fetchUncertainCounts, refreshCounts, refreshPages, refreshReceipts])
       refresh();
   });
-  computed(() => route.value.channel).subscribe(() => badges.isCut.threads && refreshCounts());
+  computed(() => route.value.channel).subscribe(() => {
+    postedUs = 0;
+    if (badges.isCut.threads) refreshCounts();
+  });
   sendMarksOnLeaving();
 }

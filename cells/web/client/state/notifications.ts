@@ -10,7 +10,7 @@ import type { Message } from "./message";
 import { channelPrefs, globalPrefs, hasKeyword, isPaused } from "./prefs";
 import { permalink, route } from "./router";
 import { CHIME_HZ, isSoundOn, mayPlay, play } from "./sound";
-import { loadFollowing, setFollowing } from "./threads";
+import { isFollowing, setFollowing } from "./threads";
 import { showNotification } from "./tray";
 import { isMyUsergroup } from "./usergroups";
 import { displayName } from "./users";
@@ -43,6 +43,15 @@ export function notifyOfMention(conversation: Conversation, us: number): void {
   const first = named.get(key);
   hold(key, true);
   if (first && first !== true) notify(conversation, first);
+}
+
+/** Notifies of a held reply when the server lists its thread, unless the user has read it first. */
+export function settleReply(conversation: Conversation, threadUs: number, toUs: number, isRead: boolean): void {
+  const key = `${conversation.id}/${threadUs}/reply`;
+  const reply = named.get(key);
+  if (!reply || reply === true || reply.us > toUs) return;
+  named.delete(key);
+  if (!isRead) notify(conversation, reply);
 }
 
 export function trackAttention(): void {
@@ -94,10 +103,10 @@ export function notify(conversation: Conversation, message: Message): void {
   if (!wanted || (!isOnScreen && isPaused())) return;
   if (wanted === true) show(conversation, message, isOnScreen);
   else if (permission.peek() === "granted") {
-    loadFollowing(id, message.threadUs ?? 0).then(
-      (isFollowing) => isFollowing && show(conversation, message, false),
-      () => {},
-    );
+    const isFollowed = isFollowing(id, message.threadUs ?? 0);
+    if (isFollowed) show(conversation, message, false);
+    // Asking would cause a request from every member. A follower is about to receive a reference.
+    else if (isFollowed === undefined) hold(`${id}/${message.threadUs}/reply`, message);
   }
 }
 

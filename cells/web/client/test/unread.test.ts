@@ -247,3 +247,15 @@ for (const readUs of ["20", "10"]) {
     assert.equal(method.mock.callCount(), Number(readUs === "10"));
   });
 }
+
+test("a reply notifies a follower by its reference, without a request from each member", async (t) => {
+  const page = await Page.open(t);
+  const method = t.mock.fn(() => ({}));
+  page.methods["notifications/thread"] = method;
+  page.app.permission.value = "granted";
+  await page.deliver(GENERAL, posted(20, "reply", { posted: { threadUs: "5" } }));
+  assert.equal(page.app.announcement.value, "");
+  const thread = { channel: GENERAL, threadUs: "5", readUs: "20" };
+  await page.deliver(MY_LOG, { itemKept: { id: `reply:${GENERAL}:5`, item: { thread } } });
+  assert.deepEqual([page.app.announcement.value, method.mock.callCount()], ["Bob: reply", 0]);
+});
