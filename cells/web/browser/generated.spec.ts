@@ -11,10 +11,11 @@ import { route, type Scene, Visitor } from "./generated/visitor";
 /**
  * Seeds that have found faults:
  * - 2 returns to a draft, whose caret must stay at its end;
+ * - 7 adds two reactions, whose order must survive a reload;
  * - 228 types after closing a thread, which must not edit its message;
  * - 527 writes offline in a channel from which Ada is then removed.
  */
-const KEPT_SEEDS = "2,228,527";
+const KEPT_SEEDS = "2,7,228,527";
 const STEPS = 20;
 /** Every fifth visit has the width of a phone. */
 const NARROW_EVERY = 5;
@@ -64,6 +65,10 @@ async function checkSentences({ ledger, bob, channels }: Scene, visitor: Visitor
 
 async function compare(used: Page, fresh: Page, paths: string[]): Promise<void> {
   await used.setViewportSize(TALL);
+  // Each browser has its own collapsed sections.
+  await used.locator(".section-title [aria-expanded=false]").evaluateAll((all: HTMLElement[]) => {
+    for (const one of all) one.click();
+  });
   await fresh.locator("main h1").waitFor({ state: "attached" });
   for (const path of new Set(paths)) {
     const content = async (page: Page): Promise<string[]> => {

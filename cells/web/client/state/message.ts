@@ -226,6 +226,8 @@ export function withReaction(message: Message, name: string, user: string, isAdd
   const users = isAdded ? [...before.users, user] : before.users.filter((other) => other !== user);
   const after = { name, users, count: before.count + (isAdded ? 1 : -1) };
   const all = before.count ? reactions.map((other) => (other === before ? after : other)) : [...reactions, after];
+  // The server lists them by name, so any other order would change with a reload.
+  all.sort((a, b) => (a.name < b.name ? -1 : 1));
   return { ...message, reactions: all.filter((reaction) => reaction.count > 0) };
 }
 
