@@ -138,7 +138,16 @@ impl RedbStore {
         operation: &'static str,
         work: impl Fn(&ReadTransaction) -> Result<T, EngineError> + Send + 'static,
     ) -> StoreFuture<T> {
-        self.run_small_read(operation, move |reader| reader.read(&Needs::Nothing, &work))
+        self.read_with(operation, Needs::Nothing, work)
+    }
+
+    fn read_with<T: Send + 'static>(
+        &self,
+        operation: &'static str,
+        needs: Needs,
+        work: impl Fn(&ReadTransaction) -> Result<T, EngineError> + Send + 'static,
+    ) -> StoreFuture<T> {
+        self.run_small_read(operation, move |reader| reader.read(&needs, &work))
     }
 
     /// Runs a read on the caller's thread if it can, and otherwise on a blocking one.

@@ -1,8 +1,9 @@
 //! Appends that are durable in the write-ahead log, but not yet applied to the database.
 //!
 //! Each commit copies every page that it changes, so many posts to a channel cost little more than one if they are
-//! applied together. An append is *deferred* if it only adds new messages to the end of its log. It is applied by the
-//! next checkpoint, or earlier if a read or another write needs its rows. The log's size limits these appends.
+//! applied together. An append is *deferred* if it only adds new messages to the end of its log, or writes read marks
+//! and inbox references, which readers mostly get from the log's owner. It is applied by the next checkpoint, or
+//! earlier if a read or another write needs its rows. The log's size limits these appends.
 
 mod apply;
 
@@ -11,11 +12,13 @@ use crate::engine::{EngineError, Result};
 use crate::tables::{ReadTable, Tables, WriteTable, defs, read_table};
 use actors_store::fence::{self, BucketAction};
 use actors_store::keys::Key;
+use actors_store::row_keys::kind_of;
+use actors_store::view_rows::{View, for_each_row};
 use actors_store::{Append, INLINE_BODY_MAX, LogId, ViewWrite};
 use cluster::FastMap;
 use cluster::ownership::slots::Slot;
 use prost::Message;
-use proto::v1::Head;
+use proto::v1::{Head, ItemKind};
 use redb::{Database, ReadableDatabase, ReadableTable};
 use std::cell::OnceCell;
 use std::collections::hash_map::Entry;
@@ -24,15 +27,25 @@ use std::collections::{BTreeMap, HashMap};
 /// Beyond this size, a log's appends are applied at once. That bounds the time for which a read waits for them.
 const LOG_BYTES_MAX: usize = 256 * 1024;
 
+/// The only kind of item that a deferred append writes.
+const DEFERRED_ITEMS: ItemKind = ItemKind::Thread;
+
 /// The logs whose deferred appends an operation needs in the database.
 #[derive(Debug, Clone)]
 pub enum Needs {
-    /// None: it reads only tables that deferred appends do not write.
+    /// None: it reads only rows that deferred appends do not write.
     Nothing,
     /// These logs.
     Logs(Vec<LogId>),
     /// All logs.
     All,
+}
+
+impl Needs {
+    /// Returns what a read of a log's items of this kind needs.
+    pub fn for_items(log: &LogId, kind: ItemKind) -> Self {
+        if kind == DEFERRED_ITEMS { Self::Logs(vec![log.clone()]) } else { Self::Nothing }
+    }
 }
 
 /// One log's deferred appends. They are all in its newest bucket.
@@ -63,32 +76,42 @@ pub struct CheckedTables<'a, T> {
     log: &'a T,
     message: &'a T,
     active: &'a T,
+    mark: &'a T,
+    item: &'a T,
 }
 
-/// The same tables in a snapshot. It is opened only on demand, because a log with deferred appends needs none of them.
+/// The same tables in a snapshot. It is opened only on demand, because a post after deferred ones needs none of them.
 #[derive(Default)]
-pub struct LazySnapshot(OnceCell<[ReadTable; 4]>);
+pub struct LazySnapshot(OnceCell<[ReadTable; 6]>);
 
 impl LazySnapshot {
     /// Returns the tables as they were at the first call.
     pub fn checked(&self, database: &Database) -> Result<CheckedTables<'_, ReadTable>> {
-        let [head, log, message, active] = match self.0.get() {
+        let [head, log, message, active, mark, item] = match self.0.get() {
             Some(tables) => tables,
             None => {
                 let snapshot = database.begin_read()?;
                 let open = |table| read_table(&snapshot, table);
-                let tables = [open(defs::head)?, open(defs::log)?, open(defs::message)?, open(defs::active)?];
+                let tables = [
+                    open(defs::head)?,
+                    open(defs::log)?,
+                    open(defs::message)?,
+                    open(defs::active)?,
+                    open(defs::mark)?,
+                    open(defs::item)?,
+                ];
                 self.0.get_or_init(|| tables)
             }
         };
-        Ok(CheckedTables { head, log, message, active })
+        Ok(CheckedTables { head, log, message, active, mark, item })
     }
 }
 
 impl<'t> Tables<'t> {
     /// Returns the tables that decide whether an append can be deferred.
     pub fn checked(&self) -> CheckedTables<'_, WriteTable<'t>> {
-        CheckedTables { head: &self.head, log: &self.log, message: &self.message, active: &self.active }
+        let Self { head, log, message, active, mark, item, .. } = self;
+        CheckedTables { head, log, message, active, mark, item }
     }
 }
 
@@ -106,16 +129,28 @@ impl<T: ReadableTable<&'static [u8], &'static [u8]>> CheckedTables<'_, T> {
         }
         append::newest_head(self.head, &log)
     }
+
+    /// Reads the page of a mark or an item, for the same reason.
+    fn check_page(&self, log: &LogId, write: &ViewWrite) -> Result<()> {
+        for_each_row(write, |view, name, _| {
+            let table = if matches!(view, View::Mark) { self.mark } else { self.item };
+            ReadableTable::get(table, name.key(view.prefix(log)).bytes())?;
+            Ok(())
+        })
+    }
 }
 
-/// Returns whether an append's only views are small messages that it posts itself.
-fn only_posts(append: &Append) -> bool {
-    let is_new_message = |view: &ViewWrite| match view {
+/// Returns whether an append's only views are small messages that it posts itself, marks and references.
+fn has_only_deferrable_views(append: &Append) -> bool {
+    let is_deferrable = |view: &ViewWrite| match view {
         ViewWrite::Message(row) => row.us >= fence::first_us(append) && row.encoded_len() <= INLINE_BODY_MAX,
+        ViewWrite::Mark { .. } => true,
+        ViewWrite::Item { row, .. } => kind_of(row) == DEFERRED_ITEMS,
+        ViewWrite::ItemGone { kind, .. } => *kind == DEFERRED_ITEMS,
         _ => false,
     };
     let marks = usize::from(actors_store::replica::has_outbox(append));
-    append.views.iter().rev().skip(marks).all(is_new_message)
+    append.views.iter().rev().skip(marks).all(is_deferrable)
 }
 
 impl PendingLog {
@@ -199,7 +234,7 @@ impl Pending {
         tables: impl Fn() -> Result<CheckedTables<'a, T>>,
         append: &Append,
     ) -> Result<Option<u64>> {
-        if !only_posts(append) || self.bytes(&append.log) >= LOG_BYTES_MAX {
+        if !has_only_deferrable_views(append) || self.bytes(&append.log) >= LOG_BYTES_MAX {
             return Ok(None);
         }
         let newest = match self.head(&append.log) {
@@ -210,6 +245,11 @@ impl Pending {
             != Ok(BucketAction::Continues)
         {
             return Ok(None);
+        }
+        for write in &append.views {
+            if !matches!(write, ViewWrite::Message(_)) && !actors_store::replica::is_mark(write) {
+                tables()?.check_page(&append.log, write)?;
+            }
         }
         let minute = match self.minutes.entry(append.slot) {
             Entry::Occupied(known) => *known.get(),

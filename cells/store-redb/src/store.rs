@@ -38,7 +38,7 @@ impl RedbStore {
         work: impl Fn(&ReadTransaction, &LogId) -> Result<T> + Send + 'static,
     ) -> StoreFuture<T> {
         let (needs, log) = (Needs::Logs(vec![log.clone()]), log.clone());
-        self.run_small_read(operation, move |reader| reader.read(&needs, |snapshot| work(snapshot, &log)))
+        self.read_with(operation, needs, move |snapshot| work(snapshot, &log))
     }
 
     /// Reads anything.
@@ -218,7 +218,7 @@ impl Store for RedbStore {
     }
     fn marks(&self, workspace: &WorkspaceId, user: &UserId) -> StoreFuture<Vec<(ConversationId, MarkRow)>> {
         let at = Key::workspace(workspace).id(user.as_str());
-        self.read("marks", move |snapshot| {
+        self.read_log("marks", &LogId::of_user(workspace, user), move |snapshot, _| {
             Ok(pages::list_rows(snapshot, defs::mark, &at, None, usize::MAX)?.rows)
         })
     }
@@ -297,7 +297,9 @@ impl Store for RedbStore {
     }
     fn item(&self, log: &LogId, kind: ItemKind, id: &str) -> StoreFuture<Option<ItemRow>> {
         let key = views::item_key(&Key::log(log), kind, id);
-        self.read("item", move |snapshot| pages::get_row(snapshot, defs::item, &key))
+        self.read_with("item", Needs::for_items(log, kind), move |snapshot| {
+            pages::get_row(snapshot, defs::item, &key)
+        })
     }
     fn items(
         &self,
@@ -306,7 +308,10 @@ impl Store for RedbStore {
         after: Option<String>,
         limit: usize,
     ) -> StoreFuture<ListPage<String, ItemRow>> {
-        self.read_page("items", defs::item, views::items_key(&Key::log(log), kind), after, limit)
+        let at = views::items_key(&Key::log(log), kind);
+        self.read_with("items", Needs::for_items(log, kind), move |snapshot| {
+            pages::list_rows(snapshot, defs::item, &at, after.as_deref(), rows_max(limit))
+        })
     }
     fn due(&self, log: &LogId) -> StoreFuture<DueRow> {
         let key = views::due_key(log);

@@ -9,6 +9,7 @@ use cells_store_redb::dump::OfflineStore;
 use cells_store_redb::{OpenError, RedbStore, StorageConfig};
 use cluster::host::Entropy;
 use cluster::ownership::slots::Slot;
+use proto::v1::{ItemKind, ItemRow, MarkRow, Thread};
 use simulations::world::disk::{POWER_LOSS_MODES, SimDisk};
 
 fn open(machine: &InlineRuntime, disks: &(SimDisk, SimDisk)) -> Result<RedbStore, OpenError> {
@@ -62,6 +63,7 @@ fn deferred_appends_read_like_applied_ones() {
     for seed in 0..8 {
         let (rng, memory) = (Entropy::from_u64(seed), MemoryStore::default());
         let mut logs: Vec<LogBuilder> = (0..5).map(|n| LogBuilder::new(&format!("C{n}"))).collect();
+        let mut own = LogBuilder::new("user:U1");
         let mut disks = (SimDisk::new(), SimDisk::new());
         for mode in POWER_LOSS_MODES {
             let (machine, config) =
@@ -70,6 +72,7 @@ fn deferred_appends_read_like_applied_ones() {
             let store = RedbStore::open_with_wal(host, disks.clone(), config).unwrap();
             for _ in 0..100 {
                 machine.run(write_and_compare(&rng, &mut logs[rng.below(5) as usize], &store, &memory));
+                machine.run(mark_and_compare(&rng, &mut own, &store, &memory));
             }
             disks = (disks.0.cut(mode, &rng), disks.1.cut(mode, &rng));
         }
@@ -97,6 +100,31 @@ async fn write_and_compare(rng: &Entropy, log: &mut LogBuilder, store: &RedbStor
         3 => assert_agree!(store, memory, active(append.slot, minute)),
         4 => assert_agree!(store, memory, last_active(&slots, None, 9)),
         5 => assert_agree!(store, memory, retain_views(id, log.last_us)),
+        _ => {}
+    }
+}
+
+/// Returns a read mark, an inbox reference or the removal of one.
+fn inbox_write(rng: &Entropy) -> ViewWrite {
+    let (id, us) = (format!("C{}", rng.below(3)), rng.below(1000));
+    let what = Some(What::Thread(Thread { read_us: us, ..Thread::default() }));
+    match rng.below(3) {
+        0 => ViewWrite::Mark { channel: id.parse().unwrap(), row: MarkRow { us, ..MarkRow::default() } },
+        1 => ViewWrite::Item { id, row: ItemRow { what, ..ItemRow::default() } },
+        _ => ViewWrite::ItemGone { kind: ItemKind::Thread, id },
+    }
+}
+
+async fn mark_and_compare(rng: &Entropy, log: &mut LogBuilder, store: &RedbStore, memory: &MemoryStore) {
+    let append = log.with(vec![inbox_write(rng)]);
+    assert_eq!(store.append(append.clone()).await, Ok(Appended::Applied));
+    log.apply(memory, append).await;
+    let (id, user) = (&log.id, UserId::parse("U1").unwrap());
+    match rng.below(20) {
+        0 => assert_agree!(store, memory, marks(&id.workspace, &user)),
+        1 => assert_agree!(store, memory, item(id, ItemKind::Thread, "C1")),
+        2 => assert_agree!(store, memory, items(id, ItemKind::Thread, None, 9)),
+        3 => assert_agree!(store, memory, activation_snapshot(id)),
         _ => {}
     }
 }

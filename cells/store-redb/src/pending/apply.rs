@@ -4,11 +4,11 @@ use super::PendingLog;
 use crate::engine::{EngineError, Result};
 use crate::tables::{Tables, damaged, put};
 use actors_store::keys::Key;
-use actors_store::{BatchId, INLINE_BODY_MAX, LogId};
+use actors_store::{BatchId, INLINE_BODY_MAX, LogId, ViewWrite, replica};
 use prost::Message;
 use prost::bytes::Bytes;
 use proto::record::seal_with;
-use proto::v1::{LogRow, MessageRow};
+use proto::v1::{LogRow, MessageRow, StoreView};
 
 /// The rows of a `StoreAppend`.
 #[derive(Message)]
@@ -17,11 +17,11 @@ struct EncodedAppend {
     batch: Bytes,
     #[prost(bytes = "bytes", repeated, tag = 8)]
     events: Vec<Bytes>,
-    #[prost(message, repeated, tag = 9)]
-    views: Vec<EncodedView>,
+    #[prost(bytes = "bytes", repeated, tag = 9)]
+    views: Vec<Bytes>,
 }
 
-/// A `StoreView` of a deferred append, which is a small new message or else the mark for the outbox.
+/// The message of a `StoreView`, if it has one.
 #[derive(Message)]
 struct EncodedView {
     #[prost(bytes = "bytes", optional, tag = 1)]
@@ -68,9 +68,14 @@ impl Tables<'_> {
             for event in events {
                 self.put_encoded_event(&log, EncodedLogRow { event, batch: batch.clone() })?;
             }
-            for EncodedView { message } in views {
-                let Some(message) = message else {
-                    self.add_to_outbox(&log, last, encoded.to_vec())?;
+            for view in views {
+                let Some(message) = EncodedView::decode(view.clone()).map_err(malformed)?.message else {
+                    let write = ViewWrite::try_from(StoreView::decode(view).map_err(malformed)?)
+                        .map_err(malformed)?;
+                    match replica::is_mark(&write) {
+                        true => self.add_to_outbox(&log, last, encoded.to_vec())?,
+                        false => self.view(id, &log, &write)?,
+                    }
                     continue;
                 };
                 let key = key_of(&log, &message)?;
