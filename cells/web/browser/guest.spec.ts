@@ -30,4 +30,15 @@ test("a guest's pages show their own conversations and nothing else", async ({ s
   await expect(message(page, "hello")).toHaveClass(/plain/);
   await expect(page.getByText("was not notified")).toBeVisible();
   await expect(button(page, "Add them")).toHaveCount(0);
+
+  await say(page, `/dm @${outsider.name} hello`);
+  await expect(page.getByText("Guests can write only to people")).toBeVisible();
+});
+
+test("a direct conversation says that the other person is deactivated", async ({ server, visit }) => {
+  const { ada, bob } = await team(server);
+  const { channel } = await server.api(ada, "conversations.open", { users: bob.id });
+  await server.admin("user", "deactivate", bob.id);
+  const page = await visit(`/client/${channel.id}`, { as: ada });
+  await expect(page.getByText("This person is deactivated")).toBeVisible();
 });

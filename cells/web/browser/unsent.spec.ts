@@ -94,3 +94,44 @@ test("offline reactions, deletions and edits show at once, and outlast the page"
   await expect(unsent(page)).toContainText(/outdated, corrected.*That message no longer exists/);
   await inspectWithPhone(page, "unsent");
 });
+
+test("the up arrow skips a message that is being deleted, but not an unsent one", async ({ server, visit, link }) => {
+  const { ada, channel, path } = await team(server);
+  for (const text of ["agreed", "mistake"]) await server.post(ada, channel, text);
+  const page = await visit(path, { as: ada, through: link.url });
+  const editor = page.getByRole("textbox", { name: "Edit message" });
+  await expect(composer(page)).toBeVisible();
+  await act(page, "mistake", "More actions", "Delete message");
+  link.cut();
+  await button(page, "Delete").click();
+  await expect(message(page, "mistake")).toContainText("Deleting…");
+  await composer(page).press("ArrowUp");
+  await expect(editor).toHaveText("agreed");
+  await editor.press("Escape");
+
+  await say(page, "typo");
+  await expect(message(page, "typo")).toHaveClass(/pending/);
+  await composer(page).press("ArrowUp");
+  await expect(page.getByText("you cannot change it yet")).toBeVisible();
+  await expect(editor).toHaveCount(0);
+  await say(page, "+:tada: ");
+  await expect(page.locator(".composer").getByRole("alert")).toContainText("you cannot change it yet");
+});
+
+test("an open edit moves to Unsent if its message is deleted elsewhere", async ({ server, visit }) => {
+  const { ada, bob, channel, path } = await team(server);
+  await server.post(bob, channel, "question");
+  const ts = await server.post(ada, channel, "answer");
+  const page = await visit(path, { as: ada, viewport: { width: 375, height: 700 } });
+  await expect(composer(page)).toBeVisible();
+  await act(page, "answer", "More actions", "Edit message");
+  await page.getByRole("textbox", { name: "Edit message" }).fill("a better answer");
+  await server.api(ada, "chat.delete", { channel, ts });
+  const notice = page.getByRole("link", { name: "Show unsent" });
+  await expect(notice).toBeVisible();
+  // The notice must not cover this button.
+  await act(page, "question", "More actions", "Mark unread");
+  await button(page, "Mark as read").click();
+  await notice.click();
+  await expect(unsent(page)).toContainText(/a better answer.*That message no longer exists/);
+});

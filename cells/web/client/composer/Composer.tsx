@@ -7,15 +7,17 @@ import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { canEdit, editing } from "../messages/actions";
 import { shortcuts } from "../state/apps";
 import { client } from "../state/connection";
+import { conversation } from "../state/conversations";
 import { draftKey, flushDrafts, loadDraft, localOnly, saveDraft } from "../state/drafts";
 import { explain } from "../state/errors";
 import { api } from "../state/http";
 import { toUs } from "../state/message";
+import { pendingIn, withChanges } from "../state/pending";
 import { typists } from "../state/presence";
 import { scheduled } from "../state/scheduled";
 import type { Timeline } from "../state/timeline";
 import { attach, FILES_MAX, uploadsOf } from "../state/uploads";
-import { displayName } from "../state/users";
+import { displayName, user } from "../state/users";
 import { escaped } from "../text/markup";
 import { IconButton } from "../ui/controls";
 import { t, tn, tx } from "../ui/i18n";
@@ -88,7 +90,13 @@ function Tools({ timeline, input }: { timeline: Timeline; input: RefObject<Input
 const isPosted = (typed: string): boolean => !COMMAND.test(typed) || /^\/(me|shrug)\s/i.test(typed);
 
 function editLastOnArrowUp(event: KeyboardEvent, timeline: Timeline): void {
-  const last = event.key === "ArrowUp" && !event.altKey && timeline.messages.findLast(canEdit);
+  if (event.key !== "ArrowUp" || event.altKey) return;
+  // A correction that is meant for the unsent message must not go into an older one.
+  if (pendingIn(timeline).length > 0) {
+    toast(t("Your last message has not been sent, so you cannot change it yet."));
+    return;
+  }
+  const last = timeline.messages.findLast((one) => canEdit(withChanges(timeline.channel, one)));
   if (!last) return;
   event.preventDefault();
   editing.value = { timeline, us: last.us };
@@ -129,6 +137,7 @@ function StatusLine({
   const { length: count } = scheduled.value.filter(
     (one) => one.channel_id === channel && toUs(one.thread_ts ?? "0") === threadUs,
   );
+  const partner = conversation(channel)?.info?.user;
   return (
     <p class="composer-status">
       {failure ? (
@@ -138,6 +147,7 @@ function StatusLine({
       ) : (
         !threadUs && <Typing channel={channel} />
       )}
+      {partner && user(partner)?.deleted && <span>{t("This person is deactivated, and cannot read messages.")}</span>}
       {localOnly.value.includes(draftKey(channel, threadUs)) && (
         <span>{t("This draft is saved only in this browser: it is too long, or you have too many.")}</span>
       )}

@@ -3,19 +3,19 @@
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { confirmDelete, editing } from "../messages/actions";
-import { onlineClient } from "../state/connection";
+import { client, onlineClient } from "../state/connection";
 import { explainPost } from "../state/errors";
 import { RequestError } from "../state/http";
 import type { Message } from "../state/message";
-import { discardPending, sendChange } from "../state/pending";
-import { toTyped } from "../text/markup";
+import { discardPending, keepRefused, sendChange } from "../state/pending";
+import { escaped, toTyped } from "../text/markup";
 import { Button } from "../ui/controls";
 import { t } from "../ui/i18n";
 import { fromMessage, resolveContent } from "./content";
 import { Editor } from "./Editor";
 import { prefersMarkup } from "./Formats";
 import { type Input, isTouchScreen } from "./input";
-import { isBlank, isSame, type Written } from "./lines";
+import { asTyped, isBlank, isSame, type Written } from "./lines";
 import type { Audience } from "./mentions";
 
 /** The text of each edit in progress. It outlives its row, which leaves the document when it scrolls away. */
@@ -31,12 +31,13 @@ interface InlineProps {
   onClose(): void;
 }
 
+const originalOf = (message: InlineProps["message"]): Written =>
+  prefersMarkup.peek() && !message.blocks ? toTyped(message.text) : fromMessage(message);
+
 /** It stays open until `onSave` has succeeded, so a refusal loses nothing. */
 export function InlineEditor({ edit, message, audience, onSave, onClose }: InlineProps): JSX.Element {
   const input = useRef<Input>(null);
-  const [original] = useState(() =>
-    prefersMarkup.peek() && !message.blocks ? toTyped(message.text) : fromMessage(message),
-  );
+  const [original] = useState(() => originalOf(message));
   const [value, setValue] = useState(unsaved.get(edit) ?? original);
   const [status, setStatus] = useState<{ isBusy?: boolean; failure?: string }>({});
   const isNew = !unsaved.has(edit);
@@ -92,6 +93,19 @@ export function MessageEditor({ channel, message }: { channel: string; message: 
       frame.current?.closest(".pane")?.querySelector<HTMLElement>(".composer .message-input")?.focus();
     editing.value = undefined;
   };
+  // If the message is deleted elsewhere, the changed text moves to Unsent.
+  useLayoutEffect(
+    () =>
+      client().on("event", (log, { deleted }) => {
+        if (log !== channel || Number(deleted?.targetUs) !== message.us) return;
+        const written = unsaved.get(edit ?? message);
+        close();
+        if (!written || isBlank(written) || isSame(written, originalOf(message))) return;
+        const content = { text: escaped(asTyped(written)) };
+        keepRefused({ kind: "edit", channel, targetUs: message.us, content }, "message_not_found");
+      }),
+    [edit, message],
+  );
   const save = async (written: Written): Promise<unknown> => {
     if (isBlank(written) && !message.files) {
       confirmDelete(channel, message.us);

@@ -4,7 +4,7 @@ import { clearDraft, draftKey, loadDraft } from "../state/drafts";
 import { mayBeEmoji } from "../state/emoji";
 import { api, myId, RequestError } from "../state/http";
 import { toTs } from "../state/message";
-import { sendChange, sendMessage, withChanges } from "../state/pending";
+import { pendingIn, sendChange, sendMessage, withChanges } from "../state/pending";
 import { timeline } from "../state/timeline";
 import { shareUploads, uploadsOf } from "../state/uploads";
 import { lookUpNames } from "../text/markup";
@@ -20,8 +20,12 @@ import { confirmBroadcast } from "./mentions";
 const REACTION = /^\+:([^\s:]+(?:::skin-tone-[2-6])?):$/;
 
 function reactToLast({ channel, threadUs }: Destination, name: string): void {
-  const { messages, hasNewer } = timeline(channel, threadUs);
-  const last = !hasNewer && messages.findLast(({ kind }) => kind === "plain");
+  const list = timeline(channel, threadUs);
+  if (pendingIn(list).length > 0)
+    throw new RequestError("usage", t("Your last message has not been sent, so you cannot change it yet."));
+  const last =
+    !list.hasNewer &&
+    list.messages.findLast((one) => one.kind === "plain" && withChanges(channel, one).awaits !== "delete");
   if (!last) throw new RequestError("usage", t("There is no latest message on screen to react to."));
   if (withChanges(channel, last).reactions?.some((one) => one.name === name && one.users.includes(myId()))) return;
   void sendChange({ kind: "react", channel, targetUs: last.us, name });

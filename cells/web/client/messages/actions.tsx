@@ -61,7 +61,7 @@ export function confirmDelete(channel: string, targetUs: number): void {
 }
 
 export const canEdit = (message: Message) =>
-  message.kind === "plain" && message.user === myId() && isInEditWindow(message.us);
+  message.kind === "plain" && message.awaits !== "delete" && message.user === myId() && isInEditWindow(message.us);
 
 function fileDeletion(channel: string, us: number, { id, name }: FileInfo): MenuItem {
   const label = t("Delete {name}", { name: withoutBidiControls(name) });

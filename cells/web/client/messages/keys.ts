@@ -5,6 +5,7 @@ import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { inboxActions } from "../inbox/menu";
 import { hasMovedByKeyboard } from "../navigation/typing";
 import { myId } from "../state/http";
+import { withChanges } from "../state/pending";
 import { isAdmin } from "../state/rights";
 import { conversationPath, navigate } from "../state/router";
 import type { Timeline } from "../state/timeline";
@@ -80,7 +81,7 @@ function actionFor(
     a: save.act,
     m: remind.act,
     u: unread?.act,
-    e: canAct && canEdit(message) && edit,
+    e: canAct && canEdit(withChanges(channel, message)) && edit,
     t: () => navigate(conversationPath(channel, message.threadUs ?? message.us)),
     r: press,
     ".": press,

@@ -53,6 +53,7 @@ const SENTENCES: Record<string, string> = {
   user_disabled: t("This person is deactivated. Reactivate them first."),
   user_erased: t("This person was erased, which cannot be undone."),
   user_not_found: t("This person is not in the workspace."),
+  user_not_visible: t("Guests can write only to people with whom they share a conversation."),
   restricted_action: t("The workspace’s permissions do not allow this. Ask an administrator."),
   restricted_action_read_only_channel: t("Only certain people can post in this channel."),
   edit_window_closed: t("This message can no longer be edited."),

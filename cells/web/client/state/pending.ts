@@ -131,6 +131,11 @@ export function sendMessage(post: Commands["post"]): void {
 /** Resolves when the server has answered. After a refusal, the result has a `failure`. */
 export const sendChange = (change: Change): Promise<Pending | undefined> => add({ change });
 
+/** Lists a change as refused without sending it, so that its text can still be copied. */
+export function keepRefused(change: Change, code: string): void {
+  keep({ change, key: newKey(), sentMs: Date.now(), failure: explain({ code }) });
+}
+
 export function retryPending(key: string): void {
   const entry = find(key);
   if (entry) keep({ ...entry, failure: undefined });
