@@ -135,3 +135,20 @@ test("an open edit moves to Unsent if its message is deleted elsewhere", async (
   await notice.click();
   await expect(unsent(page)).toContainText(/a better answer.*That message no longer exists/);
 });
+
+test("an open edit keeps its text while another message is edited", async ({ server, visit }) => {
+  const { ada, channel, path } = await team(server);
+  for (const text of ["first", "second"]) await server.post(ada, channel, text);
+  const page = await visit(path, { as: ada });
+  const editor = page.getByRole("textbox", { name: "Edit message" });
+  const edit = (text: string) => act(page, text, "More actions", "Edit message");
+  await expect(composer(page)).toBeVisible();
+  await edit("first");
+  await editor.fill("first, improved");
+  await edit("second");
+  await edit("first");
+  await expect(editor).toHaveText("first, improved");
+  await editor.press("Escape");
+  await edit("first");
+  await expect(editor).toHaveText("first");
+});

@@ -20,10 +20,14 @@ import type { Audience } from "./mentions";
 
 /** The text of each edit in progress. It outlives its row, which leaves the document when it scrolls away. */
 const unsaved = new WeakMap<object, Written>();
+/** Each message's edit that was neither saved nor cancelled, for example because the user began another. */
+const unfinished = new Map<string, object>();
 
 interface InlineProps {
   /** Identifies the edit. */
   edit: object;
+  /** An earlier edit whose text this one continues. */
+  earlier?: object;
   message: { text: string; blocks?: unknown };
   audience: Audience;
   /** Resolves to false if the editor is to stay open. */
@@ -35,10 +39,10 @@ const originalOf = (message: InlineProps["message"]): Written =>
   prefersMarkup.peek() && !message.blocks ? toTyped(message.text) : fromMessage(message);
 
 /** It stays open until `onSave` has succeeded, so a refusal loses nothing. */
-export function InlineEditor({ edit, message, audience, onSave, onClose }: InlineProps): JSX.Element {
+export function InlineEditor({ edit, earlier, message, audience, onSave, onClose }: InlineProps): JSX.Element {
   const input = useRef<Input>(null);
   const [original] = useState(() => originalOf(message));
-  const [value, setValue] = useState(unsaved.get(edit) ?? original);
+  const [value, setValue] = useState(unsaved.get(edit) ?? (earlier && unsaved.get(earlier)) ?? original);
   const [status, setStatus] = useState<{ isBusy?: boolean; failure?: string }>({});
   const isNew = !unsaved.has(edit);
   unsaved.set(edit, value);
@@ -85,7 +89,11 @@ export function InlineEditor({ edit, message, audience, onSave, onClose }: Inlin
 export function MessageEditor({ channel, message }: { channel: string; message: Message }): JSX.Element {
   const frame = useRef<HTMLDivElement>(null);
   const edit = editing.peek();
+  // With the text in the key, an edit from another device makes the unfinished one obsolete.
+  const [key] = useState(`${channel}/${message.us}/${message.text}`);
+  useLayoutEffect(() => void (edit && unfinished.set(key, edit)), [edit]);
   const close = (): void => {
+    unfinished.delete(key);
     if (editing.peek() !== edit) return;
     // The user may have moved to another box while the edit was being saved.
     const other = document.activeElement?.closest(".composer, input");
@@ -124,6 +132,7 @@ export function MessageEditor({ channel, message }: { channel: string; message: 
     <div ref={frame}>
       <InlineEditor
         edit={edit ?? message}
+        earlier={unfinished.get(key)}
         message={message}
         audience={{ channel, kind: "edit" }}
         onSave={save}
