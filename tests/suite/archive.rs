@@ -92,6 +92,23 @@ async fn repeated_or_resumed_import_creates_no_duplicates() -> Result<()> {
 }
 
 #[tokio::test]
+async fn a_deactivated_guest_is_still_a_guest_after_export_and_import() -> Result<()> {
+    let node = Node::start().await?;
+    let file = node.data.path().join("1.zip");
+    node.admin(&["user", "create", "gus", "--guest", "--workspace", "demo"]).await?;
+    node.admin(&["user", "deactivate", "gus", "--workspace", "demo"]).await?;
+    export(&node, &file, "demo").await?;
+    node.admin(&["workspace", "create", "copy"]).await?;
+    import(&node, &file, "copy").await?;
+    node.admin(&["user", "reactivate", "gus", "--workspace", "copy"]).await?;
+    let gus = token(&node, "copy", "gus").await?;
+    let me = node.ok("auth.test", &gus, json!({})).await?;
+    let info = node.ok("users.info", &gus, json!({ "user": me["user_id"] })).await?;
+    assert_eq!(info["user"]["is_restricted"], true);
+    Ok(())
+}
+
+#[tokio::test]
 async fn export_survives_an_import_round_trip() -> Result<()> {
     let node = Node::start().await?;
     let [first, second] = ["1.zip", "2.zip"].map(|name| node.data.path().join(name));

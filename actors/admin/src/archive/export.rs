@@ -31,8 +31,15 @@ pub(super) async fn users(context: &Context, args: &commands::ListUsers) -> Resu
     let page = context.store.users(&workspace, after, PAGE_ROWS_MAX).await?;
     let next = page.rows.last().filter(|_| page.more).map(|(user, _)| user.to_string());
     let viewer = Viewer { email: true, now_us: context.host.now_us() };
-    let shape = |(id, row)| json::user(&workspace, id, row, viewer);
-    let users: Vec<_> = page.rows.iter().map(|(id, row)| shape((id, row))).collect();
+    let shape = |(id, row): &(UserId, UserRow)| {
+        let mut user = json::user(&workspace, id, row, viewer);
+        // Slack's shape omits this for a deactivated guest, whom an import would then make a member.
+        if row.guest {
+            user.insert("is_restricted".into(), true.into());
+        }
+        user
+    };
+    let users: Vec<_> = page.rows.iter().map(shape).collect();
     Ok(Listing { rows: users, next }.named("users"))
 }
 
