@@ -24,7 +24,7 @@ pub fn can_block_in_place() -> bool {
     Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread)
 }
 
-/// Runs disk I/O. If a read in place causes it, the thread's other tasks move first, so a slow disk delays none of them.
+/// Runs disk I/O. If a read in place causes it, the thread's other tasks move first, so a slow disk delays none.
 fn blocking<T>(io: impl FnOnce() -> T) -> T {
     if can_block_in_place() { tokio::task::block_in_place(io) } else { io() }
 }
