@@ -5,17 +5,10 @@ import { Check, CheckCheck } from "lucide";
 import { Fragment, type JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import { rowsOf } from "../messages/rows";
-import {
-  type Conversation,
-  ensureConversation,
-  label,
-  markAllRead,
-  markRead,
-  unreadConversations,
-  unreadCount,
-} from "../state/conversations";
+import { type Conversation, ensureConversation, label, unreadConversations, unreadCount } from "../state/conversations";
 import { myId } from "../state/http";
 import { threadsBadge } from "../state/inbox";
+import { markAllRead, markRead } from "../state/marks";
 import { conversationPath } from "../state/router";
 import { seenUs } from "../state/seen";
 import { attention, listedConversations } from "../state/sidebar";

@@ -1,8 +1,9 @@
 // The actions that bring a message back later: saving it, a reminder, and marking it unread.
 
 import { AlarmClock, Bookmark, BookmarkX, EyeOff } from "lucide";
-import { conversation, markUnread } from "../state/conversations";
+import { conversation } from "../state/conversations";
 import { isSaved, setSaved } from "../state/later";
+import { markUnread } from "../state/marks";
 import type { Message } from "../state/message";
 import { permalink } from "../state/router";
 import { markThreadUnread } from "../state/threads";

@@ -2,15 +2,9 @@
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { MESSAGE } from "../messages/keys";
-import {
-  type Conversation,
-  keepUnread,
-  markAllRead,
-  markRead,
-  mentionCount,
-  unreadCount,
-} from "../state/conversations";
+import { type Conversation, mentionCount, unreadCount } from "../state/conversations";
 import { inboxVersion } from "../state/inbox";
+import { keepUnread, markAllRead, markRead } from "../state/marks";
 import { isAttended } from "../state/notifications";
 import { isSidebarOpen, route } from "../state/router";
 import { seenUs } from "../state/seen";

@@ -20,7 +20,8 @@ import {
   X,
 } from "lucide";
 import type { JSX } from "preact";
-import { type Conversation, isDirect, label, markAllRead, unreadCount } from "../state/conversations";
+import { type Conversation, isDirect, label, unreadCount } from "../state/conversations";
+import { markAllRead } from "../state/marks";
 import { saveChannel } from "../state/prefs";
 import { conversationPath, navigate, route } from "../state/router";
 import {

@@ -1,23 +1,22 @@
 // The conversations that the user belongs to or has looked at, with their read state.
 
-import { computed, type Signal, signal } from "@preact/signals";
-import { type Channel, type LogEvent, newKey, RefusedError } from "@waggle/client";
+import { type Signal, signal } from "@preact/signals";
+import type { Channel, LogEvent } from "@waggle/client";
 import { Changes } from "./changes";
-import { client, onlineClient } from "./connection";
+import { client } from "./connection";
 import { api, apiList, myId } from "./http";
-import { toTs } from "./message";
+import { sendMark } from "./markQueue";
 import { completer } from "./queries";
 import { refresher } from "./refresher";
 import { route } from "./router";
 import { readsConversation, seenUs } from "./seen";
 import { displayName } from "./users";
 
-const MARK_INTERVAL_MS = 5000;
 const REFRESH_DELAY_MS = 500;
 const MENTIONS_MAX = 1000;
 const MATCHES_MAX = 20;
 const RECENT_POSTS_MAX = 100;
-const CHANNELS_PER_CALL = 100;
+export const CHANNELS_PER_CALL = 100;
 
 /** Who may post in a channel. */
 export interface Posting {
@@ -106,7 +105,7 @@ const countChanges = new Changes(() => {
 const hasCounts = ({ head = UNCOUNTED, read, mentions }: Conversation): boolean =>
   head.countable > read.countable || head.broadcast > read.broadcast || mentions.length > 0;
 
-function countsChanged(one: Conversation): void {
+export function countsChanged(one: Conversation): void {
   if (hasCounts(one)) withCounts.add(one);
   else withCounts.delete(one);
   changedCounts.add(one);
@@ -168,6 +167,8 @@ function adoptCounts(one: Conversation, counts: SlackConversation, withHead: boo
 
 /** The conversations whose counts the events alone do not give, each with a ticket that a later change replaces. */
 const uncertain = new Map<string, object>();
+
+export const mayHaveCounts = (one: Conversation): boolean => hasCounts(one) || uncertain.has(one.id);
 
 export const fetchUncertainCounts = refresher(async () => {
   const asked = new Map([...uncertain].slice(0, CHANNELS_PER_CALL));
@@ -384,101 +385,6 @@ export function mentioned(id: string, us: number): void {
   one.mentions = [...one.mentions, us].slice(-MENTIONS_MAX);
   if ((!added && us <= one.latestUs) || added?.broadcast || uncertain.has(id)) recount(id);
   countsChanged(one);
-}
-
-/** The keys of this tab's marks. Their events are older than what the tab shows. */
-const ownMarks = new Set<string>();
-/** The marks that wait for their timers, by conversation. */
-const unsentMarks = new Map<string, number>();
-const markTimers = new Set<string>();
-/** Settles when the server has all sent marks. They wait there, so a Web API call could overtake them. */
-let marksStored: Promise<unknown> = Promise.resolve();
-
-export function marked({ key, marked }: LogEvent): void {
-  if (!marked || ownMarks.delete(key ?? "")) return;
-  const one = ensureConversation(marked.channel);
-  // A mark that has waited must not undo another device's later one, or its "Mark unread".
-  unsentMarks.delete(one.id);
-  one.read = { countable: Number(marked.countable ?? 0), broadcast: Number(marked.broadcast ?? 0) };
-  one.readUs = Number(marked.targetUs);
-  one.mentions = one.mentions.filter((us) => us > one.readUs);
-  one.ownUs = 0;
-  one.countedSeq = 0;
-  // The mark's counts include deleted messages, and a mark that moves back makes mentions unread again.
-  if (hasCounts(one) || uncertain.has(one.id)) recount(one.id);
-  countsChanged(one);
-}
-
-/** Sends a conversation's waiting mark, if it has one. After a failure, the next mark makes up for it. */
-async function sendMark(channel: string): Promise<void> {
-  const targetUs = unsentMarks.get(channel);
-  if (!targetUs) return;
-  unsentMarks.delete(channel);
-  const key = newKey();
-  ownMarks.add(key);
-  try {
-    const ack = client().send("mark", { channel, targetUs }, { key });
-    marksStored = ack.catch(() => {});
-    if (!(await ack).seq) ownMarks.delete(key);
-  } catch (error) {
-    ownMarks.delete(key);
-    // For a deleted message, the Web API marks the one before it.
-    if (error instanceof RefusedError && error.code === "message_not_found" && all.get(channel)?.readUs === targetUs)
-      await api("conversations.mark", { channel, ts: toTs(targetUs) }).catch(() => {});
-  }
-}
-
-/** Sends the waiting marks as soon as the user leaves the conversation or the page. */
-export function sendMarksOnLeaving(): void {
-  const sendAll = (): void => [...unsentMarks.keys()].forEach(sendMark);
-  computed(() => route.value.channel).subscribe(sendAll);
-  for (const name of ["blur", "pagehide"]) addEventListener(name, sendAll);
-  document.addEventListener("visibilitychange", sendAll);
-}
-
-/** Marks everything as read, given the newest message. The counts clear at once, and the mark waits for a timer. */
-export function markRead(one: Conversation, us: number): void {
-  if (!one.isMember || !one.head || (us <= one.readUs && unreadCount(one) + mentionCount(one) === 0)) return;
-  // The Activity badge, notifications and receipts depend on the mark of a mention or a direct message.
-  const isUrgent = mentionCount(one) > 0 && !markTimers.has(one.id);
-  one.read = one.head;
-  one.mentions = [];
-  countsChanged(one);
-  if (us <= one.readUs) return;
-  one.readUs = us;
-  unsentMarks.set(one.id, us);
-  if (isUrgent || route.peek().channel !== one.id) void sendMark(one.id);
-  if (markTimers.has(one.id)) return;
-  markTimers.add(one.id);
-  setTimeout(() => {
-    markTimers.delete(one.id);
-    void sendMark(one.id);
-  }, MARK_INTERVAL_MS);
-}
-
-/** Stops or resumes marking the open conversation as read. */
-export function keepUnread(one: Conversation, isKept: boolean): void {
-  one.isKeptUnread = isKept && route.peek().channel === one.id;
-  countsChanged(one);
-}
-
-/** Makes a message the first unread one. */
-export async function markUnread(one: Conversation, us: number): Promise<void> {
-  keepUnread(one, true);
-  // The position must move on the server too, or no event would make the message unread here.
-  if (onlineClient()) await Promise.all([sendMark(one.id), marksStored]);
-  await api("conversations.markUnread", { channel: one.id, ts: toTs(us) }).catch((error) => {
-    keepUnread(one, false);
-    throw error;
-  });
-}
-
-/** Marks conversations as read. Messages that are newer than all that this page has received stay unread. */
-export async function markAllRead(list: Conversation[]): Promise<void> {
-  const ts = toTs(Math.max(...list.map(({ latestUs }) => latestUs)));
-  const ids = list.map(({ id }) => id);
-  if (onlineClient()) await marksStored;
-  while (ids.length > 0) await api("conversations.markAll", { channels: ids.splice(0, CHANNELS_PER_CALL).join(), ts });
 }
 
 /** Returns the ids of the user's conversations whose details could not be fetched yet. */

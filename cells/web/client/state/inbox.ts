@@ -7,14 +7,14 @@ import {
   conversation,
   ensureConversation,
   fetchUncertainCounts,
-  keepUnread,
   mentioned,
   recount,
   recountFromMark,
-  sendMarksOnLeaving,
   trackCounts,
 } from "./conversations";
 import { api, myId } from "./http";
+import { sendMarksOnLeaving } from "./markQueue";
+import { keepUnread } from "./marks";
 import { toUs } from "./message";
 import { notifyOfMention, settleReply } from "./notifications";
 import { channelPrefs } from "./prefs";

@@ -13,7 +13,6 @@ import {
   conversationChanges,
   ensureConversation,
   forgetConversation,
-  marked,
   refreshConversation,
   undescribedConversations,
 } from "./conversations";
@@ -23,6 +22,7 @@ import { refreshCustomEmoji } from "./emoji";
 import { bootWith, hasBooted, isSigningOut, myId, RequestError, retrying, session, token, web } from "./http";
 import { applyToBadges, startInbox } from "./inbox";
 import { startLater } from "./later";
+import { marked } from "./marks";
 import { outdateMembers } from "./members";
 import { fromEvent } from "./message";
 import { startNavigation } from "./navigation";

@@ -10,6 +10,7 @@ export * from "../state/connection";
 export * from "../state/conversations";
 export * from "../state/drafts";
 export * from "../state/emoji";
+export * from "../state/marks";
 export { announcement, permission } from "../state/notifications";
 export * from "../state/pending";
 export { address } from "../state/router";
