@@ -3,11 +3,11 @@
 use crate::prelude::*;
 use crate::released::repository_path;
 
-/// The worked example of the manual.
+/// A load for which every role needs many nodes.
 const EXAMPLE: &str = "--connections 5000000 --messages-per-second 75000 --members 20";
 const POSTS_ALONE: &str = "--readers 0 --reply-percent 0 --mention-percent 0 --reaction-percent 0";
-/// The line with which a plan begins, in the manual too.
-const FIRST_WORDS: &str = "A calculation for";
+/// The heading of the table with which every plan ends. The manual shows that table only once.
+const UNIT_COSTS: &str = "UNIT COST";
 
 /// Runs the planner, which needs no node.
 async fn plan(flags: &str) -> Result<Exited> {
@@ -50,14 +50,30 @@ async fn plans_and_refusals_match_the_golden_file() -> Result<()> {
     compare_or_write(&repository_path("tests/golden/plans.txt"), &transcript)
 }
 
+/// In the manual, the block after each `waggle cluster plan` holds that command's output.
 #[tokio::test]
-async fn the_manual_shows_the_current_plan_for_its_example() -> Result<()> {
+async fn the_manual_shows_current_plans_that_are_supported() -> Result<()> {
     let path = repository_path("docs/operating/capacity.md");
-    let page = std::fs::read_to_string(&path)?;
-    ensure!(page.contains(&format!("waggle cluster plan {EXAMPLE}\n")), "the manual has another example");
-    let (before, rest) = page.split_once(FIRST_WORDS).context("the manual shows no plan")?;
-    let (_, after) = rest.split_once("```").context("the plan's block does not end")?;
-    compare_or_write(&path, &format!("{before}{}```{after}", plan(EXAMPLE).await?.stdout))
+    let mut parts: Vec<String> = std::fs::read_to_string(&path)?.split("```").map(str::to_owned).collect();
+    let (mut sizes, mut costs) = (Vec::new(), String::new());
+    let mut blocks = parts.iter_mut().skip(1).step_by(2);
+    while let Some(block) = blocks.next() {
+        let Some(flags) = block.trim_end().strip_prefix("text\nwaggle cluster plan ") else { continue };
+        let Exited { stdout, stderr, .. } = plan(flags).await?;
+        let (nodes, rest) = stdout.split_once(UNIT_COSTS).with_context(|| format!("{flags}: {stderr}"))?;
+        let planned = json(flags).await?;
+        assert_eq!(planned["warnings"], json!([]), "the manual recommends {flags}");
+        sizes.extend(planned["request"]["connections"].as_u64());
+        costs = rest.to_owned();
+        let output = blocks.next().filter(|next| next.starts_with("text\nA calculation for"));
+        *output.with_context(|| format!("no plan follows {flags}"))? =
+            format!("text\n{}\n", nodes.trim_end());
+    }
+    ensure!(sizes.starts_with(&[500, 5_000, 50_000]), "the manual plans for {sizes:?} people");
+    let heading = format!("text\n{UNIT_COSTS}");
+    let table = parts.iter_mut().find(|part| part.starts_with(&heading)).context("no table of unit costs")?;
+    *table = format!("{heading}{costs}");
+    compare_or_write(&path, &parts.join("```"))
 }
 
 #[tokio::test]
