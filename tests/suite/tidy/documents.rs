@@ -5,7 +5,8 @@ use super::layout::{LAYERS, MANUAL};
 use super::tree::{File, RuleViolation, Tree};
 
 /// The documents outside the manual whose paths must exist.
-const DOCUMENTS: [&str; 3] = ["ARCHITECTURE.md", "README.md", "proto/CHANGES.md"];
+const DOCUMENTS: [&str; 5] =
+    ["ARCHITECTURE.md", "README.md", "actors/README.md", "cells/README.md", "proto/CHANGES.md"];
 /// File extensions. A file name with one of these must be given as a full path.
 const EXTENSIONS: [&str; 5] = [".rs", ".toml", ".proto", ".md", ".py"];
 /// Words that look like file names but are not: the WebSocket subprotocol.
