@@ -17,6 +17,8 @@ OUTSIDE = {
 }
 # A code block, a code span, or the path of a relative link.
 CODE_OR_LINK = re.compile(r"^ *```.*?^ *```|`[^`\n]*`|\]\(([^):#\s]+)(?=[)#])", re.DOTALL | re.MULTILINE)
+# A link to Rust code, with its path as the text. The site has no code, so only the path remains.
+SOURCE_LINK = re.compile(r"\[(`[^`]+\.rs`)\]\([^):]+\.rs\)")
 
 
 def location(path: str) -> str:
@@ -38,7 +40,7 @@ def relocate(chapter: dict[str, Any]) -> None:
         target = location(posixpath.normpath(posixpath.join(posixpath.dirname(source), found[1])))
         return "](" + posixpath.relpath(target, posixpath.dirname(chapter["path"]) or ".")
 
-    chapter["content"] = CODE_OR_LINK.sub(rewrite, chapter["content"])
+    chapter["content"] = CODE_OR_LINK.sub(rewrite, SOURCE_LINK.sub(r"\1", chapter["content"]))
 
 
 def relocate_all(items: list[Any]) -> None:

@@ -4,6 +4,30 @@
 //! - Promises: each orphaned event is recovered once, reported, or skipped because the new home derives its own. The
 //!   text of a reported message is kept for exports.
 //! - Never does: grant access, overwrite a change made in the new home, or put users' text into the report.
+//!
+//! # Why events are repeated as commands
+//!
+//! Dublin ships a workspace to Sydney in `async`, and is lost when Sydney has a private channel up to event 90. Dublin
+//! has acknowledged two more, which are now *orphaned*: 91 removes Eve, and 92 is a post by Ada that Eve must not read.
+//! Sydney takes over, and gives the seqs 91 to 120 to other events. Then Dublin returns.
+//!
+//! Overwriting Dublin's log with Sydney's would lose the post, and leave Eve in the channel. Putting the two events
+//! back at their seqs would change events that clients have seen. Appending them unchanged would skip the checks that
+//! made them valid, although Sydney may have archived the channel or erased Ada since. And if the acknowledgement never
+//! reached Ada, her client has sent the post to Sydney already, so it would appear twice.
+//!
+//! Each event therefore becomes a command again, with its sender and its idempotency key. The channel's owner judges it
+//! by the present state, and a refusal goes into the report. An event whose key is already in Sydney's log is not sent.
+//! That covers both Ada's retry and a recovery that was interrupted.
+//!
+//! # Why restrictions go first
+//!
+//! Suppose that Dublin had deactivated Eve instead. That event is in the workspace's log, and logs have no order among
+//! each other. A recovery that finished one log after another could deliver Ada's post while Eve is still connected.
+//! The first pass therefore repeats what takes access away, in all logs, before any content returns.
+//!
+//! Events that give access are only reported. An administrator in Sydney who wanted to keep Eve out would have found
+//! nothing to revoke, so no event records that decision, and repeating Dublin's invitation would overrule it.
 
 mod audit;
 mod change;

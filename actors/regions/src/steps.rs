@@ -122,7 +122,8 @@ impl Driver {
                     continue;
                 }
                 let step = match home.next_step() {
-                    // The target may have gone back to a snapshot since an earlier run has confirmed its logs.
+                    // An earlier run's confirmation does not count: the target may have been restored from a snapshot
+                    // since, and would become the home without the last events. Step back, and confirm again.
                     Some(Step::Pause | Step::HandOver) if !has_confirmed => Step::Resume,
                     Some(step) => step,
                     None => return Ok(None),
@@ -286,7 +287,9 @@ impl Driver {
         if progress.store != store {
             progress = Progress { record: progress.record, store, ..Progress::default() };
         }
-        // The first contact with the peer may have shown that this store has gone back.
+        // The calls above may have been the first contact since this region started. If the peer remembered a later
+        // state of this store, the store is an older snapshot and now has a new id. The passes would treat its logs as
+        // complete, although the peer may have the only copy of their last events. The next run compares them first.
         if home.clone().check_stores(&replication.store_ids().await?) {
             return Err("the store of a region has changed".into());
         }

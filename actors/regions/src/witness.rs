@@ -5,6 +5,8 @@
 //! the term. One call to the witness decides for all workspaces.
 //! May lose: the results of its probes, when the job moves to another node. Detection then starts again.
 //! Never does: move a workspace back, or rely on a probe or a clock for safety.
+//!
+//! `actors/replication/src/witness.rs` explains terms, with the failure that they prevent.
 
 mod detector;
 mod grants;

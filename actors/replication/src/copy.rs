@@ -292,7 +292,8 @@ impl Replication {
 
     pub(crate) async fn answer_heads(self, from: RegionId, request: Bytes) -> Result<Bytes> {
         let request = Request::decode(request).map_err(malformed)?;
-        // The first contact shows whether this region's store has gone back.
+        // Only a peer can tell that this store is an older snapshot (see `stores`). Pull first, so that the home does
+        // not get a snapshot's heads under the id of the store that it has confirmed before.
         self.pull_once(&from).await?;
         let (workspace, logs, stage) = self.admit(&from, &request).await?;
         let (ticket, now_us) = (self.0.host.entropy().next_u64(), self.0.host.now_us());

@@ -2,6 +2,12 @@
 //!
 //! A store's *id* changes with its identity, as on an empty disk or after a restore. A snapshot keeps the identity, so
 //! a region also renews its id when a peer shows it something that it once had and has lost.
+//!
+//! Suppose that a home's disks return to last night's snapshot. Its records still call it the home, and nothing in the
+//! store shows that a day is missing. It would give new events the seqs of that day, which now exists only in the
+//! standby. So each region counts its pulls in its store, and its peer remembers the highest count. At the first
+//! contact, the standby reports a higher count than the home has stored. The home renews its id, which then differs
+//! from the one in its records, and does not serve those workspaces until their two copies have been compared.
 
 use crate::table::Write;
 use crate::{HomeRecord, Replication, Result, from_json, to_json};
@@ -27,7 +33,7 @@ pub struct StoreIds {
 /// What a region remembers of its exchanges with one peer.
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
 struct Contact {
-    /// Rises with each of its own pulls. A store whose count is below the one that the peer has seen has gone back.
+    /// Rises with each of its own pulls. If the peer has seen a higher count, this store is an older snapshot.
     count: u64,
     /// The highest count that the peer has shown.
     peer_count: u64,

@@ -4,6 +4,40 @@
 //! Promises: a term is granted to at most one region.
 //! May lose: any term, at any time. It is then granted to neither region.
 //! Never does: read a clock, call a region, or learn of a workspace.
+//!
+//! # Why two regions need a third
+//!
+//! Dublin is a workspace's home, and Sydney is its standby in `sync`. The link between them fails, and neither can tell
+//! that from the other's death. Suppose that each acted on a timeout. Dublin would stop waiting for Sydney, and
+//! acknowledge Ada's post as event 101. Sydney would promote its copy, which ends at 100, and acknowledge Bob's post as
+//! event 101. Either step is safe alone: a home that still waits gets no confirmation from a promoted standby, and so
+//! acknowledges nothing. The witness only has to keep both steps from happening.
+//!
+//! # Why it grants terms
+//!
+//! A simpler witness would tell a region whether the other one is alive, or give a lease to one of them. That fails as
+//! follows:
+//!
+//! 1. The link fails. The witness lets Dublin continue alone, and Dublin acknowledges the events 101 to 150.
+//! 2. Dublin dies, and its lease ends.
+//! 3. Sydney's record still says that its copy is ready, because Dublin could not reach it to say otherwise. The
+//!    witness agrees that Dublin is gone, so Sydney takes over without 50 acknowledged events.
+//!
+//! Sydney needs to know whether Dublin has *ever* continued alone since that record was written. The record therefore
+//! names a term, and a region must be granted that term before it acts alone. Dublin gets it in step 1, so Sydney's
+//! claim in step 3 returns [`Verdict::Taken`], however late it comes. The workspace is then down until Dublin returns
+//! or an operator accepts the loss.
+//!
+//! Both regions must compete for the same term. A home therefore uses a new term only after its standby has stored it.
+//! `actors/regions/src/witness.rs` has the regions' side.
+//!
+//! # Why it needs no disk
+//!
+//! If the witness restarts after step 1, it has forgotten the grant. It has forgotten the term too, and grants no term
+//! that it does not know. A snapshot from before step 1 would show the term as open, so a starting witness also drops
+//! all open terms. The price is that no region can act alone until the two have shared a new term.
+//!
+//! `simulations/model/src/witness.rs` checks these rules, and that the check fails without them.
 
 use crate::table::{Table, Write};
 use crate::{Replication, Result, Services, from_json, reason, to_json};

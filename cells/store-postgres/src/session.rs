@@ -1,7 +1,28 @@
 //! This process's use of the store: reads of key ranges, and conditional changes, across failovers of the database.
 //!
 //! Promises: a change that is reported as applied, and every head that a read returns, is as durable as the server's
-//! settings make a commit. Once the store has gone back in time, every call fails.
+//! settings make a commit. Once the store has *gone back*, which means that it has lost commits, every call fails.
+//!
+//! # Why reconnecting is not enough after a failover
+//!
+//! Suppose that a lagging replica is promoted, and a log that ended at 100 now ends at 90. The append condition does
+//! not catch this, because the head has gone back with the events. The log's owner remembers 100 and would notice, but
+//! a new owner would load the log and write another event 91. Gateways and the search index, which have seen 100, would
+//! drop it as a duplicate. Stopping at every promotion would be safe, but would also stop the cluster when the
+//! synchronous standby takes over with nothing lost.
+//!
+//! The evidence has to come from outside the database. Each process counts its commits, both in memory and in its row
+//! of the table `writer`, and commits every second even when it is idle. Every call checks that the row has the
+//! remembered count, and that the server has not changed or restarted. Otherwise the process calls `attach` in
+//! `schema.sql`, which records a loss in either of these cases:
+//!
+//! - The row is missing, or its count is lower than the remembered one.
+//! - The server was promoted or restored, and the caller cannot rule out a loss: its commits did not wait for a
+//!   standby, or it has just started. A starting process therefore gives the running ones time to attach first.
+//!
+//! Recording a loss removes the rows of all processes, so even one whose own commits survived fails its next call.
+//! Every node then exits, and so forgets the lost events. The module `confirmed` covers a commit that even the
+//! synchronous standby lacks.
 
 mod change;
 mod confirmed;

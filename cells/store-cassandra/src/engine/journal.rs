@@ -7,10 +7,33 @@
 //! - Any process may *close* a journal, which then commits nothing more.
 //! - A log leaves a journal only when that is closed and holds no append of the log.
 //!
-//! Suppose a batch holds a reply in log A and a post in log B, and the database refuses the table of threads. The
-//! writer gives up the journal, which has the only copy of the reply. B must not wait for A. It cannot leave its post
-//! behind either, because a later deletion would miss that copy. So B removes the appends that are written, and keeps
-//! A's. That swap compares the batch, because a delayed one could otherwise bring back a removed append.
+//! # Why a new owner closes the whole journal
+//!
+//! Without journals, each append swaps its log's own head, so the database decides between two owners. That costs a
+//! Paxos round for each append. A batch shares one round, but its swap compares only the journal's row: Cassandra has
+//! no condition across partitions. Suppose that a new owner still took a log just by swapping its head:
+//!
+//! 1. A log ends at 100, and is attached to the journal of node X. X sends a batch with event 101, which is delayed.
+//! 2. Node Y takes over. It finds no append of the log in X's journal, attaches the log to its own, and acknowledges
+//!    another event 101.
+//! 3. X's batch arrives. Its journal's row is unchanged, so it commits, and X acknowledges its event 101 too.
+//!
+//! It would not help if X checked the head or its claim first, because the delay can follow any check. Y has to change
+//! the row that X's swap compares, so it closes the journal before it reads the log's end. The database orders the two
+//! writes. If the close is first, X's batch is refused. If the batch is first, Y finds event 101 in it, writes its
+//! rows, and continues with 102. The price is that X must attach all its other logs to a new journal.
+//!
+//! # Why appends leave a closed journal separately
+//!
+//! Suppose that a batch holds a reply in log A and a post in log B, and the database refuses writes to the table of
+//! threads. The writer gives up the journal, which has the only complete copy of the reply. Clearing the batch would
+//! lose that reply. Waiting until the whole batch is written would stop B for A's fault. Nor can B move on and leave
+//! its post in the batch, because a later deletion of the post would miss that copy of its text.
+//!
+//! B's owner therefore removes the appends whose rows are written, and keeps A's. Its swap compares the batch's record,
+//! because a delayed removal by another process could otherwise bring back an append that is already gone.
+//!
+//! `simulations/model/src/journal.rs` checks these rules, and that the check fails without them.
 
 mod reader;
 mod writer;

@@ -1,7 +1,20 @@
 //! Decides whether a row that is visible on the primary is known to be on the synchronous standby.
 //!
-//! A commit becomes visible without the standby if its wait is cancelled, or if the primary restarts. But the standby
-//! receives commits in order. When it has confirmed one, it also has every transaction that was visible to that one.
+//! # Why a visible commit may not be durable
+//!
+//! 1. The standby is cut off, and a post's commit waits for it.
+//! 2. An operator cancels the statement, or the primary restarts. PostgreSQL cannot undo the commit, so it shows the
+//!    rows.
+//! 3. The node sends the append again, finds it in the log's head, and acknowledges the post.
+//! 4. The primary dies, and the standby is promoted without the post.
+//!
+//! It would not suffice to distrust only the resend in step 3. A new owner that loads the log would acknowledge the
+//! client's retry from the stored idempotency key. The engine therefore applies two rules:
+//!
+//! - A commit counts only if the server sent no warning that its wait was cancelled.
+//! - A read returns a head only if the transaction that wrote it is *confirmed*: it is a commit of this process that
+//!   counted, or was visible to one. The standby receives commits in order, so it has that transaction too. For a newer
+//!   head, the read first waits for another commit, and fails if the standby is still cut off.
 
 /// Rows name their transaction by 32 bits that wrap around. Ids this far beyond a snapshot count as later than it.
 const LATER_IDS: u32 = 1 << 26;
