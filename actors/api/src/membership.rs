@@ -16,11 +16,12 @@ use actors_slack::json;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_store::MessageRange;
 use futures::future::try_join_all;
-use proto::id::{ConversationId, UserId};
+use proto::id::{self, ConversationId, UserId};
+use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{Closed, ConversationKind, ItemKind};
-use serde_json::json;
+use serde_json::{Value, json};
 
 /// Maximum number of users in one invitation (Slack's limit).
 const INVITED_MAX: usize = 1000;
@@ -31,9 +32,9 @@ const WRONG_KIND: &str = "method_not_supported_for_channel_type";
 crate::method_args! {
     Create { name: text, is_private: flag(false) }
     Users { users: list }
-    Open { ..Users, channel: text, return_im: flag(false) }
+    Open { ..Users, channel: text, return_im: flag(false), prevent_creation: flag(false) }
     OpenIm { user: required text, return_im: flag(false) }
-    Invite { ..args::Channel, ..Users }
+    Invite { ..args::Channel, ..Users, force: flag(false) }
     Mark { ..args::Channel, ts: required time("invalid_timestamp") }
 }
 
@@ -51,15 +52,21 @@ pub async fn create(call: &Call) -> ApiResult {
     channel_response(call, opened.channel).await
 }
 
-/// `conversations.open`: takes `users`, or `channel` for an existing conversation.
+/// `conversations.open`: takes `users`, or `channel` for an existing conversation. With `prevent_creation`, it neither
+/// creates nor reopens one.
 pub async fn open(call: &Call) -> ApiResult {
     let return_im = Open(&call.args).return_im()?;
+    let is_lookup = Open(&call.args).prevent_creation()?;
     if Open(&call.args).channel().is_some() {
         let conversation = access::visible_for_change(call, ChangeKind::Whole).await?;
         if !matches!(conversation.row.kind(), ConversationKind::Im | ConversationKind::Mpim) {
             return Err(Failure::named(WRONG_KIND));
         }
-        let was_open = !reopen(call, &conversation).await?;
+        let was_open = if is_lookup {
+            is_open(call, &conversation).await?
+        } else {
+            !reopen(call, &conversation).await?
+        };
         return open_response(call, conversation, was_open, return_im).await;
     }
     let users = users(call)?;
@@ -67,6 +74,13 @@ pub async fn open(call: &Call) -> ApiResult {
         return Err(Failure::named("users_list_not_supplied"));
     }
     access::may_change(call, create_conversation::direct_kind(call.user(), &users), ChangeKind::Whole)?;
+    if is_lookup {
+        let members: Vec<UserId> = users.iter().chain([call.user()]).cloned().collect();
+        let found = call.visible(id::direct(call.workspace(), &members)).await?;
+        let conversation = found.ok_or_else(Failure::channel_not_found)?;
+        let was_open = is_open(call, &conversation).await?;
+        return open_response(call, conversation, was_open, return_im).await;
+    }
     let opened = create_conversation::open_direct(&call.context, &call.me.login, &users).await?;
     call.mark_applied();
     let conversation = call.visible(opened.channel).await?.ok_or_else(Failure::channel_not_found)?;
@@ -166,24 +180,33 @@ pub async fn join(call: &Call) -> ApiResult {
 }
 
 /// `conversations.invite`: invites the users in order. If one invitation fails, the earlier ones remain.
+///
+/// `errors` lists the users who cannot be invited. Without `force`, any such user fails the whole call.
 pub async fn invite(call: &Call) -> ApiResult {
     call.require(InWorkspace::ManageChannels)?;
-    let users = users(call)?;
-    if users.is_empty() {
+    let (names, force) = (Users(&call.args).users()?, Invite(&call.args).force()?);
+    if names.is_empty() {
         return Err(Failure::named("no_user"));
     }
-    if users.len() > INVITED_MAX {
+    if names.len() > INVITED_MAX {
         return Err(Failure::named("too_many_users"));
     }
-    if users.contains(call.user()) {
+    if names == [call.user().as_str()] {
         return Err(Failure::named("cant_invite_self"));
     }
     let channel = access::visible_for_change(call, ChangeKind::Invites).await?.id;
-    for user in &users {
-        match create_conversation::check_addable(&call.context, call.workspace(), user).await {
-            Err(refusal) if refusal.code() == "user_disabled" => return Err(Failure::named("cant_invite")),
-            checked => checked?,
+    let (mut users, mut refused) = (Vec::new(), Vec::new());
+    for name in names {
+        match invitee(call, &name).await {
+            Ok(user) => users.push(user),
+            Err(Refusal::Named(code)) => refused.push((name, code)),
+            Err(refusal) => return Err(refusal.into()),
         }
+    }
+    let errors: Value =
+        refused.iter().map(|(user, code)| json!({ "user": user, "ok": false, "error": code })).collect();
+    if let Some((_, code)) = refused.first().filter(|_| !force || users.is_empty()) {
+        return Err(Failure::named(*code).with("errors", errors));
     }
     let mut new = false;
     for user in users.iter().cloned() {
@@ -193,10 +216,27 @@ pub async fn invite(call: &Call) -> ApiResult {
     let (workspace, kind) = (call.workspace(), ConversationKind::Unknown);
     let note = |user| create_conversation::record_membership(&call.context, workspace, user, &channel, kind);
     try_join_all(users.iter().map(note)).await?;
-    if !new {
-        return Err(Failure::named("already_in_channel"));
+    let mut detail = json::Object::new();
+    if !refused.is_empty() {
+        detail.insert("errors".into(), errors);
     }
-    channel_response(call, channel).await
+    if !new {
+        return Err(Failure { detail, ..Failure::named("already_in_channel") });
+    }
+    detail.extend(channel_response(call, channel).await?);
+    Ok(detail)
+}
+
+/// Returns the user with this id. Refusals: `user_not_found`, `cant_invite`, `cant_invite_self`.
+async fn invitee(call: &Call, id: &str) -> Result<UserId, Refusal> {
+    let user = UserId::parse(id).map_err(|_| Refusal::Named("user_not_found"))?;
+    if user == *call.user() {
+        return Err(Refusal::Named("cant_invite_self"));
+    }
+    match create_conversation::check_addable(&call.context, call.workspace(), &user).await {
+        Err(Refusal::Named("user_disabled")) => Err(Refusal::Named("cant_invite")),
+        checked => checked.map(|()| user),
+    }
 }
 
 /// `conversations.leave`: succeeds even if the caller is not a member.

@@ -133,3 +133,33 @@ fn the_pages_of_another_users_conversations_do_not_reveal_hidden_ones() {
         assert_eq!(sizes, [1, 1, 1]);
     });
 }
+
+#[test]
+fn a_forced_invitation_skips_and_names_the_invalid_users() {
+    LocalNode::acme(async |node| {
+        let (ann, bob, tea) = node.member_and_outsider(["ann", "bob"], "tea").await;
+        let (cat, zoe) = (node.person("cat").await, node.foreigner("zoe").await);
+        set_active(node, &cat, false).await;
+        let invalid = [
+            (cat.id.as_str(), "cant_invite"),
+            (zoe.id.as_str(), "user_not_found"),
+            ("nobody", "user_not_found"),
+            (ann.id.as_str(), "cant_invite_self"),
+        ];
+        let errors = json!(invalid.map(|(user, code)| json!({ "user": user, "ok": false, "error": code })));
+        let invalid = invalid.map(|(user, _)| user).join(",");
+        let all = format!("{invalid},{}", bob.id);
+        for (users, force, error, count) in [
+            (&all, false, Some("cant_invite"), 1),
+            (&invalid, true, Some("cant_invite"), 1),
+            (&all, true, None, 2),
+            (&all, true, Some("already_in_channel"), 2),
+        ] {
+            let args = json!({ "channel": tea, "users": users, "force": force });
+            let answer = node.answer(&ann, "conversations.invite", args).await;
+            assert_eq!((answer["error"].as_str(), &answer["errors"]), (error, &errors));
+            let listed = node.ok(&ann, "conversations.members", json!({ "channel": tea })).await;
+            assert_eq!(listed["members"].array().len(), count);
+        }
+    });
+}

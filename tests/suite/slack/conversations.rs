@@ -204,3 +204,23 @@ fn closed_direct_conversation_reopens_on_a_new_message() {
         assert_eq!(refused, "method_not_supported_for_channel_type");
     });
 }
+
+#[test]
+fn prevent_creation_neither_creates_nor_reopens() {
+    LocalNode::acme(async |node| {
+        let [ann, bob, cat] = node.people(["ann", "bob", "cat"]).await;
+        for users in [bob.id.clone(), format!("{},{},{}", cat.id, ann.id, bob.id)] {
+            let lookup = json!({ "users": users, "prevent_creation": true });
+            node.refuses(&ann, "conversations.open", lookup.clone(), "channel_not_found").await;
+            let made = node.ok(&ann, "conversations.open", json!({ "users": users })).await;
+            assert_eq!(made.get("already_open"), None);
+            assert_eq!(node.ok(&ann, "conversations.open", lookup.clone()).await["already_open"], true);
+            let channel = json!({ "channel": made["channel"]["id"] });
+            node.ok(&ann, "conversations.close", channel.clone()).await;
+            for args in [lookup, channel.with(json!({ "prevent_creation": true }))] {
+                assert_eq!(node.ok(&ann, "conversations.open", args).await["channel"], made["channel"]);
+            }
+            assert_eq!(node.ok(&ann, "conversations.close", channel).await["already_closed"], true);
+        }
+    });
+}
