@@ -10,8 +10,11 @@ use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::{Object, Viewer};
 use proto::id::UserId;
+use proto::ts::Micros;
 use proto::v1::UserRow;
 use serde_json::{Value, json};
+
+const STATUS_FIELDS: [&str; 3] = ["status_text", "status_emoji", "status_expiration"];
 
 crate::method_args! { Set { ..args::User, profile: json, name: text, value: text("") } }
 
@@ -21,6 +24,7 @@ pub async fn set(call: &Call) -> ApiResult {
     let (id, before) = users::requested(call).await?;
     let (context, person, mut fields) = (&call.context, (call.workspace(), &id), fields(call)?);
     fields.retain(|(name, value)| name != "email" || value.trim() != before.email);
+    complete_status(&mut fields, &before, context.host.now_us());
     let zone = fields.iter().find(|(name, _)| name == actors_model::time_zone::FIELD);
     let sets_zone = zone.map(|(_, name)| time_zone::check("invalid_profile", name)).transpose()?.is_some();
     let address = fields.iter().find(|(name, _)| name == "email").map(|(_, value)| value.trim().to_owned());
@@ -40,6 +44,22 @@ pub async fn set(call: &Call) -> ApiResult {
     }
     let (id, row) = users::requested(call).await?;
     Ok(json::object(json!({ "username": row.name, "profile": profile_json(call, &id, &row) })))
+}
+
+/// Adds empty values for the parts of the old status that a new one must not inherit. An expired status is hidden but
+/// still stored, so none of its parts may remain. As in Slack, a text without an expiration does not expire.
+fn complete_status(fields: &mut Vec<(String, String)>, before: &UserRow, now_us: Micros) {
+    let is_given = |wanted: &str| fields.iter().any(|(name, _)| name == wanted);
+    let has_expired = before.profile.as_ref().is_some_and(|old| (1..=now_us).contains(&old.status_until_us));
+    let mut cleared = if has_expired && STATUS_FIELDS.into_iter().any(is_given) {
+        STATUS_FIELDS.to_vec()
+    } else if is_given("status_text") {
+        vec!["status_expiration"]
+    } else {
+        return;
+    };
+    cleared.retain(|name| !is_given(name));
+    fields.extend(cleared.into_iter().map(|name| (name.to_owned(), String::new())));
 }
 
 /// Renders a profile for the profile methods. Users always see their own email address.

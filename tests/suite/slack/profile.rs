@@ -74,3 +74,26 @@ fn only_admins_change_other_profiles_and_emails() {
         assert_eq!(found["user"]["id"], boss.id.as_str());
     });
 }
+
+#[test]
+fn a_new_status_inherits_nothing_from_an_expired_one() {
+    LocalNode::acme(async |node| {
+        let (ann, later) = (node.person("ann").await, 4_000_000_000_u64);
+        for (until, change, expected) in [
+            (1, json!({ "status_text": "back" }), json!(["back", ":speech_balloon:", 0])),
+            (1, json!({ "status_text": "lunch", "status_emoji": ":pizza:" }), json!(["lunch", ":pizza:", 0])),
+            (1, json!({ "status_emoji": ":tea:" }), json!(["", ":tea:", 0])),
+            (1, json!({ "status_expiration": later }), json!(["", "", 0])),
+            (later, json!({ "status_text": "back" }), json!(["back", ":pizza:", 0])),
+            (later, json!({ "title": "Captain" }), json!(["lunch", ":pizza:", later])),
+        ] {
+            let old =
+                json!({ "status_text": "lunch", "status_emoji": ":pizza:", "status_expiration": until });
+            node.ok(&ann, "users.profile.set", json!({ "profile": old })).await;
+            let new =
+                node.ok(&ann, "users.profile.set", json!({ "profile": change })).await["profile"].take();
+            let shown = json!([new["status_text"], new["status_emoji"], new["status_expiration"]]);
+            assert_eq!(shown, expected, "{change}");
+        }
+    });
+}
