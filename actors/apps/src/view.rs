@@ -5,7 +5,7 @@ use crate::block_actions::checked_json;
 use crate::{external_id, interaction};
 use actors_api::app_home::{view_id, view_json, view_payload};
 use actors_api::{ApiResult, Call, app_home, args, files};
-use actors_context::{Context, items};
+use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::idempotency::Args;
 use actors_model::item_table::PutCondition;
@@ -15,7 +15,7 @@ use actors_slack::json::Object;
 use proto::id::{ID_RANDOM_CHARS, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
-use proto::v1::{Asked, AskedKind, ItemKind, View};
+use proto::v1::{Asked, AskedKind, ItemKind, ItemRow, View};
 use serde_json::{Value, json};
 
 /// Maximum number of blocks in a view (Slack's limit).
@@ -29,7 +29,7 @@ actors_api::method_args! {
     Update { ..Body, view_id: text, external_id: text, hash: text }
     UnparsedId { view_id: any }
     Reply { response_action: text, errors: any, ..Body }
-    Publish { user_id: required text, ..Body }
+    Publish { user_id: required text, ..Body, hash: text }
     Id { view_id: required text }
     Submit { ..Id, state: json }
 }
@@ -65,7 +65,8 @@ async fn show(call: &Call, asked: &Asked, stacking: View) -> ApiResult {
     let body = view_argument(&call.args, "modal")?;
     let user = user(&asked.user)?;
     let view = View { bot: call.user().to_string(), body, ..stacking };
-    let shown = store_view(call, &user, &view_id(&asked.secret, &user), view, PutCondition::Absent).await;
+    let shown =
+        store_view(call, &user, &view_id(&asked.secret, &user), view, PutCondition::Absent, None).await;
     shown.map_err(|failure| match failure.code.as_ref() {
         "item_exists" => Failure::named("exchanged_trigger_id"),
         _ => failure,
@@ -85,12 +86,9 @@ pub async fn update(call: &Call) -> ApiResult {
     if existing.bot != call.user().as_str() {
         return Err(Failure::named("not_found"));
     }
-    if args.hash().is_some_and(|hash| hash != existing.hash) {
-        return Err(Failure::named("hash_conflict"));
-    }
     let body = view_argument(&call.args, "modal")?;
-    store_view(call, &user, &id, View { body, errors: String::new(), ..existing }, PutCondition::Present)
-        .await
+    let view = View { body, errors: String::new(), ..existing };
+    store_view(call, &user, &id, view, PutCondition::Present, args.hash()).await
 }
 
 /// `views.publish`: sets the app's Home tab for a user.
@@ -103,7 +101,8 @@ pub async fn publish(call: &Call) -> ApiResult {
         .await?
         .ok_or_else(|| Failure::named("user_not_found"))?;
     let view = View { bot: call.user().to_string(), body, ..View::default() };
-    store_view(call, &user, &view_id(call.user().as_str(), &user), view, PutCondition::Either).await
+    let id = view_id(call.user().as_str(), &user);
+    store_view(call, &user, &id, view, PutCondition::Either, Publish(&call.args).hash()).await
 }
 
 /// `views.submit`: the user submits a modal. The app's response updates or closes it.
@@ -222,13 +221,38 @@ fn view_argument(args: &Args, kind: &str) -> Result<String, Failure> {
     if text.len() > VIEW_BYTES_MAX { Err(Failure::named("view_too_large")) } else { Ok(text) }
 }
 
-async fn store_view(call: &Call, user: &UserId, id: &str, view: View, when: PutCondition) -> ApiResult {
+/// Stores a view, unless the stored one has another hash than `known_hash`. The user's log checks the version again, so
+/// only one of several concurrent calls with the same hash succeeds.
+async fn store_view(
+    call: &Call,
+    user: &UserId,
+    id: &str,
+    view: View,
+    when: PutCondition,
+    known_hash: Option<String>,
+) -> ApiResult {
     let view = View { hash: hash(&view), ..view };
     let answer = json::object(json!({ "view": view_json(call, id, &view) }));
+    let (log, mut replaced_us) = (Context::user(call.workspace(), user), 0);
+    if let Some(known_hash) = known_hash
+        && let Some(ItemRow { what: Some(What::View(stored)), updated_us, .. }) =
+            call.context.store.item(&log, ItemKind::View, id).await?
+    {
+        if stored.hash != known_hash {
+            // A retry finds the view that its first attempt stored.
+            return if stored.hash == view.hash { Ok(answer) } else { Err(Failure::named("hash_conflict")) };
+        }
+        replaced_us = updated_us;
+    }
     external_id::reserve(&call.context, &Context::user(call.workspace(), call.user()), id, &view).await?;
-    let keep = Command::system("", items::keep(id, What::View(view), when));
-    call.execute(Context::user(call.workspace(), user), keep).await?;
-    Ok(answer)
+    let item = ItemRow { what: Some(What::View(view)), updated_us: replaced_us, ..ItemRow::default() };
+    let keep = Command::system("", Operation::Keep { id: id.to_owned(), item, when });
+    match call.execute(log, keep).await {
+        Err(failure) if replaced_us != 0 && failure.code == "item_exists" => {
+            Err(Failure::named("hash_conflict"))
+        }
+        done => done.map(|_| answer),
+    }
 }
 
 /// Finds an open view by its id.

@@ -171,11 +171,17 @@ impl ItemTable {
     }
 }
 
+/// A view's `updated_us` in a command names the version that it replaces, or is 0 for any version.
+fn is_stale_view(item: &ItemRow, existing: &ItemRow) -> bool {
+    kind_of(item) == ItemKind::View && item.updated_us != 0 && item.updated_us != existing.updated_us
+}
+
 fn decide_put(id: &str, item: &ItemRow, when: PutCondition, existing: Option<&ItemRow>) -> Decision {
     match (when, existing) {
         (PutCondition::Absent, Some(_)) => return Decision::refuse("item_exists"),
         (PutCondition::Present, None) => return Decision::refuse("item_not_found"),
         (_, Some(existing)) if existing.what == item.what => return Decision::Nothing(None),
+        (_, Some(existing)) if is_stale_view(item, existing) => return Decision::refuse("item_exists"),
         _ => {}
     }
     if item.encoded_len() > ITEM_BYTES_MAX {

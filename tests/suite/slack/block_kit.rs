@@ -125,3 +125,23 @@ fn bare_urls_are_linked_wherever_markup_arrives() {
         assert_eq!([0, 1, 2].map(|at| &history["messages"][at]["text"]), [linked; 3]);
     });
 }
+
+#[test]
+fn a_hash_replaces_a_view_only_once() {
+    LocalNode::acme(async |node| {
+        let ann = node.person("ann").await;
+        let (bot, _) = app(node, manifest_named("poll")).await;
+        let home = |text: &str, hash: &Value| {
+            let view = json!({ "type": "home", "blocks": [section(text)] });
+            json!({ "user_id": ann.id, "hash": hash, "view": view })
+        };
+        let first = node.ok(&bot, "views.publish", home("first", &Value::Null)).await["view"]["hash"].take();
+        let second = call_twice(node, &bot, "views.publish", home("second", &first)).await;
+        node.refuses(&bot, "views.publish", home("stale", &first), "hash_conflict").await;
+        let calls = ["a", "b", "c"]
+            .map(|text| node.answer(&bot, "views.publish", home(text, &second["view"]["hash"])));
+        let answers = futures::future::join_all(calls).await;
+        let errors: Vec<&str> = answers.iter().filter_map(|answer| answer["error"].as_str()).collect();
+        assert_eq!(errors, ["hash_conflict"; 2]);
+    });
+}
