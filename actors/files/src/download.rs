@@ -9,6 +9,7 @@ use actors_slack::file_type;
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use proto::v1::File;
+use sha2::{Digest, Sha256};
 use std::ops::Range;
 use subtle::ConstantTimeEq;
 
@@ -16,6 +17,8 @@ use subtle::ConstantTimeEq;
 pub const SCOPE: &str = "files:read";
 /// Number of leading bytes that tell a thumbnail's format.
 const MAGIC_BYTES: u64 = 8;
+/// Number of bytes of a hash that make an entity tag.
+const ETAG_BYTES: usize = 16;
 
 /// Where a download's bytes are.
 enum Source {
@@ -32,7 +35,7 @@ pub struct Download {
     pub mimetype: String,
     /// The size in bytes.
     pub size: u64,
-    /// The file and the thumbnail's side length, if the download may be redirected to a signed URL.
+    /// The file and the thumbnail's side length, if a signed URL can name them.
     signable: Option<(BlobNames, Option<u32>)>,
     /// The remaining lifetime of the signed URL by which the file was opened, in seconds.
     cache_seconds: Option<u64>,
@@ -110,14 +113,27 @@ impl Download {
         let metadata = access::stored_metadata(context, &workspace, &id).await?;
         let file = metadata.and_then(|metadata| metadata.file).ok_or_else(not_found)?;
         let opened = Self::of_file(store, BlobNames::new(&workspace, &id), file, signed.side).await?;
-        Ok(Self { signable: None, cache_seconds: Some(signed.seconds_left), ..opened })
+        Ok(Self { cache_seconds: Some(signed.seconds_left), ..opened })
     }
-    /// Returns the signed URL to redirect the caller to, if a CDN is configured.
+    /// Returns the signed URL to redirect the caller to, if a CDN is configured and the request was not signed.
     pub fn signed_url(&self, now_us: proto::ts::Micros) -> Option<String> {
-        let (Some((names, side)), Source::Blob(store, _)) = (&self.signable, &self.source) else {
+        let (Some((names, side)), Source::Blob(store, _), None) =
+            (&self.signable, &self.source, self.cache_seconds)
+        else {
             return None;
         };
         Some(store.options().cdn.as_ref()?.sign(names, *side, now_us))
+    }
+    /// Returns a strong entity tag (RFC 9110, 8.8.3), which is the same on every node. A name and a size identify
+    /// the content, because a completed upload never changes.
+    pub fn etag(&self) -> String {
+        let hash = match (&self.source, &self.signable) {
+            (Source::Memory(bytes), _) => Sha256::digest(bytes),
+            // The name of a shared blob would reveal that another user has uploaded the same bytes.
+            (_, Some((names, None))) => Sha256::digest(names.original()),
+            (Source::Blob(_, blob), _) => Sha256::digest(blob),
+        };
+        format!("\"{}-{:x}\"", hex::encode(&hash[..ETAG_BYTES]), self.size)
     }
     /// Returns for how many seconds a shared cache may keep the response, if it may at all.
     pub fn cache_seconds(&self) -> Option<u64> {

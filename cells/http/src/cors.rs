@@ -12,9 +12,10 @@ use hyper::{
 };
 
 /// The wildcard does not cover `Authorization`, nor any header of a request with cookies.
-const REQUEST_HEADERS: &str = "authorization, content-type, idempotency-key, range, waggle-workspace, *";
+const REQUEST_HEADERS: &str =
+    "authorization, content-type, idempotency-key, if-range, range, waggle-workspace, *";
 const RESPONSE_HEADERS: &str = "retry-after, x-oauth-scopes, x-accepted-oauth-scopes, x-slack-req-id, \
-                                content-disposition, content-range";
+                                content-disposition, content-range, etag";
 /// How long a browser may cache a preflight response, in seconds.
 const PREFLIGHT_TTL_S: u32 = 7200;
 

@@ -83,7 +83,15 @@ async fn respond(
     file: &Download,
     permit: tokio::sync::OwnedSemaphorePermit,
 ) -> HttpResponse {
-    let (status, range) = match requested_range(request_headers, file.size) {
+    let etag = file.etag();
+    if lists_tag(request_headers, header::IF_MATCH, |tag| tag == etag) == Some(false) {
+        return page::refusal(StatusCode::PRECONDITION_FAILED, "precondition_failed", None);
+    }
+    let is_cached =
+        lists_tag(request_headers, header::IF_NONE_MATCH, |tag| tag.trim_start_matches("W/") == etag)
+            == Some(true);
+    let (status, range) = match requested_range(request_headers, file.size, &etag) {
+        _ if is_cached => (StatusCode::NOT_MODIFIED, 0..file.size),
         RequestedRange::All => (StatusCode::OK, 0..file.size),
         RequestedRange::Part(range) => (StatusCode::PARTIAL_CONTENT, range),
         RequestedRange::Unsatisfiable => {
@@ -92,7 +100,7 @@ async fn respond(
             return answer;
         }
     };
-    let response_body = if method == Method::HEAD {
+    let response_body = if method == Method::HEAD || is_cached {
         crate::full_body("")
     } else {
         match file.read(range.clone()).await {
@@ -108,7 +116,10 @@ async fn respond(
     };
     let mut answer = Response::new(response_body).with_status(status);
     let headers = answer.headers_mut();
-    set(headers, header::CONTENT_LENGTH, (range.end - range.start).to_string());
+    set(headers, header::ETAG, etag);
+    if !is_cached {
+        set(headers, header::CONTENT_LENGTH, (range.end - range.start).to_string());
+    }
     if status == StatusCode::PARTIAL_CONTENT {
         let part = format!("bytes {}-{}/{}", range.start, range.end - 1, file.size);
         set(headers, header::CONTENT_RANGE, part);
@@ -194,6 +205,12 @@ fn refusal(failure: &Failure) -> HttpResponse {
     answer
 }
 
+/// Returns whether a conditional header has `*` or a matching entity tag, or `None` if it is absent.
+fn lists_tag(headers: &HeaderMap, name: header::HeaderName, matches: impl Fn(&str) -> bool) -> Option<bool> {
+    let tags = headers.get(name)?.to_str().unwrap_or_default();
+    Some(tags.split(',').map(str::trim).any(|tag| tag == "*" || matches(tag)))
+}
+
 /// The byte range that a request asks for.
 #[derive(Debug, PartialEq, Eq)]
 enum RequestedRange {
@@ -203,10 +220,11 @@ enum RequestedRange {
     Unsatisfiable,
 }
 
-/// Parses the `Range` header (RFC 9110, 14.2). Multiple ranges and conditional ranges get the whole file, as the RFC
-/// allows.
-fn requested_range(headers: &HeaderMap, size: u64) -> RequestedRange {
-    let range = headers.get(header::RANGE).filter(|_| !headers.contains_key(header::IF_RANGE));
+/// Parses the `Range` header (RFC 9110, 14.2). Multiple ranges get the whole file, as the RFC allows. So does an
+/// `If-Range` that is not the file's entity tag.
+fn requested_range(headers: &HeaderMap, size: u64, etag: &str) -> RequestedRange {
+    let is_current = headers.get(header::IF_RANGE).is_none_or(|known| known == etag);
+    let range = headers.get(header::RANGE).filter(|_| is_current);
     let range = range.and_then(|range| range.to_str().ok()?.strip_prefix("bytes=")?.split_once('-'));
     let Some((first, last)) = range else { return RequestedRange::All };
     let range = match (first.trim().parse::<u64>(), last.trim().parse::<u64>()) {
@@ -225,9 +243,13 @@ mod tests {
     #[test]
     fn parses_ranges_and_ignores_invalid_ones() {
         let of = |range: &'static str| {
-            requested_range(&HeaderMap::from_iter([(header::RANGE, HeaderValue::from_static(range))]), 100)
+            requested_range(
+                &HeaderMap::from_iter([(header::RANGE, HeaderValue::from_static(range))]),
+                100,
+                "",
+            )
         };
-        assert_eq!(requested_range(&HeaderMap::new(), 100), RequestedRange::All);
+        assert_eq!(requested_range(&HeaderMap::new(), 100, ""), RequestedRange::All);
         for (range, part) in
             [("bytes=0-0", 0..1), ("bytes=10-", 10..100), ("bytes=90-200", 90..100), ("bytes=-7", 93..100)]
         {

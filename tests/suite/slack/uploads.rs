@@ -68,7 +68,21 @@ async fn downloads_are_sandboxed_attachments_and_support_ranges() -> Result<()> 
     assert_eq!((part.status, part.text().as_str()), (206, "script"));
     assert_eq!(part.header("content-range"), Some("bytes 1-6/18"));
     assert_eq!(get(&file["url_private"], &admin.token, &[("range", "bytes=18-")]).await?.status, 416);
-    assert_eq!(get(&file["url_private"], "xoxp-nobody", &[]).await?.status, 401);
+    let etag = reply.header("etag").context("an ETag")?;
+    let weak = format!("W/{etag}");
+    for (condition, expected) in [
+        (("if-range", etag), (206, "</script>")),
+        (("if-match", etag), (206, "</script>")),
+        (("if-range", weak.as_str()), (200, "<script>1</script>")),
+        (("if-range", "\"other\""), (200, "<script>1</script>")),
+        (("if-none-match", weak.as_str()), (304, "")),
+    ] {
+        let rest = get(&file["url_private"], &admin.token, &[("range", "bytes=9-"), condition]).await?;
+        assert_eq!((rest.status, rest.text().as_str()), expected, "{condition:?}");
+        assert_eq!(rest.header("etag"), Some(etag));
+    }
+    assert_eq!(get(&file["url_private"], &admin.token, &[("if-match", "\"other\"")]).await?.status, 412);
+    assert_eq!(get(&file["url_private"], "xoxp-nobody", &[("if-none-match", etag)]).await?.status, 401);
     let url = file["url_private"].as_str().context("a URL")?;
     assert_eq!(http::get(url).await?.status, 401, "no token");
     node.ok("files.delete", &admin.token, json!({ "file": id })).await?;
