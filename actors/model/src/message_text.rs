@@ -8,7 +8,7 @@ mod reader;
 use crate::follow_ups::MENTIONS_MAX;
 use crate::markup::unescaped;
 use crate::nesting::{STORED_DEPTH_MAX, flattened};
-use proto::id::UserId;
+use proto::id::{ConversationId, UserId};
 use proto::v1::Content;
 use reader::Reader;
 pub use reader::block_summary;
@@ -169,7 +169,13 @@ fn user(target: &str) -> Option<UserId> {
     UserId::parse(target.strip_prefix('@')?).ok()
 }
 
-/// Returns markup as a person reads it. `names` has the names of users and user groups by id.
+/// Returns the conversations that markup links to, in reading order.
+pub fn linked_conversations(markup: &str) -> Vec<ConversationId> {
+    targets(markup).filter_map(|target| ConversationId::parse(target.strip_prefix('#')?).ok()).collect()
+}
+
+/// Returns markup as a person reads it. `names` has the names of users and user groups by id, and those of
+/// conversations by `#` and id.
 pub fn plain(markup: &str, names: &BTreeMap<String, String>) -> String {
     let mut parts = markup.split('<');
     let mut plain = unescaped(parts.next().unwrap_or_default());
@@ -178,7 +184,9 @@ pub fn plain(markup: &str, names: &BTreeMap<String, String>) -> String {
         let (target, label) = inside.split_once('|').unwrap_or((inside, ""));
         let shown = match target.strip_prefix('@').or(target.strip_prefix("!subteam^")) {
             Some(id) => format!("@{}", names.get(id).map_or(label.trim_start_matches('@'), String::as_str)),
-            None if target.starts_with('#') => format!("#{label}"),
+            None if target.starts_with('#') => {
+                format!("#{}", names.get(target).map_or(label, String::as_str))
+            }
             None if !label.is_empty() => label.to_owned(),
             None if target.starts_with('!') => {
                 format!("@{}", target[1..].split('^').next().unwrap_or_default())

@@ -1,20 +1,21 @@
 //! Writes the text of emails and push messages. Names and messages are plain text in both.
 
-use super::facts::usergroup;
+use super::facts::{is_direct, usergroup};
 use super::transport::Mail;
 use super::unread::Unread;
 use super::{Notifier, logs, unsubscribe};
 use actors_context::Context;
-use actors_model::message_text::{Mentions, MessageText, plain};
+use actors_model::access::{Actor, InConversation, Place};
+use actors_model::message_text::{Mentions, MessageText, linked_conversations, plain};
 use actors_model::time_zone::Zone;
 use actors_slack::json::real_name;
-use actors_store::StoreError;
+use actors_store::{LogId, StoreError};
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts;
 use proto::v1::UserRow;
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::btree_map::{BTreeMap, Entry};
 
 /// Maximum number of messages that an email quotes. It counts the earlier ones.
 const QUOTED_MAX: usize = 20;
@@ -24,6 +25,8 @@ const MAIL_CHARS_MAX: usize = 2000;
 const PUSH_CHARS_MAX: usize = 300;
 /// Maximum length of a name, in characters.
 const NAME_CHARS_MAX: usize = 80;
+/// Maximum number of linked conversations that are looked up for one message. Further ones appear as their ids.
+const LINKS_MAX: usize = 50;
 
 /// A message as a notification shows it.
 struct Shown {
@@ -51,10 +54,27 @@ fn name_of(row: &UserRow) -> String {
     one_line(if row.display_name.is_empty() { real_name(row) } else { &row.display_name })
 }
 
-/// Renders a message. `names` caches the names of users by id.
+/// Returns a conversation's name for a recipient. One that they cannot see looks like one that does not exist.
+async fn conversation_name(
+    context: &Context,
+    log: &LogId,
+    (user, row): (&UserId, &UserRow),
+) -> Result<String, StoreError> {
+    let found = context.views().uncached().membership(log, user).await?;
+    let may_see =
+        |one: &_| Actor::of(row).may_in(Place::new(one, found.is_member), InConversation::See).is_ok();
+    Ok(match &found.conversation {
+        Some(one) if may_see(one) && is_direct(one) => "direct-message".to_owned(),
+        Some(one) if may_see(one) => one_line(&one.name),
+        _ => "private-channel".to_owned(),
+    })
+}
+
+/// Renders a message. `names` caches the names for this recipient, in the form that [`plain`] takes.
 async fn show(
     context: &Context,
     workspace: &WorkspaceId,
+    recipient: (&UserId, &UserRow),
     unread: &Unread,
     chars_max: usize,
     names: &mut BTreeMap<String, String>,
@@ -82,6 +102,16 @@ async fn show(
         heading = format!("{heading} in #{}", one_line(name));
     }
     let preview = MessageText::of(&content).preview();
+    let mut lookups = 0..LINKS_MAX;
+    for id in linked_conversations(&preview) {
+        if let Entry::Vacant(entry) = names.entry(format!("#{id}")) {
+            let log = Context::conversation(workspace, &id);
+            entry.insert(match lookups.next() {
+                Some(_) => Box::pin(conversation_name(context, &log, recipient)).await?,
+                None => id.to_string(),
+            });
+        }
+    }
     let text = match content.files.iter().find(|file| !file.deleted) {
         _ if !preview.is_empty() => plain(&preview, names),
         Some(file) => format!("Shared the file {}", file.name),
@@ -98,10 +128,11 @@ async fn show(
 pub(super) async fn push(
     context: &Context,
     workspace: &WorkspaceId,
+    recipient: (&UserId, &UserRow),
     unread: &[Unread],
 ) -> Result<String, Refusal> {
     let newest = unread.last().expect("an empty queue is not sent");
-    let shown = show(context, workspace, newest, PUSH_CHARS_MAX, &mut BTreeMap::new()).await?;
+    let shown = show(context, workspace, recipient, newest, PUSH_CHARS_MAX, &mut BTreeMap::new()).await?;
     let payload = json!({
         "title": shown.heading,
         "body": shown.text,
@@ -132,7 +163,7 @@ pub(super) async fn mail(
         parts.push(format!("{omitted} earlier messages are not shown here: {base}/"));
     }
     for message in &unread[omitted..] {
-        let shown = show(context, workspace, message, MAIL_CHARS_MAX, &mut names).await?;
+        let shown = show(context, workspace, (user, row), message, MAIL_CHARS_MAX, &mut names).await?;
         parts.push(format!(
             "{}\n{}:\n> {}\n{base}/{}",
             Zone::of(row).format(message.row.us),

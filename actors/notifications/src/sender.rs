@@ -235,7 +235,7 @@ impl Attempt<'_> {
                 }
                 (Destination::Push(device), _, Some(pusher)) => {
                     let key = notifier.key(Some(workspace), "vapid").await?;
-                    pusher.send(key, device, compose::push(context, workspace, unread).await?)
+                    pusher.send(key, device, compose::push(context, workspace, (&user, row), unread).await?)
                 }
                 _ => {
                     return Err(Failed(

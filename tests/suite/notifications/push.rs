@@ -127,3 +127,23 @@ async fn retry_after_holds_back_retries_and_new_messages() -> Result<()> {
     assert_eq!(busy.take().len(), 2);
     Ok(())
 }
+
+#[tokio::test]
+async fn push_and_mail_name_only_the_channels_that_the_recipient_sees() -> Result<()> {
+    let service = PushService::start().await?;
+    let (team, mail, bob) = Team::with_mail(&[PRIVATE]).await?;
+    let gus = team.node.person("gus --guest --email gus@example.org").await?;
+    let tea = team.channel("tea", &[&bob, &gus]).await?;
+    let news = team.node.create_channel(&team.ann.token, "news", false).await?;
+    let secret = team.node.create_channel(&team.ann.token, "secret", true).await?;
+    let mut phone = team.browser("bob").await?;
+    let key = phone.ok("notifications/info", json!({})).await?["push_key"].take();
+    let device = service.subscribe(&key).await?;
+    phone.ok("notifications/subscribe", device.clone()).await?;
+    team.say(&tea, &format!("<!channel> <#{tea}|old> <#{news}> <#{secret}|secret> <#C0000000000>")).await?;
+    team.until(SENT, 3).await?;
+    let expected = "@channel #tea #news #private-channel #private-channel";
+    assert_eq!(service.received(&device).await?[0]["body"], expected);
+    mail.expect("bob", &[expected]).await?;
+    mail.expect("gus", &[expected.replace("news", "private-channel").as_str()]).await
+}
