@@ -8,7 +8,7 @@ use actors_model::unread::ReadPosition;
 use actors_model::user_log::reference::{Reference, Role};
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
 use futures::FutureExt;
-use proto::id::{UserId, WorkspaceId};
+use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::ItemKind;
@@ -21,13 +21,17 @@ pub const THREADS_MAX: usize = 300;
 pub const MENTIONS_MAX: usize = 200;
 /// Maximum number of messages with reactions in a user's activity.
 const REACTIONS_MAX: usize = 100;
-/// Maximum number of read positions of threads that are not in the list, and of conversations marked as unread.
+/// Maximum number of read positions of threads that are not in the list, and of conversations marked as unread. The
+/// positions that cover a mention may also use the room that other references leave.
 const POSITIONS_MAX: usize = 40;
 /// Number of a conversation's newest mentions of everyone that are listed.
 pub(super) const BROADCASTS_MAX: usize = 20;
 
+/// Maximum number of a user's references, apart from the single ones for activity and receipts.
+const TOTAL_MAX: usize = 2 * THREADS_MAX + MENTIONS_MAX + REACTIONS_MAX + 2 * POSITIONS_MAX;
+
 // One read returns all of a user's references.
-const _: () = assert!(2 * THREADS_MAX + MENTIONS_MAX + REACTIONS_MAX + 2 * POSITIONS_MAX < READ_ROWS_MAX);
+const _: () = assert!(TOTAL_MAX + 2 < READ_ROWS_MAX);
 
 /// All references of one user, ordered by role, conversation and message.
 pub struct References(Vec<Reference>);
@@ -90,8 +94,25 @@ impl References {
         ReadPosition::at(mark_us).of(user, self.at_us(Role::Unread, channel, 0))
     }
 
-    /// Returns the ids of the references beyond the limits.
-    fn into_excess(mut self) -> Vec<String> {
+    /// Returns the mentions that a thread's position may have read. Not every mention records its parent.
+    fn covered_by(&self, position: &Reference) -> Vec<&Reference> {
+        let is_covered = |one: &&Reference| {
+            (one.parent_us == position.target_us || (one.parent_us == 0 && !one.is_in_channel))
+                && (position.target_us + 1..=position.at_us).contains(&one.target_us)
+                && one.channel == position.channel
+        };
+        self.of_role(Role::Mention).iter().filter(is_covered).collect()
+    }
+
+    /// Returns the positions of a role that belong to no listed thread and are not among the newest, newest first.
+    fn old_positions(&self, role: Role) -> Vec<&Reference> {
+        let mut unlisted: Vec<_> = self.paired(role, Role::Reply).filter(|(_, us)| *us == 0).collect();
+        unlisted.sort_by_key(|&(one, _)| Reverse((one.stored_us, one)));
+        unlisted.into_iter().skip(POSITIONS_MAX).map(|(one, _)| one).collect()
+    }
+
+    /// Returns the references beyond the limits, and forgets those of them that are not positions.
+    fn take_excess(&mut self) -> Vec<Reference> {
         let mut excess = Vec::new();
         for (role, max) in
             [(Role::Reply, THREADS_MAX), (Role::Mention, MENTIONS_MAX), (Role::Reaction, REACTIONS_MAX)]
@@ -101,13 +122,20 @@ impl References {
                 all.select_nth_unstable_by(max, |a, b| b.cmp(a));
                 let newest_removed = all[max].clone();
                 let removed = self.0.extract_if(.., |one| one.role == role && *one <= newest_removed);
-                excess.extend(removed.map(|one| one.id()));
+                excess.extend(removed);
             }
         }
-        for role in [Role::Read, Role::Unread] {
-            let mut unlisted: Vec<_> = self.paired(role, Role::Reply).filter(|(_, us)| *us == 0).collect();
-            unlisted.sort_by_key(|&(one, _)| Reverse((one.stored_us, one)));
-            excess.extend(unlisted.iter().skip(POSITIONS_MAX).map(|(one, _)| one.id()));
+        excess.extend(self.old_positions(Role::Unread).into_iter().cloned());
+        let count = |role| self.of_role(role).len();
+        let positions = count(Role::Reply) + POSITIONS_MAX + count(Role::Unread).min(POSITIONS_MAX);
+        let mut room =
+            TOTAL_MAX - positions - count(Role::Reply) - count(Role::Mention) - count(Role::Reaction);
+        for position in self.old_positions(Role::Read) {
+            if room > 0 && !self.covered_by(position).is_empty() {
+                room -= 1;
+            } else {
+                excess.push(position.clone());
+            }
         }
         excess
     }
@@ -141,12 +169,36 @@ pub(crate) async fn advance(context: &Context, log: &LogId, reference: Reference
 /// Removes a user's oldest references, until the limits hold.
 pub(crate) async fn trim(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<(), Refusal> {
     let log = Context::user(workspace, user);
-    let excess = References::read_in(context.views(), &log).await?.into_excess();
-    let mut work = Vec::new();
-    for id in &excess {
-        work.push(logs::remove(context, &log, ItemKind::Thread, id).boxed());
+    let mut all = References::read_in(context.views(), &log).await?;
+    let (excess, mut work) = (all.take_excess(), Vec::new());
+    for one in &excess {
+        let covered = if one.role == Role::Read { all.covered_by(one) } else { Vec::new() };
+        work.push(remove(context, &log, one, covered).boxed());
     }
     run_all(work).await
+}
+
+/// Removes a reference. A thread's position is the only record that the mentions in it were read, so those go first.
+async fn remove(
+    context: &Context,
+    log: &LogId,
+    reference: &Reference,
+    covered: Vec<&Reference>,
+) -> Result<(), Refusal> {
+    for mention in covered {
+        let mut parent_us = mention.parent_us;
+        if parent_us == 0
+            && let Ok(channel) = ConversationId::parse(&mention.channel)
+        {
+            let conversation = Context::conversation(&log.workspace, &channel);
+            let row = context.views().outline(&conversation, mention.target_us).await?;
+            parent_us = row.map_or(0, |row| row.thread_us);
+        }
+        if parent_us == reference.target_us {
+            logs::remove(context, log, ItemKind::Thread, &mention.id()).await?;
+        }
+    }
+    logs::remove(context, log, ItemKind::Thread, &reference.id()).await
 }
 
 /// Returns a conversation's latest mentions of everyone, newest first. Some may have been deleted.

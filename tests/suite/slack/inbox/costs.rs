@@ -1,8 +1,8 @@
 //! Bounds on the reads, writes and stored state of inboxes.
 
-use super::{Role, Team};
+use super::{Reference, Role, Team};
 use crate::prelude::in_process::*;
-use actors_notifications::inbox::references::{MENTIONS_MAX, THREADS_MAX};
+use actors_notifications::inbox::references::{self, MENTIONS_MAX, THREADS_MAX};
 
 #[test]
 fn the_first_screen_costs_the_same_with_ten_times_the_threads() {
@@ -52,5 +52,45 @@ fn mentioning_everyone_writes_nothing_for_a_member() {
         team.settle().await;
         assert_eq!(team.activity().await, json!(vec![json!(["broadcast", true]); 20]));
         assert_eq!(node.context.store.head(&log).await.unwrap(), before);
+    });
+}
+
+#[test]
+fn trimming_never_makes_a_read_mention_unread() {
+    LocalNode::acme(async |node| {
+        let team = Team::new(node).await;
+        let Team { ann, bob, .. } = &team;
+        let (read, unread) = (team.say("read").await, team.say("unread").await);
+        team.reply(ann, &read, "@bob").await;
+        // The reference of a mention that an edit adds does not record its thread.
+        let edited = [team.reply(ann, &unread, "soon").await, team.reply(ann, &read, "soon").await];
+        team.settle().await;
+        for ts in &edited {
+            team.call(ann, "chat.update", json!({ "ts": ts, "text": format!("<@{}>", bob.id) })).await;
+        }
+        team.settle().await;
+        team.call(bob, "subscriptions.thread.mark", json!({ "thread_ts": read, "ts": edited[1] })).await;
+        let (workspace, user) = bob.ids();
+        let fill = async |role: Role, count: usize| {
+            let now_us = node.context.host.now_us();
+            let other = |number: usize| Reference::new(role, &format!("C{number:010}"), 1, now_us);
+            for number in 1..count {
+                node.system(bob.log(), other(number).keep()).await.unwrap();
+            }
+            references::set(&node.context, &workspace, &user, other(0)).await.unwrap();
+        };
+        fill(Role::Reply, THREADS_MAX).await;
+        fill(Role::Read, THREADS_MAX + 50).await;
+        assert_eq!(team.activity().await, json!([["mention", false], ["mention", true], ["mention", false]]));
+        assert_eq!(team.badges(bob).await, [0, 1]);
+        assert_eq!(team.stored(bob, Role::Read).await.len(), THREADS_MAX + 41);
+
+        // In a full inbox, the position leaves together with the mentions that it has read.
+        for (role, count) in [(Role::Mention, MENTIONS_MAX - 3), (Role::Reaction, 100), (Role::Unread, 40)] {
+            fill(role, count).await;
+        }
+        assert_eq!(team.activity().await, json!([["mention", true]]));
+        assert_eq!(team.badges(bob).await, [0, 1]);
+        assert_eq!(team.stored(bob, Role::Read).await.len(), THREADS_MAX + 40);
     });
 }
