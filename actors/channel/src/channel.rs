@@ -28,18 +28,18 @@ mod reply_guard;
 mod stall;
 mod write_path;
 
-use crate::aliases::{AppendFinished, TailConfirmed};
+pub use crate::compat::channel::*;
 use crate::config::Config;
 use crate::home;
 use crate::mailbox_limiter::{PendingReply, Permit};
 use crate::router::Router;
-use crate::slot::SlotMessage;
+use crate::slot::SlotMsg;
 use crate::views::ViewCache;
 use actors_model::aggregate::{Aggregate, MissingRow};
 use actors_model::command::Command;
-use actors_store::{Append, BUCKET_ROWS, LogId, StoreError};
+use actors_store::{Append, BUCKET_ROWS, LogId, Store, StoreError};
 use append::{AppendOutcome, Appender};
-use cluster::host::FaultPoint;
+use cluster::host::{FaultPoint, Host};
 use cluster::ownership::slots::Slot;
 use degraded_read::{DegradedRead, FallbackState};
 pub use dispatcher::FOLLOW_UP;
@@ -58,7 +58,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use subscribers::Subscribers;
 use tokio::sync::oneshot;
-use write_path::UnconfirmedReply;
+pub(crate) use write_path::UnconfirmedReply;
 
 /// Number of a log's newest buckets that are retained regardless of their age.
 const BUCKETS_KEPT_MIN: usize = 2;
@@ -67,13 +67,13 @@ const READER_IDLE_FACTOR: u128 = 5;
 
 /// A message to a channel actor.
 #[derive(RactorMessage)]
-pub enum ChannelMessage {
+pub(crate) enum ChannelMsg {
     /// Executes a command and replies.
-    Do(Command, PendingReply),
+    Execute(Command, PendingReply),
     /// Reads events after a cursor.
     Read(ReplayRequest),
     /// Reads a member's events from memory only (a degraded read).
-    Recall(DegradedRead),
+    DegradedRead(DegradedRead),
     /// The result of a store read for a replay.
     Replayed(Box<(ReplayRequest, Result<Replay, StoreError>)>),
     /// Replies with the tail once it is known.
@@ -89,9 +89,9 @@ pub enum ChannelMessage {
     /// The outcome of the batch in flight has been unknown for too long, for the given reason.
     Stalled(StoreError),
     /// The outcome of the batch in flight.
-    Landed(AppendOutcome),
+    AppendFinished(AppendOutcome),
     /// The stored tail, read to confirm a reply that was decided from memory.
-    Sure(Box<UnconfirmedReply>, Result<u64, StoreError>),
+    TailConfirmed(Box<UnconfirmedReply>, Result<u64, StoreError>),
     /// The follow-up of this event to this log has completed. `None` if its task failed.
     Followed(LogId, Option<u64>),
     /// Makes the actor check whether a lookup has ended, whether held read marks are due, and whether it is idle.
@@ -99,7 +99,7 @@ pub enum ChannelMessage {
 }
 
 /// The arguments of a channel actor.
-pub struct ChannelArgs {
+pub(crate) struct ChannelSetup {
     /// The channel's log.
     pub id: LogId,
     /// The channel's slot.
@@ -107,15 +107,25 @@ pub struct ChannelArgs {
     /// Epoch of the slot's claim.
     pub epoch: u64,
     /// The subscribed gateways, shared with the slot.
-    pub audience: Arc<Subscribers>,
+    pub subscribers: Arc<Subscribers>,
     /// The slot's actor, which is notified when the channel is idle.
-    pub keeper: ActorRef<SlotMessage>,
+    pub slot_actor: ActorRef<SlotMsg>,
     /// Appends to the store.
-    pub pilot: Appender,
+    pub appender: Appender,
     /// Routes follow-ups to other channels.
     pub router: Router,
     /// Limits.
     pub config: Arc<Config>,
+}
+
+impl ChannelSetup {
+    fn host(&self) -> &Host {
+        &self.appender.host
+    }
+
+    fn store(&self) -> &Arc<dyn Store> {
+        &self.appender.store
+    }
 }
 
 /// The loaded log and its aggregate.
@@ -128,9 +138,9 @@ pub(crate) struct HotState {
 }
 
 /// The state of a channel actor.
-pub struct ChannelState {
-    pub(crate) args: ChannelArgs,
-    pub(crate) myself: ActorRef<ChannelMessage>,
+pub(crate) struct ActiveChannel {
+    pub(crate) args: ChannelSetup,
+    pub(crate) myself: ActorRef<ChannelMsg>,
     pub(crate) hot: Option<HotState>,
     pub(crate) recent: RecentEvents,
     /// The last known state, served while the log cannot be reloaded.
@@ -156,19 +166,19 @@ pub struct ChannelState {
 }
 
 /// The actor of one hot channel.
-pub struct Channel;
+pub(crate) struct ChannelActor;
 
-impl Actor for Channel {
-    type Msg = ChannelMessage;
-    type State = ChannelState;
-    type Arguments = ChannelArgs;
+impl Actor for ChannelActor {
+    type Msg = ChannelMsg;
+    type State = ActiveChannel;
+    type Arguments = ChannelSetup;
 
     async fn pre_start(
         &self,
-        myself: ActorRef<ChannelMessage>,
-        args: ChannelArgs,
-    ) -> Result<ChannelState, ActorProcessingErr> {
-        let mut state = ChannelState {
+        myself: ActorRef<ChannelMsg>,
+        args: ChannelSetup,
+    ) -> Result<ActiveChannel, ActorProcessingErr> {
+        let mut state = ActiveChannel {
             recent: RecentEvents::new(args.config.channel_recent_max),
             busy_at: args.host().monotonic(),
             args,
@@ -195,38 +205,38 @@ impl Actor for Channel {
 
     async fn handle(
         &self,
-        _myself: ActorRef<ChannelMessage>,
-        message: ChannelMessage,
-        state: &mut ChannelState,
+        _myself: ActorRef<ChannelMsg>,
+        message: ChannelMsg,
+        state: &mut ActiveChannel,
     ) -> Result<(), ActorProcessingErr> {
         // A command with its sender's rights comes from this actor's own task, and not from the slot.
         let passed = matches!(
             message,
-            ChannelMessage::Do(_, PendingReply { rights: None, .. })
-                | ChannelMessage::Read(..)
-                | ChannelMessage::Recall(..)
-                | ChannelMessage::Tail(..)
-                | ChannelMessage::TailSeen(..)
+            ChannelMsg::Execute(_, PendingReply { rights: None, .. })
+                | ChannelMsg::Read(..)
+                | ChannelMsg::DegradedRead(..)
+                | ChannelMsg::Tail(..)
+                | ChannelMsg::TailSeen(..)
         );
         state.received += u64::from(passed);
         match message {
-            ChannelMessage::Do(command, reply) => state.handle_command(command, reply),
-            ChannelMessage::Read(reader) => state.read(reader),
-            ChannelMessage::Recall(recall) => state.degraded_read(recall),
-            ChannelMessage::Replayed(replayed) => {
+            ChannelMsg::Execute(command, reply) => state.handle_command(command, reply),
+            ChannelMsg::Read(reader) => state.read(reader),
+            ChannelMsg::DegradedRead(recall) => state.degraded_read(recall),
+            ChannelMsg::Replayed(replayed) => {
                 let (reader, replay) = *replayed;
                 state.on_replay_read(reader, replay);
             }
-            ChannelMessage::Tail(reply, permit) => state.tail(reply, permit),
-            ChannelMessage::TailSeen(tail) => state.tail_seen(tail),
-            ChannelMessage::Typing(user) => state.args.audience.typing(&state.args.id, &user),
-            ChannelMessage::Loaded(loaded) => state.on_loaded(*loaded),
-            ChannelMessage::RowLoaded(read, need, loaded) => state.row_loaded(read, need, *loaded),
-            ChannelMessage::Stalled(error) => state.stall(&error),
-            AppendFinished(outcome) => state.on_append_outcome(outcome),
-            TailConfirmed(unconfirmed, tail) => state.on_tail_confirmed(*unconfirmed, tail),
-            ChannelMessage::Followed(log, seq) => state.on_follow_up_done(&log, seq),
-            ChannelMessage::Idle => {
+            ChannelMsg::Tail(reply, permit) => state.tail(reply, permit),
+            ChannelMsg::TailSeen(tail) => state.tail_seen(tail),
+            ChannelMsg::Typing(user) => state.args.subscribers.typing(&state.args.id, &user),
+            ChannelMsg::Loaded(loaded) => state.on_loaded(*loaded),
+            ChannelMsg::RowLoaded(read, need, loaded) => state.row_loaded(read, need, *loaded),
+            ChannelMsg::Stalled(error) => state.stall(&error),
+            ChannelMsg::AppendFinished(outcome) => state.on_append_outcome(outcome),
+            ChannelMsg::TailConfirmed(unconfirmed, tail) => state.on_tail_confirmed(*unconfirmed, tail),
+            ChannelMsg::Followed(log, seq) => state.on_follow_up_done(&log, seq),
+            ChannelMsg::Idle => {
                 state.finish_lookup();
                 state.check_idle();
             }
@@ -235,7 +245,7 @@ impl Actor for Channel {
     }
 }
 
-impl ChannelState {
+impl ActiveChannel {
     /// Loads the log in the background. Commands wait until it is loaded.
     pub(crate) fn load(&mut self) {
         let args = &self.args;
@@ -251,7 +261,7 @@ impl ChannelState {
         let again = self.loads > 0;
         self.loads += 1;
         let failed = StoreError::Unavailable("the task that loads the log failed".into());
-        let guard = ReplyGuard::new(&self.myself, ChannelMessage::Loaded(Box::new(Err(failed))));
+        let guard = ReplyGuard::new(&self.myself, ChannelMsg::Loaded(Box::new(Err(failed))));
         host.clone().spawn("channel load", async move {
             if again {
                 host.sleep(wait).await;
@@ -277,7 +287,7 @@ impl ChannelState {
             let took = host.monotonic().saturating_sub(begun);
             metrics::histogram!("waggle_channel_load_seconds").record(took.as_secs_f64());
             metrics::histogram!("waggle_channel_load_duration_seconds").record(took);
-            guard.send(ChannelMessage::Loaded(Box::new(loaded)));
+            guard.send(ChannelMsg::Loaded(Box::new(loaded)));
         });
     }
 
@@ -287,7 +297,7 @@ impl ChannelState {
         self.args.host().spawn("channel idleness", async move {
             loop {
                 host.sleep(every).await;
-                if myself.cast(ChannelMessage::Idle).is_err() {
+                if myself.cast(ChannelMsg::Idle).is_err() {
                     return;
                 }
             }
@@ -297,7 +307,7 @@ impl ChannelState {
     fn check_idle(&mut self) {
         self.flush_due_marks();
         let is_reader =
-            self.hot.as_ref().is_some_and(|hot| hot.marks.is_some()) && !self.args.audience.is_empty();
+            self.hot.as_ref().is_some_and(|hot| hot.marks.is_some()) && !self.args.subscribers.is_empty();
         let idle_ms =
             u128::from(self.args.config.channel_idle_ms) * if is_reader { READER_IDLE_FACTOR } else { 1 };
         let quiet = self.args.host().monotonic().saturating_sub(self.busy_at).as_millis() >= idle_ms;
@@ -312,12 +322,8 @@ impl ChannelState {
             let tail = self.hot.as_ref().map_or(0, |hot| hot.log.durable());
             let actor = self.myself.get_id();
             // The slot stops this actor unless a message is in transit to it.
-            let _ = self.args.slot_actor().cast(SlotMessage::Passive(
-                self.args.id.clone(),
-                actor,
-                tail,
-                self.received,
-            ));
+            let _ =
+                self.args.slot_actor.cast(SlotMsg::Passive(self.args.id.clone(), actor, tail, self.received));
         }
     }
 
@@ -331,7 +337,7 @@ impl ChannelState {
                     Some(HotState { log: channel.log, aggregate: channel.subject, marks: None, sent: None });
                 self.fallback = None;
                 self.args.host().fault(FaultPoint::Loaded);
-                self.args.audience.announce_tail(&self.args.id, tail);
+                self.args.subscribers.announce_tail(&self.args.id, tail);
                 if tail > BUCKETS_KEPT_MIN as u64 * BUCKET_ROWS {
                     self.apply_retention();
                 }

@@ -1,6 +1,20 @@
 //! Names of earlier releases that have moved or were renamed. They keep existing programs compiling; new code
 //! uses the names that they point to.
 
+mod adapters;
+
+pub mod channel {
+    pub use super::adapters::{Channel, ChannelArgs, ChannelMessage, ChannelState};
+}
+
+pub mod ownership {
+    pub use super::adapters::ReadMode;
+}
+
+pub mod slot {
+    pub use super::adapters::{SlotArgs, SlotMessage, SlotState, SlotSupervisor};
+}
+
 pub mod fairness {
     #[doc(hidden)]
     pub mod pacer {

@@ -4,7 +4,6 @@
 //! [`peer_client`]. The [`channel`] actor applies the rules of `actors-model`, appends to the store and fans the events
 //! out to the subscribed gateways. This crate does not know about sessions or the Web API.
 
-mod aliases;
 pub mod bridge_service;
 pub mod bus;
 pub mod channel;

@@ -8,6 +8,7 @@
 
 mod injected_bugs;
 
+pub use crate::compat::ownership::*;
 use cluster::charm::CellViewHandle;
 use cluster::host::{FaultPoint, Host};
 use cluster::ownership::claimant::PARTITIONS;
@@ -45,9 +46,9 @@ struct Shared {
 
 /// How reads and subscriptions for a slot are served.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ReadMode {
+pub(crate) enum ServingMode {
     /// The claim is fresh, so they are served normally.
-    Sure,
+    Fresh,
     /// They are served and marked stale. Holds the wall-clock time at which the claim was last confirmed.
     Stale(Micros),
     /// They are refused. Other nodes reach the store and this one does not, so the slot may have a new owner.
@@ -100,9 +101,9 @@ impl OwnershipCheck {
 
     /// Returns how to serve the slot from memory under the fresh-claim rule (F6). Reads the claim unless it was
     /// confirmed recently, and waits at most [`CLAIM_READ_TIMEOUT`]. A later result benefits the next caller.
-    pub async fn read_mode(&self, slot: Slot) -> ReadMode {
+    pub(crate) async fn serving_mode(&self, slot: Slot) -> ServingMode {
         if self.is_exclusive() {
-            return ReadMode::FRESH;
+            return ServingMode::Fresh;
         }
         if !self.is_confirmed(slot) {
             self.0.host.fault(FaultPoint::ClaimReread);
@@ -116,13 +117,13 @@ impl OwnershipCheck {
             let _ = self.0.host.timeout(CLAIM_READ_TIMEOUT, answered).await;
         }
         match self.freshness(slot) {
-            _ if !self.is_local(slot) => ReadMode::Replaced,
-            Freshness::Fresh => ReadMode::FRESH,
-            Freshness::Silent => ReadMode::Silent,
+            _ if !self.is_local(slot) => ServingMode::Replaced,
+            Freshness::Fresh => ServingMode::Fresh,
+            Freshness::Silent => ServingMode::Silent,
             Freshness::Stale { since } => {
                 metrics::counter!("waggle_stale_answers_total").increment(1);
                 let unconfirmed = self.0.host.monotonic().saturating_sub(since);
-                ReadMode::Stale(self.0.host.now_us().saturating_sub(micros(unconfirmed)).max(1))
+                ServingMode::Stale(self.0.host.now_us().saturating_sub(micros(unconfirmed)).max(1))
             }
         }
     }

@@ -13,7 +13,6 @@ mod query;
 mod retry_budget;
 mod unreachable_owners;
 
-use crate::aliases::TailInherited;
 use crate::channel::append::Appender;
 use crate::channel::degraded_read::DegradedReadResult;
 use crate::channel::replay::Replay;
@@ -24,7 +23,7 @@ use crate::extensions::Extensions;
 use crate::mailbox_limiter::{MailboxLimiter, QueueHighWater};
 use crate::peer_client::Peers;
 use crate::peer_protocol::PeerNotice;
-use crate::slot::{SlotArgs, SlotMessage, SlotSupervisor};
+use crate::slot::{SlotActor, SlotMsg, SlotSetup};
 use crate::timers::Timers;
 use crate::trace_buffer::{TraceBuffer, TraceSpan, TraceStage};
 use actors_model::command::{Command, CommandResult, ReplyTo};
@@ -59,7 +58,7 @@ pub fn back_off(tries: u32) -> Duration {
 }
 
 struct SlotHandle {
-    actor: ActorRef<SlotMessage>,
+    actor: ActorRef<SlotMsg>,
     limiter: MailboxLimiter,
     epoch: u64,
 }
@@ -198,7 +197,7 @@ impl Router {
     fn send(
         &self,
         log: &LogId,
-        message: impl FnOnce(crate::mailbox_limiter::Permit) -> SlotMessage,
+        message: impl FnOnce(crate::mailbox_limiter::Permit) -> SlotMsg,
     ) -> Result<(), Refusal> {
         let slot = Self::slot(log);
         let Route::Local { epoch } = self.0.appender.routes.route(slot) else {
@@ -233,21 +232,17 @@ impl Router {
         if self.0.root.get_status() > ActorStatus::Running {
             return Err(Refusal::Unavailable("the node is shutting down".into()));
         }
-        let args = SlotArgs {
+        let args = SlotSetup {
             slot,
             epoch,
-            pilot: self.0.appender.clone(),
+            appender: self.0.appender.clone(),
             router: self.clone(),
             heads: self.0.heads.clone(),
             config: self.0.config.clone(),
             lost: self.0.lost.clone(),
         };
-        let started = ActorRuntime::<SlotSupervisor>::spawn_linked_instant(
-            None,
-            SlotSupervisor,
-            args,
-            self.0.root.clone(),
-        );
+        let started =
+            ActorRuntime::<SlotActor>::spawn_linked_instant(None, SlotActor, args, self.0.root.clone());
         let (actor, _starting) = started.map_err(|error| Refusal::Unavailable(error.to_string()))?;
         let limiter =
             MailboxLimiter::with_high_water(self.0.config.slot_pending_max, self.0.high_water.slot.clone());
@@ -276,7 +271,7 @@ impl Router {
         let (mut reply, is_resent) = (Some(reply), command.attempt > 0);
         let sent = self.send(log, |permit| {
             let reply = reply.take().unwrap_or_else(|| Box::new(oneshot::channel().0));
-            SlotMessage::Do(log.clone(), command, reply, permit)
+            SlotMsg::Execute(log.clone(), command, reply, permit)
         });
         if let (Err(refusal), Some(reply)) = (sent, reply) {
             let is_unknown = is_resent && crate::home::is_elsewhere(&refusal);
@@ -330,7 +325,7 @@ impl Router {
     #[cluster::boxed]
     pub async fn read_local(&self, log: &LogId, after: u64, limit: usize) -> Result<Replay, StoreError> {
         let replay = self.query_as_owner(log, |reply| {
-            self.send(log, |permit| SlotMessage::Read(log.clone(), after, limit, reply, permit))
+            self.send(log, |permit| SlotMsg::Read(log.clone(), after, limit, reply, permit))
         });
         let (replay, stale_since) = replay.await?;
         Ok(Replay { stale_since, ..replay })
@@ -362,7 +357,7 @@ impl Router {
         page: (u64, usize),
     ) -> Result<DegradedReadResult, StoreError> {
         let recalled = self.query_as_owner(log, |reply| {
-            self.send(log, |permit| SlotMessage::Recall(log.clone(), user.clone(), page, reply, permit))
+            self.send(log, |permit| SlotMsg::DegradedRead(log.clone(), user.clone(), page, reply, permit))
         });
         let (recalled, stale_since) = recalled.await?;
         Ok(recalled.map(|replay| Replay { stale_since, ..replay }))
@@ -386,7 +381,7 @@ impl Router {
     #[cluster::boxed]
     pub async fn subscribe_local(&self, log: &LogId, sink: &GatewaySink) -> Result<u64, StoreError> {
         let tail = self.query_as_owner(log, |reply| {
-            self.send(log, |permit| SlotMessage::Subscribe(log.clone(), sink.clone(), reply, permit))
+            self.send(log, |permit| SlotMsg::Subscribe(log.clone(), sink.clone(), reply, permit))
         });
         Ok(tail.await?.0)
     }
@@ -401,9 +396,8 @@ impl Router {
     }
 
     async fn tail_local(&self, log: &LogId) -> Result<u64, StoreError> {
-        let result = self.query_as_owner(log, |reply| {
-            self.send(log, |permit| SlotMessage::Tail(log.clone(), reply, permit))
-        });
+        let result = self
+            .query_as_owner(log, |reply| self.send(log, |permit| SlotMsg::Tail(log.clone(), reply, permit)));
         match result.await? {
             (tail, None) => Ok(tail),
             (_, Some(_)) => Err(StoreError::Unavailable("the log's owner cannot reach the store".into())),
@@ -424,7 +418,7 @@ impl Router {
     /// get the tail without a store read.
     pub fn seed_tail(&self, log: &LogId, tail: u64) {
         // If the mailbox is full, the tail is read on demand instead.
-        let _ = self.send(log, |_permit| TailInherited(log.clone(), tail));
+        let _ = self.send(log, |_permit| SlotMsg::TailInherited(log.clone(), tail));
     }
     /// Reports that a user is typing.
     pub fn typing(&self, log: &LogId, user: UserId) {
@@ -433,23 +427,23 @@ impl Router {
     }
     /// Unsubscribes a gateway from a local log.
     pub fn unsubscribe_local(&self, log: &LogId, gateway: Arc<str>) {
-        self.notify_slot(log, |log| SlotMessage::Unsubscribe(log, gateway));
+        self.notify_slot(log, |log| SlotMsg::Unsubscribe(log, gateway));
     }
     /// Reports the stored tail of a local log.
     pub fn tail_seen_local(&self, log: &LogId, tail: u64) {
         crate::views::ViewCache::of(self).inspect(|views| views.tail_seen(log, tail));
-        self.notify_slot(log, |log| SlotMessage::TailSeen(log, tail));
+        self.notify_slot(log, |log| SlotMsg::TailSeen(log, tail));
     }
     /// Reports that a user is typing in a local channel.
     pub fn typing_local(&self, log: &LogId, user: UserId) {
-        self.notify_slot(log, |log| SlotMessage::Typing(log, user));
+        self.notify_slot(log, |log| SlotMsg::Typing(log, user));
     }
 
     /// Removes all subscriptions of a disconnected gateway.
     pub fn remove_gateway(&self, gateway: &NodeId) {
         for handle in &self.0.slots {
             if let Some(handle) = handle.lock().as_ref() {
-                let _ = handle.actor.cast(SlotMessage::Forget(gateway.as_str().into()));
+                let _ = handle.actor.cast(SlotMsg::Forget(gateway.as_str().into()));
             }
         }
     }
@@ -465,7 +459,7 @@ impl Router {
     }
 
     /// Sends a one-way message to a slot that already has an actor. Drops it if the slot's mailbox is at its limit.
-    fn notify_slot(&self, log: &LogId, message: impl FnOnce(LogId) -> SlotMessage) {
+    fn notify_slot(&self, log: &LogId, message: impl FnOnce(LogId) -> SlotMsg) {
         let slot = Self::slot(log);
         let handle = self.0.slots[usize::from(slot.number())].lock();
         if let Some(handle) = handle.as_ref()

@@ -11,21 +11,21 @@ mod forget;
 mod idle_tails;
 mod presence;
 
-use crate::aliases::{AwayChanged, AwayLoaded, Recheck, TailInherited, TailLoaded};
 use crate::channel::append::Appender;
 use crate::channel::degraded_read::{DegradedRead, DegradedReadResult};
 use crate::channel::load;
 use crate::channel::replay::{Replay, ReplayRequest};
 use crate::channel::subscribers::{GatewaySink, Subscribers};
-use crate::channel::{Channel, ChannelArgs, ChannelMessage};
+use crate::channel::{ChannelActor, ChannelMsg, ChannelSetup};
+pub use crate::compat::slot::*;
 use crate::config::Config;
 use crate::mailbox_limiter::{MailboxLimiter, PendingReply, Permit};
 use crate::presence::{PresenceStatus, WatchedUser};
 use crate::router::{PresenceWatcher, Router};
 use actors_model::command::{Command, ReplyTo};
 use actors_store::batcher::Batcher;
-use actors_store::{LogId, StoreError};
-use cluster::host::FaultPoint;
+use actors_store::{LogId, Store, StoreError};
+use cluster::host::{FaultPoint, Host};
 use cluster::ownership::slots::Slot;
 use cluster::ownership::slots::changed::ChangedSlots;
 use idle_tails::IdleTailCache;
@@ -42,27 +42,33 @@ use tokio::sync::oneshot;
 const EAGER_RESTARTS_MAX: u32 = 3;
 
 /// The reply channel for a tail.
-type TailReply = oneshot::Sender<Result<u64, StoreError>>;
+pub(crate) type TailReply = oneshot::Sender<Result<u64, StoreError>>;
 /// The reply channel for a user's presence.
-type PresenceReply = oneshot::Sender<Result<PresenceStatus, StoreError>>;
+pub(crate) type PresenceReply = oneshot::Sender<Result<PresenceStatus, StoreError>>;
 
 /// A message to a slot actor. A `Permit` in it counts against the slot's mailbox limit.
 #[derive(RactorMessage)]
-pub enum SlotMessage {
+pub(crate) enum SlotMsg {
     /// Executes a command on a channel and replies.
-    Do(LogId, Command, ReplyTo, Permit),
+    Execute(LogId, Command, ReplyTo, Permit),
     /// Reads a channel's events after a cursor.
     Read(LogId, u64, usize, oneshot::Sender<Result<Replay, StoreError>>, Permit),
     /// Serves a degraded read for a member from a hot channel's memory.
-    Recall(LogId, UserId, (u64, usize), oneshot::Sender<Result<DegradedReadResult, StoreError>>, Permit),
+    DegradedRead(
+        LogId,
+        UserId,
+        (u64, usize),
+        oneshot::Sender<Result<DegradedReadResult, StoreError>>,
+        Permit,
+    ),
     /// Subscribes a gateway that has its first subscriber for a channel. Replies with the tail.
     Subscribe(LogId, GatewaySink, TailReply, Permit),
     /// Replies with a channel's tail. Asks the channel's actor unless the tail is cached.
     Tail(LogId, TailReply, Permit),
     /// The stored tail of a passive channel, and the slot's generation when the read began.
-    Stood(LogId, u64, u64),
+    TailLoaded(LogId, u64, u64),
     /// The stored tail of a channel whose last append came from a previous owner.
-    Stands(LogId, u64),
+    TailInherited(LogId, u64),
     /// A gateway's last subscriber to a channel has left.
     Unsubscribe(LogId, Arc<str>),
     /// A gateway has disconnected. Removes all its subscriptions.
@@ -74,12 +80,12 @@ pub enum SlotMessage {
     /// Stops presence updates to a gateway.
     Unwatch(LogId, Arc<str>),
     /// This log's user has manually set or cleared the away status.
-    ByHand(LogId, bool),
+    AwayChanged(LogId, bool),
     /// The manual away status, as read from the store.
-    HandRead(LogId, bool),
+    AwayLoaded(LogId, bool),
     /// A timer to re-evaluate the presence of this log's user. For a workspace's own log, it means that the workspace
     /// has left this region.
-    Look(LogId),
+    Recheck(LogId),
     /// The stored tail of a channel, read while this node believes that it is the owner.
     TailSeen(LogId, u64),
     /// A channel's actor is idle. Holds its tail and the number of messages that it has received from this slot.
@@ -87,13 +93,13 @@ pub enum SlotMessage {
 }
 
 /// The arguments of a slot actor.
-pub struct SlotArgs {
+pub(crate) struct SlotSetup {
     /// The slot's number.
     pub slot: Slot,
     /// Epoch of this node's claim.
     pub epoch: u64,
     /// Appends to the store.
-    pub pilot: Appender,
+    pub appender: Appender,
     /// Routes commands to other channels.
     pub router: Router,
     /// Reads the heads of passive logs.
@@ -104,15 +110,25 @@ pub struct SlotArgs {
     pub lost: ChangedSlots,
 }
 
+impl SlotSetup {
+    fn host(&self) -> &Host {
+        &self.appender.host
+    }
+
+    fn store(&self) -> &Arc<dyn Store> {
+        &self.appender.store
+    }
+}
+
 struct RunningChannel {
-    actor: ActorRef<ChannelMessage>,
+    actor: ActorRef<ChannelMsg>,
     limiter: MailboxLimiter,
     /// Number of messages sent to the actor.
     sent: u64,
 }
 
 impl RunningChannel {
-    fn send(&mut self, message: ChannelMessage) {
+    fn send(&mut self, message: ChannelMsg) {
         self.sent += 1;
         // An actor that has just ended drops the message. The caller then resends it.
         let _ = self.actor.cast(message);
@@ -141,9 +157,9 @@ impl ChannelEntry {
 }
 
 /// The state of a slot actor.
-pub struct SlotState {
-    args: SlotArgs,
-    myself: ActorRef<SlotMessage>,
+pub(crate) struct OwnedSlot {
+    args: SlotSetup,
+    myself: ActorRef<SlotMsg>,
     channels: BTreeMap<LogId, ChannelEntry>,
     running: BTreeMap<ActorId, LogId>,
     /// The tails of channels that are not in the table.
@@ -153,7 +169,7 @@ pub struct SlotState {
     generation: u64,
 }
 
-impl Drop for SlotState {
+impl Drop for OwnedSlot {
     fn drop(&mut self) {
         // The channels end with the slot, so their exits are not counted individually.
         metrics::gauge!("channel_server_channels_per_host").decrement(self.running.len() as f64);
@@ -162,64 +178,64 @@ impl Drop for SlotState {
 }
 
 /// The actor of one owned slot.
-pub struct SlotSupervisor;
+pub(crate) struct SlotActor;
 
-impl Actor for SlotSupervisor {
-    type Msg = SlotMessage;
-    type State = SlotState;
-    type Arguments = SlotArgs;
+impl Actor for SlotActor {
+    type Msg = SlotMsg;
+    type State = OwnedSlot;
+    type Arguments = SlotSetup;
 
     async fn pre_start(
         &self,
-        myself: ActorRef<SlotMessage>,
-        args: SlotArgs,
-    ) -> Result<SlotState, ActorProcessingErr> {
+        myself: ActorRef<SlotMsg>,
+        args: SlotSetup,
+    ) -> Result<OwnedSlot, ActorProcessingErr> {
         let (channels, running, departures) = Default::default();
         let quiet = IdleTailCache::new(args.host().clone(), args.config.dormant_after_ms);
-        Ok(SlotState { args, myself, channels, running, departures, idle_tails: quiet, generation: 0 })
+        Ok(OwnedSlot { args, myself, channels, running, departures, idle_tails: quiet, generation: 0 })
     }
 
     async fn handle(
         &self,
-        _myself: ActorRef<SlotMessage>,
-        message: SlotMessage,
-        state: &mut SlotState,
+        _myself: ActorRef<SlotMsg>,
+        message: SlotMsg,
+        state: &mut OwnedSlot,
     ) -> Result<(), ActorProcessingErr> {
         match message {
-            SlotMessage::Do(log, command, reply, _permit) => state.forward_command(log, command, reply),
-            SlotMessage::Read(log, after, limit, reply, _permit) => state.read(log, after, limit, reply),
-            SlotMessage::Recall(log, user, page, reply, _permit) => {
+            SlotMsg::Execute(log, command, reply, _permit) => state.forward_command(log, command, reply),
+            SlotMsg::Read(log, after, limit, reply, _permit) => state.read(log, after, limit, reply),
+            SlotMsg::DegradedRead(log, user, page, reply, _permit) => {
                 state.degraded_read(&log, user, page, reply)
             }
-            SlotMessage::Subscribe(log, sink, reply, permit) => state.subscribe(log, sink, reply, permit),
-            SlotMessage::Tail(log, reply, _permit) => state.tail(&log, reply),
-            TailLoaded(log, tail, generation) => state.on_tail_read(&log, tail, generation),
-            TailInherited(log, tail) => state.seed_tail(log, tail),
-            SlotMessage::Unsubscribe(log, gateway) => state.unsubscribe(&log, &gateway),
-            SlotMessage::Forget(gateway) => state.remove_gateway(&gateway),
-            SlotMessage::Typing(log, user) => state.typing(log, user),
-            SlotMessage::Presence(log, None, reply, _permit) => state.query_presence(log, reply),
-            SlotMessage::Presence(log, Some(watcher), reply, _permit) => state.watch(log, watcher, reply),
-            SlotMessage::Unwatch(log, gateway) => state.unwatch(&log, &gateway),
-            AwayChanged(log, is_away) => {
+            SlotMsg::Subscribe(log, sink, reply, permit) => state.subscribe(log, sink, reply, permit),
+            SlotMsg::Tail(log, reply, _permit) => state.tail(&log, reply),
+            SlotMsg::TailLoaded(log, tail, generation) => state.on_tail_read(&log, tail, generation),
+            SlotMsg::TailInherited(log, tail) => state.seed_tail(log, tail),
+            SlotMsg::Unsubscribe(log, gateway) => state.unsubscribe(&log, &gateway),
+            SlotMsg::Forget(gateway) => state.remove_gateway(&gateway),
+            SlotMsg::Typing(log, user) => state.typing(log, user),
+            SlotMsg::Presence(log, None, reply, _permit) => state.query_presence(log, reply),
+            SlotMsg::Presence(log, Some(watcher), reply, _permit) => state.watch(log, watcher, reply),
+            SlotMsg::Unwatch(log, gateway) => state.unwatch(&log, &gateway),
+            SlotMsg::AwayChanged(log, is_away) => {
                 state.update_presence(&log, |watched| watched.set_manual_away(is_away))
             }
-            AwayLoaded(log, is_away) => {
+            SlotMsg::AwayLoaded(log, is_away) => {
                 state.update_presence(&log, |watched| watched.init_manual_away(is_away))
             }
-            Recheck(LogId { channel: ChannelId::Workspace(id), .. }) => state.forget(&id),
-            Recheck(log) => state.update_presence(&log, |_| ()),
-            SlotMessage::TailSeen(log, tail) => state.tail_seen(&log, tail),
-            SlotMessage::Passive(log, actor, tail, taken) => state.passivate(&log, &actor, tail, taken),
+            SlotMsg::Recheck(LogId { channel: ChannelId::Workspace(id), .. }) => state.forget(&id),
+            SlotMsg::Recheck(log) => state.update_presence(&log, |_| ()),
+            SlotMsg::TailSeen(log, tail) => state.tail_seen(&log, tail),
+            SlotMsg::Passive(log, actor, tail, taken) => state.passivate(&log, &actor, tail, taken),
         }
         Ok(())
     }
 
     async fn handle_supervisor_evt(
         &self,
-        _myself: ActorRef<SlotMessage>,
+        _myself: ActorRef<SlotMsg>,
         event: SupervisionEvent,
-        state: &mut SlotState,
+        state: &mut OwnedSlot,
     ) -> Result<(), ActorProcessingErr> {
         match event {
             SupervisionEvent::ActorTerminated(cell, ..) => state.on_channel_exit(&cell.get_id(), None),
@@ -230,7 +246,7 @@ impl Actor for SlotSupervisor {
     }
 }
 
-impl SlotState {
+impl OwnedSlot {
     /// Returns the channel's entry, creating it if necessary.
     fn entry(&mut self, log: &LogId) -> &mut ChannelEntry {
         Self::entry_in(&mut self.channels, &mut self.idle_tails, self.generation, log)
@@ -263,18 +279,18 @@ impl SlotState {
         if entry.hot.is_none() {
             self.generation += 1;
             entry.generation = self.generation;
-            let args = ChannelArgs {
+            let args = ChannelSetup {
                 id: log.clone(),
                 slot: self.args.slot,
                 epoch: self.args.epoch,
-                audience: entry.subscribers.clone(),
-                keeper: self.myself.clone(),
-                pilot: self.args.appender().clone(),
+                subscribers: entry.subscribers.clone(),
+                slot_actor: self.myself.clone(),
+                appender: self.args.appender.clone(),
                 router: self.args.router.clone(),
                 config: self.args.config.clone(),
             };
             let supervisor = self.myself.get_cell();
-            match ActorRuntime::<Channel>::spawn_linked_instant(None, Channel, args, supervisor) {
+            match ActorRuntime::<ChannelActor>::spawn_linked_instant(None, ChannelActor, args, supervisor) {
                 Ok((actor, _starting)) => {
                     metrics::counter!("waggle_channels_started_total").increment(1);
                     metrics::gauge!("channel_server_channels_per_host").increment(1.0);
@@ -295,7 +311,7 @@ impl SlotState {
         let Some(running) = self.activate(&log) else { return };
         match running.limiter.try_acquire() {
             Some(permit) => {
-                running.send(ChannelMessage::Do(command, PendingReply::new(reply, Some(permit))));
+                running.send(ChannelMsg::Execute(command, PendingReply::new(reply, Some(permit))));
             }
             None => {
                 metrics::counter!("waggle_channel_busy_total").increment(1);
@@ -314,7 +330,7 @@ impl SlotState {
         let Some(running) = self.activate(&log) else { return };
         match running.limiter.try_acquire() {
             Some(permit) => {
-                running.send(ChannelMessage::Read(ReplayRequest { after, limit, reply, place: permit }))
+                running.send(ChannelMsg::Read(ReplayRequest { after, limit, reply, place: permit }))
             }
             None => _ = reply.send(Err(StoreError::Busy)),
         }
@@ -335,7 +351,7 @@ impl SlotState {
             return;
         };
         match running.limiter.try_acquire() {
-            Some(permit) => running.send(ChannelMessage::Recall(DegradedRead {
+            Some(permit) => running.send(ChannelMsg::DegradedRead(DegradedRead {
                 user,
                 after,
                 limit,
@@ -367,11 +383,11 @@ impl SlotState {
             match heads.look_up(log.clone()).await.map(Option::unwrap_or_default) {
                 Ok(head) if load::is_settled(&log, &head) => {
                     // Cache the tail first, because the caller may ask again as soon as it has the reply.
-                    let _ = myself.cast(TailLoaded(log, head.tail, generation));
+                    let _ = myself.cast(SlotMsg::TailLoaded(log, head.tail, generation));
                     let _ = reply.send(Ok(head.tail));
                 }
                 // Follow-ups are pending or the read failed, so the channel's actor takes over.
-                Ok(_) | Err(_) => _ = myself.cast(SlotMessage::Tail(log, reply, permit)),
+                Ok(_) | Err(_) => _ = myself.cast(SlotMsg::Tail(log, reply, permit)),
             }
         });
     }
@@ -404,7 +420,7 @@ impl SlotState {
         }
         let Some(running) = self.activate(log) else { return };
         match running.limiter.try_acquire() {
-            Some(permit) => running.send(ChannelMessage::Tail(reply, permit)),
+            Some(permit) => running.send(ChannelMsg::Tail(reply, permit)),
             None => _ = reply.send(Err(StoreError::Busy)),
         }
     }
@@ -441,7 +457,7 @@ impl SlotState {
         let Some(entry) = self.channels.get_mut(log) else { return };
         entry.generation = self.generation;
         match &mut entry.hot {
-            Some(hot) => hot.send(ChannelMessage::TailSeen(tail)),
+            Some(hot) => hot.send(ChannelMsg::TailSeen(tail)),
             None => {
                 entry.tail.take_if(|known| *known < tail);
                 entry.subscribers.announce_tail(log, tail);

@@ -2,8 +2,7 @@
 //! channel actor never waits for the store.
 
 use super::reply_guard::ReplyGuard;
-use super::{ChannelMessage, ChannelState, file_names};
-use crate::aliases::AppendFinished;
+use super::{ActiveChannel, ChannelMsg, file_names};
 use crate::home;
 use crate::ownership::OwnershipCheck;
 use crate::views::ViewCache;
@@ -66,28 +65,28 @@ pub struct Appender {
     pub tenure: OwnershipCheck,
 }
 
-impl ChannelState {
+impl ActiveChannel {
     /// Starts an append in its own task. The channel always receives an outcome. If the task panics or the actor has
     /// ended, the router watches the log for the orphaned append.
     pub(super) fn spawn_append(&self, mut append: Arc<Append>) {
         let (appender, router, myself) =
-            (self.args.appender().clone(), self.args.router.clone(), self.myself.clone());
+            (self.args.appender.clone(), self.args.router.clone(), self.myself.clone());
         // If the task fails, the outcome is unknown, so the channel reloads from the store.
-        let guard = ReplyGuard::new(&self.myself, AppendFinished(AppendOutcome::Reload));
-        let stalled = move |error| _ = myself.cast(ChannelMessage::Stalled(error));
+        let guard = ReplyGuard::new(&self.myself, ChannelMsg::AppendFinished(AppendOutcome::Reload));
+        let stalled = move |error| _ = myself.cast(ChannelMsg::Stalled(error));
         self.args.host().spawn("channel append", async move {
             // This precedes the turn, so that a paused workspace holds up no other.
             if router.has_homes()
                 && let Err(error) = router.wait_until_writable(&append.log.workspace).await
             {
-                guard.send(AppendFinished(AppendOutcome::NotWritten(error)));
+                guard.send(ChannelMsg::AppendFinished(AppendOutcome::NotWritten(error)));
                 return;
             }
             if file_names::has_deletion(&append)
                 && let Err(error) =
                     Box::pin(file_names::add_redactions(&*appender.store, Arc::make_mut(&mut append))).await
             {
-                guard.send(AppendFinished(AppendOutcome::NotWritten(error)));
+                guard.send(ChannelMsg::AppendFinished(AppendOutcome::NotWritten(error)));
                 return;
             }
             let (log, tail) = (append.log.clone(), append.tail);
@@ -105,7 +104,7 @@ impl ChannelState {
                     }
                     // The channel can take the events only from the last reference.
                     drop(append);
-                    if !guard.send(AppendFinished(outcome)) {
+                    if !guard.send(ChannelMsg::AppendFinished(outcome)) {
                         router.watch_orphaned_append(log, tail);
                     }
                 }
@@ -119,6 +118,11 @@ impl ChannelState {
 }
 
 impl Appender {
+    /// Returns the ownership check. Its field keeps the released name, because programs build this struct.
+    pub(crate) fn ownership(&self) -> &OwnershipCheck {
+        &self.tenure
+    }
+
     /// Runs an append until its outcome is known. If the store stalls, calls `stalled` once with the cause.
     pub async fn append(&self, append: Append, stalled: impl FnOnce(StoreError)) -> AppendOutcome {
         self.append_shared(Arc::new(append), stalled).await

@@ -4,7 +4,7 @@
 use super::log::LogWriter;
 use super::recent::RecentEvents;
 use super::replay::Replay;
-use super::{ChannelState, HotState};
+use super::{ActiveChannel, HotState};
 use crate::mailbox_limiter::Permit;
 use actors_model::aggregate::Aggregate;
 use actors_store::StoreError;
@@ -51,7 +51,7 @@ impl FallbackState {
     }
 }
 
-impl ChannelState {
+impl ActiveChannel {
     /// Discards the in-memory state and returns its log. If `reason` is an unreachable store, retains the state as a
     /// fallback for reads.
     pub(super) fn unload(&mut self, reason: Option<&StoreError>) -> Option<LogWriter> {

@@ -3,7 +3,7 @@
 use super::dedup::SKEW_US;
 use super::outbox::StartedFollowUp;
 use super::reply_guard::ReplyGuard;
-use super::{ChannelMessage, ChannelState, load};
+use super::{ActiveChannel, ChannelMsg, load};
 use crate::home;
 use crate::router::{Router, back_off};
 use actors_model::command::{Command, Operation};
@@ -19,7 +19,7 @@ use std::sync::Arc;
 /// The name of a follow-up's task.
 pub const FOLLOW_UP: &str = "channel follow-up";
 
-impl ChannelState {
+impl ActiveChannel {
     /// Starts all follow-ups that may run now.
     pub(crate) fn run_follow_ups(&mut self) {
         while let Some(StartedFollowUp { seq, log, mut command, failures }) = self.outbox.next() {
@@ -27,7 +27,7 @@ impl ChannelState {
             let (own, channel) = (self.args.id.clone(), self.myself.clone());
             let may_repeat = router.has_homes() && matches!(*command.verb, Operation::Post { .. });
             let store = may_repeat.then(|| self.args.store().clone());
-            let guard = ReplyGuard::new(&self.myself, ChannelMessage::Followed(log.clone(), None));
+            let guard = ReplyGuard::new(&self.myself, ChannelMsg::Followed(log.clone(), None));
             self.args.host().spawn(FOLLOW_UP, async move {
                 if let Some(tries) = failures.checked_sub(1) {
                     host.sleep(back_off(tries)).await;
@@ -60,7 +60,7 @@ impl ChannelState {
                     // The whole follow-up is retried under the same keys.
                     return tracing::debug!(?log, %refusal, "failed to record the follow-up's outcome");
                 }
-                guard.send(ChannelMessage::Followed(log, Some(seq)));
+                guard.send(ChannelMsg::Followed(log, Some(seq)));
             });
         }
     }
@@ -133,7 +133,7 @@ async fn last_before(store: &dyn Store, log: &LogId, us: Micros) -> Result<u64, 
 async fn record_outcome(
     router: &Router,
     host: &Host,
-    (channel, own): (&ActorRef<ChannelMessage>, LogId),
+    (channel, own): (&ActorRef<ChannelMsg>, LogId),
     settled: Command,
 ) -> Result<(), Refusal> {
     let mut tries = 0;

@@ -2,7 +2,7 @@
 //!
 //! Only the append waits. Each mark is validated, gets its own event and is acknowledged once that is durable.
 
-use super::{ChannelMessage, ChannelState};
+use super::{ActiveChannel, ChannelMsg};
 use actors_model::command::Reply;
 use proto::ts::Micros;
 use proto::v1::{Marked, event::Body};
@@ -51,7 +51,7 @@ impl MarkRun {
     }
 }
 
-impl ChannelState {
+impl ActiveChannel {
     /// Holds the event that was just staged if it is a mark that may wait. Any other event releases the held ones.
     pub(super) fn hold_or_release_marks(&mut self) {
         let Some(hot) = &mut self.hot else { return };
@@ -72,7 +72,7 @@ impl ChannelState {
                 while host.monotonic() < due {
                     host.sleep(due.saturating_sub(host.monotonic())).await;
                 }
-                let _ = myself.cast(ChannelMessage::Idle);
+                let _ = myself.cast(ChannelMsg::Idle);
             });
         }
     }

@@ -1,6 +1,6 @@
 //! Injected bugs of the write path. They have no effect without `--cfg planted`.
 
-use super::ChannelArgs;
+use super::ChannelSetup;
 use super::log::StagedEvent;
 use super::recent::RecentEvents;
 use crate::mailbox_limiter::PendingReply;
@@ -24,18 +24,18 @@ pub(super) fn is_not_logged(body: &Body) -> bool {
 
 /// Forwards a command as a typing event and acknowledges it without logging it.
 pub(super) fn forward_like_typing(
-    args: &ChannelArgs,
+    args: &ChannelSetup,
     command: &Command,
     reply: PendingReply,
     seq: u64,
     us: Micros,
 ) {
-    command.sender.iter().for_each(|user| args.audience.typing(&args.id, user));
+    command.sender.iter().for_each(|user| args.subscribers.typing(&args.id, user));
     reply.answer(Ok(CommandResult { seq, us, retried: false, event: None, message: None }));
 }
 
 /// Acknowledges, announces or delivers an event that is not durable yet, if the matching bug is enabled.
-pub(super) fn before_commit(args: &ChannelArgs, staged: &mut StagedEvent) {
+pub(super) fn before_commit(args: &ChannelSetup, staged: &mut StagedEvent) {
     if cluster::planted!(AckBeforeCommit) {
         let (seq, us, message) = (staged.event.seq, staged.event.us, staged.aside.message.clone());
         let discarded = PendingReply::new(Box::new(oneshot::channel().0), None);
@@ -43,11 +43,11 @@ pub(super) fn before_commit(args: &ChannelArgs, staged: &mut StagedEvent) {
         reply.answer(Ok(CommandResult { seq, us, retried: false, event: None, message }));
     }
     if cluster::planted!(BeaconBeforeAppend) {
-        args.audience.announce_tail(&args.id, staged.event.seq);
+        args.subscribers.announce_tail(&args.id, staged.event.seq);
     }
     if cluster::planted!(DeliverBeforeCommit) {
         let early = Delivery::new(args.id.clone(), staged.event.clone(), staged.aside.clone());
-        args.audience.fan_out(&args.id, &[Arc::new(early)].into(), staged.event.seq);
+        args.subscribers.fan_out(&args.id, &[Arc::new(early)].into(), staged.event.seq);
     }
 }
 

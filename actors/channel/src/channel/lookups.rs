@@ -4,7 +4,7 @@
 //! append, and the command is decided again after a reload.
 
 use super::load::all_pages;
-use super::{ChannelMessage, ChannelState};
+use super::{ActiveChannel, ChannelMsg};
 use crate::mailbox_limiter::PendingReply;
 use actors_model::command::Command;
 use actors_model::partial::{FoundRows, WantedRows};
@@ -27,7 +27,7 @@ pub(crate) struct Lookups {
     result: Option<oneshot::Receiver<LookupResult>>,
 }
 
-impl ChannelState {
+impl ActiveChannel {
     /// Returns whether a command lacks rows, or would overtake a command of its sender that does.
     pub(super) fn must_wait_for_lookup(&self, command: &Command) -> bool {
         !self.wanted_by(command).is_empty()
@@ -58,7 +58,7 @@ impl ChannelState {
                 .unwrap_or_else(|_| Err(StoreError::Unavailable("the task that reads rows failed".into())));
             // A reload drops the receiver, because the rows may be older than the new state.
             if sender.send(found.map(|found| (wanted, found))).is_ok() {
-                let _ = myself.cast(ChannelMessage::Idle);
+                let _ = myself.cast(ChannelMsg::Idle);
             }
         });
     }

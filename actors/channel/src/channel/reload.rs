@@ -1,12 +1,12 @@
 //! Discards a channel's in-memory state when it no longer matches the log, and reloads the log or stops serving it.
 
-use super::ChannelState;
+use super::ActiveChannel;
 use crate::mailbox_limiter::PendingReply;
 use actors_model::command::Command;
 use actors_store::StoreError;
 use proto::refusal::Refusal;
 
-impl ChannelState {
+impl ActiveChannel {
     /// Discards the in-memory state, reloads the log and reruns all commands that have no reply. If `reason` is given,
     /// nothing was written, and the pending events' commands are refused instead.
     pub(super) fn reload(&mut self, reason: Option<StoreError>) {

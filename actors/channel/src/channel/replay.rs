@@ -3,7 +3,7 @@
 //! An owner's replies are monotonic. It returns no event that it does not know to be durable, and it withholds none
 //! that it has seen in the store.
 
-use super::{ChannelMessage, ChannelState, load};
+use super::{ActiveChannel, ChannelMsg, load};
 use crate::mailbox_limiter::Permit;
 use actors_model::command::EventContext;
 use actors_slack::delivery::Delivery;
@@ -75,7 +75,7 @@ impl ReplayRequest {
     }
 }
 
-impl ChannelState {
+impl ActiveChannel {
     /// Serves a replay from memory where possible, and otherwise from the store. As with commands, memory may be stale
     /// until this owner has written.
     pub(super) fn read(&mut self, reader: ReplayRequest) {
@@ -121,7 +121,7 @@ impl ChannelState {
         let myself = self.myself.clone();
         self.args.host().spawn("channel read", async move {
             // If the actor has ended, the request is dropped and the caller retries with the next actor.
-            let _ = myself.cast(ChannelMessage::Replayed(Box::new((reader, replay.await))));
+            let _ = myself.cast(ChannelMsg::Replayed(Box::new((reader, replay.await))));
         });
     }
 

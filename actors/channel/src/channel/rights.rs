@@ -3,7 +3,7 @@
 //! Nothing is cached, so a change holds on every node as soon as it is acknowledged. The command keeps its mailbox
 //! permit during the read, which bounds the number of reads.
 
-use super::{ChannelMessage, ChannelState};
+use super::{ActiveChannel, ChannelMsg};
 use crate::mailbox_limiter::PendingReply;
 use actors_model::access::Actor;
 use actors_model::access::posting::Rights;
@@ -30,7 +30,7 @@ async fn read(store: &dyn Store, workspace: &WorkspaceId, user: &UserId) -> Resu
     Ok(Rights::new(row.as_ref().map_or(Actor::GUEST, Actor::of), settings))
 }
 
-impl ChannelState {
+impl ActiveChannel {
     /// Reads the sender's rights in the background, and then handles the command again.
     pub(super) fn read_rights(&self, command: Command, mut reply: PendingReply) {
         let Some(sender) = command.sender.clone() else { return };
@@ -42,7 +42,7 @@ impl ChannelState {
                 Ok(rights) => {
                     reply.rights = Some(Box::new(rights));
                     // If the actor has ended, the reply is dropped and the caller retries.
-                    let _ = myself.cast(ChannelMessage::Do(command, reply));
+                    let _ = myself.cast(ChannelMsg::Execute(command, reply));
                 }
             }
         });

@@ -1,11 +1,11 @@
 //! Handles a store that fails during an append. The outcome stays unknown until the store is back, and until then no
 //! other batch may be built (the unknown-outcome rule, F5). Callers do not wait that long.
 
-use super::ChannelState;
+use super::ActiveChannel;
 use actors_store::StoreError;
 use proto::refusal::Refusal;
 
-impl ChannelState {
+impl ActiveChannel {
     /// Replies to all waiting callers. Commands that are already sequenced get an unknown outcome. All others are
     /// refused, as are new commands until the batch in flight completes.
     pub(super) fn stall(&mut self, error: &StoreError) {

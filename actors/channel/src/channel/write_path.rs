@@ -7,11 +7,11 @@ use super::load::RowRead;
 use super::log::StagedEvent;
 use super::recent::RecentEvents;
 use super::reply_guard::ReplyGuard;
-use super::{ChannelArgs, ChannelMessage, ChannelState, HotState, injected_bugs, load};
-use crate::aliases::{AwayChanged, TailConfirmed};
+use super::{ActiveChannel, ChannelMsg, ChannelSetup, HotState, injected_bugs, load};
 use crate::consumer::fresh::is_post;
 use crate::mailbox_limiter::PendingReply;
 use crate::presence;
+use crate::slot::SlotMsg;
 use crate::trace_buffer::{TraceSpan, TraceStage};
 use actors_model::aggregate::{Decision, EventDraft, LoadedRow, MissingRow, parking_key_for};
 use actors_model::command::{Command, CommandResult};
@@ -40,7 +40,7 @@ pub struct UnconfirmedReply {
     tail: u64,
 }
 
-impl ChannelState {
+impl ActiveChannel {
     /// Handles a command: replies at once, parks it, or stages its event for the next batch.
     pub(crate) fn handle_command(&mut self, command: Command, reply: PendingReply) {
         self.busy_at = self.args.host().monotonic();
@@ -151,7 +151,7 @@ impl ChannelState {
         if let Some(staged) = hot.log.newest_pending() {
             return staged.idle.push((command, reply, answer));
         }
-        let (ownership, slot) = (self.args.appender().ownership().clone(), self.args.slot);
+        let (ownership, slot) = (self.args.appender.ownership().clone(), self.args.slot);
         if hot.log.has_written() && ownership.is_fresh(slot) {
             return reply.answer(answer);
         }
@@ -161,7 +161,7 @@ impl ChannelState {
         self.args.host().spawn("channel look", async move {
             // If the actor has ended or the slot has moved, the reply is dropped and the caller retries.
             if ownership.still_owns(slot).await {
-                let _ = myself.cast(TailConfirmed(unconfirmed, load::tail(&*store, &id).await));
+                let _ = myself.cast(ChannelMsg::TailConfirmed(unconfirmed, load::tail(&*store, &id).await));
             }
         });
     }
@@ -219,9 +219,9 @@ impl ChannelState {
         let row = load::cached_row(router, store, self.args.id.clone(), need.clone(), durable);
         let failed = Err(StoreError::Unavailable("the task that reads a row failed".into()));
         let guard =
-            ReplyGuard::new(&self.myself, ChannelMessage::RowLoaded(read, need.clone(), Box::new(failed)));
+            ReplyGuard::new(&self.myself, ChannelMsg::RowLoaded(read, need.clone(), Box::new(failed)));
         self.args.host().spawn("channel row", async move {
-            guard.send(ChannelMessage::RowLoaded(read, need, Box::new(row.await)));
+            guard.send(ChannelMsg::RowLoaded(read, need, Box::new(row.await)));
         });
     }
 
@@ -366,7 +366,7 @@ impl ChannelState {
         if !cluster::planted!(DeliverBeforeCommit) {
             let events: Arc<[_]> = events.into();
             let bus = self.args.router.extensions().bus();
-            let copies = self.args.audience.fan_out_with(bus, &self.args.id, &events, durable);
+            let copies = self.args.subscribers.fan_out_with(bus, &self.args.id, &events, durable);
             record_fan_out(hot.aggregate.size(), copies, events.len());
             let appended = TraceSpan::for_events(&events, TraceStage::Durable, now_us, copies);
             self.args.router.trace_buffer().record(&self.args.id, ordered.into_iter().chain(appended));
@@ -437,12 +437,12 @@ fn cache_recent(recent: &mut RecentEvents, events: &[Arc<Delivery>], redacts: &[
 }
 
 /// Counts the events. Notifies consumers of a late append, and the slot of changes to a user's manual away status.
-fn report_events(args: &ChannelArgs, staged: &[StagedEvent]) {
+fn report_events(args: &ChannelSetup, staged: &[StagedEvent]) {
     metrics::counter!("waggle_events_total").increment(staged.len() as u64);
     if !args.router.is_local(args.slot) {
         args.router.changes().record_late(&args.id);
     }
     for is_away in staged.iter().filter_map(|staged| presence::manual_away_change(&staged.event)) {
-        let _ = args.slot_actor().cast(AwayChanged(args.id.clone(), is_away));
+        let _ = args.slot_actor.cast(SlotMsg::AwayChanged(args.id.clone(), is_away));
     }
 }

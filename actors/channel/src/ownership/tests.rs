@@ -71,7 +71,7 @@ fn id(name: &str) -> NodeId {
 }
 
 /// Creates node `a`, which owns all slots, and a function that advances time and returns one slot's read mode.
-fn owner(machine: &Arc<FakeMachine>) -> (OwnershipCheck, impl Fn(u64) -> ReadMode) {
+fn owner(machine: &Arc<FakeMachine>) -> (OwnershipCheck, impl Fn(u64) -> ServingMode) {
     let me = Arc::new(Node { id: id("a"), boot: BootId(1), cell: CellId::parse("c").unwrap() });
     let table = Table::new();
     let owner = Owner { node: me.clone(), epoch: 1 };
@@ -82,7 +82,7 @@ fn owner(machine: &Arc<FakeMachine>) -> (OwnershipCheck, impl Fn(u64) -> ReadMod
     let (machine, check) = (machine.clone(), ownership.clone());
     let mode = move |ms| {
         machine.passed_ms.fetch_add(ms, Relaxed);
-        check.read_mode(Slot::new(7).unwrap()).now_or_never().expect("the wait is bounded by the timeout")
+        check.serving_mode(Slot::new(7).unwrap()).now_or_never().expect("the wait is bounded by the timeout")
     };
     (ownership, mode)
 }
@@ -98,13 +98,13 @@ fn reads_are_stale_while_the_store_is_unreachable() {
     let machine = Arc::new(FakeMachine::default());
     let (ownership, mode) = owner(&machine);
     ownership.set_cell_view(cell(false));
-    assert_eq!([mode(1_999), mode(1)], [ReadMode::FRESH; 2], "the second call rereads the claim");
+    assert_eq!([mode(1_999), mode(1)], [ServingMode::Fresh; 2], "the second call rereads the claim");
     machine.is_store_down.store(true, Relaxed);
-    assert_eq!(mode(1_999), ReadMode::FRESH);
+    assert_eq!(mode(1_999), ServingMode::Fresh);
     let confirmed = STARTED_US.1 + 2_000_000;
-    assert_eq!([mode(1), mode(9_000)], [ReadMode::Stale(confirmed); 2]);
+    assert_eq!([mode(1), mode(9_000)], [ServingMode::Stale(confirmed); 2]);
     machine.is_store_down.store(false, Relaxed);
-    assert_eq!(mode(0), ReadMode::FRESH);
+    assert_eq!(mode(0), ServingMode::Fresh);
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn owner_refuses_reads_if_only_it_cannot_reach_the_store() {
     let (ownership, mode) = owner(&machine);
     ownership.set_cell_view(cell(true));
     machine.is_store_down.store(true, Relaxed);
-    assert_eq!([mode(1_999), mode(1)], [ReadMode::FRESH, ReadMode::Silent]);
+    assert_eq!([mode(1_999), mode(1)], [ServingMode::Fresh, ServingMode::Silent]);
 }
 
 #[test]
@@ -125,6 +125,6 @@ fn owner_stops_serving_a_slot_that_another_node_has_claimed() {
     ownership.set_cell_view(cell(false));
     assert_eq!(ownership.store_unreachable_since(slot), None);
     machine.other.set("b".to_owned()).unwrap();
-    assert_eq!([mode(1_999), mode(1)], [ReadMode::FRESH, ReadMode::Replaced]);
+    assert_eq!([mode(1_999), mode(1)], [ServingMode::Fresh, ServingMode::Replaced]);
     assert_eq!(ownership.store_unreachable_since(slot), Some(5), "the new owner's state applies");
 }

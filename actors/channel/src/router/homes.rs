@@ -1,8 +1,8 @@
 //! Answers whether this region serves a workspace, and tells the node's parts when that changes.
 
 use super::Router;
-use crate::aliases::Recheck;
 use crate::home::{self, Homes, Standing};
+use crate::slot::SlotMsg;
 use actors_store::{LogId, StoreError};
 use cluster::jobs::{Job, JobError, Next, Work};
 use futures::future::{BoxFuture, join_all, try_join_all};
@@ -141,7 +141,7 @@ impl Router {
         if standing.is_elsewhere() {
             for slot in home::slots(workspace) {
                 if let Some(handle) = self.0.slots[usize::from(slot.number())].lock().as_ref() {
-                    let _ = handle.actor.cast(Recheck(LogId::of_workspace(workspace)));
+                    let _ = handle.actor.cast(SlotMsg::Recheck(LogId::of_workspace(workspace)));
                 }
             }
         }

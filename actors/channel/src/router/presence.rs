@@ -7,7 +7,7 @@ use super::Router;
 use crate::channel::subscribers::GatewaySink;
 use crate::peer_protocol::{PeerAnswer, PeerCall, PeerNotice};
 use crate::presence::PresenceStatus;
-use crate::slot::SlotMessage;
+use crate::slot::SlotMsg;
 use actors_store::{LogId, StoreError};
 use proto::v1::Presence;
 use std::sync::Arc;
@@ -48,7 +48,7 @@ impl Router {
         watcher: Option<PresenceWatcher>,
     ) -> Result<PresenceStatus, StoreError> {
         self.retry(|reply| {
-            self.send(log, |permit| SlotMessage::Presence(log.clone(), watcher.clone(), reply, permit))
+            self.send(log, |permit| SlotMsg::Presence(log.clone(), watcher.clone(), reply, permit))
         })
         .await
     }
@@ -60,6 +60,6 @@ impl Router {
     }
     /// Stops presence updates to a gateway for a user whose log is on this node.
     pub fn unwatch_local(&self, log: &LogId, gateway: Arc<str>) {
-        self.notify_slot(log, |log| SlotMessage::Unwatch(log, gateway));
+        self.notify_slot(log, |log| SlotMsg::Unwatch(log, gateway));
     }
 }

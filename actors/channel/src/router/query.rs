@@ -1,7 +1,7 @@
 //! Queries a local slot.
 
 use super::{RESENDS_MAX, Router, back_off};
-use crate::ownership::ReadMode;
+use crate::ownership::ServingMode;
 use actors_store::{LogId, StoreError};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -15,13 +15,13 @@ impl Router {
         send: impl Fn(oneshot::Sender<Result<T, StoreError>>) -> Result<(), Refusal>,
     ) -> Result<(T, Option<Micros>), StoreError> {
         let refused = |why: &str| Err(StoreError::Unavailable(why.into()));
-        let stale_since = match self.0.appender.ownership().read_mode(Self::slot(log)).await {
-            ReadMode::FRESH => None,
-            ReadMode::Stale(since) => Some(since),
-            ReadMode::Silent => {
+        let stale_since = match self.0.appender.ownership().serving_mode(Self::slot(log)).await {
+            ServingMode::Fresh => None,
+            ServingMode::Stale(since) => Some(since),
+            ServingMode::Silent => {
                 return refused("the channel's owner cannot reach the store, but other nodes can");
             }
-            ReadMode::Replaced => return refused("another node owns this channel now"),
+            ServingMode::Replaced => return refused("another node owns this channel now"),
         };
         // Without the store, the home record is unreadable, and the reply says that it may be stale.
         if stale_since.is_none() {

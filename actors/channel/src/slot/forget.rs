@@ -1,10 +1,10 @@
 //! Drops a slot's state for a workspace that has left this region. Its logs may be different when it comes back.
 
-use super::SlotState;
+use super::OwnedSlot;
 use crate::home;
 use proto::id::WorkspaceId;
 
-impl SlotState {
+impl OwnedSlot {
     /// Stops the workspace's channels and drops their tails. The subscriptions end with their sessions.
     pub(super) fn forget(&mut self, workspace: &WorkspaceId) {
         self.generation += 1;

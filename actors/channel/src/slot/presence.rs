@@ -1,7 +1,6 @@
 //! The slot's handling of presence queries and watches.
 
-use super::{ChannelEntry, PresenceReply, SlotState};
-use crate::aliases::{AwayLoaded, Recheck};
+use super::{ChannelEntry, OwnedSlot, PresenceReply, SlotMsg};
 use crate::presence::{AWAY, PresenceStatus, WatchedUser};
 use crate::router::PresenceWatcher;
 use actors_store::{LogId, Store, StoreError};
@@ -13,7 +12,7 @@ async fn is_away(store: &dyn Store, log: &LogId) -> bool {
     row.is_ok_and(|row| row.is_some())
 }
 
-impl SlotState {
+impl OwnedSlot {
     /// Replies with the user's presence. Reads the store only if the user has a connection that is not idle, and the
     /// away status is not cached.
     pub(super) fn query_presence(&mut self, log: LogId, reply: PresenceReply) {
@@ -58,7 +57,7 @@ impl SlotState {
         let (store, myself) = (self.args.store().clone(), self.myself.clone());
         self.args.host().spawn("user away", async move {
             let is_away = is_away(&*store, &log).await;
-            let _ = myself.cast(AwayLoaded(log, is_away));
+            let _ = myself.cast(SlotMsg::AwayLoaded(log, is_away));
         });
     }
 
@@ -72,12 +71,12 @@ impl SlotState {
         change(watched);
         watched.set_connected(subscribers.has_active_user(), now);
         // A client may change regions without notice, and connecting there takes several long round trips.
-        watched.set_moving(subscribers.has_moving_user() || self.args.appender().ownership().spans_regions());
+        watched.set_moving(subscribers.has_moving_user() || self.args.appender.ownership().spans_regions());
         if let Some(wait) = watched.notify_watchers(log, now) {
             let (host, myself, log) = (self.args.host().clone(), self.myself.clone(), log.clone());
             self.args.host().spawn("presence look", async move {
                 host.sleep(wait).await;
-                let _ = myself.cast(Recheck(log));
+                let _ = myself.cast(SlotMsg::Recheck(log));
             });
         }
     }
@@ -85,7 +84,7 @@ impl SlotState {
     /// Removes a gateway's subscription to one log, or to all logs.
     pub(super) fn remove_subscriptions(&mut self, gateway: &str, log: Option<&LogId>) {
         let (spans_regions, now) =
-            (self.args.appender().ownership().spans_regions(), self.args.host().monotonic());
+            (self.args.appender.ownership().spans_regions(), self.args.host().monotonic());
         let mut remove = |log: &LogId, entry: &ChannelEntry| match spans_regions {
             true => self.departures.unsubscribe(log, &entry.subscribers, gateway, now),
             false => entry.subscribers.remove(gateway),

@@ -12,7 +12,7 @@ use super::remote;
 use crate::channel::append::Appender;
 use crate::config::Config;
 use crate::home;
-use crate::ownership::ReadMode;
+use crate::ownership::ServingMode;
 use crate::router::Router;
 use actors_store::{AggregateRows, Append, LogId, StoreError};
 use cluster::cache::{FastCache, Sweep, Swept};
@@ -160,7 +160,7 @@ impl ViewCache {
             return None;
         }
         let is_fresh =
-            ownership.is_fresh(slot) || Box::pin(ownership.read_mode(slot)).await == ReadMode::FRESH;
+            ownership.is_fresh(slot) || Box::pin(ownership.serving_mode(slot)).await == ServingMode::Fresh;
         let epoch = router.table().now().owner(slot)?.epoch;
         (is_fresh && router.is_local(slot)).then(|| home::epoch(standing.generation(), epoch))
     }
