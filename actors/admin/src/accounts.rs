@@ -14,13 +14,61 @@ use serde_json::Value;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Show(Workspace) -> Account = "user.account" as "user account", ManageWorkspace, Read, Administer;
-    SendLink(Manager) -> Changed = "user.send_link" as "user send-link", ManageWorkspace, Change, Administer;
-    EndSessions(Manager) -> Ended = "user.end_sessions" as "user end-sessions", ManageWorkspace, Change, Administer;
-    ResetTwoFactor(Manager) -> Changed = "user.reset_two_factor" as "user reset-two-factor",
-        ManageWorkspace, Change, Administer;
-    ShowPolicy(Workspace) -> Policy = "two_factor.show" as "two-factor show", ManageWorkspace, Read, Administer;
-    SetPolicy(Manager) -> Policy = "two_factor.set" as "two-factor set", ManageWorkspace, Change, Own;
+
+    Show {
+        verb: "user.account",
+        words: "user account",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Administer,
+        apply_takes: (Workspace),
+        output: Account,
+    }
+    SendLink {
+        verb: "user.send_link",
+        words: "user send-link",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Changed,
+    }
+    EndSessions {
+        verb: "user.end_sessions",
+        words: "user end-sessions",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Ended,
+    }
+    ResetTwoFactor {
+        verb: "user.reset_two_factor",
+        words: "user reset-two-factor",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Changed,
+    }
+    ShowPolicy {
+        verb: "two_factor.show",
+        words: "two-factor show",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Administer,
+        apply_takes: (Workspace),
+        output: Policy,
+    }
+    SetPolicy {
+        verb: "two_factor.set",
+        words: "two-factor set",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Own,
+        apply_takes: (Manager),
+        output: Policy,
+    }
 }
 
 arguments! {

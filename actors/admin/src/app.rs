@@ -32,10 +32,43 @@ const HANDLE_NUMBER_MAX: usize = 100;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Create(Workspace) -> Changed = "app.create" as "app create", ManageWorkspace, Change, InstallApps with to_request;
-    Change(Manager) -> Changed = "app.change" as "app change", ManageWorkspace, Change, Administer;
-    Install(Workspace) -> Changed = "app.install" as "app install", Operate, Change;
-    List(Workspace) -> Page<Listed> = "app.list" as "app list", ManageWorkspace, Read, Administer;
+
+    Create {
+        verb: "app.create",
+        words: "app create",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: InstallApps,
+        apply_takes: (Workspace),
+        output: Changed,
+        request: to_request,
+    }
+    Change {
+        verb: "app.change",
+        words: "app change",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Changed,
+    }
+    Install {
+        verb: "app.install",
+        words: "app install",
+        right: Operate,
+        effect: Change,
+        apply_takes: (Workspace),
+        output: Changed,
+    }
+    List {
+        verb: "app.list",
+        words: "app list",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Administer,
+        apply_takes: (Workspace),
+        output: Page<Listed>,
+    }
 }
 
 arguments! {

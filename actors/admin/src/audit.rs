@@ -28,7 +28,14 @@ pub const PAGE_ENTRIES_MAX: u64 = 100;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    List(Context) -> Value = "audit.list", Observe, Read;
+
+    List {
+        verb: "audit.list",
+        right: Observe,
+        effect: Read,
+        apply_takes: (Context),
+        output: Value,
+    }
 }
 
 /// Writes to the audit log. Concurrent writes through one instance and its clones share appends.

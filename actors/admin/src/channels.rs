@@ -30,11 +30,50 @@ const STATES: [&str; 2] = ["active", "archived"];
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Create(Manager) -> Created = "channel.create" as "channel create", ManageWorkspace, Change, Administer;
-    List(Manager) -> Page<Listed> = "channel.list" as "channel list", Observe, Read, Administer;
-    Join(Manager) -> Joined = "channel.join" as "channel join", ManageWorkspace, Change, Administer;
-    Members(Manager) -> Page<users::Listed> = "channel.members" as "channel members", ManageWorkspace, Read, Administer;
-    Show(Workspace) -> Shown = "channel.show", Inspect, Read;
+
+    Create {
+        verb: "channel.create",
+        words: "channel create",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Created,
+    }
+    List {
+        verb: "channel.list",
+        words: "channel list",
+        right: Observe,
+        effect: Read,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Page<Listed>,
+    }
+    Join {
+        verb: "channel.join",
+        words: "channel join",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Joined,
+    }
+    Members {
+        verb: "channel.members",
+        words: "channel members",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Page<users::Listed>,
+    }
+    Show {
+        verb: "channel.show",
+        right: Inspect,
+        effect: Read,
+        apply_takes: (Workspace),
+        output: Shown,
+    }
 }
 
 arguments! {

@@ -19,12 +19,52 @@ use serde_json::json;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    DeleteChannel(Manager) -> Planned = "channel.delete" as "channel delete",
-        ManageWorkspace, ChangeOrDryRun, Administer;
-    EraseUser(Workspace) -> Planned = "user.erase" as "user erase", ManageWorkspace, ChangeOrDryRun, Own;
-    DeleteWorkspace(Context) -> Planned = "workspace.delete" as "workspace delete", Operate, ChangeOrDryRun, Own;
-    List(Context) -> Page<Progress> = "deletion.list" as "workspace deletions", Inspect, FrequentRead, Administer;
-    Rename(Workspace) -> Renamed = "workspace.rename" as "workspace rename", ManageWorkspace, Change, Own;
+
+    DeleteChannel {
+        verb: "channel.delete",
+        words: "channel delete",
+        right: ManageWorkspace,
+        effect: ChangeOrDryRun,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Planned,
+    }
+    EraseUser {
+        verb: "user.erase",
+        words: "user erase",
+        right: ManageWorkspace,
+        effect: ChangeOrDryRun,
+        administrators: Own,
+        apply_takes: (Workspace),
+        output: Planned,
+    }
+    DeleteWorkspace {
+        verb: "workspace.delete",
+        words: "workspace delete",
+        right: Operate,
+        effect: ChangeOrDryRun,
+        administrators: Own,
+        apply_takes: (Context),
+        output: Planned,
+    }
+    List {
+        verb: "deletion.list",
+        words: "workspace deletions",
+        right: Inspect,
+        effect: FrequentRead,
+        administrators: Administer,
+        apply_takes: (Context),
+        output: Page<Progress>,
+    }
+    Rename {
+        verb: "workspace.rename",
+        words: "workspace rename",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Own,
+        apply_takes: (Workspace),
+        output: Renamed,
+    }
 }
 
 /// Maximum number of a channel's earlier names that a deletion looks for in the operators' audit log.

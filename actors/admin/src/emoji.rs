@@ -21,10 +21,43 @@ use std::collections::BTreeMap;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Add(Manager) -> Changed = "emoji.add" as "emoji add", ManageWorkspace, Change, EditEmoji;
-    Rename(Manager) -> Changed = "emoji.rename" as "emoji rename", ManageWorkspace, Change, EditEmoji;
-    Remove(Manager) -> Changed = "emoji.remove" as "emoji remove", ManageWorkspace, Change, EditEmoji;
-    List(Manager) -> Page<Listed> = "emoji.list" as "emoji list", ManageWorkspace, Read, EditEmoji;
+
+    Add {
+        verb: "emoji.add",
+        words: "emoji add",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: EditEmoji,
+        apply_takes: (Manager),
+        output: Changed,
+    }
+    Rename {
+        verb: "emoji.rename",
+        words: "emoji rename",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: EditEmoji,
+        apply_takes: (Manager),
+        output: Changed,
+    }
+    Remove {
+        verb: "emoji.remove",
+        words: "emoji remove",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: EditEmoji,
+        apply_takes: (Manager),
+        output: Changed,
+    }
+    List {
+        verb: "emoji.list",
+        words: "emoji list",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: EditEmoji,
+        apply_takes: (Manager),
+        output: Page<Listed>,
+    }
 }
 
 arguments! {

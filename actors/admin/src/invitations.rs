@@ -11,9 +11,34 @@ use proto::id::WorkspaceId;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Create(Manager) -> Issued = "invitation.create" as "invitation create", ManageWorkspace, Change, Administer;
-    List(Manager) -> Page<Listed> = "invitation.list" as "invitation list", ManageWorkspace, Read, Administer;
-    Revoke(Workspace) -> Changed = "invitation.revoke" as "invitation revoke", ManageWorkspace, Change, Administer;
+
+    Create {
+        verb: "invitation.create",
+        words: "invitation create",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Issued,
+    }
+    List {
+        verb: "invitation.list",
+        words: "invitation list",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Page<Listed>,
+    }
+    Revoke {
+        verb: "invitation.revoke",
+        words: "invitation revoke",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Workspace),
+        output: Changed,
+    }
 }
 
 arguments! {

@@ -14,8 +14,23 @@ const RATE_MAX: u64 = 1_000_000_000_000;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Show(Workspace) -> Limits = "limits.show", Operate, Read;
-    Set(Workspace) -> Limits = "limits.set" as "workspace limit", Operate, Change with to_request;
+
+    Show {
+        verb: "limits.show",
+        right: Operate,
+        effect: Read,
+        apply_takes: (Workspace),
+        output: Limits,
+    }
+    Set {
+        verb: "limits.set",
+        words: "workspace limit",
+        right: Operate,
+        effect: Change,
+        apply_takes: (Workspace),
+        output: Limits,
+        request: to_request,
+    }
 }
 
 arguments! {

@@ -22,11 +22,44 @@ const LINK_FILES: usize = 200;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    DeleteMessage(Manager) -> Changed = "message.delete" as "message delete", ManageWorkspace, Change, Moderate;
-    DeleteFile(Manager) -> Changed = "file.delete" as "file delete", ManageWorkspace, Change, Moderate;
+
+    DeleteMessage {
+        verb: "message.delete",
+        words: "message delete",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Moderate,
+        apply_takes: (Manager),
+        output: Changed,
+    }
+    DeleteFile {
+        verb: "file.delete",
+        words: "file delete",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Moderate,
+        apply_takes: (Manager),
+        output: Changed,
+    }
     // Revoking a link shows nothing of the file, so an administrator may do it to one that they cannot read.
-    Unpublish(Workspace) -> Changed = "file.unpublish" as "file unpublish", ManageWorkspace, Change, Moderate;
-    Links(Manager) -> Page<Link> = "file.links" as "file links", ManageWorkspace, Read, Moderate;
+    Unpublish {
+        verb: "file.unpublish",
+        words: "file unpublish",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Moderate,
+        apply_takes: (Workspace),
+        output: Changed,
+    }
+    Links {
+        verb: "file.links",
+        words: "file links",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Moderate,
+        apply_takes: (Manager),
+        output: Page<Link>,
+    }
 }
 
 /// Parses the argument `ts`.

@@ -21,8 +21,25 @@ const NONE: &str = "none";
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Show(Manager) -> Shown = "settings.show" as "settings show", ManageWorkspace, Read, Act;
-    Set(Manager) -> Shown = "settings.set" as "settings set", ManageWorkspace, Change, Administer;
+
+    Show {
+        verb: "settings.show",
+        words: "settings show",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Act,
+        apply_takes: (Manager),
+        output: Shown,
+    }
+    Set {
+        verb: "settings.set",
+        words: "settings set",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Shown,
+    }
 }
 
 arguments! {

@@ -15,8 +15,25 @@ const USERS_MAX: usize = 100;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Show(Manager) -> Rule = "channel.posting.show", ManageWorkspace, Read, Act;
-    Set(Manager) -> Rule = "channel.posting" as "channel posting", ManageWorkspace, Change, Administer with to_request;
+
+    Show {
+        verb: "channel.posting.show",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Act,
+        apply_takes: (Manager),
+        output: Rule,
+    }
+    Set {
+        verb: "channel.posting",
+        words: "channel posting",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Rule,
+        request: to_request,
+    }
 }
 
 arguments! {

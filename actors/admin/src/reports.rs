@@ -36,9 +36,33 @@ const TEXT_CHARS_MAX: usize = 1000;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Create(Context, Identity) -> Changed = "message.report", ManageWorkspace, Change, SignIn;
-    List(Manager) -> Page<Listed> = "report.list" as "report list", ManageWorkspace, Read, Moderate;
-    Resolve(Manager) -> Changed = "report.resolve" as "report resolve", ManageWorkspace, Change, Moderate;
+
+    Create {
+        verb: "message.report",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: SignIn,
+        apply_takes: (Context, Identity),
+        output: Changed,
+    }
+    List {
+        verb: "report.list",
+        words: "report list",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Moderate,
+        apply_takes: (Manager),
+        output: Page<Listed>,
+    }
+    Resolve {
+        verb: "report.resolve",
+        words: "report resolve",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Moderate,
+        apply_takes: (Manager),
+        output: Changed,
+    }
 }
 
 /// The data of a report's item. The deletion of a channel or a person finds the item by these names.

@@ -10,9 +10,26 @@ use serde_json::Value;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Show(Workspace) -> Setting = "retention.show", ManageWorkspace, Read, Administer;
+
+    Show {
+        verb: "retention.show",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Administer,
+        apply_takes: (Workspace),
+        output: Setting,
+    }
     // It also deletes the messages of private conversations.
-    Set(Workspace) -> Setting = "retention.set" as "workspace retention", ManageWorkspace, Change, Own with to_request;
+    Set {
+        verb: "retention.set",
+        words: "workspace retention",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Own,
+        apply_takes: (Workspace),
+        output: Setting,
+        request: to_request,
+    }
 }
 
 arguments! {

@@ -17,8 +17,23 @@ use std::collections::BTreeMap;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Revoke(Context) -> Revoked = "operator.revoke" as "operator revoke", Operate, Change;
-    List(Context) -> Page<Revoked> = "operator.revoked" as "operator revoked", Operate, Read;
+
+    Revoke {
+        verb: "operator.revoke",
+        words: "operator revoke",
+        right: Operate,
+        effect: Change,
+        apply_takes: (Context),
+        output: Revoked,
+    }
+    List {
+        verb: "operator.revoked",
+        words: "operator revoked",
+        right: Operate,
+        effect: Read,
+        apply_takes: (Context),
+        output: Page<Revoked>,
+    }
 }
 
 /// A node's copy of the list: the time of the revocation, by the certificate's id.

@@ -11,8 +11,25 @@ use serde::Serialize;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Assign(Manager) -> Assigned = "user.role" as "user role", ManageWorkspace, Change, Administer;
-    Transfer(Manager) -> Assigned = "workspace.transfer" as "workspace transfer", ManageWorkspace, Change, Own;
+
+    Assign {
+        verb: "user.role",
+        words: "user role",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Assigned,
+    }
+    Transfer {
+        verb: "workspace.transfer",
+        words: "workspace transfer",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Own,
+        apply_takes: (Manager),
+        output: Assigned,
+    }
 }
 
 #[derive(Serialize)]

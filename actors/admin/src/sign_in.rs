@@ -20,9 +20,31 @@ const EXAMINED_MAX: u64 = 50;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Create(Workspace) -> Link = "user.link" as "user link", ManageWorkspace, Change;
-    CreateFirst(Manager) -> Link = "user.first_link", ManageWorkspace, Change, Own;
-    ListUnused(Manager) -> Page<Listed> = "user.list_unused", ManageWorkspace, Read, Own;
+
+    Create {
+        verb: "user.link",
+        words: "user link",
+        right: ManageWorkspace,
+        effect: Change,
+        apply_takes: (Workspace),
+        output: Link,
+    }
+    CreateFirst {
+        verb: "user.first_link",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Own,
+        apply_takes: (Manager),
+        output: Link,
+    }
+    ListUnused {
+        verb: "user.list_unused",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Own,
+        apply_takes: (Manager),
+        output: Page<Listed>,
+    }
 }
 
 arguments! {

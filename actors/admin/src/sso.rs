@@ -16,17 +16,97 @@ use serde::Serialize;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Show(Workspace) -> Shown = "sso.show" as "sso show", ManageWorkspace, Read, Own;
-    Set(Workspace) -> Shown = "sso.set" as "sso set", ManageWorkspace, Change, Own;
-    Remove(Workspace) -> Shown = "sso.remove" as "sso remove", ManageWorkspace, Change, Own;
-    People(Workspace) -> Page<Person> = "sso.people" as "sso people", ManageWorkspace, Read, Own;
-    Duplicates(Workspace) -> Page<Duplicate> = "sso.duplicates" as "sso duplicates", ManageWorkspace, Read, Own;
-    EndSessions(Workspace) -> Ended = "sso.end_sessions" as "sso end-sessions", ManageWorkspace, Change, Own;
+
+    Show {
+        verb: "sso.show",
+        words: "sso show",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Own,
+        apply_takes: (Workspace),
+        output: Shown,
+    }
+    Set {
+        verb: "sso.set",
+        words: "sso set",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Own,
+        apply_takes: (Workspace),
+        output: Shown,
+    }
+    Remove {
+        verb: "sso.remove",
+        words: "sso remove",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Own,
+        apply_takes: (Workspace),
+        output: Shown,
+    }
+    People {
+        verb: "sso.people",
+        words: "sso people",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Own,
+        apply_takes: (Workspace),
+        output: Page<Person>,
+    }
+    Duplicates {
+        verb: "sso.duplicates",
+        words: "sso duplicates",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Own,
+        apply_takes: (Workspace),
+        output: Page<Duplicate>,
+    }
+    EndSessions {
+        verb: "sso.end_sessions",
+        words: "sso end-sessions",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Own,
+        apply_takes: (Workspace),
+        output: Ended,
+    }
     // The URL gives access to the account, so owners do not get it.
-    Link(Workspace) -> Ticket = "sso.link" as "sso link", ManageWorkspace, Change;
-    Unlink(Workspace) -> Changed = "sso.unlink" as "sso unlink", ManageWorkspace, Change, Own;
-    CreateToken(Workspace) -> Token = "scim.token.create" as "scim create-token", ManageWorkspace, Change, Own;
-    RevokeToken(Workspace) -> Changed = "scim.token.revoke" as "scim revoke-token", ManageWorkspace, Change, Own;
+    Link {
+        verb: "sso.link",
+        words: "sso link",
+        right: ManageWorkspace,
+        effect: Change,
+        apply_takes: (Workspace),
+        output: Ticket,
+    }
+    Unlink {
+        verb: "sso.unlink",
+        words: "sso unlink",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Own,
+        apply_takes: (Workspace),
+        output: Changed,
+    }
+    CreateToken {
+        verb: "scim.token.create",
+        words: "scim create-token",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Own,
+        apply_takes: (Workspace),
+        output: Token,
+    }
+    RevokeToken {
+        verb: "scim.token.revoke",
+        words: "scim revoke-token",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Own,
+        apply_takes: (Workspace),
+        output: Changed,
+    }
 }
 
 arguments! {

@@ -13,9 +13,33 @@ use serde::Serialize;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Show(Workspace) -> Shown = "storage.show" as "workspace storage", ManageWorkspace, Read, Administer;
-    SetQuota(Workspace) -> NewQuota = "storage.quota" as "workspace quota", Operate, Change;
-    SetUserQuota(Manager) -> NewQuota = "storage.user_quota" as "user quota", ManageWorkspace, Change, Administer;
+
+    Show {
+        verb: "storage.show",
+        words: "workspace storage",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Administer,
+        apply_takes: (Workspace),
+        output: Shown,
+    }
+    SetQuota {
+        verb: "storage.quota",
+        words: "workspace quota",
+        right: Operate,
+        effect: Change,
+        apply_takes: (Workspace),
+        output: NewQuota,
+    }
+    SetUserQuota {
+        verb: "storage.user_quota",
+        words: "user quota",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: NewQuota,
+    }
 }
 
 /// Maximum number of users in a result, and of those whose rows are read concurrently.

@@ -30,11 +30,52 @@ const NEEDS_BOT: &str = "requires a bot user; create one with `user create --bot
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Create(Manager) -> Created = "token.create" as "token create", ManageWorkspace, Change, Administer;
-    Revoke(Context, Identity) -> Revoked = "token.revoke" as "token revoke", Operate, Change, Administer;
-    List(Manager) -> Page<Listed> = "token.list" as "token list", ManageWorkspace, Read, Administer;
-    CreateWebhook(Manager) -> Webhook = "webhook.create" as "webhook create", ManageWorkspace, Change, Administer;
-    ListWebhooks(Manager) -> Page<ListedWebhook> = "webhook.list" as "webhook list", ManageWorkspace, Read, Administer;
+
+    Create {
+        verb: "token.create",
+        words: "token create",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Created,
+    }
+    Revoke {
+        verb: "token.revoke",
+        words: "token revoke",
+        right: Operate,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Context, Identity),
+        output: Revoked,
+    }
+    List {
+        verb: "token.list",
+        words: "token list",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Page<Listed>,
+    }
+    CreateWebhook {
+        verb: "webhook.create",
+        words: "webhook create",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Webhook,
+    }
+    ListWebhooks {
+        verb: "webhook.list",
+        words: "webhook list",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Page<ListedWebhook>,
+    }
 }
 
 arguments! {

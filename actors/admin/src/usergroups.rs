@@ -18,11 +18,52 @@ const GROUPS_PER_PAGE: usize = 32;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    List(Manager) -> Page<Listed> = "usergroup.list" as "usergroup list", ManageWorkspace, Read, Administer;
-    Create(Manager) -> Changed = "usergroup.create" as "usergroup create", ManageWorkspace, Change, Administer;
-    Change(Manager) -> Changed = "usergroup.change" as "usergroup change", ManageWorkspace, Change, Administer;
-    Add(Manager) -> Changed = "usergroup.add" as "usergroup add", ManageWorkspace, Change, Administer;
-    Remove(Manager) -> Changed = "usergroup.remove" as "usergroup remove", ManageWorkspace, Change, Administer;
+
+    List {
+        verb: "usergroup.list",
+        words: "usergroup list",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Page<Listed>,
+    }
+    Create {
+        verb: "usergroup.create",
+        words: "usergroup create",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Changed,
+    }
+    Change {
+        verb: "usergroup.change",
+        words: "usergroup change",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Changed,
+    }
+    Add {
+        verb: "usergroup.add",
+        words: "usergroup add",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Changed,
+    }
+    Remove {
+        verb: "usergroup.remove",
+        words: "usergroup remove",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Changed,
+    }
 }
 
 arguments! {

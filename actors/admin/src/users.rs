@@ -27,12 +27,59 @@ const STATES: [&str; 2] = ["active", "deactivated"];
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Create(Manager) -> Created = "user.create" as "user create", ManageWorkspace, Change, Administer;
-    Rename(Manager) -> Changed = "user.rename" as "user rename", ManageWorkspace, Change, Administer;
-    Deactivate(Manager) -> Standing = "user.deactivate" as "user deactivate", ManageWorkspace, Change, Administer;
-    Reactivate(Manager) -> Standing = "user.reactivate" as "user reactivate", ManageWorkspace, Change, Administer;
-    List(Manager) -> Page<Listed> = "user.list" as "user list", Observe, Read, Administer;
-    Show(Workspace) -> Shown = "user.show", Inspect, Read;
+
+    Create {
+        verb: "user.create",
+        words: "user create",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Created,
+    }
+    Rename {
+        verb: "user.rename",
+        words: "user rename",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Changed,
+    }
+    Deactivate {
+        verb: "user.deactivate",
+        words: "user deactivate",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Standing,
+    }
+    Reactivate {
+        verb: "user.reactivate",
+        words: "user reactivate",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Standing,
+    }
+    List {
+        verb: "user.list",
+        words: "user list",
+        right: Observe,
+        effect: Read,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Page<Listed>,
+    }
+    Show {
+        verb: "user.show",
+        right: Inspect,
+        effect: Read,
+        apply_takes: (Workspace),
+        output: Shown,
+    }
 }
 
 arguments! {

@@ -17,11 +17,47 @@ use serde_json::Value;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Create(Context) -> Created = "workspace.create" as "workspace create", Operate, Change with to_request;
-    CreateIn(Context) -> Created = "workspace.create_in", Operate, Change;
-    List(Context) -> Page<Listed> = "workspace.list" as "workspace list", Observe, Read;
-    Show(Workspace) -> Shown = "workspace.show", Inspect, Read, Administer;
-    Count(Context) -> Page<Counted> = "store.stat" as "store stat", Operate, Read;
+
+    Create {
+        verb: "workspace.create",
+        words: "workspace create",
+        right: Operate,
+        effect: Change,
+        apply_takes: (Context),
+        output: Created,
+        request: to_request,
+    }
+    CreateIn {
+        verb: "workspace.create_in",
+        right: Operate,
+        effect: Change,
+        apply_takes: (Context),
+        output: Created,
+    }
+    List {
+        verb: "workspace.list",
+        words: "workspace list",
+        right: Observe,
+        effect: Read,
+        apply_takes: (Context),
+        output: Page<Listed>,
+    }
+    Show {
+        verb: "workspace.show",
+        right: Inspect,
+        effect: Read,
+        administrators: Administer,
+        apply_takes: (Workspace),
+        output: Shown,
+    }
+    Count {
+        verb: "store.stat",
+        words: "store stat",
+        right: Operate,
+        effect: Read,
+        apply_takes: (Context),
+        output: Page<Counted>,
+    }
 }
 
 arguments! {

@@ -12,8 +12,23 @@ use serde_json::Value;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Show(Workspace) -> Setting = "write_behind.show", Operate, Read;
-    Set(Workspace) -> Setting = "write_behind.set" as "workspace write-behind", Operate, Change with to_request;
+
+    Show {
+        verb: "write_behind.show",
+        right: Operate,
+        effect: Read,
+        apply_takes: (Workspace),
+        output: Setting,
+    }
+    Set {
+        verb: "write_behind.set",
+        words: "workspace write-behind",
+        right: Operate,
+        effect: Change,
+        apply_takes: (Workspace),
+        output: Setting,
+        request: to_request,
+    }
 }
 
 arguments! {

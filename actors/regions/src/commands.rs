@@ -19,9 +19,31 @@ use serde::Serialize;
 
 define_commands! {
     const COMMANDS for Context;
-    Standby(Context) -> HomeRow = "workspace.standby" as "workspace standby", Operate, Change;
-    RegionStandby(Context) -> NewDefault = "region.standby" as "region standby", Operate, Change;
-    Move(Context) -> HomeRow = "workspace.move" as "workspace move", Operate, ChangeOrDryRun;
+
+    Standby {
+        verb: "workspace.standby",
+        words: "workspace standby",
+        right: Operate,
+        effect: Change,
+        apply_takes: (Context),
+        output: HomeRow,
+    }
+    RegionStandby {
+        verb: "region.standby",
+        words: "region standby",
+        right: Operate,
+        effect: Change,
+        apply_takes: (Context),
+        output: NewDefault,
+    }
+    Move {
+        verb: "workspace.move",
+        words: "workspace move",
+        right: Operate,
+        effect: ChangeOrDryRun,
+        apply_takes: (Context),
+        output: HomeRow,
+    }
 }
 
 /// Returns the commands that this crate defines.

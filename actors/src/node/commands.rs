@@ -16,18 +16,91 @@ use serde_json::{Value, json};
 
 define_commands! {
     const COMMANDS for Node;
-    Status(Node) -> Value = "cluster.status", Observe, Read;
-    Ring(Node) -> Value = "cluster.ring", Operate, Read;
-    Health(Node) -> Value = "cluster.health", Observe, Read;
-    Placement(Node) -> Value = "cluster.placement", Observe, Read;
-    Trace(Node) -> Value = "cluster.trace", Inspect, Read;
-    Forget(Node) -> Value = "cluster.forget", Operate, Change;
-    Drain(Node) -> Value = "cluster.drain", Drain, ChangeOrDryRun;
-    Undrain(Node) -> Value = "cluster.undrain", Drain, ChangeOrDryRun;
-    Rebalance(Node) -> Value = "cluster.rebalance", Operate, ChangeOrDryRun;
-    Moves(Node) -> Value = "cluster.moves", Observe, Read;
-    Latency(Node) -> NodeLatencies = "cluster.latency", Observe, FrequentRead;
-    Slots(Node) -> SlotOwners = "cluster.slots", Observe, FrequentRead;
+
+    Status {
+        verb: "cluster.status",
+        right: Observe,
+        effect: Read,
+        apply_takes: (Node),
+        output: Value,
+    }
+    Ring {
+        verb: "cluster.ring",
+        right: Operate,
+        effect: Read,
+        apply_takes: (Node),
+        output: Value,
+    }
+    Health {
+        verb: "cluster.health",
+        right: Observe,
+        effect: Read,
+        apply_takes: (Node),
+        output: Value,
+    }
+    Placement {
+        verb: "cluster.placement",
+        right: Observe,
+        effect: Read,
+        apply_takes: (Node),
+        output: Value,
+    }
+    Trace {
+        verb: "cluster.trace",
+        right: Inspect,
+        effect: Read,
+        apply_takes: (Node),
+        output: Value,
+    }
+    Forget {
+        verb: "cluster.forget",
+        right: Operate,
+        effect: Change,
+        apply_takes: (Node),
+        output: Value,
+    }
+    Drain {
+        verb: "cluster.drain",
+        right: Drain,
+        effect: ChangeOrDryRun,
+        apply_takes: (Node),
+        output: Value,
+    }
+    Undrain {
+        verb: "cluster.undrain",
+        right: Drain,
+        effect: ChangeOrDryRun,
+        apply_takes: (Node),
+        output: Value,
+    }
+    Rebalance {
+        verb: "cluster.rebalance",
+        right: Operate,
+        effect: ChangeOrDryRun,
+        apply_takes: (Node),
+        output: Value,
+    }
+    Moves {
+        verb: "cluster.moves",
+        right: Observe,
+        effect: Read,
+        apply_takes: (Node),
+        output: Value,
+    }
+    Latency {
+        verb: "cluster.latency",
+        right: Observe,
+        effect: FrequentRead,
+        apply_takes: (Node),
+        output: NodeLatencies,
+    }
+    Slots {
+        verb: "cluster.slots",
+        right: Observe,
+        effect: FrequentRead,
+        apply_takes: (Node),
+        output: SlotOwners,
+    }
 }
 
 fn own_commands() -> impl Iterator<Item = &'static Definition<Node>> {

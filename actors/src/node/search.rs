@@ -13,10 +13,39 @@ use std::sync::Arc;
 
 define_commands! {
     pub(crate) const COMMANDS for Node;
-    Status(Node) -> SearchNodes = "search.status" as "search status", Operate, Read;
-    Pause(Node) -> SearchNodes = "search.pause" as "search pause", Operate, Change;
-    Resume(Node) -> SearchNodes = "search.resume" as "search resume", Operate, Change;
-    Reindex(Node) -> SearchNodes = "search.reindex" as "search reindex", Operate, Change;
+
+    Status {
+        verb: "search.status",
+        words: "search status",
+        right: Operate,
+        effect: Read,
+        apply_takes: (Node),
+        output: SearchNodes,
+    }
+    Pause {
+        verb: "search.pause",
+        words: "search pause",
+        right: Operate,
+        effect: Change,
+        apply_takes: (Node),
+        output: SearchNodes,
+    }
+    Resume {
+        verb: "search.resume",
+        words: "search resume",
+        right: Operate,
+        effect: Change,
+        apply_takes: (Node),
+        output: SearchNodes,
+    }
+    Reindex {
+        verb: "search.reindex",
+        words: "search reindex",
+        right: Operate,
+        effect: Change,
+        apply_takes: (Node),
+        output: SearchNodes,
+    }
 }
 
 impl Node {

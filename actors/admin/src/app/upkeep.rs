@@ -18,9 +18,34 @@ use std::collections::BTreeMap;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Show(Manager) -> Shown = "app.show" as "app show", ManageWorkspace, Read, Administer;
-    Rotate(Manager) -> Changed = "app.rotate" as "app rotate", ManageWorkspace, Change, Administer;
-    Remove(Manager) -> Changed = "app.remove" as "app remove", ManageWorkspace, Change, Administer;
+
+    Show {
+        verb: "app.show",
+        words: "app show",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Shown,
+    }
+    Rotate {
+        verb: "app.rotate",
+        words: "app rotate",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Changed,
+    }
+    Remove {
+        verb: "app.remove",
+        words: "app remove",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Changed,
+    }
 }
 
 const CREDENTIALS: [&str; 3] = ["tokens", "signing-secret", "client-secret"];

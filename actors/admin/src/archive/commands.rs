@@ -9,18 +9,91 @@ use serde_json::Value;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Users(Context) -> Value = "archive.users", Operate, Batch;
-    Conversation(Context) -> Value = "archive.conversation", Operate, Batch;
-    Messages(Context) -> Value = "archive.messages", Operate, Batch;
-    Reactions(Context) -> Value = "archive.reactions", Operate, Batch;
-    Settle(Context) -> Value = "archive.settle", Operate, Batch;
-    Files(Context) -> Value = "archive.files", Operate, Batch;
-    FileContent(Context) -> Value = "archive.file_content", Operate, Batch;
-    CheckFiles(Context) -> Value = "archive.check_files", Operate, FrequentRead;
-    ListUsers(Context) -> Value = "archive.list_users", Operate, FrequentRead;
-    ListConversations(Context) -> Value = "archive.list", Operate, FrequentRead;
-    ListMembers(Context) -> Value = "archive.members", Operate, FrequentRead;
-    History(Context) -> Value = "archive.history", Operate, FrequentRead;
+
+    Users {
+        verb: "archive.users",
+        right: Operate,
+        effect: Batch,
+        apply_takes: (Context),
+        output: Value,
+    }
+    Conversation {
+        verb: "archive.conversation",
+        right: Operate,
+        effect: Batch,
+        apply_takes: (Context),
+        output: Value,
+    }
+    Messages {
+        verb: "archive.messages",
+        right: Operate,
+        effect: Batch,
+        apply_takes: (Context),
+        output: Value,
+    }
+    Reactions {
+        verb: "archive.reactions",
+        right: Operate,
+        effect: Batch,
+        apply_takes: (Context),
+        output: Value,
+    }
+    Settle {
+        verb: "archive.settle",
+        right: Operate,
+        effect: Batch,
+        apply_takes: (Context),
+        output: Value,
+    }
+    Files {
+        verb: "archive.files",
+        right: Operate,
+        effect: Batch,
+        apply_takes: (Context),
+        output: Value,
+    }
+    FileContent {
+        verb: "archive.file_content",
+        right: Operate,
+        effect: Batch,
+        apply_takes: (Context),
+        output: Value,
+    }
+    CheckFiles {
+        verb: "archive.check_files",
+        right: Operate,
+        effect: FrequentRead,
+        apply_takes: (Context),
+        output: Value,
+    }
+    ListUsers {
+        verb: "archive.list_users",
+        right: Operate,
+        effect: FrequentRead,
+        apply_takes: (Context),
+        output: Value,
+    }
+    ListConversations {
+        verb: "archive.list",
+        right: Operate,
+        effect: FrequentRead,
+        apply_takes: (Context),
+        output: Value,
+    }
+    ListMembers {
+        verb: "archive.members",
+        right: Operate,
+        effect: FrequentRead,
+        apply_takes: (Context),
+        output: Value,
+    }
+    History {
+        verb: "archive.history",
+        right: Operate,
+        effect: FrequentRead,
+        apply_takes: (Context),
+        output: Value,
+    }
 }
 
 pub(crate) const CHECKS: &[Definition<Context>] = &[

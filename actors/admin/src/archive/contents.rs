@@ -17,10 +17,35 @@ use serde_json::{Value, json};
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    ReadFile(Workspace) -> Value = "archive.read_file", Operate, FrequentRead;
-    ListReadable(Context) -> Value = "archive.list_readable", Operate, FrequentRead;
-    Person(Workspace) -> Value = "archive.person", Operate, FrequentRead;
-    PersonalItems(Workspace) -> Value = "archive.personal_items", Operate, FrequentRead;
+
+    ReadFile {
+        verb: "archive.read_file",
+        right: Operate,
+        effect: FrequentRead,
+        apply_takes: (Workspace),
+        output: Value,
+    }
+    ListReadable {
+        verb: "archive.list_readable",
+        right: Operate,
+        effect: FrequentRead,
+        apply_takes: (Context),
+        output: Value,
+    }
+    Person {
+        verb: "archive.person",
+        right: Operate,
+        effect: FrequentRead,
+        apply_takes: (Workspace),
+        output: Value,
+    }
+    PersonalItems {
+        verb: "archive.personal_items",
+        right: Operate,
+        effect: FrequentRead,
+        apply_takes: (Workspace),
+        output: Value,
+    }
 }
 
 /// Size of the content in one response, before base64.

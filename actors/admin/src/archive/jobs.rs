@@ -15,12 +15,57 @@ use serde::Serialize;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Export(Context, Identity) -> Changed = "export.start", ManageWorkspace, Change, Administer;
-    PersonalExport(Context, Identity) -> Changed = "export.personal", ManageWorkspace, Change, SignIn;
-    Upload(Context, Identity) -> Reserved = "import.upload", ManageWorkspace, Change, Administer;
-    Import(Context, Identity) -> Changed = "import.start", ManageWorkspace, Change, Administer;
-    List(Manager) -> Page<Listed> = "archives.list" as "workspace archives", ManageWorkspace, FrequentRead, SignIn;
-    Delete(Manager) -> Changed = "archives.delete" as "workspace delete-archive", ManageWorkspace, Change, SignIn;
+
+    Export {
+        verb: "export.start",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Context, Identity),
+        output: Changed,
+    }
+    PersonalExport {
+        verb: "export.personal",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: SignIn,
+        apply_takes: (Context, Identity),
+        output: Changed,
+    }
+    Upload {
+        verb: "import.upload",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Context, Identity),
+        output: Reserved,
+    }
+    Import {
+        verb: "import.start",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Context, Identity),
+        output: Changed,
+    }
+    List {
+        verb: "archives.list",
+        words: "workspace archives",
+        right: ManageWorkspace,
+        effect: FrequentRead,
+        administrators: SignIn,
+        apply_takes: (Manager),
+        output: Page<Listed>,
+    }
+    Delete {
+        verb: "archives.delete",
+        words: "workspace delete-archive",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: SignIn,
+        apply_takes: (Manager),
+        output: Changed,
+    }
 }
 
 /// Maximum number of an administrator's exports, and of their imports.

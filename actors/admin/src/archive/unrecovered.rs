@@ -13,7 +13,14 @@ use serde_json::Value;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Unrecovered(Workspace) -> Texts = "archive.unrecovered", Operate, FrequentRead;
+
+    Unrecovered {
+        verb: "archive.unrecovered",
+        right: Operate,
+        effect: FrequentRead,
+        apply_takes: (Workspace),
+        output: Texts,
+    }
 }
 
 /// Maximum number of texts that one request examines.

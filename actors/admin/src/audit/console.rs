@@ -29,7 +29,15 @@ const NAME_CHARS_MAX: usize = 64;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Revoke(Context) -> Revoked = "console.revoke" as "console revoke", Operate, Change;
+
+    Revoke {
+        verb: "console.revoke",
+        words: "console revoke",
+        right: Operate,
+        effect: Change,
+        apply_takes: (Context),
+        output: Revoked,
+    }
 }
 
 /// The right of one operator to sign in, or to use the console.

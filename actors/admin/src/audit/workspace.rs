@@ -14,11 +14,34 @@ use serde_json::Value;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Entries(Workspace) -> Value = "workspace.audit", ManageWorkspace, Read, Administer;
-    ShowRetention(Workspace) -> Retention = "audit.retention.show", ManageWorkspace, Read, Administer;
+
+    Entries {
+        verb: "workspace.audit",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Administer,
+        apply_takes: (Workspace),
+        output: Value,
+    }
+    ShowRetention {
+        verb: "audit.retention.show",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Administer,
+        apply_takes: (Workspace),
+        output: Retention,
+    }
     // An administrator must not be able to remove the record of their own actions.
-    SetRetention(Workspace) -> Retention = "audit.retention.set" as "workspace audit-retention",
-        ManageWorkspace, Change, Own with to_request;
+    SetRetention {
+        verb: "audit.retention.set",
+        words: "workspace audit-retention",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Own,
+        apply_takes: (Workspace),
+        output: Retention,
+        request: to_request,
+    }
 }
 
 /// Maximum number of names in one argument that are resolved to ids. A longer list does not fit an entry.

@@ -13,12 +13,52 @@ use proto::v1::ConversationKind;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Rename(Manager) -> Changed = "channel.rename" as "channel rename", ManageWorkspace, Change, Administer;
-    Archive(Manager) -> Changed = "channel.archive" as "channel archive", ManageWorkspace, Change, Administer;
-    Unarchive(Manager) -> Changed = "channel.unarchive" as "channel unarchive", ManageWorkspace, Change, Administer;
-    MakePrivate(Manager) -> Changed = "channel.make_private" as "channel make-private",
-        ManageWorkspace, Change, Administer;
-    Kick(Manager) -> Changed = "channel.kick" as "channel kick", ManageWorkspace, Change, Administer;
+
+    Rename {
+        verb: "channel.rename",
+        words: "channel rename",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Changed,
+    }
+    Archive {
+        verb: "channel.archive",
+        words: "channel archive",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Changed,
+    }
+    Unarchive {
+        verb: "channel.unarchive",
+        words: "channel unarchive",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Changed,
+    }
+    MakePrivate {
+        verb: "channel.make_private",
+        words: "channel make-private",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Changed,
+    }
+    Kick {
+        verb: "channel.kick",
+        words: "channel kick",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Changed,
+    }
 }
 
 arguments! {

@@ -5,17 +5,36 @@
 /// ```text
 /// define_commands! {
 ///     pub(crate) const COMMANDS for Context;
-///     Add(Manager) -> Changed = "emoji.add" as "emoji add", ManageWorkspace, Change, EditEmoji;
+///
+///     Add {
+///         verb: "emoji.add",
+///         words: "emoji add",
+///         right: ManageWorkspace,
+///         effect: Change,
+///         administrators: EditEmoji,
+///         apply_takes: (Manager),
+///         output: Changed,
+///     }
 /// }
 /// ```
 ///
-/// An entry has the arguments' type, its result, its verb, any words on the command line, its right and its effect.
-/// An action of the access policy may follow, which opens the command to the users who are allowed that action. Last,
-/// `with METHOD` replaces [`Command::request`](crate::command::Command::request).
+/// An entry starts with the type of the command's arguments. Its fields have this order, and all but `apply_takes` set
+/// the item of `Command` with the same name:
 ///
-/// The type's method `apply` runs the command. The parentheses say what it takes after `self`:
+/// | Field | Meaning |
+/// |---|---|
+/// | `verb` | The name in a request |
+/// | `words` | Optional. The words after `waggle admin`. |
+/// | `right` | The [`Right`](crate::command::Right) that the caller needs |
+/// | `effect` | The [`Effect`](crate::command::Effect), which decides what the audit log records |
+/// | `administrators` | Optional. An action of the access policy. Users who are allowed it may run the command. |
+/// | `apply_takes` | The parameters of the type's method `apply`, which runs the command |
+/// | `output` | The type of the result |
+/// | `request` | Optional. A method that returns the verb and the arguments that a client sends. |
 ///
-/// | Entry | Parameters | For a command that |
+/// `apply_takes` has these choices:
+///
+/// | Value | Parameters after `self` | For a command that |
 /// |---|---|---|
 /// | `(Context)`, `(Node)` | A reference to that | needs nothing else |
 /// | `(Workspace)` | `&Context, WorkspaceId` | has `..workspace`, and does the same for every caller |
@@ -61,8 +80,16 @@ macro_rules! define_commands {
     };
     (
         $vis:vis const $table:ident for $target:ty;
-        $($name:ident $takes:tt -> $output:ty = $verb:literal $(as $words:literal)?,
-            $right:ident, $effect:ident $(, $action:ident)? $(with $request:ident)?;)+
+        $($name:ident {
+            verb: $verb:literal,
+            $(words: $words:literal,)?
+            right: $right:ident,
+            effect: $effect:ident,
+            $(administrators: $action:ident,)?
+            apply_takes: $takes:tt,
+            output: $output:ty,
+            $(request: $request:ident,)?
+        })+
     ) => {
         $vis const $table: &[$crate::command::Definition<$target>] = &[$($crate::command::define::<$name>()),+];
 
@@ -82,6 +109,26 @@ macro_rules! define_commands {
                 self.$request()
             })?
         })+
+    };
+    // The form without field names, which programs written for 0.2.0 use.
+    (
+        $vis:vis const $table:ident for $target:ty;
+        $($name:ident $takes:tt -> $output:ty = $verb:literal $(as $words:literal)?,
+            $right:ident, $effect:ident $(, $action:ident)? $(with $request:ident)?;)+
+    ) => {
+        $crate::define_commands! {
+            $vis const $table for $target;
+            $($name {
+                verb: $verb,
+                $(words: $words,)?
+                right: $right,
+                effect: $effect,
+                $(administrators: $action,)?
+                apply_takes: $takes,
+                output: $output,
+                $(request: $request,)?
+            })+
+        }
     };
 }
 

@@ -20,8 +20,25 @@ const USERS_PER_PAGE: usize = 50;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    List(Manager) -> Page<Listed> = "session.list" as "user sessions", ManageWorkspace, Read, Administer;
-    End(Manager) -> Changed = "session.end" as "user end-session", ManageWorkspace, Change, Administer;
+
+    List {
+        verb: "session.list",
+        words: "user sessions",
+        right: ManageWorkspace,
+        effect: Read,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Page<Listed>,
+    }
+    End {
+        verb: "session.end",
+        words: "user end-session",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Administer,
+        apply_takes: (Manager),
+        output: Changed,
+    }
 }
 
 arguments! {

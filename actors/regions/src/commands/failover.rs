@@ -18,8 +18,23 @@ use std::collections::{BTreeMap, BTreeSet};
 
 define_commands! {
     pub(super) const COMMANDS for Context;
-    Failover(Context) -> FailoverReport = "region.failover" as "region failover", Operate, ChangeOrDryRun;
-    Override(Context) -> Overridden = "region.override" as "region override", Operate, Change;
+
+    Failover {
+        verb: "region.failover",
+        words: "region failover",
+        right: Operate,
+        effect: ChangeOrDryRun,
+        apply_takes: (Context),
+        output: FailoverReport,
+    }
+    Override {
+        verb: "region.override",
+        words: "region override",
+        right: Operate,
+        effect: Change,
+        apply_takes: (Context),
+        output: Overridden,
+    }
 }
 
 /// Maximum number of workspaces that a failover lists, so that it fits a response. Its counts cover all.

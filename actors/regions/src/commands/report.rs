@@ -13,7 +13,15 @@ use std::collections::BTreeMap;
 
 define_commands! {
     pub(super) const COMMANDS for Context;
-    Report(Workspace) -> RecoveryPage = "workspace.recovery" as "workspace recovery", Operate, Read;
+
+    Report {
+        verb: "workspace.recovery",
+        words: "workspace recovery",
+        right: Operate,
+        effect: Read,
+        apply_takes: (Workspace),
+        output: RecoveryPage,
+    }
 }
 
 /// Number of entries in a page.

@@ -18,9 +18,31 @@ use serde_json::{Value, json};
 
 define_commands! {
     pub(super) const COMMANDS for Context;
-    Status(Context) -> RegionStatus = "region.status" as "region status", Operate, FrequentRead;
-    List(Context) -> Homes = "region.workspaces" as "region workspaces", Observe, FrequentRead;
-    Show(Context) -> HomeRow = "workspace.home" as "workspace home", Operate, FrequentRead;
+
+    Status {
+        verb: "region.status",
+        words: "region status",
+        right: Operate,
+        effect: FrequentRead,
+        apply_takes: (Context),
+        output: RegionStatus,
+    }
+    List {
+        verb: "region.workspaces",
+        words: "region workspaces",
+        right: Observe,
+        effect: FrequentRead,
+        apply_takes: (Context),
+        output: Homes,
+    }
+    Show {
+        verb: "workspace.home",
+        words: "workspace home",
+        right: Operate,
+        effect: FrequentRead,
+        apply_takes: (Context),
+        output: HomeRow,
+    }
 }
 
 /// `cluster health` reports a longer lag. The alert has the same threshold.

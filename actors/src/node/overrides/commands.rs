@@ -11,11 +11,42 @@ use serde_json::Value;
 
 define_commands! {
     pub(in crate::node) const COMMANDS for Node;
-    Move(Node) -> Value = "cluster.move", Operate, ChangeOrDryRun;
-    Spread(Node) -> Value = "cluster.spread", Operate, ChangeOrDryRun;
-    Release(Node) -> Value = "cluster.release", Operate, ChangeOrDryRun;
-    Overrides(Node) -> Value = "cluster.overrides", Operate, Read;
-    AutoMove(Node) -> Value = "cluster.auto_move", Operate, Change;
+
+    Move {
+        verb: "cluster.move",
+        right: Operate,
+        effect: ChangeOrDryRun,
+        apply_takes: (Node),
+        output: Value,
+    }
+    Spread {
+        verb: "cluster.spread",
+        right: Operate,
+        effect: ChangeOrDryRun,
+        apply_takes: (Node),
+        output: Value,
+    }
+    Release {
+        verb: "cluster.release",
+        right: Operate,
+        effect: ChangeOrDryRun,
+        apply_takes: (Node),
+        output: Value,
+    }
+    Overrides {
+        verb: "cluster.overrides",
+        right: Operate,
+        effect: Read,
+        apply_takes: (Node),
+        output: Value,
+    }
+    AutoMove {
+        verb: "cluster.auto_move",
+        right: Operate,
+        effect: Change,
+        apply_takes: (Node),
+        output: Value,
+    }
 }
 
 arguments! {
