@@ -128,14 +128,6 @@ impl CassandraStore {
     }
 }
 
-/// Returns a future that owns the store and the log, and calls an asynchronous method with them.
-macro_rules! on_log {
-    ($store:ident.$method:ident($log:ident $(, $argument:expr)*)) => {{
-        let (store, log) = ($store.clone(), $log.clone());
-        Box::pin(async move { store.$method(&log $(, $argument)*).await })
-    }};
-}
-
 impl Store for CassandraStore {
     actors_store::renamed_store_methods!();
     fn append(&self, append: Append) -> StoreFuture<Appended> {
@@ -158,24 +150,27 @@ impl Store for CassandraStore {
         Box::pin(heads.map_ok(|heads| heads.into_iter().map(|head| Some(head?.head)).collect()))
     }
     fn activation_snapshot(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
-        on_log!(self.read_activation(log))
+        let (store, log) = (self.clone(), log.clone());
+        Box::pin(async move { store.read_activation(&log).await })
     }
     fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
-        self.isolated(log, on_log!(self.read_log(log, after, limit)))
+        let (store, id) = (self.clone(), log.clone());
+        self.isolated(log, Box::pin(async move { store.read_log(&id, after, limit).await }))
     }
     fn keys(&self, log: &LogId, bucket: u32) -> StoreFuture<Vec<KeyRecord>> {
         self.read_keys(log, bucket)
     }
     fn directory(&self, log: &LogId, limit: usize) -> StoreFuture<Vec<(u32, BucketRow)>> {
-        on_log!(self.read_directory(log, limit))
+        let (store, log) = (self.clone(), log.clone());
+        Box::pin(async move { store.read_directory(&log, limit).await })
     }
     fn messages(&self, log: &LogId, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
-        let size = PageSize::UNBOUNDED;
-        on_log!(self.read_messages(log, range, size))
+        let (store, log) = (self.clone(), log.clone());
+        Box::pin(async move { store.read_messages(&log, range, PageSize::UNBOUNDED).await })
     }
     fn thread(&self, log: &LogId, parent_us: Micros, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
-        let size = PageSize::UNBOUNDED;
-        on_log!(self.read_thread(log, parent_us, range, size))
+        let (store, log) = (self.clone(), log.clone());
+        Box::pin(async move { store.read_thread(&log, parent_us, range, PageSize::UNBOUNDED).await })
     }
     fn message_page(
         &self,
@@ -184,20 +179,24 @@ impl Store for CassandraStore {
         range: MessageRange,
     ) -> StoreFuture<Vec<MessageRow>> {
         let size = PageSize::BOUNDED;
+        let (store, log) = (self.clone(), log.clone());
         match parent_us {
-            0 => on_log!(self.read_messages(log, range, size)),
-            _ => on_log!(self.read_thread(log, parent_us, range, size)),
+            0 => Box::pin(async move { store.read_messages(&log, range, size).await }),
+            _ => Box::pin(async move { store.read_thread(&log, parent_us, range, size).await }),
         }
     }
     fn message(&self, log: &LogId, us: Micros) -> StoreFuture<Option<MessageRow>> {
-        on_log!(self.read_message(log, us))
+        let (store, log) = (self.clone(), log.clone());
+        Box::pin(async move { store.read_message(&log, us).await })
     }
     fn reactions(&self, log: &LogId, from_us: Micros, to_us: Micros) -> StoreFuture<Vec<ReactionCount>> {
-        on_log!(self.read_reactions(log, from_us, to_us))
+        let (store, log) = (self.clone(), log.clone());
+        Box::pin(async move { store.read_reactions(&log, from_us, to_us).await })
     }
     fn reaction(&self, log: &LogId, us: Micros, name: &str, user: &UserId) -> StoreFuture<bool> {
         let key = keys::reaction(us, name, user);
-        on_log!(self.has_reaction(log, us, key))
+        let (store, log) = (self.clone(), log.clone());
+        Box::pin(async move { store.has_reaction(&log, us, key).await })
     }
     fn member(&self, log: &LogId, user: &UserId) -> StoreFuture<Option<MemberRow>> {
         self.record(keys::whole_log(Table::Member, log), keys::text(user.as_str()))
@@ -353,10 +352,12 @@ impl Store for CassandraStore {
         Box::pin(async move { store.read_changed_logs(from, after, limit).await })
     }
     fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> StoreFuture<usize> {
-        on_log!(self.drop_log_rows_captured(log, before_us, keep))
+        let (store, log) = (self.clone(), log.clone());
+        Box::pin(async move { store.drop_log_rows_captured(&log, before_us, keep).await })
     }
     fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize> {
-        on_log!(self.drop_views_captured(log, before_us))
+        let (store, log) = (self.clone(), log.clone());
+        Box::pin(async move { store.drop_views_captured(&log, before_us).await })
     }
     fn replica(&self, request: Request) -> StoreFuture<Response> {
         Box::pin(self.clone().answer(request))

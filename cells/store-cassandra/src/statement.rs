@@ -13,26 +13,54 @@ pub const KEY_MIN: &[u8] = &[0];
 /// A key that is higher than every row key.
 pub const KEY_END: &[u8] = &[0xff; 9];
 
-macro_rules! tables {
-    ($($table:ident = $number:literal,)+) => {
-        /// A table of plain rows. Redo records store the numbers, so they never change.
-        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-        #[allow(missing_docs, reason = "cql.rs describes each table")]
-        pub enum Table {
-            $($table = $number,)+
-        }
-
-        impl Table {
-            /// All tables.
-            pub const ALL: &[Self] = &[$(Self::$table),+];
-        }
-    };
+/// A table of plain rows. Redo records store the numbers, so they never change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[allow(missing_docs, reason = "cql.rs describes each table")]
+pub enum Table {
+    Log = 1,
+    IdempotencyKey = 2,
+    Directory = 3,
+    Progress = 4,
+    Message = 5,
+    ReplyOf = 6,
+    Thread = 7,
+    Reaction = 8,
+    Member = 9,
+    Joined = 10,
+    Mark = 11,
+    Item = 12,
+    User = 13,
+    Conversation = 14,
+    Workspace = 15,
+    Token = 16,
+    Due = 17,
+    Active = 18,
+    ActiveSlot = 19,
 }
 
-tables! {
-    Log = 1, IdempotencyKey = 2, Directory = 3, Progress = 4, Message = 5, ReplyOf = 6, Thread = 7, Reaction = 8,
-    Member = 9, Joined = 10, Mark = 11, Item = 12, User = 13, Conversation = 14, Workspace = 15, Token = 16,
-    Due = 17, Active = 18, ActiveSlot = 19,
+impl Table {
+    /// All tables.
+    pub const ALL: &[Self] = &[
+        Self::Log,
+        Self::IdempotencyKey,
+        Self::Directory,
+        Self::Progress,
+        Self::Message,
+        Self::ReplyOf,
+        Self::Thread,
+        Self::Reaction,
+        Self::Member,
+        Self::Joined,
+        Self::Mark,
+        Self::Item,
+        Self::User,
+        Self::Conversation,
+        Self::Workspace,
+        Self::Token,
+        Self::Due,
+        Self::Active,
+        Self::ActiveSlot,
+    ];
 }
 
 /// A table whose rows change only by compare-and-set.

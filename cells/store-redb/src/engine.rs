@@ -53,16 +53,29 @@ pub enum EngineError {
     Panicked(String),
 }
 
-macro_rules! from_redb {
-    ($($error:ident),+) => {
-        $(impl From<redb::$error> for EngineError {
-            fn from(error: redb::$error) -> Self {
-                Self::Redb(error.into())
-            }
-        })+
-    };
+impl From<redb::StorageError> for EngineError {
+    fn from(error: redb::StorageError) -> Self {
+        Self::Redb(error.into())
+    }
 }
-from_redb!(StorageError, TableError, TransactionError, CommitError);
+
+impl From<redb::TableError> for EngineError {
+    fn from(error: redb::TableError) -> Self {
+        Self::Redb(error.into())
+    }
+}
+
+impl From<redb::TransactionError> for EngineError {
+    fn from(error: redb::TransactionError) -> Self {
+        Self::Redb(error.into())
+    }
+}
+
+impl From<redb::CommitError> for EngineError {
+    fn from(error: redb::CommitError) -> Self {
+        Self::Redb(error.into())
+    }
+}
 
 impl EngineError {
     /// Returns whether the file is corrupt, in which case closing the database may also panic.

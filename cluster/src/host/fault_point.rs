@@ -70,48 +70,90 @@ pub enum FenceRule {
     F7,
 }
 
-macro_rules! points {
-    ($($point:ident $name:literal $rule:expr;)+) => {
-        impl FaultPoint {
-            /// All fault points.
-            pub const ALL: &[Self] = &[$(Self::$point),+];
-            /// Returns the name used in traces and counters.
-            pub fn name(self) -> &'static str {
-                match self { $(Self::$point => $name),+ }
-            }
-            /// Returns the fencing rule that this point belongs to, if any.
-            pub fn rule(self) -> Option<FenceRule> {
-                match self { $(Self::$point => $rule),+ }
-            }
-        }
-    };
-}
+impl FaultPoint {
+    /// All fault points.
+    pub const ALL: &[Self] = &[
+        Self::BeforeClaims,
+        Self::SlotsClaimed,
+        Self::BeforeLoad,
+        Self::Loaded,
+        Self::BeforeAppend,
+        Self::BetweenAppendAndAck,
+        Self::BetweenAckAndFanOut,
+        Self::OutcomeUnknown,
+        Self::BatchRefused,
+        Self::NotWritten,
+        Self::VerifyClaim,
+        Self::StepDown,
+        Self::ClaimReread,
+        Self::Replaced,
+        Self::RaiseEpoch,
+        Self::BucketOpened,
+        Self::OldKeysRead,
+        Self::BeforeFollowUp,
+        Self::AfterFollowUp,
+        Self::Subscribed,
+        Self::ReplayRead,
+        Self::Transient,
+        Self::StoreCommit,
+        Self::StoreCommitted,
+    ];
 
-points! {
-    BeforeClaims "before claims" None;
-    SlotsClaimed "slots claimed" Some(FenceRule::F1);
-    BeforeLoad "before load" None;
-    Loaded "loaded" None;
-    BeforeAppend "before append" None;
-    BetweenAppendAndAck "between append and ack" Some(FenceRule::F3);
-    BetweenAckAndFanOut "between ack and fan-out" Some(FenceRule::F3);
-    OutcomeUnknown "outcome unknown" Some(FenceRule::F5);
-    BatchRefused "batch refused" Some(FenceRule::F4);
-    NotWritten "not written" None;
-    VerifyClaim "verify claim" Some(FenceRule::F4);
-    StepDown "step down" Some(FenceRule::F4);
-    ClaimReread "claim reread" Some(FenceRule::F6);
-    Replaced "replaced" None;
-    RaiseEpoch "raise epoch" Some(FenceRule::F4);
-    BucketOpened "bucket opened" Some(FenceRule::F4b);
-    OldKeysRead "old keys read" None;
-    BeforeFollowUp "before follow-up" None;
-    AfterFollowUp "after follow-up" None;
-    Subscribed "subscribed" None;
-    ReplayRead "replay read" None;
-    Transient "transient" Some(FenceRule::F7);
-    StoreCommit "store commit" None;
-    StoreCommitted "store committed" None;
+    /// Returns the name used in traces and counters.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::BeforeClaims => "before claims",
+            Self::SlotsClaimed => "slots claimed",
+            Self::BeforeLoad => "before load",
+            Self::Loaded => "loaded",
+            Self::BeforeAppend => "before append",
+            Self::BetweenAppendAndAck => "between append and ack",
+            Self::BetweenAckAndFanOut => "between ack and fan-out",
+            Self::OutcomeUnknown => "outcome unknown",
+            Self::BatchRefused => "batch refused",
+            Self::NotWritten => "not written",
+            Self::VerifyClaim => "verify claim",
+            Self::StepDown => "step down",
+            Self::ClaimReread => "claim reread",
+            Self::Replaced => "replaced",
+            Self::RaiseEpoch => "raise epoch",
+            Self::BucketOpened => "bucket opened",
+            Self::OldKeysRead => "old keys read",
+            Self::BeforeFollowUp => "before follow-up",
+            Self::AfterFollowUp => "after follow-up",
+            Self::Subscribed => "subscribed",
+            Self::ReplayRead => "replay read",
+            Self::Transient => "transient",
+            Self::StoreCommit => "store commit",
+            Self::StoreCommitted => "store committed",
+        }
+    }
+
+    /// Returns the fencing rule that this point belongs to, if any.
+    pub fn rule(self) -> Option<FenceRule> {
+        match self {
+            Self::SlotsClaimed => Some(FenceRule::F1),
+            Self::BetweenAppendAndAck | Self::BetweenAckAndFanOut => Some(FenceRule::F3),
+            Self::BatchRefused | Self::VerifyClaim | Self::StepDown | Self::RaiseEpoch => Some(FenceRule::F4),
+            Self::BucketOpened => Some(FenceRule::F4b),
+            Self::OutcomeUnknown => Some(FenceRule::F5),
+            Self::ClaimReread => Some(FenceRule::F6),
+            Self::Transient => Some(FenceRule::F7),
+            Self::BeforeClaims
+            | Self::BeforeLoad
+            | Self::Loaded
+            | Self::BeforeAppend
+            | Self::NotWritten
+            | Self::Replaced
+            | Self::OldKeysRead
+            | Self::BeforeFollowUp
+            | Self::AfterFollowUp
+            | Self::Subscribed
+            | Self::ReplayRead
+            | Self::StoreCommit
+            | Self::StoreCommitted => None,
+        }
+    }
 }
 
 impl FenceRule {

@@ -224,10 +224,30 @@ pub struct SlotRows {
     pub rows: BTreeMap<u32, SlotRow>,
 }
 
-macro_rules! kinds {
-    ($($record:ident = $kind:literal),+) => {
-        $(impl Record for $record { const KIND: u8 = $kind; })+
-    };
+impl Record for LogHead {
+    const KIND: u8 = 100;
 }
-kinds!(LogHead = 100, DirectoryEntry = 101, KeyRow = 102, Progress = 103, Redo = 104, SlotRows = 105);
-kinds!(OutboxRow = 111, JournalBatch = 112, JournalEntries = 113);
+impl Record for DirectoryEntry {
+    const KIND: u8 = 101;
+}
+impl Record for KeyRow {
+    const KIND: u8 = 102;
+}
+impl Record for Progress {
+    const KIND: u8 = 103;
+}
+impl Record for Redo {
+    const KIND: u8 = 104;
+}
+impl Record for SlotRows {
+    const KIND: u8 = 105;
+}
+impl Record for OutboxRow {
+    const KIND: u8 = 111;
+}
+impl Record for JournalBatch {
+    const KIND: u8 = 112;
+}
+impl Record for JournalEntries {
+    const KIND: u8 = 113;
+}

@@ -147,22 +147,48 @@ fn config() -> LinkConfig {
     }
 }
 
-macro_rules! cases {
-    ($($case:ident),+ $(,)?) => {
-        $(#[test] fn $case() {
-            with_runtime(async |town| contract::$case(&ContractCluster::new(town, config()).await).await);
-        })+
-    };
+fn with_cluster(case: impl AsyncFnOnce(&ContractCluster)) {
+    with_runtime(async |pki| case(&ContractCluster::new(pki, config()).await).await);
 }
-cases! {
-    frames_arrive_in_order,
-    full_queue_rejects_and_loses_no_accepted_frame,
-    an_urgent_frame_overtakes_a_backlog,
-    oversized_frame_is_rejected_and_link_stays_up,
-    cut_notifies_both_sides_and_drops_old_frames,
-    restarted_peer_comes_up_with_new_incarnation,
-    slow_reader_delays_no_other_peer,
-    sending_to_unknown_node_fails,
+
+#[test]
+fn frames_arrive_in_order() {
+    with_cluster(async |cluster| contract::frames_arrive_in_order(cluster).await);
+}
+
+#[test]
+fn full_queue_rejects_and_loses_no_accepted_frame() {
+    with_cluster(async |cluster| contract::full_queue_rejects_and_loses_no_accepted_frame(cluster).await);
+}
+
+#[test]
+fn an_urgent_frame_overtakes_a_backlog() {
+    with_cluster(async |cluster| contract::an_urgent_frame_overtakes_a_backlog(cluster).await);
+}
+
+#[test]
+fn oversized_frame_is_rejected_and_link_stays_up() {
+    with_cluster(async |cluster| contract::oversized_frame_is_rejected_and_link_stays_up(cluster).await);
+}
+
+#[test]
+fn cut_notifies_both_sides_and_drops_old_frames() {
+    with_cluster(async |cluster| contract::cut_notifies_both_sides_and_drops_old_frames(cluster).await);
+}
+
+#[test]
+fn restarted_peer_comes_up_with_new_incarnation() {
+    with_cluster(async |cluster| contract::restarted_peer_comes_up_with_new_incarnation(cluster).await);
+}
+
+#[test]
+fn slow_reader_delays_no_other_peer() {
+    with_cluster(async |cluster| contract::slow_reader_delays_no_other_peer(cluster).await);
+}
+
+#[test]
+fn sending_to_unknown_node_fails() {
+    with_cluster(async |cluster| contract::sending_to_unknown_node_fails(cluster).await);
 }
 
 impl TestNode {

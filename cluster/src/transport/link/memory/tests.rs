@@ -77,20 +77,44 @@ fn run(case: impl AsyncFn(&Rig)) {
     }
 }
 
-macro_rules! cases {
-    ($($case:ident),+ $(,)?) => {
-        $(#[test] fn $case() { run(async |rig| contract::$case(rig).await) })+
-    };
+#[test]
+fn frames_arrive_in_order() {
+    run(async |rig| contract::frames_arrive_in_order(rig).await);
 }
-cases! {
-    frames_arrive_in_order,
-    full_queue_rejects_and_loses_no_accepted_frame,
-    an_urgent_frame_overtakes_a_backlog,
-    oversized_frame_is_rejected_and_link_stays_up,
-    cut_notifies_both_sides_and_drops_old_frames,
-    restarted_peer_comes_up_with_new_incarnation,
-    slow_reader_delays_no_other_peer,
-    sending_to_unknown_node_fails,
+
+#[test]
+fn full_queue_rejects_and_loses_no_accepted_frame() {
+    run(async |rig| contract::full_queue_rejects_and_loses_no_accepted_frame(rig).await);
+}
+
+#[test]
+fn an_urgent_frame_overtakes_a_backlog() {
+    run(async |rig| contract::an_urgent_frame_overtakes_a_backlog(rig).await);
+}
+
+#[test]
+fn oversized_frame_is_rejected_and_link_stays_up() {
+    run(async |rig| contract::oversized_frame_is_rejected_and_link_stays_up(rig).await);
+}
+
+#[test]
+fn cut_notifies_both_sides_and_drops_old_frames() {
+    run(async |rig| contract::cut_notifies_both_sides_and_drops_old_frames(rig).await);
+}
+
+#[test]
+fn restarted_peer_comes_up_with_new_incarnation() {
+    run(async |rig| contract::restarted_peer_comes_up_with_new_incarnation(rig).await);
+}
+
+#[test]
+fn slow_reader_delays_no_other_peer() {
+    run(async |rig| contract::slow_reader_delays_no_other_peer(rig).await);
+}
+
+#[test]
+fn sending_to_unknown_node_fails() {
+    run(async |rig| contract::sending_to_unknown_node_fails(rig).await);
 }
 
 #[test]
