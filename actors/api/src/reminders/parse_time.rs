@@ -164,7 +164,9 @@ impl Present {
             [unit @ ("weekly" | "monthly" | "yearly"), start @ ..] => {
                 self.interval(1, unit.strip_suffix("ly")?, start, hour)
             }
-            [start @ .., "of", "every", "month"] => self.interval(1, "month", start, hour),
+            [start @ .., "of", "every", "month"] if !start.is_empty() => {
+                self.interval(1, "month", start, hour)
+            }
             _ => {
                 let days = words.strip_prefix(&["on"]).unwrap_or(words);
                 let is_plural = |day: &&str| day.ends_with("days") || matches!(*day, "weekends" | "and");

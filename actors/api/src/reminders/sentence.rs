@@ -11,7 +11,7 @@ const QUALIFIERS: &str = "except excluding but not unless until till through thr
     beginning ending between and or every each last next of past - – &amp;";
 /// Words that do so only before a time.
 const BEFORE_A_TIME: &str = "first second third fourth fifth other alternate following biweekly fortnightly \
-    quarterly hourly twice";
+    quarterly hourly twice mid";
 /// Words that do so only after a time.
 const AFTER_A_TIME: &str = "at on in for during this utc gmt bst cet cest et est edt ct cst cdt mt mst mdt pt pst pdt \
     ist jst aest";
@@ -51,7 +51,9 @@ impl Present {
         let is_phrase = |part: &[&str]| self.phrase(&part.join(" ")).is_some();
         let is_introduced =
             |part: &[&str]| is_in(PREPOSITIONS, part[0]) && (is_phrase(part) || is_phrase(&part[1..]));
-        let is_day = |word: &str| word == "today" || (word.ends_with("day") && weekday(word).is_some());
+        let is_day = |word: &str| {
+            is_in("today weekdays weekends", word) || (word.contains("day") && weekday(word).is_some())
+        };
         has_recurrence(words)
             || words.iter().copied().any(is_time_word)
             || words.windows(2).any(|pair| is_day(pair[1]) && !is_in("for about", pair[0]))
@@ -80,7 +82,11 @@ impl Present {
             [.., start, "to"] => {
                 *start == "quarter" || count(start).is_some() || self.phrase(start).is_some()
             }
-            [.., "at", hour] if hour.starts_with(char::is_numeric) || count(hour).is_some() => true,
+            [.., "at" | "past" | "half", hour] | [.., "quarter", "to", hour]
+                if hour.starts_with(char::is_numeric) || count(hour).is_some() =>
+            {
+                true
+            }
             [.., last] => {
                 is_in(QUALIFIERS, last) || is_in(BEFORE_A_TIME, last) || self.trailing_time(&text).is_some()
             }

@@ -150,7 +150,9 @@ fn the_reply_states_the_rule() {
 fn a_divided_or_uncertain_time_is_refused() {
     let sentences = "tomorrow to call Bob at 5pm|at 5pm to call Bob tomorrow|to call on Monday by 5pm|\
         to call Monday @ 5pm|to call 25/12 at 5pm|to call 5pm EST tomorrow|every day to take pills until Friday|\
-        to call Mon-Fri at 9am|to pay every quarter on the 1st|to pay annually on March 3|to call tonight at 12";
+        to call Mon-Fri at 9am|to pay every quarter on the 1st|to pay annually on March 3|to call tonight at 12|\
+        to pay the last day of every month|to call weekdays save Friday|to call half past 3 tomorrow|\
+        to call quarter to 4 tomorrow|to call mid next week";
     for sentence in sentences.split('|') {
         assert_eq!(friday().split(sentence), None, "{sentence}");
     }
