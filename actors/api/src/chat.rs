@@ -6,14 +6,17 @@ pub mod scheduled;
 pub mod stream;
 pub mod unfurl;
 
+use crate::files::attach;
 use crate::{ApiResult, Call, access, account, args, calls};
 use actors_access::moderation;
 use actors_context::Context;
+use actors_model::access::InConversation;
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::conversation;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::{Object, message};
+pub(crate) use draft::file_comment;
 use draft::{Draft, Parts};
 use proto::id::{ConversationId, UserId};
 use proto::ts::{self, Micros};
@@ -23,10 +26,11 @@ pub use unfurl::unfurl;
 
 crate::method_args! {
     Reply { ..args::Thread, reply_broadcast: flag(false) }
-    Post { ..args::Channel, ..Parts, ..Reply, client_msg_id: text("") }
+    Post { ..args::Channel, ..Parts, ..Reply, client_msg_id: text(""), as_user: ignored, container_id: ignored }
     Me { ..args::Channel, text: required text, ..Parts }
-    Ephemeral { ..args::Channel, user: required text, ..Parts, ..args::Thread }
-    Update { ..args::Message, ..Parts }
+    Ephemeral { ..args::Channel, user: required text, ..Parts, ..args::Thread, as_user: ignored }
+    Update { ..args::Message, ..Parts, file_ids: list, reply_broadcast: flag(false), as_user: ignored }
+    Delete { ..args::Message, as_user: ignored }
     Permalink { ..args::Channel, message_ts: required time("message_not_found") }
 }
 
@@ -44,16 +48,6 @@ pub async fn post_message(call: &Call) -> ApiResult {
     Ok(json::object(json!({ "channel": channel.as_str(), "ts": ts::format(done.us), "message": message })))
 }
 
-/// Returns the `blocks` of a file share as JSON text if they are all rich text. Other blocks are ignored.
-pub(crate) fn rich_text_argument(call: &Call) -> Result<String, Failure> {
-    let Ok(Some(Value::Array(blocks))) = Parts(&call.args).blocks() else { return Ok(String::new()) };
-    if blocks.iter().any(|block| block["type"] != "rich_text") {
-        return Ok(String::new());
-    }
-    Ok(draft::list_argument(&call.args, &draft::BLOCKS, call.context.config.json_bytes_max)?
-        .unwrap_or_default())
-}
-
 /// `chat.meMessage`: posts a `/me` message.
 pub async fn me_message(call: &Call) -> ApiResult {
     let content = Content { me: true, ..Draft::read(call).await?.content(call)? };
@@ -68,9 +62,10 @@ pub async fn me_message(call: &Call) -> ApiResult {
 async fn execute_message_command(
     call: &Call,
     channel: &ConversationId,
-    verb: Operation,
+    mut verb: Operation,
     key: String,
 ) -> Result<CommandResult, Failure> {
+    let files = attach::prepare(call, channel, &mut verb).await?;
     let (call_ids, edited_us) = match &verb {
         Operation::Post { content, .. } => (conversation::calls::ids(content), None),
         Operation::Edit { content, target_us } => (conversation::calls::ids(content), Some(*target_us)),
@@ -78,6 +73,7 @@ async fn execute_message_command(
     };
     let command = Command { reach: call.reach, ..Command::by(call.user(), verb).keyed(key) };
     let mut done = call.execute(call.log(channel), command).await?;
+    attach::finish(call, channel, edited_us.unwrap_or(done.us), &files).await?;
     // A call is filled in afterwards, so that a retry sends the same command even if the call has changed.
     for id in call_ids {
         Box::pin(calls::attach(call, &id, channel, edited_us.unwrap_or(done.us))).await?;
@@ -91,7 +87,9 @@ async fn execute_message_command(
 pub async fn post_ephemeral(call: &Call) -> ApiResult {
     let not_in_channel = || Failure::named("user_not_in_channel");
     let user = UserId::parse(&Ephemeral(&call.args).user()?).map_err(|_| not_in_channel())?;
-    let channel = access::writable_conversation(call, &args::Channel(&call.args).channel()?).await?.id;
+    let channel = access::destination(call, &args::Channel(&call.args).channel()?).await?;
+    let conversation = call.visible(channel.clone()).await?.ok_or_else(Failure::channel_not_found)?;
+    call.require_in(&conversation, InConversation::Write(call.reach))?;
     call.context.store.member(&call.log(&channel), &user).await?.ok_or_else(not_in_channel)?;
     send_ephemeral(call, channel, &user).await
 }
@@ -101,6 +99,7 @@ pub async fn post_ephemeral(call: &Call) -> ApiResult {
 pub async fn send_ephemeral(call: &Call, channel: ConversationId, user: &UserId) -> ApiResult {
     let content = Draft::read(call).await?.content(call)?;
     let thread_us = args::Thread(&call.args).thread_ts()?.unwrap_or(0);
+    attach::share_ephemeral(call, &channel, &content, user).await?;
     let verb = Operation::Whisper { channel, sender: call.user().clone(), content, thread_us };
     let done = call.execute(Context::user(call.workspace(), user), Command::system("", verb)).await?;
     Ok(json::object(json!({ "message_ts": ts::format(done.us) })))
@@ -131,10 +130,18 @@ pub async fn has_message(call: &Call) -> Result<bool, Failure> {
 /// Edits a message. `retain` selects the parts of its content that remain unless the arguments replace them.
 async fn edit(call: &Call, retain: impl FnOnce(Content) -> Content) -> ApiResult {
     let draft = Draft::read(call).await?;
+    let (file_ids, broadcast_by_edit) =
+        (Update(&call.args).file_ids()?, Update(&call.args).reply_broadcast()?);
+    if draft.is_empty() && file_ids.is_empty() && !broadcast_by_edit {
+        return Err(Failure::named("no_text"));
+    }
     let (channel, us) = target_message(call)?;
     // The stored message only supplies the omitted parts. The channel actor decides whether the caller may edit it.
     let before = call.context.store.message(&call.log(&channel), us).await?;
+    let before = before.filter(|row| row.sender == call.user().as_str());
     let content = draft.merge_over(call, before.and_then(|row| row.content).map(retain))?;
+    let files = attach::requested(call, &channel, file_ids).await?;
+    let content = Content { files, broadcast_by_edit, ..content };
     let done =
         execute_message_command(call, &channel, Operation::Edit { target_us: us, content }, String::new())
             .await?;

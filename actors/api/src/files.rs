@@ -1,8 +1,10 @@
 //! `files.*`: uploading, sharing, listing and deleting files. File content is transferred through separate URLs
 //! ([`actors_files`]).
 
+pub mod attach;
 pub mod input;
 pub mod list;
+mod references;
 pub mod removal;
 mod share;
 
@@ -34,6 +36,7 @@ const SECRET_BYTES: usize = 16;
 crate::method_args! {
     Description { filename: text(""), title: text(""), alt_txt: text("") }
     Id { file: required text }
+    Info { ..Id, count: ignored, cursor: ignored, limit: ignored, page: ignored }
     Reserve {
         filename: required text, length: required u64("must be a number"), snippet_type: text(""), ..Description,
     }

@@ -119,7 +119,7 @@ pub async fn history(call: &Call) -> ApiResult {
 }
 
 /// `conversations.replies`: returns replies oldest first. Every page starts with the parent, because export tools
-/// assume that it does.
+/// assume that it does. For the `ts` of a reply, it returns only that reply.
 pub async fn replies(call: &Call) -> ApiResult {
     let not_found = || Failure::named("thread_not_found");
     let us = Replies(&call.args).ts()?.ok_or_else(not_found)?;
@@ -129,9 +129,9 @@ pub async fn replies(call: &Call) -> ApiResult {
     let conversation = readable(call).await?;
     let log = call.log(&conversation.id);
     let store = &call.context.store;
-    let mut parent = store.message(&log, us).await?.ok_or_else(not_found)?;
+    let parent = store.message(&log, us).await?.ok_or_else(not_found)?;
     if parent.thread_us != 0 {
-        parent = store.message(&log, parent.thread_us).await?.ok_or_else(not_found)?;
+        return Box::pin(only_reply(call, &conversation, parent)).await;
     }
     let bounds = bounds.after(cursor);
     let (mut rows, next_us) = match bounds.is_empty() || parent.reply_count == 0 {
@@ -162,6 +162,15 @@ pub async fn replies(call: &Call) -> ApiResult {
         answer.insert("response_metadata".into(), page::next(Some(next_cursor.token())));
     }
     Ok(answer)
+}
+
+async fn only_reply(call: &Call, conversation: &VisibleConversation, reply: MessageRow) -> ApiResult {
+    let parent = call.context.store.message(&call.log(&conversation.id), reply.thread_us).await?;
+    let renderer =
+        Renderer::load(call, conversation, std::slice::from_ref(&reply), StoredJson::Verbatim).await?;
+    let mut shape = renderer.message(&reply);
+    shape.extend(parent.map(|parent| ("parent_user_id".to_owned(), Value::from(parent.sender))));
+    Ok(call.listing("messages", std::iter::once(shape).collect(), json!({ "has_more": false })))
 }
 
 /// Returns the conversation if the caller may read its messages. A bot must be a member.

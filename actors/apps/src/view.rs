@@ -158,6 +158,7 @@ pub(super) async fn handle_response(
     let own = Context::user(workspace, bot);
     let put = async |id: &str, view: View, when: PutCondition| {
         external_id::reserve(context, &own, id, &view).await?;
+        files::attach::share_view(context, workspace, bot, &view.body, &user).await?;
         let view = View { hash: hash(&view), ..view };
         match context.put_item(&log, id, What::View(view), when).await {
             // The response to another submission has closed the view in the meantime.
@@ -245,6 +246,9 @@ async fn store_view(
         replaced_us = updated_us;
     }
     external_id::reserve(&call.context, &Context::user(call.workspace(), call.user()), id, &view).await?;
+    if call.is_bot() {
+        files::attach::share_view(&call.context, call.workspace(), call.user(), &view.body, user).await?;
+    }
     let item = ItemRow { what: Some(What::View(view)), updated_us: replaced_us, ..ItemRow::default() };
     let keep = Command::system("", Operation::Keep { id: id.to_owned(), item, when });
     match call.execute(log, keep).await {

@@ -12,6 +12,7 @@ pub mod config;
 pub mod consumer;
 pub mod extensions;
 pub mod fairness;
+pub mod file_shares;
 pub mod history;
 pub mod home;
 pub mod mailbox_limiter;

@@ -88,7 +88,7 @@ impl Task<'_> {
         let names = BlobNames::new(workspace, &id);
         store.record_deletion(&names).await?;
         for channel in channels(&file) {
-            for share in access::sharing_messages(context, workspace, &channel, &id).await? {
+            for share in access::all_sharing_messages(context, workspace, &channel, &id).await? {
                 let drop =
                     Operation::Drop { kind: ItemKind::SharedFile, id: share_id(id.as_str(), share.us) };
                 logs::remove(context, &Context::conversation(workspace, &channel), drop).await?;

@@ -3,17 +3,17 @@
 use actors_access::visibility;
 use actors_context::{Context, items};
 use actors_model::access::{InConversation, InWorkspace, OnFile};
-use actors_model::conversation::files::parse_share_id;
+use actors_model::conversation::files::{parse_share_id, share_id};
 use actors_model::item_table::PutCondition;
 use actors_model::login::Login;
 use actors_slack::json::file::{FileShare, MessagePosition};
-use actors_store::StoreError;
+use actors_store::{LogId, StoreError};
 use proto::id::{ConversationId, FileId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
 use proto::v1::{File, FileRecord, ItemKind, ItemRow, KeptFile};
 
-/// Maximum number of a file's shares read per conversation.
+/// Maximum number of a file's shares in one read.
 const SHARES_MAX: usize = 20;
 
 /// A file that the caller may access.
@@ -56,7 +56,7 @@ pub async fn find(
         }
     }
     let mut is_shared = !shares.is_empty();
-    if !is_shared && !login.bot_id.is_empty() && owner != login.user {
+    if !is_shared && owner != login.user {
         let log = Context::user(&login.workspace, &login.user);
         is_shared = context.store.item(&log, ItemKind::FileRecord, &grant_id(&owner, id)).await?.is_some();
     }
@@ -66,12 +66,23 @@ pub async fn find(
 
 /// Lets a bot read a file of this login for as long as the file exists.
 pub async fn grant(context: &Context, owner: &Login, id: &FileId, bot: &UserId) -> Result<(), Refusal> {
-    let keep =
-        items::keep(grant_id(&owner.user, id), What::FileRecord(FileRecord::default()), PutCondition::Either);
-    super::records::execute(context, &Context::user(&owner.workspace, bot), keep).await.map(drop)
+    grant_to(context, &owner.workspace, id, bot).await
 }
 
-/// Returns the id of a grant in the bot's log. The erasure of the owner finds their id between the colons.
+/// Lets a user read a file for as long as it exists. The caller checks that its owner wants that.
+pub async fn grant_to(
+    context: &Context,
+    workspace: &WorkspaceId,
+    id: &FileId,
+    reader: &UserId,
+) -> Result<(), Refusal> {
+    let Some(owner) = id.owner() else { return Ok(()) };
+    let keep =
+        items::keep(grant_id(&owner, id), What::FileRecord(FileRecord::default()), PutCondition::Either);
+    super::records::execute(context, &Context::user(workspace, reader), keep).await.map(drop)
+}
+
+/// Returns the id of a grant in the reader's log. The erasure of the owner finds their id between the colons.
 fn grant_id(owner: &UserId, id: &FileId) -> String {
     format!("granted:{owner}:{id}")
 }
@@ -112,7 +123,7 @@ pub async fn stored_metadata(
     Ok(if let Some(What::KeptFile(metadata)) = item { Some(metadata) } else { None })
 }
 
-/// Returns the messages in one conversation that contain a file, oldest first.
+/// Returns the first messages in one conversation that contain a file, oldest first.
 #[cluster::boxed]
 pub async fn sharing_messages(
     context: &Context,
@@ -120,9 +131,35 @@ pub async fn sharing_messages(
     channel: &ConversationId,
     id: &FileId,
 ) -> Result<Vec<MessagePosition>, StoreError> {
-    let log = Context::conversation(workspace, channel);
-    let before = Some(format!("{id}:"));
-    let listed = context.store.items(&log, ItemKind::SharedFile, before, SHARES_MAX).await?;
+    shares_after(context, &Context::conversation(workspace, channel), id, format!("{id}:")).await
+}
+
+/// Like [`sharing_messages`], without a limit.
+#[cluster::boxed]
+pub async fn all_sharing_messages(
+    context: &Context,
+    workspace: &WorkspaceId,
+    channel: &ConversationId,
+    id: &FileId,
+) -> Result<Vec<MessagePosition>, StoreError> {
+    let (log, mut all) = (Context::conversation(workspace, channel), Vec::<MessagePosition>::new());
+    loop {
+        let after = all.last().map_or_else(|| format!("{id}:"), |last| share_id(id.as_str(), last.us));
+        let page = shares_after(context, &log, id, after).await?;
+        all.extend_from_slice(&page);
+        if page.len() < SHARES_MAX {
+            return Ok(all);
+        }
+    }
+}
+
+async fn shares_after(
+    context: &Context,
+    log: &LogId,
+    id: &FileId,
+    after: String,
+) -> Result<Vec<MessagePosition>, StoreError> {
+    let listed = context.store.items(log, ItemKind::SharedFile, Some(after), SHARES_MAX).await?;
     let position = |(key, row): (String, ItemRow)| {
         let (file, us) = parse_share_id(&key)?;
         let Some(What::SharedFile(shared)) = row.what else { return None };

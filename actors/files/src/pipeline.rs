@@ -82,7 +82,7 @@ fn has_work(options: &PipelineOptions, file: &File) -> bool {
 
 /// Returns the copy of a file's metadata that messages carry.
 pub fn for_message(file: &File) -> File {
-    File { sha256: String::new(), stored_under: String::new(), ..file.clone() }
+    actors_model::conversation::files::message_copy(file)
 }
 
 /// Moves a received upload to its place, and returns the metadata to store. With a scanner, nothing decodes the content

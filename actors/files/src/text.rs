@@ -93,6 +93,17 @@ fn split(text: &str) -> Vec<String> {
     parts
 }
 
+/// Makes a file's text searchable in a further message. If the text is not stored yet, the file's job does that.
+#[cluster::boxed]
+pub async fn list_in_message(context: &Context, log: &LogId, us: Micros, file: &File) -> Result<(), Failure> {
+    let rows = Table::Texts.rows(&log.workspace, &file.id);
+    if TextFormat::of(file).is_some() && rows.get(&*context.store, "0").await?.is_some() {
+        let share = shares::Share { context, log: log.clone(), us, file };
+        share.list(true).await?;
+    }
+    Ok(())
+}
+
 /// Removes a file's text from the views and from the log.
 pub(super) async fn remove(context: &Context, workspace: &WorkspaceId, id: &FileId) -> Result<(), Failure> {
     let rows = Table::Texts.rows(workspace, id.as_str());

@@ -144,7 +144,7 @@ pub enum OnMessage {
 pub enum OnFile {
     /// Reading its metadata and content.
     Read {
-        /// Whether it is shared in a conversation that the actor may read, or was submitted to its app.
+        /// Whether it is shared in a conversation that the actor may read, or with the actor alone.
         is_shared: bool,
     },
     /// Deleting it.
@@ -153,6 +153,8 @@ pub enum OnFile {
     Publish,
     /// Revoking its public link.
     Unpublish,
+    /// Giving further readers access to it, by a message or a view.
+    Share,
 }
 
 fn require(condition: bool, code: &'static str) -> Verdict {
@@ -267,6 +269,7 @@ impl Actor {
         let may_remove = is_owner || self.may(InWorkspace::Moderate).is_ok();
         match action {
             OnFile::Read { is_shared } => require(is_owner || is_shared, "file_not_found"),
+            OnFile::Share => require(is_owner, "file_not_found"),
             OnFile::Delete => require(may_remove, "cant_delete_file"),
             OnFile::Publish => require(is_owner, "not_allowed").and(self.may(InWorkspace::PublishFiles)),
             OnFile::Unpublish => require(may_remove, "not_allowed"),

@@ -1,6 +1,9 @@
 //! Commands to a channel, and their results. Commands are named in the imperative, and events in the past tense.
 
+mod fingerprint;
+
 use crate::item_table::PutCondition;
+use fingerprint::Fingerprint;
 use proto::id::{ConversationId, UserId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -101,7 +104,7 @@ pub enum Operation {
     Edit {
         /// The message.
         target_us: Micros,
-        /// New content.
+        /// New content. Its files are added to those of the message.
         content: Content,
     },
     /// Attaches link previews to a message, replacing earlier previews of the same links.
@@ -331,7 +334,7 @@ impl Operation {
             Self::Post { content, thread_us, reply_broadcast, .. } => {
                 print.text("post").content(content).number(*thread_us).number(u64::from(*reply_broadcast));
             }
-            Self::Edit { target_us, content } => _ = print.text("edit").number(*target_us).message(content),
+            Self::Edit { target_us, content } => _ = print.text("edit").number(*target_us).written(content),
             Self::Unfurl { target_us, attachments } => {
                 print.text("unfurl").number(*target_us).text(attachments);
             }
@@ -395,38 +398,6 @@ impl Operation {
 /// Encodes a body as an event.
 fn encoded(what: &Body) -> Vec<u8> {
     prost::Message::encode_to_vec(&Event { body: Some(what.clone()), ..Event::default() })
-}
-
-/// An XXH3 hash over length-prefixed fields, so that different field lists never concatenate to the same input.
-#[derive(Default)]
-struct Fingerprint(xxhash_rust::xxh3::Xxh3);
-
-impl Fingerprint {
-    fn bytes(&mut self, bytes: &[u8]) -> &mut Self {
-        self.number(bytes.len() as u64);
-        self.0.update(bytes);
-        self
-    }
-    fn message(&mut self, message: &impl prost::Message) -> &mut Self {
-        self.bytes(&message.encode_to_vec())
-    }
-    /// A recovered post hashes like its original, so that a client's late resend counts as a retry.
-    fn content(&mut self, content: &Content) -> &mut Self {
-        match content.written_us {
-            0 => self.message(content),
-            _ => self.message(&Content { written_us: 0, ..content.clone() }),
-        }
-    }
-    fn text(&mut self, text: &str) -> &mut Self {
-        self.bytes(text.as_bytes())
-    }
-    fn number(&mut self, number: u64) -> &mut Self {
-        self.0.update(&number.to_le_bytes());
-        self
-    }
-    fn texts(&mut self, ids: &[UserId]) -> &mut Self {
-        ids.iter().fold(self.number(ids.len() as u64), |print, id| print.text(id.as_str()))
-    }
 }
 
 /// The result of a command that is durable or was a no-op.

@@ -140,11 +140,14 @@ impl ConversationFold {
             Body::ItemKept(
                 kept @ ItemKept { item: Some(ItemRow { what: Some(What::SharedFile(_)), .. }), .. },
             ) if event.sender.is_empty() => {
-                // The files of a message that is deleted later are unknown.
+                // The files of a message that is deleted later are unknown, and so are those that an edit removes.
                 let row = kept.id.split_once(':').and_then(|(_, us)| self.messages.get(&us.parse().ok()?));
                 let is_redacted =
                     row.and_then(|row| row.content.as_ref()).is_some_and(|content| content.redacted);
-                if is_redacted { Ok(()) } else { self.items.update_share(event, kept) }
+                let is_removed = row.is_some_and(|row| {
+                    self.edited.contains(&row.us) && super::items::files(row).all(|(id, _)| id != kept.id)
+                });
+                if is_redacted || is_removed { Ok(()) } else { self.items.update_share(event, kept) }
             }
             Body::ItemKept(kept) if kept.id == "posting" => {
                 self.row.posting = posting_rule(kept);
@@ -243,9 +246,14 @@ impl ConversationFold {
         unless(own, event, || format!("is an edit by {} of a message by {}", event.sender, row.sender))?;
         let (before, after) =
             (row.content.clone().unwrap_or_default(), edited.content.clone().unwrap_or_default());
+        // The post already has the files of the last edit.
         unless(is_system || before.redacted || after.redacted || after.files == before.files, event, || {
             "changes a message's files".into()
         })?;
+        unless(!after.broadcast_by_edit || row.thread_us != 0, event, || {
+            "broadcasts a message that is no reply".into()
+        })?;
+        row.reply_broadcast |= after.broadcast_by_edit;
         row.content = edited.content.clone();
         if !edited.unfurled {
             row.edited_us = event.us;
@@ -266,8 +274,11 @@ impl ConversationFold {
         self.items.0.remove(&(ItemKind::SharedFile, id.to_owned()));
         let Some(content) = row.content.as_mut().filter(|content| !content.redacted) else { return Ok(()) };
         let shown = content.files.iter_mut().find(|shown| shown.id == file);
+        if shown.is_none() && self.edited.contains(&row.us) {
+            return Ok(());
+        }
         let shown = shown.ok_or_else(|| invalid_event(event, "removes a missing file"))?;
-        *shown = File { id: file.to_owned(), deleted: true, ..File::default() };
+        *shown = File { id: file.to_owned(), deleted: true, referenced: shown.referenced, ..File::default() };
         Ok(())
     }
 

@@ -127,6 +127,9 @@ fn a_thread_is_a_parent_and_its_replies() {
         assert_eq!(thread["messages"][1]["parent_user_id"], *ann.id);
         let args = json!({ "channel": channel, "ts": replies[2], "limit": 2 });
         let page = node.ok(&ann, "conversations.replies", args).await;
+        assert_eq!((texts(&page), &page["messages"][0]["thread_ts"]), (vec!["r2"], &json!(parent)));
+        let args = json!({ "channel": channel, "ts": parent, "limit": 2 });
+        let page = node.ok(&ann, "conversations.replies", args).await;
         assert_eq!((texts(&page), &page["has_more"]), (vec!["root", "r0", "r1"], &json!(true)));
         let cursor = &page["response_metadata"]["next_cursor"];
         let args = json!({ "channel": channel, "ts": parent, "limit": 3, "cursor": cursor });

@@ -145,6 +145,7 @@ fn parse_content(message: &Value, config: &Config) -> Result<Content, &'static s
         icon_url: url.into_iter().find(|url| !url.is_empty()).unwrap_or_default(),
         bot_id: short(&message["bot_id"]),
         app_id: short(&message["app_id"]),
+        literal: message["mrkdwn"] == false,
         me: message["subtype"] == "me_message",
         reminder: message["subtype"] == "reminder_add",
         files: files(message).iter().take(FILES_MAX).map(|shared| file(shared, posted_us)).collect(),

@@ -20,7 +20,7 @@ pub(super) const MARKDOWN_CHARS_MAX: usize = 12_000;
 crate::method_args! {
     Parts {
         text: text, markdown_text: text, blocks: json, attachments: json, metadata: json, parse: text,
-        link_names: flag(false), ..Appearance,
+        link_names: flag(false), mrkdwn: flag(true), ..Appearance,
     }
     Appearance {
         username: text(""), icon_emoji: text(""), icon_url: text(""), unfurl_links: flag(true),
@@ -86,13 +86,14 @@ pub(super) struct Draft {
     blocks: Option<String>,
     attachments: Option<String>,
     metadata: Option<String>,
+    literal: Option<bool>,
     username: String,
     icon_emoji: String,
     icon_url: String,
 }
 
 impl Draft {
-    /// Parses and validates the arguments. Fails with `no_text` if they contain no text, blocks or attachments.
+    /// Parses and validates the arguments.
     #[cluster::boxed]
     pub(super) async fn read(call: &Call) -> Result<Self, Failure> {
         let args = Appearance(&call.args);
@@ -110,16 +111,19 @@ impl Draft {
             blocks: list_argument(&call.args, &BLOCKS, limits.json_bytes_max)?,
             attachments: list_argument(&call.args, &ATTACHMENTS, limits.json_bytes_max)?,
             metadata: metadata(&call.args, limits.json_bytes_max)?,
+            literal: literal(&call.args),
             username: args.username(),
             icon_emoji: args.icon_emoji(),
             icon_url: args.icon_url(),
         };
-        if draft.text.is_none() && draft.blocks.is_none() && draft.attachments.is_none() {
-            return Err(Failure::named("no_text"));
-        }
         link_names::linkify_list(call, &mut draft.blocks).await?;
         link_names::linkify_list(call, &mut draft.attachments).await?;
         Ok(draft)
+    }
+
+    /// Returns whether the caller supplied no part.
+    pub(super) fn is_empty(&self) -> bool {
+        [&self.text, &self.blocks, &self.attachments, &self.metadata].iter().all(|part| part.is_none())
     }
 
     /// Returns the content of a streamed message before its first piece: only the author's identity.
@@ -148,6 +152,7 @@ impl Draft {
             blocks: self.blocks.unwrap_or(before.blocks),
             attachments: self.attachments.unwrap_or(before.attachments),
             metadata: self.metadata.unwrap_or(before.metadata),
+            literal: self.literal.unwrap_or(before.literal),
             bot_id: bot.bot_id.clone(),
             app_id: login::app_id(bot),
             redacted: false,
@@ -179,6 +184,38 @@ impl Draft {
         let is_derived = before.text.is_empty() || derive(&before.blocks).as_ref() == Some(&before.text);
         derive(new).filter(|_| is_derived)
     }
+}
+
+/// Returns whether the text has no formatting, if the arguments say so.
+fn literal(args: &Args) -> Option<bool> {
+    if Parts(args).markdown_text().is_some() {
+        return Some(false);
+    }
+    args::text(args, "mrkdwn").map(|_| Parts(args).mrkdwn() == Ok(false))
+}
+
+/// Returns the text and the blocks of the message that shares an upload. As in Slack, a comment takes the place of
+/// the blocks. Rich text stays, because it is the formatted form of the comment.
+pub(crate) async fn file_comment(call: &Call, comment: String) -> Result<(String, String), Failure> {
+    let keeps_blocks = comment.is_empty()
+        || match Parts(&call.args).blocks() {
+            Ok(Some(Value::Array(list))) => list.iter().all(|block| block["type"] == "rich_text"),
+            other => matches!(other, Ok(None)),
+        };
+    if !keeps_blocks {
+        call.advise("argument_ignored", "blocks is ignored when initial_comment is given".to_owned());
+        return Ok((comment, String::new()));
+    }
+    warn_of_unknown_types(call, &call.args);
+    let limits = &call.context.config;
+    let mut draft = Draft {
+        text: Some(comment).filter(|text| !text.is_empty()),
+        blocks: list_argument(&call.args, &BLOCKS, limits.json_bytes_max)?,
+        ..Draft::default()
+    };
+    link_names::linkify_list(call, &mut draft.blocks).await?;
+    let fallback = draft.fallback_text(&Content::default(), limits.text_chars_max);
+    Ok((draft.text.or(fallback).unwrap_or_default(), draft.blocks.unwrap_or_default()))
 }
 
 /// Converts the `text` or `markdown_text` argument into stored markup.
@@ -247,6 +284,9 @@ fn text(args: &Args) -> Result<Option<String>, Failure> {
 pub(super) fn metadata(args: &Args, bytes_max: usize) -> Result<Option<String>, Failure> {
     let malformed = |_| Failure::named("invalid_metadata_format");
     let Some(value) = Parts(args).metadata().map_err(malformed)? else { return Ok(None) };
+    if value.as_object().is_some_and(serde_json::Map::is_empty) {
+        return Ok(Some(String::new()));
+    }
     if !value["event_type"].is_string() || !value["event_payload"].is_object() {
         return Err(Failure::named("invalid_metadata_schema"));
     }

@@ -2,6 +2,7 @@
 //! its author until it is posted.
 
 use super::{Draft, Parts, Reply};
+use crate::files::attach;
 use crate::items::{ITEMS_MAX, ItemErrors, ItemPage};
 use crate::{ApiResult, Call, access, args, items, page};
 use actors_context::Context;
@@ -29,12 +30,12 @@ const WINDOW_US: Micros = 5 * 60 * 1_000_000;
 const PAGE_MAX: usize = 100;
 
 crate::method_args! {
-    Schedule { ..args::Channel, post_at: required time("invalid_time"), ..Parts, ..Reply }
+    Schedule { ..args::Channel, post_at: required time("invalid_time"), ..Parts, ..Reply, as_user: ignored }
     Update { id: required text, text: text, post_at: text }
-    Delete { ..args::Channel, scheduled_message_id: required text }
+    Delete { ..args::Channel, scheduled_message_id: required text, as_user: ignored }
     List {
         channel: text, oldest: time("invalid_ts_oldest"), latest: time("invalid_ts_latest"), ..args::Cursor,
-        limit: limit(PAGE_MAX, PAGE_MAX),
+        limit: limit(PAGE_MAX, PAGE_MAX), team_id: ignored,
     }
 }
 
@@ -52,7 +53,8 @@ pub async fn schedule(call: &Call) -> ApiResult {
     create_conversation::open_direct(&call.context, &call.me.login, &[]).await?;
     let id = call.context.mint('Q');
     let message = delayed_message_json(call, &content);
-    let content = Some(content);
+    let files = attach::referenced(call, &channel, &content).await?;
+    let content = Some(Content { files, ..content });
     let scheduled =
         Scheduled { channel: channel.to_string(), post_at_us, content, thread_us, reply_broadcast };
     store(call, id.clone(), scheduled, PutCondition::Absent).await?;
@@ -88,6 +90,8 @@ pub async fn update(call: &Call) -> ApiResult {
             check_capacity(call, &conversation.id, message.post_at_us, Some(&id)).await?;
         }
     }
+    content.files.clear();
+    content.files = attach::referenced(call, &conversation.id, &content).await?;
     message.content = Some(content);
     store(call, id, message, PutCondition::Present).await?;
     Ok(Object::new())

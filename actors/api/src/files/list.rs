@@ -27,7 +27,7 @@ const CURSOR_KIND: &str = "file";
 crate::method_args! {
     List {
         channel: text, ..args::User, types: list, ts_from: time("invalid_arguments"),
-        ts_to: time("invalid_arguments"), ..page::Either,
+        ts_to: time("invalid_arguments"), ..page::Either, show_files_hidden_by_limit: ignored, team_id: ignored,
     }
 }
 

@@ -25,15 +25,29 @@ pub async fn delete(
     let store = context.files.store().ok_or_else(|| FileUploadError::Off.failure())?;
     let names = BlobNames::new(workspace, id);
     store.record_deletion(&names).await?;
+    unshare(context, workspace, id, channels).await?;
+    let latest = access::stored_metadata(context, workspace, id).await?.unwrap_or_default().channels;
+    as_owner(context, workspace, id, Operation::Drop { kind: ItemKind::File, id: id.to_string() }).await?;
+    // A message may have shared the file in the meantime. The sender of a later one finds it deleted.
+    let latest: Vec<_> = latest.iter().filter_map(|channel| ConversationId::parse(channel).ok()).collect();
+    unshare(context, workspace, id, &latest).await?;
+    content::release(context, store, workspace, id).await?;
+    store.blobs.remove(&names.deletion_record()).await?;
+    Ok(())
+}
+
+async fn unshare(
+    context: &Context,
+    workspace: &WorkspaceId,
+    id: &FileId,
+    channels: &[ConversationId],
+) -> Result<(), Failure> {
     for channel in channels {
-        for share in access::sharing_messages(context, workspace, channel, id).await? {
+        for share in access::all_sharing_messages(context, workspace, channel, id).await? {
             let log = Context::conversation(workspace, channel);
             context.remove_item(&log, ItemKind::SharedFile, share_id(id.as_str(), share.us)).await?;
         }
     }
-    as_owner(context, workspace, id, Operation::Drop { kind: ItemKind::File, id: id.to_string() }).await?;
-    content::release(context, store, workspace, id).await?;
-    store.blobs.remove(&names.deletion_record()).await?;
     Ok(())
 }
 

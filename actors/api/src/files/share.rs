@@ -1,11 +1,12 @@
 //! Completing uploads. Each upload becomes a file of its owner, and a message shares it in each target conversation.
 
-use super::{ITEM_ERRORS, file_json, store, upload_metadata};
+use super::{ITEM_ERRORS, attach, file_json, store, upload_metadata};
 use crate::{ApiResult, Call, access, args};
 use actors_context::Context;
 use actors_files::upload::{FileUpload, FileUploadError, sanitize_name};
 use actors_files::{BlobNames, access as files, pipeline, thumbs};
 use actors_model::command::{Command, Operation};
+use actors_model::conversation::files::CONVERSATIONS_MAX;
 use actors_model::item_table::PutCondition;
 use actors_model::markup;
 use actors_slack::failure::Failure;
@@ -19,10 +20,8 @@ use proto::v1::item_row::What;
 use proto::v1::{Content, File, ItemKind, KeptFile};
 use serde_json::{Value, json};
 
-/// Maximum number of files in one message.
+/// Maximum number of uploads that one call completes.
 const FILES_MAX: usize = 20;
-/// Maximum number of conversations that a file is shared in.
-const CHANNELS_MAX: usize = 100;
 
 /// An upload's id and its optional title.
 type TitledUpload = (FileId, Option<String>);
@@ -84,7 +83,7 @@ async fn share(call: &Call, named: Vec<TitledUpload>, channels: &[String]) -> Re
         return Err(Failure::named("msg_too_long"));
     }
     let text = markup::escaped(&markup::linked(&text, call.context.config.text_chars_max));
-    let blocks = crate::chat::rich_text_argument(call)?;
+    let (text, blocks) = Box::pin(crate::chat::file_comment(call, text)).await?;
     let mut content = Content { text, blocks, ..rtm::author(&call.me.login) };
     for conversation in &to {
         access::check_post(call, conversation, thread_us != 0, &content).await?;
@@ -98,12 +97,14 @@ async fn share(call: &Call, named: Vec<TitledUpload>, channels: &[String]) -> Re
     let may_differ = files.iter().any(|file| file.scan != 0 || thumbs::is_image(file));
     for conversation in &to {
         let (content, client_msg_id) = (content.clone(), String::new());
-        let verb = Operation::Post { content, thread_us, reply_broadcast: false, client_msg_id };
+        let mut verb = Operation::Post { content, thread_us, reply_broadcast: false, client_msg_id };
+        let attached = attach::prepare(call, &conversation.id, &mut verb).await?;
         // The idempotency key ensures that an upload is shared only once per conversation.
         let command = Command::by(call.user(), verb).keyed(named[0].0.as_str());
         match call.execute(call.log(&conversation.id), command).await {
             Err(failure) if may_differ && failure.code == Refusal::KeyReused.code() => {}
-            done => _ = done?,
+            Err(failure) => return Err(failure),
+            Ok(done) => attach::finish(call, &conversation.id, done.us, &attached).await?,
         }
     }
     let mut shapes = Vec::with_capacity(named.len());
@@ -117,7 +118,7 @@ async fn share(call: &Call, named: Vec<TitledUpload>, channels: &[String]) -> Re
 
 /// Resolves the target conversations without duplicates, and checks that the caller may post in each.
 async fn destinations(call: &Call, channels: &[String]) -> Result<Vec<VisibleConversation>, Failure> {
-    if channels.len() > CHANNELS_MAX {
+    if channels.len() > CONVERSATIONS_MAX {
         return Err(Failure::argument("channels", "must be no more than 100"));
     }
     let mut to: Vec<VisibleConversation> = Vec::new();

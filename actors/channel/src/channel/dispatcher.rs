@@ -4,8 +4,8 @@ use super::dedup::SKEW_US;
 use super::outbox::StartedFollowUp;
 use super::reply_guard::ReplyGuard;
 use super::{ActiveChannel, ChannelMsg, load};
-use crate::home;
 use crate::router::{Router, back_off};
+use crate::{file_shares, home};
 use actors_model::command::{Command, Operation};
 use actors_model::{follow_ups, unread};
 use actors_store::{LogId, READ_ROWS_MAX, Store, StoreError};
@@ -26,7 +26,9 @@ impl ActiveChannel {
             let (router, host) = (self.args.router.clone(), self.args.host().clone());
             let (own, channel) = (self.args.id.clone(), self.myself.clone());
             let may_repeat = router.has_homes() && matches!(*command.verb, Operation::Post { .. });
-            let store = may_repeat.then(|| self.args.store().clone());
+            let has_files =
+                matches!(&*command.verb, Operation::Post { content, .. } if !content.files.is_empty());
+            let store = self.args.store().clone();
             let guard = ReplyGuard::new(&self.myself, ChannelMsg::Followed(log.clone(), None));
             self.args.host().spawn(FOLLOW_UP, async move {
                 if let Some(tries) = failures.checked_sub(1) {
@@ -34,7 +36,7 @@ impl ActiveChannel {
                 }
                 host.fault(FaultPoint::BeforeFollowUp);
                 let mut is_new = true;
-                if let Some(store) = store {
+                if may_repeat {
                     match Box::pin(identify_post(&*store, (&own, seq), &log, &mut command)).await {
                         Ok(answer) => is_new = answer,
                         Err(error) => {
@@ -42,8 +44,15 @@ impl ActiveChannel {
                         }
                     }
                 }
-                let refusal =
-                    if is_new { router.execute(log.clone(), command.clone()).await.err() } else { None };
+                let refusal = match is_new {
+                    true if has_files => {
+                        Box::pin(file_shares::post_scheduled(&router, &*store, &log, command.clone()))
+                            .await
+                            .err()
+                    }
+                    true => router.execute(log.clone(), command.clone()).await.err(),
+                    false => None,
+                };
                 if let Some(refusal) = &refusal {
                     if refusal.retry_after_ms() > 0 && !cluster::planted!(FollowUpGivesUp) {
                         // Let other logs go first. This one is retried later.

@@ -13,9 +13,7 @@ use actors_conversations::create_conversation::NewConversation;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
-use actors_store::LogId;
 use proto::id::{self, ConversationId, FileId, UserId, WorkspaceId};
-use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{Content, ConversationKind, File, FileScan, KeptFile};
 
@@ -124,18 +122,31 @@ impl Job {
         }
     }
 
-    /// Brings the result to the file's messages, its uploader and the search index. Returns whether all messages exist.
-    async fn publish(&self, file: &File, channels: &[String]) -> Result<bool, Failure> {
-        let (mut messages, mut is_complete) = (Vec::<(LogId, Micros)>::new(), true);
+    /// Returns the file's messages in these conversations, and whether each conversation has one.
+    async fn shares<'a>(
+        &'a self,
+        file: &'a File,
+        channels: &[String],
+    ) -> Result<(Vec<Share<'a>>, bool), Failure> {
+        let (context, mut shares, mut is_complete) = (&self.context, Vec::new(), true);
         for channel in channels {
             let Ok(channel) = ConversationId::parse(channel) else { continue };
-            let found = access::sharing_messages(&self.context, &self.workspace, &channel, &self.id).await?;
+            let found = access::all_sharing_messages(context, &self.workspace, &channel, &self.id).await?;
             let log = Context::conversation(&self.workspace, &channel);
             is_complete &= !found.is_empty();
-            messages.extend(found.iter().map(|position| (log.clone(), position.us)));
+            shares.extend(found.iter().map(|position| Share {
+                context,
+                log: log.clone(),
+                us: position.us,
+                file,
+            }));
         }
-        let shares: Vec<Share> =
-            messages.into_iter().map(|(log, us)| Share { context: &self.context, log, us, file }).collect();
+        Ok((shares, is_complete))
+    }
+
+    /// Brings the result to the file's messages, its uploader and the search index. Returns whether all messages exist.
+    async fn publish(&self, file: &File, channels: &[String]) -> Result<bool, Failure> {
+        let (shares, is_complete) = self.shares(file, channels).await?;
         if file.scan() != FileScan::Unknown || !file.thumbs.is_empty() {
             for share in &shares {
                 share.replace(&file.id).await?;
@@ -146,6 +157,9 @@ impl Job {
         } else if (is_complete || self.is_shared)
             && Box::pin(text::add(&self.context, &self.store, &self.workspace, &self.id, file)).await?
         {
+            // Further messages may have shared the file while its text was extracted.
+            let (_, channels) = self.read().await?.unwrap_or_default();
+            let (shares, _) = self.shares(file, &channels).await?;
             for share in &shares {
                 share.list(true).await?;
             }

@@ -93,7 +93,7 @@ impl Conversation {
         push_message_views(&row, &mut views);
         if !event.past {
             // Files in an imported archive are only links; their content is not stored here.
-            views.extend(files::shared(event, &row));
+            views.extend(files::shared(&row));
         }
         let message = Some(self.rows.put_new(row, event.seq));
         EventEffects { views, aside: EventContext { message, parent, previous: None } }
@@ -103,6 +103,7 @@ impl Conversation {
         let Some(previous) = self.rows.get(edited.target_us) else { return EventEffects::default() };
         let mut row = previous.as_ref().clone();
         row.content = edited.content.clone();
+        row.reply_broadcast |= edited.content.as_ref().is_some_and(|content| content.broadcast_by_edit);
         if !edited.unfurled {
             row.edited_us = event.us;
             row.edited_by = event.sender.clone();
@@ -113,6 +114,9 @@ impl Conversation {
         }
         row.body_seqs = erasure::needed_seqs(&row);
         let mut views = vec![redaction(&previous)];
+        if !edited.unfurled {
+            views.extend(files::edited(&previous, &row));
+        }
         if !cluster::planted!(EditNotShown) {
             push_message_views(&row, &mut views);
         }

@@ -1,17 +1,33 @@
-//! Files attached to messages. Posting a message adds its files to the conversation's file list, and deleting the
-//! message removes them. If the owner deletes a file, the message remains and shows the file as deleted.
+//! Files attached to messages. The conversation's file list follows the posts, edits and deletions of its
+//! messages. If the owner deletes a file, the message remains and shows the file as deleted.
 
 use super::message_cache::MessageLookup;
 use super::{Conversation, append_silent};
 use crate::aggregate::{Decision, EventEffects, MissingRow};
 use crate::command::{Command, EventContext};
 use actors_store::{ViewWrite, erasure};
+use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
 use proto::v1::{
-    Edited, Event, File, FileScan, ItemDropped, ItemKept, ItemKind, ItemRow, MessageRow, SharedFile,
+    Content, Edited, Event, File, FileScan, ItemDropped, ItemKept, ItemKind, ItemRow, MessageRow, SharedFile,
 };
+
+/// Maximum number of files in one message: one for each of its blocks.
+pub const FILES_MAX: usize = 50;
+/// Maximum number of conversations that a file is shared in.
+pub const CONVERSATIONS_MAX: usize = 100;
+
+/// Returns the copy of a file's metadata that messages carry.
+pub fn message_copy(file: &File) -> File {
+    File { sha256: String::new(), stored_under: String::new(), ..file.clone() }
+}
+
+/// Returns what a message keeps of a deleted file.
+pub fn tombstone(file: &File) -> File {
+    File { id: file.id.clone(), deleted: true, referenced: file.referenced, ..File::default() }
+}
 
 /// Returns the id under which a conversation lists a file that is attached to one of its messages.
 pub fn share_id(file: &str, us: Micros) -> String {
@@ -25,24 +41,53 @@ pub fn parse_share_id(id: &str) -> Option<(&str, Micros)> {
 }
 
 /// Returns the writes that add a new message's files to the list.
-pub(super) fn shared(event: &Event, row: &MessageRow) -> impl Iterator<Item = ViewWrite> {
-    files(row).map(|file| {
-        let (filetype, snippet) = (file.filetype.clone(), file.snippet);
-        let what = What::SharedFile(SharedFile {
-            filetype,
-            snippet,
-            thread_us: row.thread_us,
-            ..Default::default()
-        });
-        let (creator, updater) = (event.sender.clone(), event.sender.clone());
-        let row = ItemRow { creator, created_us: event.us, updater, updated_us: event.us, what: Some(what) };
-        ViewWrite::Item { id: share_id(&file.id, event.us), row }
-    })
+pub(super) fn shared(row: &MessageRow) -> impl Iterator<Item = ViewWrite> {
+    files(row).map(|file| share(row, file))
 }
 
 /// Returns the writes that remove a deleted message's files from the list.
 pub(super) fn unshared(row: &MessageRow) -> impl Iterator<Item = ViewWrite> {
-    files(row).map(|file| ViewWrite::ItemGone { kind: ItemKind::SharedFile, id: share_id(&file.id, row.us) })
+    files(row).map(|file| unshare(row, file))
+}
+
+/// Returns the writes for the files that an author's edit has added or removed.
+pub(super) fn edited(before: &MessageRow, after: &MessageRow) -> Vec<ViewWrite> {
+    let added = only_in(after, before).map(|file| share(after, file));
+    added.chain(only_in(before, after).map(|file| unshare(before, file))).collect()
+}
+
+/// Returns the files that one version of a message has and another lacks.
+pub fn only_in<'a>(row: &'a MessageRow, other: &'a MessageRow) -> impl Iterator<Item = &'a File> {
+    files(row).filter(move |file| files(other).all(|known| known.id != file.id))
+}
+
+fn share(message: &MessageRow, file: &File) -> ViewWrite {
+    let (filetype, snippet, thread_us) = (file.filetype.clone(), file.snippet, message.thread_us);
+    let what = Some(What::SharedFile(SharedFile { filetype, snippet, thread_us, ..Default::default() }));
+    let (creator, updater) = (message.sender.clone(), message.sender.clone());
+    let row = ItemRow { creator, created_us: message.us, updater, updated_us: message.us, what };
+    ViewWrite::Item { id: share_id(&file.id, message.us), row }
+}
+
+fn unshare(message: &MessageRow, file: &File) -> ViewWrite {
+    ViewWrite::ItemGone { kind: ItemKind::SharedFile, id: share_id(&file.id, message.us) }
+}
+
+/// Adds files to an edited message, and removes the referenced ones that it no longer names. A file that the message
+/// already has keeps its copy, which may be newer than the sender's.
+pub(super) fn follow_edit(content: &mut Content, added: &[File]) -> Result<(), Refusal> {
+    let count = |files: &[File]| files.iter().filter(|file| !file.deleted).count();
+    // An imported message may have more.
+    let limit = FILES_MAX.max(count(&content.files));
+    for file in added.iter().filter(|file| !file.deleted) {
+        match content.files.iter_mut().find(|known| known.id == file.id) {
+            Some(known) => known.referenced &= file.referenced,
+            None => content.files.push(file.clone()),
+        }
+    }
+    let parts = [&content.text, &content.blocks, &content.attachments];
+    content.files.retain(|file| !file.referenced || parts.iter().any(|part| part.contains(&file.id)));
+    if count(&content.files) > limit { Err(Refusal::Named("too_many_files")) } else { Ok(()) }
 }
 
 /// Returns a message's files, excluding deleted ones.
@@ -81,6 +126,7 @@ impl Conversation {
                 ..ItemKept::default()
             }));
         };
+        let new = &File { referenced: shown.referenced, ..new.clone() };
         if new == shown || (new.id == shown.id && new.scan() == FileScan::Pending) {
             return Decision::Nothing(None);
         }
@@ -117,7 +163,7 @@ impl Conversation {
         let mut row = previous.as_ref().clone();
         let shown = row.content.iter_mut().flat_map(|content| &mut content.files);
         for shown in shown.filter(|shown| shown.id == file) {
-            *shown = File { id: file.to_owned(), deleted: true, ..File::default() };
+            *shown = tombstone(shown);
         }
         row.body_seqs = erasure::needed_seqs(&row);
         let mut views = vec![gone, super::apply::redaction(&previous)];

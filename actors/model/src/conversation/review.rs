@@ -66,8 +66,10 @@ impl Conversation {
             }
             Body::Edited(edited) if !edited.unfurled => {
                 let before = self.rows.get(edited.target_us)?;
-                let is_in_thread = before.thread_us != 0 && !before.reply_broadcast;
-                let needs = Requirements::of_message(row, sender, is_in_thread, edited.content.as_ref()?);
+                let after = edited.content.as_ref()?;
+                let is_in_thread =
+                    before.thread_us != 0 && !before.reply_broadcast && !after.broadcast_by_edit;
+                let needs = Requirements::of_message(row, sender, is_in_thread, after);
                 Some(needs.replacing(before.content.as_ref()?, now.saturating_sub(before.us)))
             }
             Body::TopicSet(_) | Body::PurposeSet(_) => Some(of_change()),

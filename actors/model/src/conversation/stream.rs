@@ -41,8 +41,9 @@ impl Conversation {
         if piece.streaming && row.body_seqs.len() > self.limits.message_edits_max {
             return Decision::refuse("edit_window_closed");
         }
-        let content = extended(before, piece);
-        if let Err(refusal) = check_content(&content, &self.limits) {
+        let mut content = extended(before, piece);
+        let attached = super::files::follow_edit(&mut content, &piece.files);
+        if let Err(refusal) = attached.and(check_content(&content, &self.limits)) {
             return Decision::Refuse(refusal);
         }
         if row.content.as_ref() == Some(&content) {

@@ -7,6 +7,7 @@ use crate::aggregate::{Decision, EventDraft, MissingRow};
 use crate::command::Command;
 use crate::message_text::Mentions;
 use actors_store::INLINE_BODY_MAX;
+use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::{self, Content, MessageKind};
@@ -26,6 +27,8 @@ impl Conversation {
             Ok(parent_us) => parent_us,
             Err(decision) => return *decision,
         };
+        // A recovered reply has the content of its last edit.
+        let reply_broadcast = reply_broadcast || content.broadcast_by_edit;
         let shown = thread_us == 0 || (reply_broadcast && !cluster::planted!(BroadcastNotCounted));
         Decision::Append(Box::new(EventDraft {
             countable: shown,
@@ -59,9 +62,6 @@ impl Conversation {
     }
 
     pub(super) fn edit(&mut self, command: &Command, target_us: Micros, content: &Content) -> Decision {
-        if let Err(refusal) = check_content(content, &self.limits) {
-            return Decision::Refuse(refusal);
-        }
         match self.rows.find(target_us) {
             MessageLookup::Unknown => Decision::Need(MissingRow::Message(target_us)),
             MessageLookup::Absent => Decision::refuse("message_not_found"),
@@ -73,21 +73,32 @@ impl Conversation {
             MessageLookup::Row(row) if row.body_seqs.len() > self.limits.message_edits_max => {
                 Decision::refuse("edit_window_closed")
             }
-            MessageLookup::Row(row) => {
-                // An edit cannot change a message's files.
-                let files = row.content.as_ref().map(|content| content.files.clone()).unwrap_or_default();
-                let mut content = Content { files, ..content.clone() };
-                if let Some(before) = &row.content {
-                    content.written_us = before.written_us;
-                    super::unfurl::follow_edit(before, &mut content);
+            MessageLookup::Row(row) => match self.edited_content(&row, content) {
+                Err(refusal) => Decision::Refuse(refusal),
+                Ok(new) if row.content.as_ref() != Some(&new) => {
+                    append_silent(Body::Edited(v1::Edited { target_us, content: Some(new), unfurled: false }))
                 }
-                let content = Some(content);
-                if row.content == content {
-                    return Decision::Nothing(Some(row));
+                Ok(_) if content.broadcast_by_edit && row.thread_us == 0 => {
+                    Decision::refuse("cant_broadcast_message")
                 }
-                append_silent(Body::Edited(v1::Edited { target_us, content, unfurled: false }))
-            }
+                Ok(_) => Decision::Nothing(Some(row)),
+            },
         }
+    }
+
+    /// Combines the content of an edit with the parts of the message that an edit cannot replace.
+    fn edited_content(&self, row: &v1::MessageRow, sent: &Content) -> Result<Content, Refusal> {
+        let mut content = sent.clone();
+        content.broadcast_by_edit &= row.thread_us != 0 && !row.reply_broadcast;
+        if let Some(before) = &row.content {
+            content.files.clone_from(&before.files);
+            content.written_us = before.written_us;
+            content.broadcast_by_edit |= before.broadcast_by_edit;
+            super::unfurl::follow_edit(before, &mut content);
+        }
+        files::follow_edit(&mut content, &sent.files)?;
+        check_content(&content, &self.limits)?;
+        Ok(content)
     }
 
     pub(super) fn delete(&mut self, command: &Command, target_us: Micros) -> Decision {

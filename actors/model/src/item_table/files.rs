@@ -8,15 +8,19 @@ use proto::v1::{FileScan, ItemRow, KeptFile};
 
 /// Merges an update of a file with the stored item. Returns `None` for any other item.
 ///
-/// The owner changes who can access a file, and the system changes its metadata. Neither can therefore undo the other
-/// with a stale copy. The first result of a scan is final.
+/// The owner changes a file's public link. The system adds conversations or, if it names none, changes the metadata.
+/// No update can therefore undo another with a stale copy. The first result of a scan is final.
 pub(super) fn merged(command: &Command, item: &ItemRow, existing: Option<&ItemRow>) -> Option<ItemRow> {
     let (Some(What::KeptFile(new)), Some(What::KeptFile(old))) = (&item.what, &existing?.what) else {
         return None;
     };
     let (before, after) = (old.file.as_ref()?.scan(), new.file.as_ref()?.scan());
+    let added = new.channels.iter().filter(|channel| !old.channels.contains(channel));
+    let channels = old.channels.iter().chain(added).cloned().collect();
     let kept = if command.sender.is_some() {
-        KeptFile { file: old.file.clone(), ..new.clone() }
+        KeptFile { file: old.file.clone(), channels, public: new.public.clone() }
+    } else if !new.channels.is_empty() {
+        KeptFile { channels, ..old.clone() }
     } else if before == FileScan::Pending || before == after {
         KeptFile { file: new.file.clone(), ..old.clone() }
     } else {

@@ -114,7 +114,8 @@ impl Tail<'_> {
                 send(event, Operation::Post { content, thread_us, reply_broadcast, client_msg_id })
             }
             Addition::Edit(us, content) => {
-                let content = Content { streamed: false, streaming: false, ..content.clone() };
+                let mut content = Content { streamed: false, streaming: false, ..content.clone() };
+                self.mark_lost_files(&mut content).boxed().await?;
                 self.on_message(event, us, |target_us| Operation::Edit { target_us, content })
             }
             Addition::React(us, name) => {
@@ -312,15 +313,21 @@ impl Tail<'_> {
             return Ok(None);
         }
         let mut content = Content { streaming: false, ..orphaned.clone() };
-        for file in &mut content.files {
-            if self.file(&file.id).await?.is_none() {
-                *file = v1::File { id: file.id.clone(), deleted: true, ..v1::File::default() };
-            }
-        }
+        self.mark_lost_files(&mut content).await?;
         if content.written_us == 0 {
             content.written_us = event.us;
         }
         Ok(Some(content))
+    }
+
+    /// Shows the files that the new home lacks as deleted.
+    async fn mark_lost_files(&self, content: &mut Content) -> Result<()> {
+        for file in &mut content.files {
+            if self.file(&file.id).await?.is_none() {
+                *file = actors_model::conversation::files::tombstone(file);
+            }
+        }
+        Ok(())
     }
 
     /// Returns the time of a reply's parent in the new home. A reply whose parent is gone becomes a message of its own.

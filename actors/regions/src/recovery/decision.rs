@@ -240,6 +240,8 @@ fn live(content: Option<&Content>) -> Option<&Content> {
         no_media_previews: _,
         removed_previews: _,
         written_us: _,
+        broadcast_by_edit: _,
+        literal: _,
     } = content?;
     content.filter(|_| !redacted)
 }

@@ -156,7 +156,15 @@ impl Tail<'_> {
             None if self.is_only_in_deleted(orphaned).await? => DELETED,
             None if self.is_inactive(&self.owner()).await? => report("account_inactive"),
             None => keep(event, id, private(orphaned.clone()), PutCondition::Absent),
-            // The system changes only what a scan finds, and the new home scans again.
+            // A conversation in this list gives no access until its message is recovered too.
+            Some(file)
+                if event.sender.is_empty()
+                    && orphaned.channels.iter().any(|id| !file.channels.contains(id)) =>
+            {
+                let shared = KeptFile { channels: orphaned.channels.clone(), ..file };
+                keep(event, id, What::KeptFile(shared), PutCondition::Present)
+            }
+            // Otherwise the system changes only what a scan finds, and the new home scans again.
             Some(_) if event.sender.is_empty() => report("no_effect"),
             Some(file) if !file.public.is_empty() && orphaned.public.is_empty() => {
                 keep(event, id, private(file), PutCondition::Present)

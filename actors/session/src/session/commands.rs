@@ -98,6 +98,7 @@ pub fn stamp_author(command: &mut Command, login: &Login) {
         content.old_name.clear();
         content.origin = None;
         content.written_us = 0;
+        content.broadcast_by_edit = false;
         content.removed_previews.clear();
     }
 }
@@ -209,6 +210,7 @@ mod tests {
             files: vec![v1::File { id: "F1".into(), ..v1::File::default() }],
             reminder: true,
             written_us: 7,
+            broadcast_by_edit: true,
             old_name: "coffee".into(),
             origin: Some(v1::Origin { subtype: "bot_message".into(), user: "UBOSS".into() }),
             ..Content::default()

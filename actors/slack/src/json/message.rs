@@ -97,7 +97,11 @@ pub fn content_fields_as(form: StoredJson, content: Option<&Content>) -> Object 
     }
     if !content.files.is_empty() {
         let files: Vec<Object> = content.files.iter().map(file::file).collect();
-        fields.extend(object(json!({ "files": files, "upload": true })));
+        let is_upload = content.files.iter().any(|file| !file.referenced);
+        fields.extend(object(json!({ "files": files, "upload": is_upload })));
+    }
+    if content.literal {
+        fields.insert("mrkdwn".into(), false.into());
     }
     for (applies, subtype) in [(content.me, "me_message"), (content.reminder, "reminder_add")] {
         if applies {

@@ -8,7 +8,7 @@ use crate::json::message::{message_as, subtype_prefix};
 use crate::json::stored::StoredJson;
 use crate::json::{Object, object};
 use actors_model::command::EventContext;
-use actors_model::conversation::files::parse_share_id;
+use actors_model::conversation::files::{only_in, parse_share_id};
 use proto::id::WorkspaceId;
 use proto::ts;
 use proto::v1::event::Body;
@@ -36,7 +36,9 @@ pub(super) fn events(
     let told = FrameBuilder { form, workspace, channel, event, event_context };
     match &event.body {
         Some(Body::Posted(posted)) => told.posted(posted),
-        Some(Body::Edited(edited)) => told.edited(edited).into_iter().collect(),
+        Some(Body::Edited(edited)) => {
+            told.edited(edited).into_iter().chain(told.edited_files(edited)).collect()
+        }
         Some(Body::Deleted(deleted)) => told.deleted(deleted),
         Some(Body::Reacted(r)) => vec![told.reaction("reaction_added", r.target_us, &r.name)],
         Some(Body::Unreacted(r)) => vec![told.reaction("reaction_removed", r.target_us, &r.name)],
@@ -86,7 +88,7 @@ impl FrameBuilder<'_> {
         };
         let mut shown = self.with_channel(self.message_json(&row));
         let files: Vec<&File> = row.content.iter().flat_map(|content| &content.files).collect();
-        if !files.is_empty() {
+        if files.iter().any(|file| !file.referenced) {
             shown.entry("subtype").or_insert_with(|| "file_share".into());
         }
         let mut frames = Vec::with_capacity(2);
@@ -116,6 +118,17 @@ impl FrameBuilder<'_> {
             "channel_id": self.channel,
             "event_ts": ts::format(self.event.us),
         }))
+    }
+
+    /// Returns the frames for the files that an author's edit has added or removed, if the earlier version is known.
+    fn edited_files(&self, edited: &v1::Edited) -> Vec<Object> {
+        let before = self.event_context.previous.as_deref().filter(|row| row.content.is_some());
+        let after = edited.content.as_ref().filter(|content| !content.redacted && !edited.unfurled);
+        let Some((before, after)) = before.zip(after) else { return Vec::new() };
+        let content = Some(Content { files: after.files.clone(), ..Content::default() });
+        let after = MessageRow { content, ..MessageRow::default() };
+        let added = only_in(&after, before).map(|file| self.file("file_shared", &file.id));
+        added.chain(only_in(before, &after).map(|file| self.file("file_unshared", &file.id))).collect()
     }
 
     /// Returns the frames for a file that its owner deleted, including the change to the message that had it attached.
