@@ -79,3 +79,23 @@ fn an_update_replaces_the_message_and_ends_its_stream() {
         node.refuses(&bot, "chat.appendStream", append, "message_not_in_streaming_state").await;
     });
 }
+
+#[test]
+fn a_tasks_texts_are_appended_and_a_plan_without_tasks_is_dropped() {
+    LocalNode::acme(async |node| {
+        let (_, bot, stream) = start(node).await;
+        let blocks = async |chunks: Value| {
+            let start = json!({ "channel": stream["channel"], "thread_ts": stream["ts"], "task_display_mode": "plan" });
+            let ts = node.ok(&bot, "chat.startStream", start).await["ts"].take();
+            let stop = stream.with(json!({ "ts": ts, "markdown_text": "so", "chunks": chunks }));
+            node.ok(&bot, "chat.stopStream", stop).await["message"]["blocks"].take()
+        };
+        assert_eq!(column(&blocks(json!([])).await, "type"), ["markdown"]);
+        let task = json!({ "type": "task_update", "id": "t", "title": "Brew", "status": "complete" });
+        let pieces = ["a", "b"].map(|text| task.with(json!({ "details": text, "output": text })));
+        let planned = blocks(json!(pieces)).await;
+        for field in ["details", "output"] {
+            assert_eq!(planned[0]["tasks"][0][field]["elements"][0]["elements"][0]["text"], "ab");
+        }
+    });
+}

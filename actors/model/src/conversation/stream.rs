@@ -17,6 +17,8 @@ use serde_json::{Value, json};
 
 /// The start of the ids of the blocks that a stream creates.
 const ID_PREFIX: &str = "stream-";
+/// The place of the text in the `details` and the `output` of a task.
+const TASK_TEXT: &str = "/elements/0/elements/0/text";
 
 impl Conversation {
     /// Adds a piece to the sender's open stream. A piece that is not `streaming` closes the stream.
@@ -64,6 +66,10 @@ pub fn extended(before: Content, piece: &Content) -> Content {
             None => merge(&mut blocks, block),
         }
     }
+    if !piece.streaming {
+        // Until now, an empty plan recorded where tasks would go.
+        blocks.retain(|block| !is_own(block, "plan") || block["tasks"].get(0).is_some());
+    }
     let markdown = blocks.iter().filter(|block| block["type"] == "markdown");
     let texts: Vec<String> =
         markdown.filter_map(|block| block["text"].as_str()).map(markup::from_markdown).collect();
@@ -77,10 +83,12 @@ pub fn extended(before: Content, piece: &Content) -> Content {
     }
 }
 
+/// Returns whether the stream has created this block, and it is of this type.
+fn is_own(block: &Value, kind: &str) -> bool {
+    block["type"] == kind && block["block_id"].as_str().is_some_and(|id| id.starts_with(ID_PREFIX))
+}
+
 fn merge(blocks: &mut Vec<Value>, mut new: Value) {
-    let is_own = |block: &Value, kind: &str| {
-        block["type"] == kind && block["block_id"].as_str().is_some_and(|id| id.starts_with(ID_PREFIX))
-    };
     let is_same_task = |block: &Value| block["type"] == "task_card" && block["task_id"] == new["task_id"];
     let plan = blocks.iter().position(|block| is_own(block, "plan"));
     match new["type"].as_str() {
@@ -114,10 +122,21 @@ fn merge(blocks: &mut Vec<Value>, mut new: Value) {
     blocks.push(new);
 }
 
-/// Overwrites the fields of a block that `new` has.
+/// Applies the fields of `new` to a block. A task's texts and sources are appended, and other fields are replaced.
 fn update(block: &mut Value, new: &Value) {
-    if let (Some(block), Some(new)) = (block.as_object_mut(), new.as_object()) {
-        block.extend(new.clone());
+    let (Some(block), Some(new)) = (block.as_object_mut(), new.as_object()) else { return };
+    for (name, value) in new {
+        let field = block.entry(name.as_str()).or_insert(Value::Null);
+        if let (Some(Value::String(text)), Some(Value::String(more))) =
+            (field.pointer_mut(TASK_TEXT), value.pointer(TASK_TEXT))
+        {
+            text.push_str(more);
+        } else if let (Some(sources), Some(more)) = (field.as_array_mut(), value.as_array()) {
+            sources.retain(|source| !more.contains(source));
+            sources.extend_from_slice(more);
+        } else {
+            field.clone_from(value);
+        }
     }
 }
 
@@ -126,7 +145,11 @@ mod tests {
     use super::*;
 
     fn joined(pieces: &[Value]) -> (String, Value) {
-        let piece = |block: &Value| Content { blocks: json!([block]).to_string(), ..Content::default() };
+        let piece = |block: &Value| Content {
+            blocks: json!([block]).to_string(),
+            streaming: true,
+            ..Content::default()
+        };
         let content = pieces.iter().fold(Content::default(), |before, block| extended(before, &piece(block)));
         (content.text, serde_json::from_str(&content.blocks).unwrap())
     }
