@@ -5,6 +5,7 @@
 mod admin;
 
 use actors_api::args::{self, Entry, RequiredNames};
+use actors_api::assistant::session;
 use actors_api::chat::{scheduled, stream};
 use actors_api::method::Method;
 use actors_api::method::MethodHandler::{Known, Open};
@@ -15,7 +16,8 @@ use actors_api::{
 };
 use actors_api::{inbox, read_state};
 use actors_apps::{
-    attachment_actions, block_actions, home, interaction, options, shortcut, token_exchange, uninstall, view,
+    agent, attachment_actions, block_actions, home, interaction, options, shortcut, token_exchange,
+    uninstall, view,
 };
 use actors_context::rate_limits::Tier;
 use admin::{channels, lists, people};
@@ -142,6 +144,8 @@ pub static TABLE: &[(Method, &[Entry])] = &[
     admin!("users.setAdmin", "users:write", admin::User, "user.role", role = "admin"),
     admin!("users.setOwner", "users:write", admin::User, "user.role", role = "owner"),
     admin!("users.setRegular", "users:write", admin::User, "user.role", role = "member"),
+    method!("agents.sessions.rename", T3, CHAT, session::Rename, session::rename),
+    method!("agents.sessions.setStatus", Special, CHAT, session::SetStatus, session::set_status),
     open!("api.test", actors_api::ApiTest, |_, args| Box::pin(async { actors_api::api_test(args) })),
     method!("apps.actions.v2.execute", T4, CHAT, shortcut::Run, shortcut::run),
     for_apps!("apps.connections.open", T1, &["connections:write"], args::Nothing, apps::connections_open),
@@ -189,6 +193,9 @@ pub static TABLE: &[(Method, &[Entry])] = &[
     method!("chat.stopStream", T2, CHAT, stream::Stop, stream::stop),
     method!("chat.unfurl", T3, &["links:write"], chat::unfurl::Unfurl, chat::unfurl),
     method!("chat.update", T3, CHAT, chat::Update, chat::update),
+    method!("client.agentContext", T4, CHAT, agent::ChangeContext, agent::change_context),
+    method!("client.agentStop", T3, CHAT, assistant::Place, session::stop),
+    method!("client.agentThreads", T4, HISTORY, assistant::Threads, assistant::threads),
     method!("client.appCommands", T3, &[], args::Nothing, shortcut::list),
     method!("conversations.archive", T2, MANAGE, args::Channel, changes::archive),
     method!("conversations.close", T2, OPEN, args::Channel, membership::close),

@@ -5,6 +5,7 @@ mod access;
 mod access_matrix;
 mod admin;
 mod admin_commands;
+mod agents;
 mod apps;
 mod assistant;
 mod block_actions;

@@ -8,6 +8,7 @@ use crate::manager::Manager;
 use crate::page::Page;
 use crate::{AdminError, arguments, define_commands, find, usage};
 use actors_access::auth;
+use actors_api::assistant::view::{self, AgentView};
 use actors_api::provision::issue_token;
 use actors_apps::install::{Installation, command, shortcut};
 use actors_apps::manifest::{AppPlan, Manifest};
@@ -110,7 +111,7 @@ arguments! {
 
 impl Create {
     async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Changed, AdminError> {
-        let mut plan = plan(self.manifest.unwrap_or_default())?;
+        let (mut plan, agent) = plan(self.manifest.unwrap_or_default())?;
         plan.name = free_handle(context, &workspace, &plan.name).await?;
         let bot = UserId::parse(&context.mint('U')).map_err(|error| AdminError::Usage(error.to_string()))?;
         let [signing_secret, client_secret] = [(); 2].map(|()| auth::secret::<SECRET_BYTES>(context));
@@ -123,6 +124,7 @@ impl Create {
         let installation =
             Installation { bot: bot.clone(), bot_id, name: name.clone(), real_name, app, commands };
         installation.put(context, &workspace).await?;
+        view::write(context, &workspace, &bot, agent).await?;
         let bot_token = issue_token(context, &workspace, &bot, TokenKind::Bot, scopes).await?;
         let of_app = Scopes::default_for(TokenKind::App).to_vec();
         let app_token = issue_token(context, &workspace, &bot, TokenKind::App, of_app).await?;
@@ -152,7 +154,7 @@ impl Create {
 impl Change {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
         let (context, workspace) = (manager.context, manager.workspace.clone());
-        let plan = plan(self.manifest)?;
+        let (plan, agent) = plan(self.manifest)?;
         let (bot, existing) = find_app(manager, &self.user).await?;
         guard::check(manager, &bot, &plan.scopes, self.current_token.as_ref()).await?;
         let scopes = plan.scopes.clone();
@@ -161,6 +163,7 @@ impl Change {
         let (warnings, mut environment) = (event_scopes::warnings(&app), BTreeMap::new());
         // The bot keeps its name, and installations in other workspaces keep their settings.
         install::change(context, &workspace, &bot, app, commands).await?;
+        view::write(context, &workspace, &bot, agent).await?;
         if scopes != existing.scopes {
             environment
                 .insert(BOT_TOKEN, issue_token(context, &workspace, &bot, TokenKind::Bot, scopes).await?);
@@ -268,7 +271,7 @@ async fn free_handle(context: &Context, workspace: &WorkspaceId, wanted: &str) -
 }
 
 /// Validates a manifest, which is an object or the text of one.
-fn plan(manifest: Value) -> Result<AppPlan, AdminError> {
+fn plan(manifest: Value) -> Result<(AppPlan, Option<AgentView>), AdminError> {
     let manifest = match manifest {
         Value::String(text) => manifest::text::parse(&text).map_err(AdminError::Usage)?,
         parsed => parsed,
@@ -276,7 +279,9 @@ fn plan(manifest: Value) -> Result<AppPlan, AdminError> {
     let Value::Object(manifest) = manifest else {
         return usage("the manifest is empty, or is not an object in Slack's app manifest format");
     };
-    Manifest::parse(manifest).and_then(Manifest::plan).map_err(AdminError::Usage)
+    let manifest = Manifest::parse(manifest).map_err(AdminError::Usage)?;
+    let agent = manifest.agent_view().map_err(AdminError::Usage)?;
+    Ok((manifest.plan().map_err(AdminError::Usage)?, agent))
 }
 
 /// Converts a plan into the app's stored settings, slash commands and shortcuts.

@@ -1,82 +1,123 @@
-//! `assistant.threads.*`: the title, suggested prompts and status that an app shows in a thread.
-//!
-//! Each is an item in the conversation's log, so only members receive it. The item's value is its RTM frame, and its id
-//! starts with the thread's time.
+//! Agents. `assistant.threads.*` sets the title, suggested prompts and status of a thread, and `client.agentThreads`
+//! reads them. `actors_apps::agent` tells an app what the user does in its view.
 
-use crate::items::ItemErrors;
-use crate::{ApiResult, Call, access};
-use actors_model::item_table::PutCondition;
+pub mod session;
+mod thread;
+pub mod view;
+
+use crate::{ApiResult, Call, access, args};
+use actors_access::auth;
+use actors_context::Context;
+use actors_model::command::{Command, Operation};
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
-use actors_store::{LogId, MessageRange, READ_ROWS_MAX, message_pages};
-use proto::ts::{self, Micros};
-use proto::v1::item_row::What;
-use proto::v1::{ItemKind, MessageKind, MessageRow, Preference};
+use proto::id::{ConversationId, UserId};
+use proto::ts;
+use proto::v1::{Asked, AskedKind, MessageKind, MessageRow};
 use serde_json::{Value, json};
+pub use thread::AgentThread;
+pub(crate) use thread::SessionStatus;
+use thread::{Look, Part};
 
 const INVALID_THREAD: &str = "invalid_thread_ts";
-const ITEM_ERRORS: ItemErrors = ItemErrors { exists: INVALID_THREAD, missing: INVALID_THREAD };
-/// The parts of a thread's state, which end the ids of its items.
-const STATUS: &str = "status";
-const TITLE: &str = "title";
-const PROMPTS: &str = "prompts";
-const PARTS: [&str; 3] = [PROMPTS, STATUS, TITLE];
 /// Maximum length of each text, in characters.
 const TEXT_CHARS_MAX: usize = 1000;
 /// Maximum numbers of prompts and loading messages, and the lifetime of a status in seconds (Slack's limits).
 const PROMPTS_MAX: usize = 4;
 const LOADING_MESSAGES_MAX: usize = 10;
 const STATUS_TTL_S: u64 = 120;
+/// Maximum number of threads whose state one call reads.
+const THREADS_MAX: usize = 20;
+/// Number of random bytes in the secret of an event. Nobody receives it, so nobody can respond to the event.
+const SECRET_BYTES: usize = 16;
 
 crate::method_args! {
     Place { channel_id: required text, thread_ts: time(INVALID_THREAD) }
-    Status { ..Place, thread_ts: required time(INVALID_THREAD), status: text(""), loading_messages: list }
+    Identity { username: text(""), icon_emoji: text(""), icon_url: text("") }
+    Status { ..Place, thread_ts: required time(INVALID_THREAD), status: text(""), loading_messages: list, ..Identity }
     Title { ..Place, thread_ts: required time(INVALID_THREAD), title: required text("") }
     Prompts { ..Place, prompts: required json, title: text("") }
+    Threads { ..args::Channel, threads: list }
 }
 
 /// `assistant.threads.setStatus`: an empty status clears it. It also ends with the bot's next reply, or expires.
 pub async fn set_status(call: &Call) -> ApiResult {
-    let loading = Status(&call.args).loading_messages()?;
-    if loading.len() > LOADING_MESSAGES_MAX || !loading.iter().all(|message| fits(message)) {
+    let loading_messages = Status(&call.args).loading_messages()?;
+    if loading_messages.len() > LOADING_MESSAGES_MAX || !loading_messages.iter().all(|message| fits(message))
+    {
         let limit =
             format!("must be at most {LOADING_MESSAGES_MAX} texts of up to {TEXT_CHARS_MAX} characters");
         return Err(Failure::argument("loading_messages", &limit));
     }
-    let frame = json!({
-        "type": "ai_assistant_status",
-        "status": bounded("status", Status(&call.args).status())?,
-        "loading_messages": loading,
-        "expires": call.context.called_us() / 1_000_000 + STATUS_TTL_S,
-    });
-    put(call, STATUS, frame).await
+    let status = bounded("status", Status(&call.args).status())?;
+    let expires = call.context.called_us() / 1_000_000 + STATUS_TTL_S;
+    put(call, Part::Status { status, loading_messages, expires, look: look(call)? }).await
 }
 
 /// `assistant.threads.setTitle`.
 pub async fn set_title(call: &Call) -> ApiResult {
-    let title = bounded("title", Title(&call.args).title())?;
-    put(call, TITLE, json!({ "type": "ai_assistant_title", "title": title })).await
+    put(call, Part::Title { title: bounded("title", Title(&call.args).title())? }).await
 }
 
 /// `assistant.threads.setSuggestedPrompts`: without `thread_ts`, the prompts are for the whole conversation.
 pub async fn set_suggested_prompts(call: &Call) -> ApiResult {
-    let malformed = || {
+    let given = Prompts(&call.args).prompts().ok().flatten().unwrap_or_default();
+    let prompts = serde_json::from_value::<Vec<view::Prompt>>(given).ok();
+    let prompts = prompts.filter(|prompts| view::prompts_fit(prompts)).ok_or_else(|| {
         Failure::argument(
             "prompts",
             &format!("must be at most {PROMPTS_MAX} objects with a title and a message"),
         )
+    })?;
+    put(call, Part::Prompts { title: bounded("title", Prompts(&call.args).title())?, prompts }).await
+}
+
+/// `client.agentThreads`: returns the parts of each thread's state by its timestamp. 0 is the whole conversation.
+pub async fn threads(call: &Call) -> ApiResult {
+    let wanted = Threads(&call.args).threads()?;
+    if wanted.len() > THREADS_MAX {
+        return Err(Failure::argument("threads", &format!("must be at most {THREADS_MAX} timestamps")));
+    }
+    let conversation = access::visible_with_scope(call, "history").await?;
+    access::require_readable(call, &conversation)?;
+    let (log, mut threads) = (call.log(&conversation.id), Object::new());
+    for name in wanted {
+        let us = ts::parse(&name).ok_or_else(|| Failure::named(INVALID_THREAD))?;
+        if us == 0
+            || call
+                .context
+                .store
+                .message(&log, us)
+                .await?
+                .is_some_and(|row| row.kind() != MessageKind::Tombstone)
+        {
+            let parts = AgentThread { channel: conversation.id.clone(), us }.parts(call).await?;
+            threads.insert(name, json!(parts));
+        }
+    }
+    Ok(json::object(json!({ "threads": threads })))
+}
+
+/// Sends a bot's app an event about the caller's action in a conversation. `key` is an optional idempotency key.
+#[cluster::boxed]
+pub async fn notify(
+    call: &Call,
+    bot: &UserId,
+    channel: &ConversationId,
+    event: &Value,
+    key: String,
+) -> Result<(), Failure> {
+    let asked = Asked {
+        // Every release delivers this kind's payload as an event, if it knows the event's type.
+        kind: AskedKind::Home.into(),
+        user: call.user().to_string(),
+        channel: channel.to_string(),
+        payload: event.to_string(),
+        secret: auth::secret::<SECRET_BYTES>(&call.context),
+        ..Asked::default()
     };
-    let given = match Prompts(&call.args).prompts() {
-        Ok(Some(Value::Array(given))) if given.len() <= PROMPTS_MAX => given,
-        _ => return Err(malformed()),
-    };
-    let prompt = |prompt: &Value| {
-        let field = |name: &str| prompt[name].as_str().filter(|text| fits(text));
-        Some(json!({ "title": field("title")?, "message": field("message")? }))
-    };
-    let prompts: Vec<Value> = given.iter().map(prompt).collect::<Option<_>>().ok_or_else(malformed)?;
-    let title = bounded("title", Prompts(&call.args).title())?;
-    put(call, PROMPTS, json!({ "type": "ai_assistant_prompts", "title": title, "prompts": prompts })).await
+    call.execute(Context::user(call.workspace(), bot), Command::system(key, Operation::Ask(asked))).await?;
+    Ok(())
 }
 
 fn fits(text: &str) -> bool {
@@ -88,69 +129,57 @@ fn bounded(name: &str, text: String) -> Result<String, Failure> {
     if fits(&text) { Ok(text) } else { Err(too_long()) }
 }
 
+/// Returns the custom name and icon. As for a message, they need the scope `chat:write.customize`.
+fn look(call: &Call) -> Result<Look, Failure> {
+    if !call.has("chat:write.customize") {
+        return Ok(Look::default());
+    }
+    let args = Identity(&call.args);
+    Ok(Look {
+        username: bounded("username", args.username())?,
+        icon_emoji: bounded("icon_emoji", args.icon_emoji())?,
+        icon_url: bounded("icon_url", args.icon_url())?,
+    })
+}
+
+fn require_bot(call: &Call) -> Result<(), Failure> {
+    if call.is_bot() { Ok(()) } else { Err(Failure::named("not_allowed_token_type")) }
+}
+
+async fn named_thread(call: &Call) -> Result<AgentThread, Failure> {
+    let args = Place(&call.args);
+    AgentThread::writable(call, &args.channel_id()?, args.thread_ts()?).await
+}
+
 /// Stores one part of the state of the thread that the arguments name. The caller must be a bot in the conversation.
-async fn put(call: &Call, part: &str, mut frame: Value) -> ApiResult {
-    if !call.is_bot() {
-        return Err(Failure::named("not_allowed_token_type"));
-    }
-    let channel = access::writable_conversation(call, &Place(&call.args).channel_id()?).await?.id;
-    let (log, mut thread_us) = (call.log(&channel), 0);
-    if let Some(us) = Place(&call.args).thread_ts()? {
-        let row =
-            call.context.store.message(&log, us).await?.filter(|row| row.kind() != MessageKind::Tombstone);
-        let row = row.ok_or_else(|| Failure::named(INVALID_THREAD))?;
-        thread_us = if row.thread_us == 0 { us } else { row.thread_us };
-        frame["thread_ts"] = ts::format(thread_us).into();
-    }
-    frame["channel_id"] = channel.as_str().into();
-    frame["bot_user_id"] = call.user().as_str().into();
-    let setting = What::Preference(Preference { value: frame.to_string() });
-    ITEM_ERRORS.put(call, log, (format!("{thread_us}:{part}"), setting), PutCondition::Either).await?;
+async fn put(call: &Call, part: Part) -> ApiResult {
+    require_bot(call)?;
+    named_thread(call).await?.put(call, part).await?;
     Ok(Object::new())
 }
 
 /// Returns the `assistant_app_thread` of a thread's parent, or `None` if no app has set anything.
 pub(crate) async fn thread_state(
     call: &Call,
-    log: &LogId,
+    channel: &ConversationId,
     parent: &MessageRow,
 ) -> Result<Option<Object>, Failure> {
     if parent.kind() == MessageKind::Tombstone {
         return Ok(None);
     }
-    let prefix = format!("{}:", parent.us);
-    let items =
-        call.context.store.items(log, ItemKind::Preference, Some(prefix.clone()), PARTS.len()).await?;
+    let thread = AgentThread { channel: channel.clone(), us: parent.us };
     let mut state = Object::new();
-    for (id, row) in items.rows {
-        let (Some(part), Some(What::Preference(setting))) = (id.strip_prefix(&prefix), &row.what) else {
-            continue;
-        };
-        let frame = json::preference(setting);
-        let is_current = frame["expires"].as_u64() > Some(call.context.host.now_us() / 1_000_000);
-        let fields = match part {
-            TITLE => json!({ "title": frame["title"] }),
-            PROMPTS => {
-                json!({ "suggested_prompts": { "title": frame["title"], "prompts": frame["prompts"] } })
+    for stored in thread.parts(call).await? {
+        state.extend(json::object(match stored.part {
+            Part::Title { title } => json!({ "title": title }),
+            Part::Prompts { title, prompts } => {
+                json!({ "suggested_prompts": { "title": title, "prompts": prompts } })
             }
-            _ if frame["status"] == "" || !is_current => continue,
-            _ if has_replied(call, log, parent.us, &row.updater, row.updated_us).await? => continue,
-            _ => json!({ "status": frame["status"], "loading_messages": frame["loading_messages"] }),
-        };
-        state.extend(json::object(fields));
+            Part::Status { status, loading_messages, .. } => {
+                json!({ "status": status, "loading_messages": loading_messages })
+            }
+            Part::Session(_) => continue,
+        }));
     }
     Ok((!state.is_empty()).then_some(state))
-}
-
-/// Returns whether a bot has replied in a thread since this time.
-async fn has_replied(
-    call: &Call,
-    log: &LogId,
-    thread_us: Micros,
-    bot: &str,
-    from_us: Micros,
-) -> Result<bool, Failure> {
-    let range = MessageRange { from_us, to_us: Micros::MAX, newest_first: false, limit: READ_ROWS_MAX };
-    let by_bot = message_pages::map(&*call.context.store, log, thread_us, range, |reply| reply.sender == bot);
-    Ok(by_bot.await?.contains(&true))
 }

@@ -100,6 +100,13 @@ pub async fn send_ephemeral(call: &Call, channel: ConversationId, user: &UserId)
     let content = Draft::read(call).await?.content(call)?;
     let thread_us = args::Thread(&call.args).thread_ts()?.unwrap_or(0);
     attach::share_ephemeral(call, &channel, &content, user).await?;
+    // As for a post, a reply stands for its thread.
+    let named = if thread_us == 0 {
+        None
+    } else {
+        call.context.store.message(&call.log(&channel), thread_us).await?
+    };
+    let thread_us = named.map(|row| row.thread_us).filter(|us| *us != 0).unwrap_or(thread_us);
     let verb = Operation::Whisper { channel, sender: call.user().clone(), content, thread_us };
     let done = call.execute(Context::user(call.workspace(), user), Command::system("", verb)).await?;
     Ok(json::object(json!({ "message_ts": ts::format(done.us) })))

@@ -141,7 +141,7 @@ pub async fn replies(call: &Call) -> ApiResult {
     let next = next_us.map(MessageCursor::Newer);
     // Assistant threads are in direct messages. Other threads do not pay for the extra read.
     let mut state = match conversation.row.kind() {
-        ConversationKind::Im => crate::assistant::thread_state(call, &log, &parent).await?,
+        ConversationKind::Im => crate::assistant::thread_state(call, &conversation.id, &parent).await?,
         _ => None,
     };
     let (parent_us, parent_user) = (parent.us, parent.sender.clone());
@@ -151,6 +151,12 @@ pub async fn replies(call: &Call) -> ApiResult {
         let mut shape = renderer.message(&row);
         if row.us != parent_us {
             shape.insert("parent_user_id".into(), parent_user.as_str().into());
+            // Bolt keeps an assistant's context in its first reply, and needs that reply's `blocks` to update it.
+            if let Some(content) = row.content.as_ref().filter(|_| is_by_bot(&row)) {
+                shape
+                    .entry("blocks")
+                    .or_insert_with(|| actors_slack::blocks::text_blocks(&content.text, content.literal));
+            }
         } else if let Some(state) = state.take() {
             shape.insert("assistant_app_thread".into(), state.into());
         }

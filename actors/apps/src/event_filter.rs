@@ -194,6 +194,12 @@ impl EventFilter {
             events.extend(app_mention(&events[0], self.login.user.as_str()));
         }
         events.extend(link_shared(&events[0], &self.app.unfurl_domains));
+        if kind == "im"
+            && matches!(event.body, Some(Body::Posted(_)))
+            && event.sender != self.login.user.as_str()
+        {
+            crate::agent::adapt_message(&self.context, &self.login.user, &log, &mut events).await?;
+        }
         events.extend(user_events::group_rename(&self.context, &self.login, id, event).await?);
         Ok(events)
     }

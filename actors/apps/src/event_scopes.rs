@@ -17,6 +17,11 @@ enum Requirement {
 /// Slack's names of the events that apps can receive, by requirement. Other events are RTM-only.
 const EVENT_TYPES: &[(Requirement, &[&str])] = &[
     (Requirement::Nothing, &["app_home_opened"]),
+    (
+        Requirement::Nothing,
+        &["app_context_changed", "assistant_thread_context_changed", "assistant_thread_started"],
+    ),
+    (Requirement::Scope("chat:write"), &["agent_session_stopped", "agent_session_title_changed"]),
     (Requirement::InConversation("history"), &["message"]),
     // An imported private channel may have the id, and therefore the event names, of a public one.
     (Requirement::InConversation("read"), &["channel_archive", "channel_unarchive"]),

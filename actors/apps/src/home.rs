@@ -1,20 +1,24 @@
 //! Notifies an app that a user has opened its Home tab. `view.rs` publishes the tab, and
 //! `actors_api::app_home` reads it.
 
+use crate::agent::OpenView;
 use crate::interaction;
 use actors_api::app_home::{bot_in_conversation, published_view};
 use actors_api::{ApiResult, Call, access};
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use proto::ts::{self, Micros};
-use proto::v1::{Asked, AskedKind};
+use proto::v1::{Asked, AskedKind, ConversationKind};
 use serde_json::{Value, json};
 
-actors_api::method_args! { Open { id: required text, r#type: text } }
+actors_api::method_args! {
+    Open { id: required text, r#type: text, context_channel_id: text(""), start_thread: flag(true) }
+}
 
 /// `apps.home.dispatchOpenEvent`: the caller opened an app's Home tab, or its Messages tab if `type` is `messages`. The
-/// app is notified so that it can show something there.
+/// app is notified so that it can show something there. An assistant's Messages tab starts the thread `thread_ts`.
 pub async fn open(call: &Call) -> ApiResult {
+    let (context, start_thread) = (Open(&call.args).context_channel_id(), Open(&call.args).start_thread()?);
     let id = access::id(&Open(&call.args).id()?)?;
     let conversation = call.visible(id).await?.ok_or_else(Failure::channel_not_found)?;
     let (bot, profile) =
@@ -31,10 +35,17 @@ pub async fn open(call: &Call) -> ApiResult {
     }
     let (kind, payload) = (AskedKind::Home.into(), Value::Object(event).to_string());
     interaction::submit(call, &bot, Asked { kind, payload, ..Asked::default() }).await?;
+    if tab == "messages"
+        && conversation.row.kind() == ConversationKind::Im
+        && let Some(view) = OpenView::of(call, &bot, &conversation.id, &context).await?
+        && let Some(us) = view.opened(call, start_thread).await?
+    {
+        return Ok(json::object(json!({ "thread_ts": ts::format(us) })));
+    }
     Ok(Object::new())
 }
 
-/// Builds the `app_home_opened` event.
+/// Builds the `app_home_opened` event, or one about an agent's view.
 pub(super) fn home_opened_event(asked: &Asked, us: Micros) -> Option<Object> {
     let mut event: Object = serde_json::from_str(&asked.payload).ok()?;
     event.insert("event_ts".into(), ts::format(us).into());

@@ -15,6 +15,7 @@
 //! (`events_http.rs`). Users authorize an app on the OAuth page (`oauth.rs`), which installs it in their workspace
 //! (`install.rs`). The app then exchanges the authorization code for its tokens (`token_exchange.rs`).
 
+pub mod agent;
 pub mod attachment_actions;
 pub mod block_actions;
 pub mod dispatcher;

@@ -2,6 +2,7 @@
 
 pub mod text;
 
+use actors_api::assistant::view::AgentView;
 use actors_model::names;
 use actors_model::scopes::BOT_SCOPES;
 use actors_slack::json::Object;
@@ -32,6 +33,8 @@ struct DisplayInformation {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct Features {
+    assistant_view: Option<AgentView>,
+    agent_view: Option<AgentView>,
     bot_user: BotUser,
     slash_commands: Vec<ManifestCommand>,
     shortcuts: Vec<Shortcut>,
@@ -146,11 +149,22 @@ impl Manifest {
         })
     }
 
+    /// Returns the validated agent view. `agent_view` takes precedence over the older `assistant_view`.
+    pub fn agent_view(&self) -> Result<Option<AgentView>, String> {
+        let Features { agent_view, assistant_view, .. } = &self.features;
+        let Some(mut view) = agent_view.as_ref().or(assistant_view.as_ref()).cloned() else {
+            return Ok(None);
+        };
+        view.is_assistant = agent_view.is_none();
+        view.check()?;
+        Ok(Some(view))
+    }
+
     /// Validates the manifest and derives the app's settings.
     pub fn plan(mut self) -> Result<AppPlan, String> {
         self.check_urls()?;
         self.check_keywords()?;
-        let Features { bot_user, slash_commands: commands, shortcuts, unfurl_domains } = self.features;
+        let Features { bot_user, slash_commands: commands, shortcuts, unfurl_domains, .. } = self.features;
         let Subscriptions { request_url, bot_events: events } = self.settings.event_subscriptions;
         let Interactivity { request_url: interactivity_url, message_menu_options_url: options_url } =
             self.settings.interactivity;

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 actors_api::method_args! { Run { action_id: required text, context: json, ..args::Rendering } }
 
-/// `client.appCommands`: returns all commands and shortcuts, grouped by app.
+/// `client.appCommands`: returns all commands and shortcuts, grouped by app, and the agents.
 pub async fn list(call: &Call) -> ApiResult {
     let all = items::all(call, &Context::workspace(call.workspace()), ItemKind::Command).await?;
     let mut by_bot: BTreeMap<String, Vec<(String, SlashCommand)>> = BTreeMap::new();
@@ -42,7 +42,8 @@ pub async fn list(call: &Call) -> ApiResult {
             }));
         }
     }
-    Ok(json::object(json!({ "commands": commands, "app_actions": shortcuts })))
+    let agents = crate::agent::offered(call).await?;
+    Ok(json::object(json!({ "commands": commands, "app_actions": shortcuts, "agents": agents })))
 }
 
 fn command(word: &str, known: &SlashCommand, bot: &UserRow) -> Value {

@@ -72,6 +72,7 @@ pub async fn remove(
     if upkeep::other_installations(context, workspace, bot).await?.is_empty() {
         upkeep::revoke_tokens(context, workspace, bot).await?;
         install::change(context, workspace, bot, app, Vec::new()).await?;
+        actors_api::assistant::view::write(context, workspace, bot, None).await?;
     }
     end_access(context, workspace, bot).await
 }

@@ -8,7 +8,7 @@ mod fallback;
 mod schema;
 
 pub use complete::{add_ids, find_element, link_urls};
-pub use fallback::fallback_text;
+pub use fallback::{fallback_text, text_blocks};
 
 use serde_json::Value;
 use std::fmt::Display;

@@ -11,7 +11,7 @@ use actors_model::login::Login;
 
 /// The events that each scope allows. A suffix names the kind of conversation where the scope depends on it.
 const EVENTS_BY_SCOPE: &[(&str, &str)] = &[
-    ("chat:write", ""),
+    ("chat:write", "agent_session_stopped agent_session_title_changed"),
     ("app_mentions:read", "app_mention"),
     ("channels:history", "message.channels"),
     ("groups:history", "message.groups"),
@@ -41,8 +41,9 @@ const EVENTS_BY_SCOPE: &[(&str, &str)] = &[
     ),
     ("users:read", "team_join user_change"),
 ];
-/// The only event that needs no scope.
-const UNSCOPED: &str = "app_home_opened";
+/// The events that need no scope.
+const UNSCOPED: &str =
+    "app_context_changed app_home_opened assistant_thread_context_changed assistant_thread_started";
 
 /// The default bot scopes that the first release stored for an app.
 const RELEASED_DEFAULT: &str = "\
@@ -153,6 +154,24 @@ async fn cause_conversation_events(node: &LocalNode, ann: &SlackUser, bot: &Slac
     all
 }
 
+async fn cause_agent_events(node: &LocalNode, ann: &SlackUser, bot: &SlackUser, conversations: &[String]) {
+    let (public, direct) = (&conversations[0], &conversations[2]);
+    for view in ["assistant_view", "assistant_view", "agent_view"] {
+        let mut declared = manifest(&[]);
+        declared["features"][view] = json!({});
+        change_app(node, declared).await;
+        let open = json!({ "id": direct, "type": "messages", "context_channel_id": public });
+        act(node, ann, "apps.home.dispatchOpenEvent", open).await;
+    }
+    let ts = node.post(ann, direct, "x").await;
+    let session = json!({ "channel_id": direct, "thread_ts": ts, "status": "processing", "title": "x" });
+    for (user, method) in
+        [(bot, "agents.sessions.setStatus"), (ann, "agents.sessions.rename"), (ann, "client.agentStop")]
+    {
+        act(node, user, method, session.clone()).await;
+    }
+}
+
 async fn cause_workspace_events(node: &LocalNode, ann: &SlackUser, bot: &SlackUser) {
     act(node, bot, "dnd.setSnooze", json!({ "num_minutes": 60 })).await;
     act(node, ann, "users.profile.set", json!({ "profile": { "status_text": "away" } })).await;
@@ -172,6 +191,7 @@ fn each_scope_allows_exactly_its_events() {
         let (ann, (bot, _)) = (node.person("ann").await, app(node, manifest(&[])).await);
         let conversations = cause_conversation_events(node, &ann, &bot).await;
         cause_workspace_events(node, &ann, &bot).await;
+        cause_agent_events(node, &ann, &bot, &conversations).await;
         let name = |event: &Value| match event["type"].str() {
             name @ ("message" | "member_joined_channel" | "member_left_channel") => {
                 let index = conversations.iter().position(|id| event["channel"] == *id).unwrap();
@@ -183,7 +203,7 @@ fn each_scope_allows_exactly_its_events() {
             replay(node, &ann.workspace, &bot.id, &conversations).await.iter().map(name).collect()
         };
         let expected = |names: &str| -> BTreeSet<String> {
-            names.split_whitespace().chain([UNSCOPED]).map(str::to_owned).collect()
+            names.split_whitespace().chain(UNSCOPED.split_whitespace()).map(str::to_owned).collect()
         };
         let all: BTreeSet<String> = EVENTS_BY_SCOPE.iter().flat_map(|(_, names)| expected(names)).collect();
         let covered: BTreeSet<&str> = all.iter().map(|name| name.split('.').next().unwrap()).collect();

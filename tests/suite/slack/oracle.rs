@@ -91,7 +91,8 @@ const DOCUMENTED: [(&str, &str, &str); 59] = [
 ];
 
 /// Frames without a sample. `pong` is a response to a client frame; only Slack's own clients use the others.
-const UNSAMPLED_FRAMES: [&str; 10] = [
+const UNSAMPLED_FRAMES: [&str; 11] = [
+    "ai_agent_session",
     "ai_assistant_prompts",
     "ai_assistant_status",
     "ai_assistant_title",
@@ -106,8 +107,10 @@ const UNSAMPLED_FRAMES: [&str; 10] = [
 
 /// Methods without a sample, whose own tests check the fields. Slack's own client apps call most of them on behalf of
 /// users. Many return only `ok`.
-const UNSAMPLED: [&str; 33] = [
+const UNSAMPLED: [&str; 38] = [
     "rtm.start",
+    "agents.sessions.rename",
+    "agents.sessions.setStatus",
     "apps.actions.v2.execute",
     "apps.home.dispatchOpenEvent",
     "blocks.actions",
@@ -123,6 +126,9 @@ const UNSAMPLED: [&str; 33] = [
     "chat.attachmentAction",
     "chat.attachmentSuggestion",
     "chat.command",
+    "client.agentContext",
+    "client.agentStop",
+    "client.agentThreads",
     "client.appCommands",
     "subscriptions.thread.add",
     "subscriptions.thread.mark",

@@ -3,8 +3,9 @@
 
 use super::draft::{self, Draft, MARKDOWN_CHARS_MAX};
 use super::{execute_message_command, stored_message, target_message};
+use crate::assistant::{SessionStatus, session};
 use crate::{ApiResult, Call, access, args};
-use actors_model::command::Operation;
+use actors_model::command::{CommandResult, Operation};
 use actors_model::conversation::stream::extended;
 use actors_model::idempotency::Args;
 use actors_slack::failure::Failure;
@@ -19,15 +20,18 @@ const TASK_STATES: [&str; 4] = ["pending", "in_progress", "complete", "error"];
 
 crate::method_args! {
     Piece { markdown_text: text(""), chunks: json }
-    Start { ..args::Channel, ..Piece, ..args::Thread, task_display_mode: text, ..draft::Appearance }
+    Start {
+        ..args::Channel, ..Piece, ..args::Thread, task_display_mode: text, ..draft::Appearance,
+        recipient_user_id: ignored, recipient_team_id: ignored,
+    }
     Append { ..args::Message, ..Piece }
-    Stop { ..Append, blocks: json, metadata: json }
+    Stop { ..Append, blocks: json, metadata: json, session_status: text("active") }
 }
 
 /// `chat.startStream`: posts the message, which may still be empty.
 pub async fn start(call: &Call) -> ApiResult {
     let mut blocks = new_blocks(call)?;
-    if Start(&call.args).task_display_mode().is_some_and(|mode| mode == "plan") {
+    if Start(&call.args).task_display_mode().is_some_and(|mode| mode == "plan" || mode == "dense") {
         blocks.insert(0, json!({ "type": "plan", "title": "Plan" }));
     }
     let content = extended(Draft::author(call)?, &piece(blocks, true));
@@ -35,6 +39,7 @@ pub async fn start(call: &Call) -> ApiResult {
     let channel = access::destination(call, &args::Channel(&call.args).channel()?).await?;
     let post = Operation::Post { content, thread_us, reply_broadcast: false, client_msg_id: String::new() };
     let done = execute_message_command(call, &channel, post, String::new()).await?;
+    session::follow_stream(call, &channel, done.us, SessionStatus::Processing).await?;
     Ok(json::object(json!({ "channel": channel.as_str(), "ts": ts::format(done.us) })))
 }
 
@@ -42,19 +47,31 @@ pub async fn start(call: &Call) -> ApiResult {
 pub async fn append(call: &Call) -> ApiResult {
     let content = piece(new_blocks(call)?, true);
     let (channel, target_us) = target_message(call)?;
-    execute_message_command(call, &channel, Operation::Edit { target_us, content }, String::new()).await?;
+    let edit = Operation::Edit { target_us, content };
+    if let Err(refusal) = execute_message_command(call, &channel, edit, String::new()).await {
+        let is_stopped = session::is_stopped(call, &channel, target_us, &refusal).await?;
+        return Err(if is_stopped { Failure::named("stopped_by_user") } else { refusal });
+    }
     Ok(json::object(json!({ "channel": channel.as_str(), "ts": ts::format(target_us) })))
 }
 
-/// `chat.stopStream`: adds the last piece, then `blocks` and `metadata`, and closes the stream.
+/// `chat.stopStream`: adds the last piece, then `blocks` and `metadata`, and closes the stream. If a user has closed
+/// it, only `session_status` applies.
 pub async fn stop(call: &Call) -> ApiResult {
+    let status = SessionStatus::parse(Stop(&call.args).session_status())?;
     let mut blocks = new_blocks(call)?;
     blocks.extend(app_blocks(call, &call.args)?);
     let metadata = draft::metadata(&call.args, call.context.config.json_bytes_max)?.unwrap_or_default();
     let content = Content { metadata, ..piece(blocks, false) };
     let (channel, target_us) = target_message(call)?;
     let edit = Operation::Edit { target_us, content };
-    let done = execute_message_command(call, &channel, edit, String::new()).await?;
+    let done = match execute_message_command(call, &channel, edit, String::new()).await {
+        Err(refusal) if session::is_stopped(call, &channel, target_us, &refusal).await? => {
+            CommandResult { seq: 0, us: target_us, retried: false, event: None, message: None }
+        }
+        done => done?,
+    };
+    session::follow_stream(call, &channel, target_us, status).await?;
     let message = stored_message(call, &channel, &done, target_us).await?;
     Ok(json::object(json!({ "channel": channel.as_str(), "ts": ts::format(target_us), "message": message })))
 }

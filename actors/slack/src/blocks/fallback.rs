@@ -1,11 +1,13 @@
-//! Derives the text of a message that has only blocks. Clients without Block Kit use it.
+//! Derives the text of a message that has only blocks, for clients without Block Kit, and the reverse.
 
 use actors_model::markup::{escaped, unescaped};
 use actors_model::message_text::block_summary;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// The text for blocks that contain no words.
 const NO_WORDS: &str = "This content can't be displayed.";
+/// Maximum length of a section's text, in characters (Slack's limit).
+const SECTION_CHARS_MAX: usize = 3000;
 
 /// Returns the words of these blocks as escaped markup of at most `chars_max` characters, with one line per block.
 pub fn fallback_text(blocks: &Value, chars_max: usize) -> String {
@@ -24,10 +26,40 @@ pub fn fallback_text(blocks: &Value, chars_max: usize) -> String {
     escaped(&text.chars().take(chars_max).collect::<String>())
 }
 
+/// Returns sections that show a message's text unchanged, and that `chat.update` accepts.
+pub fn text_blocks(mut text: &str, is_literal: bool) -> Value {
+    let mut blocks = Vec::new();
+    while !text.is_empty() {
+        let end = match text.char_indices().nth(SECTION_CHARS_MAX) {
+            Some((limit, _)) => {
+                text[..limit].rfind('\n').or_else(|| text[..limit].rfind(' ')).map_or(limit, |at| at + 1)
+            }
+            None => text.len(),
+        };
+        let section = match is_literal {
+            true => json!({ "type": "plain_text", "text": unescaped(&text[..end]) }),
+            false => json!({ "type": "mrkdwn", "text": text[..end], "verbatim": true }),
+        };
+        blocks.push(
+            json!({ "type": "section", "block_id": format!("text-{}", blocks.len()), "text": section }),
+        );
+        text = &text[end..];
+    }
+    blocks.into()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+
+    #[test]
+    fn a_long_text_becomes_valid_sections() {
+        for is_literal in [false, true] {
+            let blocks = text_blocks(&format!("a\n{}", "ä".repeat(SECTION_CHARS_MAX + 1)), is_literal);
+            assert!(crate::blocks::validate("/blocks", &blocks).is_empty());
+            assert_eq!([&blocks[0]["text"]["text"], &blocks[2]["text"]["text"]], ["a\n", "ä"]);
+        }
+    }
 
     #[test]
     fn reads_the_blocks_in_order_and_escapes_plain_text() {

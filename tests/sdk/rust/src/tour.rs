@@ -154,6 +154,8 @@ async fn others(
     args: &Args,
 ) -> Option<ClientResult<()>> {
     Some(match method {
+        "agents.sessions.rename" => call!(session.agents_sessions_rename(args)),
+        "agents.sessions.setStatus" => call!(session.agents_sessions_set_status(args)),
         "api.test" => call!(session.api_test(args)),
         "apps.connections.open" => call!(session.apps_connections_open(args)),
         "assistant.threads.setStatus" => call!(session.assistant_threads_set_status(args)),

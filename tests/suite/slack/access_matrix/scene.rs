@@ -45,7 +45,7 @@ impl<'a> Scene<'a> {
         }
         let mut manifest = manifest_named("bot");
         manifest["features"] = json!({
-            "slash_commands": [{ "command": "/deploy" }], "unfurl_domains": ["wiki.example"],
+            "slash_commands": [{ "command": "/deploy" }], "unfurl_domains": ["wiki.example"], "agent_view": {},
             "shortcuts": [{ "name": "File", "type": "message", "callback_id": "file", "description": "File it" }],
         });
         manifest["oauth_config"] = json!({ "redirect_urls": ["https://app.example/"] });

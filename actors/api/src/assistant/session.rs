@@ -1,0 +1,265 @@
+//! Agent sessions: `agents.sessions.*`, the user's stop button, and the effect of streams on a session.
+
+use super::thread::{AgentThread, Look, Part, Session, SessionStatus, StoredPart};
+use super::{Identity, Place, look, notify, require_bot, view};
+use crate::{ApiResult, Call};
+use actors_context::Context;
+use actors_context::app_registry::app_settings;
+use actors_context::items::set_value;
+use actors_model::command::{Command, Operation};
+use actors_slack::failure::Failure;
+use actors_slack::json::{self, Object};
+use actors_store::{MessageRange, message_pages};
+use proto::id::{ConversationId, UserId};
+use proto::ts::{self, Micros};
+use proto::v1::{Content, ThreadStep};
+use serde_json::json;
+use std::collections::BTreeMap;
+
+/// The lifetime of `processing` in seconds, and the maximum length of a title in characters (Slack's limits).
+const PROCESSING_TTL_S: u64 = 3600;
+const TITLE_CHARS_MAX: usize = 200;
+/// Number of a thread's newest replies among which the stop button closes streams.
+const STOPPED_REPLIES_MAX: usize = 100;
+const STOPPED_EVENT: &str = "agent_session_stopped";
+
+crate::method_args! {
+    SetStatus { ..Place, status: required text, title: text(""), initiator_user_id: text, ..Identity }
+    Rename { ..Place, title: required text }
+}
+
+impl SessionStatus {
+    /// Parses an argument, or fails with `invalid_status`.
+    pub(crate) fn parse(text: String) -> Result<Self, Failure> {
+        serde_json::from_value(text.into()).map_err(|_| Failure::named("invalid_status"))
+    }
+}
+
+/// A thread's title, and its sessions by bot.
+#[derive(Default)]
+struct Sessions {
+    title: String,
+    by_bot: BTreeMap<UserId, Session>,
+}
+
+impl Sessions {
+    async fn read(call: &Call, thread: &AgentThread) -> Result<Self, Failure> {
+        let mut all = Self::default();
+        for StoredPart { part, user, .. } in thread.parts(call).await? {
+            match (part, UserId::parse(&user)) {
+                (Part::Title { title }, _) => all.title = title,
+                (Part::Session(session), Ok(bot)) => _ = all.by_bot.insert(bot, session),
+                _ => {}
+            }
+        }
+        Ok(all)
+    }
+}
+
+/// `agents.sessions.setStatus`: `title` and `initiator_user_id` apply only if the call creates the session.
+pub async fn set_status(call: &Call) -> ApiResult {
+    require_bot(call)?;
+    let args = SetStatus(&call.args);
+    let (status, title, mut look) =
+        (SessionStatus::parse(args.status()?)?, checked_title(&args.title())?, look(call)?);
+    let thread = named_thread(call).await?;
+    let mut sessions = Sessions::read(call, &thread).await?;
+    if let Some(own) = sessions.by_bot.remove(call.user()) {
+        if look == Look::default() {
+            look = own.look;
+        }
+    } else {
+        if let Some(user) = args.initiator_user_id().filter(|user| !user.is_empty()) {
+            follow(call, &thread, &user).await?;
+        }
+        if sessions.title.is_empty() && !title.is_empty() {
+            sessions.title.clone_from(&title);
+            thread.put(call, Part::Title { title }).await?;
+        }
+    }
+    if !put_session(call, &thread, status, look, 0).await? {
+        let advice = format!("users cannot stop this agent; subscribe to {STOPPED_EVENT}");
+        call.advise("missing_agent_session_stopped_event_subscription", advice);
+    }
+    let overall = sessions.by_bot.values().map(|other| other.status).fold(status, Ord::max);
+    Ok(json::object(json!({ "status": overall, "agent_status": status, "title": sessions.title })))
+}
+
+/// `agents.sessions.rename`: any member may call it. The thread's agents are told of a person's change.
+pub async fn rename(call: &Call) -> ApiResult {
+    let title = checked_title(&Rename(&call.args).title()?)?;
+    if title.is_empty() {
+        return Err(Failure::named("invalid_name"));
+    }
+    let thread = named_thread(call).await?;
+    let sessions = Sessions::read(call, &thread).await?;
+    if !call.is_bot() && sessions.by_bot.is_empty() && sessions.title.is_empty() {
+        return Err(Failure::named("session_not_found"));
+    }
+    thread.put(call, Part::Title { title: title.clone() }).await?;
+    let mut event = json!({
+        "type": "agent_session_title_changed",
+        "channel": thread.channel.as_str(),
+        "thread_ts": ts::format(thread.us),
+        "user": call.user().as_str(),
+        "team_id": call.workspace().as_str(),
+        "title": title,
+    });
+    if !sessions.title.is_empty() {
+        event["previous_title"] = sessions.title.into();
+    }
+    for bot in sessions.by_bot.keys() {
+        if !call.is_bot() && is_member(call, &thread, bot).await? {
+            notify(call, bot, &thread.channel, &event, String::new()).await?;
+        }
+    }
+    Ok(json::object(json!({ "title": title })))
+}
+
+/// `client.agentStop`: closes the streams of the thread's working agents, and tells them. They change their status.
+pub async fn stop(call: &Call) -> ApiResult {
+    let thread = named_thread(call).await?;
+    for (bot, session) in Sessions::read(call, &thread).await?.by_bot {
+        if session.status == SessionStatus::Processing
+            && session.can_stop
+            && is_member(call, &thread, &bot).await?
+        {
+            let streams = close_streams(call, &thread, &bot).await?;
+            let event = json!({
+                "type": STOPPED_EVENT,
+                "channel": thread.channel.as_str(),
+                "thread_ts": ts::format(thread.us),
+                "user": call.user().as_str(),
+                "streaming_message_ts": streams,
+            });
+            notify(call, &bot, &thread.channel, &event, String::new()).await?;
+        }
+    }
+    Ok(Object::new())
+}
+
+/// Closes a bot's open streams in a thread, and returns their timestamps.
+#[cluster::boxed]
+async fn close_streams(call: &Call, thread: &AgentThread, bot: &UserId) -> Result<Vec<String>, Failure> {
+    let log = call.log(&thread.channel);
+    let range =
+        MessageRange { from_us: 0, to_us: Micros::MAX, newest_first: true, limit: STOPPED_REPLIES_MAX };
+    let open = message_pages::map(&*call.context.store, &log, thread.us, range, |row| {
+        (row.sender == bot.as_str() && row.content.is_some_and(|content| content.streaming)).then_some(row.us)
+    });
+    let open: Vec<Micros> = open.await?.into_iter().flatten().collect();
+    let mut closed = Vec::new();
+    for target_us in open {
+        call.execute(log.clone(), set_value(stopped_id(target_us), true.to_string())).await?;
+        let content = Content { streamed: true, ..Content::default() };
+        match call.execute(log.clone(), Command::by(bot, Operation::Edit { target_us, content })).await {
+            Ok(_) => closed.push(ts::format(target_us)),
+            // The app has stopped or deleted the stream in the meantime.
+            Err(failure)
+                if matches!(&*failure.code, "message_not_in_streaming_state" | "message_not_found") => {}
+            Err(failure) => return Err(failure),
+        }
+    }
+    Ok(closed)
+}
+
+/// Returns the id of the item that marks a stream as stopped by a user.
+fn stopped_id(us: Micros) -> String {
+    format!("stopped:{us}")
+}
+
+/// Returns whether a piece was refused because a user has stopped its stream.
+pub(crate) async fn is_stopped(
+    call: &Call,
+    channel: &ConversationId,
+    us: Micros,
+    refusal: &Failure,
+) -> Result<bool, Failure> {
+    Ok(refusal.code == "message_not_in_streaming_state"
+        && call.context.value(&call.log(channel), &stopped_id(us)).await?.is_some())
+}
+
+/// Sets the caller's session in the thread of its stream at `us`. This creates a session only for a declared agent, or
+/// for a status that is not a stream's default.
+#[cluster::boxed]
+pub(crate) async fn follow_stream(
+    call: &Call,
+    channel: &ConversationId,
+    us: Micros,
+    status: SessionStatus,
+) -> Result<(), Failure> {
+    if !call.is_bot() {
+        return Ok(());
+    }
+    let thread_us = call.context.store.message(&call.log(channel), us).await?.map_or(0, |row| row.thread_us);
+    let thread = AgentThread { channel: channel.clone(), us: thread_us };
+    if thread_us == 0 || !is_member(call, &thread, call.user()).await? {
+        return Ok(());
+    }
+    let own = Sessions::read(call, &thread).await?.by_bot.remove(call.user());
+    if own.is_some()
+        || matches!(status, SessionStatus::Suspended | SessionStatus::Closed)
+        || view::read(&call.context, call.workspace(), call.user()).await?.is_some()
+    {
+        put_session(call, &thread, status, own.map(|own| own.look).unwrap_or_default(), us).await?;
+    }
+    Ok(())
+}
+
+/// Stores the caller's session, and returns whether users can stop it.
+async fn put_session(
+    call: &Call,
+    thread: &AgentThread,
+    status: SessionStatus,
+    look: Look,
+    stream_us: Micros,
+) -> Result<bool, Failure> {
+    let app = app_settings(&call.context, &Context::user(call.workspace(), call.user())).await?;
+    let can_stop =
+        app.is_some_and(|app| app.events.is_empty() || app.events.iter().any(|name| name == STOPPED_EVENT));
+    let expires = call.context.called_us() / 1_000_000 + PROCESSING_TTL_S;
+    thread.put(call, Part::Session(Session { status, expires, can_stop, stream_us, look })).await?;
+    Ok(can_stop)
+}
+
+/// Makes a member follow the thread. The parent's author and those who have replied keep their own choice.
+#[cluster::boxed]
+async fn follow(call: &Call, thread: &AgentThread, user: &str) -> Result<(), Failure> {
+    let not_found = || Failure::named("user_not_found");
+    let (log, id) = (call.log(&thread.channel), UserId::parse(user).map_err(|_| not_found())?);
+    if !is_member(call, thread, &id).await? {
+        return Err(not_found());
+    }
+    if let Some(parent) = call.context.store.message(&log, thread.us).await?
+        && parent.sender != user
+        && parent.reply_users.iter().all(|other| other.user != user)
+    {
+        actors_notifications::threads::record(
+            &call.context,
+            &log,
+            &parent,
+            &id,
+            ThreadStep::Followed,
+            thread.us,
+        )
+        .await?;
+    }
+    Ok(())
+}
+
+async fn is_member(call: &Call, thread: &AgentThread, user: &UserId) -> Result<bool, Failure> {
+    Ok(call.context.store.member(&call.log(&thread.channel), user).await?.is_some())
+}
+
+/// Returns the thread that the arguments name. Slack's sessions of a whole channel do not exist here.
+async fn named_thread(call: &Call) -> Result<AgentThread, Failure> {
+    let thread = super::named_thread(call).await?;
+    if thread.us == 0 { Err(Failure::named("thread_ts_required")) } else { Ok(thread) }
+}
+
+fn checked_title(title: &str) -> Result<String, Failure> {
+    if title.chars().count() > TITLE_CHARS_MAX {
+        return Err(Failure::argument("title", &format!("must be at most {TITLE_CHARS_MAX} characters")));
+    }
+    Ok(title.trim().to_owned())
+}

@@ -1,0 +1,93 @@
+//! The agent view that an app's manifest declares. It is an item in the workspace's log, so clients see it change.
+
+use actors_context::Context;
+use actors_context::items::{set_value, value_of};
+use actors_model::login;
+use actors_store::StoreError;
+use proto::id::{UserId, WorkspaceId};
+use proto::refusal::Refusal;
+use proto::v1::ItemKind;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+/// The start of a view's item id. The bot's user id follows.
+const ITEM_PREFIX: &str = "agent:";
+/// Maximum number of a workspace's views that clients are offered.
+const LISTED_MAX: usize = 100;
+
+/// A manifest's `assistant_view` or `agent_view`.
+#[derive(Debug, Default, Clone, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct AgentView {
+    /// True for `assistant_view`, whose threads start before the user's first message.
+    pub is_assistant: bool,
+    #[serde(alias = "assistant_description", alias = "agent_description")]
+    description: String,
+    suggested_prompts: Vec<Prompt>,
+}
+
+/// A message that the user can send with one click.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Prompt {
+    title: String,
+    message: String,
+}
+
+/// Returns whether the number and the lengths of these prompts are within the limits.
+pub(super) fn prompts_fit(prompts: &[Prompt]) -> bool {
+    prompts.len() <= super::PROMPTS_MAX
+        && prompts.iter().all(|prompt| super::fits(&prompt.title) && super::fits(&prompt.message))
+}
+
+impl AgentView {
+    /// Fails with an explanation if the view exceeds a limit.
+    pub fn check(&self) -> Result<(), String> {
+        if super::fits(&self.description) && prompts_fit(&self.suggested_prompts) {
+            return Ok(());
+        }
+        Err(format!(
+            "an agent's view may have at most {} suggested prompts, and {} characters in each text",
+            super::PROMPTS_MAX,
+            super::TEXT_CHARS_MAX
+        ))
+    }
+}
+
+/// Reads the view of a bot's app.
+pub async fn read(
+    context: &Context,
+    workspace: &WorkspaceId,
+    bot: &UserId,
+) -> Result<Option<AgentView>, StoreError> {
+    let value = context.value(&Context::workspace(workspace), &format!("{ITEM_PREFIX}{bot}")).await?;
+    Ok(value.and_then(|value| serde_json::from_str(&value).ok()))
+}
+
+/// Stores or removes the view of a bot's app.
+#[cluster::boxed]
+pub async fn write(
+    context: &Context,
+    workspace: &WorkspaceId,
+    bot: &UserId,
+    view: Option<AgentView>,
+) -> Result<(), Refusal> {
+    let (log, id) = (Context::workspace(workspace), format!("{ITEM_PREFIX}{bot}"));
+    if let Some(view) = view {
+        context.execute(log, set_value(id, json!(view).to_string())).await?;
+    } else if context.value(&log, &id).await.map_err(login::refusal)?.is_some() {
+        context.remove_item(&log, ItemKind::Preference, id).await?;
+    }
+    Ok(())
+}
+
+/// Returns a workspace's views, each with its bot's user id.
+pub async fn all(context: &Context, workspace: &WorkspaceId) -> Result<Vec<(String, AgentView)>, StoreError> {
+    let log = Context::workspace(workspace);
+    let page =
+        context.store.items(&log, ItemKind::Preference, Some(ITEM_PREFIX.to_owned()), LISTED_MAX).await?;
+    let views = page.rows.into_iter().filter_map(|(id, row)| {
+        Some((id.strip_prefix(ITEM_PREFIX)?.to_owned(), serde_json::from_str(&value_of(row)?).ok()?))
+    });
+    Ok(views.collect())
+}

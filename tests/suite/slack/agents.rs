@@ -1,0 +1,98 @@
+//! Agents: their views, contexts and sessions. `cells/web/browser/agents.spec.ts` runs them with Bolt.
+
+use super::apps::{AppScene, next_event, with_features};
+use crate::prelude::in_process::*;
+
+const OPEN: &str = "apps.home.dispatchOpenEvent";
+
+async fn scene(node: &LocalNode, view: &str) -> AppScene {
+    AppScene::invited(node, with_features(json!({ view: {} }))).await
+}
+
+#[test]
+fn an_assistant_gets_one_thread_until_the_user_writes_and_no_private_context() {
+    LocalNode::acme(async |node| {
+        let AppScene { ann, bot, token, tea } = scene(node, "assistant_view").await;
+        let (mut socket, direct) = (node.app(&token).await, node.direct(&ann, &bot.id).await);
+        let open = json!({ "id": direct, "type": "messages", "context_channel_id": tea });
+        let ts = node.ok(&ann, OPEN, open.clone()).await["thread_ts"].take();
+        let started =
+            next_event(&mut socket, "type", "assistant_thread_started").await["assistant_thread"].take();
+        assert_eq!((&started["thread_ts"], started["context"]["channel_id"].str()), (&ts, tea.as_str()));
+        let private =
+            node.ok(&ann, "conversations.create", json!({ "name": "own", "is_private": true })).await;
+        let beside = open.with(json!({ "context_channel_id": private["channel"]["id"] }));
+        assert_eq!(node.ok(&ann, OPEN, beside).await["thread_ts"], ts);
+        let changed = next_event(&mut socket, "type", "assistant_thread_context_changed").await;
+        assert_eq!(changed["assistant_thread"]["context"], json!({}));
+        node.ok(&ann, "chat.postMessage", json!({ "channel": direct, "thread_ts": ts, "text": "hi" })).await;
+        assert_ne!(node.ok(&ann, OPEN, open).await["thread_ts"], ts);
+        let alone = node.post(&ann, &direct, "alone").await;
+        assert_eq!(next_event(&mut socket, "text", "alone").await["thread_ts"], alone);
+    });
+}
+
+#[test]
+fn the_view_follows_the_manifest_into_other_workspaces() {
+    LocalNode::acme(async |node| {
+        let AppScene { ann, bot, .. } = scene(node, "agent_view").await;
+        node.admin("workspace.create", json!({ "name": "other" })).await;
+        let install = json!({ "workspace": "other", "client_id": format!("{}.{}", ann.workspace, bot.id) });
+        let there =
+            SlackUser::holding(&node.admin("app.install", install).await["environment"]["SLACK_BOT_TOKEN"]);
+        let change = json!({ "workspace": "acme", "user": "deployer", "manifest": with_features(json!({})) });
+        node.admin("app.change", change).await;
+        assert_eq!(node.ok(&ann, "client.appCommands", json!({})).await["agents"], json!([]));
+        assert_eq!(node.ok(&there, "client.appCommands", json!({})).await["agents"][0]["user_id"], bot.id);
+    });
+}
+
+#[test]
+fn a_member_renames_and_stops_a_session() {
+    LocalNode::acme(async |node| {
+        let AppScene { ann, bot, token, tea } = scene(node, "agent_view").await;
+        let (mut socket, ts) = (node.app(&token).await, node.post(&ann, &tea, "plan my week").await);
+        let place = json!({ "channel_id": tea, "thread_ts": ts });
+        let set = "agents.sessions.setStatus";
+        node.refuses(&bot, set, place.with(json!({ "status": "busy" })), "invalid_status").await;
+        for title in ["Week", "Too late"] {
+            let args = place.with(json!({ "status": "active", "title": title, "username": "Planner" }));
+            assert_eq!(node.ok(&bot, set, args).await["title"], "Week");
+        }
+        node.ok(&ann, "agents.sessions.rename", place.with(json!({ "title": "Month" }))).await;
+        let renamed = next_event(&mut socket, "type", "agent_session_title_changed").await;
+        assert_fields(&renamed, json!({ "title": "Month", "previous_title": "Week", "user": ann.id }));
+        let start = json!({ "channel": tea, "thread_ts": ts, "markdown_text": "Monday" });
+        let stream = node.answer(&bot, "chat.startStream", start).await["ts"].take();
+        node.ok(&ann, "client.agentStop", place).await;
+        let stopped = next_event(&mut socket, "type", "agent_session_stopped").await;
+        assert_eq!(stopped["streaming_message_ts"], json!([stream]));
+        let late = json!({ "channel": tea, "ts": stream, "markdown_text": "late" });
+        node.refuses(&bot, "chat.appendStream", late.clone(), "stopped_by_user").await;
+        let last = late.with(json!({ "session_status": "suspended" }));
+        assert_eq!(node.ok(&bot, "chat.stopStream", last).await["message"]["text"], "Monday");
+        let state = node.ok(&ann, "client.agentThreads", json!({ "channel": tea, "threads": ts })).await;
+        assert_fields(&state["threads"][&ts][1], json!({ "status": "suspended", "username": "Planner" }));
+    });
+}
+
+#[test]
+fn a_bots_reply_has_blocks_for_an_update_and_stands_for_its_thread() {
+    LocalNode::acme(async |node| {
+        let AppScene { ann, bot, tea, .. } = scene(node, "assistant_view").await;
+        let ts = node.post(&ann, &tea, "hello").await;
+        for who in [&bot, &ann] {
+            node.ok(who, "chat.postMessage", json!({ "channel": tea, "thread_ts": ts, "text": "*hi*" }))
+                .await;
+        }
+        let thread = node.ok(&bot, "conversations.replies", json!({ "channel": tea, "ts": ts })).await;
+        let (reply, hers) = (&thread["messages"][1], &thread["messages"][2]);
+        assert_eq!((reply["blocks"][0]["text"]["text"].str(), hers.get("blocks")), ("*hi*", None));
+        node.ok(&bot, "chat.update", json!({ "channel": tea, "ts": reply["ts"], "blocks": reply["blocks"] }))
+            .await;
+        let mut rtm = node.rtm(&ann).await;
+        let thanks = json!({ "channel": tea, "user": ann.id, "thread_ts": reply["ts"], "text": "noted" });
+        node.ok(&bot, "chat.postEphemeral", thanks).await;
+        assert_eq!(rtm.find(|frame| frame["text"] == "noted").await["thread_ts"], ts);
+    });
+}
