@@ -5,6 +5,7 @@
 
 mod commands;
 mod data;
+mod engines;
 mod http;
 mod metrics;
 mod rust_paths;

@@ -13,7 +13,7 @@ impl crate::link::StoreServer {
 }
 
 /// Implements the former names in a [`Store`](crate::Store) that has its own `activation_snapshot` and
-/// `login_snapshots`. The former names have no default, so an engine that implements neither name does not compile.
+/// `login_snapshots`. Engines written for 0.2.0 call it. The trait's defaults now do the same.
 #[macro_export]
 macro_rules! renamed_store_methods {
     () => {

@@ -2,8 +2,7 @@
 //!
 //! Every key starts with the workspace, and every [`LogId`] includes one. The engines are `memory` (the reference)
 //! and the `cells-store-*` crates, which share the hidden modules. `remote` is the client for another node's engine,
-//! and `service` is its server. One contract suite runs against all. The reads of [`Store`] are listed in `reads.rs`.
-#![allow(mismatched_lifetime_syntaxes, reason = "the list of reads omits the lifetime of `ScanFuture`")]
+//! and `service` is its server. One contract suite runs against all. Start at [`Store`], in `store.rs`.
 
 pub mod audit_log;
 pub mod batcher;
@@ -23,13 +22,13 @@ pub mod memory;
 pub mod message_pages;
 pub mod page;
 pub mod peer_codec;
-mod reads;
 pub mod redaction;
 pub mod remote;
 pub mod replica;
 pub mod row_keys;
 pub mod service;
 pub mod snapshots;
+mod store;
 pub mod system_logs;
 #[doc(hidden)]
 pub mod view_rows;
@@ -52,6 +51,7 @@ pub use snapshots::{ActivationSnapshot, AggregateRows, LoginSnapshot, Membership
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
+pub use store::Store;
 pub use view_write::ViewWrite;
 
 /// Number of rows after which a log's bucket is closed and the next one is opened.
@@ -261,53 +261,4 @@ impl<K, V> Default for ListPage<K, V> {
     fn default() -> Self {
         Self { rows: Vec::new(), more: false }
     }
-}
-
-/// Declares the reads of the list in `reads.rs`, with their documentation and defaults.
-macro_rules! declare_reads {
-    ($(
-        $(#[doc = $doc:literal])* $(#[region $region:tt])? $(#[call $call:tt])?
-        fn $name:ident $parameters:tt -> $future:ident<$result:ty> $default:tt
-    )*) => {$(
-        $(#[doc = $doc])*
-        #[allow(unused_variables, reason = "a default may ignore its arguments")]
-        fn $name $parameters -> $future<$result> $default
-    )*};
-}
-
-/// A storage engine. A read sees every append that completed before the read began.
-pub trait Store: Send + Sync + 'static {
-    /// Appends a batch conditionally. Completes only when the batch is durable or refused.
-    fn append(&self, append: Append) -> StoreFuture<Appended>;
-    /// Like [`Self::append`], for a caller that keeps the batch for a resend. An engine may avoid the copy.
-    fn append_shared(&self, append: Arc<Append>) -> StoreFuture<Appended> {
-        self.append(Arc::unwrap_or_clone(append))
-    }
-
-    reads::for_each_read!(declare_reads);
-
-    /// Drops the log rows of closed buckets whose last row is older than `before_us`, and returns the number of buckets
-    /// dropped. Heads are retained, and so are the newest `keep` buckets (at least the open one).
-    fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> StoreFuture<usize>;
-    /// Drops messages, replies and reactions older than `before_us` from the views. Returns the message count.
-    fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize>;
-    /// Serves replication between regions. Callers use the functions of [`replica`].
-    fn replica(&self, _request: replica::Request) -> StoreFuture<replica::Response> {
-        Box::pin(std::future::ready(Err(replica::unsupported())))
-    }
-    /// Returns the store behind this one, if this one hides deleted rows. See [`live`].
-    fn unfiltered(&self) -> Option<&dyn Store> {
-        None
-    }
-    /// Returns whether the store is on this node's disk and refuses posts because that disk is full.
-    fn is_disk_full(&self) -> bool {
-        false
-    }
-
-    /// The former name of [`Self::activation_snapshot`]. See [`renamed_store_methods`].
-    #[deprecated(note = "renamed to `activation_snapshot`")]
-    fn waking(&self, log: &LogId) -> StoreFuture<ActivationSnapshot>;
-    /// The former name of [`Self::login_snapshots`]. See [`renamed_store_methods`].
-    #[deprecated(note = "renamed to `login_snapshots`")]
-    fn arrivals(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>>;
 }

@@ -136,7 +136,6 @@ impl MemoryStore {
 }
 
 impl Store for MemoryStore {
-    crate::renamed_store_methods!();
     fn append(&self, append: Append) -> StoreFuture<Appended> {
         crate::fence::assert_valid_append(&append);
         self.ready_with(|state| {

@@ -3,11 +3,11 @@
 //! If the transport does not know a write's outcome, the result is [`StoreError::Unknown`] and never a failure, so the
 //! appender resends the same batch. An invalid response is reported as such, and also makes a write's outcome unknown.
 
+mod calls;
 mod injected_bugs;
 
-use crate::reads::rows::Rows;
-use crate::replica::{Request, Response};
-use crate::wire::{Argument, MalformedMessage, Wire, WireResult, claim_message};
+use crate::wire::{MalformedMessage, Wire, WireResult, claim_message};
+use crate::wrapper::Rows;
 use crate::*;
 use bytes::Bytes;
 use cluster::node::NodeId;
@@ -93,6 +93,11 @@ impl RemoteStore {
             Ok(rows)
         };
         self.read(call).map(move |answer| decode(answer?).map_err(CallFailure::into_read_error)).boxed()
+    }
+
+    /// Runs a read of an index. `limit` is 0 unless the result is a page.
+    fn look_up<T: WireResult + Rows>(&self, lookup: Lookup, limit: usize) -> StoreFuture<T> {
+        self.get(Call::Lookup(v1::StoreLookup { lookup: Some(lookup), limit: limit.into_wire() }), None)
     }
 
     fn read(&self, call: Call) -> StoreFuture<Answer> {
@@ -196,65 +201,6 @@ impl CallFailure {
             },
             invalid @ Self::Answer(_) => Err(invalid.to_string()),
         }
-    }
-}
-
-/// Implements each read that has a `call` attribute.
-macro_rules! send_reads {
-    ($(
-        $(#[doc = $doc:literal])* $(#[region $region:tt])? $(#[call $call:tt])?
-        fn $name:ident $parameters:tt -> $future:ident<$result:ty> $default:tt
-    )*) => {
-        $($(send_read! { $call $name $parameters -> $future<$result> })?)*
-    };
-}
-
-macro_rules! send_read {
-    (
-        ($variant:ident, $message:ident $fields:tt $(, one_row_per = $keys:ident)?)
-        $name:ident(&self $(, $argument:ident: $kind:ty)*) -> $future:ty
-    ) => {
-        fn $name(&self $(, $argument: $kind)*) -> $future {
-            let requested = None$(.or(Some($keys.len())))?;
-            $(let $argument = Argument::into_field($argument);)*
-            self.get(Call::$variant(v1::$message $fields), requested)
-        }
-    };
-}
-
-impl Store for RemoteStore {
-    crate::renamed_store_methods!();
-    reads::for_each_read!(send_reads);
-
-    fn append(&self, append: Append) -> StoreFuture<Appended> {
-        fence::assert_valid_append(&append);
-        let answer = self.put(Call::Append(append.into()));
-        if cluster::planted!(UnsentIsApplied) { injected_bugs::unsent_is_applied(answer) } else { answer }
-    }
-    fn message_page(
-        &self,
-        log: &LogId,
-        parent_us: Micros,
-        range: MessageRange,
-    ) -> StoreFuture<Vec<MessageRow>> {
-        let (log, range) = (Some(log.into()), Some(v1::StoreRange { is_bounded: true, ..range.into() }));
-        let call = match parent_us {
-            0 => Call::Messages(v1::StoreGetMessages { log, range }),
-            _ => Call::Thread(v1::StoreGetThread { log, parent_us, range }),
-        };
-        self.get(call, None)
-    }
-    fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> StoreFuture<usize> {
-        let (log, keep) = (Some(log.into()), keep.into_wire());
-        self.put(Call::RetainLog(v1::StoreRetainLog { log, before_us, keep }))
-    }
-    fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize> {
-        self.put(Call::RetainViews(v1::StoreRetainViews { log: Some(log.into()), before_us }))
-    }
-    fn replica(&self, request: Request) -> StoreFuture<Response> {
-        let is_read = matches!(request, Request::Outbox(..) | Request::Export(..));
-        let call = Call::Replica(crate::wire::replica::encode_request(request));
-        if is_read { self.get(call, None) } else { self.put(call) }
     }
 }
 

@@ -3,11 +3,11 @@
 //! A call that cannot be parsed, or that no store could execute, is rejected as malformed and changes nothing. It is
 //! the caller's bug, so the node that holds the store does not panic.
 
+mod reads;
+
 use crate::replica::Request;
 use crate::wire::replica::decode_request;
-use crate::wire::{
-    Argument, MalformedMessage, Wire, WireResult, claim, count_from_wire, each, log, partition,
-};
+use crate::wire::{MalformedMessage, Wire, WireResult, claim, count_from_wire, each, log, partition};
 use crate::*;
 use bytes::Bytes;
 use cluster::ownership::claims::{Claims, ClaimsError, MembershipChange};
@@ -15,7 +15,6 @@ use futures::future::ready;
 use futures::{FutureExt, TryFutureExt};
 use prost::Message;
 use proto::v1::store_call::Call;
-use proto::v1::store_lookup::Lookup;
 use proto::v1::{self, StoreAnswer, StoreCall, StoreEnrol, StoreRefusal, StoreRefusalKind, store_answer};
 
 /// Serves a store and its slot table to other nodes.
@@ -93,40 +92,11 @@ impl StoreService {
                     if of.slots.is_empty() { Slot::all().collect() } else { Wire::from_wire(of.slots)? };
                 respond(store.last_active(&slots, Wire::from_wire(of.after)?, limit))
             }
-            read => serve_read(store, read)?,
+            Call::Lookup(lookup) => reads::serve_lookup(store, lookup)?,
+            read => reads::serve(&**store, read)?,
         })
     }
 }
-
-/// Defines `serve_read`, with one arm for each read that has a `call` attribute.
-macro_rules! serve_reads {
-    ($(
-        $(#[doc = $doc:literal])* $(#[region $region:tt])?
-        $(#[call($variant:ident, $message:ident $fields:tt $($options:tt)*)])?
-        fn $name:ident $parameters:tt -> $future:ident<$result:ty> $default:tt
-    )*) => {
-        fn serve_read(store: &Arc<dyn Store>, call: Call) -> Result<ResponseFuture, MalformedMessage> {
-            Ok(match call {
-                $($(Call::$variant(v1::$message $fields) => start_read!($future, store.$name $parameters),)?)*
-                _ => return Err(MalformedMessage::Missing("lookup")),
-            })
-        }
-    };
-}
-
-/// Decodes a read's arguments and starts it. A scan borrows its store, so it starts inside a future that owns one.
-macro_rules! start_read {
-    (StoreFuture, $store:ident.$name:ident(&self $(, $argument:ident: $kind:ty)*)) => {
-        respond($store.$name($(<$kind as Argument<_, _>>::from_field($argument, &mut Default::default())?),*))
-    };
-    (ScanFuture, $store:ident.$name:ident $parameters:tt) => {{
-        let store = $store.clone();
-        let scan = async move { Ok(start_read!(StoreFuture, store.$name $parameters).await) };
-        scan.unwrap_or_else(|why: MalformedMessage| malformed(&why)).boxed()
-    }};
-}
-
-reads::for_each_read!(serve_reads);
 
 /// Returns whether a call modifies the store.
 fn is_write(call: &Call) -> bool {

@@ -5,6 +5,7 @@
 
 pub mod fields;
 pub mod replica;
+mod results;
 mod snapshots;
 mod views;
 
@@ -14,7 +15,7 @@ use cluster::node::NameError;
 use cluster::ownership::claimant::PARTITIONS;
 use cluster::ownership::claims::Claim;
 use cluster::ownership::slots::Slot;
-pub use fields::{Argument, Wire};
+pub use fields::Wire;
 use proto::id::{ChannelId, IdError, WorkspaceId};
 use proto::v1::store_answer::Answer;
 use proto::v1::{ItemKind, StoreAppend, StoreLog, StoreRange, StoreSlotClaim};

@@ -129,7 +129,6 @@ impl CassandraStore {
 }
 
 impl Store for CassandraStore {
-    actors_store::renamed_store_methods!();
     fn append(&self, append: Append) -> StoreFuture<Appended> {
         self.append_shared(Arc::new(append))
     }

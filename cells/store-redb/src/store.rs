@@ -101,7 +101,6 @@ impl RedbStore {
 }
 
 impl Store for RedbStore {
-    actors_store::renamed_store_methods!();
     fn is_disk_full(&self) -> bool {
         self.engine.space.is_full()
     }

@@ -6,7 +6,6 @@ use super::{
 use crate::*;
 use cluster::node::NodeId;
 use proto::v1::{SlotRow, StoreLog, StoreRange};
-use std::borrow::Borrow;
 
 /// A value that is sent as a field or message of type `W`.
 pub trait Wire<W>: Sized {
@@ -16,71 +15,124 @@ pub trait Wire<W>: Sized {
     fn from_wire(wire: W) -> Result<Self, MalformedMessage>;
 }
 
-/// An argument of a read: a [`Wire`] value, or a reference to one.
-pub trait Argument<'a, W, Storage>: Sized {
-    /// Encodes the argument.
-    fn into_field(self) -> W;
-    /// Decodes an argument. A reference points into `storage`.
-    fn from_field(field: W, storage: &'a mut Storage) -> Result<Self, MalformedMessage>;
-}
-
-impl<W, T: Wire<W>> Argument<'_, W, ()> for T {
-    fn into_field(self) -> W {
-        self.into_wire()
+impl Wire<u64> for usize {
+    fn into_wire(self) -> u64 {
+        count_to_wire(self)
     }
-    fn from_field(field: W, _: &mut ()) -> Result<Self, MalformedMessage> {
-        T::from_wire(field)
+    fn from_wire(count: u64) -> Result<Self, MalformedMessage> {
+        Ok(count_from_wire(count))
     }
 }
 
-impl<'a, W, T: ToOwned<Owned: Wire<W>> + ?Sized> Argument<'a, W, Option<T::Owned>> for &'a T {
-    fn into_field(self) -> W {
-        self.to_owned().into_wire()
+impl Wire<Vec<u8>> for u128 {
+    fn into_wire(self) -> Vec<u8> {
+        self.to_be_bytes().to_vec()
     }
-    fn from_field(field: W, storage: &'a mut Option<T::Owned>) -> Result<Self, MalformedMessage> {
-        Ok(Borrow::borrow(&*storage.insert(Wire::from_wire(field)?)))
+    fn from_wire(bytes: Vec<u8>) -> Result<Self, MalformedMessage> {
+        sixteen_bytes(&bytes, "key's hash").map(Self::from_be_bytes)
     }
 }
 
-/// Implements [`Wire`]. An entry has the form `Type = WireType: |value| encoded, |wire| decoded;`.
-macro_rules! conversions {
-    ($($type:ty = $wire:ty: |$value:pat_param| $encode:expr, |$field:pat_param| $decode:expr;)+) => {$(
-        impl Wire<$wire> for $type {
-            fn into_wire(self) -> $wire {
-                let $value = self;
-                $encode
-            }
-            fn from_wire($field: $wire) -> Result<Self, MalformedMessage> {
-                $decode
-            }
-        }
-    )+};
+impl Wire<u32> for Slot {
+    fn into_wire(self) -> u32 {
+        self.number().into()
+    }
+    fn from_wire(number: u32) -> Result<Self, MalformedMessage> {
+        slot(number)
+    }
 }
-pub(crate) use conversions;
 
-conversions! {
-    usize = u64: |count| count_to_wire(count), |count| Ok(count_from_wire(count));
-    u128 = Vec<u8>:
-        |hash| hash.to_be_bytes().to_vec(),
-        |bytes| sixteen_bytes(&bytes, "key's hash").map(Self::from_be_bytes);
-    Slot = u32: |slot| slot.number().into(), |number| slot(number);
-    ItemKind = i32: |kind| kind.into(), |kind| item_kind(kind);
-    WorkspaceId = String: |id| id.to_string(), |id| Ok(Self::parse(&id)?);
-    ConversationId = String: |id| id.to_string(), |id| Ok(Self::parse(&id)?);
-    UserId = String: |id| id.to_string(), |id| Ok(Self::parse(&id)?);
-    NodeId = String: |id| id.to_string(), |id| Ok(Self::parse(&id)?);
-    LogId = StoreLog: |id| (&id).into(), |id| id.try_into();
-    LogId = Option<StoreLog>: |id| Some((&id).into()), |id| log(id);
-    MessageRange = Option<StoreRange>: |range| Some(range.into()), |range| required(range, "range").map(Self::from);
+impl Wire<i32> for ItemKind {
+    fn into_wire(self) -> i32 {
+        self.into()
+    }
+    fn from_wire(kind: i32) -> Result<Self, MalformedMessage> {
+        item_kind(kind)
+    }
+}
+
+impl Wire<String> for WorkspaceId {
+    fn into_wire(self) -> String {
+        self.to_string()
+    }
+    fn from_wire(id: String) -> Result<Self, MalformedMessage> {
+        Ok(Self::parse(&id)?)
+    }
+}
+
+impl Wire<String> for ConversationId {
+    fn into_wire(self) -> String {
+        self.to_string()
+    }
+    fn from_wire(id: String) -> Result<Self, MalformedMessage> {
+        Ok(Self::parse(&id)?)
+    }
+}
+
+impl Wire<String> for UserId {
+    fn into_wire(self) -> String {
+        self.to_string()
+    }
+    fn from_wire(id: String) -> Result<Self, MalformedMessage> {
+        Ok(Self::parse(&id)?)
+    }
+}
+
+impl Wire<String> for NodeId {
+    fn into_wire(self) -> String {
+        self.to_string()
+    }
+    fn from_wire(id: String) -> Result<Self, MalformedMessage> {
+        Ok(Self::parse(&id)?)
+    }
+}
+
+impl Wire<StoreLog> for LogId {
+    fn into_wire(self) -> StoreLog {
+        (&self).into()
+    }
+    fn from_wire(id: StoreLog) -> Result<Self, MalformedMessage> {
+        id.try_into()
+    }
+}
+
+impl Wire<Option<StoreLog>> for LogId {
+    fn into_wire(self) -> Option<StoreLog> {
+        Some((&self).into())
+    }
+    fn from_wire(id: Option<StoreLog>) -> Result<Self, MalformedMessage> {
+        log(id)
+    }
+}
+
+impl Wire<Option<StoreRange>> for MessageRange {
+    fn into_wire(self) -> Option<StoreRange> {
+        Some(self.into())
+    }
+    fn from_wire(range: Option<StoreRange>) -> Result<Self, MalformedMessage> {
+        required(range, "range").map(Self::from)
+    }
 }
 
 /// Implements [`Wire`] for types that are sent as they are. A row with a name can also be a required field.
 macro_rules! unchanged {
     ($($type:ty $(= $name:literal)?),+ $(,)?) => {$(
-        conversions! {
-            $type = $type: |value| value, |value| Ok(value);
-            $($type = Option<$type>: |row| Some(row), |row| required(row, $name);)?
+        impl Wire<$type> for $type {
+            fn into_wire(self) -> Self {
+                self
+            }
+            fn from_wire(value: Self) -> Result<Self, MalformedMessage> {
+                Ok(value)
+            }
         }
+        $(impl Wire<Option<$type>> for $type {
+            fn into_wire(self) -> Option<Self> {
+                Some(self)
+            }
+            fn from_wire(row: Option<Self>) -> Result<Self, MalformedMessage> {
+                required(row, $name)
+            }
+        })?
     )+};
 }
 pub(crate) use unchanged;
@@ -106,22 +158,33 @@ impl<W, T: Wire<W>> Wire<Option<W>> for Option<T> {
     }
 }
 
-/// Implements [`Wire`] for collections, which are sent as repeated fields.
-macro_rules! collections {
-    ($($collection:ident<$($parameter:ident),+> of $item:ty),+) => {$(
-        impl<W, $($parameter),+> Wire<Vec<W>> for $collection<$($parameter),+>
-        where
-            $item: Wire<W>,
-            Self: FromIterator<$item>,
-        {
-            fn into_wire(self) -> Vec<W> {
-                self.into_iter().map(<$item>::into_wire).collect()
-            }
-            fn from_wire(items: Vec<W>) -> Result<Self, MalformedMessage> {
-                items.into_iter().map(<$item>::from_wire).collect()
-            }
-        }
-    )+};
+// Collections are sent as repeated fields.
+impl<W, T: Wire<W>> Wire<Vec<W>> for Vec<T> {
+    fn into_wire(self) -> Vec<W> {
+        self.into_iter().map(T::into_wire).collect()
+    }
+    fn from_wire(items: Vec<W>) -> Result<Self, MalformedMessage> {
+        items.into_iter().map(T::from_wire).collect()
+    }
 }
 
-collections! { Vec<T> of T, BTreeSet<T> of T, BTreeMap<K, V> of (K, V) }
+impl<W, T: Wire<W> + Ord> Wire<Vec<W>> for BTreeSet<T> {
+    fn into_wire(self) -> Vec<W> {
+        self.into_iter().map(T::into_wire).collect()
+    }
+    fn from_wire(items: Vec<W>) -> Result<Self, MalformedMessage> {
+        items.into_iter().map(T::from_wire).collect()
+    }
+}
+
+impl<W, K: Ord, V> Wire<Vec<W>> for BTreeMap<K, V>
+where
+    (K, V): Wire<W>,
+{
+    fn into_wire(self) -> Vec<W> {
+        self.into_iter().map(<(K, V)>::into_wire).collect()
+    }
+    fn from_wire(items: Vec<W>) -> Result<Self, MalformedMessage> {
+        items.into_iter().map(<(K, V)>::from_wire).collect()
+    }
+}

@@ -25,7 +25,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl Store for PostgresStore {
-    actors_store::renamed_store_methods!();
     fn append(&self, append: Append) -> StoreFuture<Appended> {
         self.append_shared(Arc::new(append))
     }

@@ -1,6 +1,6 @@
 //! The message of `store.proto` for each type of result. Each result maps to one variant of the response.
 
-use crate::wire::fields::{conversions, unchanged};
+use crate::wire::fields::unchanged;
 use crate::wire::{MalformedMessage, Wire, WireResult, required};
 use crate::*;
 use cluster::node::NodeId;
@@ -29,13 +29,15 @@ macro_rules! responses {
 /// result ends with `=> Variant`.
 macro_rules! messages {
     ($($type:ty [$($parts:tt)+] = $message:ident { $($field:ident),+ } $(=> $variant:ident)?;)+) => {$(
-        conversions! {
-            $type = v1::$message:
-                |$($parts)+| v1::$message { $($field: $field.into_wire()),+ },
-                |message| {
-                    $(let $field = Wire::from_wire(message.$field)?;)+
-                    Ok($($parts)+)
-                };
+        impl Wire<v1::$message> for $type {
+            fn into_wire(self) -> v1::$message {
+                let $($parts)+ = self;
+                v1::$message { $($field: $field.into_wire()),+ }
+            }
+            fn from_wire(message: v1::$message) -> Result<Self, MalformedMessage> {
+                $(let $field = Wire::from_wire(message.$field)?;)+
+                Ok($($parts)+)
+            }
         }
         responses! { $($type => $variant;)? }
     )+};
@@ -122,65 +124,133 @@ responses! {
     Vec<MessageRow> => Messages;
 }
 
-conversions! {
-    Appended = v1::StoreAppended:
-        |appended| {
-            let (outcome, head) = match appended {
-                Self::Applied => (StoreOutcome::Applied, None),
-                Self::Already => (StoreOutcome::Already, None),
-                Self::Refused(head) => (StoreOutcome::Refused, head),
-            };
-            v1::StoreAppended { outcome: outcome.into(), head }
-        },
-        |message| match message.outcome() {
+impl Wire<v1::StoreAppended> for Appended {
+    fn into_wire(self) -> v1::StoreAppended {
+        let (outcome, head) = match self {
+            Self::Applied => (StoreOutcome::Applied, None),
+            Self::Already => (StoreOutcome::Already, None),
+            Self::Refused(head) => (StoreOutcome::Refused, head),
+        };
+        v1::StoreAppended { outcome: outcome.into(), head }
+    }
+    fn from_wire(message: v1::StoreAppended) -> Result<Self, MalformedMessage> {
+        match message.outcome() {
             StoreOutcome::Applied => Ok(Self::Applied),
             StoreOutcome::Already => Ok(Self::Already),
             StoreOutcome::Refused => Ok(Self::Refused(message.head)),
             StoreOutcome::Unknown => Err(MalformedMessage::Missing("outcome of the append")),
-        };
-    ClaimOutcome = v1::StoreClaimOutcome:
-        |outcome| match outcome {
+        }
+    }
+}
+
+impl Wire<v1::StoreClaimOutcome> for ClaimOutcome {
+    fn into_wire(self) -> v1::StoreClaimOutcome {
+        match self {
             Self::Applied => v1::StoreClaimOutcome { outcome: StoreOutcome::Applied.into(), row: None },
-            Self::Refused(row) => v1::StoreClaimOutcome { outcome: StoreOutcome::Refused.into(), row: Some(row) },
-        },
-        |message| match message.outcome() {
+            Self::Refused(row) => {
+                v1::StoreClaimOutcome { outcome: StoreOutcome::Refused.into(), row: Some(row) }
+            }
+        }
+    }
+    fn from_wire(message: v1::StoreClaimOutcome) -> Result<Self, MalformedMessage> {
+        match message.outcome() {
             StoreOutcome::Applied => Ok(Self::Applied),
             StoreOutcome::Refused => required(message.row, "row of the refused claim").map(Self::Refused),
-            StoreOutcome::Already | StoreOutcome::Unknown => Err(MalformedMessage::Missing("outcome of the claim")),
-        };
-    ChangeKey = Option<v1::StoreSlotMinute>:
-        |at| Some(at.into_wire()),
-        |at| Self::from_wire(required(at, "change's minute")?);
-    DueRow = v1::StoreFoundDue: |row| v1::StoreFoundDue { row: Some(row) }, |due| Ok(due.row.unwrap_or_default());
-    ListPage<LogId, Head> = v1::StoreLogs:
-        |Self { rows, more }| {
-            let (logs, heads) = rows.into_iter().map(|(log, head)| (v1::StoreLog::from(&log), head)).unzip();
-            v1::StoreLogs { logs, heads, more }
-        },
-        |v1::StoreLogs { logs, heads, more }| match (logs.len(), heads.len()) {
+            StoreOutcome::Already | StoreOutcome::Unknown => {
+                Err(MalformedMessage::Missing("outcome of the claim"))
+            }
+        }
+    }
+}
+
+impl Wire<Option<v1::StoreSlotMinute>> for ChangeKey {
+    fn into_wire(self) -> Option<v1::StoreSlotMinute> {
+        Some(self.into_wire())
+    }
+    fn from_wire(at: Option<v1::StoreSlotMinute>) -> Result<Self, MalformedMessage> {
+        Self::from_wire(required(at, "change's minute")?)
+    }
+}
+
+impl Wire<v1::StoreFoundDue> for DueRow {
+    fn into_wire(self) -> v1::StoreFoundDue {
+        v1::StoreFoundDue { row: Some(self) }
+    }
+    fn from_wire(due: v1::StoreFoundDue) -> Result<Self, MalformedMessage> {
+        Ok(due.row.unwrap_or_default())
+    }
+}
+
+impl Wire<v1::StoreLogs> for ListPage<LogId, Head> {
+    fn into_wire(self) -> v1::StoreLogs {
+        let Self { rows, more } = self;
+        let (logs, heads) = rows.into_iter().map(|(log, head)| (v1::StoreLog::from(&log), head)).unzip();
+        v1::StoreLogs { logs, heads, more }
+    }
+    fn from_wire(message: v1::StoreLogs) -> Result<Self, MalformedMessage> {
+        let v1::StoreLogs { logs, heads, more } = message;
+        match (logs.len(), heads.len()) {
             (asked, found) if asked != found => Err(MalformedMessage::NotAsMany { asked, found }),
             _ => Ok(Self { rows: Vec::<LogId>::from_wire(logs)?.into_iter().zip(heads).collect(), more }),
-        };
-    LogPage = v1::StoreLogPage:
-        |Self { events, first, tail }| v1::StoreLogPage { events, first, tail },
-        |v1::StoreLogPage { events, first, tail }| Ok(Self { events, first, tail });
-    Option<(u32, Head)> = v1::StoreHead:
-        |head| head.map(|(bucket, head)| v1::StoreHead { bucket, head: Some(head) }).unwrap_or_default(),
-        |message| Ok(message.head.map(|head| (message.bucket, head)));
-    Option<BTreeMap<Slot, u64>> = v1::StoreNewestChanges:
-        |rows| v1::StoreNewestChanges { is_supported: rows.is_some(), rows: rows.unwrap_or_default().into_wire() },
-        |message| message.is_supported.then(|| Wire::from_wire(message.rows)).transpose();
-    Option<LoginSnapshot> = v1::StoreArrival:
-        |snapshot| {
-            let Some(LoginSnapshot { token, user, own, stays }) = snapshot else { return Default::default() };
-            v1::StoreArrival { token: Some(token), user, own, stays: stays.rows.into_wire(), more: stays.more }
-        },
-        |v1::StoreArrival { token, user, own, stays, more }| {
-            let Some(token) = token else { return Ok(None) };
-            Ok(Some(LoginSnapshot { token, user, own, stays: ListPage { rows: Wire::from_wire(stays)?, more } }))
-        };
-    Vec<LogId> = v1::StoreLogs:
-        |logs| v1::StoreLogs { logs: logs.into_wire(), ..Default::default() },
-        |message| Self::from_wire(message.logs);
-    Vec<MessageRow> = v1::StoreMessages: |rows| v1::StoreMessages { rows }, |message| Ok(message.rows);
+        }
+    }
+}
+
+impl Wire<v1::StoreLogPage> for LogPage {
+    fn into_wire(self) -> v1::StoreLogPage {
+        let Self { events, first, tail } = self;
+        v1::StoreLogPage { events, first, tail }
+    }
+    fn from_wire(message: v1::StoreLogPage) -> Result<Self, MalformedMessage> {
+        let v1::StoreLogPage { events, first, tail } = message;
+        Ok(Self { events, first, tail })
+    }
+}
+
+impl Wire<v1::StoreHead> for Option<(u32, Head)> {
+    fn into_wire(self) -> v1::StoreHead {
+        self.map(|(bucket, head)| v1::StoreHead { bucket, head: Some(head) }).unwrap_or_default()
+    }
+    fn from_wire(message: v1::StoreHead) -> Result<Self, MalformedMessage> {
+        Ok(message.head.map(|head| (message.bucket, head)))
+    }
+}
+
+impl Wire<v1::StoreNewestChanges> for Option<BTreeMap<Slot, u64>> {
+    fn into_wire(self) -> v1::StoreNewestChanges {
+        v1::StoreNewestChanges { is_supported: self.is_some(), rows: self.unwrap_or_default().into_wire() }
+    }
+    fn from_wire(message: v1::StoreNewestChanges) -> Result<Self, MalformedMessage> {
+        message.is_supported.then(|| Wire::from_wire(message.rows)).transpose()
+    }
+}
+
+impl Wire<v1::StoreArrival> for Option<LoginSnapshot> {
+    fn into_wire(self) -> v1::StoreArrival {
+        let Some(LoginSnapshot { token, user, own, stays }) = self else { return Default::default() };
+        v1::StoreArrival { token: Some(token), user, own, stays: stays.rows.into_wire(), more: stays.more }
+    }
+    fn from_wire(message: v1::StoreArrival) -> Result<Self, MalformedMessage> {
+        let v1::StoreArrival { token, user, own, stays, more } = message;
+        let Some(token) = token else { return Ok(None) };
+        Ok(Some(LoginSnapshot { token, user, own, stays: ListPage { rows: Wire::from_wire(stays)?, more } }))
+    }
+}
+
+impl Wire<v1::StoreLogs> for Vec<LogId> {
+    fn into_wire(self) -> v1::StoreLogs {
+        v1::StoreLogs { logs: self.into_wire(), ..Default::default() }
+    }
+    fn from_wire(message: v1::StoreLogs) -> Result<Self, MalformedMessage> {
+        Self::from_wire(message.logs)
+    }
+}
+
+impl Wire<v1::StoreMessages> for Vec<MessageRow> {
+    fn into_wire(self) -> v1::StoreMessages {
+        v1::StoreMessages { rows: self }
+    }
+    fn from_wire(message: v1::StoreMessages) -> Result<Self, MalformedMessage> {
+        Ok(message.rows)
+    }
 }

@@ -5,44 +5,59 @@ use crate::*;
 /// The result of a store call, or a part of one.
 pub trait Rows: Send + 'static {
     /// Whether this type can hold a row that [`crate::live`] hides.
-    const IS_FILTERED: bool;
+    const IS_FILTERED: bool = false;
     /// Returns the number of rows. Anything but a list counts as one.
     fn row_count(&self) -> usize {
         1
     }
     /// Removes the deleted rows within this value. Returns false if the value is itself a deleted row.
-    fn retain_live(&mut self) -> bool;
-}
-
-/// Implements [`Rows`] for single rows. An entry names the field that marks the row as deleted, if it has one.
-macro_rules! rows {
-    ($($row:ty $(=> $deleted:ident)?),+ $(,)?) => {$(
-        impl Rows for $row {
-            const IS_FILTERED: bool = !stringify!($($deleted)?).is_empty();
-            fn retain_live(&mut self) -> bool {
-                $(if self.$deleted { return false; })?
-                true
-            }
-        }
-    )+};
-}
-
-rows! {
-    ConversationRow => deleted,
-    WorkspaceRow => deleted,
-    // It keeps its deleted rows, because the log's owner needs them to refuse late commands.
-    ActivationSnapshot,
-    Appended, BucketRow, DueRow, Head, ItemRow, JoinedRow, KeyRecord, LogId, LoginSnapshot, MarkRow, MemberRow,
-    MessageRow, Micros, ReactionCount, TokenRow, UserRow, BTreeMap<Slot, u64>, bool, replica::Response, usize,
-}
-
-impl Rows for LogPage {
-    const IS_FILTERED: bool = false;
-    fn row_count(&self) -> usize {
-        self.events.len()
-    }
     fn retain_live(&mut self) -> bool {
         true
+    }
+}
+
+impl Rows for ConversationRow {
+    const IS_FILTERED: bool = true;
+    fn retain_live(&mut self) -> bool {
+        !self.deleted
+    }
+}
+
+impl Rows for WorkspaceRow {
+    const IS_FILTERED: bool = true;
+    fn retain_live(&mut self) -> bool {
+        !self.deleted
+    }
+}
+
+/// It keeps its deleted rows, because the log's owner needs them to refuse late commands.
+impl Rows for ActivationSnapshot {}
+
+// These are never marked as deleted.
+impl Rows for Appended {}
+impl Rows for BucketRow {}
+impl Rows for DueRow {}
+impl Rows for Head {}
+impl Rows for ItemRow {}
+impl Rows for JoinedRow {}
+impl Rows for KeyRecord {}
+impl Rows for LogId {}
+impl Rows for LoginSnapshot {}
+impl Rows for MarkRow {}
+impl Rows for MemberRow {}
+impl Rows for MessageRow {}
+impl Rows for Micros {}
+impl Rows for ReactionCount {}
+impl Rows for TokenRow {}
+impl Rows for UserRow {}
+impl Rows for BTreeMap<Slot, u64> {}
+impl Rows for bool {}
+impl Rows for replica::Response {}
+impl Rows for usize {}
+
+impl Rows for LogPage {
+    fn row_count(&self) -> usize {
+        self.events.len()
     }
 }
 
