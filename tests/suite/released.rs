@@ -3,6 +3,7 @@
 //! The fixtures in `tests/golden/released` were recorded from that commit by `record.py`, which is stored beside them.
 //! If a test here fails, restore the old behaviour or add an alias. Do not edit the fixtures.
 
+mod channel_actors;
 mod commands;
 mod data;
 mod engines;
