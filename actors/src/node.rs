@@ -381,6 +381,7 @@ fn new_context(
     let Appender { host, store, routes, .. } = appender;
     let rpc = handles.map(|handles| handles.board.clone());
     actors_deletion::install(&router);
+    router.extensions().insert::<actors_notifications::BatchHook>(actors_apps::shared_links::announce);
     actors_context::identity_cache::IdentityCache::install(&router, rpc.as_ref());
     actors_channel::history::HistoryCache::install(&router, store, rpc.as_ref());
     actors_channel::views::ViewCache::install(&router, appender, &config, rpc.as_ref());

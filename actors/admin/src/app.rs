@@ -8,6 +8,7 @@ use crate::manager::Manager;
 use crate::page::Page;
 use crate::{AdminError, arguments, define_commands, find, usage};
 use actors_access::auth;
+use actors_api::app_options::AppOptions;
 use actors_api::assistant::view::{self, AgentView};
 use actors_api::provision::issue_token;
 use actors_apps::install::{Installation, command, shortcut};
@@ -111,7 +112,7 @@ arguments! {
 
 impl Create {
     async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Changed, AdminError> {
-        let (mut plan, agent) = plan(self.manifest.unwrap_or_default())?;
+        let Planned { mut plan, agent, options, mut warnings } = plan(self.manifest.unwrap_or_default())?;
         plan.name = free_handle(context, &workspace, &plan.name).await?;
         let bot = UserId::parse(&context.mint('U')).map_err(|error| AdminError::Usage(error.to_string()))?;
         let [signing_secret, client_secret] = [(); 2].map(|()| auth::secret::<SECRET_BYTES>(context));
@@ -120,10 +121,10 @@ impl Create {
         let (bot_id, real_name) = (context.mint('B'), plan.real_name.clone());
         let (app, commands) =
             settings_and_commands(plan, &bot, signing_secret.clone(), client_secret.clone());
-        let warnings = event_scopes::warnings(&app);
+        warnings.extend(event_scopes::all_warnings(&app, &options));
         let installation =
             Installation { bot: bot.clone(), bot_id, name: name.clone(), real_name, app, commands };
-        installation.put(context, &workspace).await?;
+        installation.put_with(context, &workspace, &options).await?;
         view::write(context, &workspace, &bot, agent).await?;
         let bot_token = issue_token(context, &workspace, &bot, TokenKind::Bot, scopes).await?;
         let of_app = Scopes::default_for(TokenKind::App).to_vec();
@@ -154,16 +155,18 @@ impl Create {
 impl Change {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
         let (context, workspace) = (manager.context, manager.workspace.clone());
-        let (plan, agent) = plan(self.manifest)?;
+        let Planned { plan, agent, options, mut warnings } = plan(self.manifest)?;
         let (bot, existing) = find_app(manager, &self.user).await?;
         guard::check(manager, &bot, &plan.scopes, self.current_token.as_ref()).await?;
         let scopes = plan.scopes.clone();
         let (app, commands) =
             settings_and_commands(plan, &bot, existing.signing_secret, existing.client_secret);
-        let (warnings, mut environment) = (event_scopes::warnings(&app), BTreeMap::new());
+        warnings.extend(event_scopes::all_warnings(&app, &options));
+        let mut environment = BTreeMap::new();
         // The bot keeps its name, and installations in other workspaces keep their settings.
         install::change(context, &workspace, &bot, app, commands).await?;
         view::write(context, &workspace, &bot, agent).await?;
+        options.write(context, &Context::user(&workspace, &bot)).await?;
         if scopes != existing.scopes {
             environment
                 .insert(BOT_TOKEN, issue_token(context, &workspace, &bot, TokenKind::Bot, scopes).await?);
@@ -270,8 +273,17 @@ async fn free_handle(context: &Context, workspace: &WorkspaceId, wanted: &str) -
     Ok(handle)
 }
 
+/// What a manifest asks for.
+struct Planned {
+    plan: AppPlan,
+    agent: Option<AgentView>,
+    options: AppOptions,
+    /// The keys that have no effect.
+    warnings: Vec<String>,
+}
+
 /// Validates a manifest, which is an object or the text of one.
-fn plan(manifest: Value) -> Result<(AppPlan, Option<AgentView>), AdminError> {
+fn plan(manifest: Value) -> Result<Planned, AdminError> {
     let manifest = match manifest {
         Value::String(text) => manifest::text::parse(&text).map_err(AdminError::Usage)?,
         parsed => parsed,
@@ -279,9 +291,13 @@ fn plan(manifest: Value) -> Result<(AppPlan, Option<AgentView>), AdminError> {
     let Value::Object(manifest) = manifest else {
         return usage("the manifest is empty, or is not an object in Slack's app manifest format");
     };
-    let manifest = Manifest::parse(manifest).map_err(AdminError::Usage)?;
-    let agent = manifest.agent_view().map_err(AdminError::Usage)?;
-    Ok((manifest.plan().map_err(AdminError::Usage)?, agent))
+    let parsed = Manifest::parse(manifest.clone()).map_err(AdminError::Usage)?;
+    Ok(Planned {
+        agent: parsed.agent_view().map_err(AdminError::Usage)?,
+        plan: parsed.plan().map_err(AdminError::Usage)?,
+        warnings: manifest::support::warnings(&manifest),
+        options: manifest::options::parse(manifest).map_err(AdminError::Usage)?,
+    })
 }
 
 /// Converts a plan into the app's stored settings, slash commands and shortcuts.

@@ -194,6 +194,7 @@ impl Revoke {
         if !row.revoked && !cluster::planted!(RevocationLost) {
             let command = LogCommand::system("", Operation::RevokeToken { hash });
             context.execute(Context::user(&workspace, &user), command).await?;
+            actors_api::app_notices::token_revoked(context, &workspace, &user, &row.scopes).await;
         }
         Ok(Revoked { id: user.to_string(), revoked: true })
     }

@@ -46,6 +46,8 @@ pub async fn auth_revoke(call: &Call) -> ApiResult {
     let hash = call.me.login.token_hash.clone();
     let command = Command::by(call.user(), Operation::RevokeToken { hash });
     call.execute(Context::user(call.workspace(), call.user()), command).await?;
+    let scopes = call.me.login.scopes.to_vec();
+    crate::app_notices::token_revoked(&call.context, call.workspace(), call.user(), &scopes).await;
     Ok(json::object(json!({ "revoked": true })))
 }
 

@@ -18,6 +18,7 @@ use actors_slack::json;
 use actors_slack::json::{Object, message};
 pub(crate) use draft::file_comment;
 use draft::{Draft, Parts};
+pub use link_names::escape_command;
 use proto::id::{ConversationId, UserId};
 use proto::ts::{self, Micros};
 use proto::v1::{Content, MessageRow};

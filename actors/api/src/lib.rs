@@ -7,6 +7,8 @@
 pub mod access;
 pub mod account;
 pub mod app_home;
+pub mod app_notices;
+pub mod app_options;
 pub mod apps;
 pub mod args;
 pub mod assistant;

@@ -1,14 +1,17 @@
 //! Translates log events into Slack's Events API. Selects the events that an app subscribes to and has the scopes for,
 //! and builds their envelopes. Both transports deliver only what passes this filter.
 
+mod accounts;
+mod messages;
+
 use crate::outbox::Envelope;
-use crate::{event_scopes, home, interaction};
+use crate::{event_scopes, home, interaction, shared_links};
+use actors_api::app_notices::Notice;
 use actors_context::Context;
-use actors_context::app_registry::{APP, app_settings, domain_of, is_uninstalled};
+use actors_context::app_registry::{APP, app_settings, is_uninstalled};
 use actors_conversations::user_events;
 use actors_model::command::EventContext;
 use actors_model::login::Login;
-use actors_model::message_text::MessageText;
 use actors_model::privacy;
 use actors_model::schedule::uses_http;
 use actors_model::scopes::Scopes;
@@ -16,11 +19,12 @@ use actors_slack::json::stored::StoredJson;
 use actors_slack::json::{Object, object};
 use actors_slack::rtm;
 use actors_store::{LogId, StoreError};
+use messages::Change;
 use proto::id::{ChannelId, ConversationId, WorkspaceId, mint};
 use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
-use proto::v1::{App, AskedKind, ConversationKind, Event, MessageRow, TokenKind};
+use proto::v1::{App, Asked, AskedKind, ConversationKind, Event, MessageRow, TokenKind};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -81,7 +85,7 @@ impl EventFilter {
         self.envelopes_with(channel, event, None).await
     }
 
-    /// Like [`Self::envelopes_for`]. `previous` is the message before an edit, which the log does not keep.
+    /// Like [`Self::envelopes_for`]. `previous` is the message before an edit or deletion, which the log does not keep.
     pub(crate) async fn envelopes_with(
         &mut self,
         channel: &ChannelId,
@@ -116,11 +120,13 @@ impl EventFilter {
         }
         let events = match (channel, &event.body) {
             (ChannelId::Conversation(id), _) => self.conversation_events(id, event, previous).await?,
-            (_, Some(Body::Asked(opened))) => home::home_opened_event(opened, event.us).into_iter().collect(),
+            (_, Some(Body::Asked(asked))) => Vec::from_iter(Box::pin(self.stored_event(asked, event)).await?),
             _ => {
                 // An ephemeral message or a view may wait in the outbox for long.
                 let compact = |event| self.stored_json.fields(&Value::Object(event).to_string());
-                let events = user_events::own_event(&self.context, &self.login, event).await?;
+                let mut events = user_events::own_event(&self.context, &self.login, event).await?;
+                let further = Box::pin(self.account_events(event, events.first())).await?;
+                events.extend(further);
                 events.into_iter().filter_map(compact).collect()
             }
         };
@@ -139,6 +145,18 @@ impl EventFilter {
             .into_iter()
             .map(|(at, slack_event)| self.envelope(channel, event, at, slack_event))
             .collect())
+    }
+
+    /// Returns the event for an entry of the bot's log that is no interaction.
+    async fn stored_event(&self, asked: &Asked, event: &Event) -> Result<Option<Object>, StoreError> {
+        match Notice::of(asked) {
+            Some(Notice::Link { channel, us }) => {
+                let message = (channel.as_str(), us);
+                shared_links::noticed(&self.context, &self.login, &self.app.unfurl_domains, message).await
+            }
+            Some(Notice::Revocation { user }) => self.tokens_revoked_of(&user, event).await,
+            _ => Ok(home::home_opened_event(asked, event.us)),
+        }
     }
 
     /// Returns the kind of the conversation in which an event occurred, or `Unknown` if it has none.
@@ -178,7 +196,7 @@ impl EventFilter {
         previous: Option<Arc<MessageRow>>,
     ) -> Result<Vec<Object>, StoreError> {
         let log = Context::conversation(&self.login.workspace, id);
-        let event_context = self.event_context(&log, event, previous).await?;
+        let event_context = self.event_context(&log, event, previous.clone()).await?;
         let mut events = rtm::conversation_events_as(self.stored_json, &log, event, &event_context);
         if events.is_empty() {
             return Ok(events);
@@ -190,10 +208,14 @@ impl EventFilter {
         if kind == "group" {
             events.iter_mut().for_each(|slack_event| self.name_as_private(slack_event));
         }
-        if kind != "im" {
-            events.extend(app_mention(&events[0], self.login.user.as_str()));
+        let previous = previous.or(event_context.previous);
+        if let Some(change) = Change::of(id, event, previous.as_deref()) {
+            if kind != "im" {
+                events.extend(self.app_mention(&change, &events[0]));
+            }
+            events.extend(self.link_shared(&change));
+            events.extend(self.metadata_event(&change).await?);
         }
-        events.extend(link_shared(&events[0], &self.app.unfurl_domains));
         if kind == "im"
             && matches!(event.body, Some(Body::Posted(_)))
             && event.sender != self.login.user.as_str()
@@ -235,8 +257,14 @@ impl EventFilter {
                 let blank = |row: &MessageRow| Arc::new(MessageRow { content: None, ..row.clone() });
                 event_context.previous = previous.or_else(|| event_context.message.as_deref().map(blank));
             }
-            // Finds the tombstone if the message had replies.
-            Some(Body::Deleted(deleted)) => event_context.message = row(deleted.target_us).await?,
+            Some(Body::Deleted(deleted)) => {
+                // Finds the tombstone if the message had replies.
+                event_context.message = row(deleted.target_us).await?;
+                event_context.previous = Some(Arc::new(match previous {
+                    Some(previous) => messages::without_content(&previous),
+                    None => Box::pin(self.deleted_message(log, deleted.target_us, event.seq)).await?,
+                }));
+            }
             Some(Body::Reacted(reacted)) => event_context.message = row(reacted.target_us).await?,
             Some(Body::Unreacted(unreacted)) => event_context.message = row(unreacted.target_us).await?,
             Some(Body::Posted(posted)) if posted.thread_us != 0 => {
@@ -279,37 +307,44 @@ impl EventFilter {
             // Slack sends this subtype over RTM only.
             ("message", "message_replied") => return false,
             ("message", _) => format!("message.{}", plural(text("channel_type"))),
-            (other, _) if event_scopes::event_types().any(|known| known == other) => other.to_owned(),
+            (other, _) if event_scopes::is_sent(other) => other.to_owned(),
             _ => return false,
         };
         let among = |name: &String| *name == topic || topic.split('.').next() == Some(name);
         self.app.events.is_empty() || self.app.events.iter().any(among)
     }
 
-    /// Returns the `app_uninstalled` event, which needs no scope. It is omitted if the app has since been reinstalled,
-    /// because the app would discard its new tokens.
+    /// Returns whether the app's manifest lists this event.
+    fn names(&self, event_type: &str) -> bool {
+        self.app.events.iter().any(|name| name == event_type)
+    }
+
+    /// Returns `app_uninstalled` and `tokens_revoked`, which need no scope. They are omitted if the app has since been
+    /// reinstalled, because the app would discard its new tokens.
     async fn installation_changed(
         &mut self,
         channel: &ChannelId,
         event: &Event,
     ) -> Result<Vec<Envelope>, StoreError> {
-        const NAME: &str = "app_uninstalled";
         let log = Context::user(&self.login.workspace, &self.login.user);
         self.is_uninstalled = is_uninstalled(&self.context, &log).await?;
-        let takes_events = !uses_http(&self.app) || !self.app.request_url.is_empty();
-        let is_subscribed = self.app.events.is_empty() || self.app.events.iter().any(|name| name == NAME);
-        if !(self.is_uninstalled
-            && takes_events
-            && is_subscribed
-            && matches!(event.body, Some(Body::ItemKept(_))))
-        {
+        if !self.is_uninstalled || !matches!(event.body, Some(Body::ItemKept(_))) {
             return Ok(Vec::new());
         }
-        Ok(vec![self.envelope(channel, event, 0, object(json!({ "type": NAME })))])
+        let mut events = vec![object(json!({ "type": event_scopes::UNINSTALLED }))];
+        events.extend(Box::pin(self.all_tokens_revoked(event)).await?);
+        let wanted =
+            events.into_iter().enumerate().filter(|(_, slack_event)| self.is_subscribed(slack_event));
+        Ok(wanted.map(|(at, slack_event)| self.envelope(channel, event, at, slack_event)).collect())
     }
 
     fn envelope(&self, channel: &ChannelId, event: &Event, at: usize, slack_event: Object) -> Envelope {
         let Login { workspace, user, app_id, .. } = &self.login;
+        // Such an event's position can differ in a replay, and its id must not.
+        let at = match slack_event.get("type").and_then(Value::as_str) {
+            Some(name) if messages::depends_on_previous(event, name) => name.to_owned(),
+            _ => at.to_string(),
+        };
         let named = format!("{app_id}/{workspace}/{channel}/{}/{at}", event.seq);
         let event_id = format!("Ev{}", &mint('E', xxhash_rust::xxh3::xxh3_64(named.as_bytes()))[1..]);
         let payload = json!({
@@ -337,62 +372,6 @@ impl EventFilter {
     }
 }
 
-/// Builds the additional `app_mention` event for a message in which another user mentions the bot.
-fn app_mention(message: &Object, bot: &str) -> Option<Object> {
-    let text = |key| message.get(key).and_then(Value::as_str).unwrap_or_default();
-    let is_post =
-        ["", "bot_message", "me_message", "thread_broadcast", "file_share"].contains(&text("subtype"));
-    let json = |key| message.get(key).unwrap_or(&Value::Null);
-    let is_named = || {
-        let all = MessageText::of_json(text("text"), json("blocks"), json("attachments"));
-        all.named_users().any(|user| user.as_str() == bot)
-    };
-    if text("type") != "message" || !is_post || text("user") == bot || !is_named() {
-        return None;
-    }
-    let mut mention = message.clone();
-    mention.insert("type".into(), "app_mention".into());
-    mention.remove("channel_type");
-    mention.remove("subtype");
-    Some(mention)
-}
-
-/// Builds the additional `link_shared` event for a message that links to one of the app's domains.
-fn link_shared(message: &Object, domains: &[String]) -> Option<Object> {
-    let text = |key| message.get(key).and_then(Value::as_str).unwrap_or_default();
-    if text("type") != "message" || ["message_changed", "message_deleted"].contains(&text("subtype")) {
-        return None;
-    }
-    let links: Vec<Value> = urls(text("text"))
-        .filter_map(|url| domain_of(&url, domains).map(|domain| json!({ "url": url, "domain": domain })))
-        .collect();
-    if links.is_empty() {
-        return None;
-    }
-    let mut shared = object(json!({
-        "type": "link_shared",
-        "user": text("user"),
-        "channel": text("channel"),
-        "message_ts": text("ts"),
-        "links": links,
-        "source": "conversations_history",
-        "unfurl_id": format!("{}.{}", text("channel"), text("ts")),
-        "is_bot_user_member": true,
-        "event_ts": text("ts"),
-    }));
-    if !text("thread_ts").is_empty() {
-        shared.insert("thread_ts".into(), text("thread_ts").into());
-    }
-    Some(shared)
-}
-
-/// Returns the URLs in a text, whether bare or in the form `<url|label>`.
-fn urls(text: &str) -> impl Iterator<Item = String> {
-    let words = text.split(|c: char| c.is_whitespace() || "<>|".contains(c));
-    let links = words.filter(|word| word.starts_with("http://") || word.starts_with("https://"));
-    links.map(|link| link.replace("&amp;", "&"))
-}
-
 /// Returns an envelope id in the UUID format that clients expect. It is the same for every delivery of an event from
 /// any node, and ends with the workspace's suffix ([`workspace_suffix`]).
 pub(super) fn envelope_id(workspace: &WorkspaceId, named: &str) -> String {
@@ -415,51 +394,5 @@ fn plural(word: &str) -> &str {
         "group" => "groups",
         "channel" => "channels",
         other => other,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use actors_slack::json::object;
-
-    #[test]
-    fn link_shared_covers_only_registered_domains() {
-        let domains = ["example.com".to_owned()];
-        let slack_event = |text: &str| {
-            let message =
-                json!({ "type": "message", "channel": "C1", "user": "U2", "ts": "1.5", "text": text });
-            link_shared(&object(message), &domains).map(|shared| shared["links"].clone())
-        };
-        let link = |url: &str| Some(json!([{ "url": url, "domain": "example.com" }]));
-        assert_eq!(
-            slack_event("see <https://example.com/a?b=1&amp;c=2|this>"),
-            link("https://example.com/a?b=1&c=2")
-        );
-        assert_eq!(slack_event("http://wiki.Example.com:80/x is it"), link("http://wiki.Example.com:80/x"));
-        for other in ["https://example.com.evil.org/", "https://notexample.com/", "example.com", ""] {
-            assert_eq!(slack_event(other), None, "{other}");
-        }
-    }
-
-    #[test]
-    fn app_mention_ignores_own_and_system_messages() {
-        let version = |message| app_mention(&object(message), "U1").is_some();
-        let message = json!({ "type": "message", "user": "U2", "text": "<@U1> hi" });
-        assert!(version(message.clone()));
-        assert!(version(
-            json!({ "type": "message", "text": "Alert", "attachments": [{ "text": "<@U1|bot>" }] })
-        ));
-        for (key, value) in [
-            ("text", "<@U11> hi"),
-            ("user", "U1"),
-            ("subtype", "channel_join"),
-            ("subtype", "message_changed"),
-            ("type", "reaction_added"),
-        ] {
-            let mut other = message.clone();
-            other[key] = value.into();
-            assert!(!version(other), "{key}: {value}");
-        }
     }
 }

@@ -1,6 +1,9 @@
 //! The event types that apps can receive, and the scope that Slack requires for each. Pure.
 
+use crate::manifest::support;
 use actors_api::access;
+use actors_api::app_options::AppOptions;
+use actors_model::schedule::uses_http;
 use proto::v1::{App, ConversationKind};
 
 /// The scope that an app needs to receive one type of event.
@@ -49,11 +52,46 @@ const EVENT_TYPES: &[(Requirement, &[&str])] = &[
     (Requirement::Scope("users:read"), &["team_join", "user_change"]),
 ];
 
+/// The event that ends an installation.
+pub(super) const UNINSTALLED: &str = "app_uninstalled";
+
+/// The events that an app receives only if its manifest lists them, because they repeat others or cost further reads.
+const LISTED_ONLY: &[(Requirement, &[&str])] = &[
+    (Requirement::Nothing, &["tokens_revoked"]),
+    (
+        Requirement::Scope("metadata.message:read"),
+        &["message_metadata_deleted", "message_metadata_posted", "message_metadata_updated"],
+    ),
+    (Requirement::Scope("users:read"), &["user_profile_changed", "user_status_changed"]),
+];
+
 fn requirement(event_type: &str) -> Option<Requirement> {
-    EVENT_TYPES.iter().find(|(_, types)| types.contains(&event_type)).map(|(requirement, _)| *requirement)
+    let mut all = EVENT_TYPES.iter().chain(LISTED_ONLY);
+    all.find(|(_, types)| types.contains(&event_type)).map(|(requirement, _)| *requirement)
 }
 
-/// Returns all event types that apps can receive.
+/// Returns whether Waggle sends this type of event to apps.
+pub(super) fn is_sent(event_type: &str) -> bool {
+    event_type == UNINSTALLED || requirement(event_type).is_some()
+}
+
+/// Returns the reference's rows for the events that Waggle sends.
+pub(super) fn reference_rows() -> Vec<String> {
+    let mut rows = vec![format!("| `{UNINSTALLED}` | None | no |")];
+    for (table, only_if_listed) in [(EVENT_TYPES, "no"), (LISTED_ONLY, "yes")] {
+        for (requirement, types) in table {
+            let scope = match requirement {
+                Requirement::Nothing => "None".to_owned(),
+                Requirement::Scope(scope) => format!("`{scope}`"),
+                Requirement::InConversation(right) => format!("`KIND:{right}`"),
+            };
+            rows.push(format!("| `{}` | {scope} | {only_if_listed} |", types.join("`, `")));
+        }
+    }
+    rows
+}
+
+/// Returns the event types that an installed app receives if its manifest lists none.
 pub fn event_types() -> impl Iterator<Item = &'static str> {
     EVENT_TYPES.iter().flat_map(|(_, types)| types.iter().copied())
 }
@@ -69,7 +107,23 @@ pub(super) fn missing_scope(app: &App, event_type: &str, kind: ConversationKind)
     (!app.scopes.contains(&scope)).then_some(scope)
 }
 
-/// Returns a warning for each of the app's subscriptions that its scopes do not allow in any conversation.
+/// Returns [`warnings`], and one for each subscription that needs another key of the manifest.
+pub fn all_warnings(app: &App, options: &AppOptions) -> Vec<String> {
+    let incomplete = app.events.iter().filter_map(|name| {
+        let key = match name.as_str() {
+            _ if uses_http(app) && app.request_url.is_empty() => "settings.event_subscriptions.request_url",
+            "link_shared" if app.unfurl_domains.is_empty() => "features.unfurl_domains",
+            _ if name.starts_with("message_metadata_") && options.metadata_subscriptions.is_empty() => {
+                "settings.event_subscriptions.metadata_subscriptions"
+            }
+            _ => return None,
+        };
+        Some(format!("the app will not receive {name} events; add {key} to its manifest"))
+    });
+    warnings(app).into_iter().chain(incomplete).collect()
+}
+
+/// Returns a warning for each subscription that Waggle never serves, or that the app's scopes allow nowhere.
 pub fn warnings(app: &App) -> Vec<String> {
     use ConversationKind::{Im, Mpim, Private, Public};
     let warning = |name: &String| {
@@ -82,6 +136,9 @@ pub fn warnings(app: &App) -> Vec<String> {
             "member_joined_channel" | "member_left_channel" => (name.as_str(), &[Public, Private, Mpim]),
             other => (other, &[Public]),
         };
+        if !is_sent(event_type) {
+            return Some(format!("the app will not receive {name} events: {}", support::unsent_reason(name)));
+        }
         let missing = kinds.iter().map(|kind| missing_scope(app, event_type, *kind));
         let missing = missing.collect::<Option<Vec<_>>>()?.join(" or ");
         Some(format!("the app will not receive {name} events; add the bot scope {missing} to its manifest"))

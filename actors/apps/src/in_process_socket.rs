@@ -32,7 +32,7 @@ enum SocketWrite {
 /// The dispatcher's end of the socket.
 pub(super) struct SessionReader {
     output: mpsc::Receiver<SocketWrite>,
-    /// The deliveries of the edits among the frames, in the same order.
+    /// The deliveries of the edits and deletions among the frames, in the same order.
     edits: mpsc::Receiver<Arc<Delivery>>,
     next_edit: Option<Arc<Delivery>>,
 }
@@ -90,7 +90,8 @@ impl FrameSocket for InProcessSocket {
 }
 
 impl SessionReader {
-    /// Returns a message as it was before this event, if the event is a live edit. Call it for each event, in order.
+    /// Returns a message as it was before this event, if that is a live edit or deletion. Call it for each event, in
+    /// order.
     pub(super) fn before_edit(&mut self, channel: &ChannelId, seq: u64) -> Option<Arc<MessageRow>> {
         self.next_edit = self.next_edit.take().or_else(|| self.edits.try_recv().ok());
         self.next_edit

@@ -2,6 +2,7 @@
 //! users are identified by workspace and id together.
 
 use crate::manifest;
+use actors_api::app_options::AppOptions;
 use actors_context::Context;
 use actors_context::app_registry::APP;
 use actors_model::command::{Command, Operation};
@@ -34,6 +35,17 @@ impl Installation {
     /// everything unchanged.
     #[cluster::boxed]
     pub async fn put(self, context: &Context, workspace: &WorkspaceId) -> Result<(), Refusal> {
+        self.put_with(context, workspace, &AppOptions::default()).await
+    }
+
+    /// Like [`Self::put`], for an app with these options.
+    #[cluster::boxed]
+    pub async fn put_with(
+        self,
+        context: &Context,
+        workspace: &WorkspaceId,
+        options: &AppOptions,
+    ) -> Result<(), Refusal> {
         let Self { bot, bot_id, name, real_name, app, commands } = self;
         let workspace_log = Context::workspace(workspace);
         check_commands(context, workspace, &bot, &commands).await?;
@@ -48,6 +60,7 @@ impl Installation {
         for (word, command) in commands {
             put_item(context, &workspace_log, &word, What::Command(command), new).await?;
         }
+        options.write(context, &log).await?;
         // Write the settings last, so that their presence implies a complete installation.
         put_item(context, &log, APP, What::App(app), new).await
     }

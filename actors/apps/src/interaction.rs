@@ -7,7 +7,8 @@ use crate::outbox::{ACK_TIMEOUT, Envelope};
 use crate::{message_content, response};
 use actors_access::auth;
 use actors_api::app_home::active_bot;
-use actors_api::{ApiResult, Call, access, account, args, files};
+use actors_api::app_options::AppOptions;
+use actors_api::{ApiResult, Call, access, account, args, chat, files};
 use actors_context::Context;
 use actors_context::app_registry::is_uninstalled;
 use actors_model::access::InConversation;
@@ -50,6 +51,10 @@ pub async fn command(call: &Call) -> ApiResult {
     };
     let team = account::workspace(call).await?;
     let bot = active_bot(call, &known.bot).await?;
+    let (mut text, log) = (text.unwrap_or_default(), Context::user(call.workspace(), &bot.0));
+    if !text.is_empty() && AppOptions::read(&call.context, &log).await?.escaped_commands.contains(&word) {
+        text = chat::escape_command(call, &Login::of_bot(call.workspace(), &bot.0, &bot.1), &text).await?;
+    }
     let payload = json!({
         "token": "",
         "team_id": call.workspace().as_str(),
@@ -59,7 +64,7 @@ pub async fn command(call: &Call) -> ApiResult {
         "user_id": call.user().as_str(),
         "user_name": call.me.user.name,
         "command": word,
-        "text": text.unwrap_or_default(),
+        "text": text,
         "api_app_id": login::app_id(&bot.1),
         "is_enterprise_install": "false",
     });
@@ -68,8 +73,7 @@ pub async fn command(call: &Call) -> ApiResult {
     let done = submit(call, &bot.0, asked).await?;
     if let Some(Body::Asked(asked)) = done.event.as_deref().and_then(|event| event.body.clone()) {
         let path = response_path(call.workspace(), &bot.0, done.seq, &asked);
-        let bot = Context::user(call.workspace(), &bot.0);
-        let expiry_notice = notify_if_expired(call.context.clone(), bot, done.seq, word, path);
+        let expiry_notice = notify_if_expired(call.context.clone(), log, done.seq, word, path);
         call.context.host.spawn("app command", expiry_notice);
     }
     Ok(json::Object::new())

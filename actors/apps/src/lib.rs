@@ -31,6 +31,7 @@ pub mod options;
 pub mod outbox;
 pub mod remote;
 pub mod response;
+pub mod shared_links;
 pub mod shortcut;
 pub mod socket_mode;
 pub mod token_exchange;

@@ -1,5 +1,7 @@
 //! Parses and validates the parts of Slack's app manifest that Waggle supports. Pure.
 
+pub mod options;
+pub mod support;
 pub mod text;
 
 use actors_api::assistant::view::AgentView;
@@ -7,6 +9,7 @@ use actors_model::names;
 use actors_model::scopes::BOT_SCOPES;
 use actors_slack::json::Object;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use url::Url;
 
@@ -15,7 +18,7 @@ const LISTED_MAX: usize = 100;
 /// Slack's type name for shortcuts that are not attached to a message.
 const GLOBAL: &str = "global";
 
-/// An app's manifest. Unknown fields are ignored, because manifests contain more than the server uses.
+/// An app's manifest. [`options`] reads further fields, and [`support`] warns of the rest.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct Manifest {
@@ -140,13 +143,7 @@ pub struct AppPlan {
 impl Manifest {
     /// Parses a manifest. An empty value counts as a missing one. The error names the field and the problem.
     pub fn parse(text: Object) -> Result<Self, String> {
-        let mut manifest = Value::from(text);
-        remove_nulls(&mut manifest);
-        serde_path_to_error::deserialize(manifest).map_err(|error| {
-            // YAML reads an unquoted `[text]` as a list, and `42` as a number.
-            let needs_quotes = error.inner().to_string().ends_with("expected a string");
-            format!("invalid app manifest: {error}{}", if needs_quotes { "; put it in quotes" } else { "" })
-        })
+        deserialize(text)
     }
 
     /// Returns the validated agent view. `agent_view` takes precedence over the older `assistant_view`.
@@ -254,6 +251,16 @@ impl Manifest {
         }
         Ok(())
     }
+}
+
+fn deserialize<T: DeserializeOwned>(manifest: Object) -> Result<T, String> {
+    let mut manifest = Value::from(manifest);
+    remove_nulls(&mut manifest);
+    serde_path_to_error::deserialize(manifest).map_err(|error| {
+        // YAML reads an unquoted `[text]` as a list, and `42` as a number.
+        let needs_quotes = error.inner().to_string().ends_with("expected a string");
+        format!("invalid app manifest: {error}{}", if needs_quotes { "; put it in quotes" } else { "" })
+    })
 }
 
 /// Removes null fields and list items, which is how YAML reads an empty value.

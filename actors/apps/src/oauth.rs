@@ -8,6 +8,7 @@ use crate::install::{Installation, put_item, remove_expired};
 use crate::other_workspaces;
 use actors_access::auth::Identity;
 use actors_access::{auth, session_key, visibility};
+use actors_api::app_options::AppOptions;
 use actors_api::assistant::view;
 use actors_api::{provision, webhook};
 use actors_context::app_registry::{APP, UNINSTALLED, app_settings, is_uninstalled};
@@ -132,7 +133,8 @@ impl OauthClient {
         // The view comes first, because a repeated installation ends early once the app's settings exist.
         let agent = view::read(context, &self.workspace, &self.bot).await.map_err(login::refusal)?;
         view::write(context, workspace, &self.bot, agent).await?;
-        installation.put(context, workspace).await?;
+        let options = AppOptions::read(context, &Context::user(&self.workspace, &self.bot)).await?;
+        installation.put_with(context, workspace, &options).await?;
         if was_uninstalled {
             context.remove_item(&log, ItemKind::App, UNINSTALLED.to_owned()).await?;
         }

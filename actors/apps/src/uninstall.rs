@@ -6,6 +6,7 @@
 use crate::install::{self, put_item};
 use crate::oauth::{OAUTH_TOKEN_SCOPE, OauthClient};
 use crate::upkeep;
+use actors_api::app_notices::APP_SCOPE_PREFIX;
 use actors_api::{ApiResult, Call};
 use actors_context::app_registry::{UNINSTALLED, app_settings};
 use actors_context::{Context, Pages};
@@ -21,9 +22,6 @@ use proto::v1::event::Body;
 use proto::v1::item_row::What;
 use proto::v1::{App, Event, ItemKind, TokenKind, TokenRow};
 use subtle::ConstantTimeEq;
-
-/// The start of the extra scope that names the app to which a user token was issued.
-const APP_SCOPE_PREFIX: &str = "app:";
 
 actors_api::method_args! { Client { client_id: required text, client_secret: required text } }
 

@@ -40,6 +40,18 @@ pub fn domain_of<'a>(url: &str, domains: &'a [String]) -> Option<&'a String> {
     })
 }
 
+/// Returns the URLs in a stored text that belong to these domains, each with its domain. A URL may be bare or have the
+/// form `<url|label>`.
+pub fn links_to<'a>(text: &str, domains: &'a [String]) -> Vec<(String, &'a String)> {
+    if domains.is_empty() {
+        return Vec::new();
+    }
+    let words = text.split(|c: char| c.is_whitespace() || "<>|".contains(c));
+    let urls = words.filter(|word| word.starts_with("http://") || word.starts_with("https://"));
+    let urls = urls.map(|url| url.replace("&amp;", "&"));
+    urls.filter_map(|url| domain_of(&url, domains).map(|domain| (url, domain))).collect()
+}
+
 /// Returns a URL's host in canonical form, unless URL parsers could disagree about it.
 fn unambiguous_host(url: &str) -> Option<Host> {
     use SyntaxViolation::{C0SpaceIgnored, EmbeddedCredentials, ExpectedDoubleSlash, TabOrNewlineIgnored};
@@ -64,6 +76,15 @@ mod tests {
 
     fn is_in(url: &str, domain: &str) -> bool {
         domain_of(url, &[domain.to_owned()]).is_some()
+    }
+
+    #[test]
+    fn finds_only_the_links_to_registered_domains() {
+        let domains = ["example.com".to_owned()];
+        let text = "<https://example.com/a?b=1&amp;c=2|this> https://notexample.com/ example.com \
+            https://example.com.evil.org/ http://wiki.Example.com:80/x is it";
+        let expected = ["https://example.com/a?b=1&c=2", "http://wiki.Example.com:80/x"];
+        assert_eq!(links_to(text, &domains), expected.map(|url| (url.to_owned(), &domains[0])));
     }
 
     #[test]

@@ -193,9 +193,10 @@ impl Conversation {
     fn check_access(&self, command: &Command, row: &ConversationRow) -> Verdict {
         let Some(sender) = &command.sender else { return Ok(()) };
         let action = match *command.verb {
-            Operation::Post { .. } | Operation::Edit { .. } | Operation::Delete { .. } => {
-                InConversation::Write(command.reach)
-            }
+            Operation::Post { .. }
+            | Operation::Edit { .. }
+            | Operation::Delete { .. }
+            | Operation::Unfurl { .. } => InConversation::Write(command.reach),
             Operation::Join => InConversation::Join,
             Operation::Leave => InConversation::Leave,
             Operation::Kick { .. } => InConversation::Kick,

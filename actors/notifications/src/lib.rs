@@ -25,7 +25,7 @@ pub mod unsubscribe;
 
 pub use logs::{of_user as user_log, shared_logs};
 
-use actors_channel::consumer::{Consumer, Scope};
+use actors_channel::consumer::{Batch, Consumer, Scope};
 use actors_context::Context;
 use actors_model::command::CommandResult;
 use actors_model::item_table::PutCondition;
@@ -70,6 +70,10 @@ pub struct Settings {
     /// The time for which a message must be unread before it is pushed.
     pub push_delay: Duration,
 }
+
+/// Further work on each batch that the consumer reads, which saves a second consumer and its cursors. A node puts it in
+/// its router's extensions. It must be repeatable, because any failure repeats the batch.
+pub type BatchHook = for<'a> fn(&'a Context, &'a Batch) -> BoxFuture<'a, Result<(), Refusal>>;
 
 struct Shared {
     context: Context,

@@ -5,7 +5,7 @@ use super::directory::{self, Directory};
 use super::facts::{self, FactReader, Facts};
 use super::inbox::record::Recorder;
 use super::prefs::Prefs;
-use super::{MAIL_QUEUE, Notifier, PUSH_QUEUE, logs, medium, run_all};
+use super::{BatchHook, MAIL_QUEUE, Notifier, PUSH_QUEUE, logs, medium, run_all};
 use actors_channel::channel::load;
 use actors_channel::consumer::stored::StoredCursors;
 use actors_channel::consumer::{Batch, ConsumerError, Sink, SinkFuture};
@@ -215,6 +215,9 @@ impl NotificationSink {
                 work.push(self.notify(&round, user).boxed());
             }
             run_all(work).await.and(recorded)?;
+            if let Some(hook) = context.router.extensions().get::<BatchHook>() {
+                hook(context, batch).await?;
+            }
         }
         self.cursors.advance(batch, generation, is_direct);
         Ok(())

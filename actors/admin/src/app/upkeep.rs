@@ -5,8 +5,9 @@ use crate::command::Secret;
 use crate::manager::{Manager, one_of};
 use crate::{AdminError, arguments, define_commands, usage};
 use actors_access::auth;
+use actors_api::app_options::AppOptions;
 use actors_api::provision::issue_token;
-use actors_apps::{manifest, oauth, uninstall, upkeep};
+use actors_apps::{event_scopes, manifest, oauth, uninstall, upkeep};
 use actors_context::Context;
 use actors_context::app_registry::is_uninstalled;
 use actors_model::scopes::Scopes;
@@ -84,6 +85,9 @@ struct Shown {
     manifest: Value,
     /// Whether a change needs the argument `current_token`.
     needs_token: bool,
+    /// The subscriptions that the app will not receive.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
 impl Show {
@@ -96,7 +100,10 @@ impl Show {
                 What::Command(command) if command.bot == bot.as_str() => Some((id, command)),
                 _ => None,
             });
-        Ok(Shown { manifest: manifest::text::describe(&row.real_name, &app, commands), needs_token })
+        let mut manifest = manifest::text::describe(&row.real_name, &app, commands);
+        let options = AppOptions::read(manager.context, &Context::user(&manager.workspace, &bot)).await?;
+        manifest::options::describe(&options, &mut manifest);
+        Ok(Shown { manifest, needs_token, warnings: event_scopes::all_warnings(&app, &options) })
     }
 }
 

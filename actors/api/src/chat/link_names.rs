@@ -2,9 +2,12 @@
 
 use super::draft::Parts;
 use crate::{Call, usergroups};
+use actors_access::visibility;
 use actors_edge::edge_cache;
-use actors_model::names;
+use actors_model::login::Login;
+use actors_model::{markup, names};
 use actors_slack::failure::Failure;
+use proto::id::ConversationId;
 use proto::v1::Usergroup;
 use proto::v1::item_row::What;
 use serde_json::Value;
@@ -70,8 +73,40 @@ fn markup_in(value: &mut Value) -> Vec<&mut String> {
     }
 }
 
+/// Returns a slash command's text with references for its names and URLs, as `should_escape` asks. The name of a
+/// channel that is hidden from the app's bot stays as it was typed.
+#[cluster::boxed]
+pub async fn escape_command(call: &Call, bot: &Login, typed: &str) -> Result<String, Failure> {
+    let mut text = markup::escaped(typed);
+    let mut known = names_in(&[&mut text]);
+    look_up(call, &mut known).await?;
+    for ((_, name), found) in &mut known {
+        let reference = found.clone().unwrap_or_default();
+        if let Some(user) = reference.strip_prefix("<@") {
+            *found = Some(format!("<@{}|{name}>", user.trim_end_matches('>')));
+        } else if let Some((channel, _)) = reference.strip_prefix("<#").and_then(|rest| rest.split_once('|'))
+            && let Ok(id) = ConversationId::parse(channel)
+            && visibility::visible(&call.context, bot, id).await?.is_none()
+        {
+            *found = None;
+        }
+    }
+    replace_names(vec![&mut text], &known);
+    Ok(markup::linked(&text, call.context.config.text_chars_max))
+}
+
 async fn link_all(call: &Call, texts: Vec<&mut String>) -> Result<(), Failure> {
-    let mut known: BTreeMap<(char, String), Option<String>> = BTreeMap::new();
+    let mut known = names_in(&texts);
+    look_up(call, &mut known).await?;
+    replace_names(texts, &known);
+    Ok(())
+}
+
+/// The reference for each prefix character and name, once it is found.
+type References = BTreeMap<(char, String), Option<String>>;
+
+fn names_in(texts: &[&mut String]) -> References {
+    let mut known = References::new();
     for piece in texts.iter().flat_map(|text| split_segments(text)) {
         if let TextSegment::Name(sigil, name) = piece
             && known.len() < NAMES_MAX
@@ -82,7 +117,10 @@ async fn link_all(call: &Call, texts: Vec<&mut String>) -> Result<(), Failure> {
             known.insert((sigil, name), special);
         }
     }
-    look_up(call, &mut known).await?;
+    known
+}
+
+fn replace_names(texts: Vec<&mut String>, known: &References) {
     let render = |piece: &TextSegment<'_>| match piece {
         TextSegment::Text(plain) | TextSegment::Url(plain) => (*plain).to_owned(),
         TextSegment::Name(sigil, name) => {
@@ -93,11 +131,10 @@ async fn link_all(call: &Call, texts: Vec<&mut String>) -> Result<(), Failure> {
     for text in texts {
         *text = split_segments(text).iter().map(render).collect();
     }
-    Ok(())
 }
 
 /// Resolves names to users, user groups, and conversations that the caller can see.
-async fn look_up(call: &Call, known: &mut BTreeMap<(char, String), Option<String>>) -> Result<(), Failure> {
+async fn look_up(call: &Call, known: &mut References) -> Result<(), Failure> {
     if known.values().all(Option::is_some) {
         return Ok(());
     }

@@ -71,7 +71,7 @@ impl Session {
             let restricted = delivery.for_login(&self.login);
             self.out.extend(restricted.as_ref().unwrap_or(delivery).frames(self.form).iter().cloned());
         }
-        if let (Some(edits), Some(Body::Edited(_))) = (&self.edits, &delivery.event.body) {
+        if let (Some(edits), Some(Body::Edited(_) | Body::Deleted(_))) = (&self.edits, &delivery.event.body) {
             let _ = edits.try_send(delivery.clone());
         }
         if let Some(profiles) = &mut self.profiles {

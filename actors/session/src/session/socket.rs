@@ -44,8 +44,8 @@ pub trait FrameSocket: Send + 'static {
     fn send(&mut self, frames: &[Bytes]) -> impl Future<Output = Result<(), SocketError>> + Send;
     /// Sends a close frame, waits a bounded time for the peer's close frame, and closes the socket.
     fn close(&mut self, code: u16, reason: &str) -> impl Future<Output = ()> + Send;
-    /// Returns a queue for the delivery of each edit that the session sends, for a reader in this process. Only a live
-    /// delivery has the version before the edit. The session skips an edit while the queue is full.
+    /// Returns a queue for the delivery of each edit and deletion that the session sends, for a reader in this process.
+    /// Only a live delivery has the previous version. The session skips a delivery while the queue is full.
     fn edits(&self) -> Option<mpsc::Sender<Arc<Delivery>>> {
         None
     }
