@@ -32,6 +32,19 @@ async fn search(node: &Node, token: &str, args: Value) -> Result<(String, u64)> 
 }
 
 #[tokio::test]
+async fn a_file_that_is_shared_later_is_found_by_its_text() -> Result<()> {
+    let (node, installation) = start(&scratch()?, &[]).await?;
+    let token = &installation.token;
+    let uploaded = node.ok("files.upload", token, json!({ "filename": "own", "content": "quince" })).await?;
+    until_processed(&node).await?;
+    installation.call(&node, "chat.postMessage", json!({ "text": uploaded["file"]["permalink"] })).await?;
+    eventually("the file in its channel", async || {
+        Ok(search(&node, token, json!({ "query": "quince in:work" })).await?.0 == "own")
+    })
+    .await
+}
+
+#[tokio::test]
 async fn the_oldest_of_more_than_a_thousand_files_is_found_with_few_reads() -> Result<()> {
     let (node, installation) = start(&scratch()?, &["files.deduplicate=false"]).await?;
     let token = &installation.token;

@@ -1,0 +1,194 @@
+//! Files that are uploaded first, and shared later by a link, a block or `file_ids`.
+
+use super::files::download_as;
+use crate::prelude::in_process::*;
+
+/// Uploads a file to no conversation.
+async fn upload(node: &LocalNode, owner: &SlackUser) -> Value {
+    node.ok(owner, "files.upload", json!({ "content": "sales", "filename": "chart.txt" })).await["file"]
+        .take()
+}
+
+async fn can_read(node: &LocalNode, reader: &SlackUser, file: &Value) -> bool {
+    download_as(node, reader, &file["url_private"]).await == Ok(b"sales".to_vec())
+}
+
+fn image(file: &Value) -> Value {
+    json!([{ "type": "image", "alt_text": "sales", "slack_file": { "id": file["id"] } }])
+}
+
+/// Calls a method in a conversation. Slack's sample responses lack warnings and most fields of a message's files.
+async fn send(node: &LocalNode, sender: &SlackUser, method: &str, channel: &str, mut args: Value) -> Value {
+    args["channel"] = channel.into();
+    let answer = node.answer(sender, method, args).await;
+    assert_eq!(answer["ok"], true, "{answer}");
+    answer
+}
+
+#[test]
+fn a_message_shares_the_files_that_it_names_until_it_is_deleted() {
+    LocalNode::acme_with(LocalNode::unthrottled_config(), async |node| {
+        let [ann, bob, eve] = node.people(["ann", "bob", "eve"]).await;
+        let (c, file) = (node.private_channel(&ann, "tea").await, upload(node, &ann).await);
+        node.invite(&ann, &c, &bob.id).await;
+        let link = file["permalink"].str();
+        let button =
+            json!({ "type": "button", "text": { "type": "plain_text", "text": "Go" }, "value": link });
+        for (parts, is_shared) in [
+            (json!({ "text": format!("see {link}") }), true),
+            (json!({ "text": format!("<{link}| >") }), true),
+            (json!({ "markdown_text": format!("[chart]({link})") }), true),
+            (json!({ "blocks": image(&file) }), true),
+            (
+                json!({ "blocks": [{ "type": "image", "alt_text": "a", "slack_file": { "url": link } }] }),
+                true,
+            ),
+            (json!({ "attachments": [{ "blocks": image(&file) }] }), true),
+            (json!({ "text": format!("`{link}`") }), false),
+            (json!({ "blocks": [{ "type": "actions", "elements": [button] }] }), false),
+        ] {
+            let posted = send(node, &ann, "chat.postMessage", &c, parts.clone()).await;
+            assert_eq!(can_read(node, &bob, &file).await, is_shared, "{parts}");
+            assert!(!can_read(node, &eve, &file).await);
+            send(node, &ann, "chat.delete", &c, json!({ "ts": posted["ts"] })).await;
+            assert!(!can_read(node, &bob, &file).await);
+        }
+    });
+}
+
+#[test]
+fn only_the_owner_shares_a_file_and_needs_a_file_scope() {
+    LocalNode::acme(async |node| {
+        let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
+        let (eve, other) = (node.person("eve").await, node.foreigner("zed").await);
+        let (private, foreign, deleted) =
+            (upload(node, &ann).await, upload(node, &other).await, upload(node, &bob).await);
+        node.ok(&bob, "files.delete", json!({ "file": deleted["id"] })).await;
+        let direct = node.direct(&ann, &bob.id).await;
+        send(node, &ann, "chat.postMessage", &direct, json!({ "text": private["permalink"] })).await;
+        assert!(can_read(node, &bob, &private).await);
+        let narrow = node.scoped(&ann, &["chat:write"]).await;
+        for (sender, file, code) in [
+            (&bob, &private, "file_not_found"),
+            (&bob, &foreign, "file_not_found"),
+            (&bob, &deleted, "file_not_found"),
+            (&narrow, &private, "missing_scope"),
+        ] {
+            let posted = send(node, sender, "chat.postMessage", &c, json!({ "blocks": image(file) })).await;
+            assert_eq!(
+                (&posted["warning"], &posted["message"]["files"]),
+                (&json!("file_not_shared"), &Value::Null)
+            );
+            let update = json!({ "channel": c, "ts": posted["ts"], "file_ids": [file["id"]] });
+            node.refuses(sender, "chat.update", update, code).await;
+            assert!(!can_read(node, &eve, file).await);
+        }
+    });
+}
+
+#[test]
+fn an_edit_replaces_named_files_and_keeps_attached_ones() {
+    LocalNode::acme(async |node| {
+        let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
+        let (old, new, attached) =
+            (upload(node, &ann).await, upload(node, &ann).await, upload(node, &ann).await);
+        let ts =
+            send(node, &ann, "chat.postMessage", &c, json!({ "blocks": image(&old) })).await["ts"].take();
+        let mut rtm = node.rtm(&bob).await;
+        send(node, &ann, "chat.update", &c, json!({ "ts": ts, "file_ids": [attached["id"]] })).await;
+        send(node, &ann, "chat.update", &c, json!({ "ts": ts, "blocks": image(&new) })).await;
+        for (file, event) in [(&attached, "file_shared"), (&new, "file_shared"), (&old, "file_unshared")] {
+            rtm.find_unchecked(|frame| frame["type"] == event && frame["file_id"] == file["id"]).await;
+            assert_eq!(can_read(node, &bob, file).await, event == "file_shared");
+        }
+    });
+}
+
+#[test]
+fn a_deleted_file_leaves_all_its_messages_and_a_retry_posts_nothing() {
+    LocalNode::acme_with(LocalNode::unthrottled_config(), async |node| {
+        let (ann, c) = node.person_in("ann", "tea").await;
+        let (file, mut times) = (upload(node, &ann).await, Vec::new());
+        let post = |number: usize| json!({ "blocks": image(&file), "client_msg_id": format!("k{number}") });
+        for number in 0..45 {
+            times.push(send(node, &ann, "chat.postMessage", &c, post(number)).await["ts"].take());
+        }
+        node.ok(&ann, "files.delete", json!({ "file": file["id"] })).await;
+        assert_eq!(send(node, &ann, "chat.postMessage", &c, post(44)).await["ts"], times[44]);
+        let events =
+            node.events(&Context::conversation(&ann.ids().0, &ConversationId::parse(&c).unwrap())).await;
+        assert!(events.len() > 45 && !format!("{events:?}").contains("chart.txt"));
+        let history = send(node, &ann, "conversations.history", &c, json!({})).await;
+        assert_eq!(
+            elements(&history["messages"]).filter(|one| one["files"][0]["mode"] == "tombstone").count(),
+            45
+        );
+    });
+}
+
+#[test]
+fn a_scheduled_message_shares_the_files_that_exist_when_it_is_posted() {
+    LocalNode::acme(async |node| {
+        let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
+        let (kept, deleted) = (upload(node, &ann).await, upload(node, &ann).await);
+        let text = format!("{} {}", kept["permalink"].str(), deleted["permalink"].str());
+        let args = json!({ "text": text, "post_at": node.context.host.now_us() / 1_000_000 + 3600 });
+        let id = send(node, &ann, "chat.scheduleMessage", &c, args).await["scheduled_message_id"].take();
+        node.ok(&ann, "files.delete", json!({ "file": deleted["id"] })).await;
+        assert!(!can_read(node, &bob, &kept).await);
+        let mut rtm = node.rtm(&bob).await;
+        let row =
+            node.context.store.item(&ann.log(), proto::v1::ItemKind::Scheduled, id.str()).await.unwrap();
+        let Some(What::Scheduled(mut message)) = row.unwrap().what else { panic!("it is not scheduled") };
+        message.post_at_us = node.context.host.now_us();
+        node.context
+            .put_item(&ann.log(), id.str(), What::Scheduled(message), PutCondition::Present)
+            .await
+            .unwrap();
+        let posted = rtm.find_unchecked(|frame| frame["files"].is_array()).await;
+        assert_eq!(column(&posted["files"], "name"), ["chart.txt"]);
+        assert!(can_read(node, &bob, &kept).await);
+    });
+}
+
+#[test]
+fn an_ephemeral_message_or_a_view_shares_with_one_user() {
+    LocalNode::acme(async |node| {
+        let ((ann, bob, c), bot) = (node.pair_in(["ann", "bob"], "tea").await, node.bot("robo").await);
+        node.invite(&ann, &c, &bot.id).await;
+        for (owner, is_shared) in [(&bot, true), (&node.person("eve").await, false)] {
+            let (first, second) = (upload(node, owner).await, upload(node, owner).await);
+            send(node, &bot, "chat.postEphemeral", &c, json!({ "user": ann.id, "blocks": image(&first) }))
+                .await;
+            let home = json!({ "user_id": ann.id, "view": { "type": "home", "blocks": image(&second) } });
+            assert_eq!(node.answer(&bot, "views.publish", home).await["ok"], true);
+            for file in [&first, &second] {
+                assert_eq!(
+                    (can_read(node, &ann, file).await, can_read(node, &bob, file).await),
+                    (is_shared, false)
+                );
+            }
+        }
+    });
+}
+
+#[test]
+fn webhooks_and_streams_share_their_bots_files() {
+    LocalNode::acme(async |node| {
+        let ((ann, c), bot) = (node.person_in("ann", "tea").await, node.bot("robo").await);
+        node.invite(&ann, &c, &bot.id).await;
+        let (new, elsewhere) = (upload(node, &bot).await, upload(node, &bot).await);
+        let private = node.private_channel(&bot, "own").await;
+        send(node, &bot, "chat.postMessage", &private, json!({ "blocks": image(&elsewhere) })).await;
+        let webhook = node.webhook("robo", &c).await;
+        for (file, is_shared) in [(&new, true), (&elsewhere, false)] {
+            assert_eq!(node.post_webhook(&webhook, json!({ "blocks": image(file) })).await.0, 200);
+            assert_eq!(can_read(node, &ann, file).await, is_shared);
+        }
+        let (start, end) = elsewhere["permalink"].str().split_at(40);
+        let args = json!({ "markdown_text": start, "thread_ts": node.post(&ann, &c, "well?").await });
+        let ts = send(node, &bot, "chat.startStream", &c, args).await["ts"].take();
+        send(node, &bot, "chat.stopStream", &c, json!({ "ts": ts, "markdown_text": end })).await;
+        assert!(can_read(node, &ann, &elsewhere).await);
+    });
+}
