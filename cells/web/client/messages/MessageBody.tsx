@@ -7,8 +7,8 @@ import { Blocks } from "../blocks/Blocks";
 import { objects, string } from "../blocks/json";
 import { RichText } from "../blocks/RichText";
 import { Surface, SurfaceContext } from "../blocks/surface";
-import { type Message, toTs } from "../state/message";
-import { Mrkdwn } from "../text/Mrkdwn";
+import { type FileInfo, type Message, toTs } from "../state/message";
+import { LiteralText, Mrkdwn } from "../text/Mrkdwn";
 import { shortTime } from "../ui/format";
 import { t } from "../ui/i18n";
 import { Files } from "./Files";
@@ -24,7 +24,7 @@ function MessageText({ message }: { message: Message }): JSX.Element {
   const { text, blocks } = message;
   const [first, second] = objects(blocks);
   if (second || (first && first.type !== "rich_text")) return <Blocks blocks={blocks} />;
-  const prose = first ? <RichText block={first} markup={text} /> : <Mrkdwn text={text} />;
+  const prose = first ? <RichText block={first} markup={text} /> : h(message.isLiteral ? LiteralText : Mrkdwn, { text });
   if (text.length <= COLLAPSED_CHARS && text.split("\n").length <= COLLAPSED_LINES) return prose;
   return (
     <>
@@ -34,6 +34,16 @@ function MessageText({ message }: { message: Message }): JSX.Element {
       </button>
     </>
   );
+}
+
+const isServed = ({ path, scan = "clean" }: FileInfo): boolean => Boolean(path) && scan === "clean";
+
+/** Returns a message's files without the images that its blocks show. */
+function listedFiles({ files, blocks, attachments }: Message): FileInfo[] {
+  if (!files) return [];
+  const named = JSON.stringify([blocks, attachments]).match(/"slack_file":\{[^}]*/g) ?? [];
+  const isShown = (file: FileInfo) => file.mimetype.startsWith("image/") && named.some((one) => one.includes(file.id));
+  return files.filter((file) => !(isServed(file) && isShown(file)));
 }
 
 interface BodyProps {
@@ -54,8 +64,11 @@ export function MessageBody({ channel, message, isOwn, isQuoted }: BodyProps): J
   );
   if (kind === "tombstone") return <p class="muted">{t("This message was deleted.")}</p>;
   if (error) return <p class="muted">{t("This message cannot be shown.")}</p>;
+  const listed = listedFiles(message);
+  // The images in blocks load again when a scan has ended or a file is deleted.
+  const unservedCount = files?.filter((file) => !isServed(file)).length ?? 0;
   return (
-    <SurfaceContext.Provider value={surface}>
+    <SurfaceContext.Provider key={unservedCount} value={surface}>
       <div
         class={`message-text ${message.isAction ? "action" : ""} ${message.isStreaming ? "streaming" : ""}`}
         data-rtl={RIGHT_TO_LEFT.test(text) || undefined}
@@ -74,7 +87,7 @@ export function MessageBody({ channel, message, isOwn, isQuoted }: BodyProps): J
           children: h(Attachment, { of, position: index + 1 }),
         }),
       )}
-      {files && <Files files={files} />}
+      {listed.length > 0 && <Files files={listed} />}
       {!isQuoted && <LinkedMessages text={text} />}
     </SurfaceContext.Provider>
   );

@@ -42,6 +42,8 @@ export interface Message {
   iconEmoji?: string;
   isBot?: boolean;
   isAction?: boolean;
+  /** Whether the text has no formatting. */
+  isLiteral?: boolean;
   isJoin?: boolean;
   isEdited?: boolean;
   /** The original time of a message that was recovered from a lost region. */
@@ -75,6 +77,7 @@ export interface SlackMessage {
   user?: string;
   text?: string;
   subtype?: string;
+  mrkdwn?: boolean;
   blocks?: unknown;
   attachments?: unknown;
   files?: SlackFile[];
@@ -142,6 +145,7 @@ export function fromSlack(message: SlackMessage): Message {
     iconEmoji: message.icons?.emoji,
     isBot: Boolean(message.bot_id),
     isJoin: subtype.endsWith("_join"),
+    isLiteral: message.mrkdwn === false || undefined,
     isAction: subtype === "me_message",
     isEdited: Boolean(message.edited) && !message.streaming_state,
     writtenUs: toUs(message.original_ts ?? "0") || undefined,
@@ -178,6 +182,7 @@ export function fromContent(content: Content = {}) {
     iconEmoji: content.iconEmoji,
     isBot: Boolean(content.botId),
     isAction: content.me,
+    isLiteral: content.literal,
     writtenUs: Number(content.writtenUs ?? 0) || undefined,
     isStreaming: content.streaming,
   };
@@ -206,7 +211,7 @@ export function fromEvent(event: LogEvent): Message | undefined {
       user: (event.whispered ? event.whispered.sender : event.sender) ?? "",
       kind: event.posted ? "plain" : "ephemeral",
       threadUs: Number(said.threadUs ?? 0) || undefined,
-      isBroadcast: event.posted?.replyBroadcast,
+      isBroadcast: event.posted?.replyBroadcast || said.content?.broadcastByEdit,
       ...fromContent(said.content),
     };
   }

@@ -194,6 +194,7 @@ export class Timeline {
       const isEdited = !edited.unfurled && !edited.content?.streamed;
       const content = fromContent(edited.content);
       this.update(Number(edited.targetUs), (old) => ({ ...old, ...content, isEdited: old.isEdited || isEdited }));
+      if (edited.content?.broadcastByEdit) this.showBroadcast(Number(edited.targetUs));
     } else if (deleted) {
       this.update(
         Number(deleted.targetUs),
@@ -208,11 +209,24 @@ export class Timeline {
     }
   }
 
+  /** An edit has neither the reply's thread nor its reactions, so the channel reads the reply. */
+  private showBroadcast(us: number): void {
+    this.update(us, (old) => ({ ...old, isBroadcast: true }));
+    if (this.threadUs || this.find(us) || this.isOutside(this.position(us))) return;
+    void this.load(
+      () => this.page({ oldest: toTs(us), latest: toTs(us), inclusive: true }),
+      ({ messages: [reply] }) => reply && this.add(reply),
+    );
+  }
+
+  private isOutside(index: number): boolean {
+    return (this.hasNewer && index === this.messages.length) || (this.hasOlder && index === 0);
+  }
+
   private add(message: Message): void {
     const belongs = this.threadUs ? message.threadUs === this.threadUs : !message.threadUs || message.isBroadcast;
     const index = this.position(message.us);
-    const isOutside = (this.hasNewer && index === this.messages.length) || (this.hasOlder && index === 0);
-    if (!belongs || isOutside || this.messages[index]?.us === message.us) return;
+    if (!belongs || this.isOutside(index) || this.messages[index]?.us === message.us) return;
     this.messages.splice(index, 0, message);
     this.trim(this.isFollowing ? "older" : "newer");
   }

@@ -134,6 +134,17 @@ test("a thread's summary counts a reply that history included once, and follows 
   assert.deepEqual(timeline.find(10)?.replies, { count: 1, users: [BOB], latestUs: 20 });
 });
 
+test("a reply that an edit broadcasts appears once, at its own time", async (t) => {
+  const page = await Page.open(t);
+  const timeline = await page.show([stored(30, "later"), stored(10, "parent")]);
+  const messages = [stored(20, "solved", { thread_ts: toTs(10), subtype: "thread_broadcast" })];
+  page.methods["conversations.history"] = () => ({ messages, has_more: false });
+  const broadcast = { edited: { targetUs: "20", content: { text: "solved", broadcastByEdit: true } } };
+  await page.deliver(GENERAL, broadcast);
+  await page.deliver(GENERAL, broadcast);
+  assert.deepEqual(texts(timeline), ["parent", "solved", "later"]);
+});
+
 test("an ephemeral message keeps its place when the history is read again", async (t) => {
   const page = await Page.open(t);
   const timeline = await page.show([stored(10, "a")]);

@@ -96,6 +96,18 @@ export function Mrkdwn({ text }: { text: string }) {
   );
 }
 
+/** Renders text in which only links and mentions have a meaning. */
+export function LiteralText({ text }: { text: string }) {
+  const budget = newBudget();
+  const part = (source: string, index: number) =>
+    index % 2 && budget.spans-- > 0 ? span(source, 0, budget) : unescaped(source);
+  return (
+    <div class="prose">
+      <p dir="auto">{text.split(/(<[^<>\n]+>)/).map(part)}</p>
+    </div>
+  );
+}
+
 /** Renders mrkdwn within a line. */
 export function InlineMrkdwn({ text }: { text: string }) {
   return <>{inline(text, 0, newBudget())}</>;

@@ -40,6 +40,10 @@ export interface Content {
   streaming?: boolean;
   /** The original time of a message that was recovered from a lost region. */
   writtenUs?: Int64;
+  /** Whether an edit has shown this reply in its channel too. */
+  broadcastByEdit?: boolean;
+  /** Whether the text has no formatting. */
+  literal?: boolean;
   files?: SharedFile[];
 }
 
