@@ -77,6 +77,7 @@ def with_defaults(page: str) -> str:
         elif "| Setting | Default |" in line:
             column = cells.index(" Setting ")
         elif column and not line.startswith("|---"):
-            cells[column + 1] = f" {', '.join(map(default, re.findall('`(.*?)`', cells[column])))} "
+            defaults = dict.fromkeys(map(default, re.findall("`(.*?)`", cells[column])))
+            cells[column + 1] = f" {', '.join(defaults)} "
         lines.append("|".join(cells) + "\n")
     return "".join(lines)
