@@ -1,6 +1,7 @@
 """Runs the shell examples of the README and of docs/ as they are written."""
 
 import contextlib
+import json
 import os
 import pathlib
 import queue
@@ -13,6 +14,7 @@ import sys
 import tempfile
 import threading
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from slack_sdk import WebClient
 
@@ -166,6 +168,60 @@ class Readme(unittest.TestCase):
         for state in ("10 % drained", "drained", "no longer drained"):
             shell.until(rf"cell-2 is {state}: \d+ slots moved in .* s")
         shell.until("stopped")
+
+    def test_people_chat_on_while_the_readme_drains_their_cell(self):
+        folder = tempfile.mkdtemp(prefix="waggle-readme-")
+        self.addCleanup(shutil.rmtree, folder, ignore_errors=True)
+        shell = Shell({"PATH": f"{pathlib.Path(binary()).parent}:{os.environ['PATH']}"}, folder)
+        self.addCleanup(shell.close)
+        start, drain = blocks("README.md")
+        shell.type(f"{start.strip()} --listen 127.0.0.1:0 2> log &\n")
+        ready = json.loads(shell.until(r"\{.*")[0])
+        shell.type("waggle admin token create --workspace demo --user admin --node zones\n")
+        web = WebClient(token=shell.until("xoxp-.*")[0], base_url=ready["api_url"])
+        shell.type("waggle cluster why general --node zones\n")
+        home = shell.until(r".*?(cell-[1-3]).*")[1]
+        self.assertIn(f"drain {home} ", drain, "the README must drain the cell that serves the demo")
+        shell.type(drain)
+        sent = []
+        with ThreadPoolExecutor(1) as pool:
+            drained = pool.submit(shell.until, rf"{home} is drained: [1-9]\d* slots moved in .*")
+            while not sent or not drained.done():
+                sent.append(web.chat_postMessage(channel="general", text="during")["ts"])
+            drained.result()
+        last = web.chat_postMessage(channel="general", text="after")
+        pages = web.conversations_history(channel=last["channel"], oldest=sent[0], inclusive=True)
+        self.assertEqual(sorted(message["ts"] for page in pages for message in page["messages"]), [*sent, last["ts"]])
+        shell.type("kill $!; wait; echo stopped\n")
+        shell.until("stopped")
+
+    def test_the_common_problems_quote_real_messages(self):
+        node = Node()
+        self.addCleanup(node.close)
+        _, token = node.user("alice")
+        node.admin("channel", "create", "--workspace", "demo", "ops")
+        code = node.admin("user", "link", "admin", "--workspace", "demo").rsplit("/", 1)[1]
+        post = f"curl -s {node.api_url}chat.postMessage -d channel=ops -d text=Hello -d token="
+        body = json.dumps({"code": code})
+        confirm = f"curl -s {node.base_url}web/link/confirm -H Content-Type:application/json -d '{body}'"
+        sign_in = f"{confirm} -H Origin:{node.base_url.rstrip('/')}"
+        mistakes = [
+            f"{binary()} serve --listen {node.port} --data other",
+            f"{binary()} serve --listen 0 --data data",
+            f"mkdir stopped; cp data/store.redb stopped; {binary()} up --listen 0 --data stopped",
+            f"{binary()} admin workspace list --node missing",
+            f"{sign_in}; {sign_in}",
+            f"{confirm} -H Origin:https://chat.example.com",
+            post,
+            f"{post}xoxp-1",
+            f"{post}{token}",
+        ]
+        table = (TOP / "docs/getting-started.md").read_text().partition("## Common problems")[2]
+        for quote, mistake in zip(re.findall(r"^\| `(.+?)` \|", table, re.MULTILINE), mistakes, strict=True):
+            run = subprocess.run(
+                ["bash", "-c", mistake], cwd=node.root, capture_output=True, text=True, timeout=STEP_MAX_S, check=False
+            )
+            self.assertIn(quote, run.stdout + run.stderr)
 
     def test_a_region_is_drained(self) -> None:
         folder = tempfile.mkdtemp(prefix="waggle-readme-")

@@ -7,6 +7,14 @@ use std::process::{Child, Command, Stdio};
 /// A short chaos run in which a node of a cluster loses power.
 const RUN: [&str; 9] = ["replay", "3", "--json", "--nodes", "3", "--fault", "power-cut", "--hours", "0.004"];
 
+#[test]
+fn the_readme_shows_the_run_that_is_tested_here() -> Result<()> {
+    let command = format!("-p simulations -- {} --html ", RUN.join(" ").replace(" --json", ""));
+    let readme = std::fs::read_to_string(crate::released::repository_path("README.md"))?;
+    assert!(readme.contains(&command), "the README lacks `{command}`");
+    Ok(())
+}
+
 fn replay(page: Option<&Path>) -> Result<Child> {
     let mut command = Command::new(simulator_path());
     command.args(RUN);
