@@ -141,6 +141,7 @@ function Block({ block, errors, depth }: { block: Json; errors: Json; depth: num
     case "markdown":
       return <Markdown text={string(block.text)} />;
     case "plan":
+      if (objects(block.tasks).length === 0) return null;
       return (
         <div class="blocks block-frame">
           <strong>{words(block.title)}</strong>

@@ -96,7 +96,7 @@ function editLastOnArrowUp(event: KeyboardEvent, timeline: Timeline): void {
     toast(t("Your last message has not been sent, so you cannot change it yet."));
     return;
   }
-  const last = timeline.messages.findLast((one) => canEdit(withChanges(timeline.channel, one)));
+  const last = timeline.messages.findLast((one) => !one.isAgentStart && canEdit(withChanges(timeline.channel, one)));
   if (!last) return;
   event.preventDefault();
   editing.value = { timeline, us: last.us };

@@ -2,6 +2,7 @@
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { MESSAGE } from "../messages/keys";
+import { openAgent } from "../state/agents";
 import { type Conversation, mentionCount, unreadCount } from "../state/conversations";
 import { inboxVersion } from "../state/inbox";
 import { keepUnread, markAllRead, markRead } from "../state/marks";
@@ -36,7 +37,11 @@ export function useChannelReading(of: Conversation, list: Timeline): Reading {
   // A mark from the offline copy could undo a later one from another device.
   const isCopy = list.isCopy.value;
   if (isCopy) line.current = undefined;
-  const [isReading, hasUnread, hasThread] = [isLooking() && !isCopy, unreadCount(of) > 0, route.value.threadUs];
+  const [isReading, hasUnread, hasThread] = [
+    isLooking() && !isCopy,
+    unreadCount(of) > 0,
+    route.value.threadUs || openAgent.value,
+  ];
   if (of.isKeptUnread) line.current = of.readUs;
   else if (hasUnread && dismissedUs.current !== of.readUs && (isFirst.current || !isReading || !list.isFollowing))
     line.current ??= seenUs(of);

@@ -24,7 +24,11 @@ function MessageText({ message }: { message: Message }): JSX.Element {
   const { text, blocks } = message;
   const [first, second] = objects(blocks);
   if (second || (first && first.type !== "rich_text")) return <Blocks blocks={blocks} />;
-  const prose = first ? <RichText block={first} markup={text} /> : h(message.isLiteral ? LiteralText : Mrkdwn, { text });
+  const prose = first ? (
+    <RichText block={first} markup={text} />
+  ) : (
+    h(message.isLiteral ? LiteralText : Mrkdwn, { text })
+  );
   if (text.length <= COLLAPSED_CHARS && text.split("\n").length <= COLLAPSED_LINES) return prose;
   return (
     <>
@@ -63,6 +67,7 @@ export function MessageBody({ channel, message, isOwn, isQuoted }: BodyProps): J
     [channel, us, kind],
   );
   if (kind === "tombstone") return <p class="muted">{t("This message was deleted.")}</p>;
+  if (message.isAgentStart) return <p class="muted">{t("New conversation")}</p>;
   if (error) return <p class="muted">{t("This message cannot be shown.")}</p>;
   const listed = listedFiles(message);
   // The images in blocks load again when a scan has ended or a file is deleted.

@@ -112,7 +112,7 @@ function RetryButton({ timeline }: { timeline: Timeline }) {
 }
 
 /** Shows the pending messages while the end of their timeline is not loaded. */
-function PendingRows({ timeline }: { timeline: Timeline }) {
+export function PendingRows({ timeline }: { timeline: Timeline }) {
   timeline.changes.track();
   const messages = pendingIn(timeline);
   if (messages.length === 0) return null;

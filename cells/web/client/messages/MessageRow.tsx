@@ -45,7 +45,7 @@ export function authorName(message: Message): string {
 
 const mentionsMe = (message: Message): boolean => mentionsOf(message).some((id) => id === myId() || isMyUsergroup(id));
 
-function AuthorPicture({ message }: { message: Message }) {
+export function AuthorPicture({ message }: { message: Message }) {
   const { iconUrl, iconEmoji } = hasOwnIdentity(message) ? message : ({} as Partial<Message>);
   if (safeImageUrl(iconUrl)) return <RemoteImage look="app-picture" url={iconUrl} />;
   if (!iconEmoji) return <Avatar id={message.user} />;

@@ -49,6 +49,12 @@ function foldJoins(rows: Row[]): Row[] {
   });
 }
 
+/** Nobody wrote the parent of an assistant's thread. Bolt edits the greeting only to store the context in it. */
+function agentRows([, first, ...rest]: Row[]): Row[] {
+  const greeting = first?.message?.isBot ? { ...first, message: { ...first.message, isEdited: false } } : first;
+  return [{ key: "introduction" }, ...(greeting ? [greeting] : []), ...rest];
+}
+
 /** `unreadAfterUs` is the read mark, or undefined if no line is wanted. */
 export function rowsOf(timeline: Timeline, pending: Message[], unreadAfterUs: number | undefined): Row[] {
   const { hasOlder, hasNewer, threadUs } = timeline;
@@ -71,5 +77,6 @@ export function rowsOf(timeline: Timeline, pending: Message[], unreadAfterUs: nu
   });
   // The look of the oldest loaded message depends on one that is not loaded. Showing it would move the list later.
   if (hasOlder) return foldJoins(rows.slice(1));
+  if (threadUs && rows[0]?.message?.isAgentStart) return agentRows(rows);
   return threadUs ? rows : [{ key: "introduction" }, ...foldJoins(rows)];
 }

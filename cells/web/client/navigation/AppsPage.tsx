@@ -32,7 +32,7 @@ export function AppTabs({
 }): JSX.Element {
   useEffect(() => {
     // A bot may have no app. The tab then shows what was published before.
-    api("apps.home.dispatchOpenEvent", { id: channel, type: tab }).catch(() => {});
+    api("apps.home.dispatchOpenEvent", { id: channel, type: tab, start_thread: false }).catch(() => {});
   }, [channel, tab]);
   return (
     <div class="tabs app-tabs">

@@ -3,12 +3,15 @@
 import { Hash, Upload, UserPlus, X } from "lucide";
 import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { Activity } from "../agents/Activity";
+import { useAnswerThread } from "../agents/entries";
 import { attachFiles, Composer } from "../composer/Composer";
 import { isTouchScreen } from "../composer/input";
 import { UnsentList } from "../composer/UnsentPage";
 import { useChannelReading, useThreadReading, useUnreadReplies } from "../inbox/reading";
 import { MessageList } from "../messages/MessageList";
 import { hasMovedByKeyboard } from "../navigation/typing";
+import { titleOf, useParts } from "../state/agents";
 import { client } from "../state/connection";
 import {
   type Conversation,
@@ -45,7 +48,15 @@ const UNREAD_IN_FIRST_PAGE_MAX = 50;
 const canWrite = (of: Conversation) => of.isMember && !of.info?.is_archived;
 
 /** A pane that attaches dropped files to its draft. */
-function DropZone({ list, isEnabled, children }: { list: Timeline; isEnabled: boolean; children: ComponentChildren }) {
+export function DropZone({
+  list,
+  isEnabled,
+  children,
+}: {
+  list: Timeline;
+  isEnabled: boolean;
+  children: ComponentChildren;
+}) {
   const [isOver, setOver] = useState(false);
   const handle = (event: DragEvent) => {
     if (!isEnabled || !event.dataTransfer?.types.includes("Files")) return;
@@ -133,7 +144,7 @@ function MessageBox({ of, list, label }: { of: Conversation; list: Timeline; lab
 }
 
 /** Loads the window that the visit needs: around the target, around the first unread message, or at the end. */
-function prepare(list: Timeline, of: Conversation, targetUs: number | undefined): void {
+export function prepare(list: Timeline, of: Conversation, targetUs: number | undefined): void {
   const isFarBehind = !list.threadUs && unreadCount(of) > UNREAD_IN_FIRST_PAGE_MAX;
   const aroundUs = targetUs ?? (isFarBehind ? of.readUs : 0);
   if (list.isCopy.peek() && (!targetUs || list.find(targetUs))) {
@@ -155,6 +166,7 @@ function ChannelMessages({ of, targetUs }: { of: Conversation; targetUs?: number
   const jumps = useRef(0);
   useMemo(() => jump && jumps.current++, [jump]);
   useMemo(() => prepare(list, of, targetUs), [jump, hasBooted.value]);
+  useAnswerThread(of, list);
   const reading = useChannelReading(of, list);
   useEffect(() => {
     recordVisit(of.id);
@@ -196,6 +208,7 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
   conversationChanges.track();
   const list = timeline(of.id, threadUs);
   useMemo(() => prepare(list, of, targetUs), [targetUs, hasBooted.value]);
+  const parts = useParts(list);
   const unread = useUnreadReplies(of, threadUs);
   const reading = useThreadReading(of, list, unread);
   const [isFromKeyboard] = useState(hasMovedByKeyboard);
@@ -220,7 +233,7 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
         <header class="page-header">
           <h2>{t("Thread")}</h2>
           <p class="grow muted">
-            <bdi>{label(of)}</bdi>
+            <bdi>{titleOf(parts) || label(of)}</bdi>
           </p>
           {of.isMember && <FollowButton channel={of.id} threadUs={threadUs} />}
           <IconButton icon={X} label={t("Close thread")} onClick={close} />
@@ -233,6 +246,7 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
           targetUs={targetUs}
           {...reading}
         />
+        {canWrite(of) && <Activity list={list} parts={parts} />}
         {canWrite(of) && <MessageBox of={of} list={list} label={t("Reply")} />}
       </DropZone>
     </aside>

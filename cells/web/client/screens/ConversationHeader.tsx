@@ -3,6 +3,7 @@
 import { EllipsisVertical, Pin, Search, Star, Users } from "lucide";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
+import { AgentButton } from "../agents/entries";
 import { AppTabs } from "../navigation/AppsPage";
 import { Bookmarks } from "../navigation/Bookmarks";
 import { showConversationMenu } from "../navigation/menus";
@@ -75,6 +76,7 @@ export function Header({ of }: { of: Conversation }): JSX.Element {
           {pinned > 0 && pinned.toLocaleString()}
         </Button>
         <CallButton of={of} />
+        <AgentButton partner={partner} />
         <IconButton icon={Search} label={t("Search")} onClick={() => navigate(search)} />
         <IconButton
           icon={EllipsisVertical}

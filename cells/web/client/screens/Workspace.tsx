@@ -1,6 +1,7 @@
 // The frame of the signed-in client: sidebar, page, notices and global keys.
 
 import { useEffect, useLayoutEffect } from "preact/hooks";
+import { OpenAgent } from "../agents/entries";
 import { AppModals } from "../blocks/AppModals";
 import { UnsentNotice } from "../composer/UnsentPage";
 import { focusContent, focusRegion, listenForKeys } from "../navigation/keyboard";
@@ -96,6 +97,7 @@ export function Workspace() {
       {administration.sidebar ?? <Sidebar />}
       <main>
         {administration.page ?? <Page />}
+        {!administration.page && <OpenAgent />}
         <Status />
       </main>
       <IncomingCall />

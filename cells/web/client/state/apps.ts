@@ -1,4 +1,4 @@
-// What apps offer to the user: slash commands, shortcuts and open modals.
+// What apps offer to the user: slash commands, shortcuts, agents and open modals.
 
 import { signal } from "@preact/signals";
 import type { Item } from "@waggle/client";
@@ -13,7 +13,20 @@ export interface Modal {
   errors: Json;
 }
 
+export interface Prompt {
+  title: string;
+  message: string;
+}
+
+export interface Agent {
+  user_id: string;
+  description: string;
+  suggested_prompts: Prompt[];
+}
+
 interface Offers {
+  /** Absent in an older server's response. */
+  agents?: Agent[];
   commands: { name: string; desc?: string; usage?: string; app_name?: string }[];
   app_actions: { app_name: string; actions: { action_id: string; name: string; type: string }[] }[];
 }

@@ -1,6 +1,7 @@
 // One shape for messages, which come from the Web API as history and from the socket as events.
 
 import type { Content, LogEvent } from "@waggle/client";
+import { object, objects } from "../blocks/json";
 
 export interface FileInfo {
   id: string;
@@ -45,6 +46,8 @@ export interface Message {
   /** Whether the text has no formatting. */
   isLiteral?: boolean;
   isJoin?: boolean;
+  /** Whether the server posted it to start a thread with an assistant. */
+  isAgentStart?: boolean;
   isEdited?: boolean;
   /** The original time of a message that was recovered from a lost region. */
   writtenUs?: number;
@@ -96,6 +99,7 @@ export interface SlackMessage {
 
 /** The thumbnail sizes that suit a preview, best first. */
 const THUMBS = [720, 800, 960, 480, 360];
+const AGENT_START = "assistant_app_thread";
 
 export const toUs = (ts: string) => Number(ts.replace(".", ""));
 export const toTs = (us: number) =>
@@ -116,6 +120,15 @@ function parsed(json: string | undefined): unknown {
   }
 }
 
+/** Whether the blocks are those that the server derives from the text of a bot's reply. */
+function repeatsText({ blocks, text }: SlackMessage): boolean {
+  const all = objects(blocks);
+  const isDerived = all.every(
+    ({ block_id, accessory, fields }, at) => block_id === `text-${at}` && !accessory && !fields,
+  );
+  return isDerived && all.map((block) => object(block.text).text).join("") === text;
+}
+
 export function fromSlack(message: SlackMessage): Message {
   const { subtype = "", reply_count: count } = message;
   const us = toUs(message.ts);
@@ -126,7 +139,7 @@ export function fromSlack(message: SlackMessage): Message {
     user: message.user ?? "",
     text: message.text ?? "",
     kind: subtype === "tombstone" ? "tombstone" : isSystem ? "system" : "plain",
-    blocks: message.blocks,
+    blocks: message.bot_id && repeatsText(message) ? undefined : message.blocks,
     attachments: message.attachments,
     files: message.files?.map((file) => ({
       id: file.id,
@@ -146,6 +159,7 @@ export function fromSlack(message: SlackMessage): Message {
     isBot: Boolean(message.bot_id),
     isJoin: subtype.endsWith("_join"),
     isLiteral: message.mrkdwn === false || undefined,
+    isAgentStart: subtype === AGENT_START,
     isAction: subtype === "me_message",
     isEdited: Boolean(message.edited) && !message.streaming_state,
     writtenUs: toUs(message.original_ts ?? "0") || undefined,
@@ -181,6 +195,7 @@ export function fromContent(content: Content = {}) {
     iconUrl: content.iconUrl,
     iconEmoji: content.iconEmoji,
     isBot: Boolean(content.botId),
+    isAgentStart: object(object(content).origin).subtype === AGENT_START,
     isAction: content.me,
     isLiteral: content.literal,
     writtenUs: Number(content.writtenUs ?? 0) || undefined,

@@ -4,6 +4,7 @@ import { signal } from "@preact/signals";
 import { plainText } from "../text/markup";
 import { keywordText, mentionsOf, previewOf } from "../text/messageText";
 import { t } from "../ui/i18n";
+import { openAgent } from "./agents";
 import { type Conversation, isDirect, label } from "./conversations";
 import { myId } from "./http";
 import type { Message } from "./message";
@@ -97,7 +98,9 @@ export function notify(conversation: Conversation, message: Message): void {
     return;
   }
   const { channel, threadUs } = route.peek();
-  const isOnScreen = isAttended.peek() && channel === id && (!message.threadUs || message.threadUs === threadUs);
+  const isInPane = message.threadUs !== undefined && message.threadUs === openAgent.peek()?.threadUs;
+  const isOnPage = channel === id && (!message.threadUs || message.threadUs === threadUs);
+  const isOnScreen = isAttended.peek() && (isInPane || isOnPage);
   const wanted = isOnScreen || isWanted(conversation, message);
   if (wanted !== true && !named.has(`${id}/${message.us}`)) hold(`${id}/${message.us}`, message);
   if (!wanted || (!isOnScreen && isPaused())) return;

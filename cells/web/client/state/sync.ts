@@ -2,6 +2,7 @@
 
 import type { Client, LogEvent } from "@waggle/client";
 import { object } from "../blocks/json";
+import { agentOf } from "./agents";
 import { dropModal, ensureOffers, keepModal, outdateOffers, refreshOffers } from "./apps";
 import { adoptBoot, type Boot } from "./boot";
 import { startCalls } from "./calls";
@@ -117,6 +118,7 @@ function workspaceEvent(event: LogEvent): void {
   } else if (userChanged) {
     // The user may be an app's bot.
     outdateOffers();
+    if (agentOf(userChanged.user)) inBackground(refreshOffers());
     if (isUserInUse(userChanged.user)) inBackground(refreshUser(userChanged.user));
   } else if (event.erased?.channel) {
     forgetConversation(event.erased.channel);
@@ -131,6 +133,7 @@ function workspaceEvent(event: LogEvent): void {
     if (known?.info && !known.isMember) addConversation({ ...known.info, name: renamed.name });
   } else if (itemKept?.item?.emoji || itemDropped?.kind === "ITEM_KIND_EMOJI") inBackground(refreshCustomEmoji());
   else if (itemKept?.item?.command || itemDropped?.kind === "ITEM_KIND_COMMAND") inBackground(refreshOffers());
+  else if ((itemKept ?? itemDropped)?.id?.startsWith("agent:")) inBackground(refreshOffers());
 }
 
 function reset(channel: string): void {

@@ -31,7 +31,7 @@ export function closeDialogsOnBack(): void {
   addEventListener("popstate", () => {
     const isSamePage = addedAt === location.href;
     remember();
-    const top = [...document.querySelectorAll("dialog[open]")].at(-1);
+    const top = [...document.querySelectorAll("dialog[open], [data-covering]")].at(-1);
     if (top) top.dispatchEvent(new Event("cancel"));
     else if (isSamePage) history.back();
   });
