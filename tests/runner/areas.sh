@@ -96,6 +96,11 @@ web_tests() {
   counted web-sdk javascript_counts npm test --prefix cells/web
   if have browsers chromium chromium-headless-shell fonts-inter fonts-noto-color-emoji; then
     required install-sso tests/servers/sso/run
+    # The agents of the browser tests use Bolt for Python and for JavaScript.
+    have_python web-browser || return 0
+    required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
+    [ -d tests/sdk/javascript/node_modules ] ||
+      required sdk-packages npm ci --no-audit --no-fund --prefix tests/sdk/javascript
     FORCE_COLOR=0 counted web-browser browser_counts npm run test:browser --prefix cells/web
   else
     skip web-browser 'needs Chromium (Debian: chromium chromium-headless-shell), or its path in CHROMIUM'
