@@ -25,14 +25,15 @@ nightly_kills() {
   PYTHONPATH=tests/sdk counted witness python_counts "$venv/bin/python" -m unittest -v witness.Nightly
 }
 
-# build_release COMMIT BINARY: builds a release from the repository's history, without optimisation.
+# build_release COMMIT BINARY: builds a release from the repository's history, without optimisation and without Kafka.
+# The releases share their dependencies. The files get the current time, so that Cargo reuses no other crate.
 build_release() {
   local source=$build/released/$1
   local -x CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_DEBUG=false
-  local -x CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 CARGO_TARGET_DIR=$source/target
-  mkdir -p "$source" && git archive "$1" | tar -x -C "$source" &&
-    cargo build --locked --release --manifest-path "$source/Cargo.toml" -p cells --bin waggle &&
-    install -D "$source/target/release/waggle" "$2.$$" && mv "$2.$$" "$2" && rm -rf "$source"
+  local -x CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 CARGO_TARGET_DIR=$build/released/target
+  mkdir -p "$source" && git archive "$1" | tar -xm -C "$source" &&
+    cargo build --locked --release --manifest-path "$source/Cargo.toml" -p cells --bin waggle --no-default-features &&
+    install -D "$CARGO_TARGET_DIR/release/waggle" "$2.$$" && mv "$2.$$" "$2" && rm -rf "$source"
 }
 
 # find_releases COMMIT...: sets WAGGLE_RELEASES to a folder in the cache with a binary `waggle-COMMIT` of each.
