@@ -29,8 +29,6 @@ BUILDS = {
         "IDLE_CHANNELS_BENCH": "--example=idle_channels",
     },
 }
-# The planner is built only when it is needed, so that it has the costs of the same run.
-VARIABLES = [variable for targets in BUILDS.values() for variable in targets if variable != "WAGGLE_PLANNER"]
 
 
 def build(variables: Iterable[str]) -> None:

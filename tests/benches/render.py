@@ -133,10 +133,7 @@ def evaluate(expression: str, figures: Measured) -> str:
 
 
 def texts(benchmark: str, figures: Measured) -> dict[str, str]:
-    """Leaves out the baseline's figures if the run had none."""
-    has_baseline = any(name.startswith("baseline.") for name in figures)
-    own = (used for used in EXPRESSIONS if benchmark_of(used) == benchmark)
-    return {used: evaluate(used, figures) for used in own if has_baseline or ".baseline." not in used}
+    return {used: evaluate(used, figures) for used in EXPRESSIONS if benchmark_of(used) == benchmark}
 
 
 def verdicts(benchmark: str, figures: Measured) -> list[str]:

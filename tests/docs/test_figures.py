@@ -80,8 +80,7 @@ class SavedSamples(unittest.TestCase):
     def publish(self, **difference: str) -> tuple[subprocess.CompletedProcess, pathlib.Path]:
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         for name, identity, figures in [
-            ("ready", IDENTITY, {"ready_ms": [400]}),
-            ("million-channels", IDENTITY | difference, {"next_x": [1]}),
+            ("kills", IDENTITY | difference, {"any_s": [400], "connected_s": [1], "caught_up_s": [1]}),
             ("workday-rates", IDENTITY, RISES),
         ]:
             record = {"identity": identity, "commit": "abc", "figures": figures}
@@ -93,9 +92,9 @@ class SavedSamples(unittest.TestCase):
     def test_they_replace_only_their_own_figures_origins_and_costs(self) -> None:
         result, page = self.publish()
         self.assertEqual(result.returncode, 0, result.stderr)
-        measured = ["million-channels", "ready", "workday-rates"]
+        measured = ["kills", "workday-rates"]
         self.assertIn(f"| `abc` | `dist` | A machine | `{'`, `'.join(measured)}` |", page.read_text())
-        self.assertIn("empty data directory, ms | 400 |", page.read_text())
+        self.assertIn("any sender, s | 400 |", page.read_text())
         before, after = render.load(), json.loads((page.parents[2] / render.FIGURES).read_text())
         self.assertEqual([name for name in after if before.get(name) != after[name]], measured)
         old, new = ((root / "cells/capacity/src/measured.rs").read_text() for root in (ROOT, page.parents[2]))
