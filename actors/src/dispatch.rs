@@ -1,9 +1,9 @@
 //! Dispatches a Web API request: looks up the method, authenticates the caller, checks limits and runs the handler.
 
-use crate::methods;
+use crate::methods::{self, ignored};
 use actors_access::{auth, session_key};
 use actors_api::method::{Method, MethodHandler};
-use actors_api::{ApiResult, Call, Request, Response, args, respond};
+use actors_api::{ApiResult, Call, Request, Response, add_warnings, args, respond};
 use actors_context::Context;
 use actors_context::changes;
 use actors_slack::failure::Failure;
@@ -48,7 +48,10 @@ async fn run(
     scopes: &mut Option<String>,
 ) -> ApiResult {
     let handler = match method.run {
-        MethodHandler::Open(handler) => return handler(context, &request.args).await,
+        MethodHandler::Open(handler) => {
+            let response = handler(context, &request.args).await?;
+            return Ok(add_warnings(response, &ignored::warnings(method.name, &request.args, None)));
+        }
         MethodHandler::Known(handler) => handler,
     };
     let token = request.bearer.clone().or_else(|| args::text(&request.args, "token"));
@@ -78,5 +81,9 @@ async fn run(
     for name in method.required {
         args::required(&call.args, name)?;
     }
-    call.run_until_known(method.name, || handler(&call)).await.map(|response| call.with_warnings(response))
+    let response = call.run_until_known(method.name, || handler(&call)).await?;
+    for (code, message) in ignored::warnings(method.name, &call.args, Some(call.workspace())) {
+        call.advise(code, message);
+    }
+    Ok(call.with_warnings(response))
 }

@@ -3,12 +3,14 @@
 //! Scopes are alternatives: one is enough. Methods on conversations also check the scope for the kind of conversation.
 
 mod admin;
+pub mod ignored;
 
-use actors_api::args::{self, Entry, RequiredNames};
+use actors_api::args::{self, Arguments, Entry};
 use actors_api::assistant::session;
 use actors_api::chat::{scheduled, stream};
 use actors_api::method::Method;
 use actors_api::method::MethodHandler::{Known, Open};
+use actors_api::{ApiResult, Call};
 use actors_api::{
     account, apps, assistant, bookmarks, calls, changes, chat, conversations, dnd, emoji, files, history,
     membership, photo, pins, prefs, presence, profile, reactions, reminders, rtm_start, search, stars,
@@ -19,8 +21,11 @@ use actors_apps::{
     agent, attachment_actions, block_actions, home, interaction, options, shortcut, token_exchange,
     uninstall, view,
 };
-use actors_context::rate_limits::Tier;
-use admin::{channels, lists, people};
+use actors_context::Context;
+use actors_context::rate_limits::Tier::{self, Special, T1, T2, T3, T4};
+use actors_model::idempotency::Args;
+use admin::{channels, checked, commands, lists, people};
+use futures::future::BoxFuture;
 
 const READ: &[&str] = &["channels:read", "groups:read", "im:read", "mpim:read"];
 const HISTORY: &[&str] = &["channels:history", "groups:history", "im:history", "mpim:history"];
@@ -49,49 +54,24 @@ const ASSISTANT: &[&str] = &["assistant:write", "chat:write"];
 const CALLS_READ: &[&str] = &["calls:read", "chat:write"];
 const CALLS_WRITE: &[&str] = &["calls:write", "chat:write"];
 
-/// Returns the required arguments of an argument struct.
-macro_rules! required {
-    ($args:ty) => {
-        const { &RequiredNames::of(<$args>::ENTRIES) }.as_slice()
-    };
+type Row = (Method, &'static [Entry]);
+type ScopeNames = &'static [&'static str];
+type Handler = for<'a> fn(&'a Call) -> BoxFuture<'a, ApiResult>;
+type OpenHandler = for<'a> fn(&'a Context, &'a Args) -> BoxFuture<'a, ApiResult>;
+
+/// Describes a method that needs a user or bot token. `A` is the struct that its handler parses.
+const fn method<A: Arguments>(name: &'static str, tier: Tier, scopes: ScopeNames, run: Handler) -> Row {
+    (Method { name, tier, scopes, required: A::REQUIRED, apps: false, run: Known(run) }, A::DECLARED)
 }
-/// Builds a row of [`TABLE`].
-macro_rules! row {
-    ($name:expr, $tier:ident, $scopes:expr, $args:ty, $apps:expr, $run:expr) => {{
-        let (tier, required) = (Tier::$tier, required!($args));
-        (Method { name: $name, tier, scopes: $scopes, required, apps: $apps, run: $run }, <$args>::ENTRIES)
-    }};
-}
-/// Describes a method that needs a user or bot token.
-macro_rules! method {
-    ($name:expr, $tier:ident, $scopes:expr, $args:ty, $run:path) => {
-        row!($name, $tier, $scopes, $args, false, Known(|call| Box::pin($run(call))))
-    };
-}
+
 /// Describes a method that also accepts app-level tokens.
-macro_rules! for_apps {
-    ($name:expr, $tier:ident, $scopes:expr, $args:ty, $run:path) => {
-        row!($name, $tier, $scopes, $args, true, Known(|call| Box::pin($run(call))))
-    };
+const fn for_apps<A: Arguments>(name: &'static str, tier: Tier, scopes: ScopeNames, run: Handler) -> Row {
+    (Method { name, tier, scopes, required: A::REQUIRED, apps: true, run: Known(run) }, A::DECLARED)
 }
+
 /// Describes a method that needs no token.
-macro_rules! open {
-    ($name:expr, $args:ty, $run:expr) => {
-        row!($name, T4, &[], $args, true, Open($run))
-    };
-}
-/// Describes an `admin.*` method by its name and scope, both without that prefix. It either passes its required
-/// arguments and some fixed ones to a command, or has a handler that runs commands.
-macro_rules! admin {
-    ($name:literal, $scope:literal, $args:ty, $verb:literal $(, $fixed:ident = $value:literal)*) => {
-        admin!($name, $scope, $args, |call| {
-            admin::forward(call, $verb, required!($args), &[$((stringify!($fixed), $value)),*])
-        })
-    };
-    ($name:literal, $scope:literal, $args:ty, $run:expr) => {{
-        let run = Known(|call| Box::pin(admin::checked(call, $run)));
-        row!(concat!("admin.", $name), T2, &[concat!("admin.", $scope)], $args, false, run)
-    }};
+const fn open<A: Arguments>(name: &'static str, run: OpenHandler) -> Row {
+    (Method { name, tier: T4, scopes: &[], required: A::REQUIRED, apps: true, run: Open(run) }, A::DECLARED)
 }
 
 /// All methods, sorted by name.
@@ -105,199 +85,236 @@ pub static METHODS: &[Method] = &{
 
 /// All methods with their arguments, sorted by name. If this were a `const`, each crate that uses it would compile all
 /// handlers again.
+#[rustfmt::skip]
 pub static TABLE: &[(Method, &[Entry])] = &[
-    method!("activity.list", T4, HISTORY, inbox::Items, inbox::activity),
-    method!("activity.mark", T4, HISTORY, inbox::Mark, inbox::mark_activity),
-    admin!("apps.approved.list", "apps:read", admin::Page, lists::apps),
-    admin!("apps.uninstall", "apps:write", admin::App, "app.remove"),
-    admin!("conversations.archive", "conversations:write", admin::Channel, "channel.archive"),
-    admin!("conversations.convertToPrivate", "conversations:write", admin::Channel, "channel.make_private"),
-    admin!("conversations.create", "conversations:write", channels::Create, channels::create),
-    admin!("conversations.delete", "conversations:write", admin::Channel, channels::delete),
-    admin!("conversations.getConversationPrefs", "conversations:read", admin::Channel, channels::get_prefs),
-    admin!("conversations.invite", "conversations:write", channels::Invite, channels::invite),
-    admin!("conversations.rename", "conversations:write", admin::Rename, "channel.rename"),
-    admin!("conversations.search", "conversations:read", channels::Search, channels::search),
-    admin!("conversations.setConversationPrefs", "conversations:write", channels::Prefs, channels::set_prefs),
-    admin!("conversations.unarchive", "conversations:write", admin::Channel, "channel.unarchive"),
-    admin!("emoji.add", "teams:write", admin::Emoji, "emoji.add"),
-    admin!("emoji.addAlias", "teams:write", admin::Alias, "emoji.add"),
-    admin!("emoji.list", "teams:read", admin::Page, lists::emoji),
-    admin!("emoji.remove", "teams:write", admin::Name, "emoji.remove"),
-    admin!("emoji.rename", "teams:write", admin::NewName, "emoji.rename"),
-    admin!("teams.admins.list", "teams:read", admin::Page, people::admins),
-    admin!("teams.list", "teams:read", args::Nothing, lists::teams),
-    admin!("teams.owners.list", "teams:read", admin::Page, people::owners),
-    admin!("teams.settings.info", "teams:read", args::Nothing, lists::team),
-    admin!("teams.settings.setName", "teams:write", admin::Name, "workspace.rename"),
-    admin!("usergroups.addChannels", "usergroups:write", admin::GroupChannels, "usergroup.add"),
-    admin!("usergroups.listChannels", "usergroups:read", admin::Group, lists::group_channels),
-    admin!("usergroups.removeChannels", "usergroups:write", admin::GroupChannels, "usergroup.remove"),
-    admin!("users.assign", "users:write", people::Assign, people::assign),
-    admin!("users.invite", "users:write", people::Invite, people::invite),
-    admin!("users.list", "users:read", people::List, people::list),
-    admin!("users.remove", "users:write", admin::User, "user.deactivate"),
-    admin!("users.session.invalidate", "users:write", people::Session, people::end_session),
-    admin!("users.session.list", "users:read", people::Sessions, people::sessions),
-    admin!("users.session.reset", "users:write", people::Reset, people::reset),
-    admin!("users.session.resetBulk", "users:write", people::ResetBulk, people::reset_bulk),
-    admin!("users.setAdmin", "users:write", admin::User, "user.role", role = "admin"),
-    admin!("users.setOwner", "users:write", admin::User, "user.role", role = "owner"),
-    admin!("users.setRegular", "users:write", admin::User, "user.role", role = "member"),
-    method!("agents.sessions.rename", T3, CHAT, session::Rename, session::rename),
-    method!("agents.sessions.setStatus", Special, CHAT, session::SetStatus, session::set_status),
-    open!("api.test", actors_api::ApiTest, |_, args| Box::pin(async { actors_api::api_test(args) })),
-    method!("apps.actions.v2.execute", T4, CHAT, shortcut::Run, shortcut::run),
-    for_apps!("apps.connections.open", T1, &["connections:write"], args::Nothing, apps::connections_open),
-    method!("apps.home.dispatchOpenEvent", T4, CHAT, home::Open, home::open),
-    method!("apps.uninstall", T1, &[], uninstall::Client, uninstall::uninstall),
-    method!("assistant.threads.setStatus", Special, ASSISTANT, assistant::Status, assistant::set_status),
-    method!(
-        "assistant.threads.setSuggestedPrompts",
-        T3,
-        ASSISTANT,
-        assistant::Prompts,
-        assistant::set_suggested_prompts
-    ),
-    method!("assistant.threads.setTitle", T3, ASSISTANT, assistant::Title, assistant::set_title),
-    for_apps!("auth.revoke", T3, &[], account::Revoke, account::auth_revoke),
-    for_apps!("auth.teams.list", T2, &[], args::Nothing, account::auth_teams_list),
-    for_apps!("auth.test", Special, &[], args::Nothing, account::auth_test),
-    method!("blocks.actions", T4, CHAT, block_actions::Actions, block_actions::actions),
-    method!("blocks.suggestions", T4, CHAT, options::Suggest, options::suggest),
-    method!("bookmarks.add", T2, &["bookmarks:write"], bookmarks::Add, bookmarks::add),
-    method!("bookmarks.edit", T2, &["bookmarks:write"], bookmarks::Edit, bookmarks::edit),
-    method!("bookmarks.list", T3, &["bookmarks:read"], bookmarks::List, bookmarks::list),
-    method!("bookmarks.remove", T2, &["bookmarks:write"], bookmarks::Target, bookmarks::remove),
-    method!("bots.info", T3, &["users:read"], users::Bot, users::bots_info),
-    method!("calls.add", T2, CALLS_WRITE, calls::Add, calls::add),
-    method!("calls.end", T2, CALLS_WRITE, calls::End, calls::end),
-    method!("calls.info", T2, CALLS_READ, calls::Id, calls::info),
-    method!("calls.participants.add", T2, CALLS_WRITE, calls::People, calls::add_participants),
-    method!("calls.participants.remove", T2, CALLS_WRITE, calls::People, calls::remove_participants),
-    method!("calls.start", T2, CHAT, args::Channel, calls::start),
-    method!("calls.update", T2, CALLS_WRITE, calls::Update, calls::update),
-    method!("chat.appendStream", T4, CHAT, stream::Append, stream::append),
-    method!("chat.attachmentAction", T4, CHAT, attachment_actions::Act, attachment_actions::act),
-    method!("chat.attachmentSuggestion", T4, CHAT, attachment_actions::Act, attachment_actions::suggest),
-    method!("chat.command", T4, CHAT, interaction::Slash, interaction::command),
-    method!("chat.delete", T3, CHAT, chat::Delete, chat::delete),
-    method!("chat.deleteScheduledMessage", T3, CHAT, scheduled::Delete, scheduled::delete),
-    method!("chat.getPermalink", Special, &[], chat::Permalink, chat::get_permalink),
-    method!("chat.meMessage", T3, CHAT, chat::Me, chat::me_message),
-    method!("chat.postEphemeral", T4, CHAT, chat::Ephemeral, chat::post_ephemeral),
-    method!("chat.postMessage", Special, CHAT, chat::Post, chat::post_message),
-    method!("chat.scheduleMessage", T3, CHAT, scheduled::Schedule, scheduled::schedule),
-    method!("chat.scheduledMessages.list", T3, CHAT, scheduled::List, scheduled::list),
-    method!("chat.startStream", T2, CHAT, stream::Start, stream::start),
-    method!("chat.stopStream", T2, CHAT, stream::Stop, stream::stop),
-    method!("chat.unfurl", T3, &["links:write"], chat::unfurl::Unfurl, chat::unfurl),
-    method!("chat.update", T3, CHAT, chat::Update, chat::update),
-    method!("client.agentContext", T4, CHAT, agent::ChangeContext, agent::change_context),
-    method!("client.agentStop", T3, CHAT, assistant::Place, session::stop),
-    method!("client.agentThreads", T4, HISTORY, assistant::Threads, assistant::threads),
-    method!("client.appCommands", T3, &[], args::Nothing, shortcut::list),
-    method!("conversations.archive", T2, MANAGE, args::Channel, changes::archive),
-    method!("conversations.close", T2, OPEN, args::Channel, membership::close),
-    method!("conversations.counts", T4, READ, read_state::Counts, read_state::counts),
-    method!("conversations.create", T2, MANAGE, membership::Create, membership::create),
-    method!("conversations.history", T3, HISTORY, history::History, history::history),
-    method!("conversations.info", T3, READ, conversations::Info, conversations::info),
-    method!("conversations.invite", T3, INVITE, membership::Invite, membership::invite),
-    method!("conversations.join", T3, JOIN, args::Channel, membership::join),
-    method!("conversations.kick", T3, MANAGE, changes::Kick, changes::kick),
-    method!("conversations.leave", T3, WRITE, args::Channel, membership::leave),
-    method!("conversations.list", T2, READ, conversations::List, conversations::list),
-    method!("conversations.mark", T3, WRITE, membership::Mark, membership::mark),
-    method!("conversations.markAll", T2, WRITE, read_state::MarkAll, read_state::mark_all),
-    method!("conversations.markUnread", T4, WRITE, read_state::MarkUnread, read_state::mark_unread),
-    method!("conversations.members", T4, READ, conversations::Members, conversations::members),
-    method!("conversations.open", T3, OPEN, membership::Open, membership::open),
-    method!("conversations.receipts", T4, HISTORY, args::Channel, read_state::receipts),
-    method!("conversations.rename", T2, MANAGE, changes::Rename, changes::rename),
-    method!("conversations.replies", T3, HISTORY, history::Replies, history::replies),
-    method!("conversations.setPurpose", T2, TOPIC, changes::Purpose, changes::set_purpose),
-    method!("conversations.setTopic", T2, TOPIC, changes::Topic, changes::set_topic),
-    method!("conversations.unarchive", T2, MANAGE, args::Channel, changes::unarchive),
-    method!("dnd.endDnd", T2, &["dnd:write"], args::Nothing, dnd::end_dnd),
-    method!("dnd.endSnooze", T2, &["dnd:write"], args::Nothing, dnd::end_snooze),
-    method!("dnd.info", T3, &["dnd:read"], args::User, dnd::info),
-    method!("dnd.setSnooze", T2, &["dnd:write"], dnd::SetSnooze, dnd::set_snooze),
-    method!("dnd.teamInfo", T2, &["dnd:read"], dnd::TeamInfo, dnd::team_info),
-    method!("emoji.list", T2, &["emoji:read"], args::Nothing, emoji::list),
-    method!(
-        "files.completeUploadExternal",
-        T4,
-        FILES_WRITE,
-        files::Complete,
-        files::complete_upload_external
-    ),
-    method!("files.delete", T3, FILES_WRITE, files::Id, files::delete),
-    method!("files.getUploadURLExternal", T4, FILES_WRITE, files::Reserve, files::get_upload_url_external),
-    method!("files.info", T4, &["files:read"], files::Info, files::info),
-    method!("files.list", T3, &["files:read"], files::List, files::list),
-    method!("files.revokePublicURL", T3, FILES_WRITE, files::Id, files::revoke_public_url),
-    method!("files.sharedPublicURL", T3, FILES_WRITE, files::Id, files::shared_public_url),
-    method!("files.upload", T2, FILES_WRITE, files::Upload, files::upload),
-    method!("im.open", T3, &["im:write"], membership::OpenIm, membership::open_im),
-    method!("inbox.counts", T4, HISTORY, inbox::Counts, inbox::counts),
-    open!("oauth.v2.access", token_exchange::Access, |context, args| {
-        Box::pin(token_exchange::v2_access(context, args))
-    }),
-    method!("pins.add", T2, &["pins:write"], pins::Add, pins::add),
-    method!("pins.list", T2, &["pins:read"], pins::List, pins::list),
-    method!("pins.remove", T2, &["pins:write"], pins::Remove, pins::remove),
-    method!("reactions.add", T3, &["reactions:write"], reactions::Change, reactions::add),
-    method!("reactions.get", T3, &["reactions:read"], reactions::Get, reactions::get),
-    method!("reactions.list", T2, &["reactions:read"], reactions::List, reactions::list),
-    method!("reactions.remove", T2, &["reactions:write"], reactions::Change, reactions::remove),
-    method!("reminders.add", T2, &["reminders:write"], reminders::Add, reminders::add),
-    method!("reminders.complete", T2, &["reminders:write"], reminders::Id, reminders::complete),
-    method!("reminders.delete", T2, &["reminders:write"], reminders::Id, reminders::delete),
-    method!("reminders.info", T2, &["reminders:read"], reminders::Id, reminders::info),
-    method!("reminders.list", T2, &["reminders:read"], args::Cursor, reminders::list),
-    method!("rtm.connect", T1, &["rtm:stream"], account::Connect, account::rtm_connect),
-    method!("rtm.start", T1, &["rtm:stream"], rtm_start::Start, rtm_start::start),
-    method!("search.all", T2, &["search:read"], search::Messages, search::all),
-    method!("search.files", T2, &["search:read"], search::Find, search::files),
-    method!("search.messages", T2, &["search:read"], search::Messages, search::messages),
-    method!("stars.add", T2, &["stars:write"], stars::Add, stars::add),
-    method!("stars.list", T3, &["stars:read"], stars::List, stars::list),
-    method!("stars.remove", T2, &["stars:write"], args::Item, stars::remove),
-    method!("subscriptions.thread.add", T3, HISTORY, threads::Follow, threads::add),
-    method!("subscriptions.thread.list", T4, HISTORY, inbox::Threads, inbox::threads),
-    method!("subscriptions.thread.mark", T3, HISTORY, threads::Mark, threads::mark),
-    method!("subscriptions.thread.markAll", T2, HISTORY, inbox::UpTo, inbox::mark_threads),
-    method!("subscriptions.thread.remove", T3, HISTORY, threads::Follow, threads::remove),
-    method!("team.info", T3, &["team:read"], account::TeamInfo, account::team_info),
-    method!("team.profile.get", T3, PROFILE, args::Nothing, account::team_profile_get),
-    method!("usergroups.create", T2, USERGROUPS_WRITE, usergroups::Create, usergroups::create),
-    method!("usergroups.disable", T2, USERGROUPS_WRITE, usergroups::Switch, usergroups::disable),
-    method!("usergroups.enable", T2, USERGROUPS_WRITE, usergroups::Switch, usergroups::enable),
-    method!("usergroups.list", T2, &["usergroups:read"], usergroups::List, usergroups::list),
-    method!("usergroups.update", T2, USERGROUPS_WRITE, usergroups::Update, usergroups::update),
-    method!("usergroups.users.list", T2, &["usergroups:read"], usergroups::Users, usergroups::users_list),
-    method!("usergroups.users.update", T2, USERGROUPS_WRITE, usergroups::SetUsers, usergroups::users_update),
-    method!("users.conversations", T2, READ, conversations::OfUser, conversations::of_user),
-    method!("users.deletePhoto", T2, &["users.profile:write"], args::Nothing, photo::delete),
-    method!("users.getPresence", T3, &["users:read"], args::User, presence::get),
-    method!("users.identity", T3, &["identity.basic", "users:read"], args::Nothing, users::identity),
-    method!("users.info", T4, &["users:read"], users::Info, users::info),
-    method!("users.list", T2, &["users:read"], users::List, users::list),
-    method!("users.lookupByEmail", T3, &["users:read.email"], users::Email, users::lookup_by_email),
-    method!("users.prefs.get", T3, PROFILE, args::Nothing, prefs::get),
-    method!("users.prefs.set", T3, &["users.profile:write"], prefs::Set, prefs::set),
-    method!("users.profile.get", T4, PROFILE, args::User, users::profile_get),
-    method!("users.profile.set", T3, &["users.profile:write"], profile::Set, profile::set),
-    method!("users.setActive", T2, &["users:write"], args::Nothing, users::set_active),
-    method!("users.setPhoto", T2, &["users.profile:write"], photo::Set, photo::set),
-    method!("users.setPresence", T2, &["users:write"], presence::Set, presence::set),
-    method!("views.close", T4, CHAT, view::Id, view::close),
-    method!("views.open", T4, &[], view::Open, view::open),
-    method!("views.publish", T4, &[], view::Publish, view::publish),
-    method!("views.push", T4, &[], view::Open, view::push),
-    method!("views.submit", T4, CHAT, view::Submit, view::submit),
-    method!("views.update", T4, &[], view::Update, view::update),
+    method::<inbox::Items>("activity.list", T4, HISTORY, |call| Box::pin(inbox::activity(call))),
+    method::<inbox::Mark>("activity.mark", T4, HISTORY, |call| Box::pin(inbox::mark_activity(call))),
+    method::<admin::Page>("admin.apps.approved.list", T2, &["admin.apps:read"],
+        |call| checked(call, lists::apps(call))),
+    method::<admin::App>("admin.apps.uninstall", T2, &["admin.apps:write"],
+        |call| checked(call, commands::uninstall(call))),
+    method::<admin::Channel>("admin.conversations.archive", T2, &["admin.conversations:write"],
+        |call| checked(call, commands::on_channel(call, "channel.archive"))),
+    method::<admin::Channel>("admin.conversations.convertToPrivate", T2, &["admin.conversations:write"],
+        |call| checked(call, commands::on_channel(call, "channel.make_private"))),
+    method::<channels::Create>("admin.conversations.create", T2, &["admin.conversations:write"],
+        |call| checked(call, channels::create(call))),
+    method::<admin::Channel>("admin.conversations.delete", T2, &["admin.conversations:write"],
+        |call| checked(call, channels::delete(call))),
+    method::<admin::Channel>("admin.conversations.getConversationPrefs", T2, &["admin.conversations:read"],
+        |call| checked(call, channels::get_prefs(call))),
+    method::<channels::Invite>("admin.conversations.invite", T2, &["admin.conversations:write"],
+        |call| checked(call, channels::invite(call))),
+    method::<admin::Rename>("admin.conversations.rename", T2, &["admin.conversations:write"],
+        |call| checked(call, commands::rename_channel(call))),
+    method::<channels::Search>("admin.conversations.search", T2, &["admin.conversations:read"],
+        |call| checked(call, channels::search(call))),
+    method::<channels::Prefs>("admin.conversations.setConversationPrefs", T2, &["admin.conversations:write"],
+        |call| checked(call, channels::set_prefs(call))),
+    method::<admin::Channel>("admin.conversations.unarchive", T2, &["admin.conversations:write"],
+        |call| checked(call, commands::on_channel(call, "channel.unarchive"))),
+    method::<admin::Emoji>("admin.emoji.add", T2, &["admin.teams:write"],
+        |call| checked(call, commands::add_emoji(call))),
+    method::<admin::Alias>("admin.emoji.addAlias", T2, &["admin.teams:write"],
+        |call| checked(call, commands::add_alias(call))),
+    method::<admin::Page>("admin.emoji.list", T2, &["admin.teams:read"], |call| checked(call, lists::emoji(call))),
+    method::<admin::Name>("admin.emoji.remove", T2, &["admin.teams:write"],
+        |call| checked(call, commands::on_name(call, "emoji.remove"))),
+    method::<admin::NewName>("admin.emoji.rename", T2, &["admin.teams:write"],
+        |call| checked(call, commands::rename_emoji(call))),
+    method::<admin::Page>("admin.teams.admins.list", T2, &["admin.teams:read"],
+        |call| checked(call, people::admins(call))),
+    method::<args::Nothing>("admin.teams.list", T2, &["admin.teams:read"], |call| checked(call, lists::teams(call))),
+    method::<admin::Page>("admin.teams.owners.list", T2, &["admin.teams:read"],
+        |call| checked(call, people::owners(call))),
+    method::<args::Nothing>("admin.teams.settings.info", T2, &["admin.teams:read"],
+        |call| checked(call, lists::team(call))),
+    method::<admin::Name>("admin.teams.settings.setName", T2, &["admin.teams:write"],
+        |call| checked(call, commands::on_name(call, "workspace.rename"))),
+    method::<admin::GroupChannels>("admin.usergroups.addChannels", T2, &["admin.usergroups:write"],
+        |call| checked(call, commands::on_group(call, "usergroup.add"))),
+    method::<admin::Group>("admin.usergroups.listChannels", T2, &["admin.usergroups:read"],
+        |call| checked(call, lists::group_channels(call))),
+    method::<admin::GroupChannels>("admin.usergroups.removeChannels", T2, &["admin.usergroups:write"],
+        |call| checked(call, commands::on_group(call, "usergroup.remove"))),
+    method::<people::Assign>("admin.users.assign", T2, &["admin.users:write"],
+        |call| checked(call, people::assign(call))),
+    method::<people::Invite>("admin.users.invite", T2, &["admin.users:write"],
+        |call| checked(call, people::invite(call))),
+    method::<people::List>("admin.users.list", T2, &["admin.users:read"], |call| checked(call, people::list(call))),
+    method::<admin::User>("admin.users.remove", T2, &["admin.users:write"],
+        |call| checked(call, commands::deactivate(call))),
+    method::<people::Session>("admin.users.session.invalidate", T2, &["admin.users:write"],
+        |call| checked(call, people::end_session(call))),
+    method::<people::Sessions>("admin.users.session.list", T2, &["admin.users:read"],
+        |call| checked(call, people::sessions(call))),
+    method::<people::Reset>("admin.users.session.reset", T2, &["admin.users:write"],
+        |call| checked(call, people::reset(call))),
+    method::<people::ResetBulk>("admin.users.session.resetBulk", T2, &["admin.users:write"],
+        |call| checked(call, people::reset_bulk(call))),
+    method::<admin::User>("admin.users.setAdmin", T2, &["admin.users:write"],
+        |call| checked(call, commands::set_role(call, "admin"))),
+    method::<admin::User>("admin.users.setOwner", T2, &["admin.users:write"],
+        |call| checked(call, commands::set_role(call, "owner"))),
+    method::<admin::User>("admin.users.setRegular", T2, &["admin.users:write"],
+        |call| checked(call, commands::set_role(call, "member"))),
+    method::<session::Rename>("agents.sessions.rename", T3, CHAT, |call| Box::pin(session::rename(call))),
+    method::<session::SetStatus>("agents.sessions.setStatus", Special, CHAT,
+        |call| Box::pin(session::set_status(call))),
+    open::<actors_api::ApiTest>("api.test", |_, args| Box::pin(async { actors_api::api_test(args) })),
+    method::<shortcut::Run>("apps.actions.v2.execute", T4, CHAT, |call| Box::pin(shortcut::run(call))),
+    for_apps::<args::Nothing>("apps.connections.open", T1, &["connections:write"],
+        |call| Box::pin(apps::connections_open(call))),
+    method::<home::Open>("apps.home.dispatchOpenEvent", T4, CHAT, |call| Box::pin(home::open(call))),
+    method::<uninstall::Client>("apps.uninstall", T1, &[], |call| Box::pin(uninstall::uninstall(call))),
+    method::<assistant::Status>("assistant.threads.setStatus", Special, ASSISTANT,
+        |call| Box::pin(assistant::set_status(call))),
+    method::<assistant::Prompts>("assistant.threads.setSuggestedPrompts", T3, ASSISTANT,
+        |call| Box::pin(assistant::set_suggested_prompts(call))),
+    method::<assistant::Title>("assistant.threads.setTitle", T3, ASSISTANT,
+        |call| Box::pin(assistant::set_title(call))),
+    for_apps::<account::Revoke>("auth.revoke", T3, &[], |call| Box::pin(account::auth_revoke(call))),
+    for_apps::<account::Teams>("auth.teams.list", T2, &[], |call| Box::pin(account::auth_teams_list(call))),
+    for_apps::<args::Nothing>("auth.test", Special, &[], |call| Box::pin(account::auth_test(call))),
+    method::<block_actions::Actions>("blocks.actions", T4, CHAT, |call| Box::pin(block_actions::actions(call))),
+    method::<options::Suggest>("blocks.suggestions", T4, CHAT, |call| Box::pin(options::suggest(call))),
+    method::<bookmarks::Add>("bookmarks.add", T2, &["bookmarks:write"], |call| Box::pin(bookmarks::add(call))),
+    method::<bookmarks::Edit>("bookmarks.edit", T2, &["bookmarks:write"], |call| Box::pin(bookmarks::edit(call))),
+    method::<bookmarks::List>("bookmarks.list", T3, &["bookmarks:read"], |call| Box::pin(bookmarks::list(call))),
+    method::<bookmarks::Target>("bookmarks.remove", T2, &["bookmarks:write"], |call| Box::pin(bookmarks::remove(call))),
+    method::<users::Bot>("bots.info", T3, &["users:read"], |call| Box::pin(users::bots_info(call))),
+    method::<calls::Add>("calls.add", T2, CALLS_WRITE, |call| Box::pin(calls::add(call))),
+    method::<calls::End>("calls.end", T2, CALLS_WRITE, |call| Box::pin(calls::end(call))),
+    method::<calls::Id>("calls.info", T2, CALLS_READ, |call| Box::pin(calls::info(call))),
+    method::<calls::People>("calls.participants.add", T2, CALLS_WRITE, |call| Box::pin(calls::add_participants(call))),
+    method::<calls::People>("calls.participants.remove", T2, CALLS_WRITE,
+        |call| Box::pin(calls::remove_participants(call))),
+    method::<args::Channel>("calls.start", T2, CHAT, |call| Box::pin(calls::start(call))),
+    method::<calls::Update>("calls.update", T2, CALLS_WRITE, |call| Box::pin(calls::update(call))),
+    method::<stream::Append>("chat.appendStream", T4, CHAT, |call| Box::pin(stream::append(call))),
+    method::<attachment_actions::Act>("chat.attachmentAction", T4, CHAT,
+        |call| Box::pin(attachment_actions::act(call))),
+    method::<attachment_actions::Act>("chat.attachmentSuggestion", T4, CHAT,
+        |call| Box::pin(attachment_actions::suggest(call))),
+    method::<interaction::Slash>("chat.command", T4, CHAT, |call| Box::pin(interaction::command(call))),
+    method::<args::Message>("chat.delete", T3, CHAT, |call| Box::pin(chat::delete(call))),
+    method::<scheduled::Delete>("chat.deleteScheduledMessage", T3, CHAT, |call| Box::pin(scheduled::delete(call))),
+    method::<chat::Permalink>("chat.getPermalink", Special, &[], |call| Box::pin(chat::get_permalink(call))),
+    method::<chat::Me>("chat.meMessage", T3, CHAT, |call| Box::pin(chat::me_message(call))),
+    method::<chat::Ephemeral>("chat.postEphemeral", T4, CHAT, |call| Box::pin(chat::post_ephemeral(call))),
+    method::<chat::Post>("chat.postMessage", Special, CHAT, |call| Box::pin(chat::post_message(call))),
+    method::<scheduled::Schedule>("chat.scheduleMessage", T3, CHAT, |call| Box::pin(scheduled::schedule(call))),
+    method::<scheduled::List>("chat.scheduledMessages.list", T3, CHAT, |call| Box::pin(scheduled::list(call))),
+    method::<stream::Start>("chat.startStream", T2, CHAT, |call| Box::pin(stream::start(call))),
+    method::<stream::Stop>("chat.stopStream", T2, CHAT, |call| Box::pin(stream::stop(call))),
+    method::<chat::unfurl::Unfurl>("chat.unfurl", T3, &["links:write"], |call| Box::pin(chat::unfurl(call))),
+    method::<chat::Update>("chat.update", T3, CHAT, |call| Box::pin(chat::update(call))),
+    method::<agent::ChangeContext>("client.agentContext", T4, CHAT, |call| Box::pin(agent::change_context(call))),
+    method::<assistant::Place>("client.agentStop", T3, CHAT, |call| Box::pin(session::stop(call))),
+    method::<assistant::Threads>("client.agentThreads", T4, HISTORY, |call| Box::pin(assistant::threads(call))),
+    method::<args::Nothing>("client.appCommands", T3, &[], |call| Box::pin(shortcut::list(call))),
+    method::<args::Channel>("conversations.archive", T2, MANAGE, |call| Box::pin(changes::archive(call))),
+    method::<args::Channel>("conversations.close", T2, OPEN, |call| Box::pin(membership::close(call))),
+    method::<read_state::Counts>("conversations.counts", T4, READ, |call| Box::pin(read_state::counts(call))),
+    method::<membership::Create>("conversations.create", T2, MANAGE, |call| Box::pin(membership::create(call))),
+    method::<history::History>("conversations.history", T3, HISTORY, |call| Box::pin(history::history(call))),
+    method::<conversations::Info>("conversations.info", T3, READ, |call| Box::pin(conversations::info(call))),
+    method::<membership::Invite>("conversations.invite", T3, INVITE, |call| Box::pin(membership::invite(call))),
+    method::<args::Channel>("conversations.join", T3, JOIN, |call| Box::pin(membership::join(call))),
+    method::<changes::Kick>("conversations.kick", T3, MANAGE, |call| Box::pin(changes::kick(call))),
+    method::<args::Channel>("conversations.leave", T3, WRITE, |call| Box::pin(membership::leave(call))),
+    method::<conversations::List>("conversations.list", T2, READ, |call| Box::pin(conversations::list(call))),
+    method::<membership::Mark>("conversations.mark", T3, WRITE, |call| Box::pin(membership::mark(call))),
+    method::<read_state::MarkAll>("conversations.markAll", T2, WRITE, |call| Box::pin(read_state::mark_all(call))),
+    method::<read_state::MarkUnread>("conversations.markUnread", T4, WRITE,
+        |call| Box::pin(read_state::mark_unread(call))),
+    method::<conversations::Members>("conversations.members", T4, READ, |call| Box::pin(conversations::members(call))),
+    method::<membership::Open>("conversations.open", T3, OPEN, |call| Box::pin(membership::open(call))),
+    method::<args::Channel>("conversations.receipts", T4, HISTORY, |call| Box::pin(read_state::receipts(call))),
+    method::<changes::Rename>("conversations.rename", T2, MANAGE, |call| Box::pin(changes::rename(call))),
+    method::<history::Replies>("conversations.replies", T3, HISTORY, |call| Box::pin(history::replies(call))),
+    method::<changes::Purpose>("conversations.setPurpose", T2, TOPIC, |call| Box::pin(changes::set_purpose(call))),
+    method::<changes::Topic>("conversations.setTopic", T2, TOPIC, |call| Box::pin(changes::set_topic(call))),
+    method::<args::Channel>("conversations.unarchive", T2, MANAGE, |call| Box::pin(changes::unarchive(call))),
+    method::<args::Nothing>("dnd.endDnd", T2, &["dnd:write"], |call| Box::pin(dnd::end_dnd(call))),
+    method::<args::Nothing>("dnd.endSnooze", T2, &["dnd:write"], |call| Box::pin(dnd::end_snooze(call))),
+    method::<args::User>("dnd.info", T3, &["dnd:read"], |call| Box::pin(dnd::info(call))),
+    method::<dnd::SetSnooze>("dnd.setSnooze", T2, &["dnd:write"], |call| Box::pin(dnd::set_snooze(call))),
+    method::<dnd::TeamInfo>("dnd.teamInfo", T2, &["dnd:read"], |call| Box::pin(dnd::team_info(call))),
+    method::<args::Nothing>("emoji.list", T2, &["emoji:read"], |call| Box::pin(emoji::list(call))),
+    method::<files::Complete>("files.completeUploadExternal", T4, FILES_WRITE,
+        |call| Box::pin(files::complete_upload_external(call))),
+    method::<files::Id>("files.delete", T3, FILES_WRITE, |call| Box::pin(files::delete(call))),
+    method::<files::Reserve>("files.getUploadURLExternal", T4, FILES_WRITE,
+        |call| Box::pin(files::get_upload_url_external(call))),
+    method::<files::Id>("files.info", T4, &["files:read"], |call| Box::pin(files::info(call))),
+    method::<files::List>("files.list", T3, &["files:read"], |call| Box::pin(files::list(call))),
+    method::<files::Id>("files.revokePublicURL", T3, FILES_WRITE, |call| Box::pin(files::revoke_public_url(call))),
+    method::<files::Id>("files.sharedPublicURL", T3, FILES_WRITE, |call| Box::pin(files::shared_public_url(call))),
+    method::<files::Upload>("files.upload", T2, FILES_WRITE, |call| Box::pin(files::upload(call))),
+    method::<membership::OpenIm>("im.open", T3, &["im:write"], |call| Box::pin(membership::open_im(call))),
+    method::<inbox::Counts>("inbox.counts", T4, HISTORY, |call| Box::pin(inbox::counts(call))),
+    open::<token_exchange::Access>("oauth.v2.access",
+        |context, args| Box::pin(token_exchange::v2_access(context, args))),
+    method::<pins::Add>("pins.add", T2, &["pins:write"], |call| Box::pin(pins::add(call))),
+    method::<pins::List>("pins.list", T2, &["pins:read"], |call| Box::pin(pins::list(call))),
+    method::<pins::Remove>("pins.remove", T2, &["pins:write"], |call| Box::pin(pins::remove(call))),
+    method::<reactions::Change>("reactions.add", T3, &["reactions:write"], |call| Box::pin(reactions::add(call))),
+    method::<reactions::Get>("reactions.get", T3, &["reactions:read"], |call| Box::pin(reactions::get(call))),
+    method::<reactions::List>("reactions.list", T2, &["reactions:read"], |call| Box::pin(reactions::list(call))),
+    method::<reactions::Change>("reactions.remove", T2, &["reactions:write"], |call| Box::pin(reactions::remove(call))),
+    method::<reminders::Add>("reminders.add", T2, &["reminders:write"], |call| Box::pin(reminders::add(call))),
+    method::<reminders::Id>("reminders.complete", T2, &["reminders:write"], |call| Box::pin(reminders::complete(call))),
+    method::<reminders::Id>("reminders.delete", T2, &["reminders:write"], |call| Box::pin(reminders::delete(call))),
+    method::<reminders::Id>("reminders.info", T2, &["reminders:read"], |call| Box::pin(reminders::info(call))),
+    method::<args::Cursor>("reminders.list", T2, &["reminders:read"], |call| Box::pin(reminders::list(call))),
+    method::<account::Connect>("rtm.connect", T1, &["rtm:stream"], |call| Box::pin(account::rtm_connect(call))),
+    method::<rtm_start::Start>("rtm.start", T1, &["rtm:stream"], |call| Box::pin(rtm_start::start(call))),
+    method::<search::Messages>("search.all", T2, &["search:read"], |call| Box::pin(search::all(call))),
+    method::<search::Find>("search.files", T2, &["search:read"], |call| Box::pin(search::files(call))),
+    method::<search::Messages>("search.messages", T2, &["search:read"], |call| Box::pin(search::messages(call))),
+    method::<stars::Add>("stars.add", T2, &["stars:write"], |call| Box::pin(stars::add(call))),
+    method::<stars::List>("stars.list", T3, &["stars:read"], |call| Box::pin(stars::list(call))),
+    method::<args::Item>("stars.remove", T2, &["stars:write"], |call| Box::pin(stars::remove(call))),
+    method::<threads::Follow>("subscriptions.thread.add", T3, HISTORY, |call| Box::pin(threads::add(call))),
+    method::<inbox::Threads>("subscriptions.thread.list", T4, HISTORY, |call| Box::pin(inbox::threads(call))),
+    method::<threads::Mark>("subscriptions.thread.mark", T3, HISTORY, |call| Box::pin(threads::mark(call))),
+    method::<inbox::UpTo>("subscriptions.thread.markAll", T2, HISTORY, |call| Box::pin(inbox::mark_threads(call))),
+    method::<threads::Follow>("subscriptions.thread.remove", T3, HISTORY, |call| Box::pin(threads::remove(call))),
+    method::<account::TeamInfo>("team.info", T3, &["team:read"], |call| Box::pin(account::team_info(call))),
+    method::<args::Nothing>("team.profile.get", T3, PROFILE, |call| Box::pin(account::team_profile_get(call))),
+    method::<usergroups::Create>("usergroups.create", T2, USERGROUPS_WRITE, |call| Box::pin(usergroups::create(call))),
+    method::<usergroups::Switch>("usergroups.disable", T2, USERGROUPS_WRITE,
+        |call| Box::pin(usergroups::disable(call))),
+    method::<usergroups::Switch>("usergroups.enable", T2, USERGROUPS_WRITE, |call| Box::pin(usergroups::enable(call))),
+    method::<usergroups::List>("usergroups.list", T2, &["usergroups:read"], |call| Box::pin(usergroups::list(call))),
+    method::<usergroups::Update>("usergroups.update", T2, USERGROUPS_WRITE, |call| Box::pin(usergroups::update(call))),
+    method::<usergroups::Users>("usergroups.users.list", T2, &["usergroups:read"],
+        |call| Box::pin(usergroups::users_list(call))),
+    method::<usergroups::SetUsers>("usergroups.users.update", T2, USERGROUPS_WRITE,
+        |call| Box::pin(usergroups::users_update(call))),
+    method::<conversations::OfUser>("users.conversations", T2, READ, |call| Box::pin(conversations::of_user(call))),
+    method::<args::Nothing>("users.deletePhoto", T2, &["users.profile:write"], |call| Box::pin(photo::delete(call))),
+    method::<args::User>("users.getPresence", T3, &["users:read"], |call| Box::pin(presence::get(call))),
+    method::<args::Nothing>("users.identity", T3, &["identity.basic", "users:read"],
+        |call| Box::pin(users::identity(call))),
+    method::<users::Info>("users.info", T4, &["users:read"], |call| Box::pin(users::info(call))),
+    method::<users::List>("users.list", T2, &["users:read"], |call| Box::pin(users::list(call))),
+    method::<users::Email>("users.lookupByEmail", T3, &["users:read.email"],
+        |call| Box::pin(users::lookup_by_email(call))),
+    method::<args::Nothing>("users.prefs.get", T3, PROFILE, |call| Box::pin(prefs::get(call))),
+    method::<prefs::Set>("users.prefs.set", T3, &["users.profile:write"], |call| Box::pin(prefs::set(call))),
+    method::<args::User>("users.profile.get", T4, PROFILE, |call| Box::pin(users::profile_get(call))),
+    method::<profile::Set>("users.profile.set", T3, &["users.profile:write"], |call| Box::pin(profile::set(call))),
+    method::<args::Nothing>("users.setActive", T2, &["users:write"], |call| Box::pin(users::set_active(call))),
+    method::<photo::Set>("users.setPhoto", T2, &["users.profile:write"], |call| Box::pin(photo::set(call))),
+    method::<presence::Set>("users.setPresence", T2, &["users:write"], |call| Box::pin(presence::set(call))),
+    method::<view::Id>("views.close", T4, CHAT, |call| Box::pin(view::close(call))),
+    method::<view::Open>("views.open", T4, &[], |call| Box::pin(view::open(call))),
+    method::<view::Publish>("views.publish", T4, &[], |call| Box::pin(view::publish(call))),
+    method::<view::Open>("views.push", T4, &[], |call| Box::pin(view::push(call))),
+    method::<view::Submit>("views.submit", T4, CHAT, |call| Box::pin(view::submit(call))),
+    method::<view::Update>("views.update", T4, &[], |call| Box::pin(view::update(call))),
 ];
 
 /// Returns the method with this name.

@@ -11,9 +11,10 @@ use serde_json::json;
 
 /// Returns those of `users` who are not members of `channel`. The cost does not depend on the channel's size.
 pub(crate) async fn list(call: &Call) -> ApiResult {
-    let conversation = access::visible_channel(call).await?;
+    let args = args::AbsentMembers::parse(&call.args);
+    let conversation = access::channel(call, args.channel.get()?).await?;
     access::require_readable(call, &conversation)?;
-    let named = args::AbsentMembers(&call.args).users()?;
+    let named = args.users.read()?;
     if named.len() > MENTIONS_MAX {
         return Err(Failure::argument("users", &format!("must have at most {MENTIONS_MAX} entries")));
     }

@@ -57,7 +57,8 @@ impl Draft {
 
 /// Returns all drafts, or only the one that `id` names.
 pub(crate) async fn list(call: &Call) -> ApiResult {
-    let drafts = match args::ListDrafts(&call.args).id() {
+    let args = args::ListDrafts::parse(&call.args);
+    let drafts = match args.id {
         Some(id) => vec![read(call, &item_id(&id)?).await?],
         None => all(call).await?,
     };
@@ -66,11 +67,11 @@ pub(crate) async fn list(call: &Call) -> ApiResult {
 
 /// Replaces a draft if it still has this `version`. In either case, returns the draft that is stored now.
 pub(crate) async fn save(call: &Call) -> ApiResult {
-    let args = args::SaveDraft(&call.args);
-    let id = item_id(&args.id()?)?;
-    let version = args.version()?.parse();
+    let args = args::SaveDraft::parse(&call.args);
+    let id = item_id(args.id.get()?)?;
+    let version = args.version.get()?.parse();
     let version = version.map_err(|_| Failure::argument("version", "must be a whole number"))?;
-    let text = json!(Written { content: args.content(), saves: args.saves()? }).to_string();
+    let text = json!(Written { content: args.content, saves: args.saves.read()? }).to_string();
     if text.len() > DRAFT_BYTES_MAX {
         return Err(Failure::named("draft_too_long"));
     }

@@ -71,9 +71,10 @@ pub(crate) fn without_name(recipient: &str) -> &str {
 
 /// Mails a verification link. Only its holder learns whether another account has the address.
 pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
+    let args = args::Email::parse(&call.args);
     let (context, person) = (&call.context, sessions::caller(call));
     require_mail(context)?;
-    let address = checked(&args::Email(&call.args).email())?;
+    let address = checked(&args.email)?;
     accounts.confirm_password(call).await?;
     allowance::take(context, person, VERIFICATIONS).await?;
     let secret = auth::secret::<SECRET_BYTES>(context);
@@ -97,8 +98,9 @@ pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
 
 /// Makes the pending address the caller's own, and tells the old one.
 pub(crate) async fn confirm(call: &Call) -> ApiResult {
+    let args = args::Code::parse(&call.args);
     let (context, person) = (&call.context, sessions::caller(call));
-    let code = args::Code(&call.args).code();
+    let code = args.code;
     let hash = auth::hash(code.rsplit('-').next().unwrap_or_default());
     let wanted = pending(context, person).read::<Pending>("").await?.filter(|wanted| wanted.hash == hash);
     let address = &*wanted.ok_or_else(|| Failure::named("invalid_verification"))?.email;

@@ -28,7 +28,8 @@ struct Target {
 
 /// Returns a target for each `CHANNEL/MICROSECONDS` of `links`. One that is missing or hidden is null.
 pub(crate) async fn locate(call: &Call) -> ApiResult {
-    let links = args::ImportedLinks(&call.args).links()?;
+    let args = args::ImportedLinks::parse(&call.args);
+    let links = args.links.read()?;
     if links.len() > LINKS_MAX {
         return Err(Failure::argument("links", &format!("must have at most {LINKS_MAX} entries")));
     }

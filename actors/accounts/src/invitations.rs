@@ -347,9 +347,10 @@ pub(crate) async fn call(call: &Call, action: &str) -> ApiResult {
     let (context, workspace, me) = (&call.context, call.workspace(), Some(&call.me));
     match action {
         "invitations/create" => {
-            let args = args::Invite(&call.args);
-            let details = Details { email: args.email(), channels: args.channels()?, ..Details::default() };
-            let created = issue(context, workspace, me, details, args.note(), None).await?;
+            let args = args::Invite::parse(&call.args);
+            let details =
+                Details { email: args.email, channels: args.channels.read()?, ..Details::default() };
+            let created = issue(context, workspace, me, details, args.note, None).await?;
             // Only an invitation that was made is recorded, and only one that was recorded stays.
             if let Err(failure) = audit(context, sessions::caller(call), "invitation.create", json!({})).await
             {
@@ -359,7 +360,7 @@ pub(crate) async fn call(call: &Call, action: &str) -> ApiResult {
             Ok(json::object(json!(created)))
         }
         "invitations/list" => list(context, workspace, me).await,
-        "invitations/revoke" => revoke(context, workspace, me, &args::Id(&call.args).id()).await,
+        "invitations/revoke" => revoke(context, workspace, me, &args::Id::parse(&call.args).id).await,
         _ => Err(Failure::named("not_found")),
     }
 }

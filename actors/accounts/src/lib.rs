@@ -161,7 +161,8 @@ impl Accounts {
 
     /// Checks the argument `current` before a sensitive change, unless the caller has no password or may reset it.
     pub async fn confirm_password(&self, call: &Call) -> Result<(), Failure> {
-        Box::pin(passwords::confirm(self, call, &[args::Passwords(&call.args).current()])).await
+        let args = args::Passwords::parse(&call.args);
+        Box::pin(passwords::confirm(self, call, &[args.current])).await
     }
 
     /// Counts an anonymous request like a wrong password for `name`, or fails with `ratelimited`.

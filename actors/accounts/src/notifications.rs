@@ -14,16 +14,15 @@ pub(crate) const PREFIX: &str = "notifications/";
 
 /// Handles one call.
 pub(crate) async fn call(call: &Call, action: &str) -> ApiResult {
+    let args = args::Subscription::parse(&call.args);
     let (context, login) = (&call.context, &call.me.login);
-    let args = args::Subscription(&call.args);
     match action.trim_start_matches(PREFIX) {
         "info" => return Box::pin(info(call)).await,
         "thread" => return Box::pin(thread(call)).await,
         "subscribe" => {
-            let (endpoint, public_key, auth) = (args.endpoint(), args.p256dh(), args.auth());
-            devices::subscribe(context, login, &endpoint, &public_key, &auth).await?;
+            devices::subscribe(context, login, &args.endpoint, &args.p256dh, &args.auth).await?;
         }
-        "unsubscribe" => devices::unsubscribe(context, login, &args.endpoint()).await?,
+        "unsubscribe" => devices::unsubscribe(context, login, &args.endpoint).await?,
         _ => return Err(Failure::named("not_found")),
     }
     Ok(Object::new())
@@ -47,9 +46,14 @@ async fn info(call: &Call) -> ApiResult {
 }
 
 /// Returns the caller's read position in a thread that has unread replies.
-async fn unread_after(call: &Call, channel: &str, thread_us: Micros) -> Result<Option<Micros>, Failure> {
+async fn unread_after(
+    call: &Call,
+    args: &args::Thread<'_>,
+    channel: &str,
+    thread_us: Micros,
+) -> Result<Option<Micros>, Failure> {
     // Every member's client may ask about a thread when it gets a reply. Only one that opens it needs the inbox.
-    if !args::Thread(&call.args).with_unread()? {
+    if !args.with_unread.get()? {
         return Ok(None);
     }
     let mut inbox = Inbox::open_cached(&call.context, &call.me.login).await?;
@@ -62,10 +66,11 @@ async fn unread_after(call: &Call, channel: &str, thread_us: Micros) -> Result<O
 
 /// Returns whether the caller follows a thread, and where its unread replies start.
 async fn thread(call: &Call) -> ApiResult {
-    let conversation = access::visible_channel(call).await?;
+    let args = args::Thread::parse(&call.args);
+    let conversation = access::channel(call, args.channel.get()?).await?;
     access::require_readable(call, &conversation)?;
-    let thread_us = args::Thread(&call.args).thread_ts()?.unwrap_or(0);
+    let thread_us = args.thread_ts.get("thread_not_found")?.unwrap_or(0);
     let followers = threads::followers(&call.context, &call.log(&conversation.id), thread_us).await?;
-    let after = unread_after(call, conversation.id.as_str(), thread_us).await?.map(ts::format);
+    let after = unread_after(call, &args, conversation.id.as_str(), thread_us).await?.map(ts::format);
     Ok(json::object(json!({ "following": followers.contains(call.user()), "unread_after": after })))
 }

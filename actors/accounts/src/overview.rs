@@ -84,7 +84,8 @@ pub async fn workspaces(context: &Context, keys: &[SessionKey], channel: &str) -
 
 /// Returns whether the caller has an unread conversation, or null if nothing has changed since `version`.
 pub(crate) async fn unread(call: &Call) -> ApiResult {
-    let known = args::Unread(&call.args).version();
+    let args = args::Unread::parse(&call.args);
+    let known = args.version;
     let sign = unread_sign::read(&call.context, &call.me.login, &known).await?;
     Ok(json::object(json!({ "version": sign.version, "has_unread": sign.has_unread })))
 }

@@ -147,11 +147,12 @@ pub(crate) async fn confirm(accounts: &Accounts, call: &Call, candidates: &[Stri
 
 /// Sets or changes the caller's password, and ends the caller's links and other sessions.
 pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
+    let args = args::Passwords::parse(&call.args);
     let (context, person) = (&call.context, sessions::caller(call));
-    let new = args::Passwords(&call.args).password();
+    let new = args.password;
     check_length(&new)?;
     // A load balancer may repeat a change that has taken effect. The new password is then the current one.
-    confirm(accounts, call, &[args::Passwords(&call.args).current(), new.clone()]).await?;
+    confirm(accounts, call, &[args.current, new.clone()]).await?;
     let had_password = exists(context, person.0, person.1).await?;
     let hash = accounts.hasher.admit()?.hash(&context.host, &new).await?;
     audit(context, person, "user.set_password", serde_json::json!({})).await?;

@@ -16,8 +16,9 @@ const APPS_MAX: usize = 1000;
 
 /// Lists the active users whose handles follow `after`, or with `apps` the active bots.
 pub(crate) async fn list(call: &Call) -> ApiResult {
-    let after = args::People(&call.args).after();
-    let only_apps = args::People(&call.args).apps()?;
+    let args = args::People::parse(&call.args);
+    let after = args.after;
+    let only_apps = args.apps.get()?;
     let snapshot = edge_cache::current(&call.context, call.workspace()).await?;
     Ok(snapshot.read(|directory| {
         let (users, next) = if only_apps {

@@ -247,7 +247,8 @@ pub(crate) async fn list(call: &Call) -> ApiResult {
 
 /// Ends one of the caller's sessions.
 pub(crate) async fn revoke(call: &Call) -> ApiResult {
-    let id = args::Id(&call.args).id();
+    let args = args::Id::parse(&call.args);
+    let id = args.id;
     if !sessions(&call.context, caller(call)).all().await?.iter().any(|session| session.name == id) {
         return Err(Failure::named("session_not_found"));
     }

@@ -159,8 +159,9 @@ pub(crate) async fn recovery_codes_left(
 
 /// Handles `two-factor/ACTION` for a person who is signed in.
 pub(crate) async fn call(accounts: &Accounts, call: &Call, action: &str) -> ApiResult {
+    let args = args::Code::parse(&call.args);
     let (context, person, session) = (&call.context, sessions::caller(call), &call.me.login.token_hash);
-    let code = args::Code(&call.args).code();
+    let code = args.code;
     match action {
         "two-factor/setup" => {
             if is_enrolled(context, person).await? {

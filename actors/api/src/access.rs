@@ -1,6 +1,6 @@
 //! Resolves the arguments that name conversations, checks scopes, and asks the access policy.
 
-use crate::{Call, args};
+use crate::Call;
 use actors_access::{settings, visibility};
 use actors_channel::views::Views;
 use actors_conversations::create_conversation;
@@ -12,11 +12,13 @@ use actors_slack::json::conversation::VisibleConversation;
 use proto::id::{ConversationId, UserId};
 use proto::v1::{Content, ConversationKind};
 
-/// Returns the conversation named by the `channel` argument if the caller can see it. A conversation that is hidden
-/// from the caller, belongs to another workspace or does not exist gives the same `channel_not_found`.
+pub use crate::compat::access::*;
+
+/// Returns the conversation with this id if the caller can see it. A conversation that is hidden from the caller,
+/// belongs to another workspace or does not exist gives the same `channel_not_found`.
 #[cluster::boxed]
-pub async fn visible_channel(call: &Call) -> Result<VisibleConversation, Failure> {
-    let id = id(&args::Channel(&call.args).channel()?)?;
+pub async fn channel(call: &Call, channel_id: &str) -> Result<VisibleConversation, Failure> {
+    let id = id(channel_id)?;
     call.visible(id).await?.ok_or_else(Failure::channel_not_found)
 }
 
@@ -25,23 +27,26 @@ pub fn id(text: &str) -> Result<ConversationId, Failure> {
     ConversationId::parse(text).map_err(|_| Failure::channel_not_found())
 }
 
-/// Like `conversation`, but also requires the scope for this right (`read`, `history`) in this kind of conversation.
-pub async fn visible_with_scope(call: &Call, right: &str) -> Result<VisibleConversation, Failure> {
-    let conversation = visible_channel(call).await?;
+/// Like [`channel`], but also requires the scope for this right (`read`, `history`) in this kind of conversation.
+pub async fn channel_with_scope(
+    call: &Call,
+    channel_id: &str,
+    right: &str,
+) -> Result<VisibleConversation, Failure> {
+    let conversation = channel(call, channel_id).await?;
     call.require_scope(&scope(conversation.row.kind(), right))?;
     Ok(conversation)
 }
 
-/// Returns the id in the `channel` argument.
-pub(crate) fn channel_id(call: &Call) -> Result<ConversationId, Failure> {
-    id(&args::Channel(&call.args).channel()?)
-}
-
-/// Like [`visible_with_scope`] for `history`, from these views. Only the store decides that the caller is no member.
-pub(crate) async fn history_in(call: &Call, views: Views<'_>) -> Result<VisibleConversation, Failure> {
-    let found = visibility::visible_in(views, &call.me.login, channel_id(call)?).await?;
+/// Like [`channel_with_scope`] for `history`, from these views. Only the store decides that the caller is no member.
+pub(crate) async fn history_in(
+    call: &Call,
+    channel_id: &str,
+    views: Views<'_>,
+) -> Result<VisibleConversation, Failure> {
+    let found = visibility::visible_in(views, &call.me.login, id(channel_id)?).await?;
     let Some(conversation) = found.filter(|found| found.member) else {
-        return visible_with_scope(call, "history").await;
+        return channel_with_scope(call, channel_id, "history").await;
     };
     call.require_scope(&scope(conversation.row.kind(), "history"))?;
     Ok(conversation)
@@ -92,9 +97,13 @@ pub fn may_change(call: &Call, kind: ConversationKind, part: ChangeKind) -> Resu
     if call.me.login.scopes.covers(&narrowest) { Ok(()) } else { call.require_scope(managed) }
 }
 
-/// Like `conversation`, but also requires the scope to change this part in this kind of conversation.
-pub async fn visible_for_change(call: &Call, part: ChangeKind) -> Result<VisibleConversation, Failure> {
-    let conversation = visible_channel(call).await?;
+/// Like [`channel`], but also requires the scope to change this part in this kind of conversation.
+pub async fn channel_for_change(
+    call: &Call,
+    channel_id: &str,
+    part: ChangeKind,
+) -> Result<VisibleConversation, Failure> {
+    let conversation = channel(call, channel_id).await?;
     may_change(call, conversation.row.kind(), part)?;
     Ok(conversation)
 }

@@ -1,5 +1,6 @@
 //! The caller's identity, workspace and RTM connection: `auth.*`, `team.*`, `rtm.connect`.
 
+use crate::args::Flag;
 use crate::{ApiResult, Call};
 use actors_context::Context;
 use actors_model::command::{Command, Operation};
@@ -11,10 +12,27 @@ use proto::id::WorkspaceId;
 use proto::v1::{TokenKind, WorkspaceRow};
 use serde_json::json;
 
-crate::method_args! {
-    Revoke { test: flag(false) }
-    TeamInfo { team: text }
-    Connect { batch_presence_aware: flag(false) }
+crate::api_args! {
+    /// The arguments of `auth.revoke`.
+    pub struct Revoke<'a> {
+        test: Flag<false>,
+    }
+
+    /// The arguments of `team.info`.
+    pub struct TeamInfo<'a> {
+        team: Option<String>,
+        domain: Option<String>,
+    }
+
+    /// The arguments of `auth.teams.list`.
+    pub struct Teams<'a> {
+        include_icon: Flag<false>,
+    }
+
+    /// The arguments of `rtm.connect`.
+    pub struct Connect<'a> {
+        batch_presence_aware: Flag<false>,
+    }
 }
 
 /// `auth.test`. Only bot tokens get a `bot_id`, because RTM clients drop every event whose `bot_id` equals their own.
@@ -40,7 +58,8 @@ pub async fn auth_test(call: &Call) -> ApiResult {
 
 /// `auth.revoke`: revokes the caller's token.
 pub async fn auth_revoke(call: &Call) -> ApiResult {
-    if Revoke(&call.args).test()? {
+    let args = Revoke::parse(&call.args);
+    if args.test.get()? {
         return Ok(json::object(json!({ "revoked": false })));
     }
     let hash = call.me.login.token_hash.clone();
@@ -53,11 +72,14 @@ pub async fn auth_revoke(call: &Call) -> ApiResult {
 
 /// `team.info`: returns the caller's workspace. Any other workspace is reported as not found.
 pub async fn team_info(call: &Call) -> ApiResult {
-    let requested = TeamInfo(&call.args).team();
-    if requested.is_some_and(|team| team != call.workspace().as_str()) {
+    let args = TeamInfo::parse(&call.args);
+    if args.team.is_some_and(|team| team != call.workspace().as_str()) {
         return Err(Failure::named("team_not_found"));
     }
     let row = workspace(call).await?;
+    if args.domain.is_some_and(|domain| domain != row.domain) {
+        return Err(Failure::named("team_not_found"));
+    }
     let team = json::team(call.workspace(), &row, &base_url(&call.context));
     Ok(json::object(json!({ "team": team })))
 }
@@ -69,16 +91,25 @@ pub async fn team_profile_get(_: &Call) -> ApiResult {
 
 /// `auth.teams.list`: returns the one workspace that the token belongs to.
 pub async fn auth_teams_list(call: &Call) -> ApiResult {
+    let args = Teams::parse(&call.args);
     let row = workspace(call).await?;
-    let team = json!({ "id": call.workspace().as_str(), "name": row.name });
+    let mut team = json!({ "id": call.workspace().as_str(), "name": row.name });
+    if args.include_icon.get()? {
+        team["icon"] = json::team(call.workspace(), &row, "")["icon"].take();
+    }
     Ok(json::object(json!({ "teams": [team], "response_metadata": { "next_cursor": "" } })))
 }
 
 /// `rtm.connect`: returns a single-use URL at the user's preferred gateway. The ticket is in the path because some
 /// clients replace the whole query string.
 pub async fn rtm_connect(call: &Call) -> ApiResult {
+    let args = Connect::parse(&call.args);
+    connect(call, &args).await
+}
+
+pub(crate) async fn connect(call: &Call, args: &Connect<'_>) -> ApiResult {
     let row = workspace(call).await?;
-    let batches_presence = Connect(&call.args).batch_presence_aware()?;
+    let batches_presence = args.batch_presence_aware.get()?;
     let ticket = call.context.tickets.issue(Login { batches_presence, ..call.me.login.clone() });
     let ticket = ticket.ok_or(proto::refusal::Refusal::Busy { retry_after_ms: 1000 })?;
     Ok(json::object(json!({

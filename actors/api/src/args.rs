@@ -1,12 +1,14 @@
 //! Argument parsing. The query string and a form, JSON or multipart body are merged into one map, as leniently as
-//! Slack's clients require.
+//! Slack's clients require. A handler parses that map into a struct that [`api_args!`](crate::api_args) declares.
 
 mod charset;
 mod declaration;
+mod field;
 mod payload;
 
 pub use charset::part_text;
-pub use declaration::{Entry, RequiredNames};
+pub use declaration::{Arguments, Entry, RequiredNames};
+pub use field::{Field, Flag, Json, Limit, Number, Required, RequiredText, TextList, Time};
 pub use payload::{is_json, parse_payload, unwrap_payload};
 
 use actors_model::idempotency::Args;
@@ -20,6 +22,9 @@ use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
+pub use crate::compat::args::*;
+
+const NOT_A_FLAG: &str = "must be a boolean";
 const FORM: &str = "application/x-www-form-urlencoded";
 const MULTIPART: &str = "multipart/form-data";
 /// A JSON body's arrays and objects are parsed up to this total size, in bytes. The others stay text, as in a form,
@@ -27,17 +32,41 @@ const MULTIPART: &str = "multipart/form-data";
 const TREE_BYTES_MAX: usize = 64 * 1024;
 
 // The arguments that several families of methods share.
-crate::method_args! {
-    Nothing {}
-    Channel { channel: required text }
-    Cursor { cursor: text }
-    User { user: text }
-    Item { channel: text, timestamp: time("bad_timestamp") }
-    Thread { thread_ts: time("invalid_thread_ts") }
-    Message { ..Channel, ts: required time("message_not_found") }
-    Rendering { include_all_metadata: flag(false) }
-    // Arguments that their methods declare with another kind, for code that tests their presence or echoes them.
-    Unparsed { blocks: text, channels: text, limit: text, oldest: text, latest: text }
+crate::api_args! {
+    /// The arguments of a method that has none.
+    pub struct Nothing<'a> {}
+
+    /// The arguments of a method that only names a conversation.
+    pub struct Channel<'a> {
+        pub(crate) channel: RequiredText<'a>,
+    }
+
+    /// The arguments of a list that has no filters.
+    pub struct Cursor<'a> {
+        pub(crate) cursor: Option<String>,
+    }
+
+    /// The arguments of a method that only names a user. The default is the caller.
+    pub struct User<'a> {
+        pub(crate) user: Option<String>,
+    }
+
+    /// The message that a pin, a reaction or a star refers to.
+    pub struct Item<'a> {
+        pub(crate) channel: Option<String>,
+        pub(crate) timestamp: Time,
+    }
+
+    /// A message, by its conversation and timestamp.
+    pub struct Message<'a> {
+        pub(crate) channel: RequiredText<'a>,
+        pub(crate) ts: Required<Time>,
+    }
+
+    /// How the messages in a response are shown.
+    pub struct Rendering<'a> {
+        pub(crate) include_all_metadata: Flag<false>,
+    }
 }
 
 /// Merges the query string and the body; the body takes precedence. `fields` holds the text fields of a multipart body,
@@ -119,13 +148,7 @@ fn object(text: &str) -> Result<Args, &'static str> {
 
 /// Returns an argument as text. Empty strings and nulls count as absent.
 pub fn text(args: &Args, name: &str) -> Option<String> {
-    match args.get(name)? {
-        Value::Null => None,
-        Value::String(text) => (!text.is_empty()).then(|| text.clone()),
-        // A ts sent as a number is still exact: a double has enough precision for its 6 decimals.
-        Value::Number(number) if number.is_f64() => number.as_f64().map(|float| format!("{float:.6}")),
-        other => Some(other.to_string()),
-    }
+    field::text(args.get(name)).map(String::from)
 }
 
 /// Like [`text`], with a default.
@@ -154,53 +177,30 @@ pub fn replace<const N: usize>(args: &Args, fields: [(&str, &mut String); N]) {
 
 /// Parses a boolean: `1` or `0`, `true` or `false` in any case, or a JSON boolean.
 pub fn flag(args: &Args, name: &str, default: bool) -> Result<bool, Failure> {
-    match text(args, name).map(|text| text.to_ascii_lowercase()).as_deref() {
-        None => Ok(default),
-        Some("1" | "true") => Ok(true),
-        Some("0" | "false") => Ok(false),
-        Some(_) => Err(Failure::argument(name, "must be a boolean")),
+    let Some(text) = text(args, name) else { return Ok(default) };
+    boolean(&text).ok_or_else(|| Failure::argument(name, NOT_A_FLAG))
+}
+
+fn boolean(text: &str) -> Option<bool> {
+    match text.to_ascii_lowercase().as_str() {
+        "1" | "true" => Some(true),
+        "0" | "false" => Some(false),
+        _ => None,
     }
 }
 
 /// Parses a list: comma-separated text, a JSON array, or a JSON array in a string.
 pub fn list(args: &Args, name: &str) -> Result<Vec<String>, Failure> {
-    let items = match args.get(name) {
-        Some(Value::Array(items)) => items.clone(),
-        _ => match text(args, name) {
-            Some(text) if text.starts_with('[') => {
-                serde_json::from_str(&text).map_err(|_| Failure::named("invalid_array_arg"))?
-            }
-            Some(text) => return Ok(split(&text)),
-            None => return Ok(Vec::new()),
-        },
-    };
-    items
-        .into_iter()
-        .map(|item| match item {
-            Value::String(text) => Ok(text),
-            _ => Err(Failure::named("invalid_array_arg")),
-        })
-        .collect()
-}
-
-fn split(text: &str) -> Vec<String> {
-    text.split(',').map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect()
+    TextList(args.get(name)).read()
 }
 
 /// Parses the page size. An absent or zero value gives `default`; larger values are capped at `max`.
 pub fn limit(args: &Args, default: usize, max: usize) -> Result<usize, Failure> {
-    match text(args, "limit") {
-        None => Ok(default),
-        Some(text) => match text.parse::<usize>() {
-            Ok(0) => Ok(default),
-            Ok(limit) => Ok(limit.min(max)),
-            Err(_) => Err(Failure::named("invalid_limit")),
-        },
-    }
+    Number::<usize>::from_args(args, "limit").page_size(default, max)
 }
 
-/// Parses a timestamp as leniently as [`ts::parse`]; `now` gives the maximum timestamp. Fails with `error` if the value
-/// is invalid.
+/// Parses a timestamp as leniently as [`ts::parse`]; `now` gives the maximum timestamp. Fails with `error` if
+/// the value is invalid.
 pub fn time(args: &Args, name: &str, error: &'static str) -> Result<Option<Micros>, Failure> {
     match text(args, name).as_deref() {
         None => Ok(None),
@@ -211,12 +211,7 @@ pub fn time(args: &Args, name: &str, error: &'static str) -> Result<Option<Micro
 
 /// Parses a JSON argument, sent either as a value or as a string. Fails if the string is not valid JSON.
 pub fn json(args: &Args, name: &str) -> Result<Option<Value>, serde_json::Error> {
-    match args.get(name) {
-        None | Some(Value::Null) => Ok(None),
-        Some(Value::String(text)) if text.trim().is_empty() => Ok(None),
-        Some(Value::String(text)) => serde_json::from_str(text).map(Some),
-        Some(value) => Ok(Some(value.clone())),
-    }
+    Json(args.get(name)).read()
 }
 
 /// Fails with `code` if the JSON text of the named argument is nested too deeply to be stored or passed on.

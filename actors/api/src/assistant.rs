@@ -5,7 +5,8 @@ pub mod session;
 mod thread;
 pub mod view;
 
-use crate::{ApiResult, Call, access, args};
+use crate::args::{Json, Required, RequiredText, TextList, Time};
+use crate::{ApiResult, Call, access};
 use actors_access::auth;
 use actors_context::Context;
 use actors_model::command::{Command, Operation};
@@ -31,37 +32,82 @@ const THREADS_MAX: usize = 20;
 /// Number of random bytes in the secret of an event. Nobody receives it, so nobody can respond to the event.
 const SECRET_BYTES: usize = 16;
 
-crate::method_args! {
-    Place { channel_id: required text, thread_ts: time(INVALID_THREAD) }
-    Identity { username: text(""), icon_emoji: text(""), icon_url: text("") }
-    Status { ..Place, thread_ts: required time(INVALID_THREAD), status: text(""), loading_messages: list, ..Identity }
-    Title { ..Place, thread_ts: required time(INVALID_THREAD), title: required text("") }
-    Prompts { ..Place, prompts: required json, title: text("") }
-    Threads { ..args::Channel, threads: list }
+crate::api_args! {
+    /// A thread with an agent, or its whole conversation.
+    pub struct Place<'a> {
+        channel_id: RequiredText<'a>,
+        thread_ts: Time,
+    }
+
+    /// The name and icon that replace the bot's own.
+    pub(crate) struct Identity<'a> {
+        username: String,
+        icon_emoji: String,
+        icon_url: String,
+    }
+
+    /// The arguments of `assistant.threads.setStatus`.
+    pub struct Status<'a> {
+        place: Place<'a>,
+        #[allow(dead_code, reason = "only makes an argument of `place` required")]
+        thread_ts: Required<Time>,
+        status: String,
+        loading_messages: TextList<'a>,
+        identity: Identity<'a>,
+    }
+
+    /// The arguments of `assistant.threads.setTitle`.
+    pub struct Title<'a> {
+        place: Place<'a>,
+        #[allow(dead_code, reason = "only makes an argument of `place` required")]
+        thread_ts: Required<Time>,
+        title: RequiredText<'a>,
+    }
+
+    /// The arguments of `assistant.threads.setSuggestedPrompts`.
+    pub struct Prompts<'a> {
+        place: Place<'a>,
+        prompts: Required<Json<'a>>,
+        title: String,
+    }
+
+    /// The arguments of `client.agentThreads`.
+    pub struct Threads<'a> {
+        channel: RequiredText<'a>,
+        threads: TextList<'a>,
+    }
 }
 
 /// `assistant.threads.setStatus`: an empty status clears it. It also ends with the bot's next reply, or expires.
 pub async fn set_status(call: &Call) -> ApiResult {
-    let loading_messages = Status(&call.args).loading_messages()?;
+    let args = Status::parse(&call.args);
+    let loading_messages = args.loading_messages.read()?;
     if loading_messages.len() > LOADING_MESSAGES_MAX || !loading_messages.iter().all(|message| fits(message))
     {
         let limit =
             format!("must be at most {LOADING_MESSAGES_MAX} texts of up to {TEXT_CHARS_MAX} characters");
         return Err(Failure::argument("loading_messages", &limit));
     }
-    let status = bounded("status", Status(&call.args).status())?;
+    let status = bounded("status", args.status)?;
     let expires = call.context.called_us() / 1_000_000 + STATUS_TTL_S;
-    put(call, Part::Status { status, loading_messages, expires, look: look(call)? }).await
+    put(
+        call,
+        &args.place,
+        Part::Status { status, loading_messages, expires, look: look(call, &args.identity)? },
+    )
+    .await
 }
 
 /// `assistant.threads.setTitle`.
 pub async fn set_title(call: &Call) -> ApiResult {
-    put(call, Part::Title { title: bounded("title", Title(&call.args).title())? }).await
+    let args = Title::parse(&call.args);
+    put(call, &args.place, Part::Title { title: bounded("title", args.title.get()?.to_owned())? }).await
 }
 
 /// `assistant.threads.setSuggestedPrompts`: without `thread_ts`, the prompts are for the whole conversation.
 pub async fn set_suggested_prompts(call: &Call) -> ApiResult {
-    let given = Prompts(&call.args).prompts().ok().flatten().unwrap_or_default();
+    let args = Prompts::parse(&call.args);
+    let given = args.prompts.read().ok().flatten().unwrap_or_default();
     let prompts = serde_json::from_value::<Vec<view::Prompt>>(given).ok();
     let prompts = prompts.filter(|prompts| view::prompts_fit(prompts)).ok_or_else(|| {
         Failure::argument(
@@ -69,16 +115,17 @@ pub async fn set_suggested_prompts(call: &Call) -> ApiResult {
             &format!("must be at most {PROMPTS_MAX} objects with a title and a message"),
         )
     })?;
-    put(call, Part::Prompts { title: bounded("title", Prompts(&call.args).title())?, prompts }).await
+    put(call, &args.place, Part::Prompts { title: bounded("title", args.title)?, prompts }).await
 }
 
 /// `client.agentThreads`: returns the parts of each thread's state by its timestamp. 0 is the whole conversation.
 pub async fn threads(call: &Call) -> ApiResult {
-    let wanted = Threads(&call.args).threads()?;
+    let args = Threads::parse(&call.args);
+    let wanted = args.threads.read()?;
     if wanted.len() > THREADS_MAX {
         return Err(Failure::argument("threads", &format!("must be at most {THREADS_MAX} timestamps")));
     }
-    let conversation = access::visible_with_scope(call, "history").await?;
+    let conversation = access::channel_with_scope(call, args.channel.get()?, "history").await?;
     access::require_readable(call, &conversation)?;
     let (log, mut threads) = (call.log(&conversation.id), Object::new());
     for name in wanted {
@@ -130,15 +177,14 @@ fn bounded(name: &str, text: String) -> Result<String, Failure> {
 }
 
 /// Returns the custom name and icon. As for a message, they need the scope `chat:write.customize`.
-fn look(call: &Call) -> Result<Look, Failure> {
+fn look(call: &Call, args: &Identity<'_>) -> Result<Look, Failure> {
     if !call.has("chat:write.customize") {
         return Ok(Look::default());
     }
-    let args = Identity(&call.args);
     Ok(Look {
-        username: bounded("username", args.username())?,
-        icon_emoji: bounded("icon_emoji", args.icon_emoji())?,
-        icon_url: bounded("icon_url", args.icon_url())?,
+        username: bounded("username", args.username.clone())?,
+        icon_emoji: bounded("icon_emoji", args.icon_emoji.clone())?,
+        icon_url: bounded("icon_url", args.icon_url.clone())?,
     })
 }
 
@@ -146,15 +192,14 @@ fn require_bot(call: &Call) -> Result<(), Failure> {
     if call.is_bot() { Ok(()) } else { Err(Failure::named("not_allowed_token_type")) }
 }
 
-async fn named_thread(call: &Call) -> Result<AgentThread, Failure> {
-    let args = Place(&call.args);
-    AgentThread::writable(call, &args.channel_id()?, args.thread_ts()?).await
+async fn named_thread(call: &Call, args: &Place<'_>) -> Result<AgentThread, Failure> {
+    AgentThread::writable(call, args.channel_id.get()?, args.thread_ts.get(INVALID_THREAD)?).await
 }
 
 /// Stores one part of the state of the thread that the arguments name. The caller must be a bot in the conversation.
-async fn put(call: &Call, part: Part) -> ApiResult {
+async fn put(call: &Call, args: &Place<'_>, part: Part) -> ApiResult {
     require_bot(call)?;
-    named_thread(call).await?.put(call, part).await?;
+    named_thread(call, args).await?.put(call, part).await?;
     Ok(Object::new())
 }
 

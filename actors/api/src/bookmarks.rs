@@ -1,7 +1,8 @@
 //! `bookmarks.add|edit|remove|list`: links at the top of a conversation.
 
+use crate::args::RequiredText;
 use crate::items::{ItemErrors, ItemPage};
-use crate::{ApiResult, Call, access, args, items};
+use crate::{ApiResult, Call, access, items};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_slack::json;
@@ -11,32 +12,63 @@ use proto::v1::item_row::What;
 use proto::v1::{Bookmark, ItemKind, ItemRow};
 use serde_json::{Value, json};
 
+pub use crate::compat::bookmarks::*;
+
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "invalid_bookmark_id", missing: "invalid_bookmark_id" };
 /// Maximum title length, in characters.
 const TITLE_CHARS_MAX: usize = 255;
 /// Maximum link length, in bytes.
 const LINK_BYTES_MAX: usize = 2048;
 
-crate::method_args! {
-    Place { channel_id: required text }
-    Add { ..Place, title: required text, r#type: required text, link: text, emoji: text(""), parent_id: text("") }
-    Target { bookmark_id: required text, ..Place }
-    Edit { ..Target, title: text, link: text, emoji: text }
-    List { ..Place, ..args::Cursor }
+crate::api_args! {
+    /// The arguments of `bookmarks.add`.
+    pub struct Add<'a> {
+        channel_id: RequiredText<'a>,
+        title: RequiredText<'a>,
+        r#type: RequiredText<'a>,
+        link: Option<String>,
+        emoji: String,
+        parent_id: String,
+    }
+
+    /// The arguments of `bookmarks.remove`.
+    pub struct Target<'a> {
+        bookmark_id: RequiredText<'a>,
+        channel_id: RequiredText<'a>,
+    }
+
+    /// The arguments of `bookmarks.edit`.
+    pub struct Edit<'a> {
+        target: Target<'a>,
+        title: Option<String>,
+        link: Option<String>,
+        emoji: Option<String>,
+    }
+
+    /// The arguments of `bookmarks.list`.
+    pub struct List<'a> {
+        channel_id: RequiredText<'a>,
+        cursor: Option<String>,
+    }
 }
 
 /// `bookmarks.add`.
 pub async fn add(call: &Call) -> ApiResult {
-    let args = Add(&call.args);
-    let kind = args.r#type()?;
+    let args = Add::parse(&call.args);
+    let kind = args.r#type.get()?.to_owned();
     if kind != "link" {
         return Err(Failure::named("invalid_bookmark_type"));
     }
-    let link = args.link().ok_or_else(|| Failure::named("invalid_link"))?;
-    let bookmark =
-        Bookmark { title: args.title()?, link, emoji: args.emoji(), kind, parent: args.parent_id() };
+    let link = args.link.ok_or_else(|| Failure::named("invalid_link"))?;
+    let bookmark = Bookmark {
+        title: args.title.get()?.to_owned(),
+        link,
+        emoji: args.emoji,
+        kind,
+        parent: args.parent_id,
+    };
     check(&bookmark)?;
-    let conversation = channel(call).await?;
+    let conversation = access::channel(call, args.channel_id.get()?).await?;
     items::check_capacity(call, &call.log(&conversation.id), ItemKind::Bookmark).await?;
     let id = format!("Bk{}", &call.context.mint('B')[1..]);
     store_bookmark(call, &conversation, id, bookmark, PutCondition::Absent).await
@@ -44,32 +76,40 @@ pub async fn add(call: &Call) -> ApiResult {
 
 /// `bookmarks.edit`: omitted fields keep their values.
 pub async fn edit(call: &Call) -> ApiResult {
-    let args = Edit(&call.args);
-    let (conversation, id) = (channel(call).await?, Target(&call.args).bookmark_id()?);
+    let args = Edit::parse(&call.args);
+    let (conversation, id) = (
+        access::channel(call, args.target.channel_id.get()?).await?,
+        args.target.bookmark_id.get()?.to_owned(),
+    );
     let row = ITEM_ERRORS.get(call, &call.log(&conversation.id), ItemKind::Bookmark, &id).await?;
     let Some(What::Bookmark(mut bookmark)) = row.what else {
         return Err(Failure::named(ITEM_ERRORS.missing));
     };
-    bookmark.title = args.title().unwrap_or(bookmark.title);
-    bookmark.link = args.link().unwrap_or(bookmark.link);
-    bookmark.emoji = args.emoji().unwrap_or(bookmark.emoji);
+    bookmark.title = args.title.unwrap_or(bookmark.title);
+    bookmark.link = args.link.unwrap_or(bookmark.link);
+    bookmark.emoji = args.emoji.unwrap_or(bookmark.emoji);
     check(&bookmark)?;
     store_bookmark(call, &conversation, id, bookmark, PutCondition::Present).await
 }
 
 /// `bookmarks.remove`.
 pub async fn remove(call: &Call) -> ApiResult {
-    let (conversation, id) = (channel(call).await?, Target(&call.args).bookmark_id()?);
+    let args = Target::parse(&call.args);
+    let (conversation, id) =
+        (access::channel(call, args.channel_id.get()?).await?, args.bookmark_id.get()?.to_owned());
     ITEM_ERRORS.remove(call, call.log(&conversation.id), ItemKind::Bookmark, id).await?;
     Ok(Object::new())
 }
 
 /// `bookmarks.list`: returns the bookmarks in creation order.
 pub async fn list(call: &Call) -> ApiResult {
-    let conversation = channel(call).await?;
+    let args = List::parse(&call.args);
+    let conversation = access::channel(call, args.channel_id.get()?).await?;
     access::require_readable(call, &conversation)?;
     let (log, created) = (call.log(&conversation.id), |row: &ItemRow| Some(row.created_us));
-    let page = ItemPage::read(call, (&log, ItemKind::Bookmark), ("bookmark", usize::MAX), created).await?;
+    let cursor = args.cursor.as_deref();
+    let page =
+        ItemPage::read(call, cursor, (&log, ItemKind::Bookmark), ("bookmark", usize::MAX), created).await?;
     Ok(page.answer(call, "bookmarks", |id, row| bookmark_json(&conversation, id, row)))
 }
 
@@ -84,12 +124,6 @@ async fn store_bookmark(
     ITEM_ERRORS.put(call, log.clone(), (id.clone(), What::Bookmark(bookmark)), when).await?;
     let row = ITEM_ERRORS.get(call, &log, ItemKind::Bookmark, &id).await?;
     Ok(json::object(json!({ "bookmark": bookmark_json(conversation, &id, &row) })))
-}
-
-/// Like [`access::visible_channel`], but for the `channel_id` argument.
-async fn channel(call: &Call) -> Result<VisibleConversation, Failure> {
-    let id = access::id(&Place(&call.args).channel_id()?)?;
-    call.visible(id).await?.ok_or_else(Failure::channel_not_found)
 }
 
 fn check(bookmark: &Bookmark) -> Result<(), Failure> {

@@ -6,6 +6,7 @@
 mod record;
 pub mod room_url;
 
+use crate::args::{Json, Number, Required, RequiredText};
 use crate::{ApiResult, Call, access, args, users};
 use actors_model::access::InConversation;
 use actors_model::command::{Command, Operation};
@@ -19,6 +20,8 @@ use proto::v1::Content;
 use record::{Participant, Record};
 use serde_json::json;
 
+pub use crate::compat::calls::*;
+
 /// Maximum size of a call's title and of each of its ids and URLs, in bytes.
 const FIELD_BYTES_MAX: usize = 2000;
 /// Maximum size of a call's present and former participants, in bytes of JSON. It fits about 600 users.
@@ -27,37 +30,69 @@ const PARTICIPANTS_BYTES_MAX: usize = 16 * 1024;
 const MESSAGES_MAX: usize = 10;
 const SECONDS: &str = "must be a whole number of seconds";
 
-crate::method_args! {
-    Details { title: text, join_url: text, desktop_app_join_url: text }
-    Users { users: text }
-    Add {
-        external_unique_id: required text(""), join_url: required text, ..Details, users: json,
-        external_display_id: text, date_start: u32(SECONDS), created_by: text,
+crate::api_args! {
+    /// The parts of a call that can be updated.
+    pub struct Details<'a> {
+        title: Option<String>,
+        join_url: Option<String>,
+        desktop_app_join_url: Option<String>,
     }
-    Id { id: required text }
-    Update { ..Id, ..Details }
-    End { ..Id, duration: u32(SECONDS) }
-    People { ..Id, users: required json }
+
+    /// The arguments of `calls.add`.
+    pub struct Add<'a> {
+        external_unique_id: RequiredText<'a>,
+        #[allow(dead_code, reason = "only makes an argument of `details` required")]
+        join_url: RequiredText<'a>,
+        details: Details<'a>,
+        users: Json<'a>,
+        external_display_id: Option<String>,
+        date_start: Number<u32>,
+        created_by: Option<String>,
+    }
+
+    /// The arguments of `calls.info`.
+    pub struct Id<'a> {
+        id: RequiredText<'a>,
+    }
+
+    /// The arguments of `calls.update`.
+    pub struct Update<'a> {
+        id: RequiredText<'a>,
+        details: Details<'a>,
+    }
+
+    /// The arguments of `calls.end`.
+    pub struct End<'a> {
+        id: RequiredText<'a>,
+        duration: Number<u32>,
+    }
+
+    /// The arguments of `calls.participants.add` and `calls.participants.remove`.
+    pub struct People<'a> {
+        id: RequiredText<'a>,
+        users: Required<Json<'a>>,
+    }
 }
 
 /// `calls.add`.
 pub async fn add(call: &Call) -> ApiResult {
-    let args = Add(&call.args);
+    let args = Add::parse(&call.args);
     let mut record = Record::new(call);
-    set_details(call, &mut record)?;
-    set_text("external_unique_id", Some(args.external_unique_id()), &mut record.external_unique_id)?;
-    set_text("external_display_id", args.external_display_id(), &mut record.external_display_id)?;
-    record.date_start = args.date_start()?.map_or(record.date_start, u64::from);
-    if let Some(user) = args.created_by() {
+    set_details(&args.details, &mut record)?;
+    set_text("external_unique_id", Some(args.external_unique_id.get()?), &mut record.external_unique_id)?;
+    set_text("external_display_id", args.external_display_id.as_deref(), &mut record.external_display_id)?;
+    record.date_start = args.date_start.get(SECONDS)?.map_or(record.date_start, u64::from);
+    if let Some(user) = args.created_by {
         record.created_by = users::require_user(call, &user).await?.0.to_string();
     }
-    join(&mut record, &participants(call).await?)?;
+    join(&mut record, &participants(call, args.users).await?)?;
     Ok(record.create(call).await?.answer())
 }
 
 /// `calls.start`: adds a call in a new room of the workspace's provider, and posts it. Slack has no such method.
 pub async fn start(call: &Call) -> ApiResult {
-    let conversation = access::writable_conversation(call, &args::Channel(&call.args).channel()?).await?;
+    let args = args::Channel::parse(&call.args);
+    let conversation = access::writable_conversation(call, args.channel.get()?).await?;
     access::check_post(call, &conversation, false, &Content::default()).await?;
     let pattern = room_url::pattern(&call.context, call.workspace()).await?.ok_or_else(|| {
         Failure::validation("calls_not_configured", &["an administrator must set call_url first".to_owned()])
@@ -116,44 +151,50 @@ pub(crate) async fn attach(
 
 /// `calls.info`.
 pub async fn info(call: &Call) -> ApiResult {
-    Ok(requested(call, InConversation::Read).await?.answer())
+    let args = Id::parse(&call.args);
+    Ok(requested(call, args.id.get()?, InConversation::Read).await?.answer())
 }
 
 /// `calls.update`.
 pub async fn update(call: &Call) -> ApiResult {
-    change(call, InConversation::Attend, &[], |record| require_running(record).and(set_details(call, record)))
-        .await
+    let args = Update::parse(&call.args);
+    change(call, args.id.get()?, InConversation::Attend, &[], |record| {
+        require_running(record).and(set_details(&args.details, record))
+    })
+    .await
 }
 
 /// `calls.end`: succeeds even if the call has ended.
 pub async fn end(call: &Call) -> ApiResult {
-    let (duration, now) = (End(&call.args).duration()?.map(u64::from), call.context.called_us() / 1_000_000);
+    let args = End::parse(&call.args);
+    let (duration, now) = (args.duration.get(SECONDS)?.map(u64::from), call.context.called_us() / 1_000_000);
     let end = |record: &mut Record| {
         record.date_end.get_or_insert(duration.map_or(now, |seconds| record.date_start + seconds));
         record.left.append(&mut record.active);
         Ok(())
     };
-    change(call, InConversation::Read, &[], end).await
+    change(call, args.id.get()?, InConversation::Read, &[], end).await
 }
 
 /// `calls.participants.add`.
 pub async fn add_participants(call: &Call) -> ApiResult {
-    let people = participants(call).await?;
-    change(call, InConversation::Attend, &people, |record| join(record, &people)).await
+    let args = People::parse(&call.args);
+    let people = participants(call, *args.users).await?;
+    change(call, args.id.get()?, InConversation::Attend, &people, |record| join(record, &people)).await
 }
 
 /// `calls.participants.remove`.
 pub async fn remove_participants(call: &Call) -> ApiResult {
-    let people = participants(call).await?;
+    let args = People::parse(&call.args);
+    let people = participants(call, *args.users).await?;
     let leave = |record: &mut Record| {
         record.left.extend(record.active.extract_if(.., |one| people.iter().any(|other| one.is(other))));
         Ok(())
     };
     // A participant may have left the conversation before the call.
-    let has_joined =
-        Record::read(call, &Id(&call.args).id()?).await?.active.contains(&Participant::of(call.user()));
+    let has_joined = Record::read(call, args.id.get()?).await?.active.contains(&Participant::of(call.user()));
     let action = if has_joined { InConversation::Read } else { InConversation::Attend };
-    change(call, action, &people, leave).await
+    change(call, args.id.get()?, action, &people, leave).await
 }
 
 fn join(record: &mut Record, people: &[Participant]) -> Result<(), Failure> {
@@ -182,11 +223,12 @@ fn is_owner(call: &Call, id: &str) -> bool {
 /// Changes the requested call, if the caller owns it or is the only participant whom the change concerns.
 async fn change(
     call: &Call,
+    id: &str,
     action: InConversation,
     concerned: &[Participant],
     change: impl Fn(&mut Record) -> Result<(), Failure>,
 ) -> ApiResult {
-    let id = requested(call, action).await?.id;
+    let id = requested(call, id, action).await?.id;
     if !is_owner(call, &id) && concerned != [Participant::of(call.user())] {
         return Err(Failure::named("not_allowed"));
     }
@@ -195,8 +237,8 @@ async fn change(
 
 /// Returns the call `id` if the caller may do the action where it is shown. A bot always reaches its own calls, because
 /// a response to a command can show one where the bot is no member.
-async fn requested(call: &Call, action: InConversation) -> Result<Record, Failure> {
-    let record = Record::read(call, &Id(&call.args).id()?).await?;
+async fn requested(call: &Call, id: &str, action: InConversation) -> Result<Record, Failure> {
+    let record = Record::read(call, id).await?;
     let is_owner = is_owner(call, &record.id);
     if is_owner && (call.is_bot() || record.messages.is_empty()) {
         return Ok(record);
@@ -213,25 +255,26 @@ async fn requested(call: &Call, action: InConversation) -> Result<Record, Failur
     Err(record::not_found())
 }
 
-fn set_details(call: &Call, record: &mut Record) -> Result<(), Failure> {
-    let args = Details(&call.args);
-    set_text("title", args.title(), &mut record.title)?;
-    set_text("desktop_app_join_url", args.desktop_app_join_url(), &mut record.desktop_app_join_url)?;
-    set_text("join_url", args.join_url(), &mut record.join_url)?;
+fn set_details(args: &Details<'_>, record: &mut Record) -> Result<(), Failure> {
+    set_text("title", args.title.as_deref(), &mut record.title)?;
+    set_text("desktop_app_join_url", args.desktop_app_join_url.as_deref(), &mut record.desktop_app_join_url)?;
+    set_text("join_url", args.join_url.as_deref(), &mut record.join_url)?;
     let invalid = || Failure::argument("join_url", "must be an http or https URL");
     room_url::is_web(&record.join_url).then_some(()).ok_or_else(invalid)
 }
 
-fn set_text(name: &str, given: Option<String>, field: &mut String) -> Result<(), Failure> {
-    *field = given.unwrap_or_else(|| std::mem::take(field));
+fn set_text(name: &str, given: Option<&str>, field: &mut String) -> Result<(), Failure> {
+    if let Some(given) = given {
+        given.clone_into(field);
+    }
     if field.len() > FIELD_BYTES_MAX || field.contains(char::is_control) {
         return Err(Failure::argument(name, &format!("must be one line of at most {FIELD_BYTES_MAX} bytes")));
     }
     Ok(())
 }
 
-async fn participants(call: &Call) -> Result<Vec<Participant>, Failure> {
-    let Some(text) = Users(&call.args).users() else { return Ok(Vec::new()) };
+async fn participants(call: &Call, users: Json<'_>) -> Result<Vec<Participant>, Failure> {
+    let Some(text) = users.text() else { return Ok(Vec::new()) };
     check_size(&text)?;
     let invalid =
         |_| Failure::argument("users", "must be a list of objects with a slack_id or an external_id");

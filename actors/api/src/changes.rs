@@ -1,6 +1,7 @@
 //! Changing a conversation: `conversations.archive|unarchive|rename|setTopic|setPurpose|kick`.
 
 use crate::access::ChangeKind;
+use crate::args::RequiredText;
 use crate::conversations::conversation_json;
 use crate::{ApiResult, Call, access, args, users};
 use actors_context::Context;
@@ -14,32 +15,60 @@ use actors_slack::json::Object;
 use actors_slack::json::conversation::VisibleConversation;
 use serde_json::json;
 
-crate::method_args! {
-    Rename { ..args::Channel, name: text }
-    Topic { ..args::Channel, topic: text("") }
-    Purpose { ..args::Channel, purpose: text("") }
-    Kick { ..args::Channel, user: required text }
+crate::api_args! {
+    /// The arguments of `conversations.rename`.
+    pub struct Rename<'a> {
+        channel: RequiredText<'a>,
+        name: Option<String>,
+    }
+
+    /// The arguments of `conversations.setTopic`.
+    pub struct Topic<'a> {
+        channel: RequiredText<'a>,
+        topic: String,
+    }
+
+    /// The arguments of `conversations.setPurpose`.
+    pub struct Purpose<'a> {
+        channel: RequiredText<'a>,
+        purpose: String,
+    }
+
+    /// The arguments of `conversations.kick`.
+    pub struct Kick<'a> {
+        channel: RequiredText<'a>,
+        user: RequiredText<'a>,
+    }
 }
 
 /// `conversations.archive`.
 pub async fn archive(call: &Call) -> ApiResult {
-    let conversation = managed_channel(call, InWorkspace::ArchiveChannels, InConversation::Archive).await?;
+    let args = args::Channel::parse(&call.args);
+    let conversation =
+        managed_channel(call, args.channel.get()?, InWorkspace::ArchiveChannels, InConversation::Archive)
+            .await?;
     call.execute_in(&conversation.id, Operation::Archive).await?;
     Ok(Object::new())
 }
 
 /// `conversations.unarchive`.
 pub async fn unarchive(call: &Call) -> ApiResult {
-    let conversation = managed_channel(call, InWorkspace::ArchiveChannels, InConversation::Attend).await?;
+    let args = args::Channel::parse(&call.args);
+    let conversation =
+        managed_channel(call, args.channel.get()?, InWorkspace::ArchiveChannels, InConversation::Attend)
+            .await?;
     call.execute_in(&conversation.id, Operation::Unarchive).await?;
     Ok(Object::new())
 }
 
 /// `conversations.rename`: the workspace log checks that the name is free, and a follow-up renames the conversation.
 pub async fn rename(call: &Call) -> ApiResult {
-    let name = Rename(&call.args).name().ok_or_else(|| Failure::named("invalid_name_required"))?;
+    let args = Rename::parse(&call.args);
+    let name = args.name.ok_or_else(|| Failure::named("invalid_name_required"))?;
     let name = names::compose(&name);
-    let conversation = managed_channel(call, InWorkspace::RenameChannels, InConversation::Rename).await?;
+    let conversation =
+        managed_channel(call, args.channel.get()?, InWorkspace::RenameChannels, InConversation::Rename)
+            .await?;
     let verb = Operation::RenameConversation { channel: conversation.id.clone(), name: name.clone() };
     let log = Context::workspace(call.workspace());
     let done = call.execute(log.clone(), Command::by(call.user(), verb)).await?;
@@ -52,18 +81,22 @@ pub async fn rename(call: &Call) -> ApiResult {
 
 /// `conversations.setTopic`.
 pub async fn set_topic(call: &Call) -> ApiResult {
-    set_description(call, Operation::SetTopic { topic: Topic(&call.args).topic() }).await
+    let args = Topic::parse(&call.args);
+    set_description(call, args.channel.get()?, Operation::SetTopic { topic: args.topic }).await
 }
 
 /// `conversations.setPurpose`.
 pub async fn set_purpose(call: &Call) -> ApiResult {
-    set_description(call, Operation::SetPurpose { purpose: Purpose(&call.args).purpose() }).await
+    let args = Purpose::parse(&call.args);
+    set_description(call, args.channel.get()?, Operation::SetPurpose { purpose: args.purpose }).await
 }
 
 /// `conversations.kick`.
 pub async fn kick(call: &Call) -> ApiResult {
-    let conversation = managed_channel(call, InWorkspace::RemoveMembers, InConversation::Kick).await?;
-    let (user, _) = users::require_user(call, &Kick(&call.args).user()?).await?;
+    let args = Kick::parse(&call.args);
+    let conversation =
+        managed_channel(call, args.channel.get()?, InWorkspace::RemoveMembers, InConversation::Kick).await?;
+    let (user, _) = users::require_user(call, args.user.get()?).await?;
     if user == *call.user() {
         return Err(Failure::named("cant_kick_self"));
     }
@@ -79,17 +112,18 @@ pub async fn kick(call: &Call) -> ApiResult {
 /// Returns the requested channel if the caller may manage it in this way.
 async fn managed_channel(
     call: &Call,
+    channel: &str,
     right: InWorkspace,
     action: InConversation,
 ) -> Result<VisibleConversation, Failure> {
     call.require_setting(right).await?;
-    let conversation = access::visible_for_change(call, ChangeKind::Whole).await?;
+    let conversation = access::channel_for_change(call, channel, ChangeKind::Whole).await?;
     call.require_in(&conversation, action)?;
     Ok(conversation)
 }
 
-async fn set_description(call: &Call, verb: Operation) -> ApiResult {
-    let conversation = access::visible_for_change(call, ChangeKind::Topic).await?;
+async fn set_description(call: &Call, channel: &str, verb: Operation) -> ApiResult {
+    let conversation = access::channel_for_change(call, channel, ChangeKind::Topic).await?;
     call.execute_in(&conversation.id, verb).await?;
     let conversation = call.visible(conversation.id).await?.ok_or_else(Failure::channel_not_found)?;
     Ok(json::object(json!({ "channel": conversation_json(call, &conversation).await? })))

@@ -6,6 +6,7 @@ pub mod scheduled;
 pub mod stream;
 pub mod unfurl;
 
+use crate::args::{Flag, Required, RequiredText, TextList, Time};
 use crate::files::attach;
 use crate::{ApiResult, Call, access, account, args, calls};
 use actors_access::moderation;
@@ -18,6 +19,7 @@ use actors_slack::json;
 use actors_slack::json::{Object, message};
 pub(crate) use draft::file_comment;
 use draft::{Draft, Parts};
+pub(crate) use link_names::Linking;
 pub use link_names::escape_command;
 use proto::id::{ConversationId, UserId};
 use proto::ts::{self, Micros};
@@ -25,23 +27,66 @@ use proto::v1::{Content, MessageRow};
 use serde_json::{Value, json};
 pub use unfurl::unfurl;
 
-crate::method_args! {
-    Reply { ..args::Thread, reply_broadcast: flag(false) }
-    Post { ..args::Channel, ..Parts, ..Reply, client_msg_id: text(""), as_user: ignored, container_id: ignored }
-    Me { ..args::Channel, text: required text, ..Parts }
-    Ephemeral { ..args::Channel, user: required text, ..Parts, ..args::Thread, as_user: ignored }
-    Update { ..args::Message, ..Parts, file_ids: list, reply_broadcast: flag(false), as_user: ignored }
-    Delete { ..args::Message, as_user: ignored }
-    Permalink { ..args::Channel, message_ts: required time("message_not_found") }
+crate::api_args! {
+    /// The thread of a new message.
+    pub struct Reply<'a> {
+        thread_ts: Time,
+        reply_broadcast: Flag<false>,
+    }
+
+    /// The arguments of `chat.postMessage`.
+    pub struct Post<'a> {
+        channel: RequiredText<'a>,
+        parts: Parts<'a>,
+        reply: Reply<'a>,
+        client_msg_id: String,
+    }
+
+    /// The arguments of `chat.meMessage`.
+    pub struct Me<'a> {
+        channel: RequiredText<'a>,
+        #[allow(dead_code, reason = "only makes an argument of `parts` required")]
+        text: RequiredText<'a>,
+        parts: Parts<'a>,
+    }
+
+    /// The arguments of `chat.postEphemeral`.
+    pub struct Ephemeral<'a> {
+        channel: RequiredText<'a>,
+        user: RequiredText<'a>,
+        parts: Parts<'a>,
+        thread_ts: Time,
+    }
+
+    /// The arguments of `chat.update`.
+    pub struct Update<'a> {
+        message: args::Message<'a>,
+        parts: Parts<'a>,
+        file_ids: TextList<'a>,
+        reply_broadcast: Flag<false>,
+    }
+
+    /// The arguments of `chat.getPermalink`.
+    pub struct Permalink<'a> {
+        channel: RequiredText<'a>,
+        message_ts: Required<Time>,
+    }
+}
+
+impl Post<'_> {
+    pub(crate) fn has_message_id(&self) -> bool {
+        !self.client_msg_id.is_empty()
+    }
 }
 
 /// `chat.postMessage`. `client_msg_id` is the idempotency key: a retry returns the original message.
 pub async fn post_message(call: &Call) -> ApiResult {
-    let content = Draft::read(call).await?.content(call)?;
-    let thread_us = args::Thread(&call.args).thread_ts()?.unwrap_or(0);
-    let reply_broadcast = Reply(&call.args).reply_broadcast()?;
-    let channel = access::destination(call, &args::Channel(&call.args).channel()?).await?;
-    let client_msg_id = Post(&call.args).client_msg_id();
+    let args = Post::parse(&call.args);
+    let content = Draft::read(call, &args.parts).await?.content(call)?;
+    let thread_us = args.reply.thread_ts.get("invalid_thread_ts")?.unwrap_or(0);
+    let reply_broadcast = args.reply.reply_broadcast.get()?;
+    let channel = access::destination(call, args.channel.get()?).await?;
+    let client_msg_id = args.client_msg_id;
     let key = client_msg_id.clone();
     let verb = Operation::Post { content, thread_us, reply_broadcast, client_msg_id };
     let done = execute_message_command(call, &channel, verb, key).await?;
@@ -51,8 +96,9 @@ pub async fn post_message(call: &Call) -> ApiResult {
 
 /// `chat.meMessage`: posts a `/me` message.
 pub async fn me_message(call: &Call) -> ApiResult {
-    let content = Content { me: true, ..Draft::read(call).await?.content(call)? };
-    let channel = access::destination(call, &args::Channel(&call.args).channel()?).await?;
+    let args = Me::parse(&call.args);
+    let content = Content { me: true, ..Draft::read(call, &args.parts).await?.content(call)? };
+    let channel = access::destination(call, args.channel.get()?).await?;
     let verb =
         Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
     let done = execute_message_command(call, &channel, verb, String::new()).await?;
@@ -86,20 +132,31 @@ async fn execute_message_command(
 /// `chat.postEphemeral`: shows a message to one member, on the devices that are connected now. The message cannot be
 /// retrieved later.
 pub async fn post_ephemeral(call: &Call) -> ApiResult {
+    let args = Ephemeral::parse(&call.args);
     let not_in_channel = || Failure::named("user_not_in_channel");
-    let user = UserId::parse(&Ephemeral(&call.args).user()?).map_err(|_| not_in_channel())?;
-    let channel = access::destination(call, &args::Channel(&call.args).channel()?).await?;
+    let user = UserId::parse(args.user.get()?).map_err(|_| not_in_channel())?;
+    let channel = access::destination(call, args.channel.get()?).await?;
     let conversation = call.visible(channel.clone()).await?.ok_or_else(Failure::channel_not_found)?;
     call.require_in(&conversation, InConversation::Write(call.reach))?;
     call.context.store.member(&call.log(&channel), &user).await?.ok_or_else(not_in_channel)?;
-    send_ephemeral(call, channel, &user).await
+    show_ephemeral(call, &args, channel, &user).await
 }
 
 /// Sends an ephemeral message to one user. The caller must have checked that the user is in the conversation.
-#[cluster::boxed]
 pub async fn send_ephemeral(call: &Call, channel: ConversationId, user: &UserId) -> ApiResult {
-    let content = Draft::read(call).await?.content(call)?;
-    let thread_us = args::Thread(&call.args).thread_ts()?.unwrap_or(0);
+    let args = Ephemeral::parse(&call.args);
+    show_ephemeral(call, &args, channel, user).await
+}
+
+#[cluster::boxed]
+async fn show_ephemeral(
+    call: &Call,
+    args: &Ephemeral<'_>,
+    channel: ConversationId,
+    user: &UserId,
+) -> ApiResult {
+    let content = Draft::read(call, &args.parts).await?.content(call)?;
+    let thread_us = args.thread_ts.get("invalid_thread_ts")?.unwrap_or(0);
     attach::share_ephemeral(call, &channel, &content, user).await?;
     // As for a post, a reply stands for its thread.
     let named = if thread_us == 0 {
@@ -116,19 +173,23 @@ pub async fn send_ephemeral(call: &Call, channel: ConversationId, user: &UserId)
 /// `chat.update`: omitted parts keep their values, except that new text without blocks removes the old blocks. They
 /// would otherwise hide the text.
 pub async fn update(call: &Call) -> ApiResult {
-    let has_text = Parts(&call.args).text().is_some() || Parts(&call.args).markdown_text().is_some();
-    edit(call, |before| if has_text { Content { blocks: String::new(), ..before } } else { before }).await
+    let args = Update::parse(&call.args);
+    let has_text = args.parts.text.is_some() || args.parts.markdown_text.is_some();
+    edit(call, &args, |before| if has_text { Content { blocks: String::new(), ..before } } else { before })
+        .await
 }
 
 /// Replaces a message, for an app's `replace_original`. Unlike [`update`], this retains no text, blocks or attachments.
 pub async fn replace(call: &Call) -> ApiResult {
+    let args = Update::parse(&call.args);
     let (text, blocks, attachments) = Default::default();
-    edit(call, |before| Content { text, blocks, attachments, ..before }).await
+    edit(call, &args, |before| Content { text, blocks, attachments, ..before }).await
 }
 
 /// Validates the message in the arguments without posting it. Returns false if there is none.
 pub async fn has_message(call: &Call) -> Result<bool, Failure> {
-    match Draft::read(call).await.and_then(|draft| draft.content(call)) {
+    let args = Parts::parse(&call.args);
+    match Draft::read(call, &args).await.and_then(|draft| draft.content(call)) {
         Ok(_) => Ok(true),
         Err(failure) if failure.code == "no_text" => Ok(false),
         Err(failure) => Err(failure),
@@ -136,14 +197,13 @@ pub async fn has_message(call: &Call) -> Result<bool, Failure> {
 }
 
 /// Edits a message. `retain` selects the parts of its content that remain unless the arguments replace them.
-async fn edit(call: &Call, retain: impl FnOnce(Content) -> Content) -> ApiResult {
-    let draft = Draft::read(call).await?;
-    let (file_ids, broadcast_by_edit) =
-        (Update(&call.args).file_ids()?, Update(&call.args).reply_broadcast()?);
+async fn edit(call: &Call, args: &Update<'_>, retain: impl FnOnce(Content) -> Content) -> ApiResult {
+    let draft = Draft::read(call, &args.parts).await?;
+    let (file_ids, broadcast_by_edit) = (args.file_ids.read()?, args.reply_broadcast.get()?);
     if draft.is_empty() && file_ids.is_empty() && !broadcast_by_edit {
         return Err(Failure::named("no_text"));
     }
-    let (channel, us) = target_message(call)?;
+    let (channel, us) = target_message(&args.message)?;
     // The stored message only supplies the omitted parts. The channel actor decides whether the caller may edit it.
     let before = call.context.store.message(&call.log(&channel), us).await?;
     let before = before.filter(|row| row.sender == call.user().as_str());
@@ -161,7 +221,8 @@ async fn edit(call: &Call, retain: impl FnOnce(Content) -> Content) -> ApiResult
 
 /// `chat.delete`: administrators may also delete other users' messages.
 pub async fn delete(call: &Call) -> ApiResult {
-    let (channel, us) = target_message(call)?;
+    let args = args::Message::parse(&call.args);
+    let (channel, us) = target_message(&args)?;
     let (context, log) = (&call.context, call.log(&channel));
     let mut command =
         Command { reach: call.reach, ..Command::by(call.user(), Operation::Delete { target_us: us }) };
@@ -179,9 +240,10 @@ pub async fn delete(call: &Call) -> ApiResult {
 
 /// `chat.getPermalink`.
 pub async fn get_permalink(call: &Call) -> ApiResult {
-    let conversation = access::visible_channel(call).await?;
+    let args = Permalink::parse(&call.args);
+    let conversation = access::channel(call, args.channel.get()?).await?;
     access::require_readable(call, &conversation)?;
-    let us = Permalink(&call.args).message_ts()?.unwrap_or(0);
+    let us = args.message_ts.get("message_not_found")?.unwrap_or(0);
     let row = call.context.store.message(&call.log(&conversation.id), us).await?;
     let row = row.ok_or_else(|| Failure::named("message_not_found"))?;
     let channel = conversation.id.as_str();
@@ -199,8 +261,8 @@ pub fn permalink(call: &Call, channel: &ConversationId, row: &MessageRow) -> Str
 }
 
 /// Returns the message identified by `channel` and `ts`.
-fn target_message(call: &Call) -> Result<(ConversationId, Micros), Failure> {
-    Ok((access::id(&args::Channel(&call.args).channel()?)?, args::Message(&call.args).ts()?.unwrap_or(0)))
+fn target_message(message: &args::Message<'_>) -> Result<(ConversationId, Micros), Failure> {
+    Ok((access::id(message.channel.get()?)?, message.ts.get("message_not_found")?.unwrap_or(0)))
 }
 
 /// Renders the stored message. The command's result normally contains the row; after a retry it may have to be read

@@ -1,6 +1,9 @@
 //! Names of earlier releases that have moved or were renamed. They keep existing programs compiling; new code
 //! uses the names that they point to.
 
+mod method_args;
+mod unparsed;
+
 impl crate::Call {
     #[deprecated(note = "renamed to `viewer`")]
     #[doc(hidden)]
@@ -83,4 +86,62 @@ impl crate::scan::MessageScan {
     pub async fn of(call: &crate::Call) -> Result<Self, actors_slack::failure::Failure> {
         Self::start(call).await
     }
+}
+
+pub(crate) mod args {
+    crate::method_args! {
+        Thread { thread_ts: time("invalid_thread_ts") }
+        Unparsed { blocks: text, channels: text, limit: text, oldest: text, latest: text }
+    }
+}
+
+pub(crate) mod bookmarks {
+    crate::method_args! {
+        Place { channel_id: required text }
+    }
+}
+
+pub(crate) mod calls {
+    crate::method_args! {
+        Users { users: text }
+    }
+}
+
+pub(crate) mod membership {
+    crate::method_args! {
+        Users { users: list }
+    }
+}
+
+pub(crate) mod read_state {
+    crate::method_args! {
+        Selection { channels: any }
+    }
+}
+
+pub(crate) mod usergroups {
+    crate::method_args! {
+        Disabled { include_disabled: flag(false) }
+        Id { usergroup: required text }
+    }
+}
+
+pub(crate) mod access {
+    pub use super::unparsed::{visible_channel, visible_for_change, visible_with_scope};
+}
+
+pub(crate) mod history {
+    pub use super::unparsed::single_message;
+}
+
+pub(crate) mod items {
+    pub use super::unparsed::message;
+}
+
+pub(crate) mod page {
+    pub use super::unparsed::by_number_or_cursor;
+}
+
+pub(crate) mod reactions {
+    pub use super::unparsed::item;
 }

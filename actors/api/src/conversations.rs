@@ -1,6 +1,7 @@
 //! Listing conversations and their members: `conversations.list|info|members`, `users.conversations`.
 
-use crate::{ApiResult, Call, access, app_home, args, membership, page, unread, users};
+use crate::args::{Flag, Limit, RequiredText, TextList};
+use crate::{ApiResult, Call, access, app_home, membership, page, unread, users};
 use actors_access::visibility;
 use actors_slack::failure::Failure;
 use actors_slack::json;
@@ -16,12 +17,39 @@ use serde_json::json;
 const LIST_DEFAULT: usize = 100;
 const LIST_MAX: usize = 999;
 
-crate::method_args! {
-    Page { ..args::Cursor, limit: limit(LIST_DEFAULT, LIST_MAX) }
-    List { types: list, exclude_archived: flag(false), ..Page }
-    OfUser { ..args::User, ..List }
-    Info { ..args::Channel, include_num_members: flag(false), return_app_home: flag(false) }
-    Members { ..args::Channel, ..Page }
+crate::api_args! {
+    /// A page of conversations or members.
+    pub struct Page<'a> {
+        cursor: Option<String>,
+        limit: Limit<LIST_DEFAULT, LIST_MAX>,
+    }
+
+    /// The arguments of `conversations.list`.
+    pub struct List<'a> {
+        types: TextList<'a>,
+        exclude_archived: Flag<false>,
+        page: Page<'a>,
+    }
+
+    /// The arguments of `users.conversations`.
+    pub struct OfUser<'a> {
+        user: Option<String>,
+        list: List<'a>,
+    }
+
+    /// The arguments of `conversations.info`.
+    pub struct Info<'a> {
+        channel: RequiredText<'a>,
+        include_num_members: Flag<false>,
+        include_locale: Flag<false>,
+        return_app_home: Flag<false>,
+    }
+
+    /// The arguments of `conversations.members`.
+    pub struct Members<'a> {
+        channel: RequiredText<'a>,
+        page: Page<'a>,
+    }
 }
 
 /// The conversation kinds requested for a listing.
@@ -30,8 +58,8 @@ struct ConversationKinds(Vec<ConversationKind>);
 
 impl ConversationKinds {
     /// Parses `types`, which defaults to public channels. The token needs the read scope of each kind.
-    fn read(call: &Call) -> Result<Self, Failure> {
-        let mut types = List(&call.args).types()?;
+    fn read(call: &Call, types: TextList<'_>) -> Result<Self, Failure> {
+        let mut types = types.read()?;
         if types.is_empty() {
             types.push("public_channel".to_owned());
         }
@@ -66,12 +94,12 @@ struct ListQuery {
 }
 
 impl ListQuery {
-    fn read(call: &Call) -> Result<Self, Failure> {
+    fn read(call: &Call, args: &List<'_>) -> Result<Self, Failure> {
         Ok(Self {
-            kinds: ConversationKinds::read(call)?,
-            exclude_archived: List(&call.args).exclude_archived()?,
-            after: page::after("team", args::Cursor(&call.args).cursor().as_deref())?,
-            limit: Page(&call.args).limit()?,
+            kinds: ConversationKinds::read(call, args.types)?,
+            exclude_archived: args.exclude_archived.get()?,
+            after: page::after("team", args.page.cursor.as_deref())?,
+            limit: args.page.limit.get()?,
         })
     }
     /// Returns the number of rows to read. A small page reads extra rows, so that one filtered row does not leave it
@@ -86,7 +114,8 @@ impl ListQuery {
 
 /// `conversations.list`: returns the workspace's public channels and the caller's non-public conversations.
 pub async fn list(call: &Call) -> ApiResult {
-    let page = ListQuery::read(call)?;
+    let args = List::parse(&call.args);
+    let page = ListQuery::read(call, &args)?;
     let mut walk = PageMerger::new(page.limit);
     if page.kinds.has(ConversationKind::Public) {
         let (workspace, after) = (call.workspace(), page.after.clone());
@@ -107,8 +136,9 @@ pub async fn list(call: &Call) -> ApiResult {
 
 /// `users.conversations`: returns those of a user's conversations that the caller can also see.
 pub async fn of_user(call: &Call) -> ApiResult {
-    let page = ListQuery::read(call)?;
-    let user = users::requested_id(call)?;
+    let args = OfUser::parse(&call.args);
+    let page = ListQuery::read(call, &args.list)?;
+    let user = users::requested_id(call, args.user.as_deref())?;
     if user != *call.user() && call.context.store.user(call.workspace(), &user).await?.is_none() {
         return Err(Failure::named("user_not_found"));
     }
@@ -131,7 +161,8 @@ pub async fn of_user(call: &Call) -> ApiResult {
 
 /// `conversations.info`.
 pub async fn info(call: &Call) -> ApiResult {
-    let visible = access::visible_with_scope(call, "read").await?;
+    let args = Info::parse(&call.args);
+    let visible = access::channel_with_scope(call, args.channel.get()?, "read").await?;
     let mut channel = conversation_json(call, &visible).await?;
     if visible.member {
         let marks = call.context.store.marks(call.workspace(), call.user()).await?;
@@ -142,11 +173,14 @@ pub async fn info(call: &Call) -> ApiResult {
             channel.insert("is_open".into(), membership::is_open(call, &visible).await?.into());
         }
     }
-    if !Info(&call.args).include_num_members()? {
+    if !args.include_num_members.get()? {
         channel.remove("num_members");
     }
+    if args.include_locale.get()? {
+        channel.insert("locale".into(), users::LOCALE.into());
+    }
     let mut answer = json::object(json!({ "channel": channel }));
-    if Info(&call.args).return_app_home()?
+    if args.return_app_home.get()?
         && let Some(page) = app_home::home_view(call, &visible).await?
     {
         answer.insert("home_view".into(), page);
@@ -156,9 +190,10 @@ pub async fn info(call: &Call) -> ApiResult {
 
 /// `conversations.members`.
 pub async fn members(call: &Call) -> ApiResult {
-    let after = page::after("user", args::Cursor(&call.args).cursor().as_deref())?;
-    let limit = Page(&call.args).limit()?;
-    let visible = access::visible_with_scope(call, "read").await?;
+    let args = Members::parse(&call.args);
+    let after = page::after("user", args.page.cursor.as_deref())?;
+    let limit = args.page.limit.get()?;
+    let visible = access::channel_with_scope(call, args.channel.get()?, "read").await?;
     let listed = call.context.store.members(&call.log(&visible.id), after, limit).await?;
     let members: Vec<&str> = listed.rows.iter().map(|(user, _)| user.as_str()).collect();
     let last = listed.more.then(|| members.last()).flatten().map(|user| page::token("user", user));

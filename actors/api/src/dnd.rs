@@ -1,7 +1,8 @@
 //! `dnd.*`: Do Not Disturb, which pauses a user's notifications.
 
+use crate::args::{Required, TextList};
 use crate::items::ItemErrors;
-use crate::{ApiResult, Call, users};
+use crate::{ApiResult, Call, args, users};
 use actors_context::Context;
 use actors_model::command::CommandResult;
 use actors_model::item_table::PutCondition;
@@ -24,14 +25,22 @@ const MINUTES_MAX: u64 = 525_600;
 /// Maximum number of users in one request (Slack's limit).
 const USERS_MAX: usize = 50;
 
-crate::method_args! {
-    SetSnooze { num_minutes: text }
-    TeamInfo { users: required list }
+crate::api_args! {
+    /// The arguments of `dnd.setSnooze`.
+    pub struct SetSnooze<'a> {
+        num_minutes: Option<String>,
+    }
+
+    /// The arguments of `dnd.teamInfo`.
+    pub struct TeamInfo<'a> {
+        users: Required<TextList<'a>>,
+    }
 }
 
 /// `dnd.setSnooze`.
 pub async fn set_snooze(call: &Call) -> ApiResult {
-    let minutes = SetSnooze(&call.args).num_minutes().ok_or_else(|| Failure::named("missing_duration"))?;
+    let args = SetSnooze::parse(&call.args);
+    let minutes = args.num_minutes.ok_or_else(|| Failure::named("missing_duration"))?;
     let minutes: u64 = minutes.parse().map_err(|_| Failure::named("snooze_failed"))?;
     if minutes > MINUTES_MAX {
         return Err(Failure::named("too_long"));
@@ -82,7 +91,8 @@ pub async fn end_dnd(call: &Call) -> ApiResult {
 
 /// `dnd.info`: returns the status of the caller or of another user.
 pub async fn info(call: &Call) -> ApiResult {
-    let (user, _) = users::requested(call).await?;
+    let args = args::User::parse(&call.args);
+    let (user, _) = users::requested(call, args.user.as_deref()).await?;
     let until_us = snoozed_until(call, &user).await?;
     let now_us = call.context.host.now_us().min(until_us);
     let mut answer = json::object(status(call, &user, until_us).await?);
@@ -94,7 +104,8 @@ pub async fn info(call: &Call) -> ApiResult {
 
 /// `dnd.teamInfo`: unknown users are omitted.
 pub async fn team_info(call: &Call) -> ApiResult {
-    let requested = TeamInfo(&call.args).users()?;
+    let args = TeamInfo::parse(&call.args);
+    let requested = args.users.read()?;
     if requested.len() > USERS_MAX {
         return Err(Failure::named("too_many_users"));
     }

@@ -11,6 +11,7 @@ mod share;
 pub use list::{List, list, newest};
 pub use share::{Complete, Upload, complete_upload_external, upload};
 
+use crate::args::{Number, Required, RequiredText};
 use crate::items::ItemErrors as ItemNames;
 use crate::{ApiResult, Call, account};
 use actors_access::auth;
@@ -33,18 +34,33 @@ const ITEM_ERRORS: ItemNames = ItemNames { exists: "file_not_found", missing: "f
 /// Number of random bytes in a public URL.
 const SECRET_BYTES: usize = 16;
 
-crate::method_args! {
-    Description { filename: text(""), title: text(""), alt_txt: text("") }
-    Id { file: required text }
-    Info { ..Id, count: ignored, cursor: ignored, limit: ignored, page: ignored }
-    Reserve {
-        filename: required text, length: required u64("must be a number"), snippet_type: text(""), ..Description,
+crate::api_args! {
+    /// What the caller says about a new upload.
+    pub struct Description<'a> {
+        filename: String,
+        title: String,
+        alt_txt: String,
+    }
+
+    /// The arguments of a method that only names a file.
+    pub struct Id<'a> {
+        file: RequiredText<'a>,
+    }
+
+    /// The arguments of `files.getUploadURLExternal`.
+    pub struct Reserve<'a> {
+        #[allow(dead_code, reason = "only makes an argument of `description` required")]
+        filename: RequiredText<'a>,
+        length: Required<Number<u64>>,
+        snippet_type: String,
+        description: Description<'a>,
     }
 }
 
 /// `files.getUploadURLExternal`: returns an expiring URL that accepts the content of one file without a token.
 pub async fn get_upload_url_external(call: &Call) -> ApiResult {
-    let length = Reserve(&call.args).length()?.ok_or_else(|| Failure::missing("length"))?;
+    let args = Reserve::parse(&call.args);
+    let length = args.length.get("must be a number")?.ok_or_else(|| Failure::missing("length"))?;
     let store = store(call)?;
     if length == 0 {
         return Err(Failure::named("file_upload_size_zero"));
@@ -52,7 +68,7 @@ pub async fn get_upload_url_external(call: &Call) -> ApiResult {
     if length > store.limits.size_max {
         return Err(FileUploadError::TooLarge(store.limits.size_max).failure());
     }
-    let metadata = upload_metadata(call, Reserve(&call.args).snippet_type());
+    let metadata = upload_metadata(args.description, args.snippet_type);
     let (id, address) = upload::reserve_exactly(&call.context, &call.me, metadata, length)
         .await
         .map_err(FileUploadError::failure)?;
@@ -62,7 +78,8 @@ pub async fn get_upload_url_external(call: &Call) -> ApiResult {
 
 /// `files.info`: returns a file's metadata and, for a snippet, the start of its content.
 pub async fn info(call: &Call) -> ApiResult {
-    let (id, found) = requested_file(call).await?;
+    let args = Id::parse(&call.args);
+    let (id, found) = requested_file(call, args.file.get()?).await?;
     let (mut shape, mut answer) = (file_json(call, &found), json::object(json!({ "comments": [] })));
     if found.file.snippet && scan::check(&found.file).is_ok() {
         let names = BlobNames::new(call.workspace(), &id);
@@ -78,7 +95,8 @@ pub async fn info(call: &Call) -> ApiResult {
 
 /// `files.delete`: for the file's owner, and for administrators who may read it.
 pub async fn delete(call: &Call) -> ApiResult {
-    let (id, found) = file_for(call, OnFile::Delete).await?;
+    let args = Id::parse(&call.args);
+    let (id, found) = file_for(call, args.file.get()?, OnFile::Delete).await?;
     audit_moderation(call, "file.delete", &found).await?;
     let deletion = removal::delete(&call.context, call.workspace(), &id, &found.channels);
     let (result, has_changed) = changes::track(deletion).await;
@@ -99,7 +117,8 @@ async fn audit_moderation(call: &Call, verb: &str, found: &AccessibleFile) -> Re
 
 /// `files.sharedPublicURL`: creates a URL that serves the file without a token.
 pub async fn shared_public_url(call: &Call) -> ApiResult {
-    let (id, found) = file_for(call, OnFile::Publish).await?;
+    let args = Id::parse(&call.args);
+    let (id, found) = file_for(call, args.file.get()?, OnFile::Publish).await?;
     call.require_setting(InWorkspace::PublishFiles).await?;
     if !found.public.is_empty() {
         return Err(Failure::named("already_public"));
@@ -109,7 +128,8 @@ pub async fn shared_public_url(call: &Call) -> ApiResult {
 
 /// `files.revokePublicURL`: invalidates the public URL.
 pub async fn revoke_public_url(call: &Call) -> ApiResult {
-    let (id, found) = file_for(call, OnFile::Unpublish).await?;
+    let args = Id::parse(&call.args);
+    let (id, found) = file_for(call, args.file.get()?, OnFile::Unpublish).await?;
     audit_moderation(call, "file.unpublish", &found).await?;
     removal::unpublish(&call.context, call.workspace(), &id).await?;
     let shown = file_json(call, &AccessibleFile { public: String::new(), ..found });
@@ -126,9 +146,8 @@ async fn publish(call: &Call, id: &FileId, found: AccessibleFile, public: String
 }
 
 /// Reads the metadata of a new upload from the arguments.
-fn upload_metadata(call: &Call, filetype: String) -> UploadMetadata {
-    let args = Description(&call.args);
-    UploadMetadata { name: args.filename(), title: args.title(), filetype, alt_text: args.alt_txt() }
+fn upload_metadata(args: Description<'_>, filetype: String) -> UploadMetadata {
+    UploadMetadata { name: args.filename, title: args.title, filetype, alt_text: args.alt_txt }
 }
 
 fn store(call: &Call) -> Result<&FileStore, Failure> {
@@ -136,16 +155,16 @@ fn store(call: &Call) -> Result<&FileStore, Failure> {
 }
 
 /// Returns the file named by the `file` argument if the caller may access it.
-async fn requested_file(call: &Call) -> Result<(FileId, AccessibleFile), Failure> {
+async fn requested_file(call: &Call, file: &str) -> Result<(FileId, AccessibleFile), Failure> {
     let not_found = || Failure::named(ITEM_ERRORS.missing);
-    let id = FileId::parse(&Id(&call.args).file()?).map_err(|_| not_found())?;
+    let id = FileId::parse(file).map_err(|_| not_found())?;
     let found = access::find(&call.context, &call.me.login, &id).await?.ok_or_else(not_found)?;
     Ok((id, found))
 }
 
 /// Returns the requested file if the caller may do this to it.
-async fn file_for(call: &Call, action: OnFile) -> Result<(FileId, AccessibleFile), Failure> {
-    let (id, found) = requested_file(call).await?;
+async fn file_for(call: &Call, file: &str, action: OnFile) -> Result<(FileId, AccessibleFile), Failure> {
+    let (id, found) = requested_file(call, file).await?;
     call.me.actor().may_with_file(found.owner == *call.user(), action)?;
     Ok((id, found))
 }

@@ -5,6 +5,7 @@
 //!
 //! Access is checked separately. A page of large messages has fewer than were requested, and a cursor.
 
+use crate::args::{Flag, Limit, Required, RequiredText, Time};
 use crate::page::MessageCursor;
 use crate::{ApiResult, Call, access, args, page};
 use actors_slack::failure::Failure;
@@ -19,16 +20,48 @@ use proto::v1::{ConversationKind, MessageRow};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use crate::compat::history::*;
+
 /// Default number of messages in a page.
 const HISTORY_DEFAULT: usize = 100;
 /// Default number of replies in a page, and the maximum size of any page (Slack's limit).
 const PAGE_MAX: usize = 999;
 
-crate::method_args! {
-    Bounds { oldest: time("invalid_ts_oldest"), latest: time("invalid_ts_latest"), inclusive: flag(false) }
-    Page { ..args::Channel, ..Bounds, ..args::Rendering, ..args::Cursor }
-    History { ..Page, limit: limit(HISTORY_DEFAULT, PAGE_MAX) }
-    Replies { ..Page, ts: required time("thread_not_found"), limit: limit(PAGE_MAX, PAGE_MAX) }
+crate::api_args! {
+    /// The time range of a page.
+    pub struct Bounds<'a> {
+        oldest: Time,
+        latest: Time,
+        inclusive: Flag<false>,
+    }
+
+    /// What a page of history and a page of replies have in common.
+    pub struct Page<'a> {
+        channel: RequiredText<'a>,
+        bounds: Bounds<'a>,
+        rendering: args::Rendering<'a>,
+        cursor: Option<String>,
+    }
+
+    /// The bounds as the caller wrote them, which the response repeats.
+    pub(crate) struct Echo<'a> {
+        oldest: Option<String>,
+        latest: Option<String>,
+    }
+
+    /// The arguments of `conversations.history`.
+    pub struct History<'a> {
+        echo: Echo<'a>,
+        page: Page<'a>,
+        limit: Limit<HISTORY_DEFAULT, PAGE_MAX>,
+    }
+
+    /// The arguments of `conversations.replies`.
+    pub struct Replies<'a> {
+        page: Page<'a>,
+        ts: Required<Time>,
+        limit: Limit<PAGE_MAX, PAGE_MAX>,
+    }
 }
 
 /// The inclusive time range of a page. It is empty if `from_us > to_us`.
@@ -41,9 +74,9 @@ struct TimeBounds {
 }
 
 impl TimeBounds {
-    fn read(call: &Call) -> Result<Self, Failure> {
-        let args = Bounds(&call.args);
-        Ok(Self::new(args.oldest()?, args.latest()?, args.inclusive()?))
+    fn read(args: &Bounds<'_>) -> Result<Self, Failure> {
+        let (oldest, latest) = (args.oldest.get("invalid_ts_oldest")?, args.latest.get("invalid_ts_latest")?);
+        Ok(Self::new(oldest, latest, args.inclusive.get()?))
     }
     /// `oldest` and `latest` are exclusive unless `inclusive` is set. An `oldest` of 0 means no bound.
     fn new(oldest: Option<Micros>, latest: Option<Micros>, inclusive: bool) -> Self {
@@ -77,16 +110,19 @@ impl TimeBounds {
 /// `conversations.history`: returns messages newest first. The page is the one closest to `latest`, or to `oldest` if
 /// only that is given.
 pub async fn history(call: &Call) -> ApiResult {
-    let bounds = TimeBounds::read(call)?;
-    let cursor = args::Cursor(&call.args).cursor().map(|token| MessageCursor::read(&token)).transpose()?;
-    let limit = History(&call.args).limit()?;
-    let (context, log) = (&call.context, call.log(&access::channel_id(call)?));
+    let args = History::parse(&call.args);
+    let bounds = TimeBounds::read(&args.page.bounds)?;
+    let cursor = args.page.cursor.map(|token| MessageCursor::read(&token)).transpose()?;
+    let limit = args.limit.get()?;
+    let (context, log) = (&call.context, call.log(&access::id(args.page.channel.get()?)?));
     let bounds = bounds.after(cursor);
     let range = bounds.range(!bounds.from_oldest, limit);
     let tail = context.router.history_tail(&*context.store, &log, range).await?;
     let conversation = match tail {
-        Some(tail @ 1..) => access::history_in(call, context.views().as_of(tail)).await?,
-        _ => access::visible_with_scope(call, "history").await?,
+        Some(tail @ 1..) => {
+            access::history_in(call, args.page.channel.get()?, context.views().as_of(tail)).await?
+        }
+        _ => access::channel_with_scope(call, args.page.channel.get()?, "history").await?,
     };
     access::require_readable(call, &conversation)?;
     let (mut rows, next_us) = match bounds.is_empty() {
@@ -97,7 +133,8 @@ pub async fn history(call: &Call) -> ApiResult {
     if bounds.from_oldest {
         rows.reverse();
     }
-    let renderer = Renderer::load(call, &conversation, &rows, StoredJson::Verbatim).await?;
+    let renderer =
+        Renderer::load(call, &args.page.rendering, &conversation, &rows, StoredJson::Verbatim).await?;
     let messages = releasing(rows).map(|row| renderer.message(&row)).collect();
     let mut answer = call.listing(
         "messages",
@@ -109,9 +146,8 @@ pub async fn history(call: &Call) -> ApiResult {
             "channel_actions_count": 0,
         }),
     );
-    let given = args::Unparsed(&call.args);
-    answer.extend(given.oldest().map(|bound| ("oldest".to_owned(), bound.into())));
-    answer.extend(given.latest().map(|bound| ("latest".to_owned(), bound.into())));
+    answer.extend(args.echo.oldest.map(|bound| ("oldest".to_owned(), bound.into())));
+    answer.extend(args.echo.latest.map(|bound| ("latest".to_owned(), bound.into())));
     if let Some(next_cursor) = next {
         answer.insert("response_metadata".into(), page::next(Some(next_cursor.token())));
     }
@@ -121,17 +157,18 @@ pub async fn history(call: &Call) -> ApiResult {
 /// `conversations.replies`: returns replies oldest first. Every page starts with the parent, because export tools
 /// assume that it does. For the `ts` of a reply, it returns only that reply.
 pub async fn replies(call: &Call) -> ApiResult {
+    let args = Replies::parse(&call.args);
     let not_found = || Failure::named("thread_not_found");
-    let us = Replies(&call.args).ts()?.ok_or_else(not_found)?;
-    let bounds = TimeBounds::read(call)?;
-    let cursor = args::Cursor(&call.args).cursor().map(|token| MessageCursor::read(&token)).transpose()?;
-    let limit = Replies(&call.args).limit()?;
-    let conversation = readable(call).await?;
+    let us = args.ts.get("thread_not_found")?.ok_or_else(not_found)?;
+    let bounds = TimeBounds::read(&args.page.bounds)?;
+    let cursor = args.page.cursor.map(|token| MessageCursor::read(&token)).transpose()?;
+    let limit = args.limit.get()?;
+    let conversation = readable(call, args.page.channel.get()?).await?;
     let log = call.log(&conversation.id);
     let store = &call.context.store;
     let parent = store.message(&log, us).await?.ok_or_else(not_found)?;
     if parent.thread_us != 0 {
-        return Box::pin(only_reply(call, &conversation, parent)).await;
+        return Box::pin(only_reply(call, &args.page.rendering, &conversation, parent)).await;
     }
     let bounds = bounds.after(cursor);
     let (mut rows, next_us) = match bounds.is_empty() || parent.reply_count == 0 {
@@ -146,7 +183,8 @@ pub async fn replies(call: &Call) -> ApiResult {
     };
     let (parent_us, parent_user) = (parent.us, parent.sender.clone());
     rows.insert(0, parent);
-    let renderer = Renderer::load(call, &conversation, &rows, StoredJson::Verbatim).await?;
+    let renderer =
+        Renderer::load(call, &args.page.rendering, &conversation, &rows, StoredJson::Verbatim).await?;
     let shape = |row: MessageRow| {
         let mut shape = renderer.message(&row);
         if row.us != parent_us {
@@ -170,18 +208,23 @@ pub async fn replies(call: &Call) -> ApiResult {
     Ok(answer)
 }
 
-async fn only_reply(call: &Call, conversation: &VisibleConversation, reply: MessageRow) -> ApiResult {
+async fn only_reply(
+    call: &Call,
+    args: &args::Rendering<'_>,
+    conversation: &VisibleConversation,
+    reply: MessageRow,
+) -> ApiResult {
     let parent = call.context.store.message(&call.log(&conversation.id), reply.thread_us).await?;
     let renderer =
-        Renderer::load(call, conversation, std::slice::from_ref(&reply), StoredJson::Verbatim).await?;
+        Renderer::load(call, args, conversation, std::slice::from_ref(&reply), StoredJson::Verbatim).await?;
     let mut shape = renderer.message(&reply);
     shape.extend(parent.map(|parent| ("parent_user_id".to_owned(), Value::from(parent.sender))));
     Ok(call.listing("messages", std::iter::once(shape).collect(), json!({ "has_more": false })))
 }
 
 /// Returns the conversation if the caller may read its messages. A bot must be a member.
-async fn readable(call: &Call) -> Result<VisibleConversation, Failure> {
-    let conversation = access::visible_with_scope(call, "history").await?;
+async fn readable(call: &Call, channel: &str) -> Result<VisibleConversation, Failure> {
+    let conversation = access::channel_with_scope(call, channel, "history").await?;
     access::require_readable(call, &conversation)?;
     Ok(conversation)
 }
@@ -211,6 +254,7 @@ impl<'a> Renderer<'a> {
     /// Reads what these rows need.
     async fn load(
         call: &'a Call,
+        args: &args::Rendering<'_>,
         conversation: &'a VisibleConversation,
         rows: &[MessageRow],
         form: StoredJson,
@@ -222,7 +266,7 @@ impl<'a> Renderer<'a> {
             }
             None => Vec::new(),
         };
-        let has_metadata = args::Rendering(&call.args).include_all_metadata()?;
+        let has_metadata = args.include_all_metadata.get()?;
         let bots = bot_profiles(call, rows).await?;
         Ok(Self { call, channel: conversation.id.as_str(), form, reactions, bots, has_metadata })
     }
@@ -261,18 +305,11 @@ async fn bot_profiles(call: &Call, rows: &[MessageRow]) -> Result<BTreeMap<Strin
 }
 
 /// Returns the message with this ts, including its reactions, if the caller may read the conversation.
-pub async fn single_message(
+/// Its blocks, attachments and metadata have this form.
+pub async fn read_message(
     call: &Call,
-    conversation: &VisibleConversation,
-    us: Micros,
-) -> Result<(MessageRow, Value), Failure> {
-    single_message_as(StoredJson::Parsed, call, conversation, us).await
-}
-
-/// Like [`single_message`], with blocks, attachments and metadata in this form.
-pub(crate) async fn single_message_as(
+    args: &args::Rendering<'_>,
     form: StoredJson,
-    call: &Call,
     conversation: &VisibleConversation,
     us: Micros,
 ) -> Result<(MessageRow, Value), Failure> {
@@ -280,7 +317,8 @@ pub(crate) async fn single_message_as(
     let log = call.log(&conversation.id);
     let row = call.context.store.message(&log, us).await?;
     let row = row.ok_or_else(|| Failure::named("message_not_found"))?;
-    let shape = Renderer::load(call, conversation, std::slice::from_ref(&row), form).await?.message(&row);
+    let shape =
+        Renderer::load(call, args, conversation, std::slice::from_ref(&row), form).await?.message(&row);
     Ok((row, shape.into()))
 }
 

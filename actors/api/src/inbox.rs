@@ -1,6 +1,7 @@
 //! `inbox.counts`, `activity.list|mark` and `subscriptions.thread.list|markAll`: the caller's threads and activity.
 //! These are not Slack methods.
 
+use crate::args::{Flag, Limit, Required, TextList, Time};
 use crate::{ApiResult, Call, access, args, items, page};
 use actors_model::user_log::reference::{Reference, Role};
 use actors_notifications::inbox::{Activity, FollowedThread, Inbox, references};
@@ -26,12 +27,37 @@ const CHECKS_MAX: usize = 500;
 const CURSOR_KIND: &str = "inbox";
 const TYPES: [&str; 5] = ["mention", "usergroup", "keyword", "broadcast", "reaction"];
 
-crate::method_args! {
-    UpTo { ts: time("invalid_timestamp") }
-    Mark { ts: required time("invalid_timestamp") }
-    Counts { channel: text }
-    Threads { unread_only: flag(false), ..args::Rendering, ..args::Cursor, limit: limit(THREADS_PER_PAGE, PAGE_MAX) }
-    Items { types: list, ..args::Rendering, ..args::Cursor, limit: limit(ITEMS_PER_PAGE, PAGE_MAX) }
+crate::api_args! {
+    /// The arguments of `subscriptions.thread.markAll`.
+    pub struct UpTo<'a> {
+        ts: Time,
+    }
+
+    /// The arguments of `activity.mark`.
+    pub struct Mark<'a> {
+        ts: Required<Time>,
+    }
+
+    /// The arguments of `inbox.counts`.
+    pub struct Counts<'a> {
+        channel: Option<String>,
+    }
+
+    /// The arguments of `subscriptions.thread.list`.
+    pub struct Threads<'a> {
+        unread_only: Flag<false>,
+        rendering: args::Rendering<'a>,
+        cursor: Option<String>,
+        limit: Limit<THREADS_PER_PAGE, PAGE_MAX>,
+    }
+
+    /// The arguments of `activity.list`.
+    pub struct Items<'a> {
+        types: TextList<'a>,
+        rendering: args::Rendering<'a>,
+        cursor: Option<String>,
+        limit: Limit<ITEMS_PER_PAGE, PAGE_MAX>,
+    }
 }
 
 fn has_scope(call: &Call, conversation: &VisibleConversation) -> bool {
@@ -39,8 +65,8 @@ fn has_scope(call: &Call, conversation: &VisibleConversation) -> bool {
 }
 
 /// Returns the argument `ts`. It defaults to the present, and is never later.
-pub(crate) fn up_to_us(call: &Call) -> Result<Micros, Failure> {
-    Ok(UpTo(&call.args).ts()?.unwrap_or(Micros::MAX).min(call.context.host.now_us()))
+pub(crate) fn up_to_us(call: &Call, ts: Time) -> Result<Micros, Failure> {
+    Ok(ts.get("invalid_timestamp")?.unwrap_or(Micros::MAX).min(call.context.host.now_us()))
 }
 
 /// A page under construction.
@@ -59,8 +85,12 @@ fn position(reference: &Reference) -> String {
 }
 
 impl Page {
-    fn new(call: &Call, mut rest: Vec<Reference>, limit: Result<usize, Failure>) -> Result<Self, Failure> {
-        let before: Option<String> = page::after(CURSOR_KIND, args::Cursor(&call.args).cursor().as_deref())?;
+    fn new(
+        cursor: Option<&str>,
+        mut rest: Vec<Reference>,
+        limit: Result<usize, Failure>,
+    ) -> Result<Self, Failure> {
+        let before: Option<String> = page::after(CURSOR_KIND, cursor)?;
         rest.retain(|one| before.as_ref().is_none_or(|before| position(one) < *before));
         rest.reverse();
         let entries_left = limit?;
@@ -94,10 +124,11 @@ impl Page {
 
 /// `inbox.counts`: the newest unread threads and activity items, or only the unread threads of `channel`.
 pub async fn counts(call: &Call) -> ApiResult {
+    let args = Counts::parse(&call.args);
     let named = |one: &Reference| json!({ "channel": one.channel, "ts": ts::format(one.target_us) });
     let (mut inbox, mut threads, mut items) =
         (Inbox::open_cached(&call.context, &call.me.login).await?, Vec::new(), Vec::new());
-    let (channel, mut candidates) = (Counts(&call.args).channel(), inbox.threads_with_news());
+    let (channel, mut candidates) = (args.channel, inbox.threads_with_news());
     candidates.retain(|one| channel.as_ref().is_none_or(|channel| one.channel == *channel));
     let threads_max = if channel.is_some() { CHANNEL_COUNT_MAX } else { COUNT_MAX };
     for one in candidates {
@@ -123,21 +154,26 @@ pub async fn counts(call: &Call) -> ApiResult {
 
 /// `subscriptions.thread.list`: the threads that the caller follows, newest reply first.
 pub async fn threads(call: &Call) -> ApiResult {
+    let args = Threads::parse(&call.args);
     let mut inbox = Inbox::open(&call.context, &call.me.login).await?;
-    let is_unread_only = Threads(&call.args).unread_only()?;
+    let is_unread_only = args.unread_only.get()?;
     let is_wanted = |thread: &FollowedThread| {
         has_scope(call, &thread.conversation) && (thread.unread > 0 || !is_unread_only)
     };
     let all = if is_unread_only { inbox.threads_with_news() } else { inbox.threads() };
-    let mut page = Page::new(call, all, Threads(&call.args).limit())?;
+    let mut page = Page::new(args.cursor.as_deref(), all, args.limit.get())?;
     while let Some(one) = page.take() {
         let Some(thread) = inbox.thread(&one).await?.filter(is_wanted) else {
             continue;
         };
-        let Some(root) = items::message(call, &thread.conversation, one.target_us).await? else { continue };
+        let Some(root) =
+            items::linked_message(call, &args.rendering, &thread.conversation, one.target_us).await?
+        else {
+            continue;
+        };
         let mut replies = Vec::new();
         for us in thread.latest {
-            replies.extend(items::message(call, &thread.conversation, us).await?);
+            replies.extend(items::linked_message(call, &args.rendering, &thread.conversation, us).await?);
         }
         let read = ts::format(thread.read_us);
         let mut entry = json!({ "channel": one.channel, "unread_count": thread.unread, "last_read": read });
@@ -149,7 +185,8 @@ pub async fn threads(call: &Call) -> ApiResult {
 
 /// `subscriptions.thread.markAll`: marks the replies up to `ts` as read.
 pub async fn mark_threads(call: &Call) -> ApiResult {
-    let to_us = up_to_us(call)?;
+    let args = UpTo::parse(&call.args);
+    let to_us = up_to_us(call, args.ts)?;
     let inbox = Inbox::open(&call.context, &call.me.login).await?;
     call.mark_applied();
     inbox.mark_threads(to_us).await?;
@@ -158,7 +195,8 @@ pub async fn mark_threads(call: &Call) -> ApiResult {
 
 /// `activity.list`: the mentions of the caller and the reactions to their messages, newest first.
 pub async fn activity(call: &Call) -> ApiResult {
-    let types = Items(&call.args).types()?;
+    let args = Items::parse(&call.args);
+    let types = args.types.read()?;
     if types.iter().any(|name| !TYPES.contains(&name.as_str())) {
         return Err(Failure::validation("invalid_types", &[format!("types can list {}", TYPES.join(", "))]));
     }
@@ -170,12 +208,13 @@ pub async fn activity(call: &Call) -> ApiResult {
         Role::Reaction => is_wanted("reaction"),
         _ => types != ["reaction"],
     });
-    let mut page = Page::new(call, all, Items(&call.args).limit())?;
+    let mut page = Page::new(args.cursor.as_deref(), all, args.limit.get())?;
     while let Some(one) = page.take() {
         if let Some(item) = activity.item(&one).await?
             && is_wanted(item.reason)
             && has_scope(call, &item.conversation)
-            && let Some(message) = items::message(call, &item.conversation, one.target_us).await?
+            && let Some(message) =
+                items::linked_message(call, &args.rendering, &item.conversation, one.target_us).await?
         {
             let ts = ts::format(one.at_us);
             let mut entry =
@@ -191,7 +230,8 @@ pub async fn activity(call: &Call) -> ApiResult {
 
 /// `activity.mark`: moves the read position to `ts`.
 pub async fn mark_activity(call: &Call) -> ApiResult {
-    let position = Reference::new(Role::Activity, &"", call.context.host.now_us(), up_to_us(call)?);
+    let args = Mark::parse(&call.args);
+    let position = Reference::new(Role::Activity, &"", call.context.host.now_us(), up_to_us(call, *args.ts)?);
     references::set(&call.context, call.workspace(), call.user(), position).await?;
     Ok(Object::new())
 }

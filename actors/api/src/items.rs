@@ -16,6 +16,8 @@ use proto::v1::{ItemKind, ItemRow};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
+pub use crate::compat::items::*;
+
 /// Maximum number of items of one kind in a log. Listing reads all of them.
 pub const ITEMS_MAX: usize = 1000;
 /// Maximum number of pins or stars of missing messages that one call removes.
@@ -101,15 +103,16 @@ pub(crate) struct ItemPage {
 }
 
 impl ItemPage {
-    /// Reads the first `limit` items after the call's `cursor`, or fewer if they are large. `time` gives an item's
+    /// Reads the first `limit` items after `cursor`, or fewer if they are large. `time` gives an item's
     /// place in the order, or `None` to omit it. `name` is the kind of the page tokens.
     pub(crate) async fn read(
         call: &Call,
+        cursor: Option<&str>,
         (log, kind): (&LogId, ItemKind),
         (name, limit): (&str, usize),
         time: impl Fn(&ItemRow) -> Option<Micros>,
     ) -> Result<Self, Failure> {
-        let after: Option<String> = page::after(name, args::Cursor(&call.args).cursor().as_deref())?;
+        let after: Option<String> = page::after(name, cursor)?;
         let (mut rows, mut bytes, mut first_omitted) = (BTreeMap::new(), 0, None::<String>);
         let keep = |id: String, row: ItemRow| {
             let Some(position) = time(&row).map(|us| format!("{us:020}:{id}")) else { return };
@@ -181,12 +184,13 @@ async fn remove_orphans(call: &Call, log: &LogId, kind: ItemKind) -> Result<usiz
 }
 
 /// Returns the message that an item refers to, with its permalink, or `None` if it was deleted.
-pub async fn message(
+pub(crate) async fn linked_message(
     call: &Call,
+    args: &args::Rendering<'_>,
     conversation: &VisibleConversation,
     us: Micros,
 ) -> Result<Option<Value>, Failure> {
-    match history::single_message_as(call.stored_json(), call, conversation, us).await {
+    match history::read_message(call, args, call.stored_json(), conversation, us).await {
         Ok((row, mut shape)) => {
             shape["permalink"] = chat::permalink(call, &conversation.id, &row).into();
             Ok(Some(shape))

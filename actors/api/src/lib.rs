@@ -269,18 +269,8 @@ impl Call {
         }
     }
     /// Adds the call's warnings to its response, in Slack's format.
-    pub fn with_warnings(&self, mut response: Object) -> Object {
-        let warnings = self.warnings.lock();
-        if warnings.is_empty() {
-            return response;
-        }
-        let mut codes: Vec<&str> = warnings.iter().map(|(code, _)| *code).collect();
-        codes.dedup();
-        response.insert("warning".into(), codes.join(",").into());
-        let metadata = response.entry("response_metadata").or_insert_with(|| json!({}));
-        metadata["warnings"] = codes.into();
-        metadata["messages"] = warnings.iter().map(|(_, message)| format!("[WARN] {message}")).collect();
-        response
+    pub fn with_warnings(&self, response: Object) -> Object {
+        add_warnings(response, &self.warnings.lock())
     }
     /// Returns the failure to report. If the call has already applied a change, a failure that means "nothing was done"
     /// becomes "outcome unknown".
@@ -288,6 +278,20 @@ impl Call {
         let is_applied = self.applied.load(Relaxed);
         if is_applied && failure.is_retryable() { Refusal::Unknown.into() } else { failure }
     }
+}
+
+/// Adds warnings to a response, in Slack's format. Each has a code and a message.
+pub fn add_warnings(mut response: Object, warnings: &[(&'static str, String)]) -> Object {
+    if warnings.is_empty() {
+        return response;
+    }
+    let mut codes: Vec<&str> = warnings.iter().map(|(code, _)| *code).collect();
+    codes.dedup();
+    response.insert("warning".into(), codes.join(",").into());
+    let metadata = response.entry("response_metadata").or_insert_with(|| json!({}));
+    metadata["warnings"] = codes.into();
+    metadata["messages"] = warnings.iter().map(|(_, message)| format!("[WARN] {message}")).collect();
+    response
 }
 
 /// Builds the response to a request whose arguments could not be read, because [`args::parse`] failed or an HTTP limit
@@ -322,12 +326,17 @@ pub fn respond(answer: ApiResult, request_id: &str) -> Response {
     Response { status, headers, body: stored::to_bytes(&body.into()) }
 }
 
-method_args! { ApiTest { error: text } }
+api_args! {
+    /// The arguments of `api.test`.
+    pub struct ApiTest<'a> {
+        error: Option<String>,
+    }
+}
 
 /// `api.test`: echoes the arguments.
 pub fn api_test(args: &Args) -> ApiResult {
     let echo: Object = args.iter().map(|(name, value)| (name.clone(), value.clone())).collect();
-    match ApiTest(args).error() {
+    match ApiTest::parse(args).error {
         Some(error) => Err(Failure::named(error).with("args", echo)),
         None => Ok(json::object(json!({ "args": echo }))),
     }

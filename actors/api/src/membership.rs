@@ -1,6 +1,7 @@
 //! Creating, joining and leaving conversations: `conversations.create|open|close|join|invite|leave|mark`.
 
 use crate::access::ChangeKind;
+use crate::args::{Flag, Required, RequiredText, TextList, Time};
 use crate::conversations::conversation_json;
 use crate::items::ItemErrors;
 use crate::{ApiResult, Call, access, args, read_state};
@@ -23,26 +24,55 @@ use proto::v1::item_row::What;
 use proto::v1::{Closed, ConversationKind, ItemKind};
 use serde_json::{Value, json};
 
+pub use crate::compat::membership::*;
+
 /// Maximum number of users in one invitation (Slack's limit).
 const INVITED_MAX: usize = 1000;
 const CLOSED_ERRORS: ItemErrors = ItemErrors { exists: "already_closed", missing: "already_open" };
 /// The error code for a method that does not apply to this kind of conversation.
 const WRONG_KIND: &str = "method_not_supported_for_channel_type";
 
-crate::method_args! {
-    Create { name: text, is_private: flag(false) }
-    Users { users: list }
-    Open { ..Users, channel: text, return_im: flag(false), prevent_creation: flag(false) }
-    OpenIm { user: required text, return_im: flag(false) }
-    Invite { ..args::Channel, ..Users, force: flag(false) }
-    Mark { ..args::Channel, ts: required time("invalid_timestamp") }
+crate::api_args! {
+    /// The arguments of `conversations.create`.
+    pub struct Create<'a> {
+        name: Option<String>,
+        is_private: Flag<false>,
+    }
+
+    /// The arguments of `conversations.open`.
+    pub struct Open<'a> {
+        users: TextList<'a>,
+        channel: Option<String>,
+        return_im: Flag<false>,
+        prevent_creation: Flag<false>,
+    }
+
+    /// The arguments of `im.open`.
+    pub struct OpenIm<'a> {
+        user: RequiredText<'a>,
+        return_im: Flag<false>,
+    }
+
+    /// The arguments of `conversations.invite`.
+    pub struct Invite<'a> {
+        channel: RequiredText<'a>,
+        users: TextList<'a>,
+        force: Flag<false>,
+    }
+
+    /// The arguments of `conversations.mark`.
+    pub struct Mark<'a> {
+        channel: RequiredText<'a>,
+        ts: Required<Time>,
+    }
 }
 
 /// `conversations.create`.
 pub async fn create(call: &Call) -> ApiResult {
+    let args = Create::parse(&call.args);
     call.require_setting(InWorkspace::CreateChannels).await?;
-    let name = Create(&call.args).name().ok_or_else(|| Failure::named("invalid_name_required"))?;
-    let private = Create(&call.args).is_private()?;
+    let name = args.name.ok_or_else(|| Failure::named("invalid_name_required"))?;
+    let private = args.is_private.get()?;
     let kind = if private { ConversationKind::Private } else { ConversationKind::Public };
     access::may_change(call, kind, ChangeKind::Whole)?;
     let channel = access::id(&call.context.mint(create_conversation::id_prefix(kind)))?;
@@ -55,10 +85,11 @@ pub async fn create(call: &Call) -> ApiResult {
 /// `conversations.open`: takes `users`, or `channel` for an existing conversation. With `prevent_creation`, it neither
 /// creates nor reopens one.
 pub async fn open(call: &Call) -> ApiResult {
-    let return_im = Open(&call.args).return_im()?;
-    let is_lookup = Open(&call.args).prevent_creation()?;
-    if Open(&call.args).channel().is_some() {
-        let conversation = access::visible_for_change(call, ChangeKind::Whole).await?;
+    let args = Open::parse(&call.args);
+    let return_im = args.return_im.get()?;
+    let is_lookup = args.prevent_creation.get()?;
+    if let Some(channel) = &args.channel {
+        let conversation = access::channel_for_change(call, channel, ChangeKind::Whole).await?;
         if !matches!(conversation.row.kind(), ConversationKind::Im | ConversationKind::Mpim) {
             return Err(Failure::named(WRONG_KIND));
         }
@@ -69,11 +100,16 @@ pub async fn open(call: &Call) -> ApiResult {
         };
         return open_response(call, conversation, was_open, return_im).await;
     }
-    let users = users(call)?;
+    let users = user_ids(&args.users.read()?)?;
     if users.is_empty() {
         return Err(Failure::named("users_list_not_supplied"));
     }
-    access::may_change(call, create_conversation::direct_kind(call.user(), &users), ChangeKind::Whole)?;
+    open_with(call, &users, is_lookup, return_im).await
+}
+
+/// Opens the direct conversation with these users, or only looks it up.
+async fn open_with(call: &Call, users: &[UserId], is_lookup: bool, return_im: bool) -> ApiResult {
+    access::may_change(call, create_conversation::direct_kind(call.user(), users), ChangeKind::Whole)?;
     if is_lookup {
         let members: Vec<UserId> = users.iter().chain([call.user()]).cloned().collect();
         let found = call.visible(id::direct(call.workspace(), &members)).await?;
@@ -81,7 +117,7 @@ pub async fn open(call: &Call) -> ApiResult {
         let was_open = is_open(call, &conversation).await?;
         return open_response(call, conversation, was_open, return_im).await;
     }
-    let opened = create_conversation::open_direct(&call.context, &call.me.login, &users).await?;
+    let opened = create_conversation::open_direct(&call.context, &call.me.login, users).await?;
     call.mark_applied();
     let conversation = call.visible(opened.channel).await?.ok_or_else(Failure::channel_not_found)?;
     let was_open = opened.already && !reopen(call, &conversation).await?;
@@ -90,17 +126,15 @@ pub async fn open(call: &Call) -> ApiResult {
 
 /// `im.open`: the older name of `conversations.open`, which takes one `user`.
 pub async fn open_im(call: &Call) -> ApiResult {
-    let user = UserId::parse(&OpenIm(&call.args).user()?).map_err(|_| Failure::named("user_not_found"))?;
-    let mut args = call.args.clone();
-    args.remove("channel");
-    args.insert("users".into(), user.as_str().into());
-    let call = Call::new(&call.context, call.me.clone(), args);
-    open(&call).await.map_err(|failure| call.adjust_failure(failure))
+    let args = OpenIm::parse(&call.args);
+    let user = UserId::parse(args.user.get()?).map_err(|_| Failure::named("user_not_found"))?;
+    open_with(call, &[user], false, args.return_im.get()?).await
 }
 
 /// `conversations.close`: hides a direct conversation from the caller until it has a new message.
 pub async fn close(call: &Call) -> ApiResult {
-    let conversation = access::visible_for_change(call, ChangeKind::Whole).await?;
+    let args = args::Channel::parse(&call.args);
+    let conversation = access::channel_for_change(call, args.channel.get()?, ChangeKind::Whole).await?;
     if !matches!(conversation.row.kind(), ConversationKind::Im | ConversationKind::Mpim) {
         return Err(Failure::named(WRONG_KIND));
     }
@@ -159,8 +193,9 @@ async fn open_response(
 
 /// `conversations.join`: public channels only. An existing member gets success with a warning.
 pub async fn join(call: &Call) -> ApiResult {
+    let args = args::Channel::parse(&call.args);
     call.require(InWorkspace::Explore)?;
-    let channel = access::id(&args::Channel(&call.args).channel()?)?;
+    let channel = access::id(args.channel.get()?)?;
     let done = call.execute_in(&channel, Operation::Join).await?;
     create_conversation::record_membership(
         &call.context,
@@ -183,8 +218,9 @@ pub async fn join(call: &Call) -> ApiResult {
 ///
 /// `errors` lists the users who cannot be invited. Without `force`, any such user fails the whole call.
 pub async fn invite(call: &Call) -> ApiResult {
+    let args = Invite::parse(&call.args);
     call.require(InWorkspace::ManageChannels)?;
-    let (names, force) = (Users(&call.args).users()?, Invite(&call.args).force()?);
+    let (names, force) = (args.users.read()?, args.force.get()?);
     if names.is_empty() {
         return Err(Failure::named("no_user"));
     }
@@ -194,7 +230,7 @@ pub async fn invite(call: &Call) -> ApiResult {
     if names == [call.user().as_str()] {
         return Err(Failure::named("cant_invite_self"));
     }
-    let channel = access::visible_for_change(call, ChangeKind::Invites).await?.id;
+    let channel = access::channel_for_change(call, args.channel.get()?, ChangeKind::Invites).await?.id;
     let (mut users, mut refused) = (Vec::new(), Vec::new());
     for name in names {
         match invitee(call, &name).await {
@@ -241,7 +277,8 @@ async fn invitee(call: &Call, id: &str) -> Result<UserId, Refusal> {
 
 /// `conversations.leave`: succeeds even if the caller is not a member.
 pub async fn leave(call: &Call) -> ApiResult {
-    let conversation = access::visible_for_change(call, ChangeKind::Whole).await?;
+    let args = args::Channel::parse(&call.args);
+    let conversation = access::channel_for_change(call, args.channel.get()?, ChangeKind::Whole).await?;
     let done = call.execute_in(&conversation.id, Operation::Leave).await?;
     let answer = if done.seq == 0 { json!({ "not_in_channel": true }) } else { json!({}) };
     Ok(json::object(answer))
@@ -249,8 +286,9 @@ pub async fn leave(call: &Call) -> ApiResult {
 
 /// `conversations.mark`: moves the read position to the last message at or before `ts`.
 pub async fn mark(call: &Call) -> ApiResult {
-    let us = Mark(&call.args).ts()?.unwrap_or(0).min(call.context.host.now_us());
-    let (id, login) = (access::channel_id(call)?, &call.me.login);
+    let args = Mark::parse(&call.args);
+    let us = args.ts.get("invalid_timestamp")?.unwrap_or(0).min(call.context.host.now_us());
+    let (id, login) = (access::id(args.channel.get()?)?, &call.me.login);
     let target = read_marks::Target::read(&call.context, login, &id, us).await?;
     let conversation =
         visibility::seen(login, id, target.membership().clone()).ok_or_else(Failure::channel_not_found)?;
@@ -270,8 +308,7 @@ async fn channel_response(call: &Call, channel: ConversationId) -> ApiResult {
     Ok(json::object(json!({ "channel": conversation_json(call, &conversation).await? })))
 }
 
-fn users(call: &Call) -> Result<Vec<UserId>, Failure> {
-    let names = Users(&call.args).users()?;
+fn user_ids(names: &[String]) -> Result<Vec<UserId>, Failure> {
     let parse = |name: &String| UserId::parse(name).map_err(|_| Failure::named("user_not_found"));
     names.iter().map(parse).collect()
 }

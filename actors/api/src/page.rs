@@ -1,8 +1,8 @@
 //! Page tokens (cursors), which are opaque to clients. A token encodes a position rather than an offset, so that new
 //! entries do not shift later pages.
 
-use crate::{Call, args};
-use actors_model::idempotency::Args;
+use crate::Call;
+use crate::args::{Limit, Number};
 use actors_slack::failure::Failure;
 use actors_slack::json::stored::JsonList;
 use actors_slack::json::{Object, object};
@@ -15,6 +15,8 @@ use std::fmt::Display;
 use std::ops::Range;
 use std::str::FromStr;
 
+pub use crate::compat::page::*;
+
 /// Maximum accepted length of a page token, in bytes.
 const TOKEN_BYTES_MAX: usize = 256;
 
@@ -22,10 +24,21 @@ const TOKEN_BYTES_MAX: usize = 256;
 pub(crate) const LIST_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The kind of the tokens that continue a numbered page.
 const REST_KIND: &str = "rest";
+const NUMBER: &str = "must be a number";
 
-crate::method_args! {
-    Numbered { count: usize("must be a number"), page: usize("must be a number"), ..args::Cursor }
-    Either { ..Numbered, limit: limit(COUNT_DEFAULT, COUNT_MAX) }
+crate::api_args! {
+    /// A page by its number. The cursor continues a page that was too large.
+    pub struct Numbered<'a> {
+        count: Number<usize>,
+        page: Number<usize>,
+        cursor: Option<String>,
+    }
+
+    /// A page by its number, or by a cursor and a limit.
+    pub struct Either<'a> {
+        numbered: Numbered<'a>,
+        limit: Limit<COUNT_DEFAULT, COUNT_MAX>,
+    }
 }
 
 /// Returns whether a page takes no further entry.
@@ -132,10 +145,10 @@ pub struct NumberedPage {
 }
 
 impl NumberedPage {
-    /// Parses the requested page of a list with `total` entries.
-    pub fn read(args: &Args, total: usize) -> Result<Self, Failure> {
-        let count = Numbered(args).count()?.filter(|count| *count > 0).unwrap_or(COUNT_DEFAULT);
-        Ok(Self { count: count.min(COUNT_MAX), page: Numbered(args).page()?.unwrap_or(1).max(1), total })
+    /// Returns the requested page of a list with `total` entries.
+    pub(crate) fn of(args: &Numbered<'_>, total: usize) -> Result<Self, Failure> {
+        let count = args.count.get(NUMBER)?.filter(|count| *count > 0).unwrap_or(COUNT_DEFAULT);
+        Ok(Self { count: count.min(COUNT_MAX), page: args.page.get(NUMBER)?.unwrap_or(1).max(1), total })
     }
     /// Returns the indices of the page's entries. The range is empty beyond the last page.
     pub fn range(self) -> Range<usize> {
@@ -143,11 +156,11 @@ impl NumberedPage {
         first..first.saturating_add(self.count).min(self.total)
     }
     /// Like [`Self::range`], without the entries before the `cursor` that a shortened page returned.
-    pub(crate) fn rest(self, args: &Args) -> Result<Range<usize>, Failure> {
+    pub(crate) fn rest(self, args: &Numbered<'_>) -> Result<Range<usize>, Failure> {
         // Slack's clients send `*` for the first page of a search.
-        let cursor = args::Cursor(args).cursor().filter(|cursor| cursor != "*");
+        let cursor = args.cursor.as_deref().filter(|cursor| *cursor != "*");
         let Range { start, end } = self.range();
-        Ok(after::<usize>(REST_KIND, cursor.as_deref())?.unwrap_or(start).clamp(start, end)..end)
+        Ok(after::<usize>(REST_KIND, cursor)?.unwrap_or(start).clamp(start, end)..end)
     }
     /// Returns the token with which a page continues at this index.
     pub(crate) fn rest_token(index: usize) -> String {
@@ -177,27 +190,27 @@ impl NumberedPage {
 
 /// Returns the key after which a page starts and the page's size, or `None` if the caller uses page numbers.
 pub(crate) fn cursor_and_limit<K: FromStr>(
-    args: &Args,
+    args: &Either<'_>,
     kind: &str,
 ) -> Result<Option<(Option<K>, usize)>, Failure> {
-    let cursor = args::Cursor(args).cursor();
-    let is_rest = cursor.as_deref().is_some_and(|cursor| position(REST_KIND, cursor).is_some());
-    if is_rest || (cursor.is_none() && args::Unparsed(args).limit().is_none()) {
+    let cursor = args.numbered.cursor.as_deref();
+    let is_rest = cursor.is_some_and(|cursor| position(REST_KIND, cursor).is_some());
+    if is_rest || (cursor.is_none() && !args.limit.is_given()) {
         return Ok(None);
     }
-    Ok(Some((after(kind, cursor.as_deref())?, Either(args).limit()?)))
+    Ok(Some((after(kind, cursor)?, args.limit.get()?)))
 }
 
 /// Returns the requested range of an ascending list, and the paging fields of the response. Uses cursors if `cursor` or
 /// `limit` is given, and otherwise page numbers, as older clients do.
-pub fn by_number_or_cursor<K: Ord + Display + FromStr>(
-    args: &Args,
+pub(crate) fn select<K: Ord + Display + FromStr>(
+    args: &Either<'_>,
     kind: &str,
     all: &[K],
 ) -> Result<(Range<usize>, Object), Failure> {
     let Some((after, limit)) = cursor_and_limit::<K>(args, kind)? else {
-        let page = NumberedPage::read(args, all.len())?;
-        return Ok((page.rest(args)?, object(json!({ "paging": page.to_json() }))));
+        let page = NumberedPage::of(&args.numbered, all.len())?;
+        return Ok((page.rest(&args.numbered)?, object(json!({ "paging": page.to_json() }))));
     };
     let first = after.map_or(0, |after| all.partition_point(|key| *key <= after));
     let range = first..all.len().min(first + limit);
@@ -206,7 +219,7 @@ pub fn by_number_or_cursor<K: Ord + Display + FromStr>(
     Ok((range, object(json!({ "response_metadata": next }))))
 }
 
-/// Returns the token with which a page from [`by_number_or_cursor`] continues at `index`, which is not its first.
+/// Returns the token with which a page from [`select`] continues at `index`, which is not its first.
 pub(crate) fn token_at<K: Display>(paging: &Object, kind: &str, all: &[K], index: usize) -> String {
     if paging.contains_key("paging") { NumberedPage::rest_token(index) } else { token(kind, &all[index - 1]) }
 }
@@ -253,7 +266,7 @@ mod tests {
         let page = |count: &str, page: &str| {
             let args =
                 [("count", count), ("page", page)].map(|(name, value)| (name.to_owned(), value.into()));
-            NumberedPage::read(&args.into(), 7)
+            NumberedPage::of(&Numbered::parse(&args.into()), 7)
         };
         let ranges = ["1", "2", "3", "4", "999999999999"].map(|number| page("3", number).unwrap().range());
         assert_eq!(ranges, [0..3, 3..6, 6..7, 7..7, 7..7]);

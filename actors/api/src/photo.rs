@@ -1,5 +1,6 @@
 //! `users.setPhoto|deletePhoto`: the caller's profile photo. [`actors_files::photos`] stores the images.
 
+use crate::args::Number;
 use crate::{ApiResult, Call, account, users};
 use actors_context::Context;
 use actors_files::photos;
@@ -13,14 +14,23 @@ use serde_json::json;
 
 const PIXELS: &str = "must be a number of pixels";
 
-crate::method_args! { Set { file: text, crop_x: u32(PIXELS), crop_y: u32(PIXELS), crop_w: u32(PIXELS) } }
+crate::api_args! {
+    /// The arguments of `users.setPhoto`.
+    pub struct Set<'a> {
+        file: Option<String>,
+        crop_x: Number<u32>,
+        crop_y: Number<u32>,
+        crop_w: Number<u32>,
+    }
+}
 
 /// `users.setPhoto`. The HTTP layer has uploaded the request's `image`, and `file` holds the id of that upload.
 pub async fn set(call: &Call) -> ApiResult {
-    let args = Set(&call.args);
-    let upload = args.file().and_then(|id| FileId::parse(&id).ok());
+    let args = Set::parse(&call.args);
+    let upload = args.file.and_then(|id| FileId::parse(&id).ok());
     let upload = upload.ok_or_else(|| Failure::named("bad_image"))?;
-    let crop = Crop { x: args.crop_x()?, y: args.crop_y()?, side: args.crop_w()? };
+    let crop =
+        Crop { x: args.crop_x.get(PIXELS)?, y: args.crop_y.get(PIXELS)?, side: args.crop_w.get(PIXELS)? };
     let path = photos::add(&call.context, &call.me.login, &upload, crop).await?;
     let url = format!("{}files-pub/{path}", account::base_url(&call.context));
     replace(call, &url).await?;

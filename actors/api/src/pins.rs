@@ -1,5 +1,6 @@
 //! `pins.add|remove|list`: messages pinned for all members of a conversation.
 
+use crate::args::RequiredText;
 use crate::items::{ItemErrors, ItemPage};
 use crate::{ApiResult, Call, access, args, history, items, page, reactions};
 use actors_model::item_table::PutCondition;
@@ -15,17 +16,36 @@ const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "already_pinned", missing: 
 /// The cursor kind passed to [`page::token`].
 const CURSOR_KIND: &str = "pin";
 
-crate::method_args! {
-    Add { ..args::Channel, ..args::Item, ..args::Rendering }
-    Remove { ..args::Channel, ..args::Item }
-    List { ..args::Channel, ..args::Cursor, ..args::Rendering }
+crate::api_args! {
+    /// The arguments of `pins.add`.
+    pub struct Add<'a> {
+        channel: RequiredText<'a>,
+        item: args::Item<'a>,
+        rendering: args::Rendering<'a>,
+    }
+
+    /// The arguments of `pins.remove`.
+    pub struct Remove<'a> {
+        #[allow(dead_code, reason = "only makes an argument of `item` required")]
+        channel: RequiredText<'a>,
+        item: args::Item<'a>,
+    }
+
+    /// The arguments of `pins.list`.
+    pub struct List<'a> {
+        channel: RequiredText<'a>,
+        cursor: Option<String>,
+        rendering: args::Rendering<'a>,
+    }
 }
 
 /// `pins.add`.
 pub async fn add(call: &Call) -> ApiResult {
-    let (channel, target_us) = reactions::item(call)?;
-    let conversation = access::visible_channel(call).await?;
-    let (row, _) = history::single_message_as(StoredJson::Verbatim, call, &conversation, target_us).await?;
+    let args = Add::parse(&call.args);
+    let (channel, target_us) = reactions::target(&args.item)?;
+    let conversation = access::channel(call, args.channel.get()?).await?;
+    let (row, _) =
+        history::read_message(call, &args.rendering, StoredJson::Verbatim, &conversation, target_us).await?;
     if row.kind() != MessageKind::Plain {
         return Err(Failure::named("not_pinnable"));
     }
@@ -38,24 +58,31 @@ pub async fn add(call: &Call) -> ApiResult {
 
 /// `pins.remove`.
 pub async fn remove(call: &Call) -> ApiResult {
-    let (channel, target_us) = reactions::item(call)?;
+    let args = Remove::parse(&call.args);
+    let (channel, target_us) = reactions::target(&args.item)?;
     ITEM_ERRORS.remove(call, call.log(&channel), ItemKind::Pin, target_us.to_string()).await?;
     Ok(Object::new())
 }
 
 /// `pins.list`: returns the most recently pinned first. Deleted messages are omitted.
 pub async fn list(call: &Call) -> ApiResult {
-    let conversation = access::visible_channel(call).await?;
+    let args = List::parse(&call.args);
+    let conversation = access::channel(call, args.channel.get()?).await?;
     access::require_readable(call, &conversation)?;
     let (log, newest_first) =
         (call.log(&conversation.id), |row: &ItemRow| Some(Micros::MAX - row.created_us));
-    let pins = ItemPage::read(call, (&log, ItemKind::Pin), (CURSOR_KIND, usize::MAX), newest_first).await?;
+    let cursor = args.cursor.as_deref();
+    let pins =
+        ItemPage::read(call, cursor, (&log, ItemKind::Pin), (CURSOR_KIND, usize::MAX), newest_first).await?;
     let (mut items, mut pins, mut next) = (JsonList::default(), pins.rows.into_iter(), None);
     while next.is_none()
         && let Some((position, (_, row))) = pins.next()
     {
         let Some(What::Pin(Pin { target_us })) = row.what else { continue };
-        let Some(mut shape) = items::message(call, &conversation, target_us).await? else { continue };
+        let Some(mut shape) = items::linked_message(call, &args.rendering, &conversation, target_us).await?
+        else {
+            continue;
+        };
         shape["pinned_to"] = json!([conversation.id.as_str()]);
         items.push(json!({
             "type": "message",

@@ -1,6 +1,7 @@
 //! `users.prefs.get|set`: named settings shared by a user's clients. These are not public Slack methods, but Slack's
 //! end-user clients call them on startup.
 
+use crate::args::Json;
 use crate::items::{ITEMS_MAX, ItemErrors};
 use crate::{ApiResult, Call, args, items, time_zone};
 use actors_context::Context;
@@ -22,7 +23,14 @@ const PREFS_PER_CALL_MAX: usize = 50;
 /// Maximum size of all of a user's settings, in bytes. Clients read them in one response.
 const PREFS_BYTES_MAX: usize = 1024 * 1024;
 
-crate::method_args! { Set { prefs: json, name: text, value: any } }
+crate::api_args! {
+    /// The arguments of `users.prefs.set`.
+    pub struct Set<'a> {
+        prefs: Json<'a>,
+        name: Option<String>,
+        value: Option<&'a Value>,
+    }
+}
 
 /// `users.prefs.get`.
 pub async fn get(call: &Call) -> ApiResult {
@@ -31,17 +39,17 @@ pub async fn get(call: &Call) -> ApiResult {
 
 /// `users.prefs.set`: sets one setting by `name` and `value`, or several through the `prefs` object.
 pub async fn set(call: &Call) -> ApiResult {
-    let args = Set(&call.args);
+    let args = Set::parse(&call.args);
     let invalid = || Failure::named(INVALID);
-    let mut changes: BTreeMap<String, String> = match args.prefs().map_err(|_| invalid())? {
+    let mut changes: BTreeMap<String, String> = match args.prefs.read().map_err(|_| invalid())? {
         Some(Value::Object(changes)) => {
             changes.into_iter().map(|(name, value)| (name, value.to_string())).collect()
         }
         Some(_) => return Err(invalid()),
         None => {
-            let name = args.name().ok_or_else(invalid)?;
+            let name = args.name.ok_or_else(invalid)?;
             // An empty string is a valid value here. For example, it clears the list of muted channels.
-            let value = args.value().ok_or_else(invalid)?;
+            let value = args.value.ok_or_else(invalid)?;
             BTreeMap::from([(name, value.to_string())])
         }
     };

@@ -1,7 +1,8 @@
 //! `users.getPresence`, `users.setPresence`. Presence derives from connections, activity and the manual away setting.
 
+use crate::args::RequiredText;
 use crate::items::ItemErrors;
-use crate::{ApiResult, Call, users};
+use crate::{ApiResult, Call, args, users};
 use actors_channel::presence::AWAY;
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
@@ -14,11 +15,17 @@ use serde_json::json;
 
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "presence_failed", missing: "not_away" };
 
-crate::method_args! { Set { presence: required text } }
+crate::api_args! {
+    /// The arguments of `users.setPresence`.
+    pub struct Set<'a> {
+        presence: RequiredText<'a>,
+    }
+}
 
 /// `users.getPresence`: defaults to the caller. The caller's own presence includes extra fields.
 pub async fn get(call: &Call) -> ApiResult {
-    let (id, _) = users::requested(call).await?;
+    let args = args::User::parse(&call.args);
+    let (id, _) = users::requested(call, args.user.as_deref()).await?;
     let log = Context::user(call.workspace(), &id);
     let presence = call.context.router.query_presence(&log).await?;
     let mut answer = json::object(json!({ "presence": rtm::presence_name(presence.presence) }));
@@ -35,8 +42,9 @@ pub async fn get(call: &Call) -> ApiResult {
 
 /// `users.setPresence`: sets the user away until further notice, or lets their connections determine presence.
 pub async fn set(call: &Call) -> ApiResult {
+    let args = Set::parse(&call.args);
     let log = Context::user(call.workspace(), call.user());
-    match Set(&call.args).presence()?.as_str() {
+    match args.presence.get()? {
         "away" => {
             let away = (AWAY.to_owned(), What::Away(Away {}));
             ITEM_ERRORS.put(call, log, away, PutCondition::Either).await?;

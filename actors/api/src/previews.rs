@@ -10,6 +10,7 @@ mod fetch;
 mod oembed;
 mod page;
 
+use crate::args::RequiredText;
 use crate::{ApiResult, Call, access, account, args};
 use actors_access::settings;
 use actors_context::Context;
@@ -39,7 +40,13 @@ const WAIT_MAX: Duration = Duration::from_secs(1);
 /// With `unfurl_links=false`, only links with these endings are fetched.
 const IMAGE_ENDINGS: [&str; 5] = [".png", ".jpg", ".jpeg", ".gif", ".webp"];
 
-crate::method_args! { Remove { ..args::Message, url: required text } }
+crate::api_args! {
+    /// The arguments of [`remove`].
+    pub struct Remove<'a> {
+        message: args::Message<'a>,
+        url: RequiredText<'a>,
+    }
+}
 
 /// What a link shows, as plain text. A link to an image has no title.
 #[derive(Debug, Default, Serialize)]
@@ -77,7 +84,8 @@ pub fn attach_client(context: &Context, client: impl client::Client) {
 /// `/web/previews/list`: the previews of one message. `pending` means that a later call may return more.
 #[cluster::boxed]
 pub async fn list(call: &Call) -> ApiResult {
-    let content = readable_message(call).await?.1.content.unwrap_or_default();
+    let args = args::Message::parse(&call.args);
+    let content = readable_message(call, &args).await?.1.content.unwrap_or_default();
     let settings = settings::read(&call.context, call.workspace()).await?;
     let is_allowed = call.me.actor().may_under(&settings, InWorkspace::SeeLinkPreviews).is_ok();
     let mut outcomes = Vec::new();
@@ -110,16 +118,20 @@ pub async fn list(call: &Call) -> ApiResult {
 /// `/web/previews/remove`: the author removes the preview of one link for all readers, even one that an app attached.
 #[cluster::boxed]
 pub async fn remove(call: &Call) -> ApiResult {
-    let (channel, row) = readable_message(call).await?;
-    let attachments = json!([Remove(&call.args).url()?]).to_string();
+    let args = Remove::parse(&call.args);
+    let (channel, row) = readable_message(call, &args.message).await?;
+    let attachments = json!([args.url.get()?]).to_string();
     call.execute_in(&channel, Operation::Unfurl { target_us: row.us, attachments }).await?;
     Ok(Object::new())
 }
 
-async fn readable_message(call: &Call) -> Result<(ConversationId, MessageRow), Failure> {
-    let conversation = access::visible_channel(call).await?;
+async fn readable_message(
+    call: &Call,
+    args: &args::Message<'_>,
+) -> Result<(ConversationId, MessageRow), Failure> {
+    let conversation = access::channel(call, args.channel.get()?).await?;
     access::require_readable(call, &conversation)?;
-    let us = args::Message(&call.args).ts()?.unwrap_or(0);
+    let us = args.ts.get("message_not_found")?.unwrap_or(0);
     let row = call.context.store.message(&call.log(&conversation.id), us).await?;
     let row = row.filter(|row| row.kind() == MessageKind::Plain);
     Ok((conversation.id, row.ok_or_else(|| Failure::named("message_not_found"))?))

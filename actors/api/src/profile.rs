@@ -1,6 +1,7 @@
 //! `users.profile.set`: edits a user's profile. `users.profile.get` reads it.
 
-use crate::{ApiResult, Call, args, time_zone, users};
+use crate::args::Json;
+use crate::{ApiResult, Call, time_zone, users};
 use actors_context::Context;
 use actors_model::access::InWorkspace;
 use actors_model::command::{Command, Operation};
@@ -16,13 +17,22 @@ use serde_json::{Value, json};
 
 const STATUS_FIELDS: [&str; 3] = ["status_text", "status_emoji", "status_expiration"];
 
-crate::method_args! { Set { ..args::User, profile: json, name: text, value: text("") } }
+crate::api_args! {
+    /// The arguments of `users.profile.set`.
+    pub struct Set<'a> {
+        user: Option<String>,
+        profile: Json<'a>,
+        name: Option<String>,
+        value: String,
+    }
+}
 
 /// `users.profile.set`: sets one field by `name` and `value`, or several through `profile`. Other fields keep their
 /// values.
 pub async fn set(call: &Call) -> ApiResult {
-    let (id, before) = users::requested(call).await?;
-    let (context, person, mut fields) = (&call.context, (call.workspace(), &id), fields(call)?);
+    let args = Set::parse(&call.args);
+    let (id, before) = users::requested(call, args.user.as_deref()).await?;
+    let (context, person, mut fields) = (&call.context, (call.workspace(), &id), fields(&args)?);
     fields.retain(|(name, value)| name != "email" || value.trim() != before.email);
     complete_status(&mut fields, &before, context.host.now_us());
     let zone = fields.iter().find(|(name, _)| name == actors_model::time_zone::FIELD);
@@ -42,7 +52,7 @@ pub async fn set(call: &Call) -> ApiResult {
     if sets_zone {
         time_zone::follow(context, call.workspace(), &id).await?;
     }
-    let (id, row) = users::requested(call).await?;
+    let (id, row) = users::requested(call, args.user.as_deref()).await?;
     Ok(json::object(json!({ "username": row.name, "profile": profile_json(call, &id, &row) })))
 }
 
@@ -73,15 +83,14 @@ pub fn profile_json(call: &Call, id: &UserId, row: &UserRow) -> Object {
 
 /// Returns the supplied fields that profiles support. Others are ignored, because clients send back every field they
 /// received.
-fn fields(call: &Call) -> Result<Vec<(String, String)>, Failure> {
-    let args = Set(&call.args);
+fn fields(args: &Set<'_>) -> Result<Vec<(String, String)>, Failure> {
     let invalid = || Failure::named("invalid_profile");
-    let given = match args.profile().map_err(|_| invalid())? {
+    let given = match args.profile.read().map_err(|_| invalid())? {
         Some(Value::Object(given)) => given,
         Some(_) => return Err(invalid()),
         None => {
-            let name = args.name().ok_or_else(|| Failure::missing("name"))?;
-            [(name, args.value().into())].into_iter().collect()
+            let name = args.name.clone().ok_or_else(|| Failure::missing("name"))?;
+            [(name, args.value.as_str().into())].into_iter().collect()
         }
     };
     let known = given.into_iter().filter(|(name, _)| is_field(name));

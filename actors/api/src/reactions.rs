@@ -1,5 +1,6 @@
 //! `reactions.add|remove|get|list`.
 
+use crate::args::RequiredText;
 use crate::scan::MessageScan;
 use crate::{ApiResult, Call, access, args, chat, history, items, page, users};
 use actors_model::command::Operation;
@@ -13,36 +14,57 @@ use proto::v1::MessageRow;
 use serde_json::json;
 use std::collections::BTreeMap;
 
+pub use crate::compat::reactions::*;
+
 /// The cursor kind passed to [`page::token`].
 const CURSOR_KIND: &str = "reaction";
 
-crate::method_args! {
-    Change { name: required text, ..args::Item }
-    Get { ..args::Item, ..args::Rendering }
-    List { ..args::User, ..page::Either, ..args::Rendering }
+crate::api_args! {
+    /// The arguments of `reactions.add` and `reactions.remove`.
+    pub struct Change<'a> {
+        name: RequiredText<'a>,
+        item: args::Item<'a>,
+    }
+
+    /// The arguments of `reactions.get`.
+    pub struct Get<'a> {
+        item: args::Item<'a>,
+        rendering: args::Rendering<'a>,
+    }
+
+    /// The arguments of `reactions.list`.
+    pub struct List<'a> {
+        user: Option<String>,
+        page: page::Either<'a>,
+        rendering: args::Rendering<'a>,
+    }
 }
 
 /// `reactions.add`.
 pub async fn add(call: &Call) -> ApiResult {
-    let name = emoji(call)?;
-    let (channel, target_us) = item(call)?;
+    let args = Change::parse(&call.args);
+    let name = emoji(args.name.get()?);
+    let (channel, target_us) = target(&args.item)?;
     call.execute_in(&channel, Operation::React { target_us, name }).await?;
     Ok(Object::new())
 }
 
 /// `reactions.remove`.
 pub async fn remove(call: &Call) -> ApiResult {
-    let name = emoji(call)?;
-    let (channel, target_us) = item(call)?;
+    let args = Change::parse(&call.args);
+    let name = emoji(args.name.get()?);
+    let (channel, target_us) = target(&args.item)?;
     call.execute_in(&channel, Operation::Unreact { target_us, name }).await?;
     Ok(Object::new())
 }
 
 /// `reactions.get`: returns the message with its reactions.
 pub async fn get(call: &Call) -> ApiResult {
-    let (_, us) = item(call)?;
-    let conversation = access::visible_channel(call).await?;
-    let (row, mut message) = history::single_message_as(call.stored_json(), call, &conversation, us).await?;
+    let args = Get::parse(&call.args);
+    let (channel, us) = target(&args.item)?;
+    let conversation = access::channel(call, channel.as_str()).await?;
+    let (row, mut message) =
+        history::read_message(call, &args.rendering, call.stored_json(), &conversation, us).await?;
     message["permalink"] = chat::permalink(call, &conversation.id, &row).into();
     Ok(json::object(json!({ "type": "message", "channel": conversation.id.as_str(), "message": message })))
 }
@@ -50,7 +72,8 @@ pub async fn get(call: &Call) -> ApiResult {
 /// `reactions.list`: returns the messages that a user reacted to, newest first. Only messages covered by a
 /// [`MessageScan`] are found.
 pub async fn list(call: &Call) -> ApiResult {
-    let user = users::requested_id(call)?;
+    let args = List::parse(&call.args);
+    let user = users::requested_id(call, args.user.as_deref())?;
     let (mut found, mut scan) = (BTreeMap::new(), MessageScan::start(call).await?);
     while let Some((conversation, rows)) = scan.next(call, |_| true).await? {
         let (log, us) = (call.log(&conversation.id), |row: Option<&MessageRow>| row.map_or(0, |row| row.us));
@@ -70,13 +93,13 @@ pub async fn list(call: &Call) -> ApiResult {
         }
     }
     let keys: Vec<String> = found.keys().cloned().collect();
-    let (mut rest, paging) = page::by_number_or_cursor(&call.args, CURSOR_KIND, &keys)?;
+    let (mut rest, paging) = page::select(&args.page, CURSOR_KIND, &keys)?;
     let mut items = JsonList::default();
     while !page::is_full(&items)
         && let Some(at) = rest.next()
     {
         let (conversation, us) = &found[&keys[at]];
-        if let Some(message) = items::message(call, conversation, *us).await? {
+        if let Some(message) = items::linked_message(call, &args.rendering, conversation, *us).await? {
             items.push(json!({ "type": "message", "channel": conversation.id.as_str(), "message": message }));
         }
     }
@@ -87,15 +110,14 @@ pub async fn list(call: &Call) -> ApiResult {
 }
 
 /// Returns the emoji's name without the colons that users often include.
-fn emoji(call: &Call) -> Result<String, Failure> {
-    let name = Change(&call.args).name()?;
-    Ok(name.trim_matches(':').to_owned())
+fn emoji(name: &str) -> String {
+    name.trim_matches(':').to_owned()
 }
 
 /// Returns the message identified by `channel` and `timestamp`.
-pub fn item(call: &Call) -> Result<(ConversationId, Micros), Failure> {
+pub(crate) fn target(item: &args::Item<'_>) -> Result<(ConversationId, Micros), Failure> {
     let nothing = || Failure::named("no_item_specified");
-    let us = args::Item(&call.args).timestamp()?.ok_or_else(nothing)?;
-    let channel = args::Item(&call.args).channel().ok_or_else(nothing)?;
-    Ok((access::id(&channel)?, us))
+    let us = item.timestamp.get("bad_timestamp")?.ok_or_else(nothing)?;
+    let channel = item.channel.as_deref().ok_or_else(nothing)?;
+    Ok((access::id(channel)?, us))
 }

@@ -1,6 +1,7 @@
 //! `conversations.counts|markAll|markUnread|receipts`: the read state of conversations. These are not Slack methods.
 
 use crate::access::ChangeKind;
+use crate::args::{Required, RequiredText, TextList, Time};
 use crate::{ApiResult, Call, access, args, inbox};
 use actors_conversations::read_marks;
 use actors_conversations::receipts::Receipts;
@@ -17,14 +18,28 @@ use proto::refusal::Refusal;
 use proto::ts::{self, Micros};
 use serde_json::{Value, json};
 
+pub use crate::compat::read_state::*;
+
 /// Number of conversations that are marked concurrently. Their marks share appends.
 const CONCURRENT_MARKS: usize = 32;
 
-crate::method_args! {
-    Counts { channels: required list }
-    MarkAll { channels: list, ..inbox::UpTo }
-    Selection { channels: any }
-    MarkUnread { ..args::Channel, ts: required time("invalid_timestamp") }
+crate::api_args! {
+    /// The arguments of `conversations.counts`.
+    pub struct Counts<'a> {
+        channels: Required<TextList<'a>>,
+    }
+
+    /// The arguments of `conversations.markAll`.
+    pub struct MarkAll<'a> {
+        channels: TextList<'a>,
+        ts: Time,
+    }
+
+    /// The arguments of `conversations.markUnread`.
+    pub struct MarkUnread<'a> {
+        channel: RequiredText<'a>,
+        ts: Required<Time>,
+    }
 }
 
 /// Returns a conversation's running counts, and the caller's read position in it.
@@ -40,23 +55,25 @@ pub fn count_fields(entry: &Entry) -> Object {
 }
 
 /// Reads those of the caller's conversations that `channels` lists, or all of them if it is absent.
-async fn entries(call: &Call) -> Result<Vec<Entry>, Failure> {
-    let listed = MarkAll(&call.args).channels()?.into_iter().collect();
-    let listed = Selection(&call.args).channels().map(|_| &listed);
+async fn entries(call: &Call, channels: TextList<'_>) -> Result<Vec<Entry>, Failure> {
+    let listed = channels.read()?.into_iter().collect();
+    let listed = channels.is_present().then_some(&listed);
     Ok(first_screen::selected(&call.context, &call.me.login, listed).await?)
 }
 
 /// `conversations.counts`.
 pub async fn counts(call: &Call) -> ApiResult {
-    let mut entries = entries(call).await?;
+    let args = Counts::parse(&call.args);
+    let mut entries = entries(call, *args.channels).await?;
     entries.retain(|entry| call.has(&access::scope(entry.conversation.row.kind(), "read")));
     Ok(json::object(json!({ "channels": entries.iter().map(count_fields).collect::<Vec<_>>() })))
 }
 
 /// `conversations.markAll`: marks the messages up to `ts` as read.
 pub async fn mark_all(call: &Call) -> ApiResult {
-    let (to_us, mut marks) = (inbox::up_to_us(call)?, Vec::new());
-    for entry in entries(call).await? {
+    let args = MarkAll::parse(&call.args);
+    let (to_us, mut marks) = (inbox::up_to_us(call, args.ts)?, Vec::new());
+    for entry in entries(call, args.channels).await? {
         let may_mark = access::may_change(call, entry.conversation.row.kind(), ChangeKind::Whole).is_ok();
         if may_mark && entry.unread() > 0 && entry.read.us < to_us {
             marks.push(mark_up_to(call, entry, to_us).boxed());
@@ -82,8 +99,9 @@ async fn mark_up_to(call: &Call, entry: Entry, to_us: Micros) -> Result<(), Fail
 
 /// `conversations.markUnread`: makes the message `ts` the first unread one.
 pub async fn mark_unread(call: &Call) -> ApiResult {
-    let us = MarkUnread(&call.args).ts()?.unwrap_or(0);
-    let conversation = access::visible_for_change(call, ChangeKind::Whole).await?;
+    let args = MarkUnread::parse(&call.args);
+    let us = args.ts.get("invalid_timestamp")?.unwrap_or(0);
+    let conversation = access::channel_for_change(call, args.channel.get()?, ChangeKind::Whole).await?;
     call.require_in(&conversation, InConversation::Attend)?;
     let (context, log) = (&call.context, call.log(&conversation.id));
     let row = context.store.message(&log, us).await?.filter(|row| row.thread_us == 0 || row.reply_broadcast);
@@ -102,7 +120,8 @@ pub(crate) async fn keep_unread(call: &Call, channel: &ConversationId) -> Result
 
 /// `conversations.receipts`: the read marks of the other people in a small conversation.
 pub async fn receipts(call: &Call) -> ApiResult {
-    let conversation = access::history_in(call, call.context.views()).await?;
+    let args = args::Channel::parse(&call.args);
+    let conversation = access::history_in(call, args.channel.get()?, call.context.views()).await?;
     call.require_in(&conversation, InConversation::Attend)?;
     let receipts =
         Receipts::with_row(&call.context, &call.me.login, &conversation.id, Some(&conversation.row)).await?;

@@ -6,6 +6,7 @@ mod sentence;
 mod tests;
 mod words;
 
+use crate::args::{Json, RequiredText};
 use crate::items::{ItemErrors, ItemPage};
 use crate::{ApiResult, Call, access, args, items};
 use actors_context::Context;
@@ -29,24 +30,36 @@ const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "not_found", missing: "not_
 /// The value of `time` which says that the text starts or ends with the time, as it does after `/remind`.
 const IN_TEXT: &str = "in_text";
 
-crate::method_args! {
-    Add { text: required text, time: required text, channel: text, recurrence: json, ..args::User }
-    Id { reminder: required text }
+crate::api_args! {
+    /// The arguments of `reminders.add`.
+    pub struct Add<'a> {
+        text: RequiredText<'a>,
+        time: RequiredText<'a>,
+        channel: Option<String>,
+        recurrence: Json<'a>,
+        user: Option<String>,
+    }
+
+    /// The arguments of `reminders.complete`, `reminders.delete` and `reminders.info`.
+    pub struct Id<'a> {
+        reminder: RequiredText<'a>,
+    }
 }
 
 /// `reminders.add`: adds a reminder for the caller or, like Slack's `/remind #channel`, for a conversation. A
 /// conversation's reminder is announced there.
 pub async fn add(call: &Call) -> ApiResult {
+    let args = Add::parse(&call.args);
     if call.is_bot() {
         return Err(Failure::named("cannot_add_bot"));
     }
-    if args::User(&call.args).user().is_some_and(|user| user != call.user().as_str()) {
+    if args.user.as_deref().is_some_and(|user| user != call.user().as_str()) {
         return Err(Failure::named("cannot_add_others"));
     }
-    let reminder = requested(call)?;
+    let reminder = requested(call, &args)?;
     items::check_capacity(call, &user_log(call), ItemKind::Reminder).await?;
     // The conversation in which the reminder will be posted.
-    let target = match Add(&call.args).channel() {
+    let target = match args.channel {
         Some(channel) => {
             // Both the announcement and the reminder are posted as the caller.
             call.require_scope("chat:write")?;
@@ -76,17 +89,16 @@ pub async fn add(call: &Call) -> ApiResult {
 }
 
 /// Reads a new reminder's text and times from the arguments.
-fn requested(call: &Call) -> Result<Reminder, Failure> {
-    let args = Add(&call.args);
-    let (text, time) = (markup::escaped(&args.text()?), args.time()?);
+fn requested(call: &Call, args: &Add<'_>) -> Result<Reminder, Failure> {
+    let (text, time) = (markup::escaped(args.text.get()?), args.time.get()?);
     if text.chars().count() > call.context.config.text_chars_max / 2 {
         return Err(Failure::named("msg_too_long"));
     }
     let cannot_parse = || Failure::named("cannot_parse");
     let now = Present { us: call.context.called_us(), zone: Zone::of(&call.me.user) };
     let (text, time) =
-        if time == IN_TEXT { now.split(&text).ok_or_else(cannot_parse)? } else { (&*text, &*time) };
-    let recurrence = args.recurrence().map_err(|_| cannot_parse())?;
+        if time == IN_TEXT { now.split(&text).ok_or_else(cannot_parse)? } else { (&*text, time) };
+    let recurrence = args.recurrence.read().map_err(|_| cannot_parse())?;
     let when = now.read(time, recurrence.as_ref()).ok_or_else(cannot_parse)?;
     let tz = if when.first_local.is_empty() { "" } else { time_zone::name_of(&call.me.user) };
     Ok(Reminder { text: text.to_owned(), tz: tz.to_owned(), ..when })
@@ -103,37 +115,45 @@ async fn announce(call: &Call, target: &ConversationId, id: &str, text: String) 
 
 /// `reminders.complete`: a recurring reminder cannot be completed.
 pub async fn complete(call: &Call) -> ApiResult {
-    let id = Id(&call.args).reminder()?;
-    let row = ITEM_ERRORS.get(call, &user_log(call), ItemKind::Reminder, &id).await?;
+    let args = Id::parse(&call.args);
+    let id = args.reminder.get()?;
+    let row = ITEM_ERRORS.get(call, &user_log(call), ItemKind::Reminder, id).await?;
     let Some(What::Reminder(reminder)) = row.what else { return Err(Failure::named(ITEM_ERRORS.missing)) };
     if recurs(&reminder) {
         return Err(Failure::named("cannot_complete_recurring"));
     }
     if reminder.complete_us == 0 {
         let reminder = Reminder { complete_us: call.context.host.now_us(), ..reminder };
-        ITEM_ERRORS.put(call, user_log(call), (id, What::Reminder(reminder)), PutCondition::Present).await?;
+        ITEM_ERRORS
+            .put(call, user_log(call), (id.to_owned(), What::Reminder(reminder)), PutCondition::Present)
+            .await?;
     }
     Ok(Object::new())
 }
 
 /// `reminders.delete`.
 pub async fn delete(call: &Call) -> ApiResult {
-    let id = Id(&call.args).reminder()?;
-    ITEM_ERRORS.remove(call, user_log(call), ItemKind::Reminder, id).await?;
+    let args = Id::parse(&call.args);
+    let id = args.reminder.get()?;
+    ITEM_ERRORS.remove(call, user_log(call), ItemKind::Reminder, id.to_owned()).await?;
     Ok(Object::new())
 }
 
 /// `reminders.info`.
 pub async fn info(call: &Call) -> ApiResult {
-    let id = Id(&call.args).reminder()?;
-    let row = ITEM_ERRORS.get(call, &user_log(call), ItemKind::Reminder, &id).await?;
-    Ok(json::object(json!({ "reminder": reminder_json(&id, &row) })))
+    let args = Id::parse(&call.args);
+    let id = args.reminder.get()?;
+    let row = ITEM_ERRORS.get(call, &user_log(call), ItemKind::Reminder, id).await?;
+    Ok(json::object(json!({ "reminder": reminder_json(id, &row) })))
 }
 
 /// `reminders.list`: returns the reminders in creation order.
 pub async fn list(call: &Call) -> ApiResult {
+    let args = args::Cursor::parse(&call.args);
     let (log, created) = (user_log(call), |row: &ItemRow| Some(row.created_us));
-    let page = ItemPage::read(call, (&log, ItemKind::Reminder), ("reminder", usize::MAX), created).await?;
+    let cursor = args.cursor.as_deref();
+    let page =
+        ItemPage::read(call, cursor, (&log, ItemKind::Reminder), ("reminder", usize::MAX), created).await?;
     Ok(page.answer(call, "reminders", |id, row| Some(reminder_json(id, row))))
 }
 

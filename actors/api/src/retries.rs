@@ -20,7 +20,7 @@ pub fn is_repeatable(method: &str) -> bool {
 
 impl Call {
     fn is_keyed(&self, method: &str) -> bool {
-        let has_message_id = !chat::Post(&self.args).client_msg_id().is_empty();
+        let has_message_id = chat::Post::parse(&self.args).has_message_id();
         (self.context.once.is_some() && is_repeatable(method))
             || (has_message_id && method == "chat.postMessage")
     }

@@ -1,5 +1,6 @@
 //! `rtm.start`: returns a connection URL like `rtm.connect`, plus the workspace state that older clients cache.
 
+use crate::args::Flag;
 use crate::conversations::conversation_json;
 use crate::{ApiResult, Call, account, dnd, page, prefs, unread, usergroups};
 use actors_channel::channel::load;
@@ -22,8 +23,14 @@ const MEMBERS_MAX: usize = 500;
 /// Number of conversations read concurrently.
 const CONCURRENT_READS: usize = 16;
 
-crate::method_args! {
-    Start { ..account::Connect, no_unreads: flag(false), no_latest: flag(false), simple_latest: flag(false) }
+crate::api_args! {
+    /// The arguments of `rtm.start`.
+    pub struct Start<'a> {
+        connect: account::Connect<'a>,
+        no_unreads: Flag<false>,
+        no_latest: Flag<false>,
+        simple_latest: Flag<false>,
+    }
 }
 
 /// Conversations grouped by kind.
@@ -37,7 +44,8 @@ struct ConversationLists {
 
 /// `rtm.start`: returns all users, all conversations that the caller can see, and all user groups.
 pub async fn start(call: &Call) -> ApiResult {
-    let mut answer = account::rtm_connect(call).await?;
+    let args = Start::parse(&call.args);
+    let mut answer = account::connect(call, &args.connect).await?;
     let (store, now_us) = (&call.context.store, call.context.host.now_us());
     let user_rows = load::all_pages(|after| store.users(call.workspace(), after, READ_ROWS_MAX)).await?;
     let viewer = call.viewer();
@@ -45,7 +53,7 @@ pub async fn start(call: &Call) -> ApiResult {
         user_rows.iter().map(|(id, row)| json::user(call.workspace(), id, row, viewer)).collect();
     let bots = user_rows.iter().filter(|(_, row)| row.bot);
     let bots: JsonList = bots.map(|(id, row)| json::bot_profile(call.workspace(), id, row)).collect();
-    let ConversationLists { channels, groups, ims, mpims } = lists(call).await?;
+    let ConversationLists { channels, groups, ims, mpims } = lists(call, &args).await?;
     let dnd_status = dnd::status(call, call.user(), dnd::snoozed_until(call, call.user()).await?).await?;
     answer["self"]["prefs"] = prefs::all(call).await?;
     let all = [
@@ -67,14 +75,14 @@ pub async fn start(call: &Call) -> ApiResult {
     Ok(answer)
 }
 
-async fn lists(call: &Call) -> Result<ConversationLists, Failure> {
+async fn lists(call: &Call, args: &Start<'_>) -> Result<ConversationLists, Failure> {
     let mut lists = ConversationLists::default();
     let store = &call.context.store;
     let all = load::all_pages(|after| store.conversations(call.workspace(), after, READ_ROWS_MAX)).await?;
     let ids = all.iter().map(|(id, _)| id.clone()).collect();
     let members = store.memberships(call.workspace(), call.user(), ids).await?;
     let marks = store.marks(call.workspace(), call.user()).await?;
-    let options = DetailOptions::read(call, marks.into_iter().collect())?;
+    let options = DetailOptions::read(args, marks.into_iter().collect())?;
     let conversation = all.into_iter().zip(members).filter_map(|((id, row), member)| {
         VisibleConversation::seen_by(call.me.actor(), member.is_some(), id, row)
     });
@@ -119,10 +127,9 @@ struct DetailOptions {
 }
 
 impl DetailOptions {
-    fn read(call: &Call, marks: BTreeMap<ConversationId, MarkRow>) -> Result<Self, Failure> {
-        let args = Start(&call.args);
-        let (unreads, latest) = (!args.no_unreads()?, !args.no_latest()?);
-        Ok(Self { marks, unreads, latest, simple: args.simple_latest()? })
+    fn read(args: &Start<'_>, marks: BTreeMap<ConversationId, MarkRow>) -> Result<Self, Failure> {
+        let (unreads, latest) = (!args.no_unreads.get()?, !args.no_latest.get()?);
+        Ok(Self { marks, unreads, latest, simple: args.simple_latest.get()? })
     }
 
     /// Renders a conversation's members, latest message and unread count.

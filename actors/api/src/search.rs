@@ -2,6 +2,7 @@
 
 mod files;
 
+use crate::args::{Flag, RequiredText};
 use crate::page::{self, NumberedPage};
 use crate::{ApiResult, Call, chat};
 use actors_access::visibility;
@@ -46,31 +47,47 @@ const CHANNEL_FIELDS: [&str; 14] = [
     "pending_shared",
 ];
 
-crate::method_args! {
-    Find { query: required text, tz_offset: text, include_public: flag(false), sort_dir: text, ..page::Numbered }
-    Messages { ..Find, sort: text, highlight: flag(false) }
+crate::api_args! {
+    /// The arguments of `search.files`.
+    pub struct Find<'a> {
+        query: RequiredText<'a>,
+        tz_offset: Option<String>,
+        include_public: Flag<false>,
+        sort_dir: Option<String>,
+        page: page::Numbered<'a>,
+    }
+
+    /// The arguments of `search.all` and `search.messages`.
+    pub struct Messages<'a> {
+        find: Find<'a>,
+        sort: Option<String>,
+        highlight: Flag<false>,
+    }
 }
 
 /// `search.messages`: returns the newest first, the oldest first with `sort_dir=asc`, or the best with `sort=score`.
 pub async fn messages(call: &Call) -> ApiResult {
-    let (text, query) = Box::pin(query(call)).await?;
-    let mut answer = Box::pin(messages_of(call, &query)).await?;
+    let args = Messages::parse(&call.args);
+    let (text, query) = Box::pin(query(call, &args.find)).await?;
+    let mut answer = Box::pin(messages_of(call, &args, &query)).await?;
     answer.insert("query".into(), text.into());
     Ok(answer)
 }
 
 /// `search.files`: matches files by name, title and text, newest first.
 pub async fn files(call: &Call) -> ApiResult {
-    let (text, query) = Box::pin(query(call)).await?;
-    let files = Box::pin(files_of(call, &query)).await?;
+    let args = Find::parse(&call.args);
+    let (text, query) = Box::pin(query(call, &args)).await?;
+    let files = Box::pin(files_of(call, &args, &query)).await?;
     Ok(Object::from_iter([("query".to_owned(), text.into()), ("files".to_owned(), files)]))
 }
 
 /// `search.all`: searches both messages and files.
 pub async fn all(call: &Call) -> ApiResult {
-    let (text, query) = Box::pin(query(call)).await?;
-    let mut answer = Box::pin(messages_of(call, &query)).await?;
-    answer.insert("files".into(), Box::pin(files_of(call, &query)).await?);
+    let args = Messages::parse(&call.args);
+    let (text, query) = Box::pin(query(call, &args.find)).await?;
+    let mut answer = Box::pin(messages_of(call, &args, &query)).await?;
+    answer.insert("files".into(), Box::pin(files_of(call, &args.find, &query)).await?);
     // Posts were a Slack document type that Waggle does not have.
     let posts = json!({ "total": 0, "matches": [] });
     answer.extend(json::object(json!({ "query": text, "posts": posts })));
@@ -78,10 +95,9 @@ pub async fn all(call: &Call) -> ApiResult {
 }
 
 /// Parses and resolves the call's query. Dates are in the time zone `tz_offset`, or else in that of the profile.
-async fn query(call: &Call) -> Result<(String, Resolved), Failure> {
-    let args = Find(&call.args);
-    let text = args.query()?;
-    let zone = match args.tz_offset() {
+async fn query(call: &Call, args: &Find<'_>) -> Result<(String, Resolved), Failure> {
+    let text = args.query.get()?.to_owned();
+    let zone = match &args.tz_offset {
         Some(offset) => offset
             .parse()
             .ok()
@@ -91,7 +107,7 @@ async fn query(call: &Call) -> Result<(String, Resolved), Failure> {
     };
     let zone = zone.ok_or_else(|| Failure::argument("tz_offset", "must be seconds ahead of UTC"))?;
     let language = actors_search::language::read(&call.context, call.workspace()).await?;
-    let include_public = args.include_public()?;
+    let include_public = args.include_public.get()?;
     let quoted = full_names::quoted(&call.context, call.workspace(), &text, include_public).await?;
     let query = Query::parse_in(&quoted, call.context.host.now_us(), &zone, language).map_err(|error| {
         let code = if error == QueryError::TooLong { "query_too_long" } else { "invalid_query" };
@@ -104,14 +120,14 @@ async fn query(call: &Call) -> Result<(String, Resolved), Failure> {
 }
 
 /// Returns a result with the page of matching `messages`, and a cursor if they are too large for one response.
-async fn messages_of(call: &Call, query: &Resolved) -> ApiResult {
-    let wanted = NumberedPage::read(&call.args, usize::MAX)?.rest(&call.args)?;
+async fn messages_of(call: &Call, args: &Messages<'_>, query: &Resolved) -> ApiResult {
+    let wanted = NumberedPage::of(&args.find.page, usize::MAX)?.rest(&args.find.page)?;
     if wanted.start >= HITS_MAX {
         return Err(Failure::argument("page", "is beyond the first 10000 matches; narrow the query"));
     }
-    let order = match Messages(&call.args).sort().as_deref() {
+    let order = match args.sort.as_deref() {
         Some("score") => Order::Relevance,
-        _ if is_ascending(call) => Order::Oldest,
+        _ if is_ascending(&args.find) => Order::Oldest,
         _ => Order::Newest,
     };
     let scope = Searchable {
@@ -121,7 +137,7 @@ async fn messages_of(call: &Call, query: &Resolved) -> ApiResult {
     };
     let found =
         Search::of(&call.context).find(&scope, &query.condition, order, wanted.end.min(HITS_MAX)).await?;
-    let is_highlighted = Messages(&call.args).highlight()?;
+    let is_highlighted = args.highlight.get()?;
     let (mut rest, mut total) = (wanted.start..found.hits.hits.len(), found.hits.total);
     let hits = stream::iter(found.hits.hits.into_iter().skip(wanted.start));
     let mut shapes = hits.map(|hit| match_json(call, hit)).buffered(READS_MAX);
@@ -139,7 +155,7 @@ async fn messages_of(call: &Call, query: &Resolved) -> ApiResult {
     }
     drop(shapes);
     let next = rest.next().map(NumberedPage::rest_token);
-    let mut results = NumberedPage::read(&call.args, total)?.search_results(Vec::new());
+    let mut results = NumberedPage::of(&args.find.page, total)?.search_results(Vec::new());
     results["matches"] = matches.finish(call.stored_json());
     if found.is_partial {
         results["partial"] = true.into();
@@ -152,8 +168,8 @@ async fn messages_of(call: &Call, query: &Resolved) -> ApiResult {
     Ok(answer)
 }
 
-fn is_ascending(call: &Call) -> bool {
-    Find(&call.args).sort_dir().as_deref() == Some("asc")
+fn is_ascending(args: &Find<'_>) -> bool {
+    args.sort_dir.as_deref() == Some("asc")
 }
 
 /// Reads a match from the store. Returns `None` if it no longer exists or the caller can no longer read it.

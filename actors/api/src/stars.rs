@@ -15,17 +15,27 @@ use serde_json::{Value, json};
 
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "already_starred", missing: "not_starred" };
 
-crate::method_args! {
-    Add { ..args::Item, ..args::Rendering }
-    List { ..page::Numbered, ..args::Rendering }
+crate::api_args! {
+    /// The arguments of `stars.add`.
+    pub struct Add<'a> {
+        item: args::Item<'a>,
+        rendering: args::Rendering<'a>,
+    }
+
+    /// The arguments of `stars.list`.
+    pub struct List<'a> {
+        page: page::Numbered<'a>,
+        rendering: args::Rendering<'a>,
+    }
 }
 
 /// `stars.add`.
 pub async fn add(call: &Call) -> ApiResult {
-    let (channel, target_us) = item(call)?;
-    let conversation = access::visible_channel(call).await?;
+    let args = Add::parse(&call.args);
+    let (channel, target_us) = target(&args.item)?;
+    let conversation = access::channel(call, channel.as_str()).await?;
     if target_us != 0 {
-        history::single_message_as(StoredJson::Verbatim, call, &conversation, target_us).await?;
+        history::read_message(call, &args.rendering, StoredJson::Verbatim, &conversation, target_us).await?;
     }
     let log = Context::user(call.workspace(), call.user());
     items::check_capacity(call, &log, ItemKind::Star).await?;
@@ -36,7 +46,8 @@ pub async fn add(call: &Call) -> ApiResult {
 
 /// `stars.remove`.
 pub async fn remove(call: &Call) -> ApiResult {
-    let (channel, target_us) = item(call)?;
+    let args = args::Item::parse(&call.args);
+    let (channel, target_us) = target(&args)?;
     let log = Context::user(call.workspace(), call.user());
     ITEM_ERRORS.remove(call, log, ItemKind::Star, id(&channel, target_us)).await?;
     Ok(Object::new())
@@ -44,15 +55,16 @@ pub async fn remove(call: &Call) -> ApiResult {
 
 /// `stars.list`: returns a page of stars, most recent first. Items that the caller can no longer see are omitted.
 pub async fn list(call: &Call) -> ApiResult {
+    let args = List::parse(&call.args);
     let log = Context::user(call.workspace(), call.user());
     let mut rows = items::all(call, &log, ItemKind::Star).await?;
     rows.sort_by_key(|(_, row)| std::cmp::Reverse(row.created_us));
-    let paging = page::NumberedPage::read(&call.args, rows.len())?;
-    let (mut items, mut rest) = (JsonList::default(), paging.rest(&call.args)?);
+    let paging = page::NumberedPage::of(&args.page, rows.len())?;
+    let (mut items, mut rest) = (JsonList::default(), paging.rest(&args.page)?);
     while !page::is_full(&items)
         && let Some(at) = rest.next()
     {
-        if let Some(item) = starred(call, &rows[at].1).await? {
+        if let Some(item) = starred(call, &args.rendering, &rows[at].1).await? {
             items.push(item);
         }
     }
@@ -61,7 +73,7 @@ pub async fn list(call: &Call) -> ApiResult {
     Ok(answer)
 }
 
-async fn starred(call: &Call, row: &ItemRow) -> Result<Option<Value>, Failure> {
+async fn starred(call: &Call, args: &args::Rendering<'_>, row: &ItemRow) -> Result<Option<Value>, Failure> {
     let Some(What::Star(Star { channel, target_us })) = &row.what else { return Ok(None) };
     let Some(conversation) = call.visible(access::id(channel)?).await? else { return Ok(None) };
     let mut item =
@@ -70,7 +82,9 @@ async fn starred(call: &Call, row: &ItemRow) -> Result<Option<Value>, Failure> {
         if !access::is_readable(call, &conversation) {
             return Ok(None);
         }
-        let Some(mut shape) = items::message(call, &conversation, *target_us).await? else { return Ok(None) };
+        let Some(mut shape) = items::linked_message(call, args, &conversation, *target_us).await? else {
+            return Ok(None);
+        };
         shape["is_starred"] = true.into();
         item["type"] = "message".into();
         item["message"] = shape;
@@ -79,10 +93,10 @@ async fn starred(call: &Call, row: &ItemRow) -> Result<Option<Value>, Failure> {
 }
 
 /// Returns the requested conversation and message time. A time of 0 means the conversation itself.
-fn item(call: &Call) -> Result<(ConversationId, Micros), Failure> {
-    let channel = args::Item(&call.args).channel().ok_or_else(|| Failure::named("no_item_specified"))?;
-    let us = args::Item(&call.args).timestamp()?.unwrap_or(0);
-    Ok((access::id(&channel)?, us))
+fn target(item: &args::Item<'_>) -> Result<(ConversationId, Micros), Failure> {
+    let channel = item.channel.as_deref().ok_or_else(|| Failure::named("no_item_specified"))?;
+    let us = item.timestamp.get("bad_timestamp")?.unwrap_or(0);
+    Ok((access::id(channel)?, us))
 }
 
 /// Builds a star's id from its target.

@@ -2,8 +2,9 @@
 //! other devices and stored for notifications. These are not public Slack methods, but Slack's end-user clients call
 //! them.
 
+use crate::args::{RequiredText, Time};
 use crate::items::ItemErrors;
-use crate::{ApiResult, Call, access, args};
+use crate::{ApiResult, Call, access};
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
@@ -16,36 +17,52 @@ const THREAD: &str = "thread";
 const MISSING: &str = "thread_not_found";
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: MISSING, missing: MISSING };
 
-crate::method_args! {
-    Parent { ..args::Channel, thread_ts: time(MISSING) }
-    Follow { ..Parent, last_read: time("invalid_timestamp") }
-    Mark { ..Parent, ts: time("invalid_timestamp") }
+crate::api_args! {
+    /// A thread, by its parent.
+    pub struct Parent<'a> {
+        channel: RequiredText<'a>,
+        thread_ts: Time,
+    }
+
+    /// The arguments of `subscriptions.thread.add` and `subscriptions.thread.remove`.
+    pub struct Follow<'a> {
+        parent: Parent<'a>,
+        last_read: Time,
+    }
+
+    /// The arguments of `subscriptions.thread.mark`.
+    pub struct Mark<'a> {
+        parent: Parent<'a>,
+        ts: Time,
+    }
 }
 
 /// `subscriptions.thread.add`.
 pub async fn add(call: &Call) -> ApiResult {
-    record_step(call, ThreadStep::Followed).await
+    let args = Follow::parse(&call.args);
+    record_step(call, &args.parent, ThreadStep::Followed, args.last_read).await
 }
 
 /// `subscriptions.thread.mark`: marks the thread as read up to `ts`.
 pub async fn mark(call: &Call) -> ApiResult {
-    record_step(call, ThreadStep::Read).await
+    let args = Mark::parse(&call.args);
+    record_step(call, &args.parent, ThreadStep::Read, args.ts).await
 }
 
 /// `subscriptions.thread.remove`.
 pub async fn remove(call: &Call) -> ApiResult {
-    record_step(call, ThreadStep::Left).await
+    let args = Follow::parse(&call.args);
+    record_step(call, &args.parent, ThreadStep::Left, args.last_read).await
 }
 
-async fn record_step(call: &Call, step: ThreadStep) -> ApiResult {
+async fn record_step(call: &Call, args: &Parent<'_>, step: ThreadStep, read: Time) -> ApiResult {
     let missing = || Failure::named(MISSING);
     // A subscription depends on the thread's exact number of replies.
     let views = if step == ThreadStep::Read { call.context.views() } else { call.context.views().uncached() };
-    let conversation = access::history_in(call, views).await?;
+    let conversation = access::history_in(call, args.channel.get()?, views).await?;
     access::require_readable(call, &conversation)?;
-    let thread_us = Parent(&call.args).thread_ts()?.ok_or_else(missing)?;
-    let given = if step == ThreadStep::Read { Mark(&call.args).ts() } else { Follow(&call.args).last_read() };
-    let read_us = given?.unwrap_or(thread_us);
+    let thread_us = args.thread_ts.get(MISSING)?.ok_or_else(missing)?;
+    let read_us = read.get("invalid_timestamp")?.unwrap_or(thread_us);
     let read_us = read_us.min(call.context.host.now_us());
     let parent = views.outline(&call.log(&conversation.id), thread_us).await?;
     let parent = parent.filter(|row| row.thread_us == 0).ok_or_else(missing)?;

@@ -1,5 +1,6 @@
 //! `users.list|info|lookupByEmail|identity|setActive`, `users.profile.get`, `bots.info`.
 
+use crate::args::{Flag, Limit, RequiredText};
 use crate::{ApiResult, Call, args, page, profile};
 use actors_edge::edge_cache;
 use actors_edge::edge_cache::directory::{Directory, User};
@@ -11,20 +12,49 @@ use proto::id::UserId;
 use proto::v1::UserRow;
 use serde_json::{Value, json};
 
-crate::method_args! {
-    List { ..args::Cursor, limit: limit(READ_ROWS_MAX, READ_ROWS_MAX) }
-    Info { user: required text, include_locale: flag(false) }
-    Email { email: required text }
-    Bot { bot: text }
+/// The locale that is reported for every user and conversation.
+pub(crate) const LOCALE: &str = "en-US";
+
+crate::api_args! {
+    /// The arguments of `users.list`.
+    pub struct List<'a> {
+        cursor: Option<String>,
+        limit: Limit<READ_ROWS_MAX, READ_ROWS_MAX>,
+        include_locale: Flag<false>,
+    }
+
+    /// The arguments of `users.info`.
+    pub struct Info<'a> {
+        user: RequiredText<'a>,
+        include_locale: Flag<false>,
+    }
+
+    /// The arguments of `users.lookupByEmail`.
+    pub struct Email<'a> {
+        email: RequiredText<'a>,
+    }
+
+    /// The arguments of `bots.info`.
+    pub struct Bot<'a> {
+        bot: Option<String>,
+    }
 }
 
 /// `users.list`.
 pub async fn list(call: &Call) -> ApiResult {
-    let after = page::after("user", args::Cursor(&call.args).cursor().as_deref())?;
-    let limit = List(&call.args).limit()?;
+    let args = List::parse(&call.args);
+    let after = page::after("user", args.cursor.as_deref())?;
+    let limit = args.limit.get()?;
     let listed = call.context.store.users(call.workspace(), after, limit).await?;
     let viewer = call.viewer();
-    let shape = |(id, row): &(UserId, UserRow)| Value::Object(json::user(call.workspace(), id, row, viewer));
+    let has_locale = args.include_locale.get()?;
+    let shape = |(id, row): &(UserId, UserRow)| {
+        let mut user = json::user(call.workspace(), id, row, viewer);
+        if has_locale {
+            user.insert("locale".into(), LOCALE.into());
+        }
+        Value::Object(user)
+    };
     let members = listed.rows.iter().map(shape).collect();
     let last = listed.rows.last().filter(|_| listed.more).map(|(id, _)| page::token("user", id));
     let now = call.context.host.now_us() / 1_000_000;
@@ -33,18 +63,20 @@ pub async fn list(call: &Call) -> ApiResult {
 
 /// `users.info`. A user of another workspace is reported as not found.
 pub async fn info(call: &Call) -> ApiResult {
-    let (id, row) = require_user(call, &Info(&call.args).user()?).await?;
+    let args = Info::parse(&call.args);
+    let (id, row) = require_user(call, args.user.get()?).await?;
     let mut user = json::user(call.workspace(), &id, &row, call.viewer());
-    if Info(&call.args).include_locale()? {
-        user.insert("locale".into(), "en-US".into());
+    if args.include_locale.get()? {
+        user.insert("locale".into(), LOCALE.into());
     }
     Ok(json::object(json!({ "user": user })))
 }
 
 /// `users.lookupByEmail`.
 pub async fn lookup_by_email(call: &Call) -> ApiResult {
+    let args = Email::parse(&call.args);
     call.require(InWorkspace::SeeEmail)?;
-    let email = Email(&call.args).email()?.to_lowercase();
+    let email = args.email.get()?.to_lowercase();
     let found = find(call, |directory| {
         directory.users_by_email(&email).into_iter().find(|(_, row)| row.email.to_lowercase() == email)
     });
@@ -55,7 +87,8 @@ pub async fn lookup_by_email(call: &Call) -> ApiResult {
 
 /// `users.profile.get`: defaults to the caller.
 pub async fn profile_get(call: &Call) -> ApiResult {
-    let (id, row) = requested(call).await?;
+    let args = args::User::parse(&call.args);
+    let (id, row) = requested(call, args.user.as_deref()).await?;
     Ok(json::object(json!({ "profile": profile::profile_json(call, &id, &row) })))
 }
 
@@ -78,7 +111,8 @@ pub async fn set_active(_: &Call) -> ApiResult {
 
 /// `bots.info`: looks up a bot by the bot id that its messages carry. Defaults to the caller.
 pub async fn bots_info(call: &Call) -> ApiResult {
-    let bot = Bot(&call.args).bot().unwrap_or_else(|| call.me.user.bot_id.clone());
+    let args = Bot::parse(&call.args);
+    let bot = args.bot.unwrap_or_else(|| call.me.user.bot_id.clone());
     let found = find(call, |directory| directory.bot(&bot)).await?;
     let (id, row) = found.ok_or_else(|| Failure::named("bot_not_found"))?;
     let mut bot = json::object(json::bot_profile(call.workspace(), &id, &row));
@@ -87,14 +121,14 @@ pub async fn bots_info(call: &Call) -> ApiResult {
 }
 
 /// Returns the argument `user`, which defaults to the caller.
-pub(crate) fn requested_id(call: &Call) -> Result<UserId, Failure> {
-    let Some(user) = args::User(&call.args).user() else { return Ok(call.user().clone()) };
-    UserId::parse(&user).map_err(|_| Failure::named("user_not_found"))
+pub(crate) fn requested_id(call: &Call, user: Option<&str>) -> Result<UserId, Failure> {
+    let Some(user) = user else { return Ok(call.user().clone()) };
+    UserId::parse(user).map_err(|_| Failure::named("user_not_found"))
 }
 
 /// Reads that user.
-pub(crate) async fn requested(call: &Call) -> Result<(UserId, UserRow), Failure> {
-    require_user(call, requested_id(call)?.as_str()).await
+pub(crate) async fn requested(call: &Call, user: Option<&str>) -> Result<(UserId, UserRow), Failure> {
+    require_user(call, requested_id(call, user)?.as_str()).await
 }
 
 /// Reads a user of the caller's workspace, or fails with `user_not_found`.

@@ -4,6 +4,7 @@
 //! the user's first message is the parent. The *context* is the conversation that is open beside the view.
 
 use actors_api::app_home::{active_bot, bot_in_conversation};
+use actors_api::args::{RequiredText, Time};
 use actors_api::assistant::{AgentThread, notify, view};
 use actors_api::{ApiResult, Call};
 use actors_context::Context;
@@ -24,8 +25,13 @@ const PARENT_SUBTYPE: &str = "assistant_app_thread";
 /// The id of the item in a direct conversation that holds the context's id, as a JSON string or null.
 const CONTEXT_ITEM: &str = "agent_context";
 
-actors_api::method_args! {
-    ChangeContext { channel_id: required text, thread_ts: time("invalid_thread_ts"), context_channel_id: text("") }
+actors_api::api_args! {
+    /// The arguments of `client.agentContext`.
+    pub struct ChangeContext<'a> {
+        channel_id: RequiredText<'a>,
+        thread_ts: Time,
+        context_channel_id: String,
+    }
 }
 
 /// The caller's open view of an agent.
@@ -159,13 +165,14 @@ impl OpenView {
 
 /// `client.agentContext`: the caller has opened another conversation, or none, beside an agent's view.
 pub async fn change_context(call: &Call) -> ApiResult {
-    let (args, no_agent) = (ChangeContext(&call.args), || Failure::named("app_not_found"));
-    let thread = AgentThread::writable(call, &args.channel_id()?, args.thread_ts()?).await?;
+    let args = ChangeContext::parse(&call.args);
+    let no_agent = || Failure::named("app_not_found");
+    let thread =
+        AgentThread::writable(call, args.channel_id.get()?, args.thread_ts.get("invalid_thread_ts")?).await?;
     let direct = call.visible(thread.channel).await?.filter(|found| found.row.kind() == ConversationKind::Im);
     let direct = direct.ok_or_else(no_agent)?;
     let (bot, _) = bot_in_conversation(call, &direct).await?.ok_or_else(no_agent)?;
-    let view =
-        OpenView::of(call, &bot, &direct.id, &args.context_channel_id()).await?.ok_or_else(no_agent)?;
+    let view = OpenView::of(call, &bot, &direct.id, &args.context_channel_id).await?.ok_or_else(no_agent)?;
     if !view.is_assistant {
         view.store_context(call).await?;
     } else if thread.us != 0 {

@@ -2,6 +2,7 @@
 
 use crate::block_actions::{ActionContainer, Container};
 use crate::{interaction, options};
+use actors_api::args::RequiredText;
 use actors_api::{ApiResult, Call, access, users};
 use actors_slack::failure::Failure;
 use actors_slack::json::{Object, object};
@@ -13,8 +14,14 @@ pub(super) const PAYLOAD_TYPE: &str = "interactive_message";
 /// Maximum length of a value, in characters (Slack's limit).
 const VALUE_CHARS_MAX: usize = 2000;
 
-actors_api::method_args! {
-    Act { attachment_id: required text, ..Container, name: required text, value: text("") }
+actors_api::api_args! {
+    /// The arguments of `chat.attachmentAction` and `chat.attachmentSuggestion`.
+    pub struct Act<'a> {
+        attachment_id: RequiredText<'a>,
+        container: Container<'a>,
+        name: RequiredText<'a>,
+        value: String,
+    }
 }
 
 /// A user's input to one attachment.
@@ -36,7 +43,8 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
 
 /// `chat.attachmentAction`: the caller pressed a button or selected an option.
 pub async fn act(call: &Call) -> ApiResult {
-    let input = Box::pin(Input::read(call)).await?;
+    let args = Act::parse(&call.args);
+    let input = Box::pin(Input::read(call, &args)).await?;
     let Input { container, name, value, .. } = &input;
     // Several buttons may share a name.
     let action = if input.find("button", |button| input.is_value_of(button)).is_some() {
@@ -58,7 +66,8 @@ pub async fn act(call: &Call) -> ApiResult {
 
 /// `chat.attachmentSuggestion`: returns the options that an external menu offers for `value`.
 pub async fn suggest(call: &Call) -> ApiResult {
-    let input = Box::pin(Input::read(call)).await?;
+    let args = Act::parse(&call.args);
+    let input = Box::pin(Input::read(call, &args)).await?;
     input.find("select", |menu| menu["data_source"] == "external").ok_or_else(not_found)?;
     let mut payload = input.payload(call).await?;
     payload.extend(object(json!({ "name": input.name, "value": input.value })));
@@ -66,18 +75,17 @@ pub async fn suggest(call: &Call) -> ApiResult {
 }
 
 impl Input {
-    async fn read(call: &Call) -> Result<Self, Failure> {
-        let args = Act(&call.args);
-        let number = args.attachment_id()?.parse().ok().filter(|number| *number > 0);
+    async fn read(call: &Call, args: &Act<'_>) -> Result<Self, Failure> {
+        let number = args.attachment_id.get()?.parse().ok().filter(|number| *number > 0);
         let number = number.ok_or_else(|| Failure::argument("attachment_id", "must be a position from 1"))?;
-        let (name, value) = (args.name()?, args.value());
+        let (name, value) = (args.name.get()?.to_owned(), args.value.clone());
         if value.chars().count() > VALUE_CHARS_MAX {
             return Err(Failure::argument(
                 "value",
                 &format!("must have at most {VALUE_CHARS_MAX} characters"),
             ));
         }
-        let container = ActionContainer::find(call).await?;
+        let container = ActionContainer::find(call, &args.container).await?;
         if container.channel.is_empty() {
             Err(not_found())
         } else {

@@ -1,12 +1,14 @@
 //! Block actions: a user activates an element that an app shows in a message, a modal or its Home tab.
 
 use crate::{ephemeral, interaction, view};
+use actors_api::args::{Json, Required};
 use actors_api::{ApiResult, Call, access, app_home, args, files, history};
 use actors_context::Context;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
 use actors_slack::json::message::content_fields;
+use actors_slack::json::stored::StoredJson;
 use actors_store::by_timestamp;
 use proto::id::{ConversationId, UserId};
 use proto::ts::{self, Micros};
@@ -17,21 +19,32 @@ use serde_json::{Value, json};
 /// Maximum number of actions in one call.
 const ACTIONS_MAX: usize = 25;
 
-actors_api::method_args! {
-    Container { container: required json, state: json, ..args::Rendering }
-    Actions { actions: required json, ..Container }
+actors_api::api_args! {
+    /// The message or view that contains an element, and the state of its inputs.
+    pub struct Container<'a> {
+        container: Required<Json<'a>>,
+        state: Json<'a>,
+        rendering: args::Rendering<'a>,
+    }
+
+    /// The arguments of `blocks.actions`.
+    pub struct Actions<'a> {
+        actions: Required<Json<'a>>,
+        container: Container<'a>,
+    }
 }
 
 /// `blocks.actions`: the caller pressed a button or selected an option.
 pub async fn actions(call: &Call) -> ApiResult {
-    let given = checked_json("actions", Actions(&call.args).actions())?;
+    let args = Actions::parse(&call.args);
+    let given = checked_json("actions", args.actions.read())?;
     let mut given = given.as_array().cloned().unwrap_or_default();
     let names = |action: &Value| action["action_id"].is_string() && action["block_id"].is_string();
     if given.is_empty() || given.len() > ACTIONS_MAX || !given.iter().all(names) {
         return Err(Failure::argument("actions", "must list actions, each with an action_id and a block_id"));
     }
     let ActionContainer { content: shown, bot, profile, channel, kind, payload_fields: fields } =
-        ActionContainer::find(call).await?;
+        ActionContainer::find(call, &args.container).await?;
     let now = ts::format(call.context.host.now_us());
     for action in &mut given {
         *action = resolve_action(&shown, action).ok_or_else(|| Failure::named("action_not_found"))?;
@@ -61,9 +74,9 @@ pub(super) struct ActionContainer {
 
 impl ActionContainer {
     /// Resolves the `container` and `state` arguments to a message, an ephemeral message or a view.
-    pub(super) async fn find(call: &Call) -> Result<Self, Failure> {
-        let container = checked_json("container", Container(&call.args).container())?;
-        let mut state = checked_json("state", Container(&call.args).state())?;
+    pub(super) async fn find(call: &Call, args: &Container<'_>) -> Result<Self, Failure> {
+        let container = checked_json("container", args.container.read())?;
+        let mut state = checked_json("state", args.state.read())?;
         if !state["values"].is_object() {
             let values = if state.is_object() { state } else { json!({}) };
             state = json!({ "values": values });
@@ -75,11 +88,12 @@ impl ActionContainer {
         }
         let id = access::id(text("channel_id"))?;
         let us = ts::parse(text("message_ts")).ok_or_else(|| Failure::named("message_not_found"))?;
-        Self::message(call, id, us, container["is_ephemeral"] == true, state).await
+        Self::message(call, &args.rendering, id, us, container["is_ephemeral"] == true, state).await
     }
 
     async fn message(
         call: &Call,
+        args: &args::Rendering<'_>,
         id: ConversationId,
         us: Micros,
         is_ephemeral: bool,
@@ -90,7 +104,8 @@ impl ActionContainer {
             let ephemeral = ephemeral_message(call, &conversation.id, us).await?;
             (ephemeral.sender, ephemeral.thread_us, content_fields(ephemeral.content.as_ref()).into())
         } else {
-            let (row, message) = history::single_message(call, &conversation, us).await?;
+            let (row, message) =
+                history::read_message(call, args, StoredJson::Parsed, &conversation, us).await?;
             (row.sender, row.thread_us, message)
         };
         let (bot, profile) = app_home::active_bot(call, &sender).await?;

@@ -104,3 +104,25 @@ impl crate::outbox::Outbox {
         self.processed_positions()
     }
 }
+
+pub(crate) mod view {
+    actors_api::method_args! {
+        Body { view: required json }
+        UnparsedId { view_id: any }
+    }
+}
+
+pub(crate) mod response {
+    actors_api::method_args! {
+        AttachmentReply { replace_original: flag(true) }
+    }
+}
+
+pub(crate) mod interaction {
+    /// Resolves the call's trigger id to its interaction.
+    pub async fn resolve_trigger(
+        call: &actors_api::Call,
+    ) -> Result<proto::v1::Asked, actors_slack::failure::Failure> {
+        crate::interaction::triggered(call, &crate::interaction::Trigger::parse(&call.args)).await
+    }
+}

@@ -4,6 +4,7 @@
 use crate::agent::OpenView;
 use crate::interaction;
 use actors_api::app_home::{bot_in_conversation, published_view};
+use actors_api::args::{Flag, RequiredText};
 use actors_api::{ApiResult, Call, access};
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
@@ -11,19 +12,26 @@ use proto::ts::{self, Micros};
 use proto::v1::{Asked, AskedKind, ConversationKind};
 use serde_json::{Value, json};
 
-actors_api::method_args! {
-    Open { id: required text, r#type: text, context_channel_id: text(""), start_thread: flag(true) }
+actors_api::api_args! {
+    /// The arguments of `apps.home.dispatchOpenEvent`.
+    pub struct Open<'a> {
+        id: RequiredText<'a>,
+        r#type: Option<String>,
+        context_channel_id: String,
+        start_thread: Flag<true>,
+    }
 }
 
 /// `apps.home.dispatchOpenEvent`: the caller opened an app's Home tab, or its Messages tab if `type` is `messages`. The
 /// app is notified so that it can show something there. An assistant's Messages tab starts the thread `thread_ts`.
 pub async fn open(call: &Call) -> ApiResult {
-    let (context, start_thread) = (Open(&call.args).context_channel_id(), Open(&call.args).start_thread()?);
-    let id = access::id(&Open(&call.args).id()?)?;
+    let args = Open::parse(&call.args);
+    let (context, start_thread) = (args.context_channel_id, args.start_thread.get()?);
+    let id = access::id(args.id.get()?)?;
     let conversation = call.visible(id).await?.ok_or_else(Failure::channel_not_found)?;
     let (bot, profile) =
         bot_in_conversation(call, &conversation).await?.ok_or_else(|| Failure::named("app_not_found"))?;
-    let tab = Open(&call.args).r#type().filter(|tab| tab == "messages").unwrap_or_else(|| "home".into());
+    let tab = args.r#type.filter(|tab| tab == "messages").unwrap_or_else(|| "home".into());
     let mut event = json::object(json!({
         "type": "app_home_opened",
         "user": call.user().as_str(),

@@ -8,7 +8,8 @@ use crate::{message_content, response};
 use actors_access::auth;
 use actors_api::app_home::active_bot;
 use actors_api::app_options::AppOptions;
-use actors_api::{ApiResult, Call, access, account, args, chat, files};
+use actors_api::args::RequiredText;
+use actors_api::{ApiResult, Call, access, account, chat, files};
 use actors_context::Context;
 use actors_context::app_registry::is_uninstalled;
 use actors_model::access::InConversation;
@@ -28,21 +29,34 @@ use serde_json::{Value, json};
 use std::time::Duration;
 use subtle::ConstantTimeEq;
 
+pub use crate::compat::interaction::*;
+
 /// How long an app may use a trigger id to open a view. Slack allows 3 s; this is longer to cover a node failure.
 const TRIGGER_TTL: Duration = Duration::from_secs(30);
 /// Number of random bytes in the secret that authenticates a response.
 const SECRET_BYTES: usize = 16;
 
-actors_api::method_args! {
-    Slash { ..args::Channel, command: required text, text: text }
-    Trigger { trigger_id: text, interactivity_pointer: text }
+actors_api::api_args! {
+    /// The arguments of `chat.command`.
+    pub struct Slash<'a> {
+        channel: RequiredText<'a>,
+        command: RequiredText<'a>,
+        text: Option<String>,
+    }
+
+    /// The interaction that lets an app show a view, under either of Slack's names.
+    pub struct Trigger<'a> {
+        trigger_id: Option<String>,
+        interactivity_pointer: Option<String>,
+    }
 }
 
 /// `chat.command`: sends a slash command to the app that registered it. The app responds to the caller or to the whole
 /// conversation.
 pub async fn command(call: &Call) -> ApiResult {
-    let (word, text) = (names::compose(&Slash(&call.args).command()?), Slash(&call.args).text());
-    let conversation = access::visible_channel(call).await?;
+    let args = Slash::parse(&call.args);
+    let (word, text) = (names::compose(args.command.get()?), args.text);
+    let conversation = access::channel(call, args.channel.get()?).await?;
     call.require_in(&conversation, InConversation::Attend)?;
     let item = call.context.item(&Context::workspace(call.workspace()), ItemKind::Command, &word).await?;
     let known = match item {
@@ -135,8 +149,8 @@ pub async fn submit(call: &Call, bot: &UserId, asked: Asked) -> Result<CommandRe
 
 /// Resolves the call's trigger id to its interaction, which entitles the app to show a view to that user. Errors are
 /// Slack's.
-pub async fn resolve_trigger(call: &Call) -> Result<Asked, Failure> {
-    let id = Trigger(&call.args).trigger_id().or_else(|| Trigger(&call.args).interactivity_pointer());
+pub(crate) async fn triggered(call: &Call, args: &Trigger<'_>) -> Result<Asked, Failure> {
+    let id = args.trigger_id.as_deref().or(args.interactivity_pointer.as_deref());
     let id = id.ok_or_else(|| Failure::missing("trigger_id"))?;
     let unknown = || Failure::named("invalid_trigger_id");
     let parts: Vec<&str> = id.split('.').collect();

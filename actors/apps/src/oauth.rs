@@ -9,6 +9,7 @@ use crate::other_workspaces;
 use actors_access::auth::Identity;
 use actors_access::{auth, session_key, visibility};
 use actors_api::app_options::AppOptions;
+use actors_api::args::TextList;
 use actors_api::assistant::view;
 use actors_api::{provision, webhook};
 use actors_context::app_registry::{APP, UNINSTALLED, app_settings, is_uninstalled};
@@ -36,9 +37,21 @@ const SECRET_BYTES: usize = 16;
 /// so it cannot authorize other apps.
 pub const OAUTH_TOKEN_SCOPE: &str = "identify";
 
-actors_api::method_args! {
-    Query { client_id: text(""), redirect_uri: text, scope: list, user_scope: list, state: text("") }
-    Approval { token: text(""), channel: text }
+actors_api::api_args! {
+    /// The query of an authorization URL.
+    pub struct Query<'a> {
+        client_id: String,
+        redirect_uri: Option<String>,
+        scope: TextList<'a>,
+        user_scope: TextList<'a>,
+        state: String,
+    }
+
+    /// A user's approval of an app.
+    pub struct Approval<'a> {
+        token: String,
+        channel: Option<String>,
+    }
 }
 
 /// Returns an app's client id, made of its original workspace and its bot.
@@ -159,20 +172,20 @@ impl AuthorizationRequest {
     /// Parses the query of an authorization URL. Errors: `invalid_client_id`, `bad_redirect_uri`, `invalid_scope`. An
     /// invalid request causes no redirect, so the app is not notified.
     pub async fn read(context: &Context, args: &Args) -> Result<Self, Failure> {
-        let args = Query(args);
-        let client = OauthClient::find(context, &args.client_id()).await?;
+        let args = Query::parse(args);
+        let client = OauthClient::find(context, &args.client_id).await?;
         let known = &client.app.redirect_urls;
-        let redirect_url = args.redirect_uri().or_else(|| known.first().cloned());
+        let redirect_url = args.redirect_uri.or_else(|| known.first().cloned());
         let redirect_url = redirect_url.filter(|url| known.iter().any(|known| is_at_or_below(url, known)));
         let redirect_url = redirect_url.ok_or_else(|| Failure::named("bad_redirect_uri"))?;
-        let (scopes, user_scopes) = (scope_list(&args.scope()?), scope_list(&args.user_scope()?));
+        let (scopes, user_scopes) = (scope_list(&args.scope.read()?), scope_list(&args.user_scope.read()?));
         let among =
             |requested: &[String], known: &[String]| requested.iter().all(|scope| known.contains(scope));
         let is_known = among(&scopes, &client.app.scopes) && among(&user_scopes, &client.app.user_scopes);
         if !is_known || (scopes.is_empty() && user_scopes.is_empty()) {
             return Err(Failure::named("invalid_scope"));
         }
-        Ok(Self { client, scopes, user_scopes, redirect_url, state: args.state() })
+        Ok(Self { client, scopes, user_scopes, redirect_url, state: args.state })
     }
 
     /// Returns whether the app requests an incoming webhook, for which the user must choose a channel.
@@ -184,7 +197,8 @@ impl AuthorizationRequest {
     /// errors, `not_allowed_token_type`, `not_admin`, `channel_not_found`, and those of [`Installation::put`].
     #[cluster::boxed]
     pub async fn allow(&self, context: &Context, args: &Args) -> Result<String, Failure> {
-        let token = Approval(args).token();
+        let args = Approval::parse(args);
+        let token = args.token;
         let me = auth::identify(context, &token).await?;
         if me.kind != TokenKind::User || me.user.bot || me.login.scopes.has(OAUTH_TOKEN_SCOPE) {
             return Err(Failure::named("not_allowed_token_type"));
@@ -196,7 +210,7 @@ impl AuthorizationRequest {
         if let Some(lacks) = self.user_scopes.iter().find(|scope| !has(scope)) {
             return Err(Failure::scope(lacks, &me.login.scopes));
         }
-        let channel = match Approval(args).channel() {
+        let channel = match args.channel {
             Some(name) if self.wants_channel() => channel(context, &me, &name).await?,
             _ if self.wants_channel() => return Err(Failure::channel_not_found()),
             _ => String::new(),

@@ -5,6 +5,7 @@ use crate::block_actions::{ActionContainer, Container, element};
 use crate::install::put_item;
 use crate::interaction;
 use crate::response::remove_expired_responses;
+use actors_api::args::{Json, RequiredText};
 use actors_api::{ApiResult, Call, args};
 use actors_channel::router;
 use actors_context::Context;
@@ -26,23 +27,34 @@ const OPTIONS_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum size of a response, in bytes of JSON. Enough for Slack's 100 options with their longest texts.
 const OPTIONS_BYTES_MAX: usize = 64 * 1024;
 
-actors_api::method_args! {
-    Suggest { action_id: required text, block_id: required text, ..Container, value: text("") }
-    Reply { options: json, option_groups: json }
+actors_api::api_args! {
+    /// The arguments of `blocks.suggestions`.
+    pub struct Suggest<'a> {
+        action_id: RequiredText<'a>,
+        block_id: RequiredText<'a>,
+        container: Container<'a>,
+        value: String,
+    }
+
+    /// An app's response to a request for options.
+    pub struct Reply<'a> {
+        options: Json<'a>,
+        option_groups: Json<'a>,
+    }
 }
 
 /// `blocks.suggestions`: returns the options that menu `action_id` in block `block_id` offers for `value`.
 pub async fn suggest(call: &Call) -> ApiResult {
-    let args = Suggest(&call.args);
-    let named = json!({ "block_id": args.block_id()?, "action_id": args.action_id()? });
+    let args = Suggest::parse(&call.args);
+    let named = json!({ "block_id": args.block_id.get()?, "action_id": args.action_id.get()? });
     let ActionContainer { content: shown, bot, profile, channel, payload_fields: fields, .. } =
-        ActionContainer::find(call).await?;
+        ActionContainer::find(call, &args.container).await?;
     let is_external = |menu: &&Value| menu["type"].as_str().is_some_and(|kind| kind.contains("external"));
     element(&shown, &named).filter(is_external).ok_or_else(|| Failure::named("action_not_found"))?;
     let mut payload = interaction::base_payload(call, "block_suggestion", &profile).await?;
     payload.extend(fields);
     payload.extend(object(named));
-    payload.insert("value".into(), args.value().into());
+    payload.insert("value".into(), args.value.into());
     request(call, &bot, channel, payload).await
 }
 
@@ -84,8 +96,8 @@ pub(super) async fn handle_response(
     seq: u64,
     response_args: Args,
 ) -> Result<(), Failure> {
-    let reply = Reply(&response_args);
-    let lists = [("options", reply.options()), ("option_groups", reply.option_groups())];
+    let reply = Reply::parse(&response_args);
+    let lists = [("options", reply.options.read()), ("option_groups", reply.option_groups.read())];
     let lists = lists.into_iter().filter_map(|(name, list)| Some((name.to_owned(), list.ok()??)));
     let options = Value::Object(lists.filter(|(_, list)| list.is_array()).collect()).to_string();
     args::check_depth("invalid_arguments", "options", &options)?;

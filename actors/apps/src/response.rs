@@ -5,6 +5,7 @@ use crate::install::remove_expired;
 use crate::interaction::StoredInteraction;
 use crate::{attachment_actions, ephemeral, interaction, options, view};
 use actors_access::auth::Identity;
+use actors_api::args::Flag;
 use actors_api::{Call, Response, chat};
 use actors_context::Context;
 use actors_context::app_registry::app_settings;
@@ -23,15 +24,21 @@ use proto::v1::{Answered, Asked, AskedKind, ItemKind, Reach, TokenKind, UserRow}
 use serde_json::Value;
 use std::time::Duration;
 
+pub use crate::compat::response::*;
+
 /// How long an app may respond to an interaction (Slack's limit).
 const RESPONSE_URL_TTL: Duration = Duration::from_secs(30 * 60);
 
 /// Maximum number of responses through one response URL (Slack's limit).
 const RESPONSES_MAX: u32 = 5;
 
-actors_api::method_args! {
-    Reply { response_type: text, delete_original: flag(false), replace_original: flag(false) }
-    AttachmentReply { replace_original: flag(true) }
+actors_api::api_args! {
+    /// How an app's response treats the original message, and who sees it.
+    pub struct Reply<'a> {
+        response_type: Option<String>,
+        delete_original: Flag<false>,
+        replace_original: Flag<false>,
+    }
 }
 
 /// Handles a POST to `/respond/{path}`. Responds in plain text with `ok` or an error code.
@@ -129,12 +136,12 @@ async fn post_response(
     }
     let asker = UserId::parse(&asked.user).map_err(|_| Failure::named("user_not_found"))?;
     let payload: Value = serde_json::from_str(&asked.payload).unwrap_or_default();
-    let deletes = Reply(&args).delete_original()?;
-    let replaces = match payload["type"] == attachment_actions::PAYLOAD_TYPE {
-        true => AttachmentReply(&args).replace_original()?,
-        false => Reply(&args).replace_original()?,
-    };
-    let to_all = Reply(&args).response_type().is_some_and(|kind| kind == "in_channel");
+    let reply = Reply::parse(&args);
+    let deletes = reply.delete_original.get()?;
+    let replaces_by_default = payload["type"] == attachment_actions::PAYLOAD_TYPE;
+    let replaces =
+        if reply.replace_original.is_given() { reply.replace_original.get()? } else { replaces_by_default };
+    let to_all = reply.response_type.is_some_and(|kind| kind == "in_channel");
     args.insert("channel".into(), asked.channel.as_str().into());
     let button = &payload["container"];
     args.insert("ts".into(), button["message_ts"].clone());

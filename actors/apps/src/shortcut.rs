@@ -2,6 +2,7 @@
 //! Slack's web client.
 
 use crate::interaction;
+use actors_api::args::{Json, RequiredText};
 use actors_api::{ApiResult, Call, access, app_home, args, history, items};
 use actors_context::Context;
 use actors_model::access::InConversation;
@@ -9,13 +10,21 @@ use actors_model::login;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
+use actors_slack::json::stored::StoredJson;
 use proto::ts;
 use proto::v1::item_row::What;
 use proto::v1::{Asked, AskedKind, ItemKind, SlashCommand, UserRow};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-actors_api::method_args! { Run { action_id: required text, context: json, ..args::Rendering } }
+actors_api::api_args! {
+    /// The arguments of `apps.actions.v2.execute`.
+    pub struct Run<'a> {
+        action_id: RequiredText<'a>,
+        context: Json<'a>,
+        rendering: args::Rendering<'a>,
+    }
+}
 
 /// `client.appCommands`: returns all commands and shortcuts, grouped by app, and the agents.
 pub async fn list(call: &Call) -> ApiResult {
@@ -69,8 +78,9 @@ fn action(id: &str, known: &SlashCommand) -> Value {
 
 /// `apps.actions.v2.execute`: runs a shortcut. A message shortcut requires `context`, which identifies the message.
 pub async fn run(call: &Call) -> ApiResult {
-    let id = Run(&call.args).action_id()?;
-    let item = call.context.item(&Context::workspace(call.workspace()), ItemKind::Command, &id).await?;
+    let args = Run::parse(&call.args);
+    let id = args.action_id.get()?;
+    let item = call.context.item(&Context::workspace(call.workspace()), ItemKind::Command, id).await?;
     let known = match item {
         Some(What::Command(known)) if !known.callback_id.is_empty() => known,
         _ => return Err(Failure::named("action_not_found")),
@@ -82,7 +92,7 @@ pub async fn run(call: &Call) -> ApiResult {
     payload.insert("action_ts".into(), ts::format(call.context.host.now_us()).into());
     let mut asked = Asked { kind: AskedKind::Shortcut.into(), ..Asked::default() };
     if known.of_message {
-        let (channel, about) = message(call).await?;
+        let (channel, about) = message(call, &args).await?;
         payload.extend(about);
         asked = Asked { kind: AskedKind::Action.into(), channel, ..asked };
     }
@@ -92,15 +102,16 @@ pub async fn run(call: &Call) -> ApiResult {
 }
 
 /// Returns the conversation of a message shortcut, and the payload fields that describe it and the message.
-async fn message(call: &Call) -> Result<(String, Object), Failure> {
-    let context = Run(&call.args).context().ok().flatten().unwrap_or_default();
+async fn message(call: &Call, args: &Run<'_>) -> Result<(String, Object), Failure> {
+    let context = args.context.read().ok().flatten().unwrap_or_default();
     let text = |key: &str| context[key].as_str().unwrap_or_default();
     let conversation =
         call.visible(access::id(text("channel_id"))?).await?.ok_or_else(Failure::channel_not_found)?;
     call.require_in(&conversation, InConversation::Attend)?;
     call.require_scope(&access::scope(conversation.row.kind(), "history"))?;
     let us = ts::parse(text("message_ts")).ok_or_else(|| Failure::named("message_not_found"))?;
-    let (_, message) = history::single_message(call, &conversation, us).await?;
+    let (_, message) =
+        history::read_message(call, &args.rendering, StoredJson::Parsed, &conversation, us).await?;
     let channel = conversation.id.to_string();
     let about = json!({
         "message_ts": ts::format(us),

@@ -15,30 +15,37 @@ use proto::v1::TokenKind;
 use serde_json::{Value, json};
 use subtle::ConstantTimeEq;
 
-actors_api::method_args! {
-    Access { client_id: text(""), client_secret: text(""), code: text(""), grant_type: text(""), redirect_uri: text }
+actors_api::api_args! {
+    /// The arguments of `oauth.v2.access`.
+    pub struct Access<'a> {
+        client_id: String,
+        client_secret: String,
+        code: String,
+        grant_type: String,
+        redirect_uri: Option<String>,
+    }
 }
 
 /// `oauth.v2.access`. A code is single-use, so an app that loses the response must request authorization again. Errors:
 /// `invalid_client_id`, `bad_client_secret`, `invalid_code`, `bad_redirect_uri`, `invalid_grant_type`.
 pub async fn v2_access(context: &Context, args: &Args) -> ApiResult {
-    let args = Access(args);
-    let client = OauthClient::find(context, &args.client_id()).await?;
+    let args = Access::parse(args);
+    let client = OauthClient::find(context, &args.client_id).await?;
     let secret = &client.app.client_secret;
-    if secret.is_empty() || !bool::from(secret.as_bytes().ct_eq(args.client_secret().as_bytes())) {
+    if secret.is_empty() || !bool::from(secret.as_bytes().ct_eq(args.client_secret.as_bytes())) {
         return Err(Failure::named("bad_client_secret"));
     }
     // Tokens do not expire, so there is no refresh grant.
-    if !["", "authorization_code"].contains(&args.grant_type().as_str()) {
+    if !["", "authorization_code"].contains(&args.grant_type.as_str()) {
         return Err(Failure::named("invalid_grant_type"));
     }
-    let allowed = redeem(context, &args.code(), &args.client_id()).await?;
+    let allowed = redeem(context, &args.code, &args.client_id).await?;
     let allowed = allowed.ok_or_else(|| Failure::named("invalid_code"))?;
     // An approval reinstalls the app, so this code is from before the app was uninstalled.
     if is_uninstalled(context, &Context::user(&allowed.workspace, &client.bot)).await? {
         return Err(Failure::named("invalid_code"));
     }
-    if args.redirect_uri().is_some_and(|url| url != allowed.grant.redirect_url) {
+    if args.redirect_uri.is_some_and(|url| url != allowed.grant.redirect_url) {
         return Err(Failure::named("bad_redirect_uri"));
     }
     issue_tokens(context, &client, allowed).await

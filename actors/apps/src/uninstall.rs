@@ -7,6 +7,7 @@ use crate::install::{self, put_item};
 use crate::oauth::{OAUTH_TOKEN_SCOPE, OauthClient};
 use crate::upkeep;
 use actors_api::app_notices::APP_SCOPE_PREFIX;
+use actors_api::args::RequiredText;
 use actors_api::{ApiResult, Call};
 use actors_context::app_registry::{UNINSTALLED, app_settings};
 use actors_context::{Context, Pages};
@@ -23,7 +24,13 @@ use proto::v1::item_row::What;
 use proto::v1::{App, Event, ItemKind, TokenKind, TokenRow};
 use subtle::ConstantTimeEq;
 
-actors_api::method_args! { Client { client_id: required text, client_secret: required text } }
+actors_api::api_args! {
+    /// The arguments of `apps.uninstall`.
+    pub struct Client<'a> {
+        client_id: RequiredText<'a>,
+        client_secret: RequiredText<'a>,
+    }
+}
 
 /// Returns the extra scope of the user tokens that are issued to this bot's app.
 pub(super) fn app_scope(bot: &UserId) -> String {
@@ -32,9 +39,10 @@ pub(super) fn app_scope(bot: &UserId) -> String {
 
 /// `apps.uninstall`. The caller's token is revoked last, so that it can repeat an interrupted call.
 pub async fn uninstall(call: &Call) -> ApiResult {
+    let args = Client::parse(&call.args);
     let (context, workspace) = (&call.context, call.workspace());
-    let client = OauthClient::find(context, &Client(&call.args).client_id()?).await?;
-    let secret = Client(&call.args).client_secret()?;
+    let client = OauthClient::find(context, args.client_id.get()?).await?;
+    let secret = args.client_secret.get()?;
     if !bool::from(client.app.client_secret.as_bytes().ct_eq(secret.as_bytes())) {
         return Err(Failure::named("bad_client_secret"));
     }

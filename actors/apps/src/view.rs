@@ -4,6 +4,7 @@
 use crate::block_actions::checked_json;
 use crate::{external_id, interaction};
 use actors_api::app_home::{view_id, view_json, view_payload};
+use actors_api::args::{Json, Required, RequiredText};
 use actors_api::{ApiResult, Call, app_home, args, files};
 use actors_context::Context;
 use actors_model::command::{Command, Operation};
@@ -18,37 +19,71 @@ use proto::v1::item_row::What;
 use proto::v1::{Asked, AskedKind, ItemKind, ItemRow, View};
 use serde_json::{Value, json};
 
+pub use crate::compat::view::*;
+
 /// Maximum number of blocks in a view (Slack's limit).
 const BLOCKS_MAX: usize = 100;
 /// Maximum size of a view, in bytes of JSON.
 const VIEW_BYTES_MAX: usize = 60 * 1024;
 
-actors_api::method_args! {
-    Body { view: required json }
-    Open { ..Body, ..interaction::Trigger }
-    Update { ..Body, view_id: text, external_id: text, hash: text }
-    UnparsedId { view_id: any }
-    Reply { response_action: text, errors: any, ..Body }
-    Publish { user_id: required text, ..Body, hash: text }
-    Id { view_id: required text }
-    Submit { ..Id, state: json }
+actors_api::api_args! {
+    /// The arguments of `views.open` and `views.push`.
+    pub struct Open<'a> {
+        view: Required<Json<'a>>,
+        trigger: interaction::Trigger<'a>,
+    }
+
+    /// The arguments of `views.update`.
+    pub struct Update<'a> {
+        view: Required<Json<'a>>,
+        view_id: Option<String>,
+        external_id: Option<String>,
+        hash: Option<String>,
+    }
+
+    /// An app's response to a submitted modal.
+    pub struct Reply<'a> {
+        response_action: Option<String>,
+        errors: Option<&'a Value>,
+        view: Required<Json<'a>>,
+    }
+
+    /// The arguments of `views.publish`.
+    pub struct Publish<'a> {
+        user_id: RequiredText<'a>,
+        view: Required<Json<'a>>,
+        hash: Option<String>,
+    }
+
+    /// The arguments of `views.close`.
+    pub struct Id<'a> {
+        view_id: RequiredText<'a>,
+    }
+
+    /// The arguments of `views.submit`.
+    pub struct Submit<'a> {
+        view_id: RequiredText<'a>,
+        state: Json<'a>,
+    }
 }
 
 /// `views.open`: shows a modal to the user whose interaction issued the trigger.
 pub async fn open(call: &Call) -> ApiResult {
-    let asked = interaction::resolve_trigger(call).await?;
-    show(call, &asked, View::default()).await
+    let args = Open::parse(&call.args);
+    let asked = interaction::triggered(call, &args.trigger).await?;
+    show(call, *args.view, &asked, View::default()).await
 }
 
 /// `views.push`: stacks a modal on the one that the user interacted with.
 pub async fn push(call: &Call) -> ApiResult {
-    let asked = interaction::resolve_trigger(call).await?;
+    let args = Open::parse(&call.args);
+    let asked = interaction::triggered(call, &args.trigger).await?;
     let payload: Value = serde_json::from_str(&asked.payload).unwrap_or_default();
     let below =
         Some(&payload["view"]).filter(|view| view["type"] == "modal").and_then(|view| view["id"].as_str());
     let below = below.ok_or_else(|| Failure::named("no_view"))?;
     let (id, _, below) = find_open(&call.context, call.workspace(), below).await?;
-    show(call, &asked, stack_on(id, &below)?).await
+    show(call, *args.view, &asked, stack_on(id, &below)?).await
 }
 
 /// Returns a view stacked on this one. As in Slack, a stack holds at most three views.
@@ -61,8 +96,8 @@ fn stack_on(id: String, below: &View) -> Result<View, Failure> {
 }
 
 /// Shows a modal. The view's id derives from the trigger, which makes the trigger single-use.
-async fn show(call: &Call, asked: &Asked, stacking: View) -> ApiResult {
-    let body = view_argument(&call.args, "modal")?;
+async fn show(call: &Call, view: Json<'_>, asked: &Asked, stacking: View) -> ApiResult {
+    let body = view_argument(view, "modal")?;
     let user = user(&asked.user)?;
     let view = View { bot: call.user().to_string(), body, ..stacking };
     let shown =
@@ -75,26 +110,27 @@ async fn show(call: &Call, asked: &Asked, stacking: View) -> ApiResult {
 
 /// `views.update`: replaces an open modal, identified by its id or external id.
 pub async fn update(call: &Call) -> ApiResult {
-    let args = Update(&call.args);
-    let id = match args.external_id() {
-        Some(name) if UnparsedId(&call.args).view_id().is_none() => {
+    let args = Update::parse(&call.args);
+    let id = match args.external_id {
+        Some(name) if args.view_id.is_none() => {
             external_id::resolve(&call.context, &Context::user(call.workspace(), call.user()), &name).await?
         }
-        _ => args.view_id().ok_or_else(|| Failure::missing("view_id"))?,
+        _ => args.view_id.ok_or_else(|| Failure::missing("view_id"))?,
     };
     let (id, user, existing) = find_open(&call.context, call.workspace(), &id).await?;
     if existing.bot != call.user().as_str() {
         return Err(Failure::named("not_found"));
     }
-    let body = view_argument(&call.args, "modal")?;
+    let body = view_argument(*args.view, "modal")?;
     let view = View { body, errors: String::new(), ..existing };
-    store_view(call, &user, &id, view, PutCondition::Present, args.hash()).await
+    store_view(call, &user, &id, view, PutCondition::Present, args.hash).await
 }
 
 /// `views.publish`: sets the app's Home tab for a user.
 pub async fn publish(call: &Call) -> ApiResult {
-    let body = view_argument(&call.args, "home")?;
-    let user = user(&Publish(&call.args).user_id()?)?;
+    let args = Publish::parse(&call.args);
+    let body = view_argument(*args.view, "home")?;
+    let user = user(args.user_id.get()?)?;
     call.context
         .store
         .user(call.workspace(), &user)
@@ -102,19 +138,21 @@ pub async fn publish(call: &Call) -> ApiResult {
         .ok_or_else(|| Failure::named("user_not_found"))?;
     let view = View { bot: call.user().to_string(), body, ..View::default() };
     let id = view_id(call.user().as_str(), &user);
-    store_view(call, &user, &id, view, PutCondition::Either, Publish(&call.args).hash()).await
+    store_view(call, &user, &id, view, PutCondition::Either, args.hash).await
 }
 
 /// `views.submit`: the user submits a modal. The app's response updates or closes it.
 pub async fn submit(call: &Call) -> ApiResult {
-    let state = Some(checked_json("state", Submit(&call.args).state())?).filter(|state| !state.is_null());
-    let (id, _, view) = find_own(call, &Id(&call.args).view_id()?).await?;
+    let args = Submit::parse(&call.args);
+    let state = Some(checked_json("state", args.state.read())?).filter(|state| !state.is_null());
+    let (id, _, view) = find_own(call, args.view_id.get()?).await?;
     notify_app(call, "view_submission", &id, &view, state.unwrap_or_else(|| json!({ "values": {} }))).await
 }
 
 /// `views.close`: the user dismisses a modal. The app is notified if it set `notify_on_close`.
 pub async fn close(call: &Call) -> ApiResult {
-    let (id, user, view) = find_own(call, &Id(&call.args).view_id()?).await?;
+    let args = Id::parse(&call.args);
+    let (id, user, view) = find_own(call, args.view_id.get()?).await?;
     let verb = Operation::Drop { kind: ItemKind::View, id: id.clone() };
     call.execute(Context::user(call.workspace(), &user), Command::by(call.user(), verb)).await?;
     let body: Value = serde_json::from_str(&view.body).unwrap_or_default();
@@ -147,6 +185,7 @@ pub(super) async fn handle_response(
     asked: &Asked,
     args: Args,
 ) -> Result<(), Failure> {
+    let args = Reply::parse(&args);
     let payload: Value = serde_json::from_str(&asked.payload).unwrap_or_default();
     if payload["type"] != "view_submission" {
         return Ok(());
@@ -166,19 +205,19 @@ pub(super) async fn handle_response(
             Err(refusal) => Err(Failure::from(refusal)),
         }
     };
-    match Reply(&args).response_action().as_deref() {
+    match args.response_action.as_deref() {
         Some("errors") => {
-            let errors = Reply(&args).errors().map(Value::to_string).unwrap_or_default();
+            let errors = args.errors.map(Value::to_string).unwrap_or_default();
             args::check_depth("invalid_arguments", "errors", &errors)?;
             put(&sent, View { errors, ..existing }, PutCondition::Present).await?;
         }
         Some("update") => {
-            let view = View { body: view_argument(&args, "modal")?, errors: String::new(), ..existing };
+            let view = View { body: view_argument(*args.view, "modal")?, errors: String::new(), ..existing };
             put(&sent, view, PutCondition::Present).await?;
         }
         Some("push") => {
             let view = View {
-                body: view_argument(&args, "modal")?,
+                body: view_argument(*args.view, "modal")?,
                 bot: bot.to_string(),
                 ..stack_on(sent, &existing)?
             };
@@ -202,8 +241,8 @@ pub(super) async fn handle_response(
 }
 
 /// Validates the `view` argument, completes its blocks and returns its JSON text.
-fn view_argument(args: &Args, kind: &str) -> Result<String, Failure> {
-    let mut view = Body(args).view().ok().flatten().ok_or_else(|| Failure::named("invalid_arguments"))?;
+fn view_argument(given: Json<'_>, kind: &str) -> Result<String, Failure> {
+    let mut view = given.read().ok().flatten().ok_or_else(|| Failure::named("invalid_arguments"))?;
     let blocks = view["blocks"].as_array();
     if blocks.is_none_or(|blocks| blocks.len() > BLOCKS_MAX || !blocks.iter().all(|b| b["type"].is_string()))
     {

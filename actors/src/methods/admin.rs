@@ -2,25 +2,20 @@
 //! and runs each command, as it does for the web client.
 
 pub(super) mod channels;
+pub(super) mod commands;
 pub(super) mod lists;
 pub(super) mod people;
 
 use actors_admin::administrator;
-use actors_api::{ApiResult, Call, args, page};
+use actors_api::args::{Limit, Required, RequiredText, TextList};
+use actors_api::{ApiResult, Call, page};
 use actors_model::access::InWorkspace;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
+use futures::future::{self, BoxFuture};
 use proto::v1::TokenKind;
 use serde_json::{Value, json};
 
-/// Slack's names of arguments, and those of the commands where they differ.
-const ARGUMENTS: [(&str, &str); 5] = [
-    ("app_id", "user"),
-    ("channel_id", "channel"),
-    ("channel_ids", "channel"),
-    ("user_id", "user"),
-    ("usergroup_id", "usergroup"),
-];
 /// The start of a command's verb, its error, and Slack's name for that error.
 const ERRORS: [(&str, &str, &str); 10] = [
     ("", "not_admin", "not_an_admin"),
@@ -39,49 +34,97 @@ const IDS_MAX: usize = 1000;
 /// Number of rows in a page if the call gives no `limit`. The commands have their own maximum.
 const LIMIT_DEFAULT: usize = 100;
 
-actors_api::method_args! {
-    Teams { team_id: list, team_ids: list }
-    Page { cursor: text, limit: limit(LIMIT_DEFAULT, IDS_MAX) }
-    App { app_id: required text }
-    Channel { channel_id: required text }
-    User { user_id: required text }
-    Users { user_ids: required list }
-    Group { usergroup_id: required text }
-    GroupChannels { channel_ids: required list, ..Group }
-    Name { name: required text }
-    Rename { ..Channel, ..Name }
-    Emoji { ..Name, url: required text }
-    Alias { alias_for: required text, ..Name }
-    NewName { ..Name, new_name: required text }
+actors_api::api_args! {
+    /// The workspaces that any `admin.*` call may name.
+    pub(crate) struct Teams<'a> {
+        team_id: TextList<'a>,
+        team_ids: TextList<'a>,
+    }
+
+    /// A page of a list.
+    pub(crate) struct Page<'a> {
+        cursor: Option<String>,
+        limit: Limit<LIMIT_DEFAULT, IDS_MAX>,
+    }
+
+    /// The arguments of `admin.apps.uninstall`.
+    pub(crate) struct App<'a> {
+        app_id: RequiredText<'a>,
+    }
+
+    /// The arguments of a method that only names a channel.
+    pub(crate) struct Channel<'a> {
+        channel_id: RequiredText<'a>,
+    }
+
+    /// The arguments of a method that only names a user.
+    pub(crate) struct User<'a> {
+        user_id: RequiredText<'a>,
+    }
+
+    /// The arguments of `admin.usergroups.listChannels`.
+    pub(crate) struct Group<'a> {
+        usergroup_id: RequiredText<'a>,
+    }
+
+    /// The arguments of `admin.usergroups.addChannels` and `admin.usergroups.removeChannels`.
+    pub(crate) struct GroupChannels<'a> {
+        channel_ids: Required<TextList<'a>>,
+        usergroup_id: RequiredText<'a>,
+    }
+
+    /// The arguments of `admin.emoji.remove` and `admin.teams.settings.setName`.
+    pub(crate) struct Name<'a> {
+        name: RequiredText<'a>,
+    }
+
+    /// The arguments of `admin.conversations.rename`.
+    pub(crate) struct Rename<'a> {
+        channel_id: RequiredText<'a>,
+        name: RequiredText<'a>,
+    }
+
+    /// The arguments of `admin.emoji.add`.
+    pub(crate) struct Emoji<'a> {
+        name: RequiredText<'a>,
+        url: RequiredText<'a>,
+    }
+
+    /// The arguments of `admin.emoji.addAlias`.
+    pub(crate) struct Alias<'a> {
+        alias_for: RequiredText<'a>,
+        name: RequiredText<'a>,
+    }
+
+    /// The arguments of `admin.emoji.rename`.
+    pub(crate) struct NewName<'a> {
+        name: RequiredText<'a>,
+        new_name: RequiredText<'a>,
+    }
 }
 
 /// Runs a handler if the caller is an administrator, and the call names no other workspace.
-pub(super) async fn checked<'a, F: Future<Output = ApiResult>>(
-    call: &'a Call,
-    handler: impl FnOnce(&'a Call) -> F,
-) -> ApiResult {
+pub(super) fn checked<'a>(
+    call: &Call,
+    handler: impl Future<Output = ApiResult> + Send + 'a,
+) -> BoxFuture<'a, ApiResult> {
+    match check_caller(call) {
+        Ok(()) => Box::pin(handler),
+        Err(failure) => Box::pin(future::err(failure)),
+    }
+}
+
+fn check_caller(call: &Call) -> Result<(), Failure> {
+    let args = Teams::parse(&call.args);
     if call.me.kind != TokenKind::User {
         return Err(Failure::named("not_allowed_token_type"));
     }
     call.require(InWorkspace::Administer).map_err(|failure| translate("", failure))?;
-    let teams = [Teams(&call.args).team_id()?, Teams(&call.args).team_ids()?].concat();
+    let teams = [args.team_id.read()?, args.team_ids.read()?].concat();
     if teams.iter().any(|team| team != call.workspace().as_str()) {
         return Err(Failure::named("team_not_found"));
     }
-    handler(call).await
-}
-
-/// Runs a command with some of the call's arguments and some fixed ones, for a method that returns nothing.
-pub(super) async fn forward(call: &Call, verb: &str, names: &[&str], fixed: &[(&str, &str)]) -> ApiResult {
-    let mut given: Value = fixed.iter().copied().collect();
-    for name in names {
-        let own = ARGUMENTS.iter().find(|(slack, _)| slack == name).map_or(*name, |(_, own)| *own);
-        given[own] = match name.ends_with("_ids") {
-            true => bounded(name, args::list(&call.args, name)?)?.into(),
-            false => args::text(&call.args, name).into(),
-        };
-    }
-    change(call, verb, given).await
+    Ok(())
 }
 
 async fn run(call: &Call, verb: &str, given: Value) -> Result<Value, Failure> {
@@ -93,10 +136,10 @@ async fn change(call: &Call, verb: &str, given: Value) -> ApiResult {
     run(call, verb, given).await.map(|_| Object::new())
 }
 
-/// Runs a command for each of the call's `user_ids`. One user's refusal does not stop the others.
-async fn for_each_user(call: &Call, verb: &str, mut given: Value) -> ApiResult {
+/// Runs a command for each of the users. One user's refusal does not stop the others.
+async fn for_each_user(call: &Call, user_ids: TextList<'_>, verb: &str, mut given: Value) -> ApiResult {
     let mut failed = Object::new();
-    for user in bounded("user_ids", Users(&call.args).user_ids()?)? {
+    for user in bounded("user_ids", user_ids.read()?)? {
         given["user"] = user.as_str().into();
         match run(call, verb, given.clone()).await {
             Err(failure) if failure.code.starts_with("user_") || failure.code == "not_owner" => {
@@ -114,12 +157,13 @@ async fn for_each_user(call: &Call, verb: &str, mut given: Value) -> ApiResult {
 /// Runs a command that lists a page. Returns the rows in its field `name`, and `response_metadata` with the cursor.
 async fn list_page(
     call: &Call,
+    args: &Page<'_>,
     verb: &str,
     name: &str,
     mut given: Value,
 ) -> Result<(Vec<Value>, Value), Failure> {
-    given["after"] = page::after::<String>(name, Page(&call.args).cursor().as_deref())?.into();
-    given["limit"] = Page(&call.args).limit()?.into();
+    given["after"] = page::after::<String>(name, args.cursor.as_deref())?.into();
+    given["limit"] = args.limit.get()?.into();
     let result = run(call, verb, given).await?;
     let next = page::next(result["next"].as_str().map(|next| page::token(name, next)));
     Ok((result[name].as_array().cloned().unwrap_or_default(), next))
@@ -144,16 +188,5 @@ fn bounded(name: &str, ids: Vec<String>) -> Result<Vec<String>, Failure> {
         Err(Failure::argument(name, &format!("must have at most {IDS_MAX} ids")))
     } else {
         Ok(ids)
-    }
-}
-
-/// Adds a warning for each of the call's arguments that is declared as `ignored`.
-fn warn_of_ignored(call: &Call, entries: &[args::Entry]) {
-    for entry in entries {
-        if let args::Entry::Optional(name, "ignored") = entry
-            && args::text(&call.args, name).is_some()
-        {
-            call.advise("argument_ignored", format!("Waggle ignores the argument {name}"));
-        }
     }
 }

@@ -21,7 +21,15 @@ use hyper::{
 const UNCONFIRMED: &str = "The approval did not finish. The app may have been installed in your workspace, but it has \
                            not received a token. Please try again.";
 
-actors_api::method_args! { Form { answer: text, session: text, team: text, token: text } }
+actors_api::api_args! {
+    /// The form of the consent page.
+    pub(crate) struct Form<'a> {
+        answer: Option<String>,
+        session: Option<String>,
+        team: Option<String>,
+        token: Option<String>,
+    }
+}
 
 /// Shows the consent page, or processes the user's decision and redirects back to the app.
 pub(super) async fn authorize(gateway: &Gateway, request: Request<RequestBody>) -> HttpResponse {
@@ -37,10 +45,10 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<RequestBody>) 
             Err(failure) => return error_page(&failure.code),
         };
         // The form names the session that it showed, because another tab may have signed in since.
-        let shown = Form(&args).session();
+        let Form { answer, session: shown, team, token, .. } = Form::parse(&args);
         let key = keys.iter().find(|key| shown.as_ref().is_none_or(|shown| *shown == key.hash()));
-        let answer = match Form(&args).answer().as_deref() {
-            Some("allow") if is_answer => match choose_token(context, &mut args, key) {
+        let answer = match answer.as_deref() {
+            Some("allow") if is_answer => match choose_token(context, &mut args, token, key) {
                 Ok(()) => match changes::track(question.allow(context, &args)).await {
                     (Err(_), true) => Err(UNCONFIRMED),
                     (answer, _) => answer.map_err(|why| failure_message(&why)),
@@ -53,7 +61,7 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<RequestBody>) 
         match answer {
             Ok(url) => redirect(&url),
             Err(alert) => {
-                let preferred = shown.or_else(|| Form(&args).team()).unwrap_or_default();
+                let preferred = shown.or(team).unwrap_or_default();
                 consent_page(
                     &question,
                     alert,
@@ -73,8 +81,13 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<RequestBody>) 
 
 /// Supplies the session's token if the user entered none. A short-lived token cannot be entered, because a stolen
 /// one could then be exchanged for a permanent grant.
-fn choose_token(context: &Context, args: &mut Args, key: Option<&SessionKey>) -> Result<(), &'static str> {
-    match (Form(args).token(), key) {
+fn choose_token(
+    context: &Context,
+    args: &mut Args,
+    token: Option<String>,
+    key: Option<&SessionKey>,
+) -> Result<(), &'static str> {
+    match (token, key) {
         (Some(token), _) if token.starts_with(TOKEN_PREFIX) => return Err("This token is not valid."),
         (Some(_), _) => {}
         (None, Some(key)) => _ = args.insert("token".into(), key.token(context.host.now_us()).into()),

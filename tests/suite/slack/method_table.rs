@@ -2,7 +2,7 @@
 
 use super::tour::{TOUR, declared, substitute};
 use crate::prelude::in_process::*;
-use actors::methods::{METHODS, TABLE};
+use actors::methods::{METHODS, TABLE, ignored};
 use actors_api::args::Entry;
 use actors_api::method::Method;
 use actors_context::rate_limits::Tier;
@@ -51,7 +51,7 @@ fn section(method: &Method, entries: &[Entry], tour: &[Value], examples: &Map<St
             declared(entries).into_iter().filter(|(name, _)| method.required.contains(name) == is_required);
         let shown = some.map(|(name, kind)| match kind {
             "text" | "any" => format!("`{name}`"),
-            "flag" | "list" | "time" | "json" | "ignored" | "refused" => format!("`{name}` ({kind})"),
+            "flag" | "list" | "time" | "json" => format!("`{name}` ({kind})"),
             _ => format!("`{name}` (number)"),
         });
         shown.collect::<Vec<_>>().join(", ")
@@ -69,9 +69,12 @@ fn section(method: &Method, entries: &[Entry], tour: &[Value], examples: &Map<St
     };
     let steps = tour.iter().filter(|step| step[1] == method.name);
     let step = steps.min_by_key(|step| step[3]["error"].is_string()).unwrap();
+    let ignored =
+        ignored::of(method.name).map(|(names, reason)| format!("`{}` ({reason})", names.join("`, `")));
     let lines = [
         ("Required", arguments(true)),
         ("Optional", arguments(false)),
+        ("Ignored", ignored.collect::<Vec<_>>().join("; ")),
         ("Example", example(json!({}), &step[2])),
         ("Response", example(json!({ "ok": true }), &step[3])),
     ];

@@ -6,7 +6,7 @@
 
 use super::admin_commands::admin_scopes;
 use crate::prelude::in_process::*;
-use actors::methods::{METHODS, TABLE};
+use actors::methods::{METHODS, TABLE, ignored};
 use actors_api::args::Entry;
 use actors_api::{Request, args};
 use actors_files::upload::FileUpload;
@@ -37,7 +37,7 @@ enum ArgEncoding {
     Query,
     /// As JSON, with each call repeated under the same `Idempotency-Key`.
     Twice,
-    /// As JSON, with an invalid value for each argument that only other methods declare.
+    /// As JSON, with an invalid value for each argument that only other methods declare, or that this one ignores.
     Undeclared,
 }
 
@@ -103,13 +103,20 @@ impl Tour<'_> {
             args.extend(
                 others.filter(|name| !own.contains_key(name)).map(|name| (name.to_owned(), "[".into())),
             );
+            for name in ignored::of(method).flat_map(|(names, _)| names) {
+                assert!(!own.contains_key(name), "{method} both declares and ignores {name}");
+                args.insert((*name).to_owned(), "[".into());
+            }
         }
         let is_twice = matches!(self.shape, ArgEncoding::Twice);
         let key = is_twice.then(|| self.node.context.mint('K'));
         let request = Request { method: method.to_owned(), args, bearer, request_id: "r".to_owned(), key };
-        let answer = api_call(&self.node.context, request.clone()).await;
+        let mut answer = api_call(&self.node.context, request.clone()).await;
         if is_twice && api_call(&self.node.context, request).await != answer {
             self.others.insert(method.to_owned());
+        }
+        if matches!(self.shape, ArgEncoding::Undeclared) && answer["ok"] == true {
+            take_warnings(method, &mut answer);
         }
         let wrong = super::oracle::SHAPES.reply(method, &answer);
         assert!(wrong.is_empty(), "{method}: {wrong:#?} in {answer:#}");
@@ -152,6 +159,26 @@ impl Tour<'_> {
             }
         };
         parsed.unwrap()
+    }
+}
+
+/// Checks that a response warns of each ignored argument. Then removes the warnings, which Slack's samples lack.
+fn take_warnings(method: &str, answer: &mut Value) {
+    let mut expected = Vec::new();
+    for (names, reason) in ignored::of(method) {
+        expected
+            .extend(names.iter().map(|name| format!("[WARN] Waggle ignores the argument {name}: {reason}")));
+    }
+    if expected.is_empty() {
+        return;
+    }
+    let answer = answer.as_object_mut().unwrap();
+    assert_eq!(answer.remove("warning"), Some(json!("argument_ignored")), "{method}");
+    let metadata = answer["response_metadata"].as_object_mut().unwrap();
+    assert_eq!(metadata.remove("messages"), Some(json!(expected)), "{method}");
+    assert_eq!(metadata.remove("warnings"), Some(json!(["argument_ignored"])), "{method}");
+    if metadata.is_empty() {
+        answer.remove("response_metadata");
     }
 }
 

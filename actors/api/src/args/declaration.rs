@@ -15,6 +15,36 @@ pub enum Entry {
     Group(&'static [Entry]),
 }
 
+impl Entry {
+    /// Gives an argument the name of its field.
+    pub const fn named(self, field: &'static str) -> Self {
+        match self {
+            Self::Required(_, kind) => Self::Required(Self::name_of(field), kind),
+            Self::Optional(_, kind) => Self::Optional(Self::name_of(field), kind),
+            Self::Group(_) => self,
+        }
+    }
+
+    /// Makes an optional argument required.
+    pub(super) const fn required(self) -> Self {
+        let Self::Optional(name, kind) = self else { panic!("only an optional argument can be required") };
+        Self::Required(name, kind)
+    }
+
+    /// Returns the name of a field's argument: `type` for `r#type`.
+    pub const fn name_of(field: &'static str) -> &'static str {
+        if let [b'r', b'#', ..] = field.as_bytes() { field.split_at(2).1 } else { field }
+    }
+}
+
+/// What the table of methods needs to know about an argument struct.
+pub trait Arguments {
+    /// The declared arguments.
+    const DECLARED: &'static [Entry];
+    /// The names of the required ones, in the order in which the dispatcher checks them.
+    const REQUIRED: &'static [&'static str] = const { &RequiredNames::of(Self::DECLARED) }.as_slice();
+}
+
 /// The names of a declaration's required arguments, in its order.
 pub struct RequiredNames([&'static str; REQUIRED_MAX], usize);
 
@@ -40,67 +70,53 @@ impl RequiredNames {
     }
 }
 
-/// Declares argument structs, such as `Info { ..Channel, user: required text, full: flag(false) }`.
+/// Declares argument structs as they are written, and gives each a function `parse`, which a handler calls first.
 ///
-/// A struct borrows a call's arguments, and has a typed accessor for each entry: `Info(&call.args).full()?`. A value
-/// is parsed when it is read, so the handler decides which error takes precedence, and a waiting call holds no parsed
-/// JSON. `..Channel` includes the entries of a struct that shared code reads.
+/// A field holds the argument of its name, and its type is a [`Field`](crate::args::Field). Another argument struct is
+/// such a type too. It adds its own arguments, and is the part that a handler passes to shared code.
 ///
-/// The kinds are the parsers of [`args`](crate::args): `text`, `text(DEFAULT)`, `flag(DEFAULT)`, `list`, `json`,
-/// `time(ERROR_CODE)`, `limit(DEFAULT, MAX)`, an integer such as `u32(ERROR_TEXT)`, and `any` for the unparsed value.
-/// An argument of Slack that Waggle lacks is `ignored` with a warning, or `refused`.
+/// Parsing never fails. An invalid value stays in its field until the handler opens it, as in `args.limit.get()?`, so
+/// the handler decides which error comes first. Keep the fields private: the compiler then warns of an argument that
+/// nothing reads.
 #[macro_export]
-macro_rules! method_args {
-    ($($type:ident { $($($name:ident: $($kind:ident)+ $(($($option:expr),+))?)? $(..$group:path)?),+ })+) => {$(
-        /// Arguments of the Web API.
-        #[allow(dead_code, reason = "a struct may only include others")]
-        pub struct $type<'a>(pub(crate) &'a actors_model::idempotency::Args);
-
-        #[allow(dead_code, reason = "shared code reads some arguments that a method declares as required")]
-        impl $type<'_> {
-            /// The declared arguments.
-            pub const ENTRIES: &'static [$crate::args::Entry] = &[$(
-                $($crate::args::Entry::Group(<$group>::ENTRIES),)?
-                $($crate::method_args!(@entry $name $($kind)+),)?
-            )*];
-            $($($crate::method_args!(@get $name $($kind)+ $(($($option),+))?);)?)*
+macro_rules! api_args {
+    ($($(#[$doc:meta])* $visibility:vis struct $type:ident<$a:lifetime> { $($fields:tt)* })+) => {$(
+        // The fields pass through as tokens, because rustc reports no dead code that another crate's macro assembled.
+        $(#[$doc])*
+        $visibility struct $type<$a> {
+            $($fields)*
+            _borrow: std::marker::PhantomData<&$a ()>,
         }
+        $crate::api_args! { impl $type<$a> { $($fields)* } }
     )+};
-    (@entry $name:ident required $kind:ident) => {
-        $crate::args::Entry::Required($crate::method_args!(@name $name), stringify!($kind))
-    };
-    (@entry $name:ident $kind:ident) => {
-        $crate::args::Entry::Optional($crate::method_args!(@name $name), stringify!($kind))
-    };
-    (@name r#type) => { "type" };
-    (@name $name:ident) => { stringify!($name) };
-    (@get $name:ident required text) => { $crate::method_args!(@try $name required() String); };
-    (@get $name:ident required $($kind:tt)+) => { $crate::method_args!(@get $name $($kind)+); };
-    (@get $name:ident text) => { $crate::method_args!(@fn $name text() Option<String>); };
-    (@get $name:ident text $default:tt) => { $crate::method_args!(@fn $name text_or $default String); };
-    (@get $name:ident flag $default:tt) => { $crate::method_args!(@try $name flag $default bool); };
-    (@get $name:ident list) => { $crate::method_args!(@try $name list() Vec<String>); };
-    (@get $name:ident time $code:tt) => { $crate::method_args!(@try $name time $code Option<proto::ts::Micros>); };
-    (@get $name:ident json) => {
-        $crate::method_args!(@fn $name json() serde_json::Result<Option<serde_json::Value>>);
-    };
-    (@get $name:ident ignored) => {};
-    (@get $name:ident refused) => { $crate::method_args!(@get $name text); };
-    (@get $name:ident any) => {
-        pub(crate) fn $name(&self) -> Option<&serde_json::Value> { self.0.get(stringify!($name)) }
-    };
-    (@get limit limit($default:expr, $max:expr)) => {
-        pub(crate) fn limit(&self) -> Result<usize, actors_slack::failure::Failure> {
-            $crate::args::limit(self.0, $default, $max)
+    (impl $type:ident<$a:lifetime> { $($(#[$doc:meta])* $visibility:vis $name:ident: $field:ty,)* }) => {
+        impl<$a> $type<$a> {
+            /// The declared arguments.
+            pub const ENTRIES: &'static [$crate::args::Entry] =
+                &[$(<$field as $crate::args::Field>::ENTRY.named(stringify!($name))),*];
+
+            /// Parses a call's arguments.
+            pub fn parse(_args: &$a actors_model::idempotency::Args) -> Self {
+                Self {
+                    $($name: $crate::args::Field::from_args(
+                        _args,
+                        const { $crate::args::Entry::name_of(stringify!($name)) },
+                    ),)*
+                    _borrow: std::marker::PhantomData,
+                }
+            }
         }
-    };
-    (@get $name:ident $integer:ident $why:tt) => { $crate::method_args!(@try $name number $why Option<$integer>); };
-    (@try $name:ident $parse:ident $options:tt $value:ty) => {
-        $crate::method_args!(@fn $name $parse $options Result<$value, actors_slack::failure::Failure>);
-    };
-    (@fn $name:ident $parse:ident($($option:expr)?) $value:ty) => {
-        pub(crate) fn $name(&self) -> $value {
-            $crate::args::$parse(self.0, $crate::method_args!(@name $name) $(, $option)?)
+
+        impl $crate::args::Arguments for $type<'_> {
+            const DECLARED: &'static [$crate::args::Entry] = Self::ENTRIES;
+        }
+
+        impl<$a> $crate::args::Field<$a> for $type<$a> {
+            const ENTRY: $crate::args::Entry = $crate::args::Entry::Group(Self::ENTRIES);
+            #[inline]
+            fn from_args(args: &$a actors_model::idempotency::Args, _: &'static str) -> Self {
+                Self::parse(args)
+            }
         }
     };
 }

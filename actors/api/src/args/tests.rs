@@ -10,15 +10,23 @@ fn args(value: Value) -> Args {
     value.as_object().expect("the test's arguments must be a JSON object").clone().into_iter().collect()
 }
 
-crate::method_args! { Sample { r#type: required text, ..Message, full: flag(true), size: u32("must be a size") } }
+crate::api_args! {
+    pub(crate) struct Sample<'a> {
+        r#type: RequiredText<'a>,
+        message: Message<'a>,
+        full: Flag<true>,
+        size: Number<u32>,
+    }
+}
 
 #[test]
 fn a_declaration_orders_required_names_and_parses_each_value_by_itself() {
-    assert_eq!(RequiredNames::of(Sample::ENTRIES).as_slice(), ["type", "channel", "ts"]);
+    assert_eq!(Sample::REQUIRED, ["type", "channel", "ts"]);
     let given = args(json!({ "type": 7, "full": "", "size": -1 }));
-    assert_eq!((Sample(&given).r#type(), Sample(&given).full()), (Ok("7".to_owned()), Ok(true)));
-    assert_eq!(Sample(&given).size(), Err(Failure::argument("size", "must be a size")));
-    assert_eq!(Channel(&given).channel(), Err(Failure::missing("channel")));
+    let sample = Sample::parse(&given);
+    assert_eq!((sample.r#type.get(), sample.full.get()), (Ok("7"), Ok(true)));
+    assert_eq!(sample.size.get("must be a size"), Err(Failure::argument("size", "must be a size")));
+    assert_eq!(sample.message.channel.get(), Err(Failure::missing("channel")));
 }
 
 #[test]

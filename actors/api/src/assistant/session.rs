@@ -2,6 +2,7 @@
 
 use super::thread::{AgentThread, Look, Part, Session, SessionStatus, StoredPart};
 use super::{Identity, Place, look, notify, require_bot, view};
+use crate::args::RequiredText;
 use crate::{ApiResult, Call};
 use actors_context::Context;
 use actors_context::app_registry::app_settings;
@@ -23,9 +24,21 @@ const TITLE_CHARS_MAX: usize = 200;
 const STOPPED_REPLIES_MAX: usize = 100;
 const STOPPED_EVENT: &str = "agent_session_stopped";
 
-crate::method_args! {
-    SetStatus { ..Place, status: required text, title: text(""), initiator_user_id: text, ..Identity }
-    Rename { ..Place, title: required text }
+crate::api_args! {
+    /// The arguments of `agents.sessions.setStatus`.
+    pub struct SetStatus<'a> {
+        place: Place<'a>,
+        status: RequiredText<'a>,
+        title: String,
+        initiator_user_id: Option<String>,
+        identity: Identity<'a>,
+    }
+
+    /// The arguments of `agents.sessions.rename`.
+    pub struct Rename<'a> {
+        place: Place<'a>,
+        title: RequiredText<'a>,
+    }
 }
 
 impl SessionStatus {
@@ -58,18 +71,21 @@ impl Sessions {
 
 /// `agents.sessions.setStatus`: `title` and `initiator_user_id` apply only if the call creates the session.
 pub async fn set_status(call: &Call) -> ApiResult {
+    let args = SetStatus::parse(&call.args);
     require_bot(call)?;
-    let args = SetStatus(&call.args);
-    let (status, title, mut look) =
-        (SessionStatus::parse(args.status()?)?, checked_title(&args.title())?, look(call)?);
-    let thread = named_thread(call).await?;
+    let (status, title, mut look) = (
+        SessionStatus::parse(args.status.get()?.to_owned())?,
+        checked_title(&args.title)?,
+        look(call, &args.identity)?,
+    );
+    let thread = named_thread(call, &args.place).await?;
     let mut sessions = Sessions::read(call, &thread).await?;
     if let Some(own) = sessions.by_bot.remove(call.user()) {
         if look == Look::default() {
             look = own.look;
         }
     } else {
-        if let Some(user) = args.initiator_user_id().filter(|user| !user.is_empty()) {
+        if let Some(user) = args.initiator_user_id.filter(|user| !user.is_empty()) {
             follow(call, &thread, &user).await?;
         }
         if sessions.title.is_empty() && !title.is_empty() {
@@ -87,11 +103,12 @@ pub async fn set_status(call: &Call) -> ApiResult {
 
 /// `agents.sessions.rename`: any member may call it. The thread's agents are told of a person's change.
 pub async fn rename(call: &Call) -> ApiResult {
-    let title = checked_title(&Rename(&call.args).title()?)?;
+    let args = Rename::parse(&call.args);
+    let title = checked_title(args.title.get()?)?;
     if title.is_empty() {
         return Err(Failure::named("invalid_name"));
     }
-    let thread = named_thread(call).await?;
+    let thread = named_thread(call, &args.place).await?;
     let sessions = Sessions::read(call, &thread).await?;
     if !call.is_bot() && sessions.by_bot.is_empty() && sessions.title.is_empty() {
         return Err(Failure::named("session_not_found"));
@@ -118,7 +135,8 @@ pub async fn rename(call: &Call) -> ApiResult {
 
 /// `client.agentStop`: closes the streams of the thread's working agents, and tells them. They change their status.
 pub async fn stop(call: &Call) -> ApiResult {
-    let thread = named_thread(call).await?;
+    let args = Place::parse(&call.args);
+    let thread = named_thread(call, &args).await?;
     for (bot, session) in Sessions::read(call, &thread).await?.by_bot {
         if session.status == SessionStatus::Processing
             && session.can_stop
@@ -252,8 +270,8 @@ async fn is_member(call: &Call, thread: &AgentThread, user: &UserId) -> Result<b
 }
 
 /// Returns the thread that the arguments name. Slack's sessions of a whole channel do not exist here.
-async fn named_thread(call: &Call) -> Result<AgentThread, Failure> {
-    let thread = super::named_thread(call).await?;
+async fn named_thread(call: &Call, args: &Place<'_>) -> Result<AgentThread, Failure> {
+    let thread = super::named_thread(call, args).await?;
     if thread.us == 0 { Err(Failure::named("thread_ts_required")) } else { Ok(thread) }
 }
 

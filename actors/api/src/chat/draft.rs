@@ -1,14 +1,15 @@
 //! Parses and validates the content of a message: text, blocks, attachments, metadata, and a bot's custom name and
 //! icon.
 
-use super::link_names;
+use super::link_names::{self, Linking};
+use crate::args::{Flag, Json};
 use crate::{Call, args};
-use actors_model::idempotency::Args;
 use actors_model::{login, markup};
 use actors_slack::blocks;
 use actors_slack::failure::Failure;
 use proto::v1::Content;
 use serde_json::Value;
+use std::borrow::Cow;
 
 /// Maximum number of attachments in a message (Slack's limit).
 const ATTACHMENTS_MAX: usize = 100;
@@ -17,21 +18,32 @@ const IDENTITY_BYTES_MAX: usize = 8 * 1024;
 /// Maximum length of `markdown_text`, in characters (Slack's limit).
 pub(super) const MARKDOWN_CHARS_MAX: usize = 12_000;
 
-crate::method_args! {
-    Parts {
-        text: text, markdown_text: text, blocks: json, attachments: json, metadata: json, parse: text,
-        link_names: flag(false), mrkdwn: flag(true), ..Appearance,
+crate::api_args! {
+    /// The content of a message.
+    pub(crate) struct Parts<'a> {
+        pub(crate) text: Option<Cow<'a, str>>,
+        pub(crate) markdown_text: Option<Cow<'a, str>>,
+        blocks: Json<'a>,
+        attachments: Json<'a>,
+        metadata: Json<'a>,
+        linking: Linking<'a>,
+        mrkdwn: Flag<true>,
+        appearance: Appearance<'a>,
     }
-    Appearance {
-        username: text(""), icon_emoji: text(""), icon_url: text(""), unfurl_links: flag(true),
-        unfurl_media: flag(true),
+
+    /// A message's custom author, and whether its links get previews.
+    pub(crate) struct Appearance<'a> {
+        username: String,
+        icon_emoji: String,
+        icon_url: String,
+        unfurl_links: Flag<true>,
+        unfurl_media: Flag<true>,
     }
 }
 
 /// An argument that holds a list of objects, with its validator and Slack's error codes.
 pub(super) struct ListArgument {
     name: &'static str,
-    read: fn(&Args) -> serde_json::Result<Option<Value>>,
     malformed: &'static str,
     invalid: &'static str,
     too_long: &'static str,
@@ -42,7 +54,6 @@ pub(super) struct ListArgument {
 
 pub(super) const BLOCKS: ListArgument = ListArgument {
     name: "blocks",
-    read: |args| Parts(args).blocks(),
     malformed: "invalid_blocks_format",
     invalid: "invalid_blocks",
     too_long: "msg_blocks_too_long",
@@ -51,7 +62,6 @@ pub(super) const BLOCKS: ListArgument = ListArgument {
 };
 pub(super) const ATTACHMENTS: ListArgument = ListArgument {
     name: "attachments",
-    read: |args| Parts(args).attachments(),
     malformed: "invalid_attachments",
     invalid: "invalid_attachments",
     too_long: "attachment_payload_limit_exceeded",
@@ -90,35 +100,46 @@ pub(super) struct Draft {
     username: String,
     icon_emoji: String,
     icon_url: String,
+    no_link_previews: bool,
+    no_media_previews: bool,
 }
 
 impl Draft {
     /// Parses and validates the arguments.
     #[cluster::boxed]
-    pub(super) async fn read(call: &Call) -> Result<Self, Failure> {
-        let args = Appearance(&call.args);
-        warn_of_unknown_types(call, &call.args);
+    pub(super) async fn read(call: &Call, args: &Parts<'_>) -> Result<Self, Failure> {
+        warn_of_unknown_types(call, args.blocks, &BLOCKS);
+        warn_of_unknown_types(call, args.attachments, &ATTACHMENTS);
         let limits = &call.context.config;
-        let text = match text(&call.args)? {
+        let text = match text(args)? {
             Some(text) if text.chars().count() > limits.text_chars_max => {
                 return Err(Failure::named("msg_too_long"));
             }
-            Some(text) => Some(stored_text(call, text).await?),
+            Some(text) => Some(stored_text(call, args, text).await?),
             None => None,
         };
         let mut draft = Self {
             text,
-            blocks: list_argument(&call.args, &BLOCKS, limits.json_bytes_max)?,
-            attachments: list_argument(&call.args, &ATTACHMENTS, limits.json_bytes_max)?,
-            metadata: metadata(&call.args, limits.json_bytes_max)?,
-            literal: literal(&call.args),
-            username: args.username(),
-            icon_emoji: args.icon_emoji(),
-            icon_url: args.icon_url(),
+            blocks: list_argument(args.blocks, &BLOCKS, limits.json_bytes_max)?,
+            attachments: list_argument(args.attachments, &ATTACHMENTS, limits.json_bytes_max)?,
+            metadata: metadata(args.metadata, limits.json_bytes_max)?,
+            literal: literal(args),
+            ..Self::empty(&args.appearance)
         };
-        link_names::linkify_list(call, &mut draft.blocks).await?;
-        link_names::linkify_list(call, &mut draft.attachments).await?;
+        link_names::linkify_list(call, &args.linking, &mut draft.blocks).await?;
+        link_names::linkify_list(call, &args.linking, &mut draft.attachments).await?;
         Ok(draft)
+    }
+
+    fn empty(appearance: &Appearance<'_>) -> Self {
+        Self {
+            username: appearance.username.clone(),
+            icon_emoji: appearance.icon_emoji.clone(),
+            icon_url: appearance.icon_url.clone(),
+            no_link_previews: appearance.unfurl_links.get() == Ok(false),
+            no_media_previews: appearance.unfurl_media.get() == Ok(false),
+            ..Self::default()
+        }
     }
 
     /// Returns whether the caller supplied no part.
@@ -127,10 +148,8 @@ impl Draft {
     }
 
     /// Returns the content of a streamed message before its first piece: only the author's identity.
-    pub(super) fn author(call: &Call) -> Result<Content, Failure> {
-        let args = Appearance(&call.args);
-        let (username, icon_emoji, icon_url) = (args.username(), args.icon_emoji(), args.icon_url());
-        Self { username, icon_emoji, icon_url, ..Self::default() }.merge_over(call, None)
+    pub(super) fn author(call: &Call, args: &Appearance<'_>) -> Result<Content, Failure> {
+        Self::empty(args).merge_over(call, None)
     }
 
     /// Returns the content of a new message.
@@ -159,8 +178,8 @@ impl Draft {
             // An update replaces the content, which ends a stream.
             streamed: false,
             streaming: false,
-            no_link_previews: Appearance(&call.args).unfurl_links() == Ok(false),
-            no_media_previews: Appearance(&call.args).unfurl_media() == Ok(false),
+            no_link_previews: self.no_link_previews,
+            no_media_previews: self.no_media_previews,
             ..before
         };
         let identity =
@@ -187,18 +206,23 @@ impl Draft {
 }
 
 /// Returns whether the text has no formatting, if the arguments say so.
-fn literal(args: &Args) -> Option<bool> {
-    if Parts(args).markdown_text().is_some() {
+fn literal(args: &Parts<'_>) -> Option<bool> {
+    if args.markdown_text.is_some() {
         return Some(false);
     }
-    args::text(args, "mrkdwn").map(|_| Parts(args).mrkdwn() == Ok(false))
+    args.mrkdwn.is_given().then(|| args.mrkdwn.get() == Ok(false))
 }
 
 /// Returns the text and the blocks of the message that shares an upload. As in Slack, a comment takes the place of
 /// the blocks. Rich text stays, because it is the formatted form of the comment.
-pub(crate) async fn file_comment(call: &Call, comment: String) -> Result<(String, String), Failure> {
+pub(crate) async fn file_comment(
+    call: &Call,
+    args: &Linking<'_>,
+    comment: String,
+    blocks: Json<'_>,
+) -> Result<(String, String), Failure> {
     let keeps_blocks = comment.is_empty()
-        || match Parts(&call.args).blocks() {
+        || match blocks.read() {
             Ok(Some(Value::Array(list))) => list.iter().all(|block| block["type"] == "rich_text"),
             other => matches!(other, Ok(None)),
         };
@@ -206,50 +230,48 @@ pub(crate) async fn file_comment(call: &Call, comment: String) -> Result<(String
         call.advise("argument_ignored", "blocks is ignored when initial_comment is given".to_owned());
         return Ok((comment, String::new()));
     }
-    warn_of_unknown_types(call, &call.args);
+    warn_of_unknown_types(call, blocks, &BLOCKS);
     let limits = &call.context.config;
     let mut draft = Draft {
         text: Some(comment).filter(|text| !text.is_empty()),
-        blocks: list_argument(&call.args, &BLOCKS, limits.json_bytes_max)?,
+        blocks: list_argument(blocks, &BLOCKS, limits.json_bytes_max)?,
         ..Draft::default()
     };
-    link_names::linkify_list(call, &mut draft.blocks).await?;
+    link_names::linkify_list(call, args, &mut draft.blocks).await?;
     let fallback = draft.fallback_text(&Content::default(), limits.text_chars_max);
     Ok((draft.text.or(fallback).unwrap_or_default(), draft.blocks.unwrap_or_default()))
 }
 
 /// Converts the `text` or `markdown_text` argument into stored markup.
-async fn stored_text(call: &Call, text: String) -> Result<String, Failure> {
-    if Parts(&call.args).markdown_text().is_some() {
+async fn stored_text(call: &Call, args: &Parts<'_>, text: String) -> Result<String, Failure> {
+    if args.markdown_text.is_some() {
         return Ok(markup::from_markdown(&text));
     }
-    let mut text = link_names::linkify(call, text).await?;
-    if Parts(&call.args).parse().is_none_or(|parse| parse != "none") {
+    let mut text = link_names::linkify(call, &args.linking, text).await?;
+    if args.linking.parse.as_deref().is_none_or(|parse| parse != "none") {
         text = markup::linked(&text, call.context.config.text_chars_max);
     }
     Ok(markup::escaped(&text))
 }
 
-/// Adds a warning to the call for each block or element of an unknown type in these arguments.
-pub(super) fn warn_of_unknown_types(call: &Call, args: &Args) {
-    for part in [&BLOCKS, &ATTACHMENTS] {
-        let Ok(Some(mut value)) = (part.read)(args) else { continue };
-        for (at, list) in (part.block_lists)(&mut value) {
-            for warning in blocks::unknown_types(&at, list) {
-                call.warn("unknown_block_type", warning);
-            }
+/// Adds a warning to the call for each block or element of an unknown type in a list argument.
+pub(super) fn warn_of_unknown_types(call: &Call, given: Json<'_>, part: &ListArgument) {
+    let Ok(Some(mut value)) = given.read() else { return };
+    for (at, list) in (part.block_lists)(&mut value) {
+        for warning in blocks::unknown_types(&at, list) {
+            call.warn("unknown_block_type", warning);
         }
     }
 }
 
 /// Validates a list argument, completes its blocks and returns its JSON text. An empty list gives an empty string.
 pub(super) fn list_argument(
-    args: &Args,
+    given: Json<'_>,
     part: &ListArgument,
     bytes_max: usize,
 ) -> Result<Option<String>, Failure> {
     let malformed = |_| Failure::named(part.malformed);
-    let Some(mut value) = (part.read)(args).map_err(malformed)? else { return Ok(None) };
+    let Some(mut value) = given.read().map_err(malformed)? else { return Ok(None) };
     let Value::Array(items) = &value else { return Err(Failure::named(part.malformed)) };
     if items.is_empty() {
         return Ok(Some(String::new()));
@@ -270,20 +292,20 @@ pub(super) fn list_argument(
 }
 
 /// Returns the message text from either `text` or `markdown_text`.
-fn text(args: &Args) -> Result<Option<String>, Failure> {
-    let (text, markdown) = (Parts(args).text(), Parts(args).markdown_text());
-    match &markdown {
-        Some(_) if text.is_some() || args::Unparsed(args).blocks().is_some() => {
+fn text(args: &Parts<'_>) -> Result<Option<String>, Failure> {
+    let (text, markdown) = (args.text.as_deref(), args.markdown_text.as_deref());
+    match markdown {
+        Some(_) if text.is_some() || args.blocks.text().is_some() => {
             Err(Failure::named("markdown_text_conflict"))
         }
         Some(long) if long.chars().count() > MARKDOWN_CHARS_MAX => Err(Failure::named("msg_too_long")),
-        _ => Ok(text.or(markdown)),
+        _ => Ok(text.or(markdown).map(str::to_owned)),
     }
 }
 
-pub(super) fn metadata(args: &Args, bytes_max: usize) -> Result<Option<String>, Failure> {
+pub(super) fn metadata(given: Json<'_>, bytes_max: usize) -> Result<Option<String>, Failure> {
     let malformed = |_| Failure::named("invalid_metadata_format");
-    let Some(value) = Parts(args).metadata().map_err(malformed)? else { return Ok(None) };
+    let Some(value) = given.read().map_err(malformed)? else { return Ok(None) };
     if value.as_object().is_some_and(serde_json::Map::is_empty) {
         return Ok(Some(String::new()));
     }
@@ -306,8 +328,7 @@ mod tests {
     use serde_json::json;
 
     fn read(spec: &ListArgument, value: Value) -> Result<Option<String>, String> {
-        let args = [(spec.name.to_owned(), value)].into_iter().collect();
-        list_argument(&args, spec, 200).map_err(|failure| failure.code.into_owned())
+        list_argument(Json(Some(&value)), spec, 200).map_err(|failure| failure.code.into_owned())
     }
 
     #[test]
@@ -345,10 +366,8 @@ mod tests {
 
     #[test]
     fn metadata_has_a_type_and_a_payload() {
-        let read = |value| {
-            let args = [("metadata".to_owned(), value)].into_iter().collect();
-            metadata(&args, 200).map_err(|failure| failure.code.into_owned())
-        };
+        let read =
+            |value: Value| metadata(Json(Some(&value)), 200).map_err(|failure| failure.code.into_owned());
         let good = json!({ "event_type": "made", "event_payload": { "id": 1 } });
         assert_eq!(read(good.clone()).map(|accepted| accepted.is_some()), Ok(true));
         assert_eq!(read(json!({ "event_type": "made" })), Err("invalid_metadata_schema".to_owned()));

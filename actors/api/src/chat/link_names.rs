@@ -1,6 +1,6 @@
 //! Implements `link_names` and `parse=full`, which turn names in a text into references.
 
-use super::draft::Parts;
+use crate::args::Flag;
 use crate::{Call, usergroups};
 use actors_access::visibility;
 use actors_edge::edge_cache;
@@ -18,6 +18,14 @@ const NAMES_MAX: usize = 50;
 /// Mentions that address many users. Each becomes `<!name>`.
 const SPECIAL_MENTIONS: [&str; 3] = ["here", "channel", "everyone"];
 
+crate::api_args! {
+    /// Which names and URLs in a text become references.
+    pub(crate) struct Linking<'a> {
+        pub(crate) parse: Option<String>,
+        link_names: Flag<false>,
+    }
+}
+
 /// A segment of a text, which may become a reference.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum TextSegment<'a> {
@@ -27,22 +35,26 @@ enum TextSegment<'a> {
     Url(&'a str),
 }
 
-fn is_requested(call: &Call) -> Result<bool, Failure> {
-    Ok(Parts(&call.args).parse().is_some_and(|parse| parse == "full") || Parts(&call.args).link_names()?)
+fn is_requested(args: &Linking<'_>) -> Result<bool, Failure> {
+    Ok(args.parse.as_deref() == Some("full") || args.link_names.get()?)
 }
 
 /// Returns the text with names linked as the call's arguments request.
-pub(super) async fn linkify(call: &Call, mut text: String) -> Result<String, Failure> {
-    if is_requested(call)? {
+pub(super) async fn linkify(call: &Call, args: &Linking<'_>, mut text: String) -> Result<String, Failure> {
+    if is_requested(args)? {
         link_all(call, vec![&mut text]).await?;
     }
     Ok(text)
 }
 
 /// Like [`linkify`], for the markup in a JSON list of blocks or attachments.
-pub(super) async fn linkify_list(call: &Call, list: &mut Option<String>) -> Result<(), Failure> {
+pub(super) async fn linkify_list(
+    call: &Call,
+    args: &Linking<'_>,
+    list: &mut Option<String>,
+) -> Result<(), Failure> {
     if let Some(json) = list
-        && is_requested(call)?
+        && is_requested(args)?
         && let Ok(mut value) = serde_json::from_str::<Value>(json)
     {
         link_all(call, markup_in(&mut value)).await?;

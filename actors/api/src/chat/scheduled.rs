@@ -2,9 +2,10 @@
 //! its author until it is posted.
 
 use super::{Draft, Parts, Reply};
+use crate::args::{Limit, Required, RequiredText, Time};
 use crate::files::attach;
 use crate::items::{ITEMS_MAX, ItemErrors, ItemPage};
-use crate::{ApiResult, Call, access, args, items, page};
+use crate::{ApiResult, Call, access, items, page};
 use actors_context::Context;
 use actors_conversations::create_conversation;
 use actors_model::item_table::PutCondition;
@@ -29,23 +30,46 @@ const WINDOW_US: Micros = 5 * 60 * 1_000_000;
 /// Maximum number of messages in a page (Slack's limit).
 const PAGE_MAX: usize = 100;
 
-crate::method_args! {
-    Schedule { ..args::Channel, post_at: required time("invalid_time"), ..Parts, ..Reply, as_user: ignored }
-    Update { id: required text, text: text, post_at: text }
-    Delete { ..args::Channel, scheduled_message_id: required text, as_user: ignored }
-    List {
-        channel: text, oldest: time("invalid_ts_oldest"), latest: time("invalid_ts_latest"), ..args::Cursor,
-        limit: limit(PAGE_MAX, PAGE_MAX), team_id: ignored,
+crate::api_args! {
+    /// The arguments of `chat.scheduleMessage`.
+    pub struct Schedule<'a> {
+        channel: RequiredText<'a>,
+        post_at: Required<Time>,
+        parts: Parts<'a>,
+        reply: Reply<'a>,
+    }
+
+    /// The arguments of [`update`].
+    pub struct Update<'a> {
+        id: RequiredText<'a>,
+        parts: Parts<'a>,
+        post_at: Time,
+    }
+
+    /// The arguments of `chat.deleteScheduledMessage`.
+    pub struct Delete<'a> {
+        channel: RequiredText<'a>,
+        scheduled_message_id: RequiredText<'a>,
+    }
+
+    /// The arguments of `chat.scheduledMessages.list`.
+    pub struct List<'a> {
+        channel: Option<String>,
+        oldest: Time,
+        latest: Time,
+        cursor: Option<String>,
+        limit: Limit<PAGE_MAX, PAGE_MAX>,
     }
 }
 
 /// `chat.scheduleMessage`.
 pub async fn schedule(call: &Call) -> ApiResult {
-    let content = Draft::read(call).await?.content(call)?;
-    let post_at_us = post_time(call)?;
-    let thread_us = args::Thread(&call.args).thread_ts()?.unwrap_or(0);
-    let reply_broadcast = Reply(&call.args).reply_broadcast()?;
-    let conversation = access::writable_conversation(call, &args::Channel(&call.args).channel()?).await?;
+    let args = Schedule::parse(&call.args);
+    let content = Draft::read(call, &args.parts).await?.content(call)?;
+    let post_at_us = post_time(call, *args.post_at)?;
+    let thread_us = args.reply.thread_ts.get("invalid_thread_ts")?.unwrap_or(0);
+    let reply_broadcast = args.reply.reply_broadcast.get()?;
+    let conversation = access::writable_conversation(call, args.channel.get()?).await?;
     access::check_post(call, &conversation, thread_us != 0 && !reply_broadcast, &content).await?;
     let channel = conversation.id;
     check_capacity(call, &channel, post_at_us, None).await?;
@@ -70,23 +94,23 @@ pub async fn schedule(call: &Call) -> ApiResult {
 /// `now`. The change fails once the message has been posted, so it is never posted twice.
 #[cluster::boxed]
 pub async fn update(call: &Call) -> ApiResult {
-    let args = Update(&call.args);
-    let id = args.id()?;
+    let args = Update::parse(&call.args);
+    let id = args.id.get()?.to_owned();
     let row = ITEM_ERRORS.get(call, &user_log(call), ItemKind::Scheduled, &id).await?;
     let Some(What::Scheduled(mut message)) = row.what else { return Err(Failure::named(UNKNOWN)) };
     let mut content = message.content.take().unwrap_or_default();
-    if args.text().is_some() {
+    if args.parts.text.is_some() {
         content.blocks.clear();
-        content = Draft::read(call).await?.merge_over(call, Some(content))?;
+        content = Draft::read(call, &args.parts).await?.merge_over(call, Some(content))?;
     }
     let conversation = access::writable_conversation(call, &message.channel).await?;
     access::check_post(call, &conversation, message.thread_us != 0 && !message.reply_broadcast, &content)
         .await?;
-    match args.post_at().as_deref() {
+    match args.post_at.get("invalid_time")? {
         None => {}
-        Some("now") => message.post_at_us = call.context.host.now_us(),
+        Some(Micros::MAX) => message.post_at_us = call.context.host.now_us(),
         Some(_) => {
-            message.post_at_us = post_time(call)?;
+            message.post_at_us = post_time(call, args.post_at)?;
             check_capacity(call, &conversation.id, message.post_at_us, Some(&id)).await?;
         }
     }
@@ -97,8 +121,8 @@ pub async fn update(call: &Call) -> ApiResult {
     Ok(Object::new())
 }
 
-fn post_time(call: &Call) -> Result<Micros, Failure> {
-    let post_at_us = Schedule(&call.args).post_at()?.unwrap_or(0);
+fn post_time(call: &Call, post_at: Time) -> Result<Micros, Failure> {
+    let post_at_us = post_at.get("invalid_time")?.unwrap_or(0);
     let now = call.context.host.now_us();
     if post_at_us <= now {
         return Err(Failure::named("time_in_past"));
@@ -118,8 +142,9 @@ async fn store(call: &Call, id: String, message: Scheduled, when: PutCondition) 
 
 /// `chat.deleteScheduledMessage`: works until the message is posted.
 pub async fn delete(call: &Call) -> ApiResult {
-    let id = Delete(&call.args).scheduled_message_id()?;
-    let channel = access::id(&args::Channel(&call.args).channel()?)?;
+    let args = Delete::parse(&call.args);
+    let id = args.scheduled_message_id.get()?.to_owned();
+    let channel = access::id(args.channel.get()?)?;
     // If the row is missing, the log decides: this call may be a retry of the one that deleted it.
     let row = call.context.store.item(&user_log(call), ItemKind::Scheduled, &id).await?;
     let is_in_channel =
@@ -133,21 +158,23 @@ pub async fn delete(call: &Call) -> ApiResult {
 
 /// `chat.scheduledMessages.list`: returns a page of messages, earliest first.
 pub async fn list(call: &Call) -> ApiResult {
-    let args = List(&call.args);
-    let channel = args.channel();
+    let args = List::parse(&call.args);
+
     let wrong = |_| Failure::named("invalid_channel");
-    let channel = channel.map(|id| ConversationId::parse(&id)).transpose().map_err(wrong)?;
-    let oldest = args.oldest()?.unwrap_or(0);
-    let latest = args.latest()?.unwrap_or(Micros::MAX);
-    let limit = args.limit()?;
+    let channel = args.channel.map(|id| ConversationId::parse(&id)).transpose().map_err(wrong)?;
+    let oldest = args.oldest.get("invalid_ts_oldest")?.unwrap_or(0);
+    let latest = args.latest.get("invalid_ts_latest")?.unwrap_or(Micros::MAX);
+    let limit = args.limit.get()?;
     let time = |row: &ItemRow| {
         let is_in_channel =
             |message: &&Scheduled| channel.as_ref().is_none_or(|id| id.as_str() == message.channel);
         let post_at_us = message_of(row).filter(is_in_channel)?.post_at_us;
         (oldest..=latest).contains(&post_at_us).then_some(post_at_us)
     };
+    let cursor = args.cursor.as_deref();
     let found =
-        ItemPage::read(call, (&user_log(call), ItemKind::Scheduled), ("scheduled", limit), time).await?;
+        ItemPage::read(call, cursor, (&user_log(call), ItemKind::Scheduled), ("scheduled", limit), time)
+            .await?;
     let shape = |(id, row): (String, ItemRow)| {
         let message = message_of(&row)?;
         let mut shape = json!({

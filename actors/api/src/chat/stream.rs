@@ -3,11 +3,11 @@
 
 use super::draft::{self, Draft, MARKDOWN_CHARS_MAX};
 use super::{execute_message_command, stored_message, target_message};
+use crate::args::{Json, RequiredText, Time};
 use crate::assistant::{SessionStatus, session};
 use crate::{ApiResult, Call, access, args};
 use actors_model::command::{CommandResult, Operation};
 use actors_model::conversation::stream::extended;
-use actors_model::idempotency::Args;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use proto::ts;
@@ -18,25 +18,47 @@ use serde_json::{Value, json};
 const CHUNKS_MAX: usize = 100;
 const TASK_STATES: [&str; 4] = ["pending", "in_progress", "complete", "error"];
 
-crate::method_args! {
-    Piece { markdown_text: text(""), chunks: json }
-    Start {
-        ..args::Channel, ..Piece, ..args::Thread, task_display_mode: text, ..draft::Appearance,
-        recipient_user_id: ignored, recipient_team_id: ignored,
+crate::api_args! {
+    /// The content that one call adds to a stream.
+    pub struct Piece<'a> {
+        markdown_text: String,
+        chunks: Json<'a>,
     }
-    Append { ..args::Message, ..Piece }
-    Stop { ..Append, blocks: json, metadata: json, session_status: text("active") }
+
+    /// The arguments of `chat.startStream`.
+    pub struct Start<'a> {
+        channel: RequiredText<'a>,
+        piece: Piece<'a>,
+        thread_ts: Time,
+        task_display_mode: Option<String>,
+        appearance: draft::Appearance<'a>,
+    }
+
+    /// The arguments of `chat.appendStream`.
+    pub struct Append<'a> {
+        message: args::Message<'a>,
+        piece: Piece<'a>,
+    }
+
+    /// The arguments of `chat.stopStream`.
+    pub struct Stop<'a> {
+        append: Append<'a>,
+        blocks: Json<'a>,
+        metadata: Json<'a>,
+        session_status: Option<String>,
+    }
 }
 
 /// `chat.startStream`: posts the message, which may still be empty.
 pub async fn start(call: &Call) -> ApiResult {
-    let mut blocks = new_blocks(call)?;
-    if Start(&call.args).task_display_mode().is_some_and(|mode| mode == "plan" || mode == "dense") {
+    let args = Start::parse(&call.args);
+    let mut blocks = new_blocks(call, &args.piece)?;
+    if args.task_display_mode.is_some_and(|mode| mode == "plan" || mode == "dense") {
         blocks.insert(0, json!({ "type": "plan", "title": "Plan" }));
     }
-    let content = extended(Draft::author(call)?, &piece(blocks, true));
-    let thread_us = args::Thread(&call.args).thread_ts()?.unwrap_or(0);
-    let channel = access::destination(call, &args::Channel(&call.args).channel()?).await?;
+    let content = extended(Draft::author(call, &args.appearance)?, &piece(blocks, true));
+    let thread_us = args.thread_ts.get("invalid_thread_ts")?.unwrap_or(0);
+    let channel = access::destination(call, args.channel.get()?).await?;
     let post = Operation::Post { content, thread_us, reply_broadcast: false, client_msg_id: String::new() };
     let done = execute_message_command(call, &channel, post, String::new()).await?;
     session::follow_stream(call, &channel, done.us, SessionStatus::Processing).await?;
@@ -45,8 +67,9 @@ pub async fn start(call: &Call) -> ApiResult {
 
 /// `chat.appendStream`.
 pub async fn append(call: &Call) -> ApiResult {
-    let content = piece(new_blocks(call)?, true);
-    let (channel, target_us) = target_message(call)?;
+    let args = Append::parse(&call.args);
+    let content = piece(new_blocks(call, &args.piece)?, true);
+    let (channel, target_us) = target_message(&args.message)?;
     let edit = Operation::Edit { target_us, content };
     if let Err(refusal) = execute_message_command(call, &channel, edit, String::new()).await {
         let is_stopped = session::is_stopped(call, &channel, target_us, &refusal).await?;
@@ -58,12 +81,13 @@ pub async fn append(call: &Call) -> ApiResult {
 /// `chat.stopStream`: adds the last piece, then `blocks` and `metadata`, and closes the stream. If a user has closed
 /// it, only `session_status` applies.
 pub async fn stop(call: &Call) -> ApiResult {
-    let status = SessionStatus::parse(Stop(&call.args).session_status())?;
-    let mut blocks = new_blocks(call)?;
-    blocks.extend(app_blocks(call, &call.args)?);
-    let metadata = draft::metadata(&call.args, call.context.config.json_bytes_max)?.unwrap_or_default();
+    let args = Stop::parse(&call.args);
+    let status = args.session_status.map_or(Ok(SessionStatus::Active), SessionStatus::parse)?;
+    let mut blocks = new_blocks(call, &args.append.piece)?;
+    blocks.extend(app_blocks(call, args.blocks)?);
+    let metadata = draft::metadata(args.metadata, call.context.config.json_bytes_max)?.unwrap_or_default();
     let content = Content { metadata, ..piece(blocks, false) };
-    let (channel, target_us) = target_message(call)?;
+    let (channel, target_us) = target_message(&args.append.message)?;
     let edit = Operation::Edit { target_us, content };
     let done = match execute_message_command(call, &channel, edit, String::new()).await {
         Err(refusal) if session::is_stopped(call, &channel, target_us, &refusal).await? => {
@@ -81,22 +105,20 @@ fn piece(blocks: Vec<Value>, streaming: bool) -> Content {
 }
 
 /// Converts `markdown_text` and `chunks` into blocks.
-fn new_blocks(call: &Call) -> Result<Vec<Value>, Failure> {
-    let chunks = match Piece(&call.args).chunks() {
+fn new_blocks(call: &Call, args: &Piece<'_>) -> Result<Vec<Value>, Failure> {
+    let chunks = match args.chunks.read() {
         Ok(None) => Vec::new(),
         Ok(Some(Value::Array(chunks))) if chunks.len() <= CHUNKS_MAX => chunks,
         _ => return Err(invalid_chunks(&format!("must provide an array of at most {CHUNKS_MAX} chunks"))),
     };
     let mut blocks = Vec::new();
-    blocks.extend(markdown(&Piece(&call.args).markdown_text())?);
+    blocks.extend(markdown(&args.markdown_text)?);
     for chunk in &chunks {
         match chunk["type"].as_str().unwrap_or_default() {
             "markdown_text" => blocks.extend(markdown(required_text(chunk, "text")?)?),
             "plan_update" => blocks.push(json!({ "type": "plan", "title": required_text(chunk, "title")? })),
             "task_update" => blocks.push(task_card(chunk)?),
-            "blocks" => {
-                blocks.extend(app_blocks(call, &[("blocks".to_owned(), chunk["blocks"].clone())].into())?)
-            }
+            "blocks" => blocks.extend(app_blocks(call, Json(chunk.get("blocks")))?),
             _ => {
                 return Err(invalid_chunks(
                     "type must be one of: blocks, markdown_text, plan_update, task_update",
@@ -136,10 +158,10 @@ fn task_card(chunk: &Value) -> Result<Value, Failure> {
     Ok(card)
 }
 
-/// Validates and completes the `blocks` in these arguments. Each then has an id, so the channel appends it unchanged.
-fn app_blocks(call: &Call, args: &Args) -> Result<Vec<Value>, Failure> {
-    draft::warn_of_unknown_types(call, args);
-    let list = draft::list_argument(args, &draft::BLOCKS, call.context.config.json_bytes_max)?;
+/// Validates and completes an app's blocks. Each then has an id, so the channel appends it unchanged.
+fn app_blocks(call: &Call, given: Json<'_>) -> Result<Vec<Value>, Failure> {
+    draft::warn_of_unknown_types(call, given, &draft::BLOCKS);
+    let list = draft::list_argument(given, &draft::BLOCKS, call.context.config.json_bytes_max)?;
     Ok(list.and_then(|list| serde_json::from_str(&list).ok()).unwrap_or_default())
 }
 

@@ -1,11 +1,11 @@
 //! `chat.unfurl`: an app attaches previews to the links in a message, or asks its author to sign in first.
 
-use super::{draft, target_message};
-use crate::{ApiResult, Call};
+use super::draft;
+use crate::args::{Flag, Json, Time};
+use crate::{ApiResult, Call, access};
 use actors_context::Context;
 use actors_context::app_registry::{app_settings, domain_of, links_to};
 use actors_model::command::{Command, Operation};
-use actors_model::idempotency::Args;
 use actors_model::markup;
 use actors_slack::failure::Failure;
 use actors_slack::json::{Object, real_name};
@@ -13,16 +13,24 @@ use actors_slack::rtm;
 use proto::id::{ConversationId, UserId};
 use proto::ts::{self, Micros};
 use proto::v1::{Content, MessageRow, Reach};
-use serde_json::{Value, json};
+use serde_json::Value;
 use url::Url;
 
 /// The `source` of a link in a posted message. Waggle announces no links from the composer.
 pub const SOURCE: &str = "conversations_history";
 
-crate::method_args! {
-    Unfurl {
-        channel: text, ts: time("message_not_found"), unfurl_id: text, source: text, unfurls: json,
-        user_auth_required: flag(false), user_auth_message: text, user_auth_url: text, user_auth_blocks: any
+crate::api_args! {
+    /// The arguments of `chat.unfurl`.
+    pub struct Unfurl<'a> {
+        channel: Option<String>,
+        ts: Time,
+        unfurl_id: Option<String>,
+        source: Option<String>,
+        unfurls: Json<'a>,
+        user_auth_required: Flag<false>,
+        user_auth_message: Option<String>,
+        user_auth_url: Option<String>,
+        user_auth_blocks: Json<'a>,
     }
 }
 
@@ -34,9 +42,10 @@ pub fn unfurl_id(channel: &ConversationId, us: Micros) -> String {
 /// `chat.unfurl`: `unfurls` maps each link to its preview, as an attachment or as blocks. An app may only unfurl links
 /// to the domains in its manifest. In a public channel, its bot need not be a member.
 pub async fn unfurl(call: &Call) -> ApiResult {
-    let (channel, us) = target(call)?;
-    let prompt = sign_in_prompt(call)?;
-    let unfurls = match Unfurl(&call.args).unfurls().map_err(|_| malformed())? {
+    let args = Unfurl::parse(&call.args);
+    let (channel, us) = target(&args)?;
+    let prompt = sign_in_prompt(call, &args)?;
+    let unfurls = match args.unfurls.read().map_err(|_| malformed())? {
         Some(Value::Object(unfurls)) => unfurls,
         Some(_) => return Err(malformed()),
         None if prompt.is_some() => Object::new(),
@@ -73,13 +82,14 @@ fn malformed() -> Failure {
 }
 
 /// Returns the message that `channel` and `ts` name, or else `unfurl_id` and `source`.
-fn target(call: &Call) -> Result<(ConversationId, Micros), Failure> {
-    let args = Unfurl(&call.args);
-    if args.channel().is_some() && args.ts()?.is_some() {
-        return target_message(call);
+fn target(args: &Unfurl<'_>) -> Result<(ConversationId, Micros), Failure> {
+    if let Some(channel) = &args.channel
+        && let Some(us) = args.ts.get("message_not_found")?
+    {
+        return Ok((access::id(channel)?, us));
     }
-    match (args.unfurl_id(), args.source()) {
-        (None, None) => Err(Failure::missing(if args.channel().is_some() { "ts" } else { "channel" })),
+    match (args.unfurl_id.as_deref(), args.source.as_deref()) {
+        (None, None) => Err(Failure::missing(if args.channel.is_some() { "ts" } else { "channel" })),
         (None, Some(_)) => Err(Failure::named("missing_unfurl_id")),
         (Some(_), None) => Err(Failure::named("missing_source")),
         (Some(_), Some(source)) if source != SOURCE => Err(Failure::named("invalid_source")),
@@ -104,19 +114,20 @@ fn attachments(call: &Call, unfurls: Object) -> Result<String, Failure> {
             .extend([("from_url".to_owned(), link.clone().into()), ("original_url".to_owned(), link.into())]);
         attachments.push(Value::Object(attachment));
     }
-    let list: Args = [("attachments".to_owned(), json!(attachments))].into();
-    draft::warn_of_unknown_types(call, &list);
-    Ok(draft::list_argument(&list, &draft::ATTACHMENTS, call.context.config.json_bytes_max)?
+    let list = Value::Array(attachments);
+    let list = Json(Some(&list));
+    draft::warn_of_unknown_types(call, list, &draft::ATTACHMENTS);
+    Ok(draft::list_argument(list, &draft::ATTACHMENTS, call.context.config.json_bytes_max)?
         .unwrap_or_default())
 }
 
 /// Returns the message that the `user_auth_*` arguments ask for, if any does.
-fn sign_in_prompt(call: &Call) -> Result<Option<Content>, Failure> {
-    let (args, config) = (Unfurl(&call.args), &call.context.config);
-    let list: Args = [("blocks".to_owned(), args.user_auth_blocks().cloned().unwrap_or_default())].into();
-    let blocks = draft::list_argument(&list, &draft::BLOCKS, config.json_bytes_max)?.unwrap_or_default();
-    let (message, url) = (args.user_auth_message(), args.user_auth_url());
-    if !args.user_auth_required()? && message.is_none() && url.is_none() && blocks.is_empty() {
+fn sign_in_prompt(call: &Call, args: &Unfurl<'_>) -> Result<Option<Content>, Failure> {
+    let config = &call.context.config;
+    let blocks = draft::list_argument(args.user_auth_blocks, &draft::BLOCKS, config.json_bytes_max)?
+        .unwrap_or_default();
+    let (message, url) = (args.user_auth_message.clone(), args.user_auth_url.clone());
+    if !args.user_auth_required.get()? && message.is_none() && url.is_none() && blocks.is_empty() {
         return Ok(None);
     }
     let default =

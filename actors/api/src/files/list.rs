@@ -2,7 +2,8 @@
 
 use super::file_json;
 use crate::access::scope;
-use crate::{ApiResult, Call, access, args, page};
+use crate::args::{TextList, Time};
+use crate::{ApiResult, Call, access, page};
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_files::access::{AccessibleFile, find};
@@ -24,10 +25,15 @@ const CONCURRENT_LOOKUPS: usize = 8;
 /// The cursor kind passed to [`page::token`].
 const CURSOR_KIND: &str = "file";
 
-crate::method_args! {
-    List {
-        channel: text, ..args::User, types: list, ts_from: time("invalid_arguments"),
-        ts_to: time("invalid_arguments"), ..page::Either, show_files_hidden_by_limit: ignored, team_id: ignored,
+crate::api_args! {
+    /// The arguments of `files.list`.
+    pub struct List<'a> {
+        channel: Option<String>,
+        user: Option<String>,
+        types: TextList<'a>,
+        ts_from: Time,
+        ts_to: Time,
+        page: page::Either<'a>,
     }
 }
 
@@ -40,16 +46,16 @@ struct FileFilter {
 }
 
 impl FileFilter {
-    fn read(call: &Call) -> Result<Self, Failure> {
-        let args = List(&call.args);
-        let user = args::User(&call.args).user().map(|user| UserId::parse(&user));
+    fn read(args: &List<'_>) -> Result<Self, Failure> {
+        let user = args.user.as_deref().map(UserId::parse);
         let user = user.transpose().map_err(|_| Failure::named("user_not_found"))?;
-        let types = args.types()?;
+        let types = args.types.read()?;
         let known = ["all", "spaces", "snippets", "images", "gdocs", "zips", "pdfs"];
         if !types.iter().all(|file_filter| known.contains(&file_filter.as_str())) {
             return Err(Failure::named("unknown_type"));
         }
-        let (from_us, to_us) = (args.ts_from()?.unwrap_or(0), args.ts_to()?.unwrap_or(Micros::MAX));
+        let from_us = args.ts_from.get("invalid_arguments")?.unwrap_or(0);
+        let to_us = args.ts_to.get("invalid_arguments")?.unwrap_or(Micros::MAX);
         Ok(Self { user, from_us, to_us, types })
     }
     /// Returns the file id of an upload or a share that passes the filters.
@@ -85,11 +91,15 @@ impl FileFilter {
 
 /// `files.list`: returns the newest files first. Uses numbered pages, or cursors if `cursor` or `limit` is given.
 pub async fn list(call: &Call) -> ApiResult {
-    let file_filter = FileFilter::read(call)?;
+    let args = List::parse(&call.args);
+    let file_filter = FileFilter::read(&args)?;
     // Numbered pages report the total. A cursor only needs to know whether one more file follows.
-    let (after, limit) = page::cursor_and_limit(&call.args, CURSOR_KIND)?.unwrap_or((None, LISTED_MAX));
-    let ids: Vec<FileId> = ids(call, &file_filter, after.as_ref(), limit + 1).await?.into_iter().collect();
-    let (mut rest, paging) = page::by_number_or_cursor(&call.args, CURSOR_KIND, &ids)?;
+    let (after, limit) = page::cursor_and_limit(&args.page, CURSOR_KIND)?.unwrap_or((None, LISTED_MAX));
+    let ids: Vec<FileId> = ids(call, args.channel.as_deref(), &file_filter, after.as_ref(), limit + 1)
+        .await?
+        .into_iter()
+        .collect();
+    let (mut rest, paging) = page::select(&args.page, CURSOR_KIND, &ids)?;
     let mut files = JsonList::default();
     while !page::is_full(&files) && !rest.is_empty() {
         let some = rest.by_ref().take(CONCURRENT_LOOKUPS).map(|at| ids[at].clone()).collect();
@@ -103,8 +113,10 @@ pub async fn list(call: &Call) -> ApiResult {
 
 /// Returns up to `max` of the newest files that the caller may access.
 pub async fn newest(call: &Call, max: usize) -> Result<Vec<AccessibleFile>, Failure> {
+    let args = List::parse(&call.args);
     let all = FileFilter { user: None, from_us: 0, to_us: Micros::MAX, types: Vec::new() };
-    look_up(call, ids(call, &all, None, max).await?.into_iter().take(max).collect()).await
+    look_up(call, ids(call, args.channel.as_deref(), &all, None, max).await?.into_iter().take(max).collect())
+        .await
 }
 
 pub(crate) async fn look_up(call: &Call, ids: Vec<FileId>) -> Result<Vec<AccessibleFile>, Failure> {
@@ -116,18 +128,19 @@ pub(crate) async fn look_up(call: &Call, ids: Vec<FileId>) -> Result<Vec<Accessi
 /// Returns the ids of the matching files that follow `after`, up to `wanted` from each log. File ids sort newest first.
 async fn ids(
     call: &Call,
+    channel: Option<&str>,
     file_filter: &FileFilter,
     after: Option<&FileId>,
     wanted: usize,
 ) -> Result<BTreeSet<FileId>, Failure> {
     let mut logs = Vec::new();
-    let named = List(&call.args).channel().is_some();
+    let named = channel.is_some();
     let own = file_filter.user.as_ref().is_none_or(|user| user == call.user());
     if own && !named {
         logs.push((Context::user(call.workspace(), call.user()), ItemKind::File));
     }
     if named || file_filter.user.as_ref() != Some(call.user()) {
-        logs.extend(conversations(call, named).await?.into_iter().map(|log| (log, ItemKind::SharedFile)));
+        logs.extend(conversations(call, channel).await?.into_iter().map(|log| (log, ItemKind::SharedFile)));
     }
     let of_log = |(log, kind): (LogId, ItemKind)| async move {
         let mut ids = BTreeSet::new();
@@ -143,9 +156,9 @@ async fn ids(
 }
 
 /// Returns the log of the requested conversation, or those of all the caller's conversations.
-async fn conversations(call: &Call, named: bool) -> Result<Vec<LogId>, Failure> {
-    if named {
-        let conversation = access::visible_channel(call).await?;
+async fn conversations(call: &Call, channel: Option<&str>) -> Result<Vec<LogId>, Failure> {
+    if let Some(channel) = channel {
+        let conversation = access::channel(call, channel).await?;
         call.require_scope(&scope(conversation.row.kind(), "read"))?;
         access::require_readable(call, &conversation)?;
         return Ok(vec![call.log(&conversation.id)]);

@@ -1,7 +1,8 @@
 //! Completing uploads. Each upload becomes a file of its owner, and a message shares it in each target conversation.
 
 use super::{ITEM_ERRORS, attach, file_json, store, upload_metadata};
-use crate::{ApiResult, Call, access, args};
+use crate::args::{Json, Required, TextList, Time};
+use crate::{ApiResult, Call, access, chat};
 use actors_context::Context;
 use actors_files::upload::{FileUpload, FileUploadError, sanitize_name};
 use actors_files::{BlobNames, access as files, pipeline, thumbs};
@@ -26,16 +27,39 @@ const FILES_MAX: usize = 20;
 /// An upload's id and its optional title.
 type TitledUpload = (FileId, Option<String>);
 
-crate::method_args! {
-    Sharing { channels: list, ..args::Thread, initial_comment: text(""), blocks: json }
-    Complete { files: required json, channel_id: text, ..Sharing }
-    Upload { file: text, content: text, title: text, filetype: text(""), ..super::Description, ..Sharing }
+crate::api_args! {
+    /// The messages that share an upload.
+    pub(crate) struct Sharing<'a> {
+        channels: TextList<'a>,
+        thread_ts: Time,
+        initial_comment: String,
+        blocks: Json<'a>,
+        linking: chat::Linking<'a>,
+    }
+
+    /// The arguments of `files.completeUploadExternal`.
+    pub struct Complete<'a> {
+        files: Required<Json<'a>>,
+        channel_id: Option<String>,
+        sharing: Sharing<'a>,
+    }
+
+    /// The arguments of `files.upload`.
+    pub struct Upload<'a> {
+        file: Option<String>,
+        content: Option<String>,
+        title: Option<String>,
+        filetype: String,
+        description: super::Description<'a>,
+        sharing: Sharing<'a>,
+    }
 }
 
 /// `access.completeUploadExternal`. A retry after a lost response does not share the files twice.
 pub async fn complete_upload_external(call: &Call) -> ApiResult {
+    let args = Complete::parse(&call.args);
     let malformed = || Failure::argument("files", "must be a list of objects with an id");
-    let list = Complete(&call.args).files().map_err(|_| malformed())?;
+    let list = args.files.read().map_err(|_| malformed())?;
     let Some(Value::Array(list)) = list else { return Err(malformed()) };
     if list.is_empty() || list.len() > FILES_MAX {
         return Err(malformed());
@@ -46,20 +70,20 @@ pub async fn complete_upload_external(call: &Call) -> ApiResult {
         Some((id, title.map(str::to_owned)))
     };
     let named: Option<Vec<TitledUpload>> = list.iter().map(named).collect();
-    let mut channels = Sharing(&call.args).channels()?;
-    channels.extend(Complete(&call.args).channel_id());
-    let files = share(call, named.ok_or_else(malformed)?, &channels).await?;
+    let mut channels = args.sharing.channels.read()?;
+    channels.extend(args.channel_id);
+    let files = share(call, &args.sharing, named.ok_or_else(malformed)?, &channels).await?;
     Ok(json::object(json!({ "files": files })))
 }
 
 /// `access.upload`: the single-call upload used by older clients. `content` holds a snippet's text. If the request
 /// carried a file, `file` holds the id under which its content was stored.
 pub async fn upload(call: &Call) -> ApiResult {
-    let args = Upload(&call.args);
-    let id = match (args.file(), args.content()) {
+    let args = Upload::parse(&call.args);
+    let id = match (args.file, args.content) {
         (Some(id), _) => FileId::parse(&id).map_err(|_| Failure::named(ITEM_ERRORS.missing))?,
         (None, Some(content)) => {
-            let metadata = upload_metadata(call, args.filetype());
+            let metadata = upload_metadata(args.description, args.filetype);
             let uploaded = async {
                 let mut intake = FileUpload::for_identity(&call.context, &call.me, metadata).await?;
                 intake.write(content.into()).await?;
@@ -69,21 +93,26 @@ pub async fn upload(call: &Call) -> ApiResult {
         }
         (None, None) => return Err(Failure::named("no_file_data")),
     };
-    let title = args.title();
-    let files = share(call, vec![(id, title)], &Sharing(&call.args).channels()?).await?;
+    let title = args.title;
+    let files = share(call, &args.sharing, vec![(id, title)], &args.sharing.channels.read()?).await?;
     Ok(json::object(json!({ "file": files.into_iter().next() })))
 }
 
 /// Completes the caller's uploads, shares them in these conversations, and returns the resulting files.
-async fn share(call: &Call, named: Vec<TitledUpload>, channels: &[String]) -> Result<Vec<Object>, Failure> {
+async fn share(
+    call: &Call,
+    args: &Sharing<'_>,
+    named: Vec<TitledUpload>,
+    channels: &[String],
+) -> Result<Vec<Object>, Failure> {
     let to = destinations(call, channels).await?;
-    let thread_us = thread(call, &to).await?;
-    let text = Sharing(&call.args).initial_comment();
+    let thread_us = thread(call, args, &to).await?;
+    let text = args.initial_comment.clone();
     if text.chars().count() > call.context.config.text_chars_max {
         return Err(Failure::named("msg_too_long"));
     }
     let text = markup::escaped(&markup::linked(&text, call.context.config.text_chars_max));
-    let (text, blocks) = Box::pin(crate::chat::file_comment(call, text)).await?;
+    let (text, blocks) = Box::pin(chat::file_comment(call, &args.linking, text, args.blocks)).await?;
     let mut content = Content { text, blocks, ..rtm::author(&call.me.login) };
     for conversation in &to {
         access::check_post(call, conversation, thread_us != 0, &content).await?;
@@ -132,8 +161,8 @@ async fn destinations(call: &Call, channels: &[String]) -> Result<Vec<VisibleCon
 }
 
 /// Returns the requested thread, or 0 for none. A thread requires exactly one target conversation.
-async fn thread(call: &Call, to: &[VisibleConversation]) -> Result<Micros, Failure> {
-    let Some(us) = args::Thread(&call.args).thread_ts()? else { return Ok(0) };
+async fn thread(call: &Call, args: &Sharing<'_>, to: &[VisibleConversation]) -> Result<Micros, Failure> {
+    let Some(us) = args.thread_ts.get("invalid_thread_ts")? else { return Ok(0) };
     let [conversation] = to else {
         return Err(Failure::argument("thread_ts", "requires exactly one conversation"));
     };

@@ -4,7 +4,7 @@
 //! are checked in order until the page is full. No message leads to a file that only its owner sees, so the caller's
 //! own list supplies those.
 
-use super::{READS_MAX, is_ascending};
+use super::{Find, READS_MAX, is_ascending};
 use crate::Call;
 use crate::files::{file_json, list};
 use crate::page::NumberedPage;
@@ -55,10 +55,9 @@ struct FileSearch<'a> {
     filters: Vec<&'a Condition>,
 }
 
-pub(super) async fn files_of(call: &Call, query: &Resolved) -> Result<Value, Failure> {
-    let (search, wanted) =
-        (FileSearch::new(call, query), NumberedPage::read(&call.args, usize::MAX)?.range());
-    let order = if is_ascending(call) { Order::Oldest } else { Order::Newest };
+pub(super) async fn files_of(call: &Call, args: &Find<'_>, query: &Resolved) -> Result<Value, Failure> {
+    let (search, wanted) = (FileSearch::new(call, query), NumberedPage::of(&args.page, usize::MAX)?.range());
+    let order = if is_ascending(args) { Order::Oldest } else { Order::Newest };
     let scope = Searchable {
         context: &call.context,
         workspace: call.workspace(),
@@ -90,7 +89,7 @@ pub(super) async fn files_of(call: &Call, query: &Resolved) -> Result<Value, Fai
     let others = found.len() - page.len() + if is_full { unchecked } else { 0 };
     let page = Box::pin(list::look_up(call, page)).await?;
     let matches: JsonList = page.iter().map(|found| file_json(call, found)).collect();
-    let mut results = NumberedPage::read(&call.args, others + page.len())?.search_results(Vec::new());
+    let mut results = NumberedPage::of(&args.page, others + page.len())?.search_results(Vec::new());
     results["matches"] = matches.finish(call.stored_json());
     if messages.is_partial || is_list_cut || (unchecked > 0 && !is_full) {
         results["partial"] = true.into();

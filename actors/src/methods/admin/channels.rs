@@ -1,6 +1,7 @@
 //! The `admin.conversations.*` methods whose arguments or results differ from those of their commands.
 
-use super::{Channel, Page, Users, change, for_each_user, list_page, run, warn_of_ignored};
+use super::{Channel, Page, change, for_each_user, list_page, run};
+use actors_api::args::{Flag, Json, Required, RequiredText, TextList};
 use actors_api::{ApiResult, Call, access};
 use actors_slack::failure::Failure;
 use actors_slack::json::object;
@@ -13,25 +14,47 @@ const POSTERS: [(&str, &str); 4] =
 const EVERYONE: &str = "everyone";
 const ADMINS: &str = "admins";
 
-actors_api::method_args! {
-    Create { name: required text, is_private: flag(false), description: text }
-    Invite { ..Channel, ..Users }
-    Search { query: text, search_channel_types: list, ..Page, sort: ignored, sort_dir: ignored }
-    Prefs { ..Channel, prefs: required json }
+actors_api::api_args! {
+    /// The arguments of `admin.conversations.create`.
+    pub(crate) struct Create<'a> {
+        name: RequiredText<'a>,
+        is_private: Flag<false>,
+        description: Option<String>,
+    }
+
+    /// The arguments of `admin.conversations.invite`.
+    pub(crate) struct Invite<'a> {
+        channel_id: RequiredText<'a>,
+        user_ids: Required<TextList<'a>>,
+    }
+
+    /// The arguments of `admin.conversations.search`.
+    pub(crate) struct Search<'a> {
+        query: Option<String>,
+        search_channel_types: TextList<'a>,
+        page: Page<'a>,
+    }
+
+    /// The arguments of `admin.conversations.setConversationPrefs`.
+    pub(crate) struct Prefs<'a> {
+        channel_id: RequiredText<'a>,
+        prefs: Required<Json<'a>>,
+    }
 }
 
 /// `admin.conversations.create`.
 pub(crate) async fn create(call: &Call) -> ApiResult {
-    let args = Create(&call.args);
-    let private = args.is_private()?;
-    let given = json!({ "name": args.name()?, "private": private, "purpose": args.description() });
+    let args = Create::parse(&call.args);
+    let private = args.is_private.get()?;
+    let given = json!({ "name": args.name.get()?, "private": private, "purpose": args.description });
     let created = run(call, "channel.create", given).await?;
     Ok(object(json!({ "channel_id": created["id"] })))
 }
 
 /// `admin.conversations.delete`. Slack's method has no confirmation.
 pub(crate) async fn delete(call: &Call) -> ApiResult {
-    let id = access::id(&Channel(&call.args).channel_id()?)?;
+    let args = Channel::parse(&call.args);
+    let id = access::id(args.channel_id.get()?)?;
     let channel = call.visible(id).await?.ok_or_else(Failure::channel_not_found)?;
     change(call, "channel.delete", json!({ "channel": channel.id.as_str(), "confirm": channel.row.name }))
         .await
@@ -39,13 +62,15 @@ pub(crate) async fn delete(call: &Call) -> ApiResult {
 
 /// `admin.conversations.invite`.
 pub(crate) async fn invite(call: &Call) -> ApiResult {
-    for_each_user(call, "channel.join", json!({ "channel": Channel(&call.args).channel_id()? })).await
+    let args = Invite::parse(&call.args);
+    for_each_user(call, *args.user_ids, "channel.join", json!({ "channel": args.channel_id.get()? })).await
 }
 
 /// `admin.conversations.search`.
 pub(crate) async fn search(call: &Call) -> ApiResult {
-    let mut given = json!({ "query": Search(&call.args).query() });
-    for filter in Search(&call.args).search_channel_types()? {
+    let args = Search::parse(&call.args);
+    let mut given = json!({ "query": args.query });
+    for filter in args.search_channel_types.read()? {
         let (name, value) = match filter.as_str() {
             "private" => ("kind", "private"),
             "private_exclude" => ("kind", "public"),
@@ -57,8 +82,7 @@ pub(crate) async fn search(call: &Call) -> ApiResult {
         };
         given[name] = value.into();
     }
-    warn_of_ignored(call, Search::ENTRIES);
-    let (rows, next) = list_page(call, "channel.list", "channels", given).await?;
+    let (rows, next) = list_page(call, &args.page, "channel.list", "channels", given).await?;
     let channels = rows.iter().map(|row| {
         json!({
             "id": row["id"], "name": row["name"], "purpose": row["purpose"], "member_count": row["members"],
@@ -78,9 +102,8 @@ struct Posters {
 }
 
 impl Posters {
-    /// Reads who may post in the call's channel, and whether everyone may reply.
-    async fn read(call: &Call) -> Result<(Self, bool), Failure> {
-        let channel = Channel(&call.args).channel_id()?;
+    /// Reads who may post in a channel, and whether everyone may reply.
+    async fn read(call: &Call, channel: &str) -> Result<(Self, bool), Failure> {
         let now = run(call, "channel.posting.show", json!({ "channel": channel })).await?;
         let mode = POSTERS.iter().find(|(_, mode)| now["mode"] == *mode).map_or(ADMINS, |(_, mode)| *mode);
         let users = serde_json::from_value(now["users"].clone()).unwrap_or_default();
@@ -108,7 +131,8 @@ impl Posters {
 
 /// `admin.conversations.getConversationPrefs`.
 pub(crate) async fn get_prefs(call: &Call) -> ApiResult {
-    let (posters, all_reply) = Posters::read(call).await?;
+    let args = Channel::parse(&call.args);
+    let (posters, all_reply) = Posters::read(call, args.channel_id.get()?).await?;
     let repliers =
         if all_reply { Posters { mode: EVERYONE, users: BTreeSet::new() } } else { posters.clone() };
     Ok(object(json!({ "prefs": { "who_can_post": posters.to_json(), "can_thread": repliers.to_json() } })))
@@ -116,11 +140,12 @@ pub(crate) async fn get_prefs(call: &Call) -> ApiResult {
 
 /// `admin.conversations.setConversationPrefs`.
 pub(crate) async fn set_prefs(call: &Call) -> ApiResult {
+    let args = Prefs::parse(&call.args);
     let invalid = |why: &str| Failure::argument("prefs", why);
-    let Ok(Some(Value::Object(prefs))) = Prefs(&call.args).prefs() else {
+    let Ok(Some(Value::Object(prefs))) = args.prefs.read() else {
         return Err(invalid("must be a JSON object"));
     };
-    let ((mut posters, all_reply), mut repliers) = (Posters::read(call).await?, None);
+    let ((mut posters, all_reply), mut repliers) = (Posters::read(call, args.channel_id.get()?).await?, None);
     for (name, value) in &prefs {
         let parsed =
             Posters::parse(value).ok_or_else(|| invalid("use type:admin, type:regular, type:ra and user:ID"));
@@ -136,7 +161,7 @@ pub(crate) async fn set_prefs(call: &Call) -> ApiResult {
         Some(repliers) if repliers == posters => false,
         Some(_) => return Err(invalid("can_thread must be type:ra, or the same as who_can_post")),
     };
-    let (channel, Posters { mode, users }) = (Channel(&call.args).channel_id()?, posters);
+    let (channel, Posters { mode, users }) = (args.channel_id.get()?, posters);
     change(
         call,
         "channel.posting",

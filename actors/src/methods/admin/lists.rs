@@ -1,6 +1,6 @@
 //! The `admin.*` methods that describe the workspace, its emoji and apps, and a user group's channels.
 
-use super::{Group, list_page, run};
+use super::{Group, Page, list_page, run};
 use actors_api::account::base_url;
 use actors_api::conversations::conversation_json;
 use actors_api::{ApiResult, Call, access, page};
@@ -25,7 +25,9 @@ pub(crate) async fn teams(call: &Call) -> ApiResult {
 
 /// `admin.emoji.list`.
 pub(crate) async fn emoji(call: &Call) -> ApiResult {
-    let ((rows, next), mut emoji) = (list_page(call, "emoji.list", "emoji", json!({})).await?, Object::new());
+    let args = Page::parse(&call.args);
+    let ((rows, next), mut emoji) =
+        (list_page(call, &args, "emoji.list", "emoji", json!({})).await?, Object::new());
     for row in rows {
         let [name, url, alias] =
             ["name", "url", "alias_for"].map(|field| row[field].as_str().unwrap_or_default());
@@ -38,7 +40,8 @@ pub(crate) async fn emoji(call: &Call) -> ApiResult {
 
 /// `admin.apps.approved.list`: the installed apps.
 pub(crate) async fn apps(call: &Call) -> ApiResult {
-    let (rows, next) = list_page(call, "app.list", "apps", json!({})).await?;
+    let args = Page::parse(&call.args);
+    let (rows, next) = list_page(call, &args, "app.list", "apps", json!({})).await?;
     let installed = rows.iter().filter(|app| app["installed"] == true);
     let apps: Value =
         installed.map(|app| json!({ "app": { "id": app["id"], "name": app["name"] } })).collect();
@@ -47,8 +50,8 @@ pub(crate) async fn apps(call: &Call) -> ApiResult {
 
 /// `admin.usergroups.listChannels`: the group's default channels that the caller may see.
 pub(crate) async fn group_channels(call: &Call) -> ApiResult {
-    let listed =
-        run(call, "usergroup.list", json!({ "usergroup": Group(&call.args).usergroup_id()? })).await?;
+    let args = Group::parse(&call.args);
+    let listed = run(call, "usergroup.list", json!({ "usergroup": args.usergroup_id.get()? })).await?;
     let mut channels = Vec::new();
     for id in listed["usergroups"][0]["channels"].as_array().cloned().unwrap_or_default() {
         if let Ok(id) = access::id(id.as_str().unwrap_or_default())

@@ -1,28 +1,68 @@
 //! `admin.users.*`, and the lists of a workspace's administrators and owners.
 
-use super::{Page, User, Users, bounded, change, for_each_user, list_page, run, warn_of_ignored};
+use super::{Page, bounded, change, for_each_user, list_page, run};
 use actors_accounts::first_channels;
+use actors_api::args::{Flag, Number, Required, RequiredText, TextList};
 use actors_api::{ApiResult, Call};
 use actors_slack::failure::Failure;
 use actors_slack::json::{Object, object};
 use serde_json::{Value, json};
 
-actors_api::method_args! {
-    List { is_active: flag(true), ..Page }
-    Access { channel_ids: list, is_restricted: flag(false), is_ultra_restricted: flag(false) }
-    Invite { email: required text, ..Access, custom_message: ignored, real_name: ignored, guest_expiration_ts: refused }
-    Assign { ..User, ..Access }
-    Reset { ..User, mobile_only: ignored }
-    ResetBulk { ..Users, mobile_only: ignored }
-    Sessions { user_id: text, ..Page }
-    Session { session_id: required u64("must be a number") }
+actors_api::api_args! {
+    /// The arguments of `admin.users.list`.
+    pub(crate) struct List<'a> {
+        is_active: Flag<true>,
+        page: Page<'a>,
+    }
+
+    /// A user's first channels, and whether the user is a guest.
+    pub(crate) struct Access<'a> {
+        channel_ids: TextList<'a>,
+        is_restricted: Flag<false>,
+        is_ultra_restricted: Flag<false>,
+    }
+
+    /// The arguments of `admin.users.invite`.
+    pub(crate) struct Invite<'a> {
+        email: RequiredText<'a>,
+        access: Access<'a>,
+        guest_expiration_ts: Option<String>,
+    }
+
+    /// The arguments of `admin.users.assign`.
+    pub(crate) struct Assign<'a> {
+        user_id: RequiredText<'a>,
+        access: Access<'a>,
+    }
+
+    /// The arguments of `admin.users.session.reset`.
+    pub(crate) struct Reset<'a> {
+        user_id: RequiredText<'a>,
+    }
+
+    /// The arguments of `admin.users.session.resetBulk`.
+    pub(crate) struct ResetBulk<'a> {
+        user_ids: Required<TextList<'a>>,
+    }
+
+    /// The arguments of `admin.users.session.list`.
+    pub(crate) struct Sessions<'a> {
+        user_id: Option<String>,
+        page: Page<'a>,
+    }
+
+    /// The arguments of `admin.users.session.invalidate`.
+    pub(crate) struct Session<'a> {
+        session_id: Required<Number<u64>>,
+    }
 }
 
 /// `admin.users.list`.
 pub(crate) async fn list(call: &Call) -> ApiResult {
-    let is_active = List(&call.args).is_active()?;
+    let args = List::parse(&call.args);
+    let is_active = args.is_active.get()?;
     let state = if is_active { "active" } else { "deactivated" };
-    let (rows, next) = list_page(call, "user.list", "users", json!({ "state": state })).await?;
+    let (rows, next) = list_page(call, &args.page, "user.list", "users", json!({ "state": state })).await?;
     let users = rows.iter().map(|user| {
         let is = |role: &str| user["role"] == role;
         json!({
@@ -37,36 +77,38 @@ pub(crate) async fn list(call: &Call) -> ApiResult {
 
 /// `admin.teams.admins.list`.
 pub(crate) async fn admins(call: &Call) -> ApiResult {
-    with_role(call, "admin", "admin_ids").await
+    let args = Page::parse(&call.args);
+    with_role(call, &args, "admin", "admin_ids").await
 }
 
 /// `admin.teams.owners.list`.
 pub(crate) async fn owners(call: &Call) -> ApiResult {
-    with_role(call, "owner", "owner_ids").await
+    let args = Page::parse(&call.args);
+    with_role(call, &args, "owner", "owner_ids").await
 }
 
-async fn with_role(call: &Call, role: &str, field: &str) -> ApiResult {
+async fn with_role(call: &Call, args: &Page<'_>, role: &str, field: &str) -> ApiResult {
     let (rows, next) =
-        list_page(call, "user.list", "users", json!({ "role": role, "state": "active" })).await?;
+        list_page(call, args, "user.list", "users", json!({ "role": role, "state": "active" })).await?;
     let ids: Value = rows.iter().map(|user| user["id"].clone()).collect();
     Ok(object(json!({ field: ids, "response_metadata": next })))
 }
 
-fn is_guest(call: &Call) -> Result<bool, Failure> {
-    Ok(Access(&call.args).is_restricted()? || Access(&call.args).is_ultra_restricted()?)
+fn is_guest(access: &Access<'_>) -> Result<bool, Failure> {
+    Ok(access.is_restricted.get()? || access.is_ultra_restricted.get()?)
 }
 
 /// `admin.users.invite`.
 pub(crate) async fn invite(call: &Call) -> ApiResult {
-    if Invite(&call.args).guest_expiration_ts().is_some() {
+    let args = Invite::parse(&call.args);
+    if args.guest_expiration_ts.is_some() {
         return Err(Failure::argument("guest_expiration_ts", "Waggle's guest accounts do not expire"));
     }
     if !actors_notifications::account::has_mail(&call.context) {
         return Err(Failure::named("mail_disabled"));
     }
-    warn_of_ignored(call, Invite::ENTRIES);
     let mut channels = Vec::new();
-    for id in bounded("channel_ids", Access(&call.args).channel_ids()?)? {
+    for id in bounded("channel_ids", args.access.channel_ids.read()?)? {
         if channels.len() < first_channels::CHANNELS_MAX
             && first_channels::find(&call.context, call.workspace(), Some(call.user()), &id).await?.is_some()
         {
@@ -75,15 +117,15 @@ pub(crate) async fn invite(call: &Call) -> ApiResult {
             call.advise("argument_ignored", format!("the channel {id} is unknown, archived or one too many"));
         }
     }
-    let given =
-        json!({ "email": Invite(&call.args).email()?, "guest": is_guest(call)?, "channel": channels });
+    let given = json!({ "email": args.email.get()?, "guest": is_guest(&args.access)?, "channel": channels });
     change(call, "invitation.create", given).await
 }
 
 /// `admin.users.assign`: reactivates a user, and adds them to channels.
 pub(crate) async fn assign(call: &Call) -> ApiResult {
-    let (user, is_guest) = (User(&call.args).user_id()?, is_guest(call)?);
-    let channels = bounded("channel_ids", Access(&call.args).channel_ids()?)?;
+    let args = Assign::parse(&call.args);
+    let (user, is_guest) = (args.user_id.get()?, is_guest(&args.access)?);
+    let channels = bounded("channel_ids", args.access.channel_ids.read()?)?;
     run(call, "user.reactivate", json!({ "user": user })).await?;
     if is_guest {
         run(call, "user.role", json!({ "user": user, "role": "guest" })).await?;
@@ -96,9 +138,9 @@ pub(crate) async fn assign(call: &Call) -> ApiResult {
 
 /// `admin.users.session.list`.
 pub(crate) async fn sessions(call: &Call) -> ApiResult {
+    let args = Sessions::parse(&call.args);
     let (rows, next) =
-        list_page(call, "session.list", "sessions", json!({ "user": Sessions(&call.args).user_id() }))
-            .await?;
+        list_page(call, &args.page, "session.list", "sessions", json!({ "user": args.user_id })).await?;
     let sessions = rows.iter().map(|session| {
         json!({
             "session_id": session["id"], "user_id": session["user"], "team_id": call.workspace().as_str(),
@@ -110,17 +152,18 @@ pub(crate) async fn sessions(call: &Call) -> ApiResult {
 
 /// `admin.users.session.invalidate`.
 pub(crate) async fn end_session(call: &Call) -> ApiResult {
-    change(call, "session.end", json!({ "session": Session(&call.args).session_id()? })).await
+    let args = Session::parse(&call.args);
+    change(call, "session.end", json!({ "session": args.session_id.get("must be a number")? })).await
 }
 
 /// `admin.users.session.reset`. A phone's session is a browser's too, so every session ends.
 pub(crate) async fn reset(call: &Call) -> ApiResult {
-    warn_of_ignored(call, Reset::ENTRIES);
-    change(call, "user.end_sessions", json!({ "user": User(&call.args).user_id()? })).await
+    let args = Reset::parse(&call.args);
+    change(call, "user.end_sessions", json!({ "user": args.user_id.get()? })).await
 }
 
 /// `admin.users.session.resetBulk`.
 pub(crate) async fn reset_bulk(call: &Call) -> ApiResult {
-    warn_of_ignored(call, ResetBulk::ENTRIES);
-    for_each_user(call, "user.end_sessions", json!({})).await
+    let args = ResetBulk::parse(&call.args);
+    for_each_user(call, *args.user_ids, "user.end_sessions", json!({})).await
 }
