@@ -128,3 +128,26 @@ test("the server fetches a preview once, and its author can remove it", async ({
     site.close();
   }
 });
+
+test("an image that is shared after its upload, and a literal reply that is broadcast", async ({ server, visit }) => {
+  const { ada, bob, channel, path } = await team(server);
+  const page = await visit(path, { as: ada });
+  const { buffer } = await picture(page, "chart.png");
+  const slot = await server.api(bob, "files.getUploadURLExternal", { filename: "chart.png", length: buffer.length });
+  await fetch(slot.upload_url, { method: "POST", body: new Uint8Array(buffer) });
+  await server.api(bob, "files.completeUploadExternal", { files: [{ id: slot.file_id }] });
+  const blocks = [{ type: "image", alt_text: "Sales", slack_file: { id: slot.file_id } }];
+  const { ts: thread_ts } = await server.api(bob, "chat.postMessage", { channel, blocks });
+  const image = list(page).getByRole("img", { name: "Sales" });
+  await expect(image).not.toHaveJSProperty("naturalWidth", 0);
+  await expect(list(page).locator(".files")).toHaveCount(0);
+
+  const text = "rm *tmp* _old_";
+  const { ts } = await server.api(bob, "chat.postMessage", { channel, thread_ts, text, mrkdwn: false });
+  await server.api(bob, "chat.update", { channel, ts, reply_broadcast: true });
+  await expect(message(page, text)).toBeVisible();
+  await server.api(bob, "chat.update", { channel, ts, file_ids: [slot.file_id] });
+  await expect(message(page, text).getByRole("img", { name: "chart.png" })).toBeVisible();
+  await server.api(bob, "files.delete", { file: slot.file_id });
+  await expect(image).toHaveCount(0);
+});
