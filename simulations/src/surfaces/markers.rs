@@ -2,7 +2,7 @@
 
 use super::access;
 use super::facts::{Facts, Fold, State};
-use super::peers::Delivery;
+use super::peers::{DELETION, Delivery, SHARED_LINKS};
 use super::table::Table;
 use crate::invariants::audiences;
 use crate::world::report::Checked;
@@ -128,12 +128,13 @@ impl Markers {
                     is_in("viewers", channel) || is_in("full_users", "") && was_public()
                 };
                 match subject {
+                    _ if what == DELETION => false,
                     Subject::Public => true,
                     Subject::Note => false,
                     Subject::Workspace | Subject::Profile(_) => is_in("workspace", ""),
                     Subject::Conversation(channel) if marker.describes_channel() => sees(channel),
                     Subject::Conversation(channel) | Subject::Message(channel, _) => {
-                        is_in("readers", channel)
+                        is_in(if what == SHARED_LINKS { "viewers" } else { "readers" }, channel)
                     }
                     Subject::ChannelName(channel) => sees(channel),
                     Subject::Address(of) => of == user || is_in("full_users", ""),

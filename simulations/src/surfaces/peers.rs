@@ -46,6 +46,10 @@ const APP_FAILURE_ONE_IN: u64 = 20;
 /// Number of times that a step looks for an email or an interaction.
 const POLLS_MAX: usize = 20;
 
+/// The deliveries with an audience of their own: whoever sees the conversation, and nobody.
+pub(super) const SHARED_LINKS: &str = "the links of an app's event";
+pub(super) const DELETION: &str = "an app's event about a deleted message";
+
 /// Something that a user has received.
 pub(super) struct Delivery {
     /// The user's id or email address. A bot's id may follow its workspace and a slash.
@@ -63,6 +67,8 @@ pub(super) struct State {
     pub(super) indexes: BTreeMap<MachineId, Arc<MemoryIndex>>,
     mails: Vec<Mail>,
     interactions: Vec<Value>,
+    /// Each app event, with its bot's id as `bot`.
+    events: Vec<Value>,
 }
 
 /// Cheap to clone.
@@ -134,19 +140,34 @@ impl Peers {
         });
     }
 
+    fn receive_event(&self, mut payload: Value) {
+        let bot = text(&payload["authorizations"][0]["user_id"]);
+        let receiver = format!("{}/{bot}", text(&payload["team_id"]));
+        let event = &mut payload["event"];
+        if event["type"] == "link_shared" {
+            self.world.count("surfaces.links_to_outside_apps", (event["is_bot_user_member"] == false).into());
+            self.deliver(&receiver, SHARED_LINKS, None, event["links"].take().to_string());
+        }
+        // No row removes subscribed metadata by an edit, which would rightly repeat it.
+        let is_deletion = event.get("deleted_ts").is_some()
+            || event.pointer("/message/subtype") == Some(&json!("tombstone"));
+        event["bot"] = bot.into();
+        self.state.lock().events.push(event.clone());
+        self.deliver(
+            &receiver,
+            if is_deletion { DELETION } else { "an app's event" },
+            None,
+            payload.to_string(),
+        );
+    }
+
     /// Returns an app's response to an event or an interaction.
     pub(super) fn serve_app(&self, payload: Value) -> Value {
         self.world.count("surfaces.app_requests", 1);
         let response = match payload["type"].as_str() {
             Some("url_verification") => return json!({ "challenge": payload["challenge"] }),
             Some("event_callback") => {
-                let bot = payload["authorizations"][0]["user_id"].as_str().unwrap_or_default();
-                self.deliver(
-                    &format!("{}/{bot}", text(&payload["team_id"])),
-                    "an app's event",
-                    None,
-                    payload.to_string(),
-                );
+                self.receive_event(payload.clone());
                 return Value::Null;
             }
             Some("block_suggestion") => {
@@ -188,6 +209,14 @@ impl Peers {
                 .iter()
                 .rfind(|payload| payload.to_string().contains(&text(&arguments["text"])))
                 .cloned(),
+            "event" => {
+                let fields = arguments.as_object()?;
+                state
+                    .events
+                    .iter()
+                    .rfind(|event| fields.iter().all(|(name, value)| event[name] == *value))
+                    .cloned()
+            }
             "provider" => Some(provider::authorize(arguments, now_s)),
             "mail" => {
                 let mail = state.mails.iter().rfind(|mail| arguments["to"] == mail.address)?;

@@ -44,6 +44,17 @@ fn a_marker_that_reaches_a_stranger_is_found() {
 }
 
 #[test]
+fn a_marker_in_an_apps_event_about_a_deletion_is_found() {
+    assert_violates(&audiences::INVARIANT, |mut client| {
+        client.markers.0[0].subject = markers::Subject::Public;
+        let event =
+            serde_json::json!({ "deleted_ts": "1.0", "previous_message": { "text": markers::word(0) } });
+        client.transport.peers.serve_app(serde_json::json!({ "type": "event_callback", "event": event }));
+        Box::pin(async move { client.observe().await })
+    });
+}
+
+#[test]
 fn a_stored_marker_of_an_erased_person_is_found() {
     assert_violates(&erasure::INVARIANT, |mut client| {
         client.facts.fold.state.users.values_mut().for_each(|user| user.is_erased = true);
