@@ -6,6 +6,7 @@ mod access_matrix;
 mod admin;
 mod admin_commands;
 mod agents;
+mod app_events;
 mod apps;
 mod assistant;
 mod block_actions;

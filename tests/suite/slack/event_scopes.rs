@@ -89,7 +89,12 @@ async fn mention_and_react(node: &LocalNode, user: &SlackUser, bot: &str, channe
 }
 
 /// Replays the bot's log, the workspace log and these conversations from their start. Returns the app's events.
-async fn replay(node: &LocalNode, workspace: &str, bot: &str, conversations: &[String]) -> Vec<Value> {
+pub(super) async fn replay(
+    node: &LocalNode,
+    workspace: &str,
+    bot: &str,
+    conversations: &[String],
+) -> Vec<Value> {
     let (workspace, bot): (WorkspaceId, UserId) = (workspace.parse().unwrap(), bot.parse().unwrap());
     let store = &node.context.store;
     let login = Login::of_bot(&workspace, &bot, &store.user(&workspace, &bot).await.unwrap().unwrap());

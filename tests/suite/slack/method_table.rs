@@ -83,7 +83,7 @@ fn section(method: &Method, entries: &[Entry], tour: &[Value], examples: &Map<St
 }
 
 #[allow(clippy::disallowed_methods, reason = "the test reads its write mode from the environment")]
-fn is_write_mode() -> bool {
+pub(super) fn is_write_mode() -> bool {
     env::var("WAGGLE_TABLE").is_ok_and(|what| what == "write")
 }
 

@@ -177,6 +177,7 @@ async fn assert_conversation_hidden(node: &LocalNode, outsider: &SlackUser, chan
     let args = args_for_all_methods(channel, ts, &outsider.id);
     for method in METHODS.iter().filter(|method| {
         method.required.contains(&"channel")
+            || method.name == "chat.unfurl"
             || method.name.starts_with("reactions.") && method.name != "reactions.list"
     }) {
         let mut args = args.clone();

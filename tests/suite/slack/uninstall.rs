@@ -64,6 +64,29 @@ fn an_uninstalled_app_loses_its_tokens_channels_commands_and_events() {
 }
 
 #[test]
+fn an_app_is_told_when_it_has_lost_all_tokens_of_a_user() {
+    LocalNode::acme(async |node| {
+        let (ann, bob) = (node.person("ann").await, node.person("bob").await);
+        let ([bot, token], client) = oauth_app(node, "brew").await;
+        let mut manifest = node.operate("app.show", json!({ "user": "brew" })).await["manifest"].take();
+        manifest["settings"]["event_subscriptions"]["bot_events"] = json!(["tokens_revoked"]);
+        let changed = node.operate("app.change", json!({ "user": "brew", "manifest": manifest })).await;
+        let mut socket = node.app(&token).await;
+        socket.next_unchecked().await.unwrap();
+        let mut revoked = async || next_event(&mut socket, "type", "tokens_revoked").await["tokens"].take();
+        grant(node, &client, &bob).await;
+        for user in [&bob, &ann] {
+            node.ok(&grant(node, &client, user).await, "auth.revoke", json!({})).await;
+        }
+        assert_eq!(revoked().await, json!({ "oauth": [ann.id], "bot": [] }), "Bob has another token");
+        node.operate("user.deactivate", json!({ "user": "bob" })).await;
+        assert_eq!(revoked().await, json!({ "oauth": [bob.id], "bot": [] }));
+        node.ok(&bot, "apps.uninstall", client).await;
+        assert_eq!(revoked().await["bot"], json!([changed["id"]]));
+    });
+}
+
+#[test]
 fn uninstalling_needs_the_secret_and_a_token_of_the_same_app() {
     LocalNode::acme(async |node| {
         let ann = node.person("ann").await;

@@ -17,7 +17,9 @@ const BOTH_TABS: &str = "every app has a Home tab and a writable Messages tab";
 const SERVED_KEYS: &[(&str, &str)] = &[
     ("", "$schema _metadata"),
     ("display_information.", "name"),
-    ("features.", "agent_view assistant_view unfurl_domains"),
+    ("features.", "unfurl_domains"),
+    ("features.agent_view.", "agent_description suggested_prompts"),
+    ("features.assistant_view.", "assistant_description suggested_prompts"),
     ("features.bot_user.", "display_name"),
     ("features.shortcuts.", "callback_id description name type"),
     ("features.slash_commands.", "command description should_escape url usage_hint"),
