@@ -109,6 +109,23 @@ nightly_clients() {
   counted cassandra-javascript javascript_counts on_cassandra npm test --prefix tests/sdk/javascript
 }
 
+works_go() { command -v go && command -v gofmt; } >/dev/null
+
+nightly_slack_go() {
+  have_python slack-go || return 0
+  if ! have go golang-go; then
+    skip slack-go 'needs Go (Debian: golang-go)'
+    return 0
+  fi
+  local app
+  app=$(realpath -m "$build/slack-go-app")
+  check gofmt test -z "$(gofmt -l tests/sdk/go)"
+  # An older Go fetches the version in go.mod.
+  GOTOOLCHAIN=auto check go-vet go -C tests/sdk/go vet
+  GOTOOLCHAIN=auto required go-build go -C tests/sdk/go build -buildvcs=false -o "$app"
+  SLACK_GO_APP=$app counted slack-go python_counts python3 tests/sdk/slack_go.py -v
+}
+
 nightly_postgres() {
   have_postgres postgres && have_postgres_clients postgres || return 0
   on_postgres postgres-nightly "${POSTGRES_NIGHTLY[@]}"
