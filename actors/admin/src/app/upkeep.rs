@@ -6,6 +6,7 @@ use crate::manager::{Manager, one_of};
 use crate::{AdminError, arguments, define_commands, usage};
 use actors_access::auth;
 use actors_api::app_options::AppOptions;
+use actors_api::assistant::view;
 use actors_api::provision::issue_token;
 use actors_apps::{event_scopes, manifest, oauth, uninstall, upkeep};
 use actors_context::Context;
@@ -103,6 +104,9 @@ impl Show {
         let mut manifest = manifest::text::describe(&row.real_name, &app, commands);
         let options = AppOptions::read(manager.context, &Context::user(&manager.workspace, &bot)).await?;
         manifest::options::describe(&options, &mut manifest);
+        if let Some(agent) = view::read(manager.context, &manager.workspace, &bot).await? {
+            agent.describe(&mut manifest);
+        }
         Ok(Shown { manifest, needs_token, warnings: event_scopes::all_warnings(&app, &options) })
     }
 }

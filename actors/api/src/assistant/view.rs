@@ -41,6 +41,16 @@ pub(super) fn prompts_fit(prompts: &[Prompt]) -> bool {
 }
 
 impl AgentView {
+    /// Adds the view to a manifest.
+    pub fn describe(&self, manifest: &mut serde_json::Value) {
+        let (key, description) = match self.is_assistant {
+            true => ("assistant_view", "assistant_description"),
+            false => ("agent_view", "agent_description"),
+        };
+        manifest["features"][key] =
+            json!({ description: self.description, "suggested_prompts": self.suggested_prompts });
+    }
+
     /// Fails with an explanation if the view exceeds a limit.
     pub fn check(&self) -> Result<(), String> {
         if super::fits(&self.description) && prompts_fit(&self.suggested_prompts) {
