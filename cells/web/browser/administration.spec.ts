@@ -226,9 +226,13 @@ test("user groups, apps, webhooks and tokens", async ({ visit }) => {
   manifest.features.slash_commands = [{ command: "/deploy", description: "Start a deployment" }];
   await submit(a, "Save", { Manifest: "{" });
   await expect(a.getByRole("alert")).toContainText("manifest");
-  await finish(a, "Save", { Manifest: JSON.stringify(manifest) });
+  manifest.settings.event_subscriptions.bot_events = ["function_executed"];
+  await submit(a, "Save", { Manifest: JSON.stringify(manifest) });
+  await expect(dialog(a)).toContainText("Waggle has no workflows");
+  await finish(a, "Done");
   await choose(a, "my-app", "Edit manifest");
   await expect(a.getByLabel("Manifest")).toHaveValue(/Start a deployment/);
+  await expect(dialog(a)).toContainText("Waggle has no workflows");
   await finish(a, "Close");
   await choose(a, "my-app", "Rotate a secret");
   await a.getByRole("radio", { name: /^Tokens/ }).check();

@@ -74,13 +74,19 @@ function showResult(title: string, { environment = {}, warnings = [] }: Secrets)
   if (Object.keys(environment).length + warnings.length > 0) showSecrets(title, environment, warnings);
 }
 
-const details = ({ user }: App) => read<{ manifest: object; needs_token: boolean }>("app.show", { user });
+const details = ({ user }: App) =>
+  read<{ manifest: object; needs_token: boolean; warnings?: string[] }>("app.show", { user });
 
 async function edit(app: App, reload: () => void): Promise<void> {
-  const { manifest, needs_token } = await details(app);
+  const { manifest, needs_token, warnings = [] } = await details(app);
   const body = (
     <>
       {manifestField(JSON.stringify(manifest, null, 2))}
+      {warnings.map((warning) => (
+        <p key={warning} class="muted">
+          {warning}
+        </p>
+      ))}
       {needs_token && <CurrentToken required />}
     </>
   );
