@@ -189,12 +189,7 @@ pub async fn replies(call: &Call) -> ApiResult {
         let mut shape = renderer.message(&row);
         if row.us != parent_us {
             shape.insert("parent_user_id".into(), parent_user.as_str().into());
-            // Bolt keeps an assistant's context in its first reply, and needs that reply's `blocks` to update it.
-            if let Some(content) = row.content.as_ref().filter(|_| is_by_bot(&row)) {
-                shape
-                    .entry("blocks")
-                    .or_insert_with(|| actors_slack::blocks::text_blocks(&content.text, content.literal));
-            }
+            add_text_blocks(&mut shape, &row);
         } else if let Some(state) = state.take() {
             shape.insert("assistant_app_thread".into(), state.into());
         }
@@ -208,6 +203,15 @@ pub async fn replies(call: &Call) -> ApiResult {
     Ok(answer)
 }
 
+/// Bolt keeps an assistant's context in its first reply, and needs that reply's `blocks` to update it.
+fn add_text_blocks(shape: &mut Object, reply: &MessageRow) {
+    if let Some(content) = reply.content.as_ref().filter(|_| is_by_bot(reply)) {
+        shape
+            .entry("blocks")
+            .or_insert_with(|| actors_slack::blocks::text_blocks(&content.text, content.literal));
+    }
+}
+
 async fn only_reply(
     call: &Call,
     args: &args::Rendering<'_>,
@@ -218,6 +222,7 @@ async fn only_reply(
     let renderer =
         Renderer::load(call, args, conversation, std::slice::from_ref(&reply), StoredJson::Verbatim).await?;
     let mut shape = renderer.message(&reply);
+    add_text_blocks(&mut shape, &reply);
     shape.extend(parent.map(|parent| ("parent_user_id".to_owned(), Value::from(parent.sender))));
     Ok(call.listing("messages", std::iter::once(shape).collect(), json!({ "has_more": false })))
 }

@@ -87,6 +87,22 @@ fn only_the_owner_shares_a_file_and_needs_a_file_scope() {
 }
 
 #[test]
+fn concurrent_shares_and_a_public_link_do_not_undo_each_other() {
+    LocalNode::acme(async |node| {
+        let ann = node.person("ann").await;
+        let (file, mut channels) = (upload(node, &ann).await, Vec::new());
+        for name in ["one", "two", "three", "four"] {
+            channels.push(node.channel(&ann, name).await);
+        }
+        let (id, message) = (json!({ "file": file["id"] }), json!({ "blocks": image(&file) }));
+        let posts = channels.iter().map(|c| send(node, &ann, "chat.postMessage", c, message.clone()));
+        join(futures::future::join_all(posts), node.answer(&ann, "files.sharedPublicURL", id.clone())).await;
+        let shown = node.answer(&ann, "files.info", id).await["file"].take();
+        assert_eq!((shown["channels"].array().len(), &shown["public_url_shared"]), (4, &json!(true)));
+    });
+}
+
+#[test]
 fn an_edit_replaces_named_files_and_keeps_attached_ones() {
     LocalNode::acme(async |node| {
         let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
