@@ -9,10 +9,9 @@ import re
 import unittest
 from pathlib import Path
 
+from node import Node
 from slack_sdk import WebClient
 from slack_sdk.errors import SlackApiError
-
-from node import Node
 
 REFERENCE = Path(__file__).resolve().parents[2] / "docs/reference/web-api.md"
 # The dispatcher reads `token` and `team_id` for every method.
@@ -23,7 +22,7 @@ COMPARED_MIN = 140
 
 
 class Arguments(unittest.TestCase):
-    def test_each_argument_of_the_sdk_is_read_or_declared_as_ignored(self):
+    def test_each_argument_of_the_sdk_is_read_or_declared_as_ignored(self) -> None:
         missing = {}
         for section in REFERENCE.read_text("utf-8").split("<!-- generated -->")[1].split("\n### ")[1:]:
             method = section.split()[0]
@@ -38,7 +37,7 @@ class Arguments(unittest.TestCase):
         advice = "implement these or list them in actors/src/methods/ignored.rs, and regenerate the reference"
         self.assertEqual({method: names for method, names in missing.items() if names}, {}, advice)
 
-    def test_arguments_select_the_workspace_and_optional_fields(self):
+    def test_arguments_select_the_workspace_and_optional_fields(self) -> None:
         node = Node()
         self.addCleanup(node.close)
         web = WebClient(token=node.user("ann")[1], base_url=node.api_url)
