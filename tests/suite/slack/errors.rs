@@ -25,10 +25,7 @@ const NEVER_RETURNED: [(&str, &str); 5] = [
         "failures of components that Waggle does not have",
         "fetch_members_failed limit_required profile_set_failed snooze_end_failed timezone_count_failed unknown_error",
     ),
-    (
-        "file comments are thread replies, and only messages can be pinned",
-        "file_comment_not_found file_not_shared",
-    ),
+    ("file comments are thread replies", "file_comment_not_found"),
     (
         "the last member may leave, and reactions have no separate per-user limit",
         "last_member too_many_reactions",
