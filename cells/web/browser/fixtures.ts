@@ -1,5 +1,6 @@
 // A server for the test run, and browsers that are signed in to it.
 
+import { readFileSync } from "node:fs";
 import {
   type BrowserContext,
   type BrowserContextOptions,
@@ -27,13 +28,26 @@ interface Fixtures {
   link: Link;
 }
 
+/** Fails if the server ignores `WAGGLE_WEB_DIR`. The tests would then run against another client than the wanted one. */
+async function checkBundle(server: Server): Promise<void> {
+  const folder = process.env.WAGGLE_WEB_DIR;
+  if (!folder) return;
+  const served = await (await fetch(`${server.url}/app.js`)).text();
+  if (served !== readFileSync(`${folder}/app.js`, "utf8"))
+    throw new Error(`the server does not serve ${folder}; set WAGGLE to a debug build, which reads WAGGLE_WEB_DIR`);
+}
+
 export const test = base.extend<Fixtures, { server: Server }>({
   server: [
     // biome-ignore lint/correctness/noEmptyPattern: Playwright reads a fixture's dependencies from this pattern.
     async ({}, use) => {
       const server = await Server.start();
-      await use(server);
-      await server.stop();
+      try {
+        await checkBundle(server);
+        await use(server);
+      } finally {
+        await server.stop();
+      }
     },
     { scope: "worker" },
   ],
