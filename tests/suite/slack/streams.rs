@@ -94,8 +94,9 @@ fn a_tasks_texts_are_appended_and_a_plan_without_tasks_is_dropped() {
         let task = json!({ "type": "task_update", "id": "t", "title": "Brew", "status": "complete" });
         let pieces = ["a", "b"].map(|text| task.with(json!({ "details": text, "output": text })));
         let planned = blocks(json!(pieces)).await;
+        assert_eq!(column(&planned, "type"), ["markdown", "plan"]);
         for field in ["details", "output"] {
-            assert_eq!(planned[0]["tasks"][0][field]["elements"][0]["elements"][0]["text"], "ab");
+            assert_eq!(planned[1]["tasks"][0][field]["elements"][0]["elements"][0]["text"], "ab");
         }
     });
 }

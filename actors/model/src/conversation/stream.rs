@@ -67,7 +67,7 @@ pub fn extended(before: Content, piece: &Content) -> Content {
         }
     }
     if !piece.streaming {
-        // Until now, an empty plan recorded where tasks would go.
+        // Until now, an empty plan recorded that tasks go into a plan.
         blocks.retain(|block| !is_own(block, "plan") || block["tasks"].get(0).is_some());
     }
     let markdown = blocks.iter().filter(|block| block["type"] == "markdown");
@@ -90,7 +90,12 @@ fn is_own(block: &Value, kind: &str) -> bool {
 
 fn merge(blocks: &mut Vec<Value>, mut new: Value) {
     let is_same_task = |block: &Value| block["type"] == "task_card" && block["task_id"] == new["task_id"];
-    let plan = blocks.iter().position(|block| is_own(block, "plan"));
+    let mut plan = blocks.iter().position(|block| is_own(block, "plan"));
+    // A plan appears where its first task does, so it separates the text before that task from the text after it.
+    if let Some(at) = plan.filter(|at| new["type"] == "task_card" && blocks[*at]["tasks"].get(0).is_none()) {
+        blocks[at..].rotate_left(1);
+        plan = Some(blocks.len() - 1);
+    }
     match new["type"].as_str() {
         Some("markdown") => {
             if let Some(last) = blocks.last_mut().filter(|last| is_own(last, "markdown"))
