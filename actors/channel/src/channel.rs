@@ -17,9 +17,9 @@ pub mod rights;
 pub mod subscribers;
 
 mod dispatcher;
-mod file_names;
 mod held_marks;
 mod injected_bugs;
+mod item_erasure;
 mod lookups;
 mod outbox;
 mod parking;

@@ -5,10 +5,11 @@ use crate::{StepResult, Subject, Task, homes, logs};
 use actors_context::Context;
 use actors_model::command::Operation;
 use actors_model::item_table::CONVERSATION_KINDS;
-use actors_store::LogId;
+use actors_store::{LogId, thread_items};
 use proto::id::{self, ConversationId, UserId};
 use proto::v1::event::Body;
 use proto::v1::{ConversationKind, ConversationRow, Event, ItemKind};
+use std::collections::BTreeSet;
 
 /// Number of a log's newest buckets that are redacted instead of dropped. An owner loads their idempotency keys.
 const BUCKETS_KEPT: usize = 2;
@@ -58,6 +59,18 @@ impl Task<'_> {
 async fn delete_messages(context: &Context, log: &LogId, user: &UserId) -> StepResult {
     let mut messages = Messages::default();
     while let Some(rows) = messages.next(&*context.store, log).await? {
+        // A title can quote a reply: in an assistant's thread, the parent is the bot's. The items go first, because
+        // only the replies lead to them.
+        let threads: BTreeSet<u64> = rows
+            .iter()
+            .filter(|row| row.sender == user.as_str() && row.thread_us != 0)
+            .map(|row| row.thread_us)
+            .collect();
+        let mut drops = Vec::new();
+        for (id, _) in thread_items::read(&*context.store, log, &threads).await? {
+            drops.push(logs::remove(context, log, Operation::Drop { kind: ItemKind::Preference, id }));
+        }
+        logs::run_all(drops).await?;
         let mut deletions = Vec::new();
         for row in rows.iter().filter(|row| row.sender == user.as_str()) {
             deletions.push(logs::remove(context, log, Operation::Delete { target_us: row.us }));

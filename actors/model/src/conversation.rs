@@ -20,6 +20,8 @@ use crate::aggregate::{Decision, EventDraft, LoadedRow, MissingRow};
 use crate::command::{Command, Operation};
 use crate::item_table::ItemTable;
 use crate::{item_table, markup, names};
+use actors_store::row_keys::kind_of;
+use actors_store::thread_items::thread_of;
 use message_cache::MessageCache;
 use proto::id::UserId;
 use proto::refusal::Refusal;
@@ -185,7 +187,19 @@ impl Conversation {
             Operation::Unarchive => append_silent(Body::Unarchived(v1::Unarchived {})),
             Operation::Drop { kind: ItemKind::SharedFile, id } => self.drop_file(command, id),
             Operation::Keep { id, item, .. } if files::is_update(command, item) => self.update_file(id, item),
+            Operation::Keep { id, item, .. } => self.keep_item(command, thread_of(kind_of(item), id)),
             _ => self.items.decide(command),
+        }
+    }
+
+    /// Ignores an item of a thread whose parent is deleted, because nothing would remove it any more.
+    fn keep_item(&self, command: &Command, thread_us: Option<Micros>) -> Decision {
+        let decision = self.items.decide(command);
+        let (Decision::Append(_), Some(us)) = (&decision, thread_us) else { return decision };
+        match self.rows.find(us) {
+            message_cache::MessageLookup::Unknown => Decision::Need(MissingRow::Message(us)),
+            message_cache::MessageLookup::Row(row) if row.kind() != v1::MessageKind::Tombstone => decision,
+            _ => Decision::Nothing(None),
         }
     }
 

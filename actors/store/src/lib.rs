@@ -30,6 +30,7 @@ pub mod service;
 pub mod snapshots;
 mod store;
 pub mod system_logs;
+pub mod thread_items;
 #[doc(hidden)]
 pub mod view_rows;
 mod view_write;

@@ -6,6 +6,7 @@ mod queries;
 use super::{Items, check_order, invalid_event, unless, user};
 pub use queries::{broadcasts, unread};
 
+use actors_store::thread_items::thread_of;
 use proto::id::UserId;
 use proto::ts::Micros;
 use proto::v1::event::Body;
@@ -148,6 +149,11 @@ impl ConversationFold {
                     self.edited.contains(&row.us) && super::items::files(row).all(|(id, _)| id != kept.id)
                 });
                 if is_redacted || is_removed { Ok(()) } else { self.items.update_share(event, kept) }
+            }
+            // The removal of a thread's item has blanked the events that stored it.
+            Body::ItemDropped(dropped) if thread_of(dropped.kind(), &dropped.id).is_some() => {
+                let is_stored = self.items.0.contains_key(&(dropped.kind(), dropped.id.clone()));
+                unless(!is_stored, event, || "drops a thread's item that is still in the log".into())
             }
             Body::ItemKept(kept) if kept.id == "posting" => {
                 self.row.posting = posting_rule(kept);
@@ -365,6 +371,10 @@ impl ConversationFold {
         let mut row = row.ok_or_else(|| invalid_event(event, "deletes a missing message"))?;
         let may = event.sender.is_empty() || event.sender == row.sender || self.is_by_moderator(event);
         unless(may, event, || format!("is a deletion by {} of a message by {}", event.sender, row.sender))?;
+        let prefix = format!("{us}:");
+        let has_items =
+            self.items.0.keys().any(|(kind, id)| *kind == ItemKind::Preference && id.starts_with(&prefix));
+        unless(!has_items, event, || "deletes a thread whose items are still in the log".into())?;
         self.items.unshare(&row);
         self.redacted.extend(&row.body_seqs);
         self.reactions.remove(&us);

@@ -59,3 +59,48 @@ fn only_a_bot_in_the_conversation_sets_the_state_of_an_existing_thread() {
         }
     });
 }
+
+#[test]
+fn deletion_expiry_and_erasure_remove_every_version_of_the_state() {
+    LocalNode::acme(async |node| {
+        let (ann, bot) = (node.person("ann").await, node.bot("helper").await);
+        let asked = node.ok(&ann, "chat.postMessage", json!({ "channel": bot.id, "text": "hi" })).await;
+        let channel = asked["channel"].str();
+        let log = Context::conversation(&ann.ids().0, &channel.parse().unwrap());
+        let set = async |ts: &str, text: &str| {
+            let args = json!({ "channel_id": channel, "thread_ts": ts, "title": text, "status": text });
+            for method in ["assistant.threads.setTitle", "assistant.threads.setStatus"] {
+                node.ok(&bot, method, args.clone()).await;
+            }
+        };
+        let (words, mut threads) = (["assam", "sencha", "oolong", "matcha"], Vec::new());
+        let people = [(&ann, &bot), (&ann, &bot), (&bot, &ann), (&bot, &bot)];
+        for (word, (author, replier)) in words.into_iter().zip(people) {
+            let ts = node.post(author, channel, "hi").await;
+            let reply = json!({ "channel": channel, "thread_ts": ts, "text": "so" });
+            let reply = node.ok(replier, "chat.postMessage", reply).await;
+            set(&ts, word).await;
+            set(&ts, &format!("more {word}")).await;
+            threads.push((ts, reply));
+        }
+        let left = async || {
+            let items = node.store.items(&log, proto::v1::ItemKind::Preference, None, 99).await.unwrap().rows;
+            let events = node.store.log(&log, 0, 1000).await.unwrap().events;
+            let stored = format!("{items:?} {events:?}");
+            words.map(|word| stored.matches(word).count())
+        };
+
+        let (ts, reply) = &threads[0];
+        node.ok(&ann, "chat.delete", json!({ "channel": channel, "ts": ts })).await;
+        set(reply["ts"].str(), "late assam").await;
+        assert_eq!(left().await, [0, 6, 6, 6], "the other threads keep two items and four events");
+
+        node.operate("user.erase", json!({ "user": "ann", "confirm": "ann", "messages": true })).await;
+        node.until("ann's threads lose their state", async || left().await == [0, 0, 0, 6]).await;
+
+        // A retention pass sends this command.
+        let target_us = proto::ts::parse(&threads[3].0).unwrap();
+        node.system(log.clone(), Operation::Delete { target_us }).await.unwrap();
+        assert_eq!(left().await, [0; 4]);
+    });
+}

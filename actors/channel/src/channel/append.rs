@@ -2,7 +2,7 @@
 //! channel actor never waits for the store.
 
 use super::reply_guard::ReplyGuard;
-use super::{ActiveChannel, ChannelMsg, file_names};
+use super::{ActiveChannel, ChannelMsg, item_erasure};
 use crate::home;
 use crate::ownership::OwnershipCheck;
 use crate::views::ViewCache;
@@ -82,9 +82,9 @@ impl ActiveChannel {
                 guard.send(ChannelMsg::AppendFinished(AppendOutcome::NotWritten(error)));
                 return;
             }
-            if file_names::has_deletion(&append)
+            if item_erasure::has_deletion(&append)
                 && let Err(error) =
-                    Box::pin(file_names::add_redactions(&*appender.store, Arc::make_mut(&mut append))).await
+                    Box::pin(item_erasure::add_redactions(&*appender.store, &mut append)).await
             {
                 guard.send(ChannelMsg::AppendFinished(AppendOutcome::NotWritten(error)));
                 return;

@@ -6,7 +6,7 @@ use super::replay::size_of_delivery;
 use actors_model::command::EventContext;
 use actors_slack::delivery::Delivery;
 use actors_store::page::LOG_PAGE_BYTES;
-use actors_store::{LogId, erasure, redact};
+use actors_store::{LogId, erasure, redact, thread_items};
 use prost::Message;
 use proto::v1::Event;
 use proto::v1::event::Body;
@@ -73,7 +73,8 @@ impl RecentEvents {
         self.change(seq, redact);
     }
     /// Erases what the newest event makes obsolete: the content of the events that it redacts, the description of a
-    /// file that it deletes, and earlier versions of its message in the context of any event.
+    /// file that it deletes, a thread's items that it removes, and earlier versions of its message in the context of
+    /// any event.
     pub(super) fn erase(&mut self, newest: &Delivery, redacted: impl Iterator<Item = u64>) {
         let EventContext { message, previous, .. } = &newest.aside;
         for seq in redacted {
@@ -84,6 +85,15 @@ impl RecentEvents {
             let described =
                 self.newest_changes_first().filter(|event| erasure::described_file(event) == Some(id));
             let seqs: Vec<u64> = described.map(|event| event.seq).collect();
+            seqs.into_iter().for_each(|seq| self.redact(seq));
+        }
+        if thread_items::affected_thread(&newest.event).is_some()
+            && newest.log.channel.conversation().is_some()
+        {
+            let removed = self.newest_changes_first().filter(|event| {
+                thread_items::stored_by(event).is_some_and(|id| thread_items::removes(&newest.event, id))
+            });
+            let seqs: Vec<u64> = removed.map(|event| event.seq).collect();
             seqs.into_iter().for_each(|seq| self.redact(seq));
         }
         let Some(previous) = previous else { return };
