@@ -1,7 +1,7 @@
 //! `dnd.*`: Do Not Disturb, which pauses a user's notifications.
 
 use crate::args::{Required, TextList};
-use crate::items::ItemErrors;
+use crate::items::{ItemErrors, put_timed};
 use crate::{ApiResult, Call, args, users};
 use actors_context::Context;
 use actors_model::command::CommandResult;
@@ -45,12 +45,14 @@ pub async fn set_snooze(call: &Call) -> ApiResult {
     if minutes > MINUTES_MAX {
         return Err(Failure::named("too_long"));
     }
-    let now_us = call.context.host.now_us();
-    let until_us = now_us + minutes * 60_000_000;
-    let snooze = (SNOOZE.to_owned(), What::Snooze(Snooze { until_us }));
-    ITEM_ERRORS.put(call, Context::user(call.workspace(), call.user()), snooze, PutCondition::Either).await?;
+    let duration_us = minutes * 60_000_000;
+    let snooze = What::Snooze(Snooze { until_us: call.context.called_us() + duration_us });
+    let log = Context::user(call.workspace(), call.user());
+    let What::Snooze(Snooze { until_us }) = put_timed(call, log, SNOOZE.to_owned(), snooze).await? else {
+        return Err(Failure::named("snooze_failed"));
+    };
     actors_notifications::wake(&call.context, call.workspace(), call.user()).await;
-    Ok(snooze_json(now_us, until_us))
+    Ok(snooze_json(until_us - duration_us, until_us))
 }
 
 /// Returns the snooze fields that users see for themselves only.

@@ -8,9 +8,11 @@ use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use actors_slack::json::conversation::VisibleConversation;
-use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use actors_store::{LogId, READ_ROWS_MAX, StoreError, key_hash};
 use prost::Message;
+use proto::refusal::Refusal;
 use proto::ts::Micros;
+use proto::v1::event::Body;
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, ItemRow};
 use serde_json::{Value, json};
@@ -24,6 +26,37 @@ pub const ITEMS_MAX: usize = 1000;
 const ORPHANS_MAX: usize = 32;
 /// Number of items per read, for kinds of which one item can take 64 KiB.
 const LARGE_ITEMS_PER_READ: usize = 32;
+/// Number of a log's newest buckets in which a call's first attempt is looked for. An owner keeps as many keys.
+const RETRY_BUCKETS: usize = 2;
+
+/// Stores an item whose content depends on the clock, at most once for each id in a call. Returns the content that
+/// the call's first attempt stored.
+///
+/// A command's key is normally derived from its content, so a later attempt would count as a new command. This key
+/// is derived from the item's id alone.
+#[cluster::boxed]
+pub(crate) async fn put_timed(call: &Call, log: LogId, id: String, what: What) -> Result<What, Failure> {
+    let place = Operation::Keep { id: id.clone(), item: ItemRow::default(), when: PutCondition::Either };
+    let key = call.context.once.as_ref().map(|once| once.key(&log, &place)).unwrap_or_default();
+    let hash = key_hash(call.user().as_str(), &key);
+    let command = Command::by(call.user(), keep(id, what.clone(), PutCondition::Either)).keyed(key);
+    match call.execute(log.clone(), command).await {
+        Err(failure) if failure.code == Refusal::KeyReused.code() => call.mark_applied(),
+        done => return done.map(|_| what),
+    }
+    let store = &call.context.store;
+    for (bucket, _) in store.directory(&log, RETRY_BUCKETS).await?.into_iter().rev() {
+        let keys = store.keys(&log, bucket).await?;
+        let Some(first) = keys.iter().find(|record| record.key == hash) else { continue };
+        let event = store.log(&log, first.seq - 1, 1).await?.events.pop();
+        if let Some(Body::ItemKept(kept)) = event.and_then(|event| event.body) {
+            // A deletion may have redacted the event since.
+            return Ok(kept.item.and_then(|item| item.what).unwrap_or(what));
+        }
+    }
+    // The first attempt is not durable yet, or is too far back.
+    Err(Refusal::Unknown.into())
+}
 
 /// The error codes that a family of methods uses for its items.
 pub struct ItemErrors {

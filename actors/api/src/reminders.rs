@@ -77,11 +77,9 @@ pub async fn add(call: &Call) -> ApiResult {
     let id = format!("Rm{}", &call.context.mint('0')[1..]);
     let reminder = Reminder { channel, ..reminder };
     let creator = call.user().to_string();
-    let row = ItemRow { creator, what: Some(What::Reminder(reminder.clone())), ..ItemRow::default() };
     let announcement = format!("set up a reminder to “{}” in this channel.", reminder.text);
-    ITEM_ERRORS
-        .put(call, user_log(call), (id.clone(), What::Reminder(reminder)), PutCondition::Either)
-        .await?;
+    let stored = items::put_timed(call, user_log(call), id.clone(), What::Reminder(reminder)).await?;
+    let row = ItemRow { creator, what: Some(stored), ..ItemRow::default() };
     if let Some(target) = target {
         announce(call, &target, &id, announcement).await?;
     }

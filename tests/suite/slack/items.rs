@@ -186,3 +186,39 @@ fn reactions_list_is_paginated_and_limited_to_what_the_caller_sees() {
         assert_eq!(last["response_metadata"]["next_cursor"], "");
     });
 }
+
+#[test]
+fn a_retry_in_a_later_second_keeps_the_times_of_the_first_attempt() {
+    LocalNode::acme(async |node| {
+        let (ann, bot) = (node.person("ann").await, node.bot("helper").await);
+        let asked = node.ok(&ann, "chat.postMessage", json!({ "channel": bot.id, "text": "hi" })).await;
+        let direct = Context::conversation(&ann.ids().0, &asked["channel"].str().parse().unwrap());
+        let mut status =
+            json!({ "channel_id": asked["channel"], "thread_ts": asked["ts"], "status": "is busy" });
+        let mut calls = Vec::new();
+        for key in ["untimed".to_owned(), proto::key::mint(node.context.host.now_us(), 1)] {
+            for (caller, method, args) in [
+                (&ann, "dnd.setSnooze", json!({ "num_minutes": 60 })),
+                (&ann, "reminders.add", json!({ "text": "tea", "time": "600" })),
+                (&bot, "assistant.threads.setStatus", status.clone()),
+            ] {
+                let mut request = api_request(method, Some(&caller.token), args);
+                request.key = Some(key.clone());
+                let answer = api_call(&node.context, request.clone()).await;
+                assert_eq!(answer["ok"], true, "{method}: {answer}");
+                calls.push((request, answer));
+            }
+            status["status"] = "is still busy".into();
+        }
+        node.ok(&ann, "dnd.endSnooze", json!({})).await;
+        let state =
+            async || node.store.items(&direct, proto::v1::ItemKind::Preference, None, 9).await.unwrap().rows;
+        let (before, second) = (state().await, node.context.host.now_us() / 1_000_000);
+        node.until("the next second", async || node.context.host.now_us() / 1_000_000 > second).await;
+        for (request, answer) in calls {
+            assert_eq!(api_call(&node.context, request).await, answer);
+        }
+        assert_eq!(state().await, before);
+        assert_eq!(node.ok(&ann, "dnd.info", json!({})).await["dnd_enabled"], false);
+    });
+}

@@ -1,13 +1,14 @@
 //! The stored state of a thread with agents: its title, prompts, status and sessions.
 //!
 //! Each part is an item in the conversation's log, so only members receive it. The item's value is its RTM frame, and
-//! its id starts with the thread's time. The time 0 stands for the whole conversation.
+//! its id starts with the thread's time. The time 0 stands for the whole conversation. The items are removed with
+//! the parent: see [`actors_store::thread_items`].
 
 use super::INVALID_THREAD;
 use super::view::Prompt;
+use crate::items::put_timed;
 use crate::{Call, access};
-use actors_context::items::{keep, value_of};
-use actors_model::item_table::PutCondition;
+use actors_context::items::value_of;
 use actors_slack::failure::Failure;
 use actors_store::{MessageRange, READ_ROWS_MAX, message_pages};
 use proto::id::ConversationId;
@@ -125,7 +126,7 @@ impl AgentThread {
         frame["channel_id"] = self.channel.as_str().into();
         frame[if call.is_bot() { "bot_user_id" } else { "user_id" }] = call.user().as_str().into();
         let setting = What::Preference(Preference { value: frame.to_string() });
-        call.execute_in(&self.channel, keep(id, setting, PutCondition::Either)).await?;
+        put_timed(call, call.log(&self.channel), id, setting).await?;
         Ok(())
     }
 

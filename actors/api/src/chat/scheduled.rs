@@ -124,7 +124,8 @@ pub async fn update(call: &Call) -> ApiResult {
 fn post_time(call: &Call, post_at: Time) -> Result<Micros, Failure> {
     let post_at_us = post_at.get("invalid_time")?.unwrap_or(0);
     let now = call.context.host.now_us();
-    if post_at_us <= now {
+    // The time may have passed since the first attempt scheduled the message.
+    if post_at_us <= now.min(call.context.called_us()) {
         return Err(Failure::named("time_in_past"));
     }
     if post_at_us > now + AHEAD_MAX_US {
