@@ -68,11 +68,10 @@ pub async fn add(call: &Call) -> ApiResult {
             access::check_post(call, &conversation, false, &content).await?;
             Some(conversation.id)
         }
-        None => {
-            create_conversation::open_direct(&call.context, &call.me.login, &[]).await?;
-            None
-        }
+        None => None,
     };
+    // The caller's conversation with themselves receives a personal reminder, or a notice if posting fails.
+    create_conversation::open_direct(&call.context, &call.me.login, &[]).await?;
     let channel = target.as_ref().map(ToString::to_string).unwrap_or_default();
     let id = format!("Rm{}", &call.context.mint('0')[1..]);
     let reminder = Reminder { channel, ..reminder };

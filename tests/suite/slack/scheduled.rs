@@ -76,6 +76,20 @@ fn author_is_notified_if_a_scheduled_message_cannot_be_posted() {
 }
 
 #[test]
+fn author_is_notified_if_a_channel_reminder_cannot_be_posted() {
+    LocalNode::paused(MemoryStore::new(), async |node| {
+        node.admin("workspace.create", json!({ "name": "acme" })).await;
+        let (ann, channel) = node.person_in("ann", "tea").await;
+        node.ok(&ann, "reminders.add", json!({ "channel": channel, "text": "drink", "time": 30 })).await;
+        node.ok(&ann, "conversations.archive", json!({ "channel": channel })).await;
+        node.context.host.sleep(Duration::from_secs(90)).await;
+        let own = node.ok(&ann, "conversations.open", json!({ "users": ann.id })).await;
+        let text = format!("Your message for <#{channel}> was not posted (is_archived): Reminder: drink");
+        assert_eq!(node.history(&ann, own["channel"]["id"].str()).await[0]["text"], text);
+    });
+}
+
+#[test]
 fn rejects_invalid_times_and_channels() {
     LocalNode::acme(async |node| {
         let (ann, bob, channel) = node.member_and_outsider(["ann", "bob"], "tea").await;

@@ -30,20 +30,28 @@ impl Present {
     /// Parses the `time` and `recurrence` arguments into a reminder without text. Returns `None` if they are invalid,
     /// or the time is past or too far ahead.
     pub(super) fn read(&self, time: &str, recurrence: Option<&Value>) -> Option<Reminder> {
-        let (first, mut when) = match time.trim().parse::<u64>() {
+        let (mut first, mut when) = match time.trim().parse::<u64>() {
             Ok(seconds) if seconds < SECONDS_AHEAD_MAX => self.exactly(self.us + seconds * SECOND_US),
             Ok(seconds) => self.exactly(seconds.checked_mul(SECOND_US)?),
             Err(_) => self.phrase(time)?,
         };
+        if when.at_us <= self.us {
+            return None;
+        }
         if let Some(recurrence) = recurrence {
-            when = Reminder { at_us: when.at_us, ..recurring(recurrence, first.date())? };
+            let (date, rule) = recurring(recurrence, first.date())?;
+            when = Reminder { at_us: when.at_us, ..rule };
+            if date != first.date() {
+                first = date.to_datetime(first.time());
+                when.at_us = self.zone.instant(first);
+            }
         }
         // Without a zone's name, a reminder recurs in UTC at the time of `at_us`.
         if recurs(&when) && self.zone.name().is_some() {
             when.first_local = first.to_string();
         }
         let ahead_max_us = AHEAD_DAYS_MAX * SECONDS_AHEAD_MAX * SECOND_US;
-        (when.at_us > self.us && when.at_us - self.us <= ahead_max_us).then_some(when)
+        (when.at_us.checked_sub(self.us)? <= ahead_max_us).then_some(when)
     }
 
     fn exactly(&self, at_us: Micros) -> (DateTime, Reminder) {
@@ -177,16 +185,7 @@ impl Present {
 
     /// Without a start, an interval is counted from today.
     fn interval(&self, number: u32, unit: &str, start: &[&str], hour: Time) -> Option<(Date, Reminder)> {
-        let (every_days, every_months) = match unit.strip_suffix('s').unwrap_or(unit) {
-            "day" => (number, 0),
-            "week" => (number.checked_mul(7)?, 0),
-            "month" => (0, number),
-            "year" => (0, number.checked_mul(12)?),
-            _ => return None,
-        };
-        if number == 0 || every_days > INTERVAL_DAYS_MAX || every_months > 12 {
-            return None;
-        }
+        let (every_days, every_months) = period(number, unit)?;
         // Months repeat a date. They cannot repeat a weekday, as `Monday of every month` asks.
         if every_months > 0 && matches!(start, [day] | ["on", day] if weekday(day).is_some()) {
             return None;
@@ -200,19 +199,44 @@ impl Present {
     }
 }
 
-/// Parses Slack's `recurrence`. Weekly defaults to the weekday of the first occurrence.
-fn recurring(recurrence: &Value, first: Date) -> Option<Reminder> {
-    let (weekdays, every_months) =
+/// Returns the days and the months between two occurrences, which are at most a year apart.
+fn period(number: u32, unit: &str) -> Option<(u32, u32)> {
+    let (days, months) = match unit.strip_suffix('s').unwrap_or(unit) {
+        "day" => (number, 0),
+        "week" => (number.checked_mul(7)?, 0),
+        "month" => (0, number),
+        "year" => (0, number.checked_mul(12)?),
+        _ => return None,
+    };
+    (number > 0 && days <= INTERVAL_DAYS_MAX && months <= 12).then_some((days, months))
+}
+
+/// Parses Slack's `recurrence` into its first date from `start` on, and its rule. Weekly defaults to the weekday of
+/// `start`.
+fn recurring(recurrence: &Value, start: Date) -> Option<(Date, Reminder)> {
+    let interval = match &recurrence["interval"] {
+        Value::Null => 1,
+        number => u32::try_from(number.as_u64()?).ok()?,
+    };
+    let (unit, weekdays): (&str, u32) =
         match (recurrence["frequency"].as_str()?, recurrence["weekdays"].as_array()) {
-            ("daily", _) => (EVERY_DAY, 0),
+            ("daily", _) => ("day", EVERY_DAY),
             ("weekly", Some(days)) if !days.is_empty() => (
+                "week",
                 days.iter().try_fold(0, |mask, day| Some(mask | weekday(&day.as_str()?.to_lowercase())?))?,
-                0,
             ),
-            ("weekly", _) => (weekday_bit(first), 0),
-            ("monthly", _) => (0, 1),
-            ("yearly", _) => (0, 12),
+            ("weekly", _) => ("week", weekday_bit(start)),
+            ("monthly", _) => ("month", EVERY_DAY),
+            ("yearly", _) => ("year", EVERY_DAY),
             _ => return None,
         };
-    Some(Reminder { weekdays, every_months, ..Reminder::default() })
+    let first = start.series(1.day()).take(7).find(|date| weekday_bit(*date) & weekdays != 0)?;
+    let (every_days, every_months) = period(interval, unit)?;
+    let rule = match (unit, interval) {
+        ("day" | "week", 1) => Reminder { weekdays, ..Reminder::default() },
+        // A period of whole weeks repeats only one weekday.
+        ("week", _) if weekdays != weekday_bit(first) => return None,
+        _ => Reminder { every_days, every_months, ..Reminder::default() },
+    };
+    Some((first, rule))
 }
