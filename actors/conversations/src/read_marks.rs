@@ -8,6 +8,7 @@ use actors_context::Context;
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::login::Login;
 use actors_model::message_text::Mentions;
+use actors_model::unread::counts_in_conversation;
 use actors_store::{LogId, MessageRange, READ_ROWS_MAX, Store, StoreError};
 use proto::id::ConversationId;
 use proto::refusal::Refusal;
@@ -184,7 +185,7 @@ async fn counts_at(store: &dyn Store, log: &LogId, row: &MessageRow) -> Result<(
     Ok((countable, broadcast))
 }
 
-/// Returns whether a message in the channel was posted. System messages never count as unread.
+/// Returns whether a message in the channel was posted there. System messages never count as unread.
 fn is_countable(message: &MessageRow) -> bool {
-    matches!(message.kind(), MessageKind::Plain | MessageKind::Tombstone)
+    matches!(message.kind(), MessageKind::Plain | MessageKind::Tombstone) && counts_in_conversation(message)
 }

@@ -4,7 +4,7 @@
 //! mark are therefore read and counted.
 
 use actors_model::message_text::Mentions;
-use actors_model::unread::{EXAMINED_MAX, ReadPosition};
+use actors_model::unread::{EXAMINED_MAX, ReadPosition, counts_in_conversation};
 use actors_model::user_log::reference::{Reference, Role};
 use actors_store::{LogId, MessageRange, Store, StoreError, message_pages};
 use proto::id::UserId;
@@ -62,14 +62,15 @@ impl Unread {
         };
         let mut newest = store.message_page(log, 0, range).await?;
         let mut is_partial = newest.len() == COUNTED_MAX || message_pages::is_full(&newest);
+        let oldest_us = newest.last().map_or(0, |row| row.us);
+        newest.retain(counts_in_conversation);
         if let Some(own) = position.advance(&newest) {
             (mark.us, mark.seq, is_partial) = (own.us, own.seq, false);
             newest.retain(|row| row.us > mark.us);
         }
         let may_have_gaps =
             !is_partial || head.tail.saturating_sub(mark.seq) != head.countable - mark.countable;
-        let unchecked_before_us =
-            newest.last().filter(|_| is_partial && may_have_gaps).map_or(0, |row| row.us);
+        let unchecked_before_us = if is_partial && may_have_gaps { oldest_us } else { 0 };
         let posts = newest.iter().filter(|row| row.kind() == MessageKind::Plain);
         let (unread, own): (Vec<_>, Vec<_>) = posts.partition(|row| position.is_unread(row));
         let read_max = mark.countable.max(head.countable.saturating_sub(unread.len() as u64));

@@ -4,6 +4,7 @@
 use actors_context::Context;
 use actors_conversations::unread::Unread;
 use actors_model::login::Login;
+use actors_model::unread::counts_in_conversation;
 use actors_model::user_log::reference::Role;
 use actors_notifications::inbox::references::{self, References};
 use actors_notifications::inbox::{is_addressed, mentions_everyone};
@@ -107,10 +108,10 @@ impl Counter<'_> {
         self.unread.newest.iter().find(|row| row.us == us)
     }
 
-    /// Returns an empty row, which is never unread, for a message that the conversation does not show.
+    /// Returns an empty row, which is never unread, for a message that does not count in the conversation.
     async fn look_up(&self, us: Micros) -> Result<MessageRow, StoreError> {
         let row = self.context.store.message(self.log, us).await?;
-        Ok(row.filter(|row| row.thread_us == 0 || row.reply_broadcast).unwrap_or_default())
+        Ok(row.filter(counts_in_conversation).unwrap_or_default())
     }
 
     fn is_news(&self, row: &MessageRow) -> bool {

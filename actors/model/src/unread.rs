@@ -27,6 +27,13 @@ pub fn is_in_person(row: &MessageRow) -> bool {
         && row.content.as_ref().is_some_and(|content| content.written_us == 0 && !content.reminder)
 }
 
+/// Returns whether a message belongs to its conversation's read state. A reply that an edit has broadcast belongs only
+/// to its thread's: it appears at its original time, and the running counts of the events since then leave it out.
+pub fn counts_in_conversation(row: &MessageRow) -> bool {
+    let is_by_edit = row.content.as_ref().is_some_and(|content| content.broadcast_by_edit);
+    row.thread_us == 0 || (row.reply_broadcast && !is_by_edit)
+}
+
 /// How far a user has read one conversation or thread.
 #[derive(Debug, Clone, Default)]
 pub struct ReadPosition {

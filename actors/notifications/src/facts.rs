@@ -4,6 +4,7 @@ use super::threads;
 use actors_context::Context;
 use actors_model::conversation::calls;
 use actors_model::message_text::{Mentions, MessageText};
+use actors_model::unread::counts_in_conversation;
 use actors_model::words::keyword::Text;
 use actors_store::{LogId, StoreError};
 use proto::id::{ConversationId, UserId, WorkspaceId};
@@ -84,7 +85,7 @@ impl FactReader {
             None => Arc::new(threads::followers_in(context, views, &self.log, message.thread_us).await?),
         };
         self.followers.insert(message.thread_us, followers.clone());
-        let is_in_channel = message.thread_us == 0 || message.reply_broadcast;
+        let is_in_channel = counts_in_conversation(message);
         Ok(Facts {
             channel: self.channel.clone(),
             us: message.us,

@@ -3,7 +3,7 @@
 use crate::inbox::references::References;
 use actors_channel::views::Views;
 use actors_context::Context;
-use actors_model::unread::{EXAMINED_MAX, ReadPosition};
+use actors_model::unread::{EXAMINED_MAX, ReadPosition, counts_in_conversation};
 use actors_store::{LogId, MessageRange, StoreError};
 use proto::id::UserId;
 use proto::ts::Micros;
@@ -32,7 +32,7 @@ impl<'a> Seen<'a> {
         mark_us: Micros,
         row: &MessageRow,
     ) -> Result<bool, StoreError> {
-        if row.thread_us != 0 && !row.reply_broadcast {
+        if !counts_in_conversation(row) {
             return Ok(false);
         }
         let stored = || (references.in_conversation(self.user, &log.channel, mark_us), Micros::MAX);
@@ -46,7 +46,9 @@ impl<'a> Seen<'a> {
                     newest_first: true,
                     limit: EXAMINED_MAX,
                 };
-                position.advance(&self.context.store.message_page(log, 0, range).await?);
+                let mut later = self.context.store.message_page(log, 0, range).await?;
+                later.retain(counts_in_conversation);
+                position.advance(&later);
             }
             *to_us = row.us;
         }

@@ -117,10 +117,11 @@ pub(super) fn mark_at(row: &MessageRow, event: &Event) -> MarkRow {
     MarkRow { us: row.us, seq: row.seq, countable: event.countable, broadcast: event.broadcast }
 }
 
-/// Returns a message whose content is only its mentions of users.
+/// Returns a message whose content is only its mentions of users, and whether an edit has broadcast it.
 pub(super) fn outline(row: &MessageRow) -> MessageRow {
     let named = row.content.as_ref().map(|content| Mentions::of(content).users).unwrap_or_default();
     let text = named.iter().flat_map(|user| ["<@", user.as_str(), "> "]).collect();
+    let broadcast_by_edit = row.content.as_ref().is_some_and(|content| content.broadcast_by_edit);
     let &MessageRow { us, seq, kind, thread_us, reply_broadcast, reply_count, latest_reply_us, .. } = row;
     MessageRow {
         us,
@@ -132,7 +133,7 @@ pub(super) fn outline(row: &MessageRow) -> MessageRow {
         latest_reply_us,
         sender: row.sender.clone(),
         reply_users: row.reply_users.clone(),
-        content: Some(Content { text, ..Content::default() }),
+        content: Some(Content { text, broadcast_by_edit, ..Content::default() }),
         ..MessageRow::default()
     }
 }

@@ -27,7 +27,7 @@ impl Conversation {
             Ok(parent_us) => parent_us,
             Err(decision) => return *decision,
         };
-        // A recovered reply has the content of its last edit.
+        // A recovered reply has the content of its last edit. It is posted anew, so it counts like any broadcast.
         let reply_broadcast = reply_broadcast || content.broadcast_by_edit;
         let shown = thread_us == 0 || (reply_broadcast && !cluster::planted!(BroadcastNotCounted));
         Decision::Append(Box::new(EventDraft {
@@ -35,7 +35,7 @@ impl Conversation {
             broadcast: shown && Mentions::of(content).is_broadcast(),
             at_us: 0,
             body: Body::Posted(v1::Posted {
-                content: Some(stored_content(content)),
+                content: Some(Content { broadcast_by_edit: false, ..stored_content(content) }),
                 thread_us,
                 reply_broadcast: reply_broadcast && thread_us != 0,
                 client_msg_id: client_msg_id.to_owned(),

@@ -204,7 +204,7 @@ impl<'a> Recorder<'a> {
         let stored = References::read_in(context.views(), &Context::user(&log.workspace, user)).await?;
         let is_addressed = |row: &&MessageRow| {
             is_direct
-                || (row.reply_broadcast && super::activity::mentions_everyone(row))
+                || (unread::counts_in_conversation(row) && super::activity::mentions_everyone(row))
                 || stored.at_us(Role::Mention, &log.channel, row.us) != 0
                 || self.users[user].activity.contains_key(&(Role::Mention, row.us))
         };

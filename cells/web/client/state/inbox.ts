@@ -35,9 +35,10 @@ const badges = new Badges({
   ask: refreshInbox,
   loadedMessage(channel, us) {
     const [found] = timelinesOf(channel).flatMap((one) => one.find(us) ?? []);
-    if (!found) return undefined;
-    const { user, threadUs = 0, isBroadcast = false } = found;
-    return { isOwn: user === myId(), threadUs, isInChannel: !threadUs || isBroadcast };
+    // A reply that an edit has broadcast is read only in its thread. History does not say which replies those are.
+    if (!found || found.isBroadcast) return undefined;
+    const { user, threadUs = 0 } = found;
+    return { isOwn: user === myId(), threadUs, isInChannel: !threadUs };
   },
   loadedEndUs(channel, threadUs) {
     const thread = timelinesOf(channel).find((one) => one.threadUs === threadUs && !one.hasNewer && !one.isCopy.peek());

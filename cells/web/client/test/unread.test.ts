@@ -47,6 +47,15 @@ test("the user's own message reads the conversation, but their reply in a thread
   assert.equal(counts(page).unread, 0);
 });
 
+test("a reply that an edit broadcasts does not count in the conversation", async (t) => {
+  const page = await Page.open(t);
+  const content = { text: `<@${ME}>`, broadcastByEdit: true };
+  await page.deliver(GENERAL, posted(5, content.text, { posted: { threadUs: "1" } }), nth(1));
+  await page.deliver(GENERAL, { edited: { targetUs: "5", content }, countable: "1" });
+  await page.deliver(MY_LOG, mention(5));
+  assert.deepEqual(counts(page), { unread: 1, mentions: 0 });
+});
+
 test("deleting a message withdraws its mention", async (t) => {
   const page = await Page.open(t);
   await page.deliver(GENERAL, nth(1), nth(2));

@@ -47,6 +47,24 @@ fn counts_leave_out_deleted_messages() {
 }
 
 #[test]
+fn a_reply_that_an_edit_broadcasts_changes_no_count() {
+    LocalNode::acme(async |node| {
+        let team = Team::new(node).await;
+        let parent = team.say("parent").await;
+        for (author, text) in [(&team.bob, "own"), (&team.ann, "@bob")] {
+            let ts = team.reply(author, &parent, text).await;
+            team.call(author, "chat.update", json!({ "ts": ts, "reply_broadcast": true })).await;
+            team.settle().await;
+            assert_eq!(counts(&team).await, [1, 0], "{text}");
+        }
+        let later = team.say("later").await;
+        assert_eq!(counts(&team).await, [2, 0]);
+        team.delete(&later).await;
+        assert_eq!(counts(&team).await, [1, 0]);
+    });
+}
+
+#[test]
 fn one_call_marks_500_conversations() {
     LocalNode::acme(async |node| {
         let [ann, bob] = node.people(["ann", "bob"]).await;
