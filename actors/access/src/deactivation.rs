@@ -135,7 +135,9 @@ async fn withdraw_all(context: &Context, workspace: &WorkspaceId, user: &UserId)
     Ok(revoked_us)
 }
 
-async fn cancel_timers(context: &Context, log: &LogId) -> Result<(), Refusal> {
+/// Cancels the scheduled messages and reminders in a user's log.
+#[cluster::boxed]
+pub async fn cancel_timers(context: &Context, log: &LogId) -> Result<(), Refusal> {
     remove_items(context, log, ItemKind::Scheduled, |_| true).await?;
     remove_items(context, log, ItemKind::Reminder, |_| true).await
 }

@@ -6,6 +6,7 @@
 use crate::install::{self, put_item};
 use crate::oauth::{OAUTH_TOKEN_SCOPE, OauthClient};
 use crate::upkeep;
+use actors_access::deactivation::cancel_timers;
 use actors_api::app_notices::APP_SCOPE_PREFIX;
 use actors_api::args::RequiredText;
 use actors_api::{ApiResult, Call};
@@ -61,6 +62,7 @@ pub async fn uninstall(call: &Call) -> ApiResult {
     if let Some(warning) = revoke_other_tokens(context, workspace, &client.bot, own).await? {
         call.warn("user_tokens_not_revoked", warning.to_owned());
     }
+    cancel_timers(context, &log).await?;
     revoke(context, Context::user(workspace, call.user()), own.clone()).await?;
     Ok(Object::new())
 }
@@ -83,8 +85,8 @@ pub async fn remove(
     end_access(context, workspace, bot).await
 }
 
-/// Removes an uninstalled app's bot from its channels, and revokes its bot and user tokens. It can be repeated, and
-/// returns a warning if user tokens may remain.
+/// Removes an uninstalled app's bot from its channels, revokes its bot and user tokens, and cancels what the bot has
+/// scheduled. It can be repeated, and returns a warning if user tokens may remain.
 #[cluster::boxed]
 pub async fn end_access(
     context: &Context,
@@ -92,7 +94,9 @@ pub async fn end_access(
     bot: &UserId,
 ) -> Result<Option<&'static str>, Refusal> {
     leave_channels(context, workspace, bot).await?;
-    revoke_other_tokens(context, workspace, bot, "").await
+    let warning = revoke_other_tokens(context, workspace, bot, "").await?;
+    cancel_timers(context, &Context::user(workspace, bot)).await?;
+    Ok(warning)
 }
 
 async fn leave_channels(context: &Context, workspace: &WorkspaceId, bot: &UserId) -> Result<(), Refusal> {
