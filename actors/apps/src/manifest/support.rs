@@ -2,6 +2,7 @@
 //! (`docs/reference/app-manifest.md`) come from these tables. Pure.
 
 use crate::event_scopes;
+use actors_model::scopes::{BOT_SCOPES, USER_SCOPES};
 use actors_slack::json::Object;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -91,6 +92,15 @@ const UNSENT_EVENTS: &[(&str, &str)] = &[
 ];
 const UNKNOWN_EVENT: &str = "Waggle does not know this event; check its spelling";
 
+/// The scopes that Waggle checks, besides the default ones.
+const FURTHER_SCOPES: &str = "\
+    admin.apps:read admin.apps:write admin.conversations:read admin.conversations:write admin.teams:read \
+    admin.teams:write admin.usergroups:read admin.usergroups:write admin.users:read admin.users:write assistant:write \
+    calls:read calls:write channels:write.invites channels:write.topic chat:write.public commands connections:write \
+    groups:write.invites groups:write.topic identify identity.basic im:write.topic incoming-webhook \
+    metadata.message:read mpim:write.topic";
+const UNKNOWN_SCOPE: &str = "none of Waggle's methods or events needs it; check its spelling";
+
 fn reason(table: &[(&str, &'static str)], name: &str) -> Option<&'static str> {
     let fits = |known: &str| known.strip_suffix('*').map_or(known == name, |start| name.starts_with(start));
     table.iter().find(|(names, _)| names.split(' ').any(fits)).map(|(_, reason)| *reason)
@@ -101,11 +111,26 @@ pub(crate) fn unsent_reason(event: &str) -> &'static str {
     reason(UNSENT_EVENTS, event).unwrap_or(UNKNOWN_EVENT)
 }
 
-/// Returns a warning for each key of a manifest that asks for something that Waggle will not do.
+/// Returns a warning for each key or scope of a manifest that asks for something that Waggle will not do.
 pub fn warnings(manifest: &Object) -> Vec<String> {
     let mut found = BTreeSet::new();
     examine("", manifest, &mut found);
+    let field = |key: &str| manifest.get(key).unwrap_or(&Value::Null);
+    let (scopes, features) = (&field("oauth_config")["scopes"], field("features"));
+    let named = ["bot", "user"].into_iter().filter_map(|kind| scopes[kind].as_array()).flatten();
+    for scope in named.filter_map(Value::as_str).map(str::trim).filter(|scope| !is_served_scope(scope)) {
+        found.insert(format!("the manifest's scope {} has no effect: {UNKNOWN_SCOPE}", scope.escape_debug()));
+    }
+    if features["agent_view"].is_object() && features["assistant_view"].is_object() {
+        found.insert(
+            "the manifest's features.assistant_view has no effect: agent_view replaces it".to_owned(),
+        );
+    }
     found.into_iter().take(WARNINGS_MAX).collect()
+}
+
+fn is_served_scope(scope: &str) -> bool {
+    BOT_SCOPES.iter().chain(USER_SCOPES).copied().chain(FURTHER_SCOPES.split(' ')).any(|known| known == scope)
 }
 
 fn examine(parent: &str, fields: &Object, found: &mut BTreeSet<String>) {
