@@ -1,4 +1,4 @@
-//! Notices: entries in a bot's log that point its app at something in a log that the bot does not follow.
+//! Notices: entries in a bot's log that point its app at something in another log.
 //!
 //! A notice holds only ids. The app's dispatcher reads the rest, and checks access, when it delivers the event.
 //! It is stored like an opened Home tab, with a type that is none of Slack's events, so an older build skips it.
@@ -32,6 +32,15 @@ pub enum Notice {
     Revocation {
         /// The user's id.
         user: String,
+    },
+    /// The entry's user has renamed an agent's thread in the entry's conversation.
+    Title {
+        /// The time of the thread's parent.
+        thread_us: Micros,
+        /// The seq of the event that stored the title.
+        seq: u64,
+        /// The time of the event that stored the previous title, or 0.
+        previous_us: Micros,
     },
 }
 

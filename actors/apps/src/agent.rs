@@ -9,19 +9,20 @@ use actors_api::assistant::{AgentThread, notify, view};
 use actors_api::{ApiResult, Call};
 use actors_context::Context;
 use actors_context::items::set_value;
+use actors_conversations::create_conversation::check_reachable;
 use actors_model::command::Operation;
 use actors_model::login::Login;
+use actors_model::message_text::ASSISTANT_PARENT_SUBTYPE;
 use actors_model::unread;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use actors_store::{LogId, MessageRange, StoreError};
 use proto::id::{ConversationId, UserId, WorkspaceId};
+use proto::refusal::Refusal;
 use proto::ts::{self, Micros};
 use proto::v1::{Content, ConversationKind, MessageRow, Origin};
 use serde_json::{Value, json};
 
-/// Slack's subtype of the parent of an assistant's thread.
-const PARENT_SUBTYPE: &str = "assistant_app_thread";
 /// The id of the item in a direct conversation that holds the context's id, as a JSON string or null.
 const CONTEXT_ITEM: &str = "agent_context";
 
@@ -100,14 +101,14 @@ impl OpenView {
         let newest = call.context.store.message_page(&call.log(&self.channel), 0, range).await?.pop();
         Ok(newest.filter(|row| {
             let origin = row.content.as_ref().and_then(|content| content.origin.as_ref());
-            origin.is_some_and(|origin| origin.subtype == PARENT_SUBTYPE)
+            origin.is_some_and(|origin| origin.subtype == ASSISTANT_PARENT_SUBTYPE)
                 && row.reply_users.iter().all(|other| other.user == self.bot.as_str())
         }))
     }
 
     /// Posts a parent in the user's name, so that it is not unread and the user follows its thread.
     async fn post_parent(&self, call: &Call) -> Result<Micros, Failure> {
-        let origin = Some(Origin { subtype: PARENT_SUBTYPE.to_owned(), user: String::new() });
+        let origin = Some(Origin { subtype: ASSISTANT_PARENT_SUBTYPE.to_owned(), user: String::new() });
         let content = Content { text: "New conversation".to_owned(), origin, ..Content::default() };
         let client_msg_id = unread::DEFERRED.to_owned();
         let post = Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id };
@@ -181,15 +182,19 @@ pub async fn change_context(call: &Call) -> ApiResult {
     Ok(Object::new())
 }
 
-/// Returns the views of the workspace's installed apps, each with its bot as `user_id`.
+/// Returns the views of the installed apps that the caller may write to, each with its bot as `user_id`.
 #[cluster::boxed]
 pub(crate) async fn offered(call: &Call) -> Result<Vec<Object>, Failure> {
     let mut agents = Vec::new();
     for (bot, declared) in view::all(&call.context, call.workspace()).await? {
-        match active_bot(call, &bot).await {
+        let (id, _) = match active_bot(call, &bot).await {
             Err(failure) if failure.code == "app_not_found" => continue,
             found => found?,
         };
+        match check_reachable(&call.context, &call.me.login, &[id]).await {
+            Err(Refusal::Named("user_not_visible")) => continue,
+            checked => checked?,
+        }
         let mut agent = json::object(json!(declared));
         agent.insert("user_id".into(), bot.into());
         agents.push(agent);
@@ -201,19 +206,22 @@ pub(crate) async fn offered(call: &Call) -> Result<Vec<Object>, Failure> {
 #[cluster::boxed]
 pub(crate) async fn adapt_message(
     context: &Context,
-    bot: &UserId,
+    bot: &Login,
     log: &LogId,
     events: &mut Vec<Object>,
 ) -> Result<(), StoreError> {
     // The user did not write the parent, so an app must not answer it.
-    events.retain(|event| event.get("subtype").is_none_or(|subtype| subtype != PARENT_SUBTYPE));
+    events.retain(|event| event.get("subtype").is_none_or(|subtype| subtype != ASSISTANT_PARENT_SUBTYPE));
     let Some(message) = events.first_mut() else { return Ok(()) };
-    let Some(declared) = view::read(context, &log.workspace, bot).await? else { return Ok(()) };
+    let Some(declared) = view::read(context, &log.workspace, &bot.user).await? else { return Ok(()) };
     if declared.is_assistant {
         // Bolt's `Assistant` ignores a message outside a thread, so such a message starts its own.
         let own = message.get("ts").cloned().unwrap_or_default();
         message.entry("thread_ts").or_insert(own);
-    } else if let Some(id) = stored_context(context, log).await? {
+    } else if let Some(id) = stored_context(context, log).await?
+        && let Ok(channel) = ConversationId::parse(&id)
+        && actors_access::visibility::visible(context, bot, channel).await?.is_some()
+    {
         message.insert("app_context".into(), app_context(&log.workspace, Some(&id)));
     }
     Ok(())

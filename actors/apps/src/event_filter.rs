@@ -2,7 +2,9 @@
 //! and builds their envelopes. Both transports deliver only what passes this filter.
 
 mod accounts;
+mod announced;
 mod messages;
+mod titles;
 
 use crate::outbox::Envelope;
 use crate::{event_scopes, home, interaction, shared_links};
@@ -19,6 +21,7 @@ use actors_slack::json::stored::StoredJson;
 use actors_slack::json::{Object, object};
 use actors_slack::rtm;
 use actors_store::{LogId, StoreError};
+use announced::Announced;
 use messages::Change;
 use proto::id::{ChannelId, ConversationId, WorkspaceId, mint};
 use proto::ts::Micros;
@@ -48,6 +51,7 @@ pub struct EventFilter {
     warned: BTreeSet<(String, String)>,
     /// The cached kinds of conversations that had events. Bounded by one connection's subscription limit.
     kinds: BTreeMap<ConversationId, ConversationKind>,
+    announced: Announced,
     is_uninstalled: bool,
 }
 
@@ -55,10 +59,19 @@ impl EventFilter {
     /// Loads the app's settings.
     pub async fn open(context: Context, login: Login) -> Result<Self, StoreError> {
         let is_uninstalled = is_uninstalled(&context, &Context::user(&login.workspace, &login.user)).await?;
-        let (app, warned, kinds) = Default::default();
+        let (app, warned, kinds, announced) = Default::default();
         let stored_json = StoredJson::Parsed;
-        let mut filter =
-            Self { stored_json, context, login, app, app_read_us: 0, warned, kinds, is_uninstalled };
+        let mut filter = Self {
+            stored_json,
+            context,
+            login,
+            app,
+            app_read_us: 0,
+            warned,
+            kinds,
+            announced,
+            is_uninstalled,
+        };
         filter.read_settings().await?;
         Ok(filter)
     }
@@ -155,6 +168,9 @@ impl EventFilter {
                 shared_links::noticed(&self.context, &self.login, &self.app.unfurl_domains, message).await
             }
             Some(Notice::Revocation { user }) => self.tokens_revoked_of(&user, event).await,
+            Some(Notice::Title { thread_us, seq, previous_us }) => {
+                self.title_changed(asked, event.us, thread_us, seq, previous_us).await
+            }
             _ => Ok(home::home_opened_event(asked, event.us)),
         }
     }
@@ -210,17 +226,17 @@ impl EventFilter {
         }
         let previous = previous.or(event_context.previous);
         if let Some(change) = Change::of(id, event, previous.as_deref()) {
-            if kind != "im" {
-                events.extend(self.app_mention(&change, &events[0]));
+            let mention = if kind == "im" { None } else { self.app_mention(&change, &events[0]) };
+            for found in [mention, self.link_shared(&change)].into_iter().flatten() {
+                events.extend(self.without_repeats(&change, found));
             }
-            events.extend(self.link_shared(&change));
             events.extend(self.metadata_event(&change).await?);
         }
         if kind == "im"
             && matches!(event.body, Some(Body::Posted(_)))
             && event.sender != self.login.user.as_str()
         {
-            crate::agent::adapt_message(&self.context, &self.login.user, &log, &mut events).await?;
+            crate::agent::adapt_message(&self.context, &self.login, &log, &mut events).await?;
         }
         events.extend(user_events::group_rename(&self.context, &self.login, id, event).await?);
         Ok(events)

@@ -119,9 +119,7 @@ pub async fn open_direct(
     for user in members.iter().filter(|user| *user != me) {
         check_addable(context, workspace, user).await?;
     }
-    if login.actor().may(InWorkspace::Explore).is_err() {
-        check_shared_conversations(context, login, others).await?;
-    }
+    check_reachable(context, login, others).await?;
     let kind = direct_kind(me, others);
     open(context, workspace, Some(me), NewConversation { channel, name: String::new(), kind, members }).await
 }
@@ -131,6 +129,14 @@ pub async fn open_direct(
 pub async fn check_addable(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<(), Refusal> {
     let actor = auth::actor(context, workspace, user).await.map_err(refusal)?;
     actor.ok_or(Refusal::Named("user_not_found"))?.may(InWorkspace::BeAdded)
+}
+
+/// Refuses with `user_not_visible` if the login is a guest who may not start a conversation with these users.
+pub async fn check_reachable(context: &Context, login: &Login, others: &[UserId]) -> Result<(), Refusal> {
+    if login.actor().may(InWorkspace::Explore).is_err() {
+        check_shared_conversations(context, login, others).await?;
+    }
+    Ok(())
 }
 
 /// Refuses unless each of these users shares a conversation with the guest.

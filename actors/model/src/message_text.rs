@@ -15,6 +15,8 @@ pub use reader::block_summary;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Slack's subtype of the parent of an assistant's thread. Its text is a placeholder that nobody wrote.
+pub const ASSISTANT_PARENT_SUBTYPE: &str = "assistant_app_thread";
 /// Maximum number of user groups that one message can mention. Further mentions are ignored.
 const GROUPS_MAX: usize = 10;
 /// Once this many parts were not found in a message's `text`, further parts are not looked for.

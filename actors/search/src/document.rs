@@ -2,7 +2,7 @@
 
 use crate::{stems, words};
 use actors_model::markup;
-use actors_model::message_text::MessageText;
+use actors_model::message_text::{ASSISTANT_PARENT_SUBTYPE, MessageText};
 use proto::id::ConversationId;
 use proto::ts::Micros;
 use proto::v1::{Content, MessageKind, MessageRow};
@@ -76,6 +76,9 @@ impl Document {
     pub fn of_message(channel: &ConversationId, row: &MessageRow) -> Option<Self> {
         let content =
             row.content.as_ref().filter(|content| !content.redacted && row.kind() == MessageKind::Plain)?;
+        if content.origin.as_ref().is_some_and(|origin| origin.subtype == ASSISTANT_PARENT_SUBTYPE) {
+            return None;
+        }
         let thread_us = if row.thread_us == 0 && row.reply_count > 0 { row.us } else { row.thread_us };
         let text = MessageText::of(content);
         let mut document = Self::of_parts(channel, row.us, &row.sender, &parts(&text, content));

@@ -29,6 +29,10 @@ fn an_assistant_gets_one_thread_until_the_user_writes_and_no_private_context() {
         assert_ne!(node.ok(&ann, OPEN, open).await["thread_ts"], ts);
         let alone = node.post(&ann, &direct, "alone").await;
         assert_eq!(next_event(&mut socket, "text", "alone").await["thread_ts"], alone);
+        for (query, total) in [("alone", 1), ("conversation", 0)] {
+            let found = node.ok(&ann, "search.messages", json!({ "query": query })).await;
+            assert_eq!(found["messages"]["total"], total, "{query}");
+        }
     });
 }
 
@@ -62,6 +66,8 @@ fn a_member_renames_and_stops_a_session() {
         node.ok(&ann, "agents.sessions.rename", place.with(json!({ "title": "Month" }))).await;
         let renamed = next_event(&mut socket, "type", "agent_session_title_changed").await;
         assert_fields(&renamed, json!({ "title": "Month", "previous_title": "Week", "user": ann.id }));
+        let bots_log = node.events(&Context::user(&bot.ids().0, &bot.ids().1)).await;
+        assert!(["Month", "Week"].iter().all(|title| !format!("{bots_log:?}").contains(title)));
         let start = json!({ "channel": tea, "thread_ts": ts, "markdown_text": "Monday" });
         let stream = node.answer(&bot, "chat.startStream", start).await["ts"].take();
         node.ok(&ann, "client.agentStop", place).await;
@@ -94,5 +100,71 @@ fn a_bots_reply_has_blocks_for_an_update_and_stands_for_its_thread() {
         let thanks = json!({ "channel": tea, "user": ann.id, "thread_ts": reply["ts"], "text": "noted" });
         node.ok(&bot, "chat.postEphemeral", thanks).await;
         assert_eq!(rtm.find(|frame| frame["text"] == "noted").await["thread_ts"], ts);
+    });
+}
+
+#[test]
+fn a_message_has_no_context_that_has_become_private() {
+    LocalNode::acme(async |node| {
+        let AppScene { ann, bot, token, .. } = scene(node, "agent_view").await;
+        let (mut socket, direct) = (node.app(&token).await, node.direct(&ann, &bot.id).await);
+        let plans = node.channel(&ann, "plans").await;
+        node.ok(&ann, "client.agentContext", json!({ "channel_id": direct, "context_channel_id": plans }))
+            .await;
+        node.post(&ann, &direct, "one").await;
+        assert_eq!(
+            next_event(&mut socket, "text", "one").await["app_context"]["entities"][0]["value"],
+            plans
+        );
+        node.operate("channel.make_private", json!({ "channel": plans })).await;
+        node.post(&ann, &direct, "two").await;
+        assert_eq!(next_event(&mut socket, "text", "two").await.get("app_context"), None);
+    });
+}
+
+#[test]
+fn a_guest_is_offered_only_a_reachable_agent_and_renames_only_where_they_may_reply() {
+    LocalNode::acme(async |node| {
+        let AppScene { ann, bot, tea, .. } = scene(node, "agent_view").await;
+        let guest = node.member("acme", "guest", json!({ "guest": true })).await;
+        let offered = async || node.ok(&guest, "client.appCommands", json!({})).await["agents"].array().len();
+        assert_eq!(offered().await, 0);
+        node.invite(&ann, &tea, &guest.id).await;
+        node.until("the guest is offered the agent", async || offered().await == 1).await;
+        let ts = node.post(&ann, &tea, "hi").await;
+        let title = json!({ "channel_id": tea, "thread_ts": ts, "title": "Tea" });
+        node.ok(&bot, "agents.sessions.rename", title.clone()).await;
+        node.operate("channel.posting", json!({ "channel": tea, "mode": "admins" })).await;
+        node.refuses(&guest, "agents.sessions.rename", title, "restricted_action_read_only_channel").await;
+    });
+}
+
+#[test]
+fn a_removed_agent_leaves_no_working_session_or_scheduled_message() {
+    LocalNode::acme(async |node| {
+        let AppScene { ann, bot, tea, .. } = scene(node, "agent_view").await;
+        let direct = node.direct(&ann, &bot.id).await;
+        let post_at = node.context.host.now_us() / 1_000_000 + 3600;
+        node.ok(&bot, "chat.scheduleMessage", json!({ "channel": direct, "text": "x", "post_at": post_at }))
+            .await;
+        for channel in [&tea, &direct] {
+            let ts = node.post(&ann, channel, "hi").await;
+            let start = json!({ "channel": channel, "thread_ts": ts, "markdown_text": "so" });
+            node.answer(&bot, "chat.startStream", start).await;
+            let args = json!({ "channel": channel, "threads": ts });
+            let parts =
+                async || node.ok(&ann, "client.agentThreads", args.clone()).await["threads"][&ts].take();
+            assert_eq!(parts().await[0]["status"], "processing");
+            if *channel == tea {
+                node.ok(&ann, "conversations.kick", json!({ "channel": tea, "user": bot.id })).await;
+            } else {
+                node.operate("app.remove", json!({ "user": "deployer" })).await;
+            }
+            assert_eq!(parts().await[0]["status"], "active");
+            node.ok(&ann, "client.agentStop", json!({ "channel_id": channel, "thread_ts": ts })).await;
+            assert_eq!(parts().await, json!([]));
+        }
+        let log = Context::user(&bot.ids().0, &bot.ids().1);
+        assert!(node.context.all_items(&log, proto::v1::ItemKind::Scheduled).await.unwrap().is_empty());
     });
 }

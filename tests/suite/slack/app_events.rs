@@ -248,3 +248,32 @@ fn the_manifests_reference_is_up_to_date() {
     }
     assert_eq!(text, page, "rerun this test with WAGGLE_TABLE=write");
 }
+
+#[test]
+fn a_replay_announces_an_edited_messages_mention_and_link_once() {
+    LocalNode::acme(async |node| {
+        let AppScene { ann, bot, tea, .. } =
+            AppScene::invited(node, manifest(&["app_mention", "link_shared"])).await;
+        let text = format!("<@{}> {LINK}", bot.id);
+        for first in [text.as_str(), "nothing yet"] {
+            let ts = node.post(&ann, &tea, first).await;
+            edit(node, &ann, &tea, &ts, &format!("{text} now")).await;
+        }
+        let events = json!(replay(node, &ann.workspace, &bot.id, &[tea]).await);
+        assert_eq!(column(&events, "type"), ["app_mention", "link_shared", "app_mention", "link_shared"]);
+    });
+}
+
+#[test]
+fn a_manifest_is_warned_of_unserved_scopes_and_a_second_view() {
+    let served: Vec<_> = actors::methods::METHODS.iter().flat_map(|method| method.scopes).collect();
+    let manifest = json!({
+        "features": { "agent_view": {}, "assistant_view": {} },
+        "oauth_config": { "scopes": { "bot": ["canvases:write", "chat:wirte"], "user": served } },
+    });
+    let warnings = actors_apps::manifest::support::warnings(manifest.as_object().unwrap());
+    assert_eq!(warnings.len(), 3, "{warnings:?}");
+    for (warning, part) in warnings.iter().zip(["assistant_view", "canvases:write", "chat:wirte"]) {
+        assert!(warning.contains(part), "{warning}");
+    }
+}

@@ -93,6 +93,7 @@ fn deletion_expiry_and_erasure_remove_every_version_of_the_state() {
         let (ts, reply) = &threads[0];
         node.ok(&ann, "chat.delete", json!({ "channel": channel, "ts": ts })).await;
         set(reply["ts"].str(), "late assam").await;
+        set(ts, "later assam").await;
         assert_eq!(left().await, [0, 6, 6, 6], "the other threads keep two items and four events");
 
         node.operate("user.erase", json!({ "user": "ann", "confirm": "ann", "messages": true })).await;

@@ -2,18 +2,20 @@
 
 use super::thread::{AgentThread, Look, Part, Session, SessionStatus, StoredPart};
 use super::{Identity, Place, look, notify, require_bot, view};
+use crate::app_notices::Notice;
 use crate::args::RequiredText;
-use crate::{ApiResult, Call};
+use crate::{ApiResult, Call, access};
 use actors_context::Context;
 use actors_context::app_registry::app_settings;
-use actors_context::items::set_value;
+use actors_context::items::{keep, set_value};
 use actors_model::command::{Command, Operation};
+use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use actors_store::{MessageRange, message_pages};
 use proto::id::{ConversationId, UserId};
 use proto::ts::{self, Micros};
-use proto::v1::{Content, ThreadStep};
+use proto::v1::{Content, ItemKind, ThreadStep};
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -52,15 +54,17 @@ impl SessionStatus {
 #[derive(Default)]
 struct Sessions {
     title: String,
+    /// The time at which the title was set, or 0.
+    title_us: Micros,
     by_bot: BTreeMap<UserId, Session>,
 }
 
 impl Sessions {
     async fn read(call: &Call, thread: &AgentThread) -> Result<Self, Failure> {
         let mut all = Self::default();
-        for StoredPart { part, user, .. } in thread.parts(call).await? {
+        for StoredPart { part, user, us } in thread.parts(call).await? {
             match (part, UserId::parse(&user)) {
-                (Part::Title { title }, _) => all.title = title,
+                (Part::Title { title }, _) => (all.title, all.title_us) = (title, us),
                 (Part::Session(session), Ok(bot)) => _ = all.by_bot.insert(bot, session),
                 _ => {}
             }
@@ -101,7 +105,7 @@ pub async fn set_status(call: &Call) -> ApiResult {
     Ok(json::object(json!({ "status": overall, "agent_status": status, "title": sessions.title })))
 }
 
-/// `agents.sessions.rename`: any member may call it. The thread's agents are told of a person's change.
+/// `agents.sessions.rename`: whoever may reply can call it. The thread's agents are told of a person's change.
 pub async fn rename(call: &Call) -> ApiResult {
     let args = Rename::parse(&call.args);
     let title = checked_title(args.title.get()?)?;
@@ -113,35 +117,33 @@ pub async fn rename(call: &Call) -> ApiResult {
     if !call.is_bot() && sessions.by_bot.is_empty() && sessions.title.is_empty() {
         return Err(Failure::named("session_not_found"));
     }
-    thread.put(call, Part::Title { title: title.clone() }).await?;
-    let mut event = json!({
-        "type": "agent_session_title_changed",
-        "channel": thread.channel.as_str(),
-        "thread_ts": ts::format(thread.us),
-        "user": call.user().as_str(),
-        "team_id": call.workspace().as_str(),
-        "title": title,
-    });
-    if !sessions.title.is_empty() {
-        event["previous_title"] = sessions.title.into();
-    }
+    let conversation = access::channel(call, thread.channel.as_str()).await?;
+    access::check_post(call, &conversation, true, &Content::default()).await?;
+    let (id, setting) = thread.item(call, &Part::Title { title: title.clone() });
+    let command = Command::by(call.user(), keep(id, setting, PutCondition::Either));
+    let seq = call.execute(call.log(&thread.channel), command).await?.seq;
+    let notice = json!(Notice::Title { thread_us: thread.us, seq, previous_us: sessions.title_us });
     for bot in sessions.by_bot.keys() {
         if !call.is_bot() && is_member(call, &thread, bot).await? {
-            notify(call, bot, &thread.channel, &event, String::new()).await?;
+            notify(call, bot, &thread.channel, &notice, String::new()).await?;
         }
     }
     Ok(json::object(json!({ "title": title })))
 }
 
 /// `client.agentStop`: closes the streams of the thread's working agents, and tells them. They change their status.
+/// The session of an agent that no longer can is removed.
 pub async fn stop(call: &Call) -> ApiResult {
     let args = Place::parse(&call.args);
     let thread = named_thread(call, &args).await?;
     for (bot, session) in Sessions::read(call, &thread).await?.by_bot {
-        if session.status == SessionStatus::Processing
-            && session.can_stop
-            && is_member(call, &thread, &bot).await?
-        {
+        if thread.has_lost(call, bot.as_str()).await? {
+            if is_member(call, &thread, &bot).await? {
+                close_streams(call, &thread, &bot).await?;
+            }
+            let log = call.log(&thread.channel);
+            call.context.remove_item(&log, ItemKind::Preference, thread.session_id(&bot)).await?;
+        } else if session.status == SessionStatus::Processing && session.can_stop {
             let streams = close_streams(call, &thread, &bot).await?;
             let event = json!({
                 "type": STOPPED_EVENT,

@@ -6,15 +6,16 @@
 
 use super::INVALID_THREAD;
 use super::view::Prompt;
+use crate::app_home::active_bot;
 use crate::items::put_timed;
 use crate::{Call, access};
 use actors_context::items::value_of;
 use actors_slack::failure::Failure;
 use actors_store::{MessageRange, READ_ROWS_MAX, message_pages};
-use proto::id::ConversationId;
+use proto::id::{ConversationId, UserId};
 use proto::ts::{self, Micros};
 use proto::v1::item_row::What;
-use proto::v1::{ItemKind, MessageKind, Preference};
+use proto::v1::{ItemKind, Preference};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -103,21 +104,26 @@ impl AgentThread {
         let channel = access::writable_conversation(call, channel).await?.id;
         let Some(us) = us else { return Ok(Self { channel, us: 0 }) };
         let row = call.context.store.message(&call.log(&channel), us).await?;
-        let row = row
-            .filter(|row| row.kind() != MessageKind::Tombstone)
-            .ok_or_else(|| Failure::named(INVALID_THREAD))?;
+        // A thread goes on after its parent is deleted. The conversation's owner then ignores its parts.
+        let row = row.ok_or_else(|| Failure::named(INVALID_THREAD))?;
         Ok(Self { channel, us: if row.thread_us == 0 { us } else { row.thread_us } })
     }
 
     /// Stores a part in the caller's name.
     #[cluster::boxed]
     pub(super) async fn put(&self, call: &Call, part: Part) -> Result<(), Failure> {
+        let (id, setting) = self.item(call, &part);
+        put_timed(call, call.log(&self.channel), id, setting).await?;
+        Ok(())
+    }
+
+    /// Returns the id and the value with which the caller stores a part.
+    pub(super) fn item(&self, call: &Call, part: &Part) -> (String, What) {
         let id = match part {
             Part::Prompts { .. } => format!("{}:prompts", self.us),
             Part::Status { .. } => format!("{}:status", self.us),
             Part::Title { .. } => format!("{}:title", self.us),
-            // Sessions sort last, so that a limited read has the other parts.
-            Part::Session(_) => format!("{}:with:{}", self.us, call.user()),
+            Part::Session(_) => self.session_id(call.user()),
         };
         let mut frame = json!(part);
         if self.us != 0 {
@@ -125,9 +131,22 @@ impl AgentThread {
         }
         frame["channel_id"] = self.channel.as_str().into();
         frame[if call.is_bot() { "bot_user_id" } else { "user_id" }] = call.user().as_str().into();
-        let setting = What::Preference(Preference { value: frame.to_string() });
-        put_timed(call, call.log(&self.channel), id, setting).await?;
-        Ok(())
+        (id, What::Preference(Preference { value: frame.to_string() }))
+    }
+
+    /// Returns the id of a bot's session. Sessions sort last, so that a limited read has the other parts.
+    pub(super) fn session_id(&self, bot: &UserId) -> String {
+        format!("{}:with:{bot}", self.us)
+    }
+
+    /// Returns whether a bot can no longer change its session: it has left, or is deactivated or uninstalled.
+    #[cluster::boxed]
+    pub(super) async fn has_lost(&self, call: &Call, bot: &str) -> Result<bool, Failure> {
+        let bot = match active_bot(call, bot).await {
+            Err(failure) if failure.code == "app_not_found" => return Ok(true),
+            found => found?.0,
+        };
+        Ok(call.context.store.member(&call.log(&self.channel), &bot).await?.is_none())
     }
 
     /// Reads the parts as they are now. A status that has ended is omitted.
@@ -149,7 +168,7 @@ impl AgentThread {
             }
             if let Part::Session(session) = &mut part
                 && session.status == SessionStatus::Processing
-                && session.expires <= now
+                && (session.expires <= now || self.has_lost(call, &user).await?)
             {
                 session.status = SessionStatus::Active;
             }

@@ -2,7 +2,7 @@
 //! `message_metadata_*`.
 //!
 //! The log keeps no replaced version of a message. A live edit comes with it, and announces only what it adds. A
-//! replayed edit announces everything, because the app may never have seen an earlier version.
+//! replayed edit announces everything that the filter does not remember having announced.
 
 use super::EventFilter;
 use crate::shared_links;
@@ -75,6 +75,12 @@ fn with_metadata(content: Option<&Content>) -> Option<(&Content, String)> {
 }
 
 impl EventFilter {
+    /// Returns a change's `app_mention` or `link_shared` without what the app is known to have received.
+    pub(super) fn without_repeats(&mut self, change: &Change<'_>, mut event: Object) -> Option<Object> {
+        let message = (change.channel, change.outline.us);
+        self.announced.record(message, change.event.seq, change.before.is_some(), &mut event).then_some(event)
+    }
+
     /// Builds `app_mention` from a `message` event, if another user's change mentions the bot.
     pub(super) fn app_mention(&self, change: &Change<'_>, message: &Object) -> Option<Object> {
         let bot = &self.login.user;
@@ -157,31 +163,41 @@ impl EventFilter {
         Ok(Some(event))
     }
 
-    /// Finds a deleted message's author and thread in its redacted post, by binary search below the seq `end`. If
+    /// Finds a deleted message's author and thread in its redacted post, which is below the seq `end`. If
     /// retention has removed the post, only the timestamp is known.
     pub(super) async fn deleted_message(
         &self,
         log: &LogId,
         us: Micros,
-        mut end: u64,
+        end: u64,
     ) -> Result<MessageRow, StoreError> {
         let mut row = MessageRow { us, kind: MessageKind::Plain.into(), ..MessageRow::default() };
+        if let Some(found) = self.event_at(log, us, end).await? {
+            if let Some(Body::Posted(posted)) = found.body {
+                (row.thread_us, row.reply_broadcast) = (posted.thread_us, posted.reply_broadcast);
+                row.client_msg_id = posted.client_msg_id;
+            }
+            row.sender = found.sender;
+        }
+        Ok(row)
+    }
+
+    /// Finds the event with this time, by binary search below the seq `end`.
+    pub(super) async fn event_at(
+        &self,
+        log: &LogId,
+        us: Micros,
+        mut end: u64,
+    ) -> Result<Option<Event>, StoreError> {
         let mut start = 0_u64;
         while start + 1 < end {
             let middle = start.midpoint(end);
             match self.context.store.log(log, middle - 1, 1).await?.events.pop() {
-                Some(found) if found.us == us => {
-                    if let Some(Body::Posted(posted)) = found.body {
-                        (row.thread_us, row.reply_broadcast) = (posted.thread_us, posted.reply_broadcast);
-                        row.client_msg_id = posted.client_msg_id;
-                    }
-                    row.sender = found.sender;
-                    break;
-                }
+                Some(found) if found.us == us => return Ok(Some(found)),
                 Some(found) if found.seq == middle && found.us > us => end = middle,
                 _ => start = middle,
             }
         }
-        Ok(row)
+        Ok(None)
     }
 }

@@ -1,0 +1,51 @@
+//! Remembers the mentions and links that an app was told of, so that a replayed edit does not repeat them. Pure.
+
+use actors_slack::json::Object;
+use proto::id::ConversationId;
+use proto::ts::Micros;
+use serde_json::Value;
+use std::collections::{BTreeMap, VecDeque};
+
+/// Maximum number of mentions and links that are remembered for one app.
+const REMEMBERED_MAX: usize = 4096;
+
+#[derive(Default)]
+pub(super) struct Announced {
+    /// The seq of the first announcement, by a hash of the message and of the link, if it is one.
+    seqs: BTreeMap<u64, u64>,
+    /// The keys of `seqs`, oldest first.
+    order: VecDeque<u64>,
+}
+
+impl Announced {
+    /// Records the `app_mention` or `link_shared` that the log event `seq` causes for a message. Unless `is_exact`,
+    /// it removes what an earlier log event has announced. Returns whether anything is left to send.
+    pub(super) fn record(
+        &mut self,
+        (channel, us): (&ConversationId, Micros),
+        seq: u64,
+        is_exact: bool,
+        event: &mut Object,
+    ) -> bool {
+        let mut is_new =
+            |link: &str| self.first_seq(&format!("{channel}/{us}/{link}"), seq) >= seq || is_exact;
+        let Some(Value::Array(links)) = event.get_mut("links") else { return is_new("") };
+        links.retain(|link| is_new(&link.to_string()));
+        !links.is_empty()
+    }
+
+    fn first_seq(&mut self, name: &str, seq: u64) -> u64 {
+        let key = xxhash_rust::xxh3::xxh3_64(name.as_bytes());
+        if let Some(first) = self.seqs.get(&key) {
+            return *first;
+        }
+        if self.order.len() == REMEMBERED_MAX
+            && let Some(oldest) = self.order.pop_front()
+        {
+            self.seqs.remove(&oldest);
+        }
+        self.order.push_back(key);
+        self.seqs.insert(key, seq);
+        seq
+    }
+}
