@@ -77,6 +77,15 @@ test("the manual's agent follows the open channel, keeps conversations and answe
   await say(page, "just three words");
   await expect(page.getByRole("complementary", { name: "Thread" })).toContainText("That has 3 words.");
   await inspect(page, "agent-direct");
+
+  await on.api(ada, "chat.delete", { channel, ts });
+  await openPane(page);
+  await expect(pane).toContainText("How can I help?");
+  await pane.getByRole("textbox").fill("R&D <b>");
+  await pane.getByRole("textbox").press("Enter");
+  await expect(button(pane, "R&D <b>")).toBeVisible();
+  await button(pane, "Earlier conversations").click();
+  await expect(pane.getByRole("listitem")).toHaveText([/R&D <b>/, /just three words/, /How long is this question/]);
 });
 
 test("on a phone, a guest starts, stops and renames an agent's session", async ({ visit }) => {

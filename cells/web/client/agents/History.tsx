@@ -28,18 +28,19 @@ interface Page {
 
 /** Returns the first thing that was asked in a thread, which stands in for a title. */
 async function firstText(channel: string, parent: Message): Promise<string> {
-  if (!parent.isAgentStart) return parent.text;
+  if (parent.kind === "plain" && !parent.isAgentStart) return parent.text;
   const { messages } = await api<Page>("conversations.replies", { channel, ts: toTs(parent.us), limit: 5 });
   return messages.slice(1).find(({ user }) => user === myId())?.text ?? "";
 }
 
+function isConversation({ kind, threadUs, isAgentStart, replies }: Message): boolean {
+  if (isAgentStart) return replies?.users.includes(myId()) ?? false;
+  return kind === "tombstone" || (kind === "plain" && !threadUs);
+}
+
 async function load(channel: string, cursor: string): Promise<Listing<Entry>> {
   const page = await api<Page>("conversations.history", { channel, cursor: cursor || undefined, limit: PAGE_THREADS });
-  const parents = page.messages
-    .map(fromSlack)
-    .filter(
-      (one) => one.kind === "plain" && !one.threadUs && (!one.isAgentStart || one.replies?.users.includes(myId())),
-    );
+  const parents = page.messages.map(fromSlack).filter(isConversation);
   const parts = await loadParts(
     channel,
     parents.map(({ us }) => us),

@@ -3,6 +3,7 @@
 import { signal } from "@preact/signals";
 import { useLayoutEffect, useState } from "preact/hooks";
 import { object, string } from "../blocks/json";
+import { unescaped } from "../text/markup";
 import { type Agent, offers, type Prompt } from "./apps";
 import { client } from "./connection";
 import { api, myId } from "./http";
@@ -44,8 +45,9 @@ export function showAgent(place?: AgentPlace): void {
 
 export const agents = (): Agent[] => offers.value.agents ?? [];
 export const agentOf = (bot?: string): Agent | undefined => agents().find(({ user_id }) => user_id === bot);
-export const titleOf = (parts: Part[] = []): string | undefined =>
-  parts.find(({ type }) => type === "ai_assistant_title")?.title;
+/** Apps copy a title from a message's text, which is escaped. */
+export const titleOf = (parts: Part[] = []): string =>
+  unescaped(parts.find(({ type }) => type === "ai_assistant_title")?.title ?? "");
 
 /** Returns the parts of these threads by timestamp. */
 export async function loadParts(channel: string, times: number[]): Promise<Record<string, Part[]>> {
@@ -74,11 +76,14 @@ export function useParts({ channel, threadUs }: Timeline): Part[] {
         );
     };
     const stops = [
-      client().on("event", (from, { itemKept, sender, us }) => {
-        const value =
-          from === channel &&
-          itemKept?.id?.startsWith(`${threadUs}:`) &&
-          string(object(itemKept.item?.preference).value);
+      client().on("event", (from, { itemKept, itemDropped, deleted, left, sender, us }) => {
+        if (from !== channel) return;
+        if (left) load();
+        if (Number(deleted?.targetUs) === threadUs) setParts([]);
+        const isDropped = ({ type, user }: Part): boolean =>
+          type === "ai_agent_session" && itemDropped?.id === `${threadUs}:with:${user}`;
+        if (itemDropped) setParts((known) => known.filter((part) => !isDropped(part)));
+        const value = itemKept?.id?.startsWith(`${threadUs}:`) && string(object(itemKept.item?.preference).value);
         if (value) add([{ ...JSON.parse(value), user: sender, us: Number(us) }]);
       }),
       client().on("state", (state) => state === "online" && load()),

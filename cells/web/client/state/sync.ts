@@ -37,7 +37,7 @@ import { applyToPreviews, linkedMessages } from "./previews";
 import { renewPush } from "./push";
 import { isPassing } from "./refresher";
 import { checkRegion, reloadThrough } from "./regions";
-import { ensureSettings, refreshSettings } from "./rights";
+import { ensureSettings, isGuest, refreshSettings } from "./rights";
 import { applyToScheduled, ensureScheduled } from "./scheduled";
 import { applyToThreads } from "./threads";
 import { applyToTimelines, forgetTimelines, timelines, timelinesOf } from "./timeline";
@@ -76,6 +76,8 @@ function conversationEvent(channel: string, event: LogEvent): void {
   applyToTimelines(channel, event);
   settlePending(channel, event);
   if (event.joined || event.left) outdateMembers(channel);
+  // A guest is offered only the agents with which they share a conversation.
+  if ((event.joined || event.left) && !event.past && isGuest.peek()) inBackground(refreshOffers());
   if (event.posted) {
     stoppedTyping(channel, event.sender ?? "");
     const message = fromEvent(event);
@@ -93,6 +95,7 @@ function userEvent(event: LogEvent): void {
   applyToScheduled(event);
   applyToPrefs(event);
   applyToThreads(event);
+  if ((joined || left) && isGuest.peek()) inBackground(refreshOffers());
   if (joined) {
     ensureConversation(joined.channel).isMember = true;
     inBackground(refreshConversation(joined.channel));
