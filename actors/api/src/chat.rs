@@ -13,7 +13,7 @@ use actors_access::moderation;
 use actors_context::Context;
 use actors_model::access::InConversation;
 use actors_model::command::{Command, CommandResult, Operation};
-use actors_model::conversation;
+use actors_model::conversation::{self, omitted};
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::{Object, message};
@@ -175,15 +175,13 @@ async fn show_ephemeral(
 pub async fn update(call: &Call) -> ApiResult {
     let args = Update::parse(&call.args);
     let has_text = args.parts.text.is_some() || args.parts.markdown_text.is_some();
-    edit(call, &args, |before| if has_text { Content { blocks: String::new(), ..before } } else { before })
-        .await
+    edit(call, &args, if has_text { omitted::BLOCKS } else { 0 }).await
 }
 
 /// Replaces a message, for an app's `replace_original`. Unlike [`update`], this retains no text, blocks or attachments.
 pub async fn replace(call: &Call) -> ApiResult {
     let args = Update::parse(&call.args);
-    let (text, blocks, attachments) = Default::default();
-    edit(call, &args, |before| Content { text, blocks, attachments, ..before }).await
+    edit(call, &args, omitted::TEXT | omitted::BLOCKS | omitted::ATTACHMENTS).await
 }
 
 /// Validates the message in the arguments without posting it. Returns false if there is none.
@@ -196,8 +194,8 @@ pub async fn has_message(call: &Call) -> Result<bool, Failure> {
     }
 }
 
-/// Edits a message. `retain` selects the parts of its content that remain unless the arguments replace them.
-async fn edit(call: &Call, args: &Update<'_>, retain: impl FnOnce(Content) -> Content) -> ApiResult {
+/// Edits a message. The `cleared` parts of its content become empty unless the arguments replace them.
+async fn edit(call: &Call, args: &Update<'_>, cleared: u32) -> ApiResult {
     let draft = Draft::read(call, &args.parts).await?;
     let (file_ids, broadcast_by_edit) = (args.file_ids.read()?, args.reply_broadcast.get()?);
     if draft.is_empty() && file_ids.is_empty() && !broadcast_by_edit {
@@ -207,9 +205,20 @@ async fn edit(call: &Call, args: &Update<'_>, retain: impl FnOnce(Content) -> Co
     // The stored message only supplies the omitted parts. The channel actor decides whether the caller may edit it.
     let before = call.context.store.message(&call.log(&channel), us).await?;
     let before = before.filter(|row| row.sender == call.user().as_str());
-    let content = draft.merge_over(call, before.and_then(|row| row.content).map(retain))?;
-    let files = attach::requested(call, &channel, file_ids).await?;
-    let content = Content { files, broadcast_by_edit, ..content };
+    if args.reply_broadcast.is_given()
+        && !broadcast_by_edit
+        && before.as_ref().is_some_and(|row| row.reply_broadcast)
+    {
+        call.advise("argument_ignored", "reply_broadcast=false does not undo a broadcast".to_owned());
+    }
+    let before = Box::new(before.and_then(|row| row.content).unwrap_or_default());
+    let mut content = Content::clone(&before);
+    omitted::copy(cleared, &Content::default(), &mut content);
+    content.omitted_parts = draft.omitted_parts(call, &content) & !cleared;
+    content = Content { broadcast_by_edit, ..draft.merge_over(call, Some(content))? };
+    content.files = attach::requested(call, &channel, file_ids).await?;
+    let named = attach::referenced_by_edit(call, &channel, Some(&*before), &content).await?;
+    content.files.extend(named);
     let done =
         execute_message_command(call, &channel, Operation::Edit { target_us: us, content }, String::new())
             .await?;

@@ -113,7 +113,7 @@ impl Counter<'_> {
         let mut total = Count { what: "files", count: 0, at_least: page.more };
         for id in &ids {
             let file = stored_metadata(context, workspace, id).await?.unwrap_or_default();
-            total.count += usize::from(is_only_in(context, workspace, &file, channel).await?);
+            total.count += usize::from(is_only_in(context, workspace, id, &file, channel).await?);
         }
         Ok(total)
     }

@@ -2,16 +2,17 @@
 
 use crate::{StepResult, Subject, Task, logs};
 use actors_channel::channel::load::all_pages;
-use actors_context::{Context, Pages};
+use actors_context::{Context, Pages, items};
 use actors_files::{BlobNames, access, content};
 use actors_files_contract::names::{FILES_FOLDER, UPLOADS_FOLDER};
 use actors_model::command::Operation;
-use actors_model::conversation::files::share_id;
+use actors_model::conversation::files::{parse_share_id, share_id};
+use actors_model::item_table::PutCondition;
 use actors_store::StoreError;
 use futures::FutureExt;
 use proto::id::{ConversationId, FileId, UserId, WorkspaceId};
 use proto::v1::item_row::What;
-use proto::v1::{ItemKind, KeptFile};
+use proto::v1::{FileRecord, ItemKind, KeptFile};
 
 fn channels(file: &KeptFile) -> Vec<ConversationId> {
     file.channels.iter().filter_map(|channel| ConversationId::parse(channel).ok()).collect()
@@ -37,10 +38,11 @@ pub(crate) async fn has_shared_any(
     Ok(false)
 }
 
-/// Returns whether a file was shared in this channel, and in no other conversation that exists.
+/// Returns whether a file was shared in this channel, in no other conversation that exists, and has no other use.
 pub(crate) async fn is_only_in(
     context: &Context,
     workspace: &WorkspaceId,
+    id: &FileId,
     file: &KeptFile,
     channel: &ConversationId,
 ) -> Result<bool, StoreError> {
@@ -53,10 +55,55 @@ pub(crate) async fn is_only_in(
             return Ok(false);
         }
     }
-    Ok(true)
+    Ok(!access::has_use_outside(context, workspace, id, channel).await?)
+}
+
+/// Returns the id of the record, in the log of a file's owner, that a channel showed the file when it was deleted. The
+/// `logs` step removes it, because it has the channel's id between colons.
+fn shown_id(channel: &ConversationId, id: &FileId) -> String {
+    format!("shown:{channel}:{id}")
 }
 
 impl Task<'_> {
+    /// Records which files a closed channel shows. Its messages are gone by the time that files are deleted.
+    pub(crate) async fn record_shown_files(&self, channel: &ConversationId) -> StepResult {
+        let Self { context, workspace, .. } = *self;
+        let log = Context::conversation(workspace, channel);
+        let mut pages =
+            Pages::new(|after| context.store.items(&log, ItemKind::SharedFile, after, logs::PAGE_ITEMS));
+        while let Some(rows) = pages.next_rows().await? {
+            let mut ids: Vec<FileId> =
+                rows.iter().filter_map(|(id, _)| FileId::parse(parse_share_id(id)?.0).ok()).collect();
+            ids.dedup();
+            let mut writes = Vec::new();
+            for id in ids {
+                writes.push(self.record_shown_file(channel, id).boxed());
+            }
+            logs::run_all(writes).await?;
+        }
+        Ok(())
+    }
+
+    /// An erased person's log takes no records. It needs none, because nobody can read their unshared files.
+    async fn is_erased(&self, owner: &UserId) -> Result<bool, StoreError> {
+        Ok(self.context.store.user(self.workspace, owner).await?.is_some_and(|row| row.erased))
+    }
+
+    async fn record_shown_file(&self, channel: &ConversationId, id: FileId) -> StepResult {
+        let Some(owner) = id.owner() else { return Ok(()) };
+        if access::stored_metadata(self.context, self.workspace, &id).await?.is_none()
+            || self.is_erased(&owner).await?
+        {
+            return Ok(());
+        }
+        let keep = items::keep(
+            shown_id(channel, &id),
+            What::FileRecord(FileRecord::default()),
+            PutCondition::Either,
+        );
+        logs::remove(self.context, &Context::user(self.workspace, &owner), keep).await
+    }
+
     /// Deletes those of a user's files that go with the subject.
     pub(crate) async fn delete_files_of(&self, owner: &UserId) -> StepResult {
         if matches!(self.subject, Subject::User { user, files, .. } if user != owner || !files) {
@@ -79,10 +126,14 @@ impl Task<'_> {
 
     async fn delete_file(&self, owner: &UserId, id: FileId, file: KeptFile) -> StepResult {
         let Self { context, workspace, .. } = *self;
-        if let Subject::Channel(channel) = self.subject
-            && !is_only_in(context, workspace, &file, channel).await?
-        {
-            return Ok(());
+        if let Subject::Channel(channel) = self.subject {
+            let log = Context::user(workspace, owner);
+            if !is_only_in(context, workspace, &id, &file, channel).await?
+                || (context.item(&log, ItemKind::FileRecord, &shown_id(channel, &id)).await?.is_none()
+                    && !self.is_erased(owner).await?)
+            {
+                return Ok(());
+            }
         }
         let store = context.files.store().ok_or("there are files, but this gateway has no file storage")?;
         let names = BlobNames::new(workspace, &id);

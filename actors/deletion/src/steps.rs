@@ -131,6 +131,7 @@ impl Task<'_> {
     /// Visits the next conversations. Returns whether more follow.
     async fn visit_conversations(&self, next: &mut Deletion) -> StepResult<bool> {
         if let Subject::Channel(channel) = self.subject {
+            self.record_shown_files(channel).boxed().await?;
             self.empty_conversation(channel).boxed().await?;
             next.visited += 1;
             return Ok(false);

@@ -77,9 +77,41 @@ pub async fn grant_to(
     reader: &UserId,
 ) -> Result<(), Refusal> {
     let Some(owner) = id.owner() else { return Ok(()) };
-    let keep =
-        items::keep(grant_id(&owner, id), What::FileRecord(FileRecord::default()), PutCondition::Either);
-    super::records::execute(context, &Context::user(workspace, reader), keep).await.map(drop)
+    // The copy in the owner's log records that someone has a grant, so it is written first.
+    for user in [&owner, reader] {
+        let keep =
+            items::keep(grant_id(&owner, id), What::FileRecord(FileRecord::default()), PutCondition::Either);
+        super::records::execute(context, &Context::user(workspace, user), keep).await?;
+    }
+    Ok(())
+}
+
+/// Returns whether a file has been granted to a user, or is scheduled for another conversation than this one.
+#[cluster::boxed]
+pub async fn has_use_outside(
+    context: &Context,
+    workspace: &WorkspaceId,
+    id: &FileId,
+    channel: &ConversationId,
+) -> Result<bool, StoreError> {
+    let Some(owner) = id.owner() else { return Ok(false) };
+    let log = Context::user(workspace, &owner);
+    if context.item(&log, ItemKind::FileRecord, &grant_id(&owner, id)).await?.is_some() {
+        return Ok(true);
+    }
+    Ok(scheduled_for(context, &log, id).await?.iter().any(|other| other != channel.as_str()))
+}
+
+/// Returns the conversations in which the scheduled messages of a user's log will share a file.
+#[cluster::boxed]
+pub async fn scheduled_for(context: &Context, log: &LogId, id: &FileId) -> Result<Vec<String>, StoreError> {
+    let rows = context.all_items(log, ItemKind::Scheduled).await?;
+    let channel = |(_, row): (String, ItemRow)| {
+        let Some(What::Scheduled(message)) = row.what else { return None };
+        let files = message.content?.files;
+        files.iter().any(|file| file.id == id.as_str()).then_some(message.channel)
+    };
+    Ok(rows.into_iter().filter_map(channel).collect())
 }
 
 /// Returns the id of a grant in the reader's log. The erasure of the owner finds their id between the colons.

@@ -9,6 +9,7 @@ mod deletion;
 pub mod files;
 mod import;
 mod message_cache;
+pub mod omitted;
 mod partial;
 mod review;
 pub mod stream;

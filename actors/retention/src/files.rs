@@ -77,6 +77,10 @@ async fn expire_in(context: &Context, log: &LogId, before_us: Micros) -> PassRes
             oldest_us = oldest_us.min(created_us);
             continue;
         }
+        if !access::scheduled_for(context, log, &file).await?.is_empty() {
+            oldest_us = oldest_us.min(before_us + SHOWN_CHECK_US);
+            continue;
+        }
         for channel in kept.channels.iter().filter_map(|channel| ConversationId::parse(channel).ok()) {
             if !access::sharing_messages(context, &log.workspace, &channel, &file).await?.is_empty() {
                 oldest_us = oldest_us.min(before_us + SHOWN_CHECK_US);

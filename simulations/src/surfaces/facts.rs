@@ -72,6 +72,8 @@ pub(super) struct Fold {
     /// The messages that were deleted or edited, by channel and time.
     pub(super) replaced_messages: BTreeSet<(String, Micros)>,
     pub(super) deleted_files: BTreeSet<String>,
+    /// The files of deleted messages. They stay with their owners when the channel is deleted.
+    pub(super) unshared_files: BTreeSet<String>,
     /// The events that have made each statement about a workspace true or false, in order.
     pub(super) effects: BTreeMap<(String, Statement), Vec<(bool, Origin)>>,
 }
@@ -175,6 +177,9 @@ impl Fold {
         match (&log.channel, &event.body) {
             (ChannelId::Workspace(workspace), Some(body)) => self.apply_to_workspace(workspace, body),
             (ChannelId::Conversation(channel), Some(body)) => {
+                if let Body::Deleted(deleted) = body {
+                    self.unshared_files.extend(deleted.files.iter().cloned());
+                }
                 self.apply_to_channel(channel.to_string(), event, body)
             }
             (_, Some(Body::TokenIssued(issued))) => _ = self.tokens.insert(issued.hash.clone()),

@@ -87,10 +87,12 @@ impl Markers {
         let is_erased = |user: &String| state.users.get(user).is_some_and(|user| user.is_erased);
         let is_deleted = |channel: &String| state.channels.get(channel).is_some_and(|found| found.is_deleted);
         let is_file_gone = |file: &String| fold.deleted_files.contains(file) || is_erased(&marker.author);
+        let is_unshared = marker.file.as_ref().is_some_and(|file| fold.unshared_files.contains(file));
         (state.deleted_workspaces.contains(&marker.workspace) && marker.subject != Subject::Public)
             || marker.file.as_ref().is_some_and(is_file_gone)
             || match self.subject(fold, number) {
                 Subject::Public | Subject::Workspace | Subject::Group => false,
+                Subject::Conversation(_) if is_unshared => false,
                 Subject::Note => is_erased(&marker.author),
                 Subject::Conversation(channel) | Subject::ChannelName(channel) => is_deleted(channel),
                 Subject::Message(channel, us) => {

@@ -1,6 +1,7 @@
 //! Exports and imports from the browser, and storage quotas.
 
 mod exports;
+mod file_links;
 mod imports;
 mod quotas;
 

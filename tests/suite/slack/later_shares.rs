@@ -32,6 +32,8 @@ fn a_message_shares_the_files_that_it_names_until_it_is_deleted() {
         let (c, file) = (node.private_channel(&ann, "tea").await, upload(node, &ann).await);
         node.invite(&ann, &c, &bob.id).await;
         let link = file["permalink"].str();
+        let path = &link[link.find("/files-pri/").unwrap()..];
+        let code = json!({ "type": "rich_text_preformatted", "elements": [{ "type": "link", "url": link }] });
         let button =
             json!({ "type": "button", "text": { "type": "plain_text", "text": "Go" }, "value": link });
         for (parts, is_shared) in [
@@ -45,6 +47,8 @@ fn a_message_shares_the_files_that_it_names_until_it_is_deleted() {
             ),
             (json!({ "attachments": [{ "blocks": image(&file) }] }), true),
             (json!({ "text": format!("`{link}`") }), false),
+            (json!({ "blocks": [{ "type": "rich_text", "elements": [code] }] }), false),
+            (json!({ "text": format!("https://other.example{path}") }), false),
             (json!({ "blocks": [{ "type": "actions", "elements": [button] }] }), false),
         ] {
             let posted = send(node, &ann, "chat.postMessage", &c, parts.clone()).await;
@@ -190,14 +194,18 @@ fn an_ephemeral_message_or_a_view_shares_with_one_user() {
 
 #[test]
 fn webhooks_and_streams_share_their_bots_files() {
-    LocalNode::acme(async |node| {
+    LocalNode::acme_with(LocalNode::unthrottled_config(), async |node| {
         let ((ann, c), bot) = (node.person_in("ann", "tea").await, node.bot("robo").await);
         node.invite(&ann, &c, &bot.id).await;
         let (new, elsewhere) = (upload(node, &bot).await, upload(node, &bot).await);
         let private = node.private_channel(&bot, "own").await;
         send(node, &bot, "chat.postMessage", &private, json!({ "blocks": image(&elsewhere) })).await;
+        let shown = upload(node, &bot).await;
+        let bob = node.person("bob").await;
+        node.invite(&ann, &c, &bob.id).await;
+        send(node, &bot, "chat.postEphemeral", &c, json!({ "user": bob.id, "blocks": image(&shown) })).await;
         let webhook = node.webhook("robo", &c).await;
-        for (file, is_shared) in [(&new, true), (&elsewhere, false)] {
+        for (file, is_shared) in [(&new, true), (&elsewhere, false), (&shown, false)] {
             assert_eq!(node.post_webhook(&webhook, json!({ "blocks": image(file) })).await.0, 200);
             assert_eq!(can_read(node, &ann, file).await, is_shared);
         }
@@ -206,5 +214,80 @@ fn webhooks_and_streams_share_their_bots_files() {
         let ts = send(node, &bot, "chat.startStream", &c, args).await["ts"].take();
         send(node, &bot, "chat.stopStream", &c, json!({ "ts": ts, "markdown_text": end })).await;
         assert!(can_read(node, &ann, &elsewhere).await);
+    });
+}
+
+#[test]
+fn an_edit_shares_neither_an_earlier_link_nor_the_file_of_a_preview() {
+    LocalNode::acme(async |node| {
+        let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
+        let (linked, previewed) = (upload(node, &ann).await, upload(node, &ann).await);
+        let (narrow, bot) = (node.scoped(&ann, &["chat:write"]).await, node.bot("robo").await);
+        node.invite(&ann, &c, &bot.id).await;
+        let text = format!("https://tea.example/1 {}", linked["permalink"].str());
+        let ts = send(node, &narrow, "chat.postMessage", &c, json!({ "text": text })).await["ts"].take();
+        let attachments =
+            json!([{ "from_url": "https://tea.example/1", "blocks": image(&previewed) }]).to_string();
+        let unfurl = Operation::Unfurl { target_us: proto::ts::parse(ts.str()).unwrap(), attachments };
+        let log = Context::conversation(&ann.ids().0, &ConversationId::parse(&c).unwrap());
+        node.context.execute(log, Command::by(&bot.ids().1, unfurl)).await.unwrap();
+        send(node, &ann, "chat.update", &c, json!({ "ts": ts, "text": format!("see {text}") })).await;
+        assert!(!can_read(node, &bob, &linked).await && !can_read(node, &bob, &previewed).await);
+    });
+}
+
+#[test]
+fn concurrent_updates_of_different_parts_both_remain() {
+    LocalNode::acme(async |node| {
+        let (ann, c) = node.person_in("ann", "tea").await;
+        let ts = node.post(&ann, &c, "old").await;
+        let metadata = json!({ "event_type": "made", "event_payload": { "id": 1 } });
+        let update = |args| send(node, &ann, "chat.update", &c, args);
+        join(update(json!({ "ts": ts, "text": "new" })), update(json!({ "ts": ts, "metadata": metadata })))
+            .await;
+        let history =
+            send(node, &ann, "conversations.history", &c, json!({ "include_all_metadata": true })).await;
+        assert_fields(&history["messages"][0], json!({ "text": "new", "metadata": metadata }));
+    });
+}
+
+#[test]
+fn an_update_warns_that_it_cannot_undo_a_broadcast() {
+    LocalNode::acme(async |node| {
+        let (ann, c) = node.person_in("ann", "tea").await;
+        let reply =
+            json!({ "text": "a", "thread_ts": node.post(&ann, &c, "well?").await, "reply_broadcast": true });
+        let ts = send(node, &ann, "chat.postMessage", &c, reply).await["ts"].take();
+        let update = json!({ "ts": ts, "text": "b", "reply_broadcast": false });
+        assert_eq!(send(node, &ann, "chat.update", &c, update).await["warning"], "argument_ignored");
+    });
+}
+
+#[test]
+fn a_deleted_channel_takes_only_the_files_that_it_alone_shows() {
+    LocalNode::acme_with(LocalNode::unthrottled_config(), async |node| {
+        actors_deletion::attach_file_storage(&node.context);
+        let (ann, bob, other) = node.pair_in(["ann", "bob"], "tea").await;
+        let (c, mut files) = (node.channel(&ann, "gone").await, Vec::new());
+        let post_at = node.context.host.now_us() / 1_000_000 + 3600;
+        for (method, channel, stays) in [
+            ("chat.update", &c, false),
+            ("chat.delete", &c, true),
+            ("chat.postEphemeral", &other, true),
+            ("chat.scheduleMessage", &other, true),
+        ] {
+            let file = upload(node, &ann).await;
+            let posted = send(node, &ann, "chat.postMessage", &c, json!({ "blocks": image(&file) })).await;
+            let args =
+                json!({ "ts": posted["ts"], "blocks": image(&file), "user": bob.id, "post_at": post_at });
+            send(node, &ann, method, channel, args).await;
+            files.push((method, file, stays));
+        }
+        node.operate("channel.delete", json!({ "channel": "gone", "confirm": "gone" })).await;
+        let list = async || node.operate("deletion.list", json!({})).await.to_string();
+        node.until("the deletion ends", async || !list().await.contains("running")).await;
+        for (method, file, stays) in files {
+            assert_eq!(can_read(node, &ann, &file).await, stays, "{method}");
+        }
     });
 }

@@ -36,7 +36,9 @@ fn bot_post_identifies_the_bot_and_may_override_its_name() {
         let disguised = node.ok(&bot, "chat.postMessage", args.clone()).await;
         assert_fields(&disguised["message"], json!({ "subtype": "bot_message", "username": "Santa" }));
         let modest = node.scoped(&bot, &["chat:write"]).await;
-        let ignored = node.ok(&modest, "chat.postMessage", args).await["message"].clone();
+        let answer = node.answer(&modest, "chat.postMessage", args).await;
+        assert_eq!(answer["warning"], "argument_ignored");
+        let ignored = &answer["message"];
         assert_eq!(ignored["text"], "ho");
         assert_eq!(["subtype", "username", "icons"].map(|name| ignored.get(name)), [None; 3]);
     });

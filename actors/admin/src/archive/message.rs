@@ -135,7 +135,7 @@ fn parse_content(message: &Value, config: &Config) -> Result<Content, &'static s
     };
     let icons = &message["icons"];
     let url = ["image_72", "image_64", "image_48", "image_36"].map(|size| url(&icons[size]));
-    Ok(Content {
+    let mut content = Content {
         text: text.to_owned(),
         blocks: part("blocks")?,
         attachments: part("attachments")?,
@@ -148,9 +148,16 @@ fn parse_content(message: &Value, config: &Config) -> Result<Content, &'static s
         literal: message["mrkdwn"] == false,
         me: message["subtype"] == "me_message",
         reminder: message["subtype"] == "reminder_add",
-        files: files(message).iter().take(FILES_MAX).map(|shared| file(shared, posted_us)).collect(),
         ..Content::default()
-    })
+    };
+    for shared in files(message).iter().take(FILES_MAX) {
+        let mut shown = file(shared, posted_us);
+        // Only Waggle's ids have an owner, and only its messages hold a file by naming it.
+        shown.referenced = proto::id::FileId::parse(&shown.id).is_ok_and(|id| id.owner().is_some())
+            && actors_model::conversation::files::is_named(&content, &shown.id);
+        content.files.push(shown);
+    }
+    Ok(content)
 }
 
 /// Converts a file reference. Archives hold only URLs, so the content stays at its original location.

@@ -4,6 +4,7 @@
 use super::link_names::{self, Linking};
 use crate::args::{Flag, Json};
 use crate::{Call, args};
+use actors_model::conversation::omitted;
 use actors_model::{login, markup};
 use actors_slack::blocks;
 use actors_slack::failure::Failure;
@@ -147,6 +148,21 @@ impl Draft {
         [&self.text, &self.blocks, &self.attachments, &self.metadata].iter().all(|part| part.is_none())
     }
 
+    /// Returns the [`omitted`] parts of an edit of this content.
+    pub(super) fn omitted_parts(&self, call: &Call, before: &Content) -> u32 {
+        let fallback = self.fallback_text(before, call.context.config.text_chars_max);
+        let identity = [&self.username, &self.icon_emoji, &self.icon_url];
+        let parts = [
+            (omitted::TEXT, self.text.is_none() && fallback.is_none()),
+            (omitted::BLOCKS, self.blocks.is_none()),
+            (omitted::ATTACHMENTS, self.attachments.is_none()),
+            (omitted::METADATA, self.metadata.is_none()),
+            (omitted::LITERAL, self.literal.is_none()),
+            (omitted::IDENTITY, identity.iter().all(|word| word.is_empty())),
+        ];
+        parts.into_iter().filter_map(|(part, is_omitted)| is_omitted.then_some(part)).sum()
+    }
+
     /// Returns the content of a streamed message before its first piece: only the author's identity.
     pub(super) fn author(call: &Call, args: &Appearance<'_>) -> Result<Content, Failure> {
         Self::empty(args).merge_over(call, None)
@@ -192,6 +208,9 @@ impl Draft {
             }
             (content.username, content.icon_emoji) = (self.username, self.icon_emoji);
             content.icon_url = self.icon_url;
+        } else if has_custom_identity {
+            let why = "username, icon_emoji and icon_url need a bot token with chat:write.customize";
+            call.advise("argument_ignored", why.to_owned());
         }
         Ok(content)
     }

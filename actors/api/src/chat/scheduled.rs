@@ -8,6 +8,7 @@ use crate::items::{ITEMS_MAX, ItemErrors, ItemPage};
 use crate::{ApiResult, Call, access, items, page};
 use actors_context::Context;
 use actors_conversations::create_conversation;
+use actors_model::conversation::files::is_named;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_slack::json;
@@ -98,7 +99,7 @@ pub async fn update(call: &Call) -> ApiResult {
     let id = args.id.get()?.to_owned();
     let row = ITEM_ERRORS.get(call, &user_log(call), ItemKind::Scheduled, &id).await?;
     let Some(What::Scheduled(mut message)) = row.what else { return Err(Failure::named(UNKNOWN)) };
-    let mut content = message.content.take().unwrap_or_default();
+    let mut content = message.content.clone().unwrap_or_default();
     if args.parts.text.is_some() {
         content.blocks.clear();
         content = Draft::read(call, &args.parts).await?.merge_over(call, Some(content))?;
@@ -114,8 +115,12 @@ pub async fn update(call: &Call) -> ApiResult {
             check_capacity(call, &conversation.id, message.post_at_us, Some(&id)).await?;
         }
     }
-    content.files.clear();
-    content.files = attach::referenced(call, &conversation.id, &content).await?;
+    let mut files = std::mem::take(&mut content.files);
+    files.retain(|file| is_named(&content, &file.id));
+    content.files = files;
+    let added =
+        attach::referenced_by_edit(call, &conversation.id, message.content.as_ref(), &content).await?;
+    content.files.extend(added);
     message.content = Some(content);
     store(call, id, message, PutCondition::Present).await?;
     Ok(Object::new())

@@ -6,16 +6,16 @@ use super::references;
 use crate::{Call, access, webhook};
 use actors_channel::file_shares;
 use actors_context::Context;
-use actors_files::access::{grant_to, stored_metadata};
+use actors_files::access::{grant_to, has_use_outside, stored_metadata};
 use actors_files::text;
 use actors_model::access::{Actor, InConversation, OnFile, OnMessage};
 use actors_model::command::Operation;
-use actors_model::conversation::files::{CONVERSATIONS_MAX, FILES_MAX};
+use actors_model::conversation::files::{CONVERSATIONS_MAX, FILES_MAX, is_named};
 use actors_model::conversation::stream;
 use actors_slack::failure::Failure;
 use proto::id::{ConversationId, FileId, UserId, WorkspaceId};
 use proto::ts::Micros;
-use proto::v1::{Content, File, Reach};
+use proto::v1::{Content, File, ItemKind, Reach};
 
 /// A token that may only post must not disclose its user's files.
 fn has_file_scope(call: &Call) -> bool {
@@ -32,9 +32,20 @@ async fn may_share(call: &Call, channel: &ConversationId, id: &FileId) -> Result
         return Ok(false);
     }
     let Some(kept) = stored_metadata(&call.context, call.workspace(), id).await? else { return Ok(false) };
+    if has_file_scope(call) {
+        return Ok(true);
+    }
     // A webhook is a credential for one conversation, so it cannot bring a file from another.
     let is_nowhere_else = kept.channels.iter().all(|other| other == channel.as_str());
-    Ok(has_file_scope(call) || (call.has(webhook::SCOPE) && is_nowhere_else))
+    Ok(call.has(webhook::SCOPE)
+        && is_nowhere_else
+        && !has_use_outside(&call.context, call.workspace(), id, channel).await?)
+}
+
+async fn is_browser_session(call: &Call) -> Result<bool, Failure> {
+    let (log, id) =
+        (Context::user(call.workspace(), call.user()), format!("session:{}", call.me.login.token_hash));
+    Ok(!call.is_bot() && call.context.item(&log, ItemKind::Credential, &id).await?.is_some())
 }
 
 /// Returns the files of a `file_ids` argument, without their metadata. Fails unless the caller may share them all.
@@ -66,11 +77,30 @@ pub(crate) async fn referenced(
     channel: &ConversationId,
     content: &Content,
 ) -> Result<Vec<File>, Failure> {
-    let mut ids = references::find(call.workspace(), content);
+    referenced_by_edit(call, channel, None, content).await
+}
+
+/// Like [`referenced`], without the files that the previous version named and did not share.
+#[cluster::boxed]
+pub(crate) async fn referenced_by_edit(
+    call: &Call,
+    channel: &ConversationId,
+    before: Option<&Content>,
+    content: &Content,
+) -> Result<Vec<File>, Failure> {
+    let mut ids = references::find(&call.context.config.public_url, call.workspace(), content);
     ids.retain(|id| content.files.iter().all(|file| file.id != id.as_str()));
     let mut files = Vec::new();
+    // The web client does not tell a person that a pasted link would share the file.
+    if ids.is_empty() || is_browser_session(call).await? {
+        return Ok(files);
+    }
     for id in ids {
-        if content.files.len() + files.len() >= FILES_MAX {
+        if before.is_some_and(|old| {
+            is_named(old, id.as_str()) && old.files.iter().all(|file| file.id != id.as_str())
+        }) {
+            warn_not_shared(call, id.as_str(), "the message named it before this edit; use file_ids");
+        } else if content.files.len() + files.len() >= FILES_MAX {
             warn_not_shared(call, id.as_str(), &format!("a message has at most {FILES_MAX} files"));
         } else if may_share(call, channel, &id).await? {
             files.push(File { id: id.to_string(), referenced: true, ..File::default() });
@@ -83,8 +113,8 @@ pub(crate) async fn referenced(
     Ok(files)
 }
 
-/// Adds the files that a post or an edit shares to its content, and returns them for [`finish`]. An edit arrives with
-/// the result of [`requested`] as its files.
+/// Adds the files that a post or an edit shares to its content, and returns them for [`finish`]. An update arrives
+/// with the results of [`requested`] and [`referenced_by_edit`] as its files.
 #[cluster::boxed]
 pub(crate) async fn prepare(
     call: &Call,
@@ -99,10 +129,8 @@ pub(crate) async fn prepare(
             let before = before.filter(|row| row.sender == call.user().as_str()).and_then(|row| row.content);
             referenced(call, channel, &stream::extended(before.unwrap_or_default(), content)).await?
         }
-        Operation::Edit { content, .. } => {
-            let named = referenced(call, channel, content).await?;
-            [std::mem::take(&mut content.files), named].concat()
-        }
+        Operation::Edit { content, .. } if content.streamed => referenced(call, channel, content).await?,
+        Operation::Edit { content, .. } => std::mem::take(&mut content.files),
         _ => Vec::new(),
     };
     if wanted.is_empty() {
@@ -124,8 +152,8 @@ pub(crate) async fn prepare(
     Ok(files)
 }
 
-/// Refuses a sender who may not write this message, before any file lists the conversation. A file is deleted with the
-/// last conversation that it lists. The conversation's owner checks again.
+/// Refuses a sender who may not write this message, before any file lists the conversation. That list never shrinks.
+/// The conversation's owner checks again.
 async fn check_write(call: &Call, channel: &ConversationId, verb: &Operation) -> Result<(), Failure> {
     if call.reach == Reach::Anywhere {
         return Ok(());
@@ -185,7 +213,8 @@ pub async fn share_view(
     view: &str,
     reader: &UserId,
 ) -> Result<(), Failure> {
-    for id in references::find(workspace, &Content { blocks: view.to_owned(), ..Content::default() }) {
+    let content = Content { blocks: view.to_owned(), ..Content::default() };
+    for id in references::find(&context.config.public_url, workspace, &content) {
         if Actor::MEMBER.may_with_file(id.owner().as_ref() == Some(bot), OnFile::Share).is_ok()
             && stored_metadata(context, workspace, &id).await?.is_some()
         {

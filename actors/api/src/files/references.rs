@@ -13,9 +13,14 @@ const REFERENCES_MAX: usize = 100;
 
 /// Returns the files of this workspace that the content names, each once. Links count only once a stream has ended,
 /// because a piece can end inside a link or inside code.
-pub(super) fn find(workspace: &WorkspaceId, content: &Content) -> Vec<FileId> {
-    let mut finder = Finder { workspace, reads_links: !content.streaming, found: Vec::new() };
+pub(super) fn find(public_url: &str, workspace: &WorkspaceId, content: &Content) -> Vec<FileId> {
+    let mut finder = Finder { public_url, workspace, reads_links: !content.streaming, found: Vec::new() };
     finder.text(&content.text);
+    if !finder.found.is_empty() {
+        // The text may be derived from the blocks, without their formatting.
+        let blocks = serde_json::from_str::<Value>(&content.blocks).unwrap_or_default();
+        finder.found.retain(|id| !is_in_code(&blocks, id.as_str()));
+    }
     for json in [&content.blocks, &content.attachments] {
         if json.contains(URL_PATH) || json.contains("slack_file") {
             finder.value(&serde_json::from_str::<Value>(json).unwrap_or_default());
@@ -24,7 +29,21 @@ pub(super) fn find(workspace: &WorkspaceId, content: &Content) -> Vec<FileId> {
     finder.found
 }
 
+fn is_code(value: &Value) -> bool {
+    value["type"] == "rich_text_preformatted" || value["style"]["code"] == true
+}
+
+fn is_in_code(value: &Value, id: &str) -> bool {
+    match value {
+        _ if is_code(value) => value.to_string().contains(id),
+        Value::Array(items) => items.iter().any(|item| is_in_code(item, id)),
+        Value::Object(fields) => fields.values().any(|field| is_in_code(field, id)),
+        _ => false,
+    }
+}
+
 struct Finder<'a> {
+    public_url: &'a str,
     workspace: &'a WorkspaceId,
     reads_links: bool,
     found: Vec<FileId>,
@@ -36,10 +55,9 @@ impl Finder<'_> {
         self.found.extend(new);
     }
 
-    /// The host is not compared, because a cluster can have several names and can change them.
     fn file_at(&self, url: &str) -> Option<FileId> {
-        let (_, path) = url.split(['?', '#']).next()?.split_once(URL_PATH)?;
-        let (workspace, id) = BlobNames::parse(path.split('/').next()?)?;
+        let path = url.strip_prefix(self.public_url.trim_end_matches('/'))?.strip_prefix(URL_PATH)?;
+        let (workspace, id) = BlobNames::parse(path.split(['/', '?', '#']).next()?)?;
         (workspace == *self.workspace).then_some(id)
     }
 
@@ -55,7 +73,8 @@ impl Finder<'_> {
         match value {
             Value::String(text) => self.text(text),
             Value::Array(items) => items.iter().for_each(|item| self.value(item)),
-            _ if value["type"] == "rich_text_preformatted" || value["style"]["code"] == true => {}
+            // A link's preview was not written by the sender.
+            _ if is_code(value) || value["from_url"].is_string() => {}
             Value::Object(fields) => {
                 for (name, field) in fields {
                     match name.as_str() {

@@ -73,6 +73,26 @@ fn unshare(message: &MessageRow, file: &File) -> ViewWrite {
     ViewWrite::ItemGone { kind: ItemKind::SharedFile, id: share_id(&file.id, message.us) }
 }
 
+/// Returns whether a file's id occurs anywhere in the text, the blocks or the attachments.
+pub fn is_named(content: &Content, id: &str) -> bool {
+    [&content.text, &content.blocks, &content.attachments].iter().any(|part| part.contains(id))
+}
+
+/// Makes an imported message name the stored copy of a file instead of its original.
+fn replace_references(content: &mut Content, old: &File, new: &File) {
+    let [old_base, new_base] = [old, new].map(|file| {
+        let (base, _) = file.url.rsplit_once('/')?;
+        // Replacing these characters could damage the JSON of blocks.
+        (base.ends_with(&file.id) && !base.contains(['"', '\\'])).then_some(base)
+    });
+    for part in [&mut content.text, &mut content.blocks, &mut content.attachments] {
+        if let (Some(from), Some(to)) = (old_base, new_base) {
+            *part = part.replace(from, to);
+        }
+        *part = part.replace(&old.id, &new.id);
+    }
+}
+
 /// Adds files to an edited message, and removes the referenced ones that it no longer names. A file that the message
 /// already has keeps its copy, which may be newer than the sender's.
 pub(super) fn follow_edit(content: &mut Content, added: &[File]) -> Result<(), Refusal> {
@@ -85,8 +105,9 @@ pub(super) fn follow_edit(content: &mut Content, added: &[File]) -> Result<(), R
             None => content.files.push(file.clone()),
         }
     }
-    let parts = [&content.text, &content.blocks, &content.attachments];
-    content.files.retain(|file| !file.referenced || parts.iter().any(|part| part.contains(&file.id)));
+    let mut kept = std::mem::take(&mut content.files);
+    kept.retain(|file| !file.referenced || is_named(content, &file.id));
+    content.files = kept;
     if count(&content.files) > limit { Err(Refusal::Named("too_many_files")) } else { Ok(()) }
 }
 
@@ -131,6 +152,9 @@ impl Conversation {
             return Decision::Nothing(None);
         }
         let mut content = row.content.clone().unwrap_or_default();
+        if shown.referenced && new.id != shown.id {
+            replace_references(&mut content, shown, new);
+        }
         for shown in content.files.iter_mut().filter(|shown| shown.id == file) {
             shown.clone_from(new);
         }

@@ -88,9 +88,10 @@ impl Conversation {
 
     /// Combines the content of an edit with the parts of the message that an edit cannot replace.
     fn edited_content(&self, row: &v1::MessageRow, sent: &Content) -> Result<Content, Refusal> {
-        let mut content = sent.clone();
+        let mut content = Content { omitted_parts: 0, ..sent.clone() };
         content.broadcast_by_edit &= row.thread_us != 0 && !row.reply_broadcast;
         if let Some(before) = &row.content {
+            super::omitted::copy(sent.omitted_parts, before, &mut content);
             content.files.clone_from(&before.files);
             content.written_us = before.written_us;
             content.broadcast_by_edit |= before.broadcast_by_edit;

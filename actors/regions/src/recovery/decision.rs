@@ -242,6 +242,7 @@ fn live(content: Option<&Content>) -> Option<&Content> {
         written_us: _,
         broadcast_by_edit: _,
         literal: _,
+        omitted_parts: _,
     } = content?;
     content.filter(|_| !redacted)
 }

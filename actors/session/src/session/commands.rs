@@ -99,6 +99,7 @@ pub fn stamp_author(command: &mut Command, login: &Login) {
         content.origin = None;
         content.written_us = 0;
         content.broadcast_by_edit = false;
+        content.omitted_parts = 0;
         content.removed_previews.clear();
     }
 }
@@ -211,6 +212,7 @@ mod tests {
             reminder: true,
             written_us: 7,
             broadcast_by_edit: true,
+            omitted_parts: 1,
             old_name: "coffee".into(),
             origin: Some(v1::Origin { subtype: "bot_message".into(), user: "UBOSS".into() }),
             ..Content::default()
