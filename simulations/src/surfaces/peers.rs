@@ -46,7 +46,7 @@ const APP_FAILURE_ONE_IN: u64 = 20;
 /// Number of times that a step looks for an email or an interaction.
 const POLLS_MAX: usize = 20;
 
-/// The deliveries with an audience of their own: whoever sees the conversation, and nobody.
+/// The deliveries with an audience of their own: all who see the conversation, and nobody.
 pub(super) const SHARED_LINKS: &str = "the links of an app's event";
 pub(super) const DELETION: &str = "an app's event about a deleted message";
 

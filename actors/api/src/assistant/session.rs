@@ -105,7 +105,7 @@ pub async fn set_status(call: &Call) -> ApiResult {
     Ok(json::object(json!({ "status": overall, "agent_status": status, "title": sessions.title })))
 }
 
-/// `agents.sessions.rename`: whoever may reply can call it. The thread's agents are told of a person's change.
+/// `agents.sessions.rename`: anyone who may reply can call it. A change by a person notifies the agents.
 pub async fn rename(call: &Call) -> ApiResult {
     let args = Rename::parse(&call.args);
     let title = checked_title(args.title.get()?)?;
