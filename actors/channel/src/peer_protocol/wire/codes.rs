@@ -2,11 +2,12 @@
 //! str`.
 
 /// All codes, sorted. Obsolete codes stay in the list, because an owner that runs an older version may return them.
-pub const CODES: [&str; 56] = [
+pub const CODES: [&str; 58] = [
     "account_inactive",
     "already_archived",
     "already_reacted",
     "cant_archive_general",
+    "cant_broadcast_message",
     "cant_delete_message",
     "cant_kick_from_general",
     "cant_leave_general",
@@ -55,6 +56,7 @@ pub const CODES: [&str; 56] = [
     "token_not_found",
     "too_long",
     "too_many_emoji",
+    "too_many_files",
     "user_disabled",
     "user_erased",
     "user_is_bot",
