@@ -140,16 +140,7 @@ impl ConversationFold {
             }
             Body::ItemKept(
                 kept @ ItemKept { item: Some(ItemRow { what: Some(What::SharedFile(_)), .. }), .. },
-            ) if event.sender.is_empty() => {
-                // The files of a message that is deleted later are unknown, and so are those that an edit removes.
-                let row = kept.id.split_once(':').and_then(|(_, us)| self.messages.get(&us.parse().ok()?));
-                let is_redacted =
-                    row.and_then(|row| row.content.as_ref()).is_some_and(|content| content.redacted);
-                let is_removed = row.is_some_and(|row| {
-                    self.edited.contains(&row.us) && super::items::files(row).all(|(id, _)| id != kept.id)
-                });
-                if is_redacted || is_removed { Ok(()) } else { self.items.update_share(event, kept) }
-            }
+            ) if event.sender.is_empty() => self.update_share(event, kept),
             // The removal of a thread's item has blanked the events that stored it.
             Body::ItemDropped(dropped) if thread_of(dropped.kind(), &dropped.id).is_some() => {
                 let is_stored = self.items.0.contains_key(&(dropped.kind(), dropped.id.clone()));
@@ -195,6 +186,16 @@ impl ConversationFold {
             }
             other => self.change(event, other),
         }
+    }
+
+    fn update_share(&mut self, event: &Event, kept: &ItemKept) -> Result<(), String> {
+        // The files of a message that is deleted later are unknown, and so are those that an edit removes.
+        let row = kept.id.split_once(':').and_then(|(_, us)| self.messages.get(&us.parse().ok()?));
+        let is_redacted = row.and_then(|row| row.content.as_ref()).is_some_and(|content| content.redacted);
+        let is_removed = row.is_some_and(|row| {
+            self.edited.contains(&row.us) && super::items::files(row).all(|(id, _)| id != kept.id)
+        });
+        if is_redacted || is_removed { Ok(()) } else { self.items.update_share(event, kept) }
     }
 
     fn post(&mut self, event: &Event, posted: &Posted) -> Result<(), String> {
