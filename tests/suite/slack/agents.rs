@@ -66,7 +66,7 @@ fn a_member_renames_and_stops_a_session() {
         node.ok(&ann, "agents.sessions.rename", place.with(json!({ "title": "Month" }))).await;
         let renamed = next_event(&mut socket, "type", "agent_session_title_changed").await;
         assert_fields(&renamed, json!({ "title": "Month", "previous_title": "Week", "user": ann.id }));
-        let bots_log = node.events(&Context::user(&bot.ids().0, &bot.ids().1)).await;
+        let bots_log = node.events(&Context::user(&ann.ids().0, &bot.id.parse().unwrap())).await;
         assert!(["Month", "Week"].iter().all(|title| !format!("{bots_log:?}").contains(title)));
         let start = json!({ "channel": tea, "thread_ts": ts, "markdown_text": "Monday" });
         let stream = node.answer(&bot, "chat.startStream", start).await["ts"].take();
@@ -164,7 +164,7 @@ fn a_removed_agent_leaves_no_working_session_or_scheduled_message() {
             node.ok(&ann, "client.agentStop", json!({ "channel_id": channel, "thread_ts": ts })).await;
             assert_eq!(parts().await, json!([]));
         }
-        let log = Context::user(&bot.ids().0, &bot.ids().1);
+        let log = Context::user(&ann.ids().0, &bot.id.parse().unwrap());
         assert!(node.context.all_items(&log, proto::v1::ItemKind::Scheduled).await.unwrap().is_empty());
     });
 }
