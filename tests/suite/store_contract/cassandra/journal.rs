@@ -150,8 +150,16 @@ fn a_cancelled_append_is_not_overwritten_by_the_next() {
         let (store, mut logs) = owner_of(&connection, 1).await;
         let (first, mut second) = (logs[0].clone().posts(&["first"]), logs[0].posts(&["second"]));
         second.batch.0.reverse();
-        drop(store.append(first).now_or_never());
-        assert!(matches!(store.append(second).await, Ok(Appended::Refused(_))));
+        // The journal's task reports an append just before it frees the log's turn. On the only worker, it has done
+        // both, so one poll queues the first append.
+        let appends = async move {
+            drop(store.append(first).now_or_never());
+            store.append(second).await
+        };
+        let (appends, outcome) = appends.remote_handle();
+        super::SERVER.machine.host().spawn("appender", appends);
+        let outcome = outcome.await;
+        assert!(matches!(outcome, Ok(Appended::Refused(_))), "{outcome:?}");
     });
 }
 
