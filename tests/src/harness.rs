@@ -27,7 +27,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
-pub use wait::{Checked, STEP_MAX, eventually, poll, sleep, step};
+pub use wait::{Checked, STEP_MAX, eventually, poll, sleep, step, until_java_starts};
 
 /// How often a process is checked for having stopped.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);

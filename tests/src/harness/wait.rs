@@ -6,6 +6,8 @@ use std::time::Duration;
 
 /// A test step that takes longer than this counts as hung. The test then fails and names the step.
 pub const STEP_MAX: Duration = Duration::from_secs(60);
+/// A Java server computes for many seconds before it listens, and shares the cores with the test's other servers.
+const JAVA_START_MAX: Duration = Duration::from_secs(240);
 /// The pause between two checks doubles from the first of these to the second.
 const PAUSE_MIN: Duration = Duration::from_millis(4);
 const PAUSE_MAX: Duration = Duration::from_millis(50);
@@ -34,14 +36,23 @@ impl<T> Checked for Option<T> {
 
 /// Runs one test step, and fails if it takes longer than [`STEP_MAX`].
 pub fn step<T>(what: &str, work: impl Future<Output = T>) -> impl Future<Output = Result<T>> {
+    within(STEP_MAX, what, work)
+}
+
+fn within<T>(max: Duration, what: &str, work: impl Future<Output = T>) -> impl Future<Output = Result<T>> {
     // Boxing here keeps the futures of all callers small.
     let work = Box::pin(work);
-    async move { tokio::time::timeout(STEP_MAX, work).await.map_err(|_| anyhow!("hung for {STEP_MAX:?}: {what}")) }
+    async move { tokio::time::timeout(max, work).await.map_err(|_| anyhow!("hung for {max:?}: {what}")) }
 }
 
 /// Repeats a check for up to [`STEP_MAX`], until it passes or returns an error.
 pub async fn eventually<C: Checked>(what: &str, check: impl AsyncFnMut() -> Result<C>) -> Result<C::Value> {
     step(what, poll(what, backoff(), check)).await?
+}
+
+/// Like [`eventually`], for the start of a Java server.
+pub async fn until_java_starts(what: &str, check: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
+    within(JAVA_START_MAX, what, poll(what, backoff(), check)).await?
 }
 
 fn backoff() -> impl Iterator<Item = Duration> {

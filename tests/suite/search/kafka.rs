@@ -8,6 +8,7 @@ use rdkafka::ClientConfig;
 use rdkafka::admin::{AdminClient, AdminOptions, AlterConfig, ResourceSpecifier};
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use std::os::unix::fs::FileExt;
+use tests::harness::until_java_starts;
 
 const PASSWORD: &str = "correct-horse";
 const WRONG_PASSWORD: &str = "battery-staple";
@@ -87,7 +88,7 @@ impl Broker {
 
     pub(super) async fn check(&self) -> Result<()> {
         let listens = async || Ok(tokio::net::TcpStream::connect(("127.0.0.1", self.tls_port)).await.is_ok());
-        eventually("Kafka", listens).await?;
+        until_java_starts("Kafka", listens).await?;
         tokio::try_join!(
             Box::pin(self.every_codec_is_read_and_damage_is_reported()),
             Box::pin(self.a_member_that_cannot_join_is_not_current()),

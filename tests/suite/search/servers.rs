@@ -5,6 +5,7 @@ use super::restores::Setup;
 use super::{Team, analysis, contract, kafka, language, opensearch};
 use crate::prelude::*;
 use cells_search::opensearch::OpenSearchIndex;
+use tests::harness::until_java_starts;
 use tokio::process::Child;
 
 /// A Java server. Dropping it kills the process.
@@ -43,12 +44,12 @@ impl Server {
 
     async fn until_healthy(&mut self) -> Result<()> {
         let health = format!("{}/_cluster/health?wait_for_status=yellow&timeout=1s", self.url());
-        eventually("OpenSearch", async || {
+        let started = until_java_starts("OpenSearch", async || {
             let exit = self.process.as_mut().expect("the server was started").try_wait()?;
-            ensure!(exit.is_none(), "OpenSearch exited: {}", self.folder.log_tail(2000));
+            ensure!(exit.is_none(), "OpenSearch exited");
             Ok(http::get(&health).await.is_ok_and(|reply| reply.status == 200))
-        })
-        .await
+        });
+        started.await.with_context(|| format!("OpenSearch's log ends with: {}", self.folder.log_tail(2000)))
     }
 }
 
