@@ -20,6 +20,9 @@ from search import wait_until_indexed
 MARK_SECONDS = 5
 WARM_UP_SPEED = 3
 SECTOR_BYTES = 512
+CHECKPOINTS = "waggle_store_checkpoints_total"
+# Each reading of the metrics costs the node some CPU time.
+CHECKPOINT_POLL_SECONDS = 2
 COUNTERS = {
     "calls": re.compile(r'waggle_store_calls_total\S*[{,]op\w*="(\w+)"'),
     "statements": re.compile(r'waggle_(?:cassandra|postgres)_statements_total\S*kind="(\w+)"'),
@@ -132,12 +135,21 @@ class Deployment:
         self.is_working = False
         self.report()
 
-    def sample(self, seconds: float) -> Figures:
+    def wait_for_checkpoint(self, seconds_min: float) -> None:
+        """Waits until the embedded store has completed another checkpoint."""
+        before, deadline = metrics(self.ports[-1]).get(CHECKPOINTS, 0), time.monotonic() + machine.STEP_S
+        time.sleep(seconds_min)
+        while metrics(self.ports[-1]).get(CHECKPOINTS, 0) == before:
+            if time.monotonic() > deadline:
+                raise RuntimeError(f"the store made no checkpoint within {machine.STEP_S} s")
+            time.sleep(CHECKPOINT_POLL_SECONDS)
+
+    def sample(self, seconds: float, wait: Callable[[float], None] = time.sleep) -> Figures:
         """Returns the cores in use, rates, and costs per post. These include the idle time and the heartbeats."""
         counts, sleeps, clocks = self.counts(), self.sleeps(), self.clocks | {"client": self.office.cpu_s}
         self.report()
         meter, before = machine.Meter(self, self.office), {name: clock() for name, clock in clocks.items()}
-        time.sleep(seconds)
+        wait(seconds)
         report, used = self.report(), meter.stop()
         cpu_s = {name: clock() - before[name] for name, clock in clocks.items()} | {"total": used["server_cpu_s"]}
         totals = {"sleeps": (self.sleeps() - sleeps).total(), "received": report["received"]}
@@ -151,7 +163,7 @@ class Deployment:
         if report["posts"]:
             figures |= {name: total / report["posts"] for name, total in totals.items()}
             figures |= {name: value for name, value in report.items() if name.endswith("_ms")}
-        return figures | {"skipped": report["skipped"], "foreign_core": used["foreign_core"]}
+        return figures | {"seconds": used["wall_s"], "skipped": report["skipped"], "foreign_core": used["foreign_core"]}
 
 
 @contextlib.contextmanager

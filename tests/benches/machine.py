@@ -1,5 +1,4 @@
 """What a run asks of the machine: processes it started, their CPU and memory, and who else was busy meanwhile."""
-import contextlib
 import json
 import os
 import resource
@@ -11,7 +10,7 @@ import time
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 OUT = os.path.join(ROOT, "target", "benches")
-WAGGLE = os.environ.get("WAGGLE") or os.path.join(ROOT, "target", "dist", "waggle")
+WAGGLE = os.environ.get("WAGGLE") or os.path.join(ROOT, "target", "release", "waggle")
 TICKS = os.sysconf("SC_CLK_TCK")
 # One step of a run may take this long; then it hangs and the run fails.
 STEP_S = 300
@@ -40,13 +39,6 @@ def cpu_s(pid):
 def rss_kib(pid):
     with open(f"/proc/{pid}/status") as status:
         return next(int(line.split()[1]) for line in status if line.startswith("VmRSS"))
-
-
-def pin(pid: int, core: int) -> None:
-    """Moves all threads of a process to one core."""
-    for thread in os.listdir(f"/proc/{pid}/task"):
-        with contextlib.suppress(ProcessLookupError):
-            os.sched_setaffinity(int(thread), {core})
 
 
 def children_cpu_s():

@@ -59,7 +59,7 @@ class Postgres:
 
 
 def day(repeats: int, scale: float) -> Samples:
-    samples, seed = Samples("workday-postgres"), Seed(scale)
+    samples, seed = Samples("workday-postgres"), Seed(workday.DATABASE_SCALE * scale)
     with Postgres() as server, on_database(seed, server, server.url) as deployment:
         # The upkeep after a restore is no part of the day.
         server.sql("VACUUM ANALYZE waggle.head, waggle.state, waggle.history")

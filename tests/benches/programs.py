@@ -10,7 +10,7 @@ import machine
 
 # Each build has its arguments, and the variable and Cargo target of each of its programs.
 BUILDS = {
-    "--profile dist -p cells": {
+    "--release -p cells": {
         "WAGGLE": "--bin=waggle",
         "BARE_BENCH": "--bench=bare",
         "COMMIT_BENCH": "--bench=commit",

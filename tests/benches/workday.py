@@ -5,10 +5,11 @@
 | `WAGGLE_BASELINE` | None | A build of 9d918a5b. It is measured in turn with `WAGGLE`, with its own web client. |
 | `WORKDAY_CLIENT` | `current` | With `baseline`, people use that web client with `WAGGLE` too. |
 | `WORKDAY_PEOPLE` | 2000 | The rate and the time of the set-up grow with it. |
-| `WORKDAY_SECONDS` | 10 | The length of a sample of the day, and of the warm-up. Other samples are shorter. |
+| `WORKDAY_SECONDS` | 10 | The length of a sample of the day, and of the warm-up. The others are in proportion. |
 | `WAGGLE_SEEDS` | target/benches/seeds | Keeps the stores with the people's past. |
 """
 
+import collections
 import contextlib
 import functools
 import math
@@ -30,14 +31,17 @@ from subjects import UNINDEXED
 SECONDS = float(os.environ.get("WORKDAY_SECONDS", "10"))
 # In the busy day, people act this many times as often.
 BUSY_SPEED = 3
+# A database serves this share of the people, because it shares the cores with the node and the clients.
+DATABASE_SCALE = 0.5
 # The index's commit and the store's checkpoint follow the last post within this time.
 SETTLE_SECONDS = 6
 SEQUENTIAL_POSTS = 200
 FILE_POSTS, FILE_CHANNELS = 32_000, 32
 DELIVERY_P99_MS_MAX = 100
-# The search for the limit changes the speed by this factor, and then halves the last step this many times.
-LIMIT_STEP, LIMIT_HALVINGS = 1.5, 2
+# The search for the limit changes the speed by these factors: first in short trials, and then in long ones.
+LIMIT_FIRST_STEP, LIMIT_STEP = 1.5, 1.15
 LIMIT_FIRST_SPEED, LIMIT_SPEED_MIN = 2, 0.25
+LIMIT_SECONDS_MIN = 6 * SECONDS
 # The rate of each action when it is measured alone, over that of the day's posts. Those with deferred work are last.
 ACTION_SPEEDS = {"activity": 100, "ping": 100, "typing": 20, "first_visit": 2, "search": 1, "reconnect": 3}
 ACTION_SPEEDS |= {"mark": 8, "draft": 3, "reaction": 3, "post": 4, "mention": 3, "reply": 2, "direct": 2}
@@ -172,42 +176,70 @@ def measure_database(
 
 
 def on_cassandra(repeats: int, scale: float) -> Samples:
-    samples, seed = Samples("workday-cassandra"), Seed(scale)
+    samples, seed = Samples("workday-cassandra"), Seed(DATABASE_SCALE * scale)
     with Cassandra() as server, on_database(seed, server, server.url("day")) as deployment:
         return measure_database(samples, deployment, lambda: server.stored_bytes("day"), repeats)
 
 
-def highest_speed(is_carried: Callable[[float], bool], speed: float) -> float:
-    """Searches from `speed`, and returns the highest that was carried, or 0."""
+def highest_speed(is_carried: Callable[[float], bool], speed: float, step: float) -> float:
+    """Multiplies or divides `speed` by `step` until the result changes. Returns the highest that was carried, or 0."""
     low, high = 0.0, math.inf
     while not low or high == math.inf:
         if speed < LIMIT_SPEED_MIN:
             return 0
-        low, high, speed = (speed, high, speed * LIMIT_STEP) if is_carried(speed) else (low, speed, speed / LIMIT_STEP)
-    for _ in range(LIMIT_HALVINGS):
-        speed = math.sqrt(low * high)
-        low, high = (speed, high) if is_carried(speed) else (low, speed)
+        low, high, speed = (speed, high, speed * step) if is_carried(speed) else (low, speed, speed / step)
     return low
 
 
-def carries(deployment: Deployment, tried: dict[float, Figures], speed: float) -> bool:
-    figures = tried[speed] = phase(deployment, DAY, SECONDS / 2, speed, heartbeat_speed=speed)
-    p99_ms = figures.get("delivery_p99_ms", math.inf)
-    print(f"# {speed * deployment.people:.0f} people: p99 {p99_ms} ms, {figures['total_cores']:.2f} cores", flush=True)
-    return p99_ms < DELIVERY_P99_MS_MAX and not figures["skipped"]
+def trial(deployment: Deployment, speed: float, seconds: float, wait: Callable[[float], None]) -> Figures:
+    deployment.pace(DAY, speed, heartbeat_speed=speed)
+    used = deployment.sample(seconds, wait) | {"people": speed * deployment.people, "mib": deployment.memory_mib()}
+    deployment.finish()
+    result = f"p99 {used.get('delivery_p99_ms')} ms, {used['total_cores']:.2f} cores"
+    print(f"# {used['people']:.0f} people for {used['seconds']:.0f} s: {result}", flush=True)
+    return used
+
+
+def is_timely(used: Figures) -> bool:
+    return used.get("delivery_p99_ms", math.inf) < DELIVERY_P99_MS_MAX and not used["skipped"]
+
+
+def sustained_limit(seed: Seed, build: Build, repeats: int, first: float) -> list[Figures]:
+    """Returns `repeats` trials at the highest speed at which most of them are timely.
+
+    Each lasts until a checkpoint of the store has ended, because a load that passes between two checkpoints can fail
+    during one. Each has a new node, because a trial leaves a larger store and fuller caches to the next.
+    """
+    trials: dict[float, list[Figures]] = collections.defaultdict(list)
+
+    def is_sustained(speed: float, count: int) -> bool:
+        while len(trials[speed]) < count:
+            with one_node(seed, build, {}, is_pinned=True) as deployment:
+                deployment.warm_up(SECONDS / 2)
+                trials[speed].append(trial(deployment, speed, LIMIT_SECONDS_MIN, deployment.wait_for_checkpoint))
+        return 2 * sum(map(is_timely, trials[speed])) > count
+
+    speed = highest_speed(lambda speed: is_sustained(speed, 1), first, LIMIT_STEP)
+    while speed >= LIMIT_SPEED_MIN:
+        if is_sustained(speed, repeats):
+            return trials[speed]
+        speed /= LIMIT_STEP
+    raise RuntimeError("the node delivers late at every speed; repeat on an idle machine")
+
+
+def brief_limit(seed: Seed, build: Build, first: float) -> float:
+    with one_node(seed, build, {}, is_pinned=True) as deployment:
+        deployment.warm_up(SECONDS / 2)
+        brief = functools.partial(trial, deployment, seconds=SECONDS / 2, wait=time.sleep)
+        return highest_speed(lambda speed: is_timely(brief(speed)), first, LIMIT_FIRST_STEP)
 
 
 def limit(repeats: int, scale: float) -> Samples:
     """People act faster, with all their timers, until one core delivers late. Each then stands for several."""
-    samples, seed, speeds = Samples("workday-limit"), Seed(scale), {}
-    with each_build(lambda build: one_node(seed, build, {}, is_pinned=True)) as deployments:
-        for prefix, deployment in [*deployments.items()] * repeats:
-            for other in deployments.values():
-                machine.pin(other.server.pid, 0 if other is deployment else 1)
-            tried: dict[float, Figures] = {}
-            first = speeds.get(prefix) or LIMIT_FIRST_SPEED / scale
-            speed = speeds[prefix] = highest_speed(functools.partial(carries, deployment, tried), first)
-            add(samples, prefix, tried[speed or min(tried)] | {"people": speed * seed.people})
+    samples, seed = Samples("workday-limit"), Seed(scale)
+    for build in BUILDS:
+        for used in sustained_limit(seed, build, repeats, brief_limit(seed, build, LIMIT_FIRST_SPEED / scale)):
+            add(samples, build.prefix, used)
     return samples
 
 

@@ -65,8 +65,8 @@ class WorkingDay(unittest.TestCase):
     def test_the_search_ends_just_below_the_limit(self) -> None:
         highest_speed = importlib.import_module("workday").highest_speed
         for limit in (0.5, 2.0, 37.0):
-            self.assertTrue(limit / 1.11 < highest_speed(limit.__ge__, 2) <= limit, limit)
-        self.assertEqual(highest_speed(lambda _: False, 2), 0)
+            self.assertTrue(limit / 1.15 < highest_speed(limit.__ge__, 2, 1.15) <= limit, limit)
+        self.assertEqual(highest_speed(lambda _: False, 2, 1.15), 0)
 
     def test_memory_is_divided_among_processes_people_and_indexes(self) -> None:
         samples = {"few.mib": [402], "indexed.mib": [582], "all.mib": [582], "few.people": [160], "all.people": [1600]}
