@@ -2,9 +2,9 @@
 
 | Variable | Default | Meaning |
 |---|---|---|
-| `WAGGLE_BASELINE` | None | A build of 9d918a5b. It is measured in turn with `WAGGLE`, with its own web client. |
+| `WAGGLE_BASELINE` | None | A build of 9d918a5b. It is measured as well as `WAGGLE`, with its own web client. |
 | `WORKDAY_CLIENT` | `current` | With `baseline`, people use that web client with `WAGGLE` too. |
-| `WORKDAY_PEOPLE` | 2000 | The rate and the time of the set-up grow with it. |
+| `WORKDAY_PEOPLE` | 2000 | The rate and the time of the set-up grow with it. A database serves half of them. |
 | `WORKDAY_SECONDS` | 10 | The length of a sample of the day, and of the warm-up. The others are in proportion. |
 | `WAGGLE_SEEDS` | target/benches/seeds | Keeps the stores with the people's past. |
 """
