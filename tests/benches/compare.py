@@ -15,8 +15,7 @@ from pathlib import Path
 import chart
 import machine
 from machine import Floor, Meter
-from node import PLAIN, Cluster
-from rows import Samples, idle, rounded
+from rows import Samples, rounded
 from subjects import UNINDEXED, Centrifugo, Members, Nats, Subject, Template, Tls, Waggle
 
 FIGURES = {
@@ -99,7 +98,7 @@ def run_load(
 
 
 def one_channel(run: Comparison) -> None:
-    sockets, users, quiet_posts = int(10_000 * run.scale), 100, 10
+    sockets, users, quiet_posts, saturated_posts = int(10_000 * run.scale), 100, 10, 64
     subjects = run.subjects(users, [list(range(users))], {})
     for _ in range(run.repeats):
         if run.includes("floor"):
@@ -110,12 +109,12 @@ def one_channel(run: Comparison) -> None:
                 # At a log's first post, a consumer may read the events of earlier runs again.
                 run_load(subject, server, watch, ([[0]], (1, 0, 1), 1), sockets)
                 quiet_us, _ = run_load(subject, server, watch, ([[0]], (32, 2, quiet_posts), 1), sockets)
-                fan_out_us, _ = run_load(subject, server, watch, ([[0]], (32, 0, 128), 1), sockets)
+                fan_out_us, _ = run_load(subject, server, watch, ([[0]], (32, 0, saturated_posts), 1), sockets)
                 run.add(name, fan_out_us=fan_out_us, quiet_us=quiet_us)
 
 
 def small_channels(run: Comparison) -> None:
-    users, posts = 1000, int(40_000 * run.scale)
+    users, posts = 1000, int(20_000 * run.scale)
     members = [[(channel + 100 * step) % users for step in range(10)] for channel in range(users)]
     # The first hundred users are members of the channels with their own numbers, and cover all channels.
     targets = members[:100]
@@ -177,15 +176,6 @@ def connections(run: Comparison) -> None:
             run.add(name, idle_kib=(after_kib - before_kib) / len(rest))
 
 
-def idle_cluster(run: Comparison) -> None:
-    if run.tls or not run.includes("waggle"):
-        return
-    with Cluster(6, settings=PLAIN) as cluster:
-        time.sleep(10 * run.scale)
-        for _ in range(run.repeats):
-            run.add("waggle", idle_cluster_percent=100 * idle(cluster, 5))
-
-
 def report(samples: Samples) -> None:
     panels: dict[str, dict[str, float]] = {}
     for key, values in samples.items():
@@ -206,7 +196,7 @@ def compare(repeats: int, scale: float, tls: Tls | None = None) -> Samples:
     samples = Samples("compare-tls" if tls else "compare")
     with contextlib.ExitStack() as stack:
         run = Comparison(samples, repeats, scale, tls, stack)
-        for workload in (one_channel, small_channels, connects, connections, idle_cluster):
+        for workload in (one_channel, small_channels, connects, connections):
             if is_selected("COMPARE_ONLY", workload.__name__):
                 workload(run)
     report(samples)

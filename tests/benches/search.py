@@ -90,18 +90,18 @@ def heap_mib(pid: int) -> float:
 def measure_queries(samples: Samples, repeats: int, scale: float) -> None:
     with tempfile.TemporaryDirectory(dir=machine.OUT) as folder, Node(None, PLAIN, f"{folder}/data") as node:
         operator, path, first = Operator(node.operator), f"{folder}/in.zip", 0
+        samples.add(new_rss_mib=machine.rss_kib(node.pid) >> 10)
         operator.ask("workspace.create", name="bench")
         for name, size in [("small", 100_000), ("large", 1_000_000)]:
             end = int(size * scale) // CHANNELS * CHANNELS
             write_archive(path, first, end)
-            first = end
             Operator(node.operator).ask("search.pause")
-            admin(node, "import", path)
+            import_per_s, first = (end - first) / admin(node, "import", path)[0], end
             operator, began, before_mib = Operator(node.operator), time.monotonic(), heap_mib(node.pid)
             operator.ask("search.resume")
             wait_until_indexed(operator)
             figures = {"index_s": time.monotonic() - began, "heap_growth_mib": heap_mib(node.pid) - before_mib}
-            figures["rss_mib"] = machine.rss_kib(node.pid) / 1024
+            figures |= {"import_per_s": import_per_s, "rss_mib": machine.rss_kib(node.pid) / 1024}
             figures["messages"] = status(operator)["messages"]
             samples.add(**{f"{name}_{key}": value for key, value in rounded(figures).items()})
             token = operator.ask("token.create", workspace="bench", user="u0user0001")["token"]
