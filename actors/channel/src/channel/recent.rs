@@ -1,6 +1,7 @@
 //! A hot channel's most recent events, for replays that do not need the store.
 //!
-//! Most events are never replayed. A post is therefore kept encoded until its first replay, at a tenth of the memory.
+//! Most events are never replayed, and the log of each active user holds hundreds of them. An event is therefore kept
+//! encoded until its first replay where possible, at a tenth of the memory.
 
 use super::replay::size_of_delivery;
 use actors_model::command::EventContext;
@@ -49,9 +50,7 @@ impl RecentEvents {
     }
     /// Adds the next event, evicting the oldest if the cache is full.
     pub fn push(&mut self, delivery: Arc<Delivery>) {
-        // The frames of a post need no context, unless it is a reply.
-        let is_plain =
-            matches!(delivery.event.body, Some(Body::Posted(_))) && delivery.aside.parent.is_none();
+        let is_plain = !must_stay_decoded(&delivery);
         let size = if is_plain { delivery.event.encoded_len() } else { size_of_delivery(&delivery) };
         while (self.events.len() == self.max || self.bytes + size > BYTES_MAX)
             && let Some(oldest) = self.sizes.pop_front()
@@ -125,7 +124,7 @@ impl RecentEvents {
     pub fn newest_first(&self) -> impl Iterator<Item = &Event> {
         self.events.iter().rev().filter_map(|entry| Some(&delivery_of(&self.first.as_ref()?.0, entry).event))
     }
-    /// Like [`Self::newest_first`], but may leave out posts.
+    /// Like [`Self::newest_first`], but may leave out the events for which [`must_stay_decoded`] does not hold.
     pub(super) fn newest_changes_first(&self) -> impl Iterator<Item = &Event> {
         self.events.iter().rev().filter_map(|entry| Some(&entry.delivery.get()?.event))
     }
@@ -146,6 +145,21 @@ impl RecentEvents {
     }
 }
 
+/// Returns whether an event's frames need its context, or whether a deletion or a degraded read searches for it.
+fn must_stay_decoded(delivery: &Delivery) -> bool {
+    let Delivery { event, aside: context, .. } = delivery;
+    match event.body {
+        // The frames of a post need no context, unless it is a reply.
+        Some(Body::Posted(_)) => context.parent.is_some(),
+        Some(Body::Created(_) | Body::Joined(_) | Body::Left(_)) => true,
+        _ => {
+            *context != EventContext::default()
+                || erasure::described_file(event).is_some()
+                || thread_items::stored_by(event).is_some()
+        }
+    }
+}
+
 fn delivery_of<'a>(log: &LogId, entry: &'a Entry) -> &'a Arc<Delivery> {
     entry.delivery.get_or_init(|| {
         let event = Event::decode(&*entry.encoded).expect("the cache encoded this event");
@@ -158,7 +172,7 @@ mod tests {
     use super::*;
     use proto::frame::WireForm;
     use proto::id::{ConversationId, WorkspaceId};
-    use proto::v1::{Content, MessageRow, Posted};
+    use proto::v1::{Content, ItemKept, Joined, Marked, Mentioned, MessageRow, Posted};
 
     fn post(seq: u64, is_reply: bool) -> Arc<Delivery> {
         let log = LogId::new(WorkspaceId::parse("T1").unwrap(), ConversationId::parse("C1").unwrap());
@@ -184,6 +198,26 @@ mod tests {
         }
         assert!(Arc::ptr_eq(&recent.after(7, 1).unwrap()[0], &replayed[2]));
         assert!(recent.newest_first().map(|event| event.seq).eq([8, 7, 6]));
+    }
+
+    #[test]
+    fn read_marks_and_inbox_events_are_kept_encoded() {
+        let bodies = [
+            Body::Marked(Marked { channel: "C1".into(), ..Marked::default() }),
+            Body::Mentioned(Mentioned::default()),
+            Body::ItemKept(ItemKept { id: "thread".into(), ..ItemKept::default() }),
+            Body::Joined(Joined { user: "U2".into(), ..Joined::default() }),
+        ];
+        let (mut recent, mut live) = (RecentEvents::new(9), Vec::new());
+        for (seq, body) in (1..).zip(bodies) {
+            let event = Event { seq, body: Some(body), ..Event::default() };
+            live.push(Arc::new(Delivery::new(post(seq, false).log.clone(), event, EventContext::default())));
+        }
+        live.iter().for_each(|delivery| recent.push(delivery.clone()));
+        assert!(live.iter().map(Arc::strong_count).eq([1, 1, 1, 2]), "only the join is held");
+        assert!(recent.newest_changes_first().map(|event| event.seq).eq([4]));
+        let replayed = recent.after(0, 9).unwrap();
+        assert!(replayed.iter().map(|one| &one.event).eq(live.iter().map(|one| &one.event)));
     }
 
     #[test]
