@@ -118,7 +118,8 @@ impl Client {
             kinds.any(|kind| self.table.includes(&row.allowed, name_in(row, kind), is_public))
         };
         // If another workspace's user succeeds, the call does not depend on its ids.
-        let needs_ids = !self.table.includes(&row.allowed, "foreigner", true);
+        let needs_ids =
+            !self.table.includes(&row.allowed, "foreigner", true) && !row.has_channel_as_context();
         // During faults, a deletion may return before access has ended.
         let lacks_object = needs_ids
             && matches!(scene.wrong_id, Some(("channel" | "file", way)) if self.is_calm || way != "deleted");

@@ -87,6 +87,11 @@ impl Row {
         }
     }
 
+    /// Returns whether the channel is only an agent's context. A wrong one is dropped, and the call succeeds.
+    pub(super) fn has_channel_as_context(&self) -> bool {
+        self.arguments.contains(r#""context_channel_id": "$channel""#)
+    }
+
     pub(super) fn imports(&self) -> bool {
         self.surface == "command:import.start"
             || self.steps.iter().any(|step| step.method.starts_with("imported_"))

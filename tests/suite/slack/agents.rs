@@ -104,6 +104,24 @@ fn a_bots_reply_has_blocks_for_an_update_and_stands_for_its_thread() {
 }
 
 #[test]
+fn a_context_of_another_workspace_or_of_none_is_dropped() {
+    LocalNode::acme(async |node| {
+        let AppScene { ann, bot, token, tea } = scene(node, "agent_view").await;
+        let (mut socket, direct) = (node.app(&token).await, node.direct(&ann, &bot.id).await);
+        node.admin("workspace.create", json!({ "name": "other" })).await;
+        let stranger = node.member("other", "stranger", json!({})).await;
+        for wrong in [node.channel(&stranger, "plans").await, "C0MISSING00".to_owned()] {
+            for (context, is_kept) in [(&tea, true), (&wrong, false)] {
+                let change = json!({ "channel_id": direct, "context_channel_id": context });
+                node.ok(&ann, "client.agentContext", change).await;
+                let changed = next_event(&mut socket, "type", "app_context_changed").await.to_string();
+                assert_eq!((changed.contains(&tea), changed.contains(&wrong)), (is_kept, false), "{changed}");
+            }
+        }
+    });
+}
+
+#[test]
 fn a_message_has_no_context_that_has_become_private() {
     LocalNode::acme(async |node| {
         let AppScene { ann, bot, token, .. } = scene(node, "agent_view").await;
