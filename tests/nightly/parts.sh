@@ -190,6 +190,10 @@ nightly_scenarios() {
   for kept in 5 23; do
     simulate "surfaces-regions-$kept" --scenario surfaces-regions --seeds "$kept"
   done
+  # In these seeds, a message kept the name of a file that was deleted while it was posted.
+  for kept in 35 47; do
+    simulate "surfaces-$kept" --scenario surfaces --seeds "$kept"
+  done
   local scenario episodes
   while read -r scenario episodes; do
     simulate_for "scenario-$scenario" $SCENARIO_SECONDS "$episodes" --scenario "$scenario"

@@ -61,6 +61,21 @@ fn a_message_shares_the_files_that_it_names_until_it_is_deleted() {
 }
 
 #[test]
+fn a_message_keeps_no_name_of_a_file_whose_deletion_has_begun() {
+    LocalNode::acme(async |node| {
+        let (ann, _, c) = node.pair_in(["ann", "bob"], "tea").await;
+        let (file, workspace) = (upload(node, &ann).await, ann.ids().0);
+        let names = actors_files::BlobNames::new(&workspace, &file["id"].str().parse().unwrap());
+        node.context.files.store().unwrap().record_deletion(&names).await.unwrap();
+        send(node, &ann, "chat.postMessage", &c, json!({ "blocks": image(&file) })).await;
+        let history = node.answer(&ann, "conversations.history", json!({ "channel": c })).await;
+        assert_eq!(history["messages"][0]["files"][0]["mode"], "tombstone");
+        let events = node.events(&Context::conversation(&workspace, &c.parse().unwrap())).await;
+        assert!(!format!("{events:?}").contains("chart.txt"));
+    });
+}
+
+#[test]
 fn only_the_owner_shares_a_file_and_needs_a_file_scope() {
     LocalNode::acme(async |node| {
         let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;

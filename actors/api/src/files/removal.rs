@@ -28,7 +28,7 @@ pub async fn delete(
     unshare(context, workspace, id, channels).await?;
     let latest = access::stored_metadata(context, workspace, id).await?.unwrap_or_default().channels;
     as_owner(context, workspace, id, Operation::Drop { kind: ItemKind::File, id: id.to_string() }).await?;
-    // A message may have shared the file in the meantime. The sender of a later one finds it deleted.
+    // A message may have shared the file in the meantime. The sender of a later one finds the deletion's record.
     let latest: Vec<_> = latest.iter().filter_map(|channel| ConversationId::parse(channel).ok()).collect();
     unshare(context, workspace, id, &latest).await?;
     content::release(context, store, workspace, id).await?;
