@@ -96,7 +96,9 @@ def measure_queries(samples: Samples, repeats: int, scale: float) -> None:
             end = int(size * scale) // CHANNELS * CHANNELS
             write_archive(path, first, end)
             Operator(node.operator).ask("search.pause")
-            import_per_s, first = (end - first) / admin(node, "import", path)[0], end
+            import_s, _ = admin(node, "import", path)
+            import_per_s = (end - first) / import_s
+            first = end
             operator, began, before_mib = Operator(node.operator), time.monotonic(), heap_mib(node.pid)
             operator.ask("search.resume")
             wait_until_indexed(operator)

@@ -5,6 +5,9 @@
 //! 1. [`add_conversation`] lists the conversation in the file. This alone gives nobody access.
 //! 2. The message is stored with a copy of the file's metadata. Its readers may now read the file.
 //! 3. [`refresh`] reads the file again, because a scan or a deletion that ended before step 2 has missed the message.
+//!
+//! Step 3 does not see a deletion that is still running. The Web API also reads the deletion's record in the file
+//! storage, to which a scheduled message has no access.
 
 use crate::router::Router;
 use actors_model::command::{Command, CommandResult, Operation};
