@@ -11,6 +11,8 @@ use proto::id::UserId;
 use proto::ts::Micros;
 use proto::v1::{Head, ItemKind, MarkRow, MessageKind, MessageRow};
 
+pub use crate::compat::unread::*;
+
 /// Maximum number of messages that are counted. With more, the count is an upper bound.
 pub const COUNTED_MAX: usize = EXAMINED_MAX;
 
@@ -33,16 +35,6 @@ pub struct Unread {
 }
 
 impl Unread {
-    /// Like [`Self::read_from`], for a reader who has written nothing.
-    pub async fn read(
-        store: &dyn Store,
-        log: &LogId,
-        head: &Head,
-        mark: MarkRow,
-    ) -> Result<Self, StoreError> {
-        Self::read_from(store, log, head, mark, ReadPosition::at(mark.us)).await
-    }
-
     /// Reads at most one page of messages. `position` is that of the mark.
     pub async fn read_from(
         store: &dyn Store,
@@ -88,13 +80,6 @@ impl Unread {
         let is_found = self.newest.iter().any(|row| row.us == us && row.kind() == MessageKind::Plain);
         (us >= self.unchecked_before_us).then_some(is_found || !self.may_have_gaps)
     }
-}
-
-/// Returns the number of messages after a mark.
-#[cluster::boxed]
-pub async fn count(store: &dyn Store, log: &LogId, mark: MarkRow) -> Result<u64, StoreError> {
-    let head = store.head(log).await?.map(|(_, head)| head).unwrap_or_default();
-    Ok(head.countable.saturating_sub(Unread::read(store, log, &head, mark).await?.mark.countable))
 }
 
 /// Returns the number of messages that are unread for a user with this mark.

@@ -217,7 +217,7 @@ async fn a_failover_lowers_read_marks_beyond_the_cut_and_reports_lost_membership
     run(&b, &team.log(), Command::by(&user_id("eve"), post_op("unread"))).await;
     let is_checked = async || {
         let (_, mark) = b.store.marks(&team.id, &team.user).await.unwrap()[0];
-        actors_conversations::unread::count(&*b.store, &team.log(), mark).await == Ok(1)
+        actors_conversations::unread::count_for(&*b.store, &team.log(), &team.user, mark).await == Ok(1)
             && reasons(&world, &team).await == ["inconsistency join_lost", "inconsistency leave_lost"]
     };
     world.until("the check of the cuts", is_checked).await;
