@@ -283,7 +283,13 @@ nightly_rustdoc() {
   check_rustdoc
 }
 
+works_jq() { command -v jq >/dev/null; }
+
 nightly_semver() {
+  if ! have jq jq; then
+    skip semver 'needs jq (Debian: jq)'
+    return 0
+  fi
   check semver-self-test tests/nightly/semver --self-test
   check semver tests/nightly/semver "${RELEASES[-1]}"
 }
