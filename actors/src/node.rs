@@ -17,11 +17,14 @@ mod gauges;
 mod gray;
 mod hot_spots;
 mod inspect;
+mod memory;
 mod overrides;
 pub mod readiness;
 mod regions;
 #[doc(hidden)]
 pub mod results;
+#[doc(hidden)]
+pub mod rollback;
 mod search;
 mod takeover;
 pub(crate) mod timers;
@@ -179,6 +182,7 @@ impl Node {
     ) -> Result<Self, StartError> {
         host.fault(FaultPoint::BeforeClaims);
         let (cell, layout) = clustered::initial_cell_view(handles.as_mut(), &*claims, &me, &host).await;
+        let trusted_us = clock::check::at_start(&host, &store, handles.is_none()).await;
         let claimed = takeover::claim_at_start(&*claims, &me, cell, handles.is_none(), &host).await?;
         let (me, table) = (Arc::new(me), Arc::new(Table::new()));
         table.apply(&claimed.rows);
@@ -195,6 +199,7 @@ impl Node {
         let lost = ChangedSlots::default();
         let peers = handles.as_ref().map(|handles| Peers::new(handles.board.clone(), me.boot));
         let router = Router::new(appender.clone(), config.clone(), root.clone(), lost.clone(), peers.clone());
+        router.clock().set_reference(trusted_us);
         replication.inspect(|replication| replication.start(&router));
         let endpoint = AdvertisedEndpoint::new(&config.gateway_url);
         let charm = handles.as_ref().map(|handles| handles.charm(&appender, &endpoint, &layout));
@@ -230,6 +235,7 @@ impl Node {
             replaced,
         };
         host.spawn_critical("replaced", node.clone().stop_when_replaced(replaced_sender));
+        clock::check::spawn(&node);
         overrides::automatic::spawn(&node);
         actors_regions::start(&node.context);
         Ok(node)
@@ -363,6 +369,7 @@ fn start_background_work(
     is_exclusive: bool,
 ) {
     gateway.context().host.spawn("timers", timers::run(gateway.clone()));
+    memory::spawn_watch(&gateway.context().router);
     let Some(others) = others else {
         return take_over(gateway.context(), Slot::all().collect(), is_exclusive);
     };

@@ -103,9 +103,25 @@ static_resources:
                               append_action: OVERWRITE_IF_EXISTS_OR_ADD
 
   clusters:
+    # Uses the nodes that are ready. While none is, it uses those that respond, because they may still serve reads.
+    # Each entry takes a share of the calls that follows its share of healthy nodes, and passes on the rest. With the
+    # repetition, the last entry gets calls only while fewer than one node in eleven is ready.
     - name: waggle
+      lb_policy: CLUSTER_PROVIDED
+      cluster_type:
+        name: envoy.clusters.aggregate
+        typed_config:
+          "@type": type.googleapis.com/envoy.extensions.clusters.aggregate.v3.ClusterConfig
+          clusters: [ready, ready, ready, ready, ready, ready, ready, ready, responding]
+      # A WebSocket counts as a connection and as a request. The defaults allow 1,024 of each, and 3 retries at once.
+      circuit_breakers: &limits
+        thresholds:
+          - { max_connections: 500000, max_requests: 500000, max_pending_requests: 16384, max_retries: 4096 }
+
+    - name: ready
       type: EDS
-      eds_cluster_config:
+      eds_cluster_config: &nodes
+        service_name: waggle
         eds_config:
           path_config_source: { path: /etc/envoy/envoy-cells.yaml }
       connect_timeout: 1s
@@ -113,8 +129,7 @@ static_resources:
       lb_policy: LEAST_REQUEST
       common_lb_config:
         locality_weighted_lb_config: {}
-        # Use nodes that are not ready only while none is ready. They may still serve reads.
-        healthy_panic_threshold: { value: 1 }
+        healthy_panic_threshold: { value: 0 }
       # This check fails while a node is starting, draining, cut off from other nodes, or unable to post.
       health_checks:
         - http_health_check: { path: /readyz }
@@ -123,7 +138,23 @@ static_resources:
           timeout: 1s
           unhealthy_threshold: 1
           healthy_threshold: 1
-      # A WebSocket counts as a connection and as a request. The defaults allow 1,024 of each, and 3 retries at once.
-      circuit_breakers:
-        thresholds:
-          - { max_connections: 500000, max_requests: 500000, max_pending_requests: 16384, max_retries: 4096 }
+      circuit_breakers: *limits
+
+    - name: responding
+      type: EDS
+      eds_cluster_config: *nodes
+      connect_timeout: 1s
+      lb_policy: LEAST_REQUEST
+      common_lb_config:
+        healthy_panic_threshold: { value: 0 }
+      # Any response passes this check, so it excludes only the nodes that are stopped or frozen.
+      health_checks:
+        - http_health_check:
+            path: /readyz
+            expected_statuses: [{ start: 200, end: 201 }, { start: 503, end: 504 }]
+          interval: 1s
+          no_traffic_interval: 1s
+          timeout: 4s
+          unhealthy_threshold: 1
+          healthy_threshold: 1
+      circuit_breakers: *limits

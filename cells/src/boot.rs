@@ -6,6 +6,8 @@ mod database;
 mod error;
 mod files;
 mod journal;
+mod last_writes;
+mod memory;
 mod name_check;
 mod peer_tracker;
 mod remote_region;
@@ -23,11 +25,11 @@ use cells_telemetry::ready;
 pub use cells_telemetry::ready::ReadyInfo;
 use cluster_mode::ClusterMembership;
 pub use cluster_mode::JoinError;
+use database::StoreFacts;
 pub use error::BootError;
 
 use actors::node::{Node, StartError};
 use actors_admin::{AdminError, Bootstrap};
-use actors_store::identity::StoreIdentity;
 use actors_store::remote::RemoteStore;
 use cells_config::{Config, OWN_URL, Settings};
 use cells_http::{Gateway, Phase, listener, tls::Tls};
@@ -67,6 +69,7 @@ pub struct RunningNode {
     /// The store, if this node hosts it.
     store: Option<RedbStore>,
     database: Option<cells_data::database::OpenDatabase>,
+    last_writes: Option<last_writes::LastWrites>,
     /// Whether the node is in a cluster and needs no other node to reach its store.
     shares_own_store: bool,
     drain_window: Duration,
@@ -89,6 +92,7 @@ impl RunningNode {
         telemetry: &Telemetry,
     ) -> Result<Self, BootError> {
         let directory = DataDirectory::lock(&config.node.data)?;
+        memory::set_budget(&host, &mut config);
         let network = config.network.load().map_err(BootError::Network)?;
         let blobs = Box::pin(files::open_for_node(&host, &config, &network, directory.path())).await?;
         let (listener, own_url, tls) = listen(&host, &config.gateway).await?;
@@ -106,9 +110,8 @@ impl RunningNode {
         };
         let for_backups = database.as_ref().map(|database| database.for_backups(&host));
         let own = database::engine(database.as_ref(), store.clone(), config.cluster.is_clustered());
-        let identity = database::identity(&host, database.as_ref(), own.as_ref()).await?;
-        let handles =
-            Box::pin(cluster_mode::join_if_clustered(&host, &me, &config, &own_url, identity)).await?;
+        let facts = database::facts(&host, &config, database.as_ref(), own.as_ref()).await?;
+        let handles = Box::pin(cluster_mode::join_if_clustered(&host, &me, &config, &own_url, facts)).await?;
         if let (Some(handles), Some(store)) = (&handles, &store) {
             serve_store(handles, store, &config.cluster.members).await?;
         }
@@ -120,7 +123,7 @@ impl RunningNode {
         let (mut node, mut sign_in) = (None, None);
         if has("gateway") || has("channels") {
             let starting =
-                start_and_bootstrap(&host, &config, &me, own, identity, handles.as_ref(), &gateway, network);
+                start_and_bootstrap(&host, &config, &me, own, facts, handles.as_ref(), &gateway, network);
             let (started, seeded) = Box::pin(starting).await?;
             database::attach(&started, database.as_ref(), &config).await;
             sign_in = sign_in::prepare(&started, directory.path(), &ready.base_url, seeded.is_some()).await;
@@ -145,7 +148,8 @@ impl RunningNode {
             node,
             store,
             database,
-            shares_own_store: handles.is_some() && identity.is_some(),
+            last_writes: database::last_writes(&config),
+            shares_own_store: handles.is_some() && facts.is_some(),
             drain_window,
             telemetry: telemetry.clone(),
             name_lost,
@@ -201,6 +205,9 @@ impl RunningNode {
         let answered = self.host.timeout(left(), answered).await.is_ok();
         if let Some(node) = &self.node {
             node.save_progress().await;
+            if let Some(last_writes) = &self.last_writes {
+                last_writes.save(node).await;
+            }
         }
         self.telemetry.note_end_of_work();
         self.node.iter().for_each(Node::stop_actors);
@@ -236,7 +243,7 @@ async fn start_node(
     config: &Settings,
     me: &Me,
     own: Option<database::Engine>,
-    mut identity: Option<StoreIdentity>,
+    mut facts: Option<StoreFacts>,
     handles: Option<&ClusterMembership>,
     gateway: &Gateway,
 ) -> Result<Node, BootError> {
@@ -251,8 +258,8 @@ async fn start_node(
     };
     if let (None, Some(handles)) = (own, handles) {
         wait_for_store_link(host, handles, &config.cluster.store).await?;
-        identity = Box::pin(database::remote_identity(host, &*data_store)).await;
-        identity.iter().for_each(|identity| handles.links.set_store(identity.id));
+        facts = Box::pin(database::remote_facts(host, &*data_store)).await;
+        facts.iter().for_each(|facts| handles.links.set_store(facts.identity.id));
     }
     let members = config.cluster.members.iter().map(|name| NodeId::parse(name));
     let mut members: BTreeSet<NodeId> = members.collect::<Result<_, _>>()?;
@@ -277,7 +284,7 @@ async fn start_node(
             }
             started => {
                 let node = started?;
-                identity.into_iter().for_each(|identity| node.context.router.extensions().insert(identity));
+                facts.into_iter().for_each(|facts| facts.attach_to(&node));
                 return Ok(node);
             }
         }
@@ -308,15 +315,15 @@ async fn start_and_bootstrap(
     config: &Settings,
     me: &Me,
     own: Option<database::Engine>,
-    identity: Option<StoreIdentity>,
+    facts: Option<StoreFacts>,
     handles: Option<&ClusterMembership>,
     gateway: &Gateway,
     network: cells_network::Network,
 ) -> Result<(Node, Option<Bootstrap>), BootError> {
     let name_lost = handles.map(|handles| handles.name_lost.clone()).unwrap_or_default();
     // A node that has lost its name cannot reach any peer, so it would wait forever.
-    let starting = name_lost
-        .run_until_cancelled(Box::pin(start_node(host, config, me, own, identity, handles, gateway)));
+    let starting =
+        name_lost.run_until_cancelled(Box::pin(start_node(host, config, me, own, facts, handles, gateway)));
     let node = starting.await.unwrap_or(Err(BootError::Replaced))?;
     node.context.router.extensions().insert(config.regions().map_err(JoinError::Region)?);
     node.context.router.extensions().insert(network);

@@ -12,6 +12,7 @@ pub use entropy::Entropy;
 pub use fault_point::{FaultPoint, FenceRule};
 
 use crate::jobs::Registry;
+use crate::memory::Memory;
 use futures::future::{BoxFuture, Either, FutureExt, select};
 use proto::ts::Micros;
 use proto::v1::JobStatus;
@@ -53,6 +54,15 @@ pub trait Machine: Send + Sync + 'static {
     fn blocking_write(&self, work: Blocking) -> BoxFuture<'static, ()> {
         self.blocking(work)
     }
+    /// Like [`Self::blocking`], for a short read of the store. A machine may keep a few threads for these, because each
+    /// thread holds on to the memory that it has freed.
+    fn blocking_read(&self, work: Blocking) -> BoxFuture<'static, ()> {
+        self.blocking(work)
+    }
+    /// Returns the memory that the process holds, without mapped files, if the machine measures it.
+    fn resident_bytes(&self) -> Option<u64> {
+        None
+    }
     /// Returns how long periodic work waits for its next turn: at most `period`. A machine may align the turns of all
     /// such work, so that its threads wake once for all of it.
     fn until_tick(&self, period: Duration) -> Duration {
@@ -79,6 +89,7 @@ pub struct Host {
     machine: Arc<dyn Machine>,
     entropy: Entropy,
     jobs: Arc<Registry>,
+    memory: Arc<Memory>,
 }
 
 /// The time limit expired. The future was dropped, but work that it started may still take effect.
@@ -89,7 +100,7 @@ pub struct TimedOut;
 impl Host {
     /// Creates a host on `machine` that draws its randomness from `entropy`.
     pub fn new(machine: Arc<dyn Machine>, entropy: Entropy) -> Self {
-        Self { machine, entropy, jobs: Arc::default() }
+        Self { machine, entropy, jobs: Arc::default(), memory: Arc::default() }
     }
     /// Returns the wall clock in microseconds since 1970.
     pub fn now_us(&self) -> Micros {
@@ -181,6 +192,24 @@ impl Host {
         let (answer, result) = tokio::sync::oneshot::channel();
         self.machine.blocking_write(Box::new(move || drop(answer.send(work())))).await;
         result.await.ok()
+    }
+    /// Like [`Self::blocking`], through [`Machine::blocking_read`].
+    pub async fn blocking_read<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Option<T> {
+        let (answer, result) = tokio::sync::oneshot::channel();
+        self.machine.blocking_read(Box::new(move || drop(answer.send(work())))).await;
+        result.await.ok()
+    }
+    /// See [`Machine::resident_bytes`].
+    pub fn resident_bytes(&self) -> Option<u64> {
+        self.machine.resident_bytes()
+    }
+    /// Returns the memory budget of this host's node.
+    #[doc(hidden)]
+    pub fn memory(&self) -> &Arc<Memory> {
+        &self.memory
     }
     /// Returns this host's random stream. Each consumer should fork it with its own label.
     pub fn entropy(&self) -> &Entropy {

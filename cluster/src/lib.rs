@@ -14,6 +14,8 @@ pub mod gray;
 pub mod host;
 pub mod jobs;
 pub mod membership;
+#[doc(hidden)]
+pub mod memory;
 pub mod node;
 pub mod overview;
 pub mod ownership;

@@ -9,6 +9,8 @@ pub const KEY_AGE_MAX_US: Micros = 7 * 24 * 3600 * 1_000_000;
 
 /// Length of a UUID in text form, including hyphens.
 const UUID_CHARS: usize = 36;
+/// The start of a key that a server has generated.
+const SERVER_PREFIX: &str = "s-";
 
 /// The reason why a key is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -40,6 +42,22 @@ pub fn mint(now: Micros, random: u128) -> String {
     let mut bytes = [0; 10];
     bytes.copy_from_slice(&random.to_be_bytes()[..10]);
     uuid::Builder::from_unix_timestamp_millis(now / 1000, &bytes).into_uuid().to_string()
+}
+
+/// Generates a server's key for a command that came without one. Unlike a UUIDv7 it never becomes too old, so a
+/// gateway's wrong clock refuses no command.
+#[doc(hidden)]
+pub fn mint_for_server(now: Micros, random: u128) -> String {
+    format!("{SERVER_PREFIX}{:012x}-{:019x}", now / 1000, random >> 52)
+}
+
+/// Returns the time in a UUIDv7 or in a key from [`mint_for_server`], in microseconds.
+#[doc(hidden)]
+pub fn any_time_us(key: &str) -> Option<Micros> {
+    match key.strip_prefix(SERVER_PREFIX) {
+        Some(rest) => u64::from_str_radix(rest.split_once('-')?.0, 16).ok()?.checked_mul(1000),
+        None => time_us(key),
+    }
 }
 
 /// Checks a key's format, and its age at `now`. An empty key is valid and means that a retry may be applied twice.

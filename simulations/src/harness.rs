@@ -130,8 +130,8 @@ impl Harness {
         for (number, site) in plan.sites.iter().enumerate() {
             let public_url = format!("http://node-{number}/");
             let config = Config { public_url, ..if plan.tight { tight_limits() } else { Config::default() } };
-            let site =
-                Arc::new(Deployment::new(world, (number, site), &machines, &paper, config).in_cells(cells));
+            let site = Deployment::new(world, (number, site), &machines, &paper, config);
+            let site = Arc::new(site.in_cells(cells).with_tight_memory(plan.tight));
             boot_all(&site).await?;
             if number == 0 {
                 check_bootstrap(&site).await?;

@@ -12,9 +12,6 @@ pub const WITHIN_SEEDS: u64 = 200;
 
 /// Exempt fault points that a single owner cannot reach. They need channels that move between slots and nodes.
 const NEEDS_MANY_NODES: [FaultPoint; 1] = [FaultPoint::RaiseEpoch];
-/// Exempt fault points that need a log of more than two buckets. The suite's native tests reach them; simulation runs
-/// do not.
-const NEEDS_OLD_LOGS: [FaultPoint; 1] = [FaultPoint::OldKeysRead];
 /// Exempt fault points that only one run in 100 reaches, too few to require in 200. A resend reads its claim first, so
 /// a replaced owner rarely learns of its replacement from a refusal. The model and the fence's unit tests cover them.
 const RARELY_REACHED: [FaultPoint; 1] = [FaultPoint::VerifyClaim];
@@ -22,7 +19,8 @@ const RARELY_REACHED: [FaultPoint; 1] = [FaultPoint::VerifyClaim];
 /// [`Refusal::CODES`]; an unreachable one would need an exemption here, as fault points do.
 const NAMED_REFUSAL: &str = "not_in_channel";
 /// Metrics that count the product's limits and fallback paths.
-const METRICS: [&str; 14] = [
+const METRICS: [&str; 15] = [
+    "waggle_logs_unloaded_total",
     "waggle_channel_busy_total",
     "waggle_commands_out_of_turn_total",
     "waggle_sessions_lagging_total",
@@ -44,7 +42,7 @@ pub fn all() -> BTreeSet<String> {
     let faults = KINDS.iter().map(|kind| format!("fault.{}", kind.name));
     let ops = Op::NAMES.iter().map(|name| format!("deed.{name}"));
     let is_exempt = |point: &&FaultPoint| {
-        [&NEEDS_MANY_NODES, &NEEDS_OLD_LOGS, &RARELY_REACHED].iter().any(|exempt| exempt.contains(point))
+        [&NEEDS_MANY_NODES, &RARELY_REACHED].iter().any(|exempt| exempt.contains(point))
     };
     let points = FaultPoint::ALL.iter().filter(|point| !is_exempt(point));
     let points = points.map(|point| format!("point.{}", point.name()));
@@ -107,10 +105,7 @@ mod tests {
     fn every_rule_and_fault_point_is_required_or_exempt() {
         let all = all();
         let points = FaultPoint::ALL.iter().filter(|point| all.contains(&format!("point.{}", point.name())));
-        assert_eq!(
-            points.count() + NEEDS_MANY_NODES.len() + NEEDS_OLD_LOGS.len() + RARELY_REACHED.len(),
-            FaultPoint::ALL.len()
-        );
+        assert_eq!(points.count() + NEEDS_MANY_NODES.len() + RARELY_REACHED.len(), FaultPoint::ALL.len());
         let rules = FenceRule::ALL.iter().filter(|rule| all.contains(&format!("rule.{}", rule.name())));
         assert_eq!(rules.count(), FenceRule::ALL.len());
     }

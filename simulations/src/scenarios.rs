@@ -145,6 +145,11 @@ pub static SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::jobs::run(world, settings)),
     },
     Scenario {
+        name: "clock",
+        about: "clocks jump on all nodes and on one, across restarts and between them; nothing expires early",
+        run: |world, _| Box::pin(failover::clock_jumps::run(world)),
+    },
+    Scenario {
         name: "cassandra",
         about: "the Cassandra engine on a simulated database with timeouts, late writes and competing owners",
         run: |world, settings| Box::pin(failover::cassandra::run(world, settings)),
@@ -178,6 +183,11 @@ pub static SCENARIOS: &[Scenario] = &[
         name: "surfaces-regions",
         about: "the same calls during the moves and failovers of the storing-regions scenario",
         run: |world, settings| Box::pin(storing_regions::surfaces::run(world, settings)),
+    },
+    Scenario {
+        name: "surfaces-restores",
+        about: "the same calls before and after the restore of an earlier backup, and then under faults",
+        run: |world, settings| Box::pin(surfaces::restores::run(world, settings)),
     },
     Scenario {
         name: "lost-disks",

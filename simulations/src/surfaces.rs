@@ -10,6 +10,7 @@ mod effects;
 mod facts;
 mod markers;
 mod peers;
+pub(crate) mod restore;
 mod scene;
 mod sockets;
 mod stored;
@@ -94,6 +95,8 @@ pub(crate) struct Client {
     population: Population,
     /// Whether no fault has happened yet, so that all outcomes are exact.
     is_calm: bool,
+    /// The one oracle of a restore whose violations count. Without it, all do.
+    pub(crate) only_oracle: Option<&'static str>,
 }
 
 /// Returns the names of all surfaces, from the product's own tables.
@@ -130,6 +133,7 @@ impl Client {
             markers: Markers::default(),
             population: Population::default(),
             is_calm: true,
+            only_oracle: None,
         }
     }
 

@@ -109,8 +109,8 @@ def one_channel(run: Comparison) -> None:
                 # At a log's first post, a consumer may read the events of earlier runs again.
                 run_load(subject, server, watch, ([[0]], (1, 0, 1), 1), sockets)
                 quiet_us, _ = run_load(subject, server, watch, ([[0]], (32, 2, quiet_posts), 1), sockets)
-                fan_out_us, _ = run_load(subject, server, watch, ([[0]], (32, 0, saturated_posts), 1), sockets)
-                run.add(name, fan_out_us=fan_out_us, quiet_us=quiet_us)
+                fan_out_us, rate = run_load(subject, server, watch, ([[0]], (32, 0, saturated_posts), 1), sockets)
+                run.add(name, fan_out_us=fan_out_us, fan_out_per_s=rate, quiet_us=quiet_us)
 
 
 def small_channels(run: Comparison) -> None:
@@ -127,7 +127,8 @@ def small_channels(run: Comparison) -> None:
             if name != "jetstream":
                 with subject.start(0) as server, subject.watch(users, range(users), 1) as watch:
                     run_load(subject, server, watch, (targets, (4, 0, 2 * users), 1), 10)
-                    run.add(name, chat_us=run_load(subject, server, watch, (targets, (4, 0, posts), 1), 10)[0])
+                    chat_us, rate = run_load(subject, server, watch, (targets, (4, 0, posts), 1), 10)
+                    run.add(name, chat_us=chat_us, chat_per_s=rate)
             if name in ("waggle", "baseline", "jetstream"):
                 with subject.start(None) as server, subject.watch(users, range(users), None) as watch:
                     run_load(subject, server, watch, (targets[:32], (1, 0, users), None), 10)

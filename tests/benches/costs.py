@@ -25,6 +25,8 @@ from workday_costs import STORE_CACHE_MIB
 SOURCE = "cells/capacity/src/measured.rs"
 BARE = {**PLAIN, **UNINDEXED, "storage.cache_bytes": 4 << 20}
 SOCKETS, USERS, CONVERSATIONS, BROADCASTS = 3000, 100, 18, 10
+# The least part of a memory budget that the index's writer gets.
+INDEX_SHARE_MIN_MIB = 15
 SENDERS, FULL_CACHE, EXTRA_CACHE_MIB = 64, 1000, 16
 MESSAGES = 40_000
 # The threads that served the set-up's store reads end after 10 s, and resident memory then falls.
@@ -169,13 +171,17 @@ def derived(benchmark: str, samples: dict[str, list[float]], known: Costs) -> Co
             covered_mib = medians["few.people"] * person_mib + STORE_CACHE_MIB * known["store_cache_factor"]
             return {
                 "person_kib": 1024 * person_mib - known["connection_kib"],
-                "process_mib": (medians["few.mib"] - covered_mib) / medians["few.processes"],
-                "index_mib": (medians["indexed.mib"] - medians["few.mib"]) / medians["few.gateways"],
+                "process_mib": medians["few.mib"] - covered_mib,
+                # The difference can be within the spread between runs.
+                "index_mib": max(INDEX_SHARE_MIN_MIB, medians["indexed.mib"] - medians["few.mib"]),
             }
         case "workday-cassandra" | "workday-postgres":
-            # At a person's pace, a post costs far more than on a planned server, whose threads rarely sleep.
-            engine, post_us = benchmark.removeprefix("workday-"), medians["busy.database_us"]
-            append_us = post_us / medians["busy.calls_append"]
+            # The rise between the two highest rates leaves out the server's idle time.
+            engine = benchmark.removeprefix("workday-")
+            low, high = ("busy", "peak") if "peak.posts_per_s" in medians else ("day", "busy")
+            posts = medians[f"{high}.posts_per_s"] - medians[f"{low}.posts_per_s"]
+            post_us = 1e6 * (medians[f"{high}.database_cores"] - medians[f"{low}.database_cores"]) / posts
+            append_us = post_us / medians[f"{high}.calls_append"]
             return {
                 f"{engine}_append_us": append_us,
                 f"{engine}_day_us": post_us - append_us,

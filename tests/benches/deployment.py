@@ -14,12 +14,14 @@ from typing import Protocol
 import machine
 from node import Cluster, Node, Operator, metrics
 from office import BASELINE, DAY, POSTS_PER_PERSON_S, SETTINGS, Mix, Office, Seed, admin, scratch
+from rows import wait_until_quiet
 from search import wait_until_indexed
 
 # The web client's longest timer that follows a post. After this time, a new pace has its full load.
 MARK_SECONDS = 5
 WARM_UP_SPEED = 3
 SECTOR_BYTES = 512
+DISK_SECONDS_PER_GIB = 5
 CHECKPOINTS = "waggle_store_checkpoints_total"
 # Each reading of the metrics costs the node some CPU time.
 CHECKPOINT_POLL_SECONDS = 2
@@ -40,7 +42,7 @@ class Build:
 
 
 CURRENT = Build(machine.WAGGLE, os.environ.get("WORKDAY_CLIENT", "current"))
-BUILDS = [CURRENT, Build(BASELINE, "baseline", "baseline.")] if BASELINE else [CURRENT]
+BUILDS = [CURRENT, dataclasses.replace(CURRENT, binary=BASELINE, prefix="baseline.")] if BASELINE else [CURRENT]
 
 
 class Database(Protocol):
@@ -171,6 +173,8 @@ def one_node(seed: Seed, build: Build, settings: dict, is_pinned: bool = False) 
     with scratch() as data:
         seed.copy(Path(data))
         os.sync()
+        # A virtual disk goes on writing the copy, and delays commits meanwhile.
+        time.sleep(DISK_SECONDS_PER_GIB * Path(data, "store.redb").stat().st_size / 2**30)
         with Node(0 if is_pinned else None, SETTINGS | settings, data, build.binary) as node:
             deployment = Deployment(node, [node.port], [node.pid], {"waggle": node.cpu_s})
             with deployment.connected(seed, build, 1 if is_pinned else None):
@@ -207,12 +211,31 @@ def six_nodes(seed: Seed, build: Build, settings: dict) -> Iterator[Deployment]:
 
 
 @contextlib.contextmanager
-def on_database(seed: Seed, server: Database, url: str) -> Iterator[Deployment]:
+def young_node(seed: Seed) -> Iterator[Deployment]:
+    """Like `one_node`, without the month in the people's logs."""
     with scratch() as data:
-        timeout = f"--set=cassandra.timeout_ms={SETTINGS['cassandra.timeout_ms']}"
-        admin(CURRENT.binary, "restore", "--store", url, "--data", data, timeout, seed.backup)
-        with Node(None, SETTINGS | {f"{url.split(':')[0]}.url": url}, data) as node:
+        admin(CURRENT.binary, "restore", "--data", data, seed.backup)
+        with Node(None, SETTINGS, data) as node:
             wait_until_indexed(Operator(node.operator))
-            deployment = Deployment(node, [node.port], [node.pid], {"waggle": node.cpu_s, "database": server.cpu_s})
+            deployment = Deployment(node, [node.port], [node.pid], {"waggle": node.cpu_s})
             with deployment.connected(seed, CURRENT):
                 yield deployment
+
+
+@contextlib.contextmanager
+def restored(seed: Seed, url: str, build: Build = CURRENT) -> Iterator[str]:
+    """Fills a database with the people's past, and yields the data directory for its node."""
+    with scratch() as data:
+        timeout = f"--set=cassandra.timeout_ms={SETTINGS['cassandra.timeout_ms']}"
+        admin(build.binary, "restore", "--store", url, "--data", data, timeout, seed.backup)
+        yield data
+
+
+@contextlib.contextmanager
+def on_database(seed: Seed, server: Database, url: str, data: str, build: Build = CURRENT) -> Iterator[Deployment]:
+    with Node(None, SETTINGS | {f"{url.split(':')[0]}.url": url}, data, build.binary) as node:
+        wait_until_indexed(Operator(node.operator))
+        wait_until_quiet(node)
+        deployment = Deployment(node, [node.port], [node.pid], {"waggle": node.cpu_s, "database": server.cpu_s})
+        with deployment.connected(seed, build):
+            yield deployment

@@ -48,14 +48,20 @@ class Office(machine.Process):
 
     def __init__(self, name: str, core: int | None = None) -> None:
         super().__init__([programs.path("WAGGLE_WORKDAY")], core, f"office-{name}")
+        self.allows_shedding = False
+        # The number of reports in whose time the server shed a command, if that is allowed.
+        self.shed_reports = 0
 
     def command(self, name: str, **arguments: object) -> Any:
         return json.loads(self.ask(json.dumps({name: arguments}) + "\n"))
 
     def report(self) -> dict[str, Any]:
-        """Any refusal, timeout or lost socket since the last report fails the run."""
+        """Any refusal, timeout or lost socket since the last report fails the run, unless it is allowed."""
         report = self.command("report")
-        if failure := report.pop("failure"):
+        failure = report.pop("failure")
+        if failure and self.allows_shedding and "ratelimited" in failure:
+            self.shed_reports += 1
+        elif failure:
             raise RuntimeError(failure)
         return report
 
@@ -66,7 +72,11 @@ def admin(binary: str, *words: object) -> None:
 
 
 class Seed:
-    """A store with the people's past. It is made once, by the baseline if there is one, and each run gets a copy."""
+    """A store with the people's past. It is made once, by the baseline if there is one, and each run gets a copy.
+
+    The backup, from which clusters and databases are restored, lacks the month of read marks in the people's logs.
+    That month is added to the store when it is first copied.
+    """
 
     def __init__(self, scale: float) -> None:
         size = WORKSPACE_PEOPLE if PEOPLE * scale >= WORKSPACE_PEOPLE else MEMBERS
@@ -78,6 +88,7 @@ class Seed:
             shutil.rmtree(folder, ignore_errors=True)
             self.data.mkdir(parents=True)
             roster.write_text(json.dumps(self.create(binary)))
+        self.binary = binary
         self.roster = json.loads(roster.read_text())
 
     def create(self, binary: str) -> object:
@@ -97,7 +108,19 @@ class Seed:
             node.child.wait(machine.STEP_S)
         return roster
 
+    def fill_logs(self) -> None:
+        """Adds the month, and lets a node's consumers read it, so that no run begins with that."""
+        programs.output("WAGGLE_OLD_LOGS", self.data / "store.redb")
+        with Node(None, SETTINGS, str(self.data), self.binary) as node:
+            wait_until_indexed(Operator(node.operator))
+            wait_until_quiet(node)
+            node.child.terminate()
+            node.child.wait(machine.STEP_S)
+
     def copy(self, to: Path) -> None:
+        if not (filled := self.data.with_name("filled")).exists():
+            self.fill_logs()
+            filled.touch()
         shutil.copytree(self.data, to, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.sock"))
 
 

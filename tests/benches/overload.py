@@ -16,7 +16,8 @@ QUIET_PER_S = 50
 QUIET_S = 3
 # The sizes of the noisy workspace's posts, each with the factor by which it posts more often than the quiet one.
 NOISE = {"small": (128, 100), "large": (30_000, 20)}
-OVERLOAD_S = 6
+# The peak and the overload last this long each, so that both include checkpoints and indexing.
+OVERLOAD_S = 10
 RECOVERY_MAX_S = 30
 
 
@@ -67,9 +68,11 @@ def threefold(scale: float) -> dict[str, float]:
     with Node(0, PLAIN) as node:
         posters = Posters(node, "busy", 100, max(100, int(1000 * scale)))
         posters.post(1, 0, posters.connections)
-        # More posts in flight make larger batches, so the peak is the best of two depths.
-        runs = [posters.post(window, 0, 20_000 * scale) for window in (1, 4)]
-        peak = max(run["acked"] / run["span_s"] for run in runs)
+        # More posts in flight make larger batches, so a short burst chooses the better of two depths.
+        bursts = {window: posters.post(window, 0, 20_000 * scale) for window in (1, 4)}
+        burst_per_s, window = max((run["acked"] / run["span_s"], window) for window, run in bursts.items())
+        sustained = posters.post(window, 0, burst_per_s * OVERLOAD_S)
+        peak = sustained["acked"] / sustained["span_s"]
         sent = posters.post(32, 3 * peak, 3 * peak * OVERLOAD_S)
         ended, (level,) = time.monotonic(), counted(node.port, "waggle_overload_level")
         while counted(node.port, "waggle_overload_level") != [0] and time.monotonic() < ended + RECOVERY_MAX_S:

@@ -1,19 +1,25 @@
-"""PostgreSQL: the working day, and ten minutes of posts into a growing history."""
+"""PostgreSQL: the working day, and ten minutes of posts into a growing history.
+
+`WORKDAY_SNAPSHOT_SECONDS` is the time for which the day runs with an open snapshot. The default is 600.
+"""
 
 import contextlib
 import http.client
 import json
+import os
 import statistics
 import subprocess
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 import machine
+import programs
 import workday
-from deployment import on_database, store_counts
+from deployment import BUILDS, CURRENT, Deployment, on_database, restored, store_counts
 from node import Node, Town
-from office import SETTINGS, Seed
-from rows import Samples, rounded
+from office import DAY, SETTINGS, Seed, admin
+from rows import Samples, rounded, wait_until_quiet
 from scale import post_all
 from servers import SCRIPTS
 from subjects import UNINDEXED
@@ -22,6 +28,10 @@ GROWTH_SECONDS, LONG_HISTORY = 600, 1_000_000
 # Each round of the growth posts this many messages to the long channel, and one to each of the other channels.
 ROUND_POSTS, OTHER_CHANNELS = 5000, 500
 PAGE_MESSAGES, PAGE_READS = 100, 200
+SPEEDS = {"busy": workday.BUSY_SPEED, "peak": 3 * workday.BUSY_SPEED}
+SNAPSHOT_SECONDS = float(os.environ.get("WORKDAY_SNAPSHOT_SECONDS", "600"))
+SATURATING_SENDERS, SATURATING_POSTS = 32, 16_000
+FUNCTIONS = "SELECT pg_get_functiondef(oid) || ';' FROM pg_proc WHERE pronamespace = 'waggle'::regnamespace"
 
 
 class Postgres:
@@ -38,8 +48,15 @@ class Postgres:
     def __exit__(self, *_: object) -> None:
         self.script.communicate()
 
-    def sql(self, statement: str) -> str:
-        return subprocess.check_output(["psql", "-qAtX", self.url, "-c", statement], text=True)
+    def sql(self, statement: str, user: str = "waggle") -> str:
+        return subprocess.check_output(["psql", "-qAtX", f"{self.url}?user={user}", "-c", statement], text=True)
+
+    @contextlib.contextmanager
+    def snapshot(self) -> Iterator[None]:
+        """Keeps a snapshot open, as a backup does."""
+        with subprocess.Popen(["psql", "-qAtX", self.url], stdin=subprocess.PIPE, text=True) as client:
+            print("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM waggle.store;", file=client.stdin, flush=True)
+            yield
 
     def cpu_s(self) -> float:
         """Counts all of the server's processes, including those that have ended."""
@@ -58,12 +75,58 @@ class Postgres:
         return sum(map(self.table_bytes, ("head", "state", "history")))
 
 
+def add_old_logs(server: Postgres) -> None:
+    # The program would leave its own functions to a baseline.
+    functions = server.sql(FUNCTIONS)
+    programs.output("WAGGLE_OLD_LOGS", server.url)
+    server.sql(functions)
+    # This upkeep is no part of the day.
+    server.sql("VACUUM ANALYZE waggle.head, waggle.state, waggle.history")
+    server.sql("CHECKPOINT", "postgres")
+
+
+def measure_snapshot(samples: Samples, server: Postgres, deployment: Deployment, repeats: int) -> None:
+    """Measures the busy day at the end of a long snapshot, and again without it."""
+    deployment.pace(DAY, workday.BUSY_SPEED)
+    with server.snapshot():
+        print("# a snapshot is open", flush=True)
+        time.sleep(SNAPSHOT_SECONDS)
+        for _ in range(repeats):
+            workday.add(samples, "snapshot.", deployment.sample(workday.SECONDS))
+    time.sleep(workday.SECONDS)
+    for _ in range(repeats):
+        workday.add(samples, "after_snapshot.", deployment.sample(workday.SECONDS))
+    deployment.finish()
+
+
+def measure_saturated(samples: Samples, prefix: str, node: Node, repeats: int) -> None:
+    members = [[user] for user in range(SATURATING_SENDERS)]
+    town = Town(node, SATURATING_SENDERS, members, name=f"saturated{len(prefix)}")
+    for _ in range(repeats):
+        began = time.monotonic()
+        post_all(node, town, SATURATING_POSTS)
+        workday.add(samples, prefix, {"saturated_per_s": SATURATING_POSTS / (time.monotonic() - began)})
+        wait_until_quiet(node)
+
+
 def day(repeats: int, scale: float) -> Samples:
+    """A baseline creates the schema and is measured first. This build then migrates it."""
     samples, seed = Samples("workday-postgres"), Seed(workday.DATABASE_SCALE * scale)
-    with Postgres() as server, on_database(seed, server, server.url) as deployment:
-        # The upkeep after a restore is no part of the day.
-        server.sql("VACUUM ANALYZE waggle.head, waggle.state, waggle.history")
-        return workday.measure_database(samples, deployment, server.stored_bytes, repeats)
+    with Postgres() as server, restored(seed, server.url, BUILDS[-1]) as data:
+        add_old_logs(server)
+        for build in BUILDS[1:]:
+            with on_database(seed, server, server.url, data, build) as deployment:
+                deployment.warm_up(workday.SECONDS)
+                workday.measure_rates(samples, build.prefix, deployment, SPEEDS, repeats)
+                deployment.finish()
+                measure_saturated(samples, build.prefix, deployment.server, repeats)
+            server.sql("UPDATE waggle.writer SET seen = seen - interval '1 min'")
+        admin(CURRENT.binary, "store", "migrate", "--store", server.url)
+        with on_database(seed, server, server.url, data) as deployment:
+            workday.measure_database(samples, deployment, server.stored_bytes, SPEEDS, repeats)
+            measure_saturated(samples, "", deployment.server, repeats)
+            measure_snapshot(samples, server, deployment, repeats)
+    return samples
 
 
 def page_ms(connection: http.client.HTTPConnection, town: Town) -> float:

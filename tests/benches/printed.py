@@ -23,14 +23,29 @@ def links(repeats: int, _scale: float) -> Samples:
     return samples
 
 
-def kills(_repeats: int, scale: float) -> Samples:
-    """The cluster's kill test, in which each kill is a sample. The suite starts the `waggle` in its own directory."""
-    samples = Samples("kills")
-    size = {"WAGGLE_KILLS": str(max(1, int(KILLS * scale))), "WAGGLE_SOCKETS": str(max(1, int(LISTENERS * scale)))}
+def run_kill_test(name: str, **size: str) -> str:
+    """Returns the test's output. The suite starts the `waggle` in its own directory."""
     with tempfile.TemporaryDirectory(dir=machine.OUT) as folder:
         Path(folder, "waggle").symlink_to(Path(machine.WAGGLE).absolute())
         suite = shutil.copy(programs.path("WAGGLE_SUITE"), folder)
-        output = programs.output_of([suite, "--nocapture", "kill::nodes::"], **size)
+        return programs.output_of([suite, "--nocapture", name], **size)
+
+
+def postgres_failover(repeats: int, scale: float) -> Samples:
+    """A backup, and then the loss of the primary, under the kill test's load."""
+    samples, sockets = Samples("postgres-failover"), str(max(1, int(LISTENERS * scale)))
+    for _ in range(repeats):
+        output = run_kill_test("kill::postgres::a_killed_primary", WAGGLE_SOCKETS=sockets)
+        waits = re.findall(r"the (backup|promotion): the longest wait was ([\d.]+) s", output)
+        samples.add(**{f"{event}_s": float(seconds) for event, seconds in waits})
+    return samples
+
+
+def kills(_repeats: int, scale: float) -> Samples:
+    """The cluster's kill test, in which each kill is a sample."""
+    samples = Samples("kills")
+    size = {"WAGGLE_KILLS": str(max(1, int(KILLS * scale))), "WAGGLE_SOCKETS": str(max(1, int(LISTENERS * scale)))}
+    output = run_kill_test("kill::nodes::", **size)
     for waits in re.findall(r"Kill\(\d+\): (.*)", output):
         seconds = [float(number) * SECONDS[unit] for number, unit in re.findall(r"([\d.]+)([mµn]?s)", waits)]
         samples.add(**dict(zip(("any_s", "connected_s", "caught_up_s"), seconds, strict=True)))
@@ -45,4 +60,4 @@ def allocations(_repeats: int, _scale: float) -> Samples:
     return samples
 
 
-ROWS = {"links": links, "kills": kills, "allocations": allocations}
+ROWS = {"links": links, "kills": kills, "postgres-failover": postgres_failover, "allocations": allocations}

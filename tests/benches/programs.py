@@ -15,6 +15,7 @@ BUILDS = {
         "BARE_BENCH": "--bench=bare",
         "COMMIT_BENCH": "--bench=commit",
         "LINKS_BENCH": "--bench=links",
+        "WAGGLE_OLD_LOGS": "--example=old_logs",
         "CASSANDRA_BENCH": "--example=cassandra",
     },
     "--release -p tests-workday": {"WAGGLE_WORKDAY": "--bin=workday"},

@@ -2,8 +2,8 @@
 
 | Variable | Default | Meaning |
 |---|---|---|
-| `WAGGLE_BASELINE` | None | A build of 9d918a5b. It is measured as well as `WAGGLE`, with its own web client. |
-| `WORKDAY_CLIENT` | `current` | With `baseline`, people use that web client with `WAGGLE` too. |
+| `WAGGLE_BASELINE` | None | A build of the last release. It is measured as well as `WAGGLE`. |
+| `WORKDAY_CLIENT` | `current` | With `baseline`, people use the web client of 9d918a5b. |
 | `WORKDAY_PEOPLE` | 2000 | The rate and the time of the set-up grow with it. A database serves half of them. |
 | `WORKDAY_SECONDS` | 10 | The length of a sample of the day, and of the warm-up. The others are in proportion. |
 | `WAGGLE_SEEDS` | target/benches/seeds | Keeps the stores with the people's past. |
@@ -20,7 +20,17 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import machine
-from deployment import BUILDS, CURRENT, Build, Deployment, Figures, on_database, one_node, six_nodes
+from deployment import (
+    BUILDS,
+    Build,
+    Deployment,
+    Figures,
+    on_database,
+    one_node,
+    restored,
+    six_nodes,
+    young_node,
+)
 from node import Node, Town
 from office import DAY, IDLE, POSTS_ALONE, SETTINGS, Mix, Seed, admin, scratch
 from rows import Samples, rounded
@@ -33,8 +43,9 @@ SECONDS = float(os.environ.get("WORKDAY_SECONDS", "10"))
 BUSY_SPEED = 3
 # A database serves this share of the people, because it shares the cores with the node and the clients.
 DATABASE_SCALE = 0.5
-# The index's commit and the store's checkpoint follow the last post within this time.
-SETTLE_SECONDS = 6
+# The index's commit and the store's checkpoint follow the last post within the first time. People who have just
+# become idle send their heartbeats together, so only a multiple of the second gives the mean.
+SETTLE_SECONDS, HEARTBEAT_SECONDS = 3.2 * SECONDS, 2 * SECONDS
 SEQUENTIAL_POSTS = 200
 FILE_POSTS, FILE_CHANNELS = 32_000, 32
 DELIVERY_P99_MS_MAX = 100
@@ -62,12 +73,12 @@ def phase(deployment: Deployment, mix: Mix, seconds: float, speed: float = 1, he
 
 
 def at_rest(deployment: Deployment, heartbeat_speed: float = 1) -> Figures:
-    """Returns the middle one of three samples without actions, so that deferred work does not count."""
+    """Returns a sample without actions, after the deferred work. It covers a whole cycle of the heartbeats."""
     deployment.pace(IDLE, heartbeat_speed=heartbeat_speed)
     time.sleep(SETTLE_SECONDS)
-    samples = [deployment.sample(SECONDS / 10) for _ in range(3)]
+    used = deployment.sample(HEARTBEAT_SECONDS)
     deployment.finish()
-    return sorted(samples, key=lambda used: used["total_cores"])[1]
+    return used
 
 
 @contextlib.contextmanager
@@ -142,10 +153,10 @@ def embedded(repeats: int, scale: float) -> Samples:
     with each_build(lambda build: one_node(seed, build, {})) as deployments:
         measure_days(samples, deployments, repeats)
         measure_parts(samples, deployments)
-        # A backup fills the store's cache, so it must not precede the comparison.
-        own = deployments[CURRENT.prefix]
-        day = functools.partial(phase, own, DAY, SECONDS / 2, BUSY_SPEED)
-        measure_growth(samples, own, lambda: factor * row_bytes(own.server), day)
+    # Counting the rows takes a backup, which would be slow with the old logs.
+    with young_node(seed) as young:
+        day = functools.partial(phase, young, DAY, SECONDS / 2, BUSY_SPEED)
+        measure_growth(samples, young, lambda: factor * row_bytes(young.server), day)
     return samples
 
 
@@ -158,27 +169,34 @@ def in_cluster(repeats: int, scale: float) -> Samples:
     return samples
 
 
-def measure_database(
-    samples: Samples, deployment: Deployment, stored_bytes: Callable[[], float], repeats: int
-) -> Samples:
-    """Measures the day, and then a busy day that keeps the database's threads awake."""
-
-    def days() -> None:
-        measure_days(samples, {"": deployment}, repeats)
-        deployment.pace(DAY, BUSY_SPEED)
+def measure_rates(
+    samples: Samples, prefix: str, deployment: Deployment, speeds: dict[str, float], repeats: int
+) -> None:
+    """Measures the day, and then these faster ones."""
+    measure_days(samples, {prefix: deployment}, repeats)
+    for name, speed in speeds.items():
+        deployment.pace(DAY, speed)
         for _ in range(repeats):
-            add(samples, "busy.", deployment.sample(SECONDS / 2))
+            add(samples, f"{prefix}{name}.", deployment.sample(SECONDS / 2))
 
+
+def measure_database(
+    samples: Samples, deployment: Deployment, stored_bytes: Callable[[], float], speeds: dict[str, float], repeats: int
+) -> None:
     deployment.warm_up(SECONDS)
-    measure_growth(samples, deployment, stored_bytes, days)
+    measure_growth(samples, deployment, stored_bytes, lambda: measure_rates(samples, "", deployment, speeds, repeats))
     measure_parts(samples, {"": deployment})
-    return samples
 
 
 def on_cassandra(repeats: int, scale: float) -> Samples:
     samples, seed = Samples("workday-cassandra"), Seed(DATABASE_SCALE * scale)
-    with Cassandra() as server, on_database(seed, server, server.url("day")) as deployment:
-        return measure_database(samples, deployment, lambda: server.stored_bytes("day"), repeats)
+    with (
+        Cassandra() as server,
+        restored(seed, url := server.url("day")) as data,
+        on_database(seed, server, url, data) as deployment,
+    ):
+        measure_database(samples, deployment, lambda: server.stored_bytes("day"), {"busy": BUSY_SPEED}, repeats)
+    return samples
 
 
 def highest_speed(is_carried: Callable[[float], bool], speed: float, step: float) -> float:
@@ -204,19 +222,17 @@ def is_timely(used: Figures) -> bool:
     return used.get("delivery_p99_ms", math.inf) < DELIVERY_P99_MS_MAX and not used["skipped"]
 
 
-def sustained_limit(seed: Seed, build: Build, repeats: int, first: float) -> list[Figures]:
+def sustained_limit(deployment: Deployment, repeats: int, first: float) -> list[Figures]:
     """Returns `repeats` trials at the highest speed at which most of them are timely.
 
     Each lasts until a checkpoint of the store has ended, because a load that passes between two checkpoints can fail
-    during one. Each has a new node, because a trial leaves a larger store and fuller caches to the next.
+    during one.
     """
     trials: dict[float, list[Figures]] = collections.defaultdict(list)
 
     def is_sustained(speed: float, count: int) -> bool:
         while len(trials[speed]) < count:
-            with one_node(seed, build, {}, is_pinned=True) as deployment:
-                deployment.warm_up(SECONDS / 2)
-                trials[speed].append(trial(deployment, speed, LIMIT_SECONDS_MIN, deployment.wait_for_checkpoint))
+            trials[speed].append(trial(deployment, speed, LIMIT_SECONDS_MIN, deployment.wait_for_checkpoint))
         return 2 * sum(map(is_timely, trials[speed])) > count
 
     speed = highest_speed(lambda speed: is_sustained(speed, 1), first, LIMIT_STEP)
@@ -227,19 +243,19 @@ def sustained_limit(seed: Seed, build: Build, repeats: int, first: float) -> lis
     raise RuntimeError("the node delivers late at every speed; repeat on an idle machine")
 
 
-def brief_limit(seed: Seed, build: Build, first: float) -> float:
-    with one_node(seed, build, {}, is_pinned=True) as deployment:
-        deployment.warm_up(SECONDS / 2)
-        brief = functools.partial(trial, deployment, seconds=SECONDS / 2, wait=time.sleep)
-        return highest_speed(lambda speed: is_timely(brief(speed)), first, LIMIT_FIRST_STEP)
+def brief_limit(deployment: Deployment, first: float) -> float:
+    brief = functools.partial(trial, deployment, seconds=SECONDS / 2, wait=time.sleep)
+    return highest_speed(lambda speed: is_timely(brief(speed)), first, LIMIT_FIRST_STEP)
 
 
 def limit(repeats: int, scale: float) -> Samples:
     """People act faster, with all their timers, until one core delivers late. Each then stands for several."""
     samples, seed = Samples("workday-limit"), Seed(scale)
     for build in BUILDS:
-        for used in sustained_limit(seed, build, repeats, brief_limit(seed, build, LIMIT_FIRST_SPEED / scale)):
-            add(samples, build.prefix, used)
+        with one_node(seed, build, {}, is_pinned=True) as deployment:
+            deployment.warm_up(2 * SECONDS)
+            for used in sustained_limit(deployment, repeats, brief_limit(deployment, LIMIT_FIRST_SPEED / scale)):
+                add(samples, build.prefix, used)
     return samples
 
 

@@ -1,7 +1,6 @@
-"""The planner's costs of a working day, on the smallest planned cluster: CPU time at two high rates, and memory."""
+"""The planner's CPU time for a working day, from two high rates on the smallest planned cluster."""
 
 import os
-import time
 
 from deployment import CURRENT, Deployment, Figures, six_nodes
 from office import DAY, POSTS_ALONE, Mix, Seed
@@ -15,8 +14,6 @@ ADJUSTMENTS = 3
 # The people's past fills this cache, as a plan assumes.
 STORE_CACHE_MIB = 16
 CACHE = {"storage.cache_bytes": STORE_CACHE_MIB << 20}
-# The smaller office has this share of the people.
-FEW_SHARE = 0.1
 
 
 def high_speed(deployment: Deployment, mix: Mix, speed: float) -> float:
@@ -52,17 +49,4 @@ def rates(repeats: int, scale: float) -> Samples:
     return samples
 
 
-def memory(_repeats: int, scale: float) -> Samples:
-    """One sample each of few people, of few with the embedded index, and of all. They post at the same rate."""
-    samples, few, everyone = Samples("workday-memory"), Seed(scale * FEW_SHARE), Seed(scale)
-    for name, seed, settings in (("few", few, UNINDEXED), ("indexed", few, {}), ("all", everyone, UNINDEXED)):
-        with six_nodes(seed, CURRENT, CACHE | settings) as deployment:
-            deployment.warm_up(0)
-            deployment.pace(DAY, everyone.people / seed.people)
-            time.sleep(SECONDS)
-            counts = {"people": seed.people, "processes": len(deployment.pids), "gateways": len(deployment.ports)}
-            add(samples, f"{name}.", counts | {"mib": deployment.memory_mib()})
-    return samples
-
-
-ROWS = {"workday-rates": rates, "workday-memory": memory}
+ROWS = {"workday-rates": rates}

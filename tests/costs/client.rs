@@ -37,8 +37,13 @@ fn encode(frame: Frame) -> Vec<u8> {
 pub fn post(channel: &str) -> Vec<u8> {
     static COUNT: AtomicU64 = AtomicU64::new(0);
     let key = proto::key::mint(cells_machine::wall_clock_us(), u128::from(COUNT.fetch_add(1, Relaxed)) << 64);
+    post_with(channel, key, 0)
+}
+
+/// Prepares a post with this key, in a thread unless `thread_us` is 0.
+pub fn post_with(channel: &str, key: String, thread_us: u64) -> Vec<u8> {
     let content = Some(Content { text: "x".repeat(TEXT_BYTES), ..Content::default() });
-    encode(Frame::Post(Post { channel: channel.into(), key, content, ..Post::default() }))
+    encode(Frame::Post(Post { channel: channel.into(), key, content, thread_us, ..Post::default() }))
 }
 
 /// Prepares a read mark.
@@ -68,12 +73,18 @@ impl Client {
     /// Sends a prepared request and waits for its acknowledgement.
     pub fn request(&mut self, frame: &[u8]) -> Result<()> {
         self.send(frame)?;
-        self.receive(&[ACK])
+        self.receive(&[ACK]).map(drop)
+    }
+
+    /// Waits for an acknowledgement, and skips the events of the user's own log.
+    pub fn receive_ack(&mut self) -> Result<()> {
+        while self.receive(&[ACK, DELIVER])? != ACK {}
+        Ok(())
     }
 
     /// Waits for one event.
     pub fn receive_post(&mut self) -> Result<()> {
-        self.receive(&[DELIVER])
+        self.receive(&[DELIVER]).map(drop)
     }
 
     pub fn send(&mut self, frame: &[u8]) -> Result<()> {
@@ -82,10 +93,11 @@ impl Client {
 
     /// Waits for a mark's acknowledgement and its event, in either order.
     pub fn receive_mark(&mut self) -> Result<()> {
-        (0..2).try_for_each(|_| self.receive(&[ACK, DELIVER]))
+        (0..2).try_for_each(|_| self.receive(&[ACK, DELIVER]).map(drop))
     }
 
-    fn receive(&mut self, fields: &[u8]) -> Result<()> {
+    /// Reads a frame, which must be one of these kinds, and returns its kind.
+    fn receive(&mut self, fields: &[u8]) -> Result<u8> {
         let (mut header, mut payload) = ([0; 2], [0; FRAME_BYTES_MAX]);
         self.0.read_exact(&mut header)?;
         let (opcode, mut len) = (header[0], usize::from(header[1]));
@@ -100,6 +112,6 @@ impl Client {
             "expected one of the fields {fields:?}, but got {}",
             frame.escape_ascii()
         );
-        Ok(())
+        Ok(frame[0] >> 3)
     }
 }

@@ -8,6 +8,7 @@
 mod client;
 mod hand_overs;
 mod node;
+mod old_logs;
 mod replies;
 
 use anyhow::Result;
@@ -21,7 +22,7 @@ static ALLOCATOR: dhat::Alloc = dhat::Alloc;
 
 const ALLOCATIONS_PER_POST_MAX: f64 = 96.0;
 const ALLOCATIONS_PER_DELIVERY_MAX: f64 = 0.1;
-const BYTES_KEPT_PER_POST_MAX: f64 = 640.0;
+const BYTES_KEPT_PER_POST_MAX: f64 = 320.0;
 /// Leaves 256 bytes of 4 KiB for the growth of the node's tables, which the median omits.
 const BYTES_PER_IDLE_SESSION_MAX: f64 = 3840.0;
 const IDLE_WAKE_UPS_PER_S_MAX: f64 = 20.0;
@@ -38,7 +39,7 @@ const FIRST_ROUNDS: usize = 3;
 const CHANNELS: usize = 18;
 const POSTS: usize = 200;
 /// Periodic work changes the heap by a few KiB between two samples, so a sample of the kept memory has many posts.
-/// All of them fit into the channel's cache.
+/// All of them fit into the channel's cache of events.
 const KEPT_POSTS: usize = 32;
 const KEPT_SAMPLES: usize = 18;
 const CONSUMED: &str = "waggle_consumer_events_total";
@@ -132,6 +133,8 @@ fn posts_deliveries_idle_sessions_and_replies_stay_within_their_costs() -> Resul
     drop((profiler, sender, clients));
     let hand_overs = hand_overs::failures(&node, &tokens[..LISTENERS], &channels[CHANNELS - 1])?;
     let replies = replies::failures(node.port(), &tokens[0], [&channels[1], &channels[2]])?;
-    assert_eq!(failures.into_iter().flatten().chain(hand_overs).chain(replies).collect::<Vec<_>>(), [""; 0]);
+    let old_logs = old_logs::failures(node, &tokens[0], [&channels[3], &channels[4]])?;
+    let failures = failures.into_iter().flatten().chain(hand_overs).chain(replies).chain(old_logs);
+    assert_eq!(failures.collect::<Vec<_>>(), [""; 0]);
     Ok(())
 }

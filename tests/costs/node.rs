@@ -31,6 +31,8 @@ const SETTINGS: [&str; 9] = [
 ];
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// Longer than the pause between a consumer's rounds.
+const QUIET_TIME: Duration = Duration::from_millis(1200);
 /// The number of operators that create the workspace at a time.
 const OPERATORS: usize = 8;
 
@@ -186,6 +188,19 @@ impl CountedNode {
     /// Returns the sum of all series of a metric.
     pub fn total(&self, name: &str) -> f64 {
         metrics::sum(&self.setup.1.render(), name, &[]).expect("the metric exists")
+    }
+
+    /// Like [`Self::total`], for a counter that appears with its first increment.
+    pub fn total_or_zero(&self, name: &str) -> f64 {
+        metrics::sum(&self.setup.1.render(), name, &[]).unwrap_or(0.0)
+    }
+
+    /// Waits until the background jobs have stopped calling the store.
+    pub fn until_quiet(&self) {
+        let mut calls = -1.0;
+        while std::mem::replace(&mut calls, self.total("store_qps")) != calls {
+            self.sleep(QUIET_TIME);
+        }
     }
 
     pub fn blocking_calls(&self) -> u64 {

@@ -69,8 +69,7 @@ class WorkingDay(unittest.TestCase):
         self.assertEqual(highest_speed(lambda _: False, 2, 1.15), 0)
 
     def test_memory_is_divided_among_processes_people_and_indexes(self) -> None:
-        samples = {"few.mib": [402], "indexed.mib": [582], "all.mib": [582], "few.people": [160], "all.people": [1600]}
-        samples |= {"few.processes": [7], "few.gateways": [6]}
+        samples = {"few.mib": [102], "indexed.mib": [132], "all.mib": [282], "few.people": [160], "all.people": [1600]}
         known = {"store_cache_factor": 2, "connection_kib": 8}
         costs = importlib.import_module("costs").derived("workday-memory", samples, known)
         self.assertEqual(costs, {"person_kib": 120, "process_mib": 50, "index_mib": 30})

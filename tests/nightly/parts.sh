@@ -3,7 +3,7 @@
 # shellcheck shell=bash disable=SC2154 # tests/run sets the variables.
 
 # The commits of the releases, oldest first.
-RELEASES=(ceaf4d3 427d8617 5e51ed64 9d918a5b)
+RELEASES=(ceaf4d3 427d8617 5e51ed64 9d918a5b c5b83990)
 UPGRADES='test(kill::cells::from_release)'
 # How long each scenario runs, and each variant with another cluster size, unless its episodes take longer.
 SCENARIO_SECONDS=30
@@ -50,6 +50,7 @@ find_releases() {
 nightly_upgrades() {
   local filter=$UPGRADES
   have_cassandra cassandra-upgrade || filter+=' - test(on_cassandra)'
+  have_postgres postgres-upgrade || filter+=' - test(on_postgres)'
   find_releases "${RELEASES[@]}"
   WAGGLE_KILL_SEED=$seed rust_tests upgrades "$filter" --no-capture
 }
@@ -163,7 +164,7 @@ nightly_visits() {
   have_node visits || return 0
   if have browsers chromium chromium-headless-shell fonts-inter fonts-noto-color-emoji; then
     required web-packages npm ci --no-audit --no-fund --prefix cells/web
-    WAGGLE_VISIT_SEEDS=1-100 FORCE_COLOR=0 counted visits browser_counts \
+    WAGGLE_VISIT_SEEDS=1-30,1000-1069 FORCE_COLOR=0 counted visits browser_counts \
       npm run test:browser --prefix cells/web -- generated.spec
   else
     skip visits 'needs Chromium'
@@ -291,7 +292,7 @@ nightly_semver() {
     return 0
   fi
   check semver-self-test tests/nightly/semver --self-test
-  check semver tests/nightly/semver "${RELEASES[-1]}"
+  check semver tests/nightly/semver "${RELEASES[3]}"
 }
 
 nightly_parsers() {

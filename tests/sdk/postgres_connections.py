@@ -25,6 +25,11 @@ def metrics(node: Chat) -> list[str]:
         return response.read().decode().splitlines()
 
 
+def cancellations() -> int:
+    """Counts the statements that clients of the shared server have cancelled."""
+    return pathlib.Path(os.environ["POSTGRES_DATA"], "server.log").read_text("latin-1").count("due to user request")
+
+
 class Connections(PostgresTest):
     def start_pgbouncer(self, database: Database) -> Database:
         pooled, config = Database(free_port(), database.name), self.folder / "pgbouncer.ini"
@@ -170,7 +175,7 @@ class Connections(PostgresTest):
         primary.set("full_page_writes", "off")
         node = self.chat("--store", url)
         health = "cluster", "health", "--node", node.operator
-        safe = {"fsync": "on", "full_page_writes": "on", "synchronous_standby_names": "*"}
+        safe = {"fsync": "on", "full_page_writes": "on", "synchronous_standby_names": "standby"}
         for output in (self.check(primary.url, fails=True), self.check(url, ACCEPT), self.waggle(*health, fails=True)):
             for text in ("fsync off", "full_page_writes off", "Set synchronous_standby_names"):
                 self.assertIn(text, output)
@@ -181,7 +186,33 @@ class Connections(PostgresTest):
             primary.set(name, value)
         self.assertIn(f"primary: {primary.host}", self.check(url))
         wait_for(lambda: "waggle_store_unsafe_settings 0" in metrics(node), "the node to see the new settings")
-        self.waggle(*health)
+        self.assertIn("cannot verify that these clients", self.waggle(*health))
+
+    def test_data_directory_of_a_database_starts_no_empty_store(self) -> None:
+        node = self.chat("--store", self.database().url)
+        node.stop()
+        data = node.root / "data"
+        for verb in ("serve", "up"):
+            refusal = self.waggle(verb, f"--data={data}", "--listen=127.0.0.1:0", fails=True)
+            self.assertIn(f"delete {data}/uses-database", refusal)
+        self.assertEqual(list(data.rglob("store.redb")), [])
+        (data / "uses-database").unlink()
+        node.start()
+
+    def test_read_that_times_out_is_cancelled_through_pgbouncer(self) -> None:
+        database = self.database()
+        node = self.chat("--store", self.start_pgbouncer(database).url, "--set=postgres.timeout_ms=3000")
+        parent = node.post("parent")
+        before = cancellations()
+        with ThreadPoolExecutor(2) as pool:
+            pool.submit(database.sql, "BEGIN; LOCK waggle.history; SELECT pg_sleep(600)")
+            holder = f"FROM pg_stat_activity WHERE datname = '{database.name}' AND wait_event = 'PgSleep'"
+            try:
+                wait_for(lambda: database.sql(f"SELECT pid {holder}"), "the lock")
+                pool.submit(node.client.conversations_replies, channel=node.channel, ts=parent)
+                wait_for(lambda: cancellations() > before, "the read to be cancelled")
+            finally:
+                database.sql(f"SELECT pg_terminate_backend(pid) {holder}")
 
 
 class FullDisk(PostgresTest):

@@ -67,6 +67,8 @@ class Copies(CopyTest):
         self.assertIn("is in use by 1 other", self.copy(url, elsewhere, fails=True))
         node.stop()
         self.assertIn("is not empty", self.copy(data, url, fails=True))
+        self.assertIn("uses-database", self.waggle("serve", f"--data={data}", "--listen=127.0.0.1:0", fails=True))
+        self.assertIn("name that URL", self.waggle("admin", "store", "mark-restored", data, fails=True))
         self.assertIn("is not empty", self.copy(url, data, fails=True))
         (node.root / "data").rename(self.folder / "old")
         node.start("--store", url)

@@ -11,13 +11,13 @@ import urllib.request
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
-from machines import commands, runs, wait_for
+from machines import PAGES, commands, runs, wait_for
 from node import STEP_MAX_S
 from postgres import PASSWORD, Server, free_port, is_listening, issue
 from server_procedures import KEY, WithBucket
 from slack_sdk import WebClient
 from storing_regions import FAILURES, POST_INTERVAL_S, POSTS
-from test_readme import TOP
+from test_readme import TOP, sections
 
 NODES = {"a1": "10.0.1.11", "b1": "10.0.2.11", "c1": "10.0.3.11"}
 CELLS = {"zone-a", "zone-b", "zone-c"}
@@ -148,7 +148,7 @@ class Production(Guide):
         lines = "".join(itertools.chain(*steps)).splitlines()
         self.assertLessEqual(sum(not re.match("for |done$", line) for line in lines), COMMANDS_MAX)
         certificates, _, start, sign_in = steps
-        self.primary.set("synchronous_standby_names", "ANY 1 (*)")
+        self.primary.set("synchronous_standby_names", "ANY 1 (standby)")
         servers = {"a1": Server(self, self.primary), "b1": Server(self, self.primary), "c1": self.primary}
         self.start_balancer()
         self.run_on("admin", certificates[0])
@@ -168,6 +168,26 @@ class Production(Guide):
         for name in NODES:
             self.wait_until_healthy(name)
         self.lose_each_zone(servers)
+
+
+class Restore(Guide):
+    @runs("data", "Restoring into a database")
+    def test_a_backup_replaces_the_data_of_a_database(self, restore: list[str]) -> None:
+        self.install_standalone("a1")
+        with (self.folder / "a1/etc/waggle/waggle.toml").open("a") as config:
+            config.write(f'\n[postgres]\nurl = "{self.primary.url}"\n')
+        self.start("a1")
+        self.sign_in("a1")
+        self.post("a1")
+        self.operate("a1", "admin backup waggle-monday.zip")
+        self.post("a1")
+        self.run_on("a1", "systemctl stop waggle")
+        blocks = sections(PAGES["data"])["Restoring into a database"]
+        self.primary.sql(next(block for language, block in blocks if language == "sql"))
+        self.run_on("a1", restore[0], {"waggle:": "$UID"})
+        self.posted.pop()
+        self.ready("a1")
+        self.post("a1")
 
 
 class Growth(Guide):

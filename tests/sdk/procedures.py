@@ -76,6 +76,15 @@ class Standalone(machines.Machines):
         self.post("two")
         self.assert_downloads("two", file)
 
+    @runs("data", "When the store goes back in time")
+    def test_a_store_is_marked_as_restored(self, mark: list[str]) -> None:
+        self.start_and_post()
+        self.run_on("one", "systemctl stop waggle")
+        self.run_on("one", mark[0])
+        self.start("one")
+        self.post("one")
+        self.assertIn("the store went back in time", self.operate("one", "cluster health"))
+
     @runs("upgrading", "Upgrade a standalone node", "Roll back")
     def test_an_upgrade_is_rolled_back(self, upgrade: list[str], back: list[str]) -> None:
         self.start_and_post()

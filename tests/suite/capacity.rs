@@ -35,6 +35,10 @@ async fn plans_and_refusals_match_the_golden_file() -> Result<()> {
         "--connections 20000000 --messages-per-second 2000 --members 1 --store embedded --history-years 9 --no-tls \
          --readers 0 --reply-percent 0 --mention-percent 0 --reaction-percent 0",
         "--connections 5000 --messages-per-second 75 --members 20 --store postgres",
+        "--people 1",
+        "--people 5000 --json",
+        "--people 200000 --day busy --store cassandra",
+        "--people 1000000 --store embedded",
         "--connections 10 --messages-per-second 75000 --members 1 --store postgres",
         "--connections 10 --messages-per-second 1 --members 11",
         "--connections 10 --messages-per-second 1 --members 1 --cells 2",
@@ -154,6 +158,45 @@ async fn a_tier_names_the_resource_that_decides_its_size() -> Result<()> {
         let plan = json(&format!("{EXAMPLE} {flags}")).await?;
         assert_eq!(plan[role]["decided_by"], resource, "{role} with {flags}");
         assert_eq!(plan[role]["nodes_by_cpu"] == plan[role]["nodes"], ["cpu", "minimum"].contains(&resource));
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn people_get_one_node_or_three_identical_ones() -> Result<()> {
+    for (flags, store, nodes, rate) in [
+        ("--people 1000", "embedded", 1, 3),
+        ("--people 1001", "postgres", 3, 3),
+        ("--people 500 --store postgres", "postgres", 3, 2),
+        ("--people 5000 --store embedded --members 50", "embedded", 1, 12),
+        ("--people 5000 --day busy", "postgres", 3, 75),
+        ("--people 50000", "postgres", 3, 112),
+    ] {
+        let plan = json(flags).await?;
+        let request = &plan["request"];
+        assert_eq!(
+            (&request["store"], &request["messages_per_second"]),
+            (&json!(store), &json!(rate)),
+            "{flags}"
+        );
+        assert_eq!(
+            (&plan["waggle_nodes"]["nodes"], &plan["warnings"]),
+            (&json!(nodes), &json!([])),
+            "{flags}"
+        );
+        assert_eq!(plan["store_nodes"].is_null(), store == "embedded", "{flags}");
+    }
+    let by_people = json("--people 5000 --day busy").await?;
+    let by_load = json("--connections 5000 --messages-per-second 75 --members 20 --store postgres").await?;
+    assert_eq!(by_people["store_nodes"], by_load["store_nodes"]);
+    for (flags, named) in [
+        ("--people 0", "--people"),
+        ("--people 9 --connections 9", "--connections"),
+        ("--people 9 --average-percent 9", "--average-percent"),
+        ("--day busy --connections 9 --messages-per-second 1 --members 1", "--day"),
+        ("--connections 9 --members 1", "--messages-per-second"),
+    ] {
+        plan(flags).await?.assert_error(2, &[named]);
     }
     Ok(())
 }

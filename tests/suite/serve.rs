@@ -1,8 +1,11 @@
 //! The behaviour that scripts rely on: the ready line, exit codes, signals, settings, probes and operator commands.
 
+mod caching;
+mod clock;
 mod credentials;
 mod http_limits;
 mod lists;
+mod memory;
 mod operator;
 
 use crate::prelude::*;

@@ -14,6 +14,7 @@ mod installation;
 mod released_restores;
 mod restores;
 mod retention;
+mod rollbacks;
 mod s3;
 mod scans;
 mod shared_content;

@@ -19,9 +19,7 @@ pub async fn visible(
     login: &Login,
     id: ConversationId,
 ) -> Result<Option<VisibleConversation>, StoreError> {
-    let log = Context::conversation(&login.workspace, &id);
-    let row = context.store.conversation(&login.workspace, &id);
-    let (row, member) = futures::future::try_join(row, context.store.member(&log, &login.user)).await?;
+    let (member, row) = context.store.member_and_conversation(&login.workspace, &id, &login.user).await?;
     Ok(row.and_then(|row| VisibleConversation::seen_by(login.actor(), member.is_some(), id, row)))
 }
 

@@ -50,6 +50,12 @@ impl Stored {
     pub fn is_expired(&self, context: &Context) -> bool {
         (1..=context.host.now_us()).contains(&self.credential.until_us)
     }
+
+    /// Like [`Self::is_expired`], but not by a clock that has jumped ahead. The credential works again once that is
+    /// corrected.
+    fn may_be_removed(&self, context: &Context) -> bool {
+        (1..=context.router.clock().trusted_us()).contains(&self.credential.until_us)
+    }
 }
 
 impl<'a> Credentials<'a> {
@@ -104,14 +110,14 @@ impl<'a> Credentials<'a> {
     /// oldest ones beyond `max`.
     pub async fn surplus(&self, max: usize) -> Result<Vec<String>, StoreError> {
         let all = self.all().await?.into_iter().enumerate();
-        let surplus = all.filter(|(newer, stored)| newer + 1 >= max || stored.is_expired(self.context));
+        let surplus = all.filter(|(newer, stored)| newer + 1 >= max || stored.may_be_removed(self.context));
         Ok(surplus.map(|(_, stored)| stored.name).collect())
     }
 
     /// Removes some of the expired ones among these credentials.
     pub(crate) async fn remove_expired(&self, all: &[Stored]) -> Result<(), Refusal> {
         let expired: Vec<&Stored> =
-            all.iter().filter(|one| one.is_expired(self.context)).take(REMOVALS_MAX).collect();
+            all.iter().filter(|one| one.may_be_removed(self.context)).take(REMOVALS_MAX).collect();
         for stored in expired {
             self.remove(&stored.name).await?;
         }

@@ -35,6 +35,7 @@ fn keep_only(fields: &mut Object, names: &str) {
 /// Reads the first screen. The cursors are read first, so a client that resumes from them misses no change.
 pub(crate) async fn read(call: &Call) -> ApiResult {
     let generation = call.context.router.require_home(call.workspace()).await?;
+    let generation = actors_channel::home::client_generation(&call.context.router, generation);
     let logs = vec![Context::user(call.workspace(), call.user()), Context::workspace(call.workspace())];
     let heads = call.context.store.heads(logs.clone()).await?;
     let tails: Vec<u64> = heads.into_iter().map(|head| head.map_or(0, |head| head.tail)).collect();
@@ -80,7 +81,7 @@ async fn users(call: &Call, entries: &[Entry]) -> ApiResult {
 
 /// Renders the fields of a user that the web client shows in lists.
 pub(crate) fn user(call: &Call, id: &UserId, row: &UserRow) -> Object {
-    let mut user = json::user(call.workspace(), id, row, call.viewer());
+    let mut user = call.user_json(id, row);
     keep_only(&mut user, USER_FIELDS);
     if let Some(Value::Object(profile)) = user.get_mut("profile") {
         keep_only(profile, PROFILE_FIELDS);

@@ -60,7 +60,8 @@ pub async fn identify(context: &Context, key: Option<&SessionKey>) -> Result<Ide
         other => other.into(),
     })?;
     // Requiring a second factor ends such sessions, but that work may have been interrupted.
-    let lacks_factor = Box::pin(policy::enforce(context, (&me.login.workspace, &me.login.user))).await?;
+    let lacks_factor =
+        Box::pin(policy::enforce_in_session(context, (&me.login.workspace, &me.login.user))).await?;
     if lacks_factor { Err(not_signed_in()) } else { Ok(me) }
 }
 
@@ -225,7 +226,7 @@ pub(crate) async fn describe(call: &Call, key: &SessionKey) -> ApiResult {
         "has_mail": actors_notifications::account::has_mail(&call.context),
         "has_calls": call_url.is_some(),
         "team": team,
-        "user": json::user(call.workspace(), call.user(), &call.me.user, call.viewer()),
+        "user": call.user_json(call.user(), &call.me.user),
     })))
 }
 

@@ -163,14 +163,17 @@ impl Change {
             settings_and_commands(plan, &bot, existing.signing_secret, existing.client_secret);
         warnings.extend(event_scopes::all_warnings(&app, &options));
         let mut environment = BTreeMap::new();
-        // The bot keeps its name, and installations in other workspaces keep their settings.
-        install::change(context, &workspace, &bot, app, commands).await?;
+        // The bot keeps its name.
+        install::change(context, &workspace, &bot, app.clone(), commands).await?;
         view::write(context, &workspace, &bot, agent).await?;
         options.write(context, &Context::user(&workspace, &bot)).await?;
-        if scopes != existing.scopes {
+        if is_uninstalled(context, &Context::user(&workspace, &bot)).await? {
+            warnings.push("the app is not installed in this workspace, so it has got no token".to_owned());
+        } else if scopes != existing.scopes {
             environment
                 .insert(BOT_TOKEN, issue_token(context, &workspace, &bot, TokenKind::Bot, scopes).await?);
         }
+        warnings.extend(install::copies::refresh_all(context, &workspace, &bot, app).await);
         Ok(Changed { app: AppIds::Changed { id: bot.to_string() }, environment, warnings })
     }
 }
@@ -179,11 +182,11 @@ impl Install {
     async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Changed, AdminError> {
         let found = oauth::OauthClient::find(context, &self.client_id).await;
         let client = found.map_err(|_| AdminError::NotFound { kind: "app", name: self.client_id })?;
-        client.install(context, &workspace).await?;
+        let mut warnings = client.install_with_warnings(context, &workspace).await?;
+        warnings.extend(event_scopes::warnings(&client.app));
         let scopes = client.app.scopes.clone();
         let bot_token = issue_token(context, &workspace, &client.bot, TokenKind::Bot, scopes).await?;
-        let (app, warnings) =
-            (AppIds::Installed { user: client.bot.to_string() }, event_scopes::warnings(&client.app));
+        let app = AppIds::Installed { user: client.bot.to_string() };
         Ok(Changed { app, environment: [(BOT_TOKEN, bot_token)].into(), warnings })
     }
 }

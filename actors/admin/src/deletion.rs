@@ -128,6 +128,9 @@ arguments! {
         /// The new name.
         name: String,
         ..workspace,
+        /// Keep the domain, so that commands and sign-ins that name it still work.
+        #[arg(long)]
+        keep_domain: bool,
     }
 }
 
@@ -286,7 +289,11 @@ impl Rename {
             return usage("name must not be blank or contain control characters");
         }
         // People and operators find a workspace by its id, name or domain, so none may lead to another one.
-        let domain = crate::workspaces::domain(&name);
+        let domain = if self.keep_domain {
+            context.store.workspace(&workspace).await?.unwrap_or_default().domain
+        } else {
+            crate::workspaces::domain(&name)
+        };
         for text in [&name, &domain] {
             if text.is_empty() {
                 continue;

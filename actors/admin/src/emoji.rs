@@ -178,6 +178,7 @@ impl List {
         let read = |after| manager.context.store.items(&manager.log(), ItemKind::Emoji, after, PAGE_ROWS);
         let (found, next) = page::scan(read, self.after, self.limit, |_: &String, _: &ItemRow| true).await?;
         let rows = found.into_iter().filter_map(|(name, row)| {
+            let row = manager.context.public_url(&manager.workspace).item(&row).into_owned();
             let What::Emoji(Emoji { url, alias_for }) = row.what? else { return None };
             Some(Listed { name, url, alias_for, creator: row.creator, created: row.created_us / 1_000_000 })
         });

@@ -30,6 +30,8 @@ mod settings;
 pub mod sign_in;
 mod sso;
 mod storage;
+#[doc(hidden)]
+pub mod store_identity;
 mod tokens;
 mod usergroups;
 mod users;

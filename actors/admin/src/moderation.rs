@@ -8,7 +8,7 @@ use actors_context::Context;
 use actors_files::access;
 use actors_model::command::{Command as LogCommand, Operation};
 use actors_store::LogId;
-use proto::id::{ConversationId, FileId, UserId, WorkspaceId};
+use proto::id::{FileId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::{self, Micros};
 use proto::v1::item_row::What;
@@ -129,11 +129,8 @@ impl DeleteFile {
         if let Some(me) = manager.admin {
             access::find(context, &me.login, &id).await?.ok_or_else(|| no_file(&self.file))?;
         }
-        let stored =
-            access::stored_metadata(context, workspace, &id).await?.ok_or_else(|| no_file(&self.file))?;
-        let channels: Vec<_> =
-            stored.channels.iter().filter_map(|id| ConversationId::parse(id).ok()).collect();
-        match removal::delete(context, workspace, &id, &channels).await {
+        access::stored_metadata(context, workspace, &id).await?.ok_or_else(|| no_file(&self.file))?;
+        match removal::delete_file(context, workspace, &id).await {
             Ok(()) => Ok(Changed { id: self.file }),
             Err(failure) if failure.code == "file_not_found" => Err(no_file(&self.file)),
             Err(failure) if failure.code == Refusal::Unknown.code() => Err(Refusal::Unknown.into()),

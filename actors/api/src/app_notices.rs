@@ -28,6 +28,9 @@ pub enum Notice {
         /// The message's timestamp.
         us: Micros,
     },
+    /// A message in one of the bot's conversations links to one of the app's domains. The app gets those links from the
+    /// conversation, so this notice causes no event. It only takes the key that a later [`Self::Link`] would use.
+    LinkInConversation,
     /// A token that a user had granted to the app was revoked.
     Revocation {
         /// The user's id.

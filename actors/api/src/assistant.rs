@@ -2,6 +2,7 @@
 //! reads them. `actors_apps::agent` tells an app what the user does in its view.
 
 pub mod session;
+mod streams;
 mod thread;
 pub mod view;
 
@@ -130,16 +131,13 @@ pub async fn threads(call: &Call) -> ApiResult {
     let (log, mut threads) = (call.log(&conversation.id), Object::new());
     for name in wanted {
         let us = ts::parse(&name).ok_or_else(|| Failure::named(INVALID_THREAD))?;
-        if us == 0
-            || call
-                .context
-                .store
-                .message(&log, us)
-                .await?
-                .is_some_and(|row| row.kind() != MessageKind::Tombstone)
-        {
-            let parts = AgentThread { channel: conversation.id.clone(), us }.parts(call).await?;
-            threads.insert(name, json!(parts));
+        let thread = AgentThread { channel: conversation.id.clone(), us };
+        let parent = if us == 0 { None } else { call.context.store.message(&log, us).await? };
+        if parent.as_ref().is_some_and(|row| row.kind() == MessageKind::Tombstone) {
+            let parts = streams::parts(call, &thread).await?;
+            threads.extend((!parts.is_empty()).then(|| (name, json!(parts))));
+        } else if us == 0 || parent.is_some() {
+            threads.insert(name, json!(thread.parts(call).await?));
         }
     }
     Ok(json::object(json!({ "threads": threads })))

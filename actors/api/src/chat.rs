@@ -16,7 +16,7 @@ use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::conversation::{self, omitted};
 use actors_slack::failure::Failure;
 use actors_slack::json;
-use actors_slack::json::{Object, message};
+use actors_slack::json::Object;
 pub(crate) use draft::file_comment;
 use draft::{Draft, Parts};
 pub(crate) use link_names::Linking;
@@ -289,7 +289,7 @@ async fn stored_message(
             row.ok_or_else(|| Failure::named("message_not_found"))?
         }
     };
-    let mut shape = message::message_as(call.stored_json(), call.workspace(), channel.as_str(), &row);
+    let mut shape = call.message_json(call.stored_json(), channel.as_str(), &row);
     if row.content.is_some_and(|content| !content.bot_id.is_empty()) {
         let profile: Value = json::bot_profile(call.workspace(), call.user(), &call.me.user);
         shape.insert("bot_profile".into(), profile);

@@ -13,7 +13,9 @@ pub async fn list(call: &Call) -> ApiResult {
     let newest = rows.iter().map(|(_, row)| row.updated_us).max().unwrap_or(0);
     let emoji: json::Object = rows
         .iter()
-        .filter_map(|(name, row)| Some((name.clone(), Value::String(emoji_value(row)?))))
+        .filter_map(|(name, row)| {
+            Some((name.clone(), Value::String(emoji_value(&call.public_url().item(row))?)))
+        })
         .collect();
     Ok(json::object(json!({ "emoji": emoji, "cache_ts": proto::ts::format(newest) })))
 }

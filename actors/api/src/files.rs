@@ -4,7 +4,6 @@
 pub mod attach;
 pub mod input;
 pub mod list;
-mod references;
 pub mod removal;
 mod share;
 
@@ -27,7 +26,7 @@ use actors_slack::json::file::FileShare;
 use actors_slack::json::{Object, file};
 use proto::id::FileId;
 use proto::v1::item_row::What;
-use proto::v1::{ConversationKind, File, KeptFile};
+use proto::v1::{ConversationKind, KeptFile};
 use serde_json::{Value, json};
 
 const ITEM_ERRORS: ItemNames = ItemNames { exists: "file_not_found", missing: "file_not_found" };
@@ -98,7 +97,7 @@ pub async fn delete(call: &Call) -> ApiResult {
     let args = Id::parse(&call.args);
     let (id, found) = file_for(call, args.file.get()?, OnFile::Delete).await?;
     audit_moderation(call, "file.delete", &found).await?;
-    let deletion = removal::delete(&call.context, call.workspace(), &id, &found.channels);
+    let deletion = removal::delete_file(&call.context, call.workspace(), &id);
     let (result, has_changed) = changes::track(deletion).await;
     if has_changed {
         call.mark_applied();
@@ -171,11 +170,7 @@ async fn file_for(call: &Call, file: &str, action: OnFile) -> Result<(FileId, Ac
 
 /// Renders a file as JSON, with the shares that the caller can see.
 pub fn file_json(call: &Call, found: &AccessibleFile) -> Object {
-    let File { url, .. } = &found.file;
-    // The cluster's public URL may have changed since the upload.
-    let path = url.find("/files-pri/").map_or("", |at| &url[at + 1..]);
-    let url = format!("{}{path}", account::base_url(&call.context));
-    let mut shape = file::file(&File { url, ..found.file.clone() });
+    let mut shape = file::file(&call.public_url().file(&found.file));
     if !found.public.is_empty() {
         let names = BlobNames::new(
             call.workspace(),

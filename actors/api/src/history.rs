@@ -277,7 +277,7 @@ impl<'a> Renderer<'a> {
     }
 
     fn message(&self, row: &MessageRow) -> Object {
-        let mut shape = message::message_as(self.form, self.call.workspace(), self.channel, row);
+        let mut shape = self.call.message_json(self.form, self.channel, row);
         if let Some(profile) = self.bots.get(&row.sender).filter(|_| is_by_bot(row)) {
             shape.insert("bot_profile".into(), profile.clone());
         }

@@ -1,8 +1,10 @@
 //! Helpers for methods on items that logs store by id: pins, bookmarks, saved messages, emoji and user groups.
 
-use crate::{Call, access, args, chat, history, page};
+mod capacity;
+
+use crate::{Call, args, chat, history, page};
+use actors_context::Pages;
 use actors_context::items::keep;
-use actors_context::{Context, Pages};
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
@@ -19,11 +21,10 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 pub use crate::compat::items::*;
+pub use capacity::check_capacity;
 
-/// Maximum number of items of one kind in a log. Listing reads all of them.
+/// Maximum number of items of one kind in a log, as [`check_capacity`] counts them. Listing reads all of them.
 pub const ITEMS_MAX: usize = 1000;
-/// Maximum number of pins or stars of missing messages that one call removes.
-const ORPHANS_MAX: usize = 32;
 /// Number of items per read, for kinds of which one item can take 64 KiB.
 const LARGE_ITEMS_PER_READ: usize = 32;
 /// Number of a log's newest buckets in which a call's first attempt is looked for. An owner keeps as many keys.
@@ -180,40 +181,6 @@ impl ItemPage {
         page::shortened(call, &mut answer, self.next);
         answer
     }
-}
-
-/// Fails if another item would exceed [`ITEMS_MAX`]. Two concurrent calls may both pass.
-///
-/// No list shows the pin or star of a deleted or expired message, so nobody would remove it. It makes room here.
-pub async fn check_capacity(call: &Call, log: &LogId, kind: ItemKind) -> Result<(), Failure> {
-    let mut count = 0_usize;
-    each(call, log, kind, |_, _| count += 1).await?;
-    if count >= ITEMS_MAX && matches!(kind, ItemKind::Pin | ItemKind::Star) {
-        count -= Box::pin(remove_orphans(call, log, kind)).await?;
-    }
-    if count < ITEMS_MAX { Ok(()) } else { Err(Failure::named("limit_reached")) }
-}
-
-/// Removes some of the pins or stars whose messages no longer exist, and returns their number.
-async fn remove_orphans(call: &Call, log: &LogId, kind: ItemKind) -> Result<usize, Failure> {
-    // A retry finds other items, so the removals must not share the keys of an idempotent call.
-    let context = Context { once: None, ..call.context.clone() };
-    let (mut rows, mut removed) = (all(call, log, kind).await?, 0);
-    rows.sort_by_key(|(_, row)| row.created_us);
-    for (id, row) in rows {
-        let (conversation, us) = match row.what {
-            Some(What::Pin(pin)) => (log.clone(), pin.target_us),
-            Some(What::Star(star)) if star.target_us != 0 => {
-                (call.log(&access::id(&star.channel)?), star.target_us)
-            }
-            _ => continue,
-        };
-        if removed < ORPHANS_MAX && context.store.message(&conversation, us).await?.is_none() {
-            context.remove_item(log, kind, id).await?;
-            removed += 1;
-        }
-    }
-    Ok(removed)
 }
 
 /// Returns the message that an item refers to, with its permalink, or `None` if it was deleted.

@@ -59,11 +59,12 @@ use actors_slack::failure::Failure;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_slack::json::stored::{self, JsonList, StoredJson};
 use actors_slack::json::{self, Object, Viewer};
+use actors_slack::public_url::PublicUrl;
 use actors_store::LogId;
 use parking_lot::Mutex;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
-use proto::v1::{Reach, TokenKind};
+use proto::v1::{MessageRow, Reach, TokenKind, UserRow};
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
@@ -197,6 +198,18 @@ impl Call {
     /// Returns the caller's visibility settings and the current time, for rendering responses.
     pub fn viewer(&self) -> Viewer {
         Viewer { email: self.me.login.may_see_email(), now_us: self.context.host.now_us() }
+    }
+    /// Returns the means to give the workspace's stored files, photos and emoji their current URLs.
+    pub fn public_url(&self) -> PublicUrl<'_> {
+        self.context.public_url(self.workspace())
+    }
+    /// Renders a stored user for the caller.
+    pub fn user_json(&self, id: &UserId, row: &UserRow) -> Object {
+        json::user(self.workspace(), id, &self.public_url().user(row), self.viewer())
+    }
+    /// Renders a stored message without its reactions.
+    pub(crate) fn message_json(&self, form: StoredJson, channel: &str, row: &MessageRow) -> Object {
+        json::message::message_as(form, self.workspace(), channel, &self.public_url().message(row))
     }
     /// Fails with `missing_scope` if the token lacks this scope.
     pub fn require_scope(&self, scope: &str) -> Result<(), Failure> {

@@ -287,8 +287,9 @@ pub async fn leave(call: &Call) -> ApiResult {
 /// `conversations.mark`: moves the read position to the last message at or before `ts`.
 pub async fn mark(call: &Call) -> ApiResult {
     let args = Mark::parse(&call.args);
-    let us = args.ts.get("invalid_timestamp")?.unwrap_or(0).min(call.context.host.now_us());
+    let us = args.ts.get("invalid_timestamp")?.unwrap_or(0);
     let (id, login) = (access::id(args.channel.get()?)?, &call.me.login);
+    let us = read_state::limit_position(call, &id, us).await?;
     let target = read_marks::Target::read(&call.context, login, &id, us).await?;
     let conversation =
         visibility::seen(login, id, target.membership().clone()).ok_or_else(Failure::channel_not_found)?;

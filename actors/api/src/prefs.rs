@@ -84,17 +84,19 @@ pub async fn set(call: &Call) -> ApiResult {
     Ok(answer)
 }
 
-/// Fails if the caller has too many settings, or if these changes make them grow beyond [`PREFS_BYTES_MAX`].
+/// Fails if these changes add a setting to too many, or make them grow beyond [`PREFS_BYTES_MAX`].
 async fn check_capacity(call: &Call, log: &LogId, changes: &BTreeMap<String, String>) -> Result<(), Failure> {
     let (mut count, mut before, mut after) = (0, 0, changes.values().map(String::len).sum::<usize>());
+    let mut added = changes.len();
     let measure = |name: String, row: ItemRow| {
         let Some(What::Preference(set)) = row.what else { return };
         count += 1;
+        added -= usize::from(changes.contains_key(&name));
         before += set.value.len();
         after += if changes.contains_key(&name) { 0 } else { set.value.len() };
     };
     items::each(call, log, ItemKind::Preference, measure).await?;
-    if count >= ITEMS_MAX || after > before.max(PREFS_BYTES_MAX) {
+    if (count >= ITEMS_MAX && added > 0) || after > before.max(PREFS_BYTES_MAX) {
         let why = format!(
             "a user can have {ITEMS_MAX} settings with {PREFS_BYTES_MAX} bytes in all; none was changed"
         );

@@ -17,7 +17,7 @@ use actors_context::Context;
 use actors_context::http_client::OutboundHttpClient;
 use actors_model::access::InWorkspace;
 use actors_model::command::Operation;
-use actors_model::markup;
+use actors_model::message_links::text_urls;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use cache::{Cache, Lookup, Outcome};
@@ -176,7 +176,7 @@ fn names_image(url: &Url) -> bool {
 /// Returns the links to fetch, each as it is written and as it is requested.
 fn wanted_links(content: &Content, own_url: &str) -> Vec<(String, Url)> {
     let mut links: Vec<(String, Url)> = Vec::new();
-    for link in markup::urls(&content.text).into_iter().filter(|link| link.len() <= URL_BYTES_MAX) {
+    for link in text_urls(content).into_iter().filter(|link| link.len() <= URL_BYTES_MAX) {
         let Ok(mut url) = Url::parse(&link) else { continue };
         url.set_fragment(None);
         let is_excluded = url.as_str().starts_with(own_url) || url.authority().contains('@');

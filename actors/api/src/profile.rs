@@ -76,7 +76,7 @@ fn complete_status(fields: &mut Vec<(String, String)>, before: &UserRow, now_us:
 pub fn profile_json(call: &Call, id: &UserId, row: &UserRow) -> Object {
     let viewer = call.viewer();
     let viewer = Viewer { email: viewer.email || id == call.user(), ..viewer };
-    let mut profile = json::profile(call.workspace(), row, viewer);
+    let mut profile = json::profile(call.workspace(), &call.public_url().user(row), viewer);
     profile.remove("team");
     profile
 }

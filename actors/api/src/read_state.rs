@@ -23,6 +23,19 @@ pub use crate::compat::read_state::*;
 /// Number of conversations that are marked concurrently. Their marks share appends.
 const CONCURRENT_MARKS: usize = 32;
 
+/// Limits a read position to the present, unless it is the time of a message that a wrong clock has dated later.
+pub(crate) async fn limit_position(
+    call: &Call,
+    channel: &ConversationId,
+    us: Micros,
+) -> Result<Micros, Failure> {
+    let now_us = call.context.host.now_us();
+    if us <= now_us || call.context.store.message(&call.log(channel), us).await?.is_some() {
+        return Ok(us);
+    }
+    Ok(now_us)
+}
+
 crate::api_args! {
     /// The arguments of `conversations.counts`.
     pub struct Counts<'a> {

@@ -6,9 +6,9 @@ use crate::{ApiResult, Call, account, dnd, page, prefs, unread, usergroups};
 use actors_channel::channel::load;
 use actors_slack::failure::Failure;
 use actors_slack::json;
+use actors_slack::json::Object;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_slack::json::stored::{self, JsonList, StoredJson};
-use actors_slack::json::{Object, message};
 use actors_store::READ_ROWS_MAX;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use proto::id::ConversationId;
@@ -48,9 +48,7 @@ pub async fn start(call: &Call) -> ApiResult {
     let mut answer = account::connect(call, &args.connect).await?;
     let (store, now_us) = (&call.context.store, call.context.host.now_us());
     let user_rows = load::all_pages(|after| store.users(call.workspace(), after, READ_ROWS_MAX)).await?;
-    let viewer = call.viewer();
-    let users: JsonList =
-        user_rows.iter().map(|(id, row)| json::user(call.workspace(), id, row, viewer)).collect();
+    let users: JsonList = user_rows.iter().map(|(id, row)| call.user_json(id, row)).collect();
     let bots = user_rows.iter().filter(|(_, row)| row.bot);
     let bots: JsonList = bots.map(|(id, row)| json::bot_profile(call.workspace(), id, row)).collect();
     let ConversationLists { channels, groups, ims, mpims } = lists(call, &args).await?;
@@ -153,10 +151,7 @@ impl DetailOptions {
             let last = unread::latest_message(call, &log).await?;
             let latest = last.as_ref().map(|row| match self.simple {
                 true => Value::from(ts::format(row.us)),
-                false => {
-                    message::message_as(StoredJson::Verbatim, call.workspace(), conversation.id.as_str(), row)
-                        .into()
-                }
+                false => call.message_json(StoredJson::Verbatim, conversation.id.as_str(), row).into(),
             });
             inside.insert("latest".into(), latest.into());
         }

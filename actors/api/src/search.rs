@@ -1,51 +1,29 @@
 //! `search.*`: finds the messages and files that the caller may read.
 
 mod files;
+mod matches;
 
 use crate::args::{Flag, RequiredText};
 use crate::page::{self, NumberedPage};
-use crate::{ApiResult, Call, chat};
-use actors_access::visibility;
-use actors_model::access::InConversation;
+use crate::{ApiResult, Call};
 use actors_model::time_zone::Zone;
 use actors_search::highlight::highlight;
-use actors_search::index::{HITS_MAX, Hit, Order};
+use actors_search::index::{HITS_MAX, Order};
 use actors_search::query::resolve::{Resolved, resolve_in};
 use actors_search::query::{Query, QueryError, full_names};
 use actors_search::service::{Search, Searchable};
 use actors_slack::failure::Failure;
 use actors_slack::json;
-use actors_slack::json::stored::{JsonList, StoredJson};
-use actors_slack::json::{Object, conversation, message};
+use actors_slack::json::Object;
+use actors_slack::json::stored::JsonList;
 use files::files_of;
-use futures::{StreamExt, TryStreamExt, stream};
-use proto::id::UserId;
-use proto::ts;
-use proto::v1::MessageKind;
+use futures::TryStreamExt;
 use serde_json::{Value, json};
 
 /// Maximum number of matches that are read from the store at a time.
-const READS_MAX: usize = 8;
+const READS_MAX: usize = 20;
 /// Maximum offset of a time zone from UTC, in seconds.
 const OFFSET_S_MAX: i32 = 24 * 3600;
-/// The fields returned for a matching message and for its conversation.
-const MESSAGE_FIELDS: [&str; 8] = ["type", "ts", "user", "team", "text", "blocks", "attachments", "files"];
-const CHANNEL_FIELDS: [&str; 14] = [
-    "id",
-    "name",
-    "name_normalized",
-    "user",
-    "is_channel",
-    "is_group",
-    "is_im",
-    "is_mpim",
-    "is_private",
-    "is_shared",
-    "is_org_shared",
-    "is_ext_shared",
-    "is_pending_ext_shared",
-    "pending_shared",
-];
 
 crate::api_args! {
     /// The arguments of `search.files`.
@@ -139,8 +117,7 @@ async fn messages_of(call: &Call, args: &Messages<'_>, query: &Resolved) -> ApiR
         Search::of(&call.context).find(&scope, &query.condition, order, wanted.end.min(HITS_MAX)).await?;
     let is_highlighted = args.highlight.get()?;
     let (mut rest, mut total) = (wanted.start..found.hits.hits.len(), found.hits.total);
-    let hits = stream::iter(found.hits.hits.into_iter().skip(wanted.start));
-    let mut shapes = hits.map(|hit| match_json(call, hit)).buffered(READS_MAX);
+    let mut shapes = matches::read(call, found.hits.hits.into_iter().skip(wanted.start).collect());
     let mut matches = JsonList::default();
     while !page::is_full(&matches) && rest.next().is_some() {
         // A message may have been deleted since it was found.
@@ -170,29 +147,4 @@ async fn messages_of(call: &Call, args: &Messages<'_>, query: &Resolved) -> ApiR
 
 fn is_ascending(args: &Find<'_>) -> bool {
     args.sort_dir.as_deref() == Some("asc")
-}
-
-/// Reads a match from the store. Returns `None` if it no longer exists or the caller can no longer read it.
-async fn match_json(call: &Call, Hit { channel, us, .. }: Hit) -> Result<Option<Object>, Failure> {
-    let row = call.context.store.message(&call.log(&channel), us).await?;
-    let Some(row) = row.filter(|row| row.kind() == MessageKind::Plain) else { return Ok(None) };
-    let Some(visible) = call.allowing(channel, InConversation::Read).await? else {
-        return Ok(None);
-    };
-    let mut shape = message::message_as(StoredJson::Verbatim, call.workspace(), visible.id.as_str(), &row);
-    shape.retain(|name, _| MESSAGE_FIELDS.contains(&name.as_str()));
-    let membership = visibility::viewer_membership(&call.context, &call.me.login, &visible).await?;
-    let mut channel = conversation::conversation(call.workspace(), &visible.id, &visible.row, &membership);
-    channel.retain(|name, _| CHANNEL_FIELDS.contains(&name.as_str()));
-    let name = match UserId::parse(&row.sender) {
-        Ok(sender) => call.context.store.user(call.workspace(), &sender).await?.map(|row| row.name),
-        Err(_) => None,
-    };
-    shape.extend(json::object(json!({
-        "iid": format!("{}-{}", visible.id, ts::format(row.us)),
-        "username": name.unwrap_or_default(),
-        "permalink": chat::permalink(call, &visible.id, &row),
-        "channel": channel,
-    })));
-    Ok(Some(shape))
 }

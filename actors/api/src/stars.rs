@@ -38,9 +38,15 @@ pub async fn add(call: &Call) -> ApiResult {
         history::read_message(call, &args.rendering, StoredJson::Verbatim, &conversation, target_us).await?;
     }
     let log = Context::user(call.workspace(), call.user());
-    items::check_capacity(call, &log, ItemKind::Star).await?;
+    let id = id(&channel, target_us);
+    // A star that exists needs no room. The put reports it, or recognises a retry.
+    if let Err(failure) = items::check_capacity(call, &log, ItemKind::Star).await
+        && call.context.store.item(&log, ItemKind::Star, &id).await?.is_none()
+    {
+        return Err(failure);
+    }
     let star = What::Star(Star { channel: channel.to_string(), target_us });
-    ITEM_ERRORS.put(call, log, (id(&channel, target_us), star), PutCondition::Absent).await?;
+    ITEM_ERRORS.put(call, log, (id, star), PutCondition::Absent).await?;
     Ok(Object::new())
 }
 

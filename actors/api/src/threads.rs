@@ -4,7 +4,7 @@
 
 use crate::args::{RequiredText, Time};
 use crate::items::ItemErrors;
-use crate::{ApiResult, Call, access};
+use crate::{ApiResult, Call, access, read_state};
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
@@ -63,7 +63,7 @@ async fn record_step(call: &Call, args: &Parent<'_>, step: ThreadStep, read: Tim
     access::require_readable(call, &conversation)?;
     let thread_us = args.thread_ts.get(MISSING)?.ok_or_else(missing)?;
     let read_us = read.get("invalid_timestamp")?.unwrap_or(thread_us);
-    let read_us = read_us.min(call.context.host.now_us());
+    let read_us = read_state::limit_position(call, &conversation.id, read_us).await?;
     let parent = views.outline(&call.log(&conversation.id), thread_us).await?;
     let parent = parent.filter(|row| row.thread_us == 0).ok_or_else(missing)?;
     let log = call.log(&conversation.id);

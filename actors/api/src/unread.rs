@@ -4,7 +4,7 @@ use crate::Call;
 use actors_conversations::unread;
 use actors_slack::failure::Failure;
 use actors_slack::json::conversation::VisibleConversation;
-use actors_slack::json::{self, Object, message};
+use actors_slack::json::{self, Object};
 use actors_store::{LogId, MessageRange};
 use proto::ts::Micros;
 use proto::v1::{ConversationKind, MarkRow, MessageRow};
@@ -48,7 +48,7 @@ pub(crate) async fn direct_fields(
     if call.has("im:history") {
         let latest = latest_message(call, &log).await?;
         let (form, channel) = (call.stored_json(), conversation.id.as_str());
-        let latest = latest.map(|row| message::message_as(form, call.workspace(), channel, &row));
+        let latest = latest.map(|row| call.message_json(form, channel, &row));
         fields.insert("latest".into(), latest.into());
     }
     Ok(fields)

@@ -46,10 +46,9 @@ pub async fn list(call: &Call) -> ApiResult {
     let after = page::after("user", args.cursor.as_deref())?;
     let limit = args.limit.get()?;
     let listed = call.context.store.users(call.workspace(), after, limit).await?;
-    let viewer = call.viewer();
     let has_locale = args.include_locale.get()?;
     let shape = |(id, row): &(UserId, UserRow)| {
-        let mut user = json::user(call.workspace(), id, row, viewer);
+        let mut user = call.user_json(id, row);
         if has_locale {
             user.insert("locale".into(), LOCALE.into());
         }
@@ -65,7 +64,7 @@ pub async fn list(call: &Call) -> ApiResult {
 pub async fn info(call: &Call) -> ApiResult {
     let args = Info::parse(&call.args);
     let (id, row) = require_user(call, args.user.get()?).await?;
-    let mut user = json::user(call.workspace(), &id, &row, call.viewer());
+    let mut user = call.user_json(&id, &row);
     if args.include_locale.get()? {
         user.insert("locale".into(), LOCALE.into());
     }
@@ -82,7 +81,7 @@ pub async fn lookup_by_email(call: &Call) -> ApiResult {
     });
     let found = found.await?;
     let (id, row) = found.ok_or_else(|| Failure::named("users_not_found"))?;
-    Ok(json::object(json!({ "user": json::user(call.workspace(), &id, &row, call.viewer()) })))
+    Ok(json::object(json!({ "user": call.user_json(&id, &row) })))
 }
 
 /// `users.profile.get`: defaults to the caller.

@@ -20,11 +20,14 @@ use actors_store::{LogId, MessageRange, StoreError};
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::{self, Micros};
-use proto::v1::{Content, ConversationKind, MessageRow, Origin};
+use proto::v1::event::Body;
+use proto::v1::{Content, ConversationKind, Event, MessageRow, Origin};
 use serde_json::{Value, json};
 
 /// The id of the item in a direct conversation that holds the context's id, as a JSON string or null.
 const CONTEXT_ITEM: &str = "agent_context";
+/// An assistant's thread counts as used once its conversation has had more events than this since its parent.
+const UNUSED_EVENTS_MAX: usize = 200;
 
 actors_api::api_args! {
     /// The arguments of `client.agentContext`.
@@ -97,13 +100,24 @@ impl OpenView {
 
     /// Returns the newest message if it starts a thread in which the user has not written yet.
     async fn unused_thread(&self, call: &Call) -> Result<Option<MessageRow>, Failure> {
+        let log = call.log(&self.channel);
         let range = MessageRange { from_us: 0, to_us: Micros::MAX, newest_first: true, limit: 1 };
-        let newest = call.context.store.message_page(&call.log(&self.channel), 0, range).await?.pop();
-        Ok(newest.filter(|row| {
+        let newest = call.context.store.message_page(&log, 0, range).await?.pop();
+        let Some(parent) = newest.filter(|row| {
             let origin = row.content.as_ref().and_then(|content| content.origin.as_ref());
             origin.is_some_and(|origin| origin.subtype == ASSISTANT_PARENT_SUBTYPE)
-                && row.reply_users.iter().all(|other| other.user == self.bot.as_str())
-        }))
+        }) else {
+            return Ok(None);
+        };
+        // The thread's summary forgets a deleted reply, but the log keeps its event.
+        let page = call.context.store.log(&log, parent.seq, UNUSED_EVENTS_MAX).await?;
+        let is_complete = parent.seq + page.events.len() as u64 == page.tail;
+        let is_question = |event: &Event| {
+            event.sender != self.bot.as_str()
+                && matches!(&event.body, Some(Body::Posted(posted)) if posted.thread_us == parent.us)
+        };
+        let is_unused = is_complete && !page.events.iter().any(is_question);
+        Ok(is_unused.then_some(parent))
     }
 
     /// Posts a parent in the user's name, so that it is not unread and the user follows its thread.
@@ -198,6 +212,9 @@ pub(crate) async fn offered(call: &Call) -> Result<Vec<Object>, Failure> {
         let mut agent = json::object(json!(declared));
         agent.insert("user_id".into(), bot.into());
         agents.push(agent);
+        if agents.len() == view::LISTED_MAX {
+            break;
+        }
     }
     Ok(agents)
 }

@@ -321,7 +321,9 @@ impl AppDispatcher {
         let cursor = |(channel, seq): (&ChannelId, u64)| Cursor { channel: channel.to_string(), seq };
         let hello =
             Hello { cursors: self.outbox.processed_positions().map(cursor).collect(), ..Hello::default() };
-        let hello = Hello { generation: self.generation, knows_generation: true, ..hello };
+        // The progress is in the store, so a rollback takes it back together with the logs.
+        let generation = actors_channel::home::client_generation(&self.context.router, self.generation);
+        let hello = Hello { generation, knows_generation: true, ..hello };
         let hello = ClientFrame { id: 1, frame: Some(Ask::Hello(hello)) };
         let (socket, tap) = socket_pair(frame::encode_client(&hello, WireForm::Proto));
         let (shard, login) = (permit.shard(), Some(self.login.clone()));

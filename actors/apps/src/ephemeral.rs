@@ -20,7 +20,7 @@ fn marker_id(us: Micros) -> String {
 /// Withdraws the ephemeral message with this timestamp in a user's log.
 pub(super) async fn withdraw(context: &Context, log: &LogId, us: Micros) -> Result<(), Refusal> {
     put_item(context, log, &marker_id(us), What::Answered(Answered::default()), PutCondition::Absent).await?;
-    let expired_before_us = context.host.now_us().saturating_sub(INTERACTIVE_MAX_US);
+    let expired_before_us = context.router.clock().trusted_us().saturating_sub(INTERACTIVE_MAX_US);
     remove_expired(context, log, ItemKind::Answered, |row| row.created_us < expired_before_us).await
 }
 

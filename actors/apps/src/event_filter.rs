@@ -20,6 +20,7 @@ use actors_model::scopes::Scopes;
 use actors_slack::json::stored::StoredJson;
 use actors_slack::json::{Object, object};
 use actors_slack::rtm;
+use actors_store::event_ids::EventIds;
 use actors_store::{LogId, StoreError};
 use announced::Announced;
 use messages::Change;
@@ -53,12 +54,14 @@ pub struct EventFilter {
     kinds: BTreeMap<ConversationId, ConversationKind>,
     announced: Announced,
     is_uninstalled: bool,
+    event_ids: Option<EventIds>,
 }
 
 impl EventFilter {
     /// Loads the app's settings.
     pub async fn open(context: Context, login: Login) -> Result<Self, StoreError> {
         let is_uninstalled = is_uninstalled(&context, &Context::user(&login.workspace, &login.user)).await?;
+        let event_ids = EventIds::read(&*context.store).await?;
         let (app, warned, kinds, announced) = Default::default();
         let stored_json = StoredJson::Parsed;
         let mut filter = Self {
@@ -71,6 +74,7 @@ impl EventFilter {
             kinds,
             announced,
             is_uninstalled,
+            event_ids,
         };
         filter.read_settings().await?;
         Ok(filter)
@@ -120,7 +124,7 @@ impl EventFilter {
         if self.is_uninstalled {
             return Ok(Vec::new());
         }
-        let age = Duration::from_micros(self.context.host.now_us().saturating_sub(event.us));
+        let age = Duration::from_micros(self.context.router.clock().estimate_us().saturating_sub(event.us));
         if let Some(Body::Asked(asked)) = &event.body
             && asked.kind() != AskedKind::Home
         {
@@ -167,6 +171,7 @@ impl EventFilter {
                 let message = (channel.as_str(), us);
                 shared_links::noticed(&self.context, &self.login, &self.app.unfurl_domains, message).await
             }
+            Some(Notice::LinkInConversation) => Ok(None),
             Some(Notice::Revocation { user }) => self.tokens_revoked_of(&user, event).await,
             Some(Notice::Title { thread_us, seq, previous_us }) => {
                 self.title_changed(asked, event.us, thread_us, seq, previous_us).await
@@ -213,7 +218,16 @@ impl EventFilter {
     ) -> Result<Vec<Object>, StoreError> {
         let log = Context::conversation(&self.login.workspace, id);
         let event_context = self.event_context(&log, event, previous.clone()).await?;
-        let mut events = rtm::conversation_events_as(self.stored_json, &log, event, &event_context);
+        let public_url = self.context.public_url(&log.workspace);
+        let rows = public_url.event_context(&event_context);
+        let mut events = rtm::conversation_events_as(self.stored_json, &log, &public_url.event(event), &rows);
+        // Each message that had a deleted file reports the deletion.
+        events.retain(|slack_event| match slack_event.get("file_id").and_then(Value::as_str) {
+            Some(file) if slack_event["type"] == "file_deleted" => {
+                self.announced.record_deletion(file, id, event.seq)
+            }
+            _ => true,
+        });
         if events.is_empty() {
             return Ok(events);
         }
@@ -361,7 +375,12 @@ impl EventFilter {
             Some(name) if messages::depends_on_previous(event, name) => name.to_owned(),
             _ => at.to_string(),
         };
-        let named = format!("{app_id}/{workspace}/{channel}/{}/{at}", event.seq);
+        let mut named = format!("{app_id}/{workspace}/{channel}/{}/{at}", event.seq);
+        if self.event_ids.is_some_and(|ids| event.us >= ids.unique_from_us) {
+            // After a rollback or a failover, another event may get this seq. It gets the time too, if its log's last
+            // event lies in the future.
+            named = format!("{named}/{}/{}/{}", event.us, event.epoch, event.key);
+        }
         let event_id = format!("Ev{}", &mint('E', xxhash_rust::xxh3::xxh3_64(named.as_bytes()))[1..]);
         let payload = json!({
             "token": "",

@@ -3,6 +3,7 @@
 use crate::manifest::support;
 use actors_api::access;
 use actors_api::app_options::AppOptions;
+use actors_context::app_registry::is_host;
 use actors_model::schedule::uses_http;
 use proto::v1::{App, ConversationKind};
 
@@ -107,7 +108,8 @@ pub(super) fn missing_scope(app: &App, event_type: &str, kind: ConversationKind)
     (!app.scopes.contains(&scope)).then_some(scope)
 }
 
-/// Returns [`warnings`], and one for each subscription that needs another key of the manifest.
+/// Returns [`warnings`], one for each subscription that needs another key of the manifest, and one for each invalid
+/// unfurl domain.
 pub fn all_warnings(app: &App, options: &AppOptions) -> Vec<String> {
     let incomplete = app.events.iter().filter_map(|name| {
         let key = match name.as_str() {
@@ -120,7 +122,13 @@ pub fn all_warnings(app: &App, options: &AppOptions) -> Vec<String> {
         };
         Some(format!("the app will not receive {name} events; add {key} to its manifest"))
     });
-    warnings(app).into_iter().chain(incomplete).collect()
+    let unmatched = app.unfurl_domains.iter().filter(|domain| !is_host(domain)).map(|domain| {
+        format!(
+            "no link matches {domain:?} in features.unfurl_domains; give only a host name such as example.com, \
+             which includes its subdomains"
+        )
+    });
+    warnings(app).into_iter().chain(incomplete).chain(unmatched).collect()
 }
 
 /// Returns a warning for each subscription that Waggle never serves, or that the app's scopes allow nowhere.

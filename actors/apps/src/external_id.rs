@@ -29,7 +29,7 @@ pub(super) async fn reserve(context: &Context, bot: &LogId, id: &str, view: &Vie
         Err(Refusal::Named("item_exists")) => {}
         done => {
             done?;
-            let until_us = context.host.now_us().saturating_sub(EXTERNAL_ID_TTL_US);
+            let until_us = context.router.clock().trusted_us().saturating_sub(EXTERNAL_ID_TTL_US);
             return Ok(remove_expired(context, bot, ItemKind::View, |row| row.updated_us < until_us).await?);
         }
     }

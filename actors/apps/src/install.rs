@@ -1,6 +1,8 @@
 //! Installs an app in a workspace: its bot, settings and commands. The bot has the same ids in all workspaces, because
 //! users are identified by workspace and id together.
 
+pub mod copies;
+
 use crate::manifest;
 use actors_api::app_options::AppOptions;
 use actors_context::Context;
@@ -97,13 +99,22 @@ async fn check_commands(
     commands: &[(String, SlashCommand)],
 ) -> Result<(), Refusal> {
     for (word, _) in commands {
-        let existing = context.store.item(&Context::workspace(workspace), ItemKind::Command, word).await;
-        let existing = existing.map_err(actors_model::login::refusal)?.and_then(|row| row.what);
-        if matches!(existing, Some(What::Command(other)) if other.bot != bot.as_str()) {
+        if is_taken(context, workspace, bot, word).await? {
             return Err(Refusal::Named("command_taken"));
         }
     }
     Ok(())
+}
+
+/// Returns whether another app has registered this command.
+async fn is_taken(
+    context: &Context,
+    workspace: &WorkspaceId,
+    bot: &UserId,
+    word: &str,
+) -> Result<bool, Refusal> {
+    let existing = context.item(&Context::workspace(workspace), ItemKind::Command, word).await?;
+    Ok(matches!(existing, Some(What::Command(other)) if other.bot != bot.as_str()))
 }
 
 /// Converts a manifest's slash command into a bot's stored command.

@@ -38,6 +38,7 @@ pub(super) async fn restore(
     let us = message.get("ts").and_then(Value::as_str).and_then(ts::parse);
     let (Some(us), Ok(channel)) = (us, ConversationId::parse(channel)) else { return Ok(()) };
     let row = context.store.message(&Context::conversation(workspace, &channel), us).await?;
+    let row = row.as_ref().map(|row| context.public_url(workspace).message(row));
     let mut current = content_fields_as(form, row.as_ref().and_then(|row| row.content.as_ref()));
     for name in CONTENT_FIELDS {
         if message.remove(name).is_some() {

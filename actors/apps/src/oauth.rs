@@ -4,28 +4,27 @@
 //! An approval needs a token. The user enters one, or the HTTP layer supplies that of the user's browser session after
 //! it has checked the request's origin. A third-party page therefore cannot forge an approval (CSRF).
 
-use crate::install::{Installation, put_item, remove_expired};
+use crate::install::copies::Definition;
+use crate::install::{Installation, remove_expired};
 use crate::other_workspaces;
+use crate::upkeep::other_installations;
 use actors_access::auth::Identity;
 use actors_access::{auth, session_key, visibility};
-use actors_api::app_options::AppOptions;
 use actors_api::args::TextList;
 use actors_api::assistant::view;
 use actors_api::{provision, webhook};
-use actors_context::app_registry::{APP, UNINSTALLED, app_settings, is_uninstalled};
+use actors_context::app_registry::{UNINSTALLED, app_settings, is_uninstalled};
 use actors_context::{Context, items};
 use actors_model::access::{Actor, InConversation, InWorkspace};
 use actors_model::command::Command;
 use actors_model::idempotency::Args;
 use actors_model::item_table::PutCondition;
-use actors_model::login;
 use actors_slack::failure::Failure;
 use form_urlencoded::Serializer;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
 use proto::v1::{App, Grant, ItemKind, ItemRow, TokenKind, UserRow};
-use std::collections::BTreeSet;
 use std::time::Duration;
 use url::Url;
 
@@ -99,59 +98,84 @@ impl OauthClient {
             actors_access::settings::require(context, workspace, me.actor(), InWorkspace::InstallApps)
                 .await?;
         }
-        Ok(Box::pin(self.install_with_scopes(context, workspace, scopes)).await?)
+        Box::pin(self.install_with_scopes(context, workspace, scopes)).await?;
+        Ok(())
     }
 
     /// Installs the app in a workspace, with all bot scopes of its manifest. Errors are those of [`Installation::put`].
     #[cluster::boxed]
     pub async fn install(&self, context: &Context, workspace: &WorkspaceId) -> Result<(), Refusal> {
+        self.install_with_warnings(context, workspace).await.map(drop)
+    }
+
+    /// Like [`Self::install`]. Returns a warning for each command that an existing installation cannot have.
+    #[cluster::boxed]
+    pub async fn install_with_warnings(
+        &self,
+        context: &Context,
+        workspace: &WorkspaceId,
+    ) -> Result<Vec<String>, Refusal> {
         Box::pin(self.install_with_scopes(context, workspace, &self.app.scopes)).await
     }
 
-    /// Installs the app in a workspace, or adds the scopes to an existing installation. The stored scopes decide which
-    /// of the workspace's events the app receives, so they include only what was granted there.
+    /// Installs the app in a workspace, or brings an existing installation up to date and adds the scopes to it. The
+    /// stored scopes decide which of the workspace's events the app receives, so they include only what was granted
+    /// there.
     async fn install_with_scopes(
         &self,
         context: &Context,
         workspace: &WorkspaceId,
         scopes: &[String],
-    ) -> Result<(), Refusal> {
-        if *workspace != self.workspace {
+    ) -> Result<Vec<String>, Refusal> {
+        let is_copy = *workspace != self.workspace;
+        let log = Context::user(workspace, &self.bot);
+        let installed = app_settings(context, &log).await?;
+        if is_copy && installed.is_none() {
             // Record the workspace first. A record without an installation is detected later; an unrecorded
             // installation is not.
             other_workspaces::record_installation(context, &self.workspace, &self.bot, workspace).await?;
+        } else if is_copy
+            && !other_installations(context, &self.workspace, &self.bot).await?.contains(workspace)
+        {
+            // The workspace has the app from elsewhere, or has created it. A copy must not replace its settings.
+            return Err(Refusal::Named("invalid_client_id"));
         }
-        let log = Context::user(workspace, &self.bot);
-        let was_uninstalled = is_uninstalled(context, &log).await.map_err(login::refusal)?;
-        let installed = app_settings(context, &log).await.map_err(login::refusal)?;
-        if let Some(mut installed) = installed.filter(|_| !was_uninstalled) {
-            let added: BTreeSet<&String> =
-                scopes.iter().filter(|scope| !installed.scopes.contains(scope)).collect();
-            if added.is_empty() {
-                return Ok(());
+        let was_uninstalled = is_uninstalled(context, &log).await?;
+        let definition = Definition::read(context, &self.workspace, &self.bot, self.app.clone()).await?;
+        let is_for_links = |scope: &String| scope == "links:read";
+        let mut warnings = Vec::new();
+        match installed {
+            Some(mut approved) if is_copy => {
+                if was_uninstalled {
+                    approved.scopes.clear();
+                }
+                for scope in scopes {
+                    if !approved.scopes.contains(scope) {
+                        approved.scopes.push(scope.clone());
+                    }
+                }
+                // An approval of other scopes does not extend the links that the app receives.
+                if scopes.iter().any(is_for_links) || !approved.scopes.iter().any(is_for_links) {
+                    approved.unfurl_domains.clone_from(&self.app.unfurl_domains);
+                }
+                warnings = definition.write(context, workspace, approved).await?;
             }
-            installed.scopes.extend(added.into_iter().cloned());
-            return put_item(context, &log, APP, What::App(installed), PutCondition::Either).await;
+            // The workspace that created the app holds its definition.
+            Some(_) => {}
+            None => {
+                let Definition { bot, app, commands, agent, options } = definition;
+                // The view comes first, because the presence of the app's settings means a complete installation.
+                view::write(context, workspace, &bot, agent).await?;
+                let app = App { scopes: scopes.to_vec(), ..app };
+                let UserRow { bot_id, name, real_name, .. } = self.row.clone();
+                let installation = Installation { bot, bot_id, name, real_name, app, commands };
+                installation.put_with(context, workspace, &options).await?;
+            }
         }
-        let workspace_log = Context::workspace(&self.workspace);
-        let all = context.all_items(&workspace_log, ItemKind::Command).await.map_err(login::refusal)?;
-        let commands = all.into_iter().filter_map(|(word, row)| match row.what {
-            Some(What::Command(command)) if command.bot == self.bot.as_str() => Some((word, command)),
-            _ => None,
-        });
-        let commands = commands.collect();
-        let app = App { scopes: scopes.to_vec(), ..self.app.clone() };
-        let (bot, UserRow { bot_id, name, real_name, .. }) = (self.bot.clone(), self.row.clone());
-        let installation = Installation { bot, bot_id, name, real_name, app, commands };
-        // The view comes first, because a repeated installation ends early once the app's settings exist.
-        let agent = view::read(context, &self.workspace, &self.bot).await.map_err(login::refusal)?;
-        view::write(context, workspace, &self.bot, agent).await?;
-        let options = AppOptions::read(context, &Context::user(&self.workspace, &self.bot)).await?;
-        installation.put_with(context, workspace, &options).await?;
         if was_uninstalled {
             context.remove_item(&log, ItemKind::App, UNINSTALLED.to_owned()).await?;
         }
-        Ok(())
+        Ok(warnings)
     }
 }
 

@@ -103,7 +103,7 @@ async fn put_marker(context: &Context, log: &LogId, id: String, when: PutConditi
 
 /// Removes the records of responses whose URLs have expired.
 pub(super) async fn remove_expired_responses(context: &Context, log: &LogId) -> Result<(), Refusal> {
-    let until_us = context.host.now_us().saturating_sub(RESPONSE_URL_TTL.as_micros() as u64);
+    let until_us = context.router.clock().trusted_us().saturating_sub(RESPONSE_URL_TTL.as_micros() as u64);
     remove_expired(context, log, ItemKind::Answered, |row| row.created_us < until_us).await
 }
 

@@ -8,9 +8,10 @@ use actors_api::app_notices::Notice;
 use actors_api::chat::unfurl::{SOURCE, unfurl_id};
 use actors_channel::consumer::Batch;
 use actors_context::Context;
-use actors_context::app_registry::{app_settings, is_uninstalled, links_to};
+use actors_context::app_registry::{app_settings, is_uninstalled, message_links_to};
 use actors_edge::edge_cache;
 use actors_model::login::Login;
+use actors_model::markup;
 use actors_slack::json::{Object, object};
 use actors_store::StoreError;
 use futures::future::BoxFuture;
@@ -31,8 +32,9 @@ pub(crate) struct Link {
 
 /// Returns a message's links to these domains. A stream has none until it ends, because its last one may be incomplete.
 pub(crate) fn links(content: Option<&Content>, domains: &[String]) -> Vec<Link> {
-    let text = content.filter(|content| !content.streaming).map_or("", |content| &content.text);
-    links_to(text, domains).into_iter().map(|(url, domain)| Link { url, domain: domain.clone() }).collect()
+    let Some(content) = content.filter(|content| !content.streaming) else { return Vec::new() };
+    let links = message_links_to(content, domains).into_iter();
+    links.map(|(url, domain)| Link { url, domain: domain.clone() }).collect()
 }
 
 /// Builds the event, unless there are no links or the message is the bot's own.
@@ -86,22 +88,22 @@ struct Version<'a> {
     content: &'a Content,
 }
 
-/// Every edit counts, because it may have erased the post from the log before the consumer read it.
+/// A preview or a scan changes no link, so only posts and their authors' edits count.
 fn version_with_url(event: &Event) -> Option<Version<'_>> {
     let (message_us, content) = match event.body.as_ref()? {
         Body::Posted(posted) => (event.us, posted.content.as_ref()?),
-        Body::Edited(edited) => (edited.target_us, edited.content.as_ref()?),
+        Body::Edited(edited) if !edited.unfurled => (edited.target_us, edited.content.as_ref()?),
         _ => return None,
     };
-    let is_candidate = !event.past && !content.streaming && content.text.contains("://");
+    let is_candidate = !event.past && !content.streaming && !markup::urls(&content.text).is_empty();
     is_candidate.then_some(Version { seq: event.seq, message_us, content })
 }
 
 /// Notifies the apps outside a public channel of its new links. It can be repeated, and reads nothing without a URL.
 pub fn announce<'a>(context: &'a Context, batch: &'a Batch) -> BoxFuture<'a, Result<(), Refusal>> {
     Box::pin(async move {
-        let floor_us =
-            context.host.now_us().saturating_sub(context.config.app_catch_up_hours * 3_600_000_000);
+        let now_us = context.router.clock().estimate_us();
+        let floor_us = now_us.saturating_sub(context.config.app_catch_up_hours * 3_600_000_000);
         let mut versions: Vec<Version<'_>> = batch.events.iter().filter_map(version_with_url).collect();
         versions.retain(|version| version.message_us >= floor_us);
         let Some(channel) = batch.log.channel.conversation().filter(|_| !versions.is_empty()) else {
@@ -131,16 +133,17 @@ async fn announce_to(
     let domains = app_settings(context, &log).await?.unwrap_or_default().unfurl_domains;
     for version in versions {
         let links = links(Some(version.content), &domains);
-        if links.is_empty()
-            || context.store.member(&batch.log, bot).await?.is_some_and(|member| member.seq < version.seq)
-            || is_uninstalled(context, &log).await?
-        {
+        if links.is_empty() || is_uninstalled(context, &log).await? {
             continue;
         }
-        // The versions of a message share a key while their links are the same, so an unfurl causes no further notice.
-        let (us, channel) = (version.message_us, channel.to_string());
-        let hash = xxhash_rust::xxh3::xxh3_128(json!([channel, us, links]).to_string().as_bytes());
-        let command = Notice::Link { channel, us }.command(context, proto::key::mint(us, hash));
+        // The versions of a message share a key while their links are the same, so the app hears of those links once.
+        let us = version.message_us;
+        let hash = xxhash_rust::xxh3::xxh3_128(json!([channel.as_str(), us, links]).to_string().as_bytes());
+        let notice = match context.store.member(&batch.log, bot).await? {
+            Some(member) if member.seq < version.seq => Notice::LinkInConversation,
+            _ => Notice::Link { channel: channel.to_string(), us },
+        };
+        let command = notice.command(context, proto::key::mint(us, hash));
         match context.execute(log.clone(), command).await {
             // The notice exists, the log can no longer tell whether it does, or the bot is gone.
             Ok(_) | Err(Refusal::KeyReused | Refusal::BadKey(_) | Refusal::Named(_)) => {}

@@ -20,17 +20,20 @@ mod dispatcher;
 mod held_marks;
 mod injected_bugs;
 mod item_erasure;
+mod key_reads;
 mod lookups;
 mod outbox;
 mod parking;
 mod reload;
 mod reply_guard;
 mod stall;
+mod unloading;
 mod write_path;
 
 pub use crate::compat::channel::*;
 use crate::config::Config;
 use crate::home;
+use crate::loaded_logs::LoadedLog;
 use crate::mailbox_limiter::{PendingReply, Permit};
 use crate::router::Router;
 use crate::slot::SlotMsg;
@@ -47,7 +50,7 @@ use load::{LoadedChannel, RowRead};
 use log::LogWriter;
 use outbox::FollowUpOutbox;
 use parking::Parking;
-use proto::id::UserId;
+use proto::id::{ChannelId, UserId};
 use proto::refusal::Refusal;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use ractor_cluster::RactorMessage;
@@ -62,8 +65,8 @@ pub(crate) use write_path::UnconfirmedReply;
 
 /// Number of a log's newest buckets that are retained regardless of their age.
 const BUCKETS_KEPT_MIN: usize = 2;
-/// The log of a connected user who marks messages as read stays loaded for this many times `channel_idle_ms`.
-const READER_IDLE_FACTOR: u128 = 5;
+/// Maximum number of recent events of a user's log. Only that user's connections replay them.
+const USER_RECENT_MAX: usize = 64;
 
 /// A message to a channel actor.
 #[derive(RactorMessage)]
@@ -96,6 +99,10 @@ pub(crate) enum ChannelMsg {
     Followed(LogId, Option<u64>),
     /// Makes the actor check whether a lookup has ended, whether held read marks are due, and whether it is idle.
     Idle,
+    /// The idle timer has fired. The actor also frees the memory that it no longer needs.
+    Tick,
+    /// The node needs the log's memory.
+    Unload,
 }
 
 /// The arguments of a channel actor.
@@ -125,6 +132,12 @@ impl ChannelSetup {
 
     fn store(&self) -> &Arc<dyn Store> {
         &self.appender.store
+    }
+
+    fn new_recent_events(&self) -> RecentEvents {
+        let max = self.config.channel_recent_max;
+        let is_user_log = matches!(self.id.channel, ChannelId::User(_));
+        RecentEvents::new(if is_user_log { max.min(USER_RECENT_MAX) } else { max })
     }
 }
 
@@ -163,6 +176,10 @@ pub(crate) struct ActiveChannel {
     pub(crate) stalled: Option<Refusal>,
     /// Set if the store has lost acknowledged rows. The log is then no longer served.
     pub(crate) lost: Option<StoreError>,
+    /// The log's entry in the node's account of memory.
+    account: LoadedLog,
+    /// Dropping it ends the idle timer, which would keep the mailbox allocated.
+    _timer: oneshot::Sender<()>,
 }
 
 /// The actor of one hot channel.
@@ -179,7 +196,9 @@ impl Actor for ChannelActor {
         args: ChannelSetup,
     ) -> Result<ActiveChannel, ActorProcessingErr> {
         let mut state = ActiveChannel {
-            recent: RecentEvents::new(args.config.channel_recent_max),
+            recent: args.new_recent_events(),
+            account: args.router.loaded_logs().add(myself.clone()),
+            _timer: unloading::spawn_idle_timer(&args, myself.clone()),
             busy_at: args.host().monotonic(),
             args,
             myself,
@@ -199,7 +218,6 @@ impl Actor for ChannelActor {
             lost: None,
         };
         state.load();
-        state.spawn_idle_timer();
         Ok(state)
     }
 
@@ -219,6 +237,11 @@ impl Actor for ChannelActor {
                 | ChannelMsg::TailSeen(..)
         );
         state.received += u64::from(passed);
+        // A command changes the size only a little until its append has finished.
+        let may_resize = !matches!(message, ChannelMsg::Execute(..) | ChannelMsg::Followed(..));
+        if passed {
+            state.account.touch();
+        }
         match message {
             ChannelMsg::Execute(command, reply) => state.handle_command(command, reply),
             ChannelMsg::Read(reader) => state.read(reader),
@@ -240,6 +263,14 @@ impl Actor for ChannelActor {
                 state.finish_lookup();
                 state.check_idle();
             }
+            ChannelMsg::Tick => {
+                state.shrink_caches();
+                state.check_idle();
+            }
+            ChannelMsg::Unload => state.unload_for_memory(),
+        }
+        if may_resize {
+            state.account.set_bytes(state.memory_bytes());
         }
         Ok(())
     }
@@ -271,16 +302,8 @@ impl ActiveChannel {
             let generation = router.require_home(&id.workspace).await;
             let loaded = match generation.map(|generation| home::epoch(generation, epoch)) {
                 Ok(epoch) => {
-                    load::load_lists(
-                        store,
-                        id,
-                        slot,
-                        epoch,
-                        limits,
-                        load::Lists::FirstPage,
-                        ViewCache::of(&router),
-                    )
-                    .await
+                    let extent = load::Extent::Start { now: host.now_us() };
+                    load::load_with(store, id, slot, epoch, limits, extent, ViewCache::of(&router)).await
                 }
                 Err(error) => Err(error),
             };
@@ -289,42 +312,6 @@ impl ActiveChannel {
             metrics::histogram!("waggle_channel_load_duration_seconds").record(took);
             guard.send(ChannelMsg::Loaded(Box::new(loaded)));
         });
-    }
-
-    fn spawn_idle_timer(&self) {
-        let (host, myself) = (self.args.host().clone(), self.myself.clone());
-        let every = std::time::Duration::from_millis(self.args.config.channel_idle_ms.max(1000));
-        self.args.host().spawn("channel idleness", async move {
-            loop {
-                host.sleep(every).await;
-                if myself.cast(ChannelMsg::Idle).is_err() {
-                    return;
-                }
-            }
-        });
-    }
-
-    fn check_idle(&mut self) {
-        self.flush_due_marks();
-        let is_reader =
-            self.hot.as_ref().is_some_and(|hot| hot.marks.is_some()) && !self.args.subscribers.is_empty();
-        let idle_ms =
-            u128::from(self.args.config.channel_idle_ms) * if is_reader { READER_IDLE_FACTOR } else { 1 };
-        let quiet = self.args.host().monotonic().saturating_sub(self.busy_at).as_millis() >= idle_ms;
-        let idle =
-            self.hot.as_ref().is_some_and(|hot| hot.log.is_idle() && !hot.aggregate.must_stay_active());
-        if quiet
-            && idle
-            && self.parking.is_empty()
-            && self.lookups.waiting.is_empty()
-            && self.outbox.is_empty()
-        {
-            let tail = self.hot.as_ref().map_or(0, |hot| hot.log.durable());
-            let actor = self.myself.get_id();
-            // The slot stops this actor unless a message is in transit to it.
-            let _ =
-                self.args.slot_actor.cast(SlotMsg::Passive(self.args.id.clone(), actor, tail, self.received));
-        }
     }
 
     fn on_loaded(&mut self, loaded: Result<LoadedChannel, StoreError>) {
@@ -376,7 +363,7 @@ impl ActiveChannel {
     pub(crate) fn apply_retention(&self) {
         let config = &self.args.config;
         let (id, store) = (self.args.id.clone(), self.args.store().clone());
-        let now = self.args.host().now_us();
+        let now = self.args.router.clock().trusted_us();
         let log_before = now.saturating_sub(config.resume_window_hours * 3_600_000_000);
         self.args.host().spawn("channel retention", async move {
             let dropped = store.retain_log(&id, log_before, BUCKETS_KEPT_MIN).await;

@@ -28,7 +28,7 @@ pub struct Config {
     pub slot_pending_max: usize,
     /// Maximum number of commands on this node that wait for a channel's owner on another node.
     pub parked_max: usize,
-    /// Number of events that a hot channel caches for replays.
+    /// Number of events that a hot channel caches for replays. A user's log caches at most 64.
     pub channel_recent_max: usize,
     /// Number of message rows that a hot channel caches for edits, reactions and threads.
     pub channel_rows_max: usize,
@@ -135,7 +135,8 @@ pub struct Config {
     /// and a larger one allows more throughput. 0: appends do not take turns.
     pub commit_window_bytes: u64,
     /// An overloaded node refuses sends once work waits for this long, in ms. It sheds presence from a quarter of
-    /// this time, typing from half, and unread updates from three quarters. 0: nothing is shed.
+    /// this time, typing from half, and unread updates from three quarters. 0: only a full memory budget
+    /// sheds work.
     pub overload_delay_ms: u64,
     /// Number of subscriptions per second that a gateway grants to connecting clients. A client counts as at least
     /// 20. The budget shrinks above half CPU load, to a quarter at full load. 0: no limit.
@@ -172,7 +173,7 @@ impl Default for Config {
             slot_pending_max: 4096,
             parked_max: 16_384,
             channel_recent_max: 1000,
-            channel_rows_max: 1000,
+            channel_rows_max: 200,
             channel_idle_ms: 60_000,
             dormant_after_ms: 300_000,
             edge_cache_bytes_max: 512 * 1024 * 1024,

@@ -6,23 +6,26 @@
 //! 2. The message is stored with a copy of the file's metadata. Its readers may now read the file.
 //! 3. [`refresh`] reads the file again, because a scan or a deletion that ended before step 2 has missed the message.
 //!
-//! Step 3 does not see a deletion that is still running. The Web API also reads the deletion's record in the file
-//! storage, to which a scheduled message has no access.
+//! In steps 1 and 3, a file counts as deleted from the moment that its deletion has stored its mark in the owner's log.
 
 use crate::router::Router;
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::conversation::files::{CONVERSATIONS_MAX, message_copy, share_id};
 use actors_model::item_table::PutCondition;
 use actors_model::login;
+use actors_store::erasure::deletion_mark_id;
 use actors_store::{LogId, Store};
-use proto::id::FileId;
+use proto::id::{ConversationId, FileId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{File, FileScan, ItemKind, ItemRow, KeptFile, SharedFile};
 use std::sync::Arc;
 
-/// Returns a file of the conversation's workspace, and the log that holds it.
+/// Maximum number of conversations that a file lists, including those whose share has ended. An access check reads all.
+const LISTED_MAX: usize = 500;
+
+/// Returns a file of the conversation's workspace and the log that holds it, unless its deletion has begun.
 async fn read(
     store: &dyn Store,
     conversation: &LogId,
@@ -30,6 +33,11 @@ async fn read(
 ) -> Result<Option<(LogId, KeptFile)>, Refusal> {
     let Some(owner) = FileId::parse(id).ok().and_then(|id| id.owner()) else { return Ok(None) };
     let log = LogId::of_user(&conversation.workspace, &owner);
+    // The mark is removed after the file, so it must be read before the file.
+    let mark = store.item(&log, ItemKind::FileRecord, &deletion_mark_id(id)).await.map_err(login::refusal)?;
+    if mark.is_some() {
+        return Ok(None);
+    }
     let item = store.item(&log, ItemKind::File, id).await.map_err(login::refusal)?;
     Ok(match item.and_then(|item| item.what) {
         Some(What::KeptFile(kept)) => Some((log, kept)),
@@ -67,10 +75,38 @@ pub async fn add_conversation(
     if kept.channels.contains(&channel) {
         return Ok(copy);
     }
+    if !has_room(store, &conversation.workspace, &wanted.id, &kept.channels).await? {
+        return Ok(None);
+    }
     kept.channels.push(channel);
-    let is_added = kept.channels.len() <= CONVERSATIONS_MAX
-        && change(router, &log, update(wanted.id.clone(), What::KeptFile(kept))).await?;
+    let is_added = change(router, &log, update(wanted.id.clone(), What::KeptFile(kept))).await?;
     Ok(copy.filter(|_| is_added))
+}
+
+/// Returns whether a file that lists these conversations may list another. Only those that still show it count towards
+/// [`CONVERSATIONS_MAX`]. The others stay listed, because a message that shares the file there may be on its way.
+async fn has_room(
+    store: &dyn Store,
+    workspace: &WorkspaceId,
+    id: &str,
+    listed: &[String],
+) -> Result<bool, Refusal> {
+    if listed.len() >= LISTED_MAX {
+        return Ok(false);
+    }
+    let prefix = format!("{id}:");
+    let mut count = listed.len();
+    for channel in listed {
+        if count < CONVERSATIONS_MAX {
+            break;
+        }
+        let Ok(channel) = ConversationId::parse(channel) else { continue };
+        let log = LogId::of_conversation(workspace, &channel);
+        let page =
+            store.items(&log, ItemKind::SharedFile, Some(prefix.clone()), 1).await.map_err(login::refusal)?;
+        count -= usize::from(page.rows.first().is_none_or(|(share, _)| !share.starts_with(&prefix)));
+    }
+    Ok(count < CONVERSATIONS_MAX)
 }
 
 /// Updates the message at `us` if its file has changed or has been deleted since `copy` was made.
@@ -100,13 +136,21 @@ pub(crate) async fn post_scheduled(
     mut command: Command,
 ) -> Result<CommandResult, Refusal> {
     let mut files = Vec::new();
+    let mut left_out = Vec::new();
     if let Operation::Post { content, .. } = Arc::make_mut(&mut command.verb) {
         for wanted in &content.files {
-            files.extend(add_conversation(router, store, conversation, wanted).await?);
+            match add_conversation(router, store, conversation, wanted).await? {
+                Some(copy) => files.push(copy),
+                None => left_out.push(wanted.clone()),
+            }
         }
         content.files.clone_from(&files);
     }
     let done = router.execute(conversation.clone(), command).await?;
+    // An earlier attempt may have posted a file during its deletion, and failed before step 3.
+    if done.retried {
+        files.append(&mut left_out);
+    }
     for file in &files {
         let mut updated = refresh(router, store, conversation, done.us, file).await;
         // Lets a search read the file's text, if it has any. After a pending scan, the file's job does that.

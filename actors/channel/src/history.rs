@@ -16,6 +16,7 @@ use actors_store::{Append, LogId, MessageRange, READ_ROWS_MAX, Store, StoreError
 use bytes::Bytes;
 use cluster::cache::{FastCache, Sweep, Swept};
 use cluster::host::Host;
+use cluster::memory::Share;
 use cluster::node::NodeId;
 use cluster::transport::link::Priority;
 use cluster::transport::link::roles::{Role, Roles};
@@ -34,7 +35,7 @@ use window::Window;
 const HISTORY_SERVICE: u32 = 151;
 /// A reader waits this long for the owner, and then uses the store.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
-/// Maximum size of all windows of a node, in bytes.
+/// Maximum size of all windows of a node without a memory budget, in bytes.
 const BYTES_MAX: usize = 128 * 1024 * 1024;
 /// A window is dropped by the second sweep after its creation, however often it is read.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
@@ -80,11 +81,19 @@ pub struct HistoryCache {
 impl HistoryCache {
     /// Gives a node its cache. A standalone node has no `rpc`.
     pub fn install(router: &Router, store: &Arc<dyn Store>, rpc: Option<&Rpc>) {
-        router.extensions().insert(Self { windows: Arc::default(), rpc: rpc.cloned() });
+        let cache = Self { windows: Arc::default(), rpc: rpc.cloned() };
+        if let Some(bytes_max) = router.host().memory().limit(Share::History) {
+            cache.windows.lock().by_log = FastCache::weighted(bytes_max, Window::bytes);
+        }
+        router.extensions().insert(cache);
         if let Some(rpc) = rpc {
             let service = Arc::new(HistoryService { router: router.clone(), store: store.clone() });
             rpc.register(HISTORY_SERVICE, Roles::of(&[Role::Gateway, Role::Channels]), service);
         }
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.windows.lock().by_log.weight()
     }
 
     /// Updates the log's window, if it has one, with a durable append.

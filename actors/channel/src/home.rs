@@ -3,6 +3,8 @@
 //! A workspace's generation rises with each change of its home region. Without peer regions, a node has no [`Homes`]
 //! and serves every workspace.
 
+use crate::router::Router;
+use actors_store::rollback::ClientGeneration;
 use actors_store::{LogId, Store, StoreError, StoreFuture};
 use cluster::ownership::slots::{SLOTS_PER_BLOCK, Slot};
 use proto::id::{ConversationId, Spread, WorkspaceId};
@@ -141,6 +143,11 @@ pub fn is_elsewhere_error(error: &StoreError) -> bool {
 /// Returns whether this is the error [`paused`].
 pub fn is_paused_error(error: &StoreError) -> bool {
     matches!(error, StoreError::Unavailable(why) if why.ends_with(PAUSED))
+}
+
+/// Returns the number by which a client names the history of its cursors, for a workspace in this generation.
+pub fn client_generation(router: &Router, generation: u32) -> u32 {
+    ClientGeneration::new(router.extensions().get(), generation).encode()
 }
 
 /// Returns the epoch of an append. It is above those of all earlier generations, whatever their slots' epochs were.

@@ -7,6 +7,7 @@
 pub mod bridge_service;
 pub mod bus;
 pub mod channel;
+pub mod clock_guard;
 mod compat;
 pub mod config;
 pub mod consumer;
@@ -15,6 +16,7 @@ pub mod fairness;
 pub mod file_shares;
 pub mod history;
 pub mod home;
+mod loaded_logs;
 pub mod mailbox_limiter;
 pub mod overload;
 pub mod ownership;

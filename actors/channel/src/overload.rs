@@ -24,6 +24,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 pub const OVERLOADED: Refusal = Refusal::Busy { retry_after_ms: 1000 };
 /// With fewer unanswered commands, slow answers are due to the store and not to load. This many are always admitted.
 pub const BACKLOG_MIN: usize = 256;
+/// The backlog that a node allows while its memory is full. Each unanswered command keeps a log loaded.
+const FULL_MEMORY_BACKLOG: usize = 64;
 /// Maximum number of commands that a node delays on purpose. Each may take one of a peer's concurrent calls.
 const HELD_MAX: usize = cluster::transport::rpc::CONCURRENT_CALLS_MAX / 4;
 /// Interval at which the level is adjusted.
@@ -136,11 +138,16 @@ impl Overload {
     /// Refuses a send if the node's backlog is too long and the workspace has at least an equal share of it.
     pub(crate) fn check_backlog(&self, own: &Backlog) -> Result<(), Refusal> {
         let Measurements { backlog, workspaces, backlog_allowed, .. } = &self.0.measured;
-        self.refuse_send_if(|| {
-            let allowed = backlog_allowed.load(Relaxed);
+        let exceeds = |allowed: usize| {
             let share = allowed / workspaces.load(Relaxed).max(1);
             backlog.load(Relaxed) >= allowed && own.0.load(Relaxed) >= share.max(1)
-        })
+        };
+        // Other work is not shed for memory, because work that waits would take more of it.
+        if self.0.host.memory().is_full() && exceeds(FULL_MEMORY_BACKLOG) {
+            metrics::counter!("waggle_shed_total", "step" => Shed::Sends.name()).increment(1);
+            return Err(OVERLOADED);
+        }
+        self.refuse_send_if(|| exceeds(backlog_allowed.load(Relaxed)))
     }
 
     /// Refuses a send if this gateway is behind with the workspace's fan-out.

@@ -17,6 +17,9 @@ use cluster::ownership::fence::{Freshness, freshness};
 use cluster::ownership::router::{Route, Router};
 use cluster::ownership::slots::Slot;
 use cluster::ownership::table::Owner;
+use futures::FutureExt;
+use futures::future;
+use parking_lot::Mutex;
 use proto::ts::Micros;
 use proto::v1::SlotRow;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -39,9 +42,18 @@ struct Shared {
     created_us: u64,
     /// Per partition, the time at which the last successful read began, or `created_us` before the first read.
     confirmed_us: Vec<AtomicU64>,
+    /// Per partition, the last read that was started to confirm its claims.
+    confirmations: Vec<Mutex<Option<Confirmation>>>,
     /// The view of the other owners, in cluster mode.
     cell: OnceLock<CellViewHandle>,
     replaced: Notify,
+}
+
+/// A read of a partition's claims, which its callers share.
+struct Confirmation {
+    began: Duration,
+    /// Completes when the read has ended.
+    ended: future::Shared<oneshot::Receiver<()>>,
 }
 
 /// How reads and subscriptions for a slot are served.
@@ -62,8 +74,19 @@ impl OwnershipCheck {
     pub fn new(host: Host, claims: Arc<dyn Claims>, routes: Router) -> Self {
         let created_us = micros(host.monotonic());
         let confirmed_us = (0..PARTITIONS).map(|_| AtomicU64::new(created_us)).collect();
-        let (cell, replaced) = (OnceLock::new(), Notify::new());
-        Self(Arc::new(Shared { host, claims, routes, created_us, confirmed_us, cell, replaced }))
+        let confirmations = (0..PARTITIONS).map(|_| Mutex::default()).collect();
+        let cell = OnceLock::new();
+        let replaced = Notify::new();
+        Self(Arc::new(Shared {
+            host,
+            claims,
+            routes,
+            created_us,
+            confirmed_us,
+            confirmations,
+            cell,
+            replaced,
+        }))
     }
 
     /// Sets the view of the cluster, which shows whether other nodes reach the store.
@@ -91,9 +114,9 @@ impl OwnershipCheck {
             return true;
         }
         if !self.is_confirmed(slot) {
-            self.0.host.fault(FaultPoint::ClaimReread);
-            if let Err(error) = self.read(slot).await {
-                tracing::warn!(%slot, %error, "failed to confirm the claim; using the last known owner");
+            _ = self.confirm(slot).await;
+            if !self.is_confirmed(slot) {
+                tracing::warn!(%slot, "failed to confirm the claim; using the last known owner");
             }
         }
         self.is_local(slot)
@@ -106,15 +129,7 @@ impl OwnershipCheck {
             return ServingMode::Fresh;
         }
         if !self.is_confirmed(slot) {
-            self.0.host.fault(FaultPoint::ClaimReread);
-            let (myself, (answer, answered)) = (self.clone(), oneshot::channel());
-            self.0.host.spawn("claim", async move {
-                if let Err(error) = myself.read(slot).await {
-                    tracing::debug!(%slot, %error, "failed to confirm the claim");
-                }
-                let _ = answer.send(()); // the caller may have timed out
-            });
-            let _ = self.0.host.timeout(CLAIM_READ_TIMEOUT, answered).await;
+            _ = self.0.host.timeout(CLAIM_READ_TIMEOUT, self.confirm(slot)).await;
         }
         match self.freshness(slot) {
             _ if !self.is_local(slot) => ServingMode::Replaced,
@@ -126,6 +141,34 @@ impl OwnershipCheck {
                 ServingMode::Stale(self.0.host.now_us().saturating_sub(micros(unconfirmed)).max(1))
             }
         }
+    }
+
+    /// Reads the claims of a slot's partition in a task of its own, or joins a read that has just begun. The result
+    /// completes when that read has ended.
+    fn confirm(&self, slot: Slot) -> future::Shared<oneshot::Receiver<()>> {
+        self.0.host.fault(FaultPoint::ClaimReread);
+        let now = self.0.host.monotonic();
+        let (running, ended) = oneshot::channel();
+        let ended = ended.shared();
+        {
+            let mut last = self.0.confirmations[usize::from(partition(slot))].lock();
+            // An older read may hang, or may be from before a pause of this process.
+            if let Some(last) = &*last
+                && now < last.began + CLAIM_READ_TIMEOUT
+                && last.ended.peek().is_none()
+            {
+                return last.ended.clone();
+            }
+            *last = Some(Confirmation { began: now, ended: ended.clone() });
+        }
+        let myself = self.clone();
+        self.0.host.spawn("claim", async move {
+            if let Err(error) = myself.read(slot).await {
+                tracing::debug!(%slot, %error, "failed to confirm the claim");
+            }
+            drop(running);
+        });
+        ended
     }
 
     /// Returns since when the slot's owner, which may be any node, has had no response from the store, by its own

@@ -21,6 +21,7 @@ use cluster::transport::link::roles::Roles;
 use cluster::transport::link::{LinkError, Priority};
 use cluster::transport::rpc::{CallError, Rpc};
 use parking_lot::{Mutex, MutexGuard};
+use proto::ts::Micros;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
@@ -59,13 +60,17 @@ impl Peer {
     }
     /// Sends a one-way message. Returns false if the queue is full or there is no link.
     pub fn notify(&self, notice: &PeerNotice) -> bool {
+        self.notify_in_thread(notice, 0)
+    }
+    /// Like [`Self::notify`]. A typing indicator also names its thread.
+    pub(crate) fn notify_in_thread(&self, notice: &PeerNotice, thread_us: Micros) -> bool {
         if matches!(notice, PeerNotice::Typed(..)) && self.is_breaker_open() {
             return false;
         }
         // Use the priority of calls, so that an unsubscribe cannot arrive after a later subscribe.
         let is_end = matches!(notice, PeerNotice::Unsubscribe(..) | PeerNotice::Unwatch(..));
         let class = if is_end { Priority::Urgent } else { Priority::Normal };
-        self.rpc.notify(&self.node, class, CHANNELS, notice.encode()).is_ok()
+        self.rpc.notify(&self.node, class, CHANNELS, notice.encode_in_thread(thread_us)).is_ok()
     }
     /// Sends events that are already encoded. Returns false if they could not be queued.
     pub fn deliver(&self, events: Bytes) -> bool {

@@ -220,6 +220,25 @@ impl PeerNotice {
     pub fn decode(bytes: Bytes) -> Result<Self, PeerError> {
         v1::PeerNotice::decode(bytes)?.try_into()
     }
+    /// Like [`Self::encode`]. A typing indicator also carries its thread.
+    pub(crate) fn encode_in_thread(&self, thread_us: u64) -> Bytes {
+        use v1::peer_notice::What::{Typed, Typing};
+        let mut notice = v1::PeerNotice::from(self);
+        if let Some(Typed(typing) | Typing(typing)) = &mut notice.what {
+            typing.thread_us = thread_us;
+        }
+        notice.encode_to_vec().into()
+    }
+    /// Like [`Self::decode`], and also returns the thread of a typing indicator, or 0.
+    pub fn decode_with_thread(bytes: Bytes) -> Result<(Self, u64), PeerError> {
+        use v1::peer_notice::What::{Typed, Typing};
+        let notice = v1::PeerNotice::decode(bytes)?;
+        let thread_us = match &notice.what {
+            Some(Typed(typing) | Typing(typing)) => typing.thread_us,
+            _ => 0,
+        };
+        Ok((notice.try_into()?, thread_us))
+    }
 }
 
 /// Encodes a [`PeerNotice::Deliver`] of these events, to be shared among all gateways.

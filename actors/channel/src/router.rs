@@ -8,18 +8,22 @@ mod evidence;
 mod fairness;
 mod forward;
 pub(crate) mod homes;
+mod memory;
 mod presence;
 mod query;
 mod retry_budget;
+mod typing;
 mod unreachable_owners;
 
 use crate::channel::append::Appender;
 use crate::channel::degraded_read::DegradedReadResult;
 use crate::channel::replay::Replay;
 use crate::channel::subscribers::GatewaySink;
+use crate::clock_guard::ClockGuard;
 use crate::config::Config;
 use crate::consumer::changes::ChangeFeed;
 use crate::extensions::Extensions;
+use crate::loaded_logs::LoadedLogs;
 use crate::mailbox_limiter::{MailboxLimiter, QueueHighWater};
 use crate::peer_client::Peers;
 use crate::peer_protocol::PeerNotice;
@@ -80,8 +84,11 @@ struct Shared {
     trace_buffer: TraceBuffer,
     heads: Batcher<LogId, Head>,
     timers: Timers,
+    clock: ClockGuard,
     changes: ChangeFeed,
     extensions: Extensions,
+    typing_threads: typing::TypingThreads,
+    loaded_logs: LoadedLogs,
 }
 
 /// Routes requests to channels by slot. Cheap to clone.
@@ -108,7 +115,10 @@ impl Router {
         let trace_buffer = TraceBuffer::new(config.trace_hops_max);
         Self(Arc::new(Shared {
             changes: ChangeFeed::new(appender.host.clone()),
+            clock: ClockGuard::new(appender.host.clone()),
             extensions: Extensions::default(),
+            typing_threads: typing::TypingThreads::default(),
+            loaded_logs: LoadedLogs::new(appender.host.clone()),
             heads: Batcher::new(appender.host.clone(), appender.store.clone(), HEADS),
             fairness: crate::fairness::Fairness::new(&appender.host, &config),
             appender,
@@ -138,6 +148,10 @@ impl Router {
     /// Returns the timers of this node's logs.
     pub fn timers(&self) -> &Timers {
         &self.0.timers
+    }
+    /// Returns the source of the time for work that cannot be undone.
+    pub fn clock(&self) -> &ClockGuard {
+        &self.0.clock
     }
     /// Returns the feed that notifies log consumers of changes.
     pub fn changes(&self) -> &ChangeFeed {
@@ -285,7 +299,8 @@ impl Router {
             return command;
         }
         let entropy = self.0.appender.host.entropy();
-        Command { key: format!("s-{:016x}{:016x}", entropy.next_u64(), entropy.next_u64()), ..command }
+        let random = u128::from(entropy.next_u64()) << 64 | u128::from(entropy.next_u64());
+        command.keyed(proto::key::mint_for_server(self.host().now_us(), random))
     }
 
     /// Runs a command until it is durable or refused. If the reply is lost, resends it under the same key.
@@ -420,11 +435,6 @@ impl Router {
         // If the mailbox is full, the tail is read on demand instead.
         let _ = self.send(log, |_permit| SlotMsg::TailInherited(log.clone(), tail));
     }
-    /// Reports that a user is typing.
-    pub fn typing(&self, log: &LogId, user: UserId) {
-        self.notify_owner(log, |_| PeerNotice::Typing(log.clone(), user.clone()));
-        self.typing_local(log, user);
-    }
     /// Unsubscribes a gateway from a local log.
     pub fn unsubscribe_local(&self, log: &LogId, gateway: Arc<str>) {
         self.notify_slot(log, |log| SlotMsg::Unsubscribe(log, gateway));
@@ -433,10 +443,6 @@ impl Router {
     pub fn tail_seen_local(&self, log: &LogId, tail: u64) {
         crate::views::ViewCache::of(self).inspect(|views| views.tail_seen(log, tail));
         self.notify_slot(log, |log| SlotMsg::TailSeen(log, tail));
-    }
-    /// Reports that a user is typing in a local channel.
-    pub fn typing_local(&self, log: &LogId, user: UserId) {
-        self.notify_slot(log, |log| SlotMsg::Typing(log, user));
     }
 
     /// Removes all subscriptions of a disconnected gateway.

@@ -73,8 +73,8 @@ pub(crate) enum SlotMsg {
     Unsubscribe(LogId, Arc<str>),
     /// A gateway has disconnected. Removes all its subscriptions.
     Forget(Arc<str>),
-    /// A user is typing in a channel.
-    Typing(LogId, UserId),
+    /// A user is typing in a channel, or in the thread with this time.
+    Typing(LogId, UserId, u64),
     /// Queries the presence of this log's user, and optionally registers a gateway for updates.
     Presence(LogId, Option<PresenceWatcher>, PresenceReply, Permit),
     /// Stops presence updates to a gateway.
@@ -213,7 +213,7 @@ impl Actor for SlotActor {
             SlotMsg::TailInherited(log, tail) => state.seed_tail(log, tail),
             SlotMsg::Unsubscribe(log, gateway) => state.unsubscribe(&log, &gateway),
             SlotMsg::Forget(gateway) => state.remove_gateway(&gateway),
-            SlotMsg::Typing(log, user) => state.typing(log, user),
+            SlotMsg::Typing(log, user, thread_us) => state.typing(log, user, thread_us),
             SlotMsg::Presence(log, None, reply, _permit) => state.query_presence(log, reply),
             SlotMsg::Presence(log, Some(watcher), reply, _permit) => state.watch(log, watcher, reply),
             SlotMsg::Unwatch(log, gateway) => state.unwatch(&log, &gateway),
@@ -439,11 +439,11 @@ impl OwnedSlot {
         idle.iter().for_each(|log| self.evict_if_idle(log));
     }
 
-    fn typing(&mut self, log: LogId, user: UserId) {
+    fn typing(&mut self, log: LogId, user: UserId, thread_us: u64) {
         // Typing is transient and does not activate the channel. The slot knows the subscribers.
         if let Some(entry) = self.channels.get(&log) {
             self.args.host().fault(FaultPoint::Transient);
-            entry.subscribers.typing(&log, &user);
+            entry.subscribers.typing_in_thread(&log, &user, thread_us);
         }
     }
 
@@ -468,8 +468,8 @@ impl OwnedSlot {
     fn passivate(&mut self, log: &LogId, actor: &ActorId, tail: u64, taken: u64) {
         let Some(entry) = self.channels.get_mut(log) else { return };
         // A message sent after the actor reported idle may already have changed the tail.
-        let quiet = entry.hot.as_ref().is_some_and(|hot| hot.actor.get_id() == *actor && hot.sent == taken);
-        if !quiet {
+        let has_all = |hot: &RunningChannel| hot.actor.get_id() == *actor && hot.sent == taken;
+        if !entry.hot.as_deref().is_some_and(|hot| has_all(hot) && hot.limiter.in_use() == 0) {
             return;
         }
         if let Some(hot) = entry.hot.take() {

@@ -116,6 +116,10 @@ impl TraceBuffer {
         let log = log_hash(log);
         let mut guard = self.lock_stripe(log);
         let Stripe { spans: stripe, latencies } = &mut *guard;
+        let spans = spans.into_iter();
+        // Make room first. A full queue would otherwise double its capacity.
+        let needed = stripe.len() + spans.size_hint().0;
+        stripe.drain(..needed.saturating_sub(self.0.stripe_max).min(stripe.len()));
         let first = stripe.len();
         for span in spans {
             match span.hop {
@@ -131,6 +135,7 @@ impl TraceBuffer {
         }
         let over = stripe.len().saturating_sub(self.0.stripe_max);
         stripe.drain(..over);
+        stripe.shrink_to(self.0.stripe_max);
     }
 
     /// Returns an event's retained spans, in the order in which they were recorded.

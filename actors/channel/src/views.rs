@@ -1,6 +1,6 @@
 //! Reads small rows from the memory of their log's owner, or else from the store.
 //!
-//! A result reflects every acknowledged append, except that an owner which has just been replaced may answer for up to
+//! A result reflects every acknowledged append, except that around a change of owner it may lack those of the last
 //! [`STALE_MAX`]. A reader that cannot accept this names the log's stored tail with [`Views::as_of`].
 
 mod cache;
@@ -229,7 +229,7 @@ impl<'a> Views<'a> {
         self.row(log, View::Marks, Key::of(channel)).await
     }
 
-    /// Like [`Store::item`]. Only preferences and the references of inboxes are cached.
+    /// Like [`Store::item`]. Only preferences, the references of inboxes and a workspace's credentials are cached.
     pub async fn item(self, log: &LogId, kind: ItemKind, id: &str) -> Found<Option<ItemRow>> {
         match self.item_at_owner(log, kind, id).await? {
             Some(item) => Ok(item),
@@ -244,13 +244,13 @@ impl<'a> Views<'a> {
         kind: ItemKind,
         id: &str,
     ) -> Found<Option<Option<ItemRow>>> {
-        let Some(view) = View::of_items(kind) else { return Ok(None) };
+        let Some(view) = View::of_items_in(log, kind) else { return Ok(None) };
         self.at_owner(log, Query::row(view, Key::of(id))).await?.map(|rows| first(&rows)).transpose()
     }
 
     /// Returns all items of a kind.
     pub async fn items(self, log: &LogId, kind: ItemKind) -> Found<Vec<(String, ItemRow)>> {
-        match View::of_items(kind).filter(|_| self.router.is_some()) {
+        match View::of_items(kind).filter(|view| self.router.is_some() && *view != View::Credentials) {
             Some(view) => self.list(log, view).await,
             None => load::all_pages(|after| self.store.items(log, kind, after, READ_ROWS_MAX)).await,
         }

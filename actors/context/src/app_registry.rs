@@ -1,10 +1,11 @@
 //! Reads the registration of an app, and matches links against the domains that it unfurls.
 
 use crate::Context;
+use actors_model::message_links::text_urls;
 use actors_model::scopes::upgrade_app_scopes;
 use actors_store::{LogId, StoreError};
 use proto::v1::item_row::What;
-use proto::v1::{App, ItemKind};
+use proto::v1::{App, Content, ItemKind};
 use std::cell::Cell;
 use url::{Host, SyntaxViolation, Url};
 
@@ -40,16 +41,29 @@ pub fn domain_of<'a>(url: &str, domains: &'a [String]) -> Option<&'a String> {
     })
 }
 
-/// Returns the URLs in a stored text that belong to these domains, each with its domain. A URL may be bare or have the
-/// form `<url|label>`.
+/// Returns the links outside the code of a stored text that belong to these domains, each with its domain.
 pub fn links_to<'a>(text: &str, domains: &'a [String]) -> Vec<(String, &'a String)> {
+    message_links_to(&Content { text: text.to_owned(), ..Content::default() }, domains)
+}
+
+/// Like [`links_to`], for the text of a message. Its blocks may show that a link is in code.
+pub fn message_links_to<'a>(content: &Content, domains: &'a [String]) -> Vec<(String, &'a String)> {
     if domains.is_empty() {
         return Vec::new();
     }
-    let words = text.split(|c: char| c.is_whitespace() || "<>|".contains(c));
-    let urls = words.filter(|word| word.starts_with("http://") || word.starts_with("https://"));
-    let urls = urls.map(|url| url.replace("&amp;", "&"));
+    let urls = text_urls(content).into_iter();
     urls.filter_map(|url| domain_of(&url, domains).map(|domain| (url, domain))).collect()
+}
+
+/// Returns whether an entry of `unfurl_domains` is a host name or an IP address. No link matches any other entry.
+pub fn is_host(domain: &str) -> bool {
+    let is_label = |label: &str| {
+        !label.is_empty() && label.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c))
+    };
+    match Host::parse(domain) {
+        Ok(Host::Domain(name)) => name.split('.').all(is_label),
+        address => address.is_ok(),
+    }
 }
 
 /// Returns a URL's host in canonical form, unless URL parsers could disagree about it.

@@ -32,6 +32,7 @@ use actors_channel::router::Router;
 use actors_channel::views::Views;
 use actors_model::command::{Command, CommandResult};
 use actors_model::idempotency::{Args, IdempotencyScope};
+use actors_slack::public_url::PublicUrl;
 use actors_store::batcher::Batcher;
 use actors_store::{LogId, LoginSnapshot, Store};
 use cluster::host::Host;
@@ -121,6 +122,10 @@ impl Context {
     /// Returns a reader of small rows that asks their logs' owners before the store.
     pub fn views(&self) -> Views<'_> {
         Views::cached(&self.router, &*self.store)
+    }
+    /// Returns the means to give a workspace's stored files, photos and emoji their current URLs.
+    pub fn public_url<'a>(&'a self, workspace: &'a WorkspaceId) -> PublicUrl<'a> {
+        PublicUrl::new(&self.config.public_url, workspace)
     }
     /// Generates an id with this prefix letter (`'C'`, `'U'`, `'B'` …).
     pub fn mint(&self, letter: char) -> String {

@@ -65,7 +65,8 @@ pub async fn own_event(context: &Context, login: &Login, event: &Event) -> Resul
         Some(Body::Whispered(ephemeral)) => Some(ephemeral_frame(login, event, ephemeral)),
         _ if is_about_usergroup(event) && login.actor().may(InWorkspace::UseUsergroups).is_err() => None,
         _ => {
-            let frame = items::frame(&login.workspace, "", event);
+            let frame =
+                items::frame(&login.workspace, "", &context.public_url(&login.workspace).event(event));
             return Ok(frame.into_iter().chain(subteam::membership_frames(login, event)).collect());
         }
     };
@@ -234,6 +235,7 @@ async fn user_changed(
 ) -> Result<Vec<Object>, StoreError> {
     let Ok(id) = UserId::parse(&changed.user) else { return Ok(Vec::new()) };
     let Some(row) = context.store.user(&login.workspace, &id).await? else { return Ok(Vec::new()) };
+    let row = context.public_url(&login.workspace).user(&row);
     let user = json::user(&login.workspace, &id, &row, viewer(context, login));
     let changed = object(json!({
         "type": "user_change",

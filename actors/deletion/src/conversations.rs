@@ -8,11 +8,13 @@ use actors_model::item_table::CONVERSATION_KINDS;
 use actors_store::{LogId, thread_items};
 use proto::id::{self, ConversationId, UserId};
 use proto::v1::event::Body;
-use proto::v1::{ConversationKind, ConversationRow, Event, ItemKind};
+use proto::v1::{ConversationKind, ConversationRow, Event, ItemKind, ItemRow};
 use std::collections::BTreeSet;
 
 /// Number of a log's newest buckets that are redacted instead of dropped. An owner loads their idempotency keys.
 const BUCKETS_KEPT: usize = 2;
+/// The start of the id of an agent's item that belongs to no thread.
+const WHOLE_CONVERSATION: &str = "0:";
 
 impl Task<'_> {
     /// Removes what one conversation holds of an erased person or a deleted workspace.
@@ -33,6 +35,7 @@ impl Task<'_> {
                 }
                 if *messages && !row.deleted {
                     delete_messages(context, &log, user).await?;
+                    delete_agent_items(context, &log, user, row).await?;
                     delete_descriptions(context, &log, user, row).await?;
                 }
                 Ok(())
@@ -80,7 +83,31 @@ async fn delete_messages(context: &Context, log: &LogId, user: &UserId) -> StepR
     Ok(())
 }
 
-/// Removes the topics and purposes that a user has written.
+/// Removes the titles that a user has given to threads, and the prompts that an agent has suggested for its whole
+/// conversation with them, which can quote any of their messages.
+async fn delete_agent_items(
+    context: &Context,
+    log: &LogId,
+    user: &UserId,
+    row: &ConversationRow,
+) -> StepResult {
+    let kinds = [ItemKind::Preference];
+    let is_own = |id: &str, item: &ItemRow| {
+        item.updater == user.as_str() && thread_items::thread_of(ItemKind::Preference, id).is_some()
+    };
+    logs::drop_items(context, log, &kinds, &is_own).await?;
+    if row.kind() == ConversationKind::Im && context.store.member(log, user).await?.is_some() {
+        logs::drop_items(context, log, &kinds, &|id, _| id.starts_with(WHOLE_CONVERSATION)).await?;
+        let is_for_whole = |event: &Event| match &event.body {
+            Some(Body::ItemKept(kept)) => kept.id.starts_with(WHOLE_CONVERSATION),
+            _ => false,
+        };
+        logs::redact(context, log, &is_for_whole).await?;
+    }
+    Ok(())
+}
+
+/// Removes the topics and purposes that a user has written, and their titles that others have replaced since.
 async fn delete_descriptions(
     context: &Context,
     log: &LogId,
@@ -93,6 +120,9 @@ async fn delete_descriptions(
     if row.purpose_by == user.as_str() && !row.purpose.is_empty() {
         logs::remove(context, log, Operation::SetPurpose { purpose: String::new() }).await?;
     }
-    let is_description = |event: &Event| matches!(event.body, Some(Body::TopicSet(_) | Body::PurposeSet(_)));
+    let is_description = |event: &Event| {
+        matches!(event.body, Some(Body::TopicSet(_) | Body::PurposeSet(_)))
+            || thread_items::stored_by(event).is_some()
+    };
     logs::redact(context, log, &|event| event.sender == user.as_str() && is_description(event)).await
 }

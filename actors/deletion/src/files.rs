@@ -3,10 +3,9 @@
 use crate::{StepResult, Subject, Task, logs};
 use actors_channel::channel::load::all_pages;
 use actors_context::{Context, Pages, items};
-use actors_files::{BlobNames, access, content};
+use actors_files::{BlobNames, access, deletion};
 use actors_files_contract::names::{FILES_FOLDER, UPLOADS_FOLDER};
-use actors_model::command::Operation;
-use actors_model::conversation::files::{parse_share_id, share_id};
+use actors_model::conversation::files::parse_share_id;
 use actors_model::item_table::PutCondition;
 use actors_store::StoreError;
 use futures::FutureExt;
@@ -137,18 +136,8 @@ impl Task<'_> {
         }
         let store = context.files.store().ok_or("there are files, but this gateway has no file storage")?;
         let names = BlobNames::new(workspace, &id);
-        store.record_deletion(&names).await?;
-        for channel in channels(&file) {
-            for share in access::all_sharing_messages(context, workspace, &channel, &id).await? {
-                let drop =
-                    Operation::Drop { kind: ItemKind::SharedFile, id: share_id(id.as_str(), share.us) };
-                logs::remove(context, &Context::conversation(workspace, &channel), drop).await?;
-            }
-        }
-        let drop = Operation::Drop { kind: ItemKind::File, id: id.to_string() };
-        logs::remove(context, &Context::user(workspace, owner), drop).await?;
-        content::release(context, store, workspace, &id).await?;
-        for record in [names.request_record(), names.arrival_record(), names.deletion_record()] {
+        deletion::delete(context, store, workspace, &id, None).await?;
+        for record in [names.request_record(), names.arrival_record()] {
             store.blobs.remove(&record).await?;
         }
         Ok(())
@@ -169,7 +158,7 @@ impl Task<'_> {
                 Subject::Workspace => true,
             };
             if is_wanted && access::stored_metadata(context, workspace, &id).await?.is_none() {
-                content::release(context, store, workspace, &id).await?;
+                deletion::remove_remains(context, store, workspace, &id).await?;
                 store.blobs.remove(&format!("{UPLOADS_FOLDER}/{name}")).await?;
             }
         }

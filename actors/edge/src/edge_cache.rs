@@ -14,11 +14,13 @@ use actors_context::dormancy::Dormancy;
 use actors_store::{Store, StoreError};
 use cluster::cache::FastCache;
 use cluster::host::Host;
+use cluster::memory::{Memory, Share};
 use directory::Directory;
 use parking_lot::Mutex;
 use proto::id::WorkspaceId;
 pub use refresh::Snapshot;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use tokio::sync::Semaphore;
 
 /// Maximum number of workspaces that are loaded at the same time.
@@ -65,10 +67,11 @@ impl EdgeCache {
         let entries = FastCache::weighted(context.config.edge_cache_bytes_max, |(_, bytes)| *bytes);
         let table = Arc::new(Mutex::new(Table { entries, hits: 0, lookups: 0 }));
         let (dormancy, swept) = (Dormancy::of(context), table.clone());
+        let memory = context.host.memory().clone();
         dormancy.on_dormant(move |dormant| {
             let entries = &mut swept.lock().entries;
             entries.retain(|workspace, _| !dormant.contains(workspace));
-            metrics::gauge!("waggle_edge_cache_bytes").set(entries.weight() as f64);
+            record_weight(&memory, entries.weight());
         });
         let this = Self(Arc::new(Shared {
             host: context.host.clone(),
@@ -145,7 +148,12 @@ impl EdgeCache {
             let before = entries.len();
             entries.update(workspace, |(_, size)| *size = bytes);
             metrics::counter!("waggle_edge_cache_evictions_total").increment((before - entries.len()) as u64);
-            metrics::gauge!("waggle_edge_cache_bytes").set(entries.weight() as f64);
+            record_weight(self.0.host.memory(), entries.weight());
         }
     }
+}
+
+fn record_weight(memory: &Memory, bytes: usize) {
+    metrics::gauge!("waggle_edge_cache_bytes").set(bytes as f64);
+    memory.used(Share::Edge).store(bytes, Relaxed);
 }

@@ -326,7 +326,7 @@ pub async fn sweep(context: &Context, store: &FileStore) -> Result<(), Failure> 
             return remove_unused_blobs(context, store, "").await;
         }
         for (suffix, created_us, _) in page {
-            if created_us + LIFETIME_US <= context.host.now_us() {
+            if created_us + LIFETIME_US <= context.router.clock().trusted_us() {
                 rows.remove(context, &suffix).await?;
             }
             after = suffix;

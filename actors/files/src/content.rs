@@ -117,7 +117,7 @@ pub(super) async fn restore_references(
     Ok(())
 }
 
-fn unfinished(failure: Failure) -> BlobError {
+pub(super) fn unfinished(failure: Failure) -> BlobError {
     BlobError::Broken(format!("cannot remove a file's content ({failure}); the sweep will retry"))
 }
 

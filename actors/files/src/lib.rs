@@ -10,6 +10,7 @@ pub mod access;
 pub mod archives;
 mod compat;
 pub mod content;
+pub mod deletion;
 pub mod download;
 pub mod emoji;
 mod former_home;

@@ -2,7 +2,7 @@
 
 use super::blobs::BlobError;
 use super::records::Rows;
-use super::{BlobNames, FileStore, UPLOADS_FOLDER, access, content};
+use super::{BlobNames, FileStore, UPLOADS_FOLDER, access, content, deletion};
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_store::StoreError;
@@ -63,6 +63,10 @@ impl Sweep {
 
 impl Work for Sweep {
     async fn run(&mut self) -> Result<Next, JobError> {
+        // The claim of an interval that is years ahead would never be removed.
+        if self.context.router.clock().is_paused() {
+            return Ok(Next::AsScheduled);
+        }
         // If the claim fails, the disk may be full. The sweep then makes room, and a second one does no harm.
         let needs_claim = self.context.placement.is_clustered() && !self.is_unfinished;
         if needs_claim && matches!(Box::pin(self.claim()).await, Ok(false)) {
@@ -81,7 +85,8 @@ impl Work for Sweep {
 
 /// Runs one sweep. Returns the number of files that had leftovers.
 pub async fn sweep(context: &Context, store: &FileStore) -> Result<usize, SweepError> {
-    let (now_us, max_age_us) = (context.host.now_us(), store.limits.upload_ms * 1000 * AGE_FACTOR);
+    let now_us = context.router.clock().trusted_us();
+    let max_age_us = store.limits.upload_ms * 1000 * AGE_FACTOR;
     let mut swept = BTreeSet::new();
     for name in store.blobs.list(UPLOADS_FOLDER).await? {
         let Some((workspace, id)) = BlobNames::parse(name.split(['.', '#']).next().unwrap_or_default())
@@ -96,16 +101,24 @@ pub async fn sweep(context: &Context, store: &FileStore) -> Result<usize, SweepE
         if !standing.is_served() && !standing.is_elsewhere() {
             continue;
         }
-        if swept.insert(id.clone()) && standing.is_served() {
-            match access::stored_metadata(context, &workspace, &id).await? {
+        if !swept.contains(&id) && standing.is_served() {
+            let began_us = deletion::began_us(context, &workspace, &id).await?;
+            match (access::stored_metadata(context, &workspace, &id).await?, began_us) {
                 // Either the content was moved but the file was never created, or a deletion was interrupted.
-                None => content::release(context, store, &workspace, &id).await?,
-                Some(kept) => {
+                (None, _) => deletion::remove_remains(context, store, &workspace, &id).await?,
+                // The deletion may still be running.
+                (Some(_), Some(began_us)) if began_us.saturating_add(max_age_us) > now_us => continue,
+                (Some(_), Some(_)) => {
+                    let deleted = deletion::delete(context, store, &workspace, &id, None).await;
+                    deleted.map_err(content::unfinished)?;
+                }
+                (Some(kept), None) => {
                     let file = kept.file.unwrap_or_default();
                     Box::pin(content::discard_duplicate(context, store, &workspace, &id, &file)).await?;
                 }
             }
         }
+        swept.insert(id);
         store.blobs.remove(&format!("{UPLOADS_FOLDER}/{name}")).await?;
     }
     Ok(swept.len())

@@ -211,6 +211,15 @@ impl Aggregate {
             Self::User(_) | Self::Workspace(_) => 1,
         }
     }
+    /// Returns an estimate of the memory that the state takes.
+    #[doc(hidden)]
+    pub fn memory_bytes(&self) -> usize {
+        match self {
+            Self::Conversation(conversation) => conversation.memory_bytes(),
+            Self::Workspace(workspace_log) => workspace_log.memory_bytes(),
+            Self::User(user_log) => user_log.memory_bytes(),
+        }
+    }
     /// Returns whether the log's schedule requires its actor to stay active. See [`crate::schedule`].
     pub fn must_stay_active(&self) -> bool {
         matches!(self, Self::User(inbox) if inbox.must_stay_active())

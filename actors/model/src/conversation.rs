@@ -110,6 +110,9 @@ impl Conversation {
     pub fn size(&self) -> usize {
         self.members.len() + self.partial.as_ref().map_or(0, |partial| partial.others)
     }
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.members.len() * 2 * size_of::<UserId>() + self.rows.memory_bytes() + self.items.memory_bytes()
+    }
     /// Returns a message if it is cached.
     pub fn message(&self, us: Micros) -> Option<Arc<MessageRow>> {
         self.rows.get(us)

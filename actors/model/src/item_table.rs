@@ -85,13 +85,21 @@ pub fn stored_item(event: &Event, kept: &ItemKept) -> ItemRow {
 #[derive(Debug)]
 pub struct ItemTable {
     kinds: &'static [ItemKind],
-    items: RowCache<(ItemKind, String), Option<ItemRow>>,
+    /// The rows are boxed, because a tree node has room for eleven values.
+    items: RowCache<(ItemKind, String), Option<Box<ItemRow>>>,
 }
 
 impl ItemTable {
     /// Creates an empty table that accepts these kinds of items.
     pub fn new(kinds: &'static [ItemKind]) -> Self {
-        Self { kinds, items: RowCache::new(IN_MEMORY_MAX) }
+        let size = |row: &Option<Box<ItemRow>>| {
+            row.as_ref().map_or(0, |row| size_of::<ItemRow>() + row.encoded_len())
+        };
+        Self { kinds, items: RowCache::with_bytes_max(IN_MEMORY_MAX, usize::MAX, size) }
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.items.memory_bytes()
     }
 
     /// Decides the outcome of a command. Refuses it unless it concerns an item kind that this table accepts.
@@ -110,16 +118,16 @@ impl ItemTable {
         if id.is_empty() || id.chars().count() > ITEM_ID_BYTES_MAX || !id.chars().all(is_allowed) {
             return Decision::refuse("invalid_item_id");
         }
-        let Some(existing) = self.items.get(&(kind, id.clone())) else {
+        let Some(existing) = self.get(kind, id) else {
             return Decision::Need(MissingRow::Item(kind, id.clone()));
         };
         match (&*command.verb, existing) {
             (Operation::Keep { id, item, when }, existing) => {
-                if let Some(decision) = drafts::decide(id, item, existing.as_ref()) {
+                if let Some(decision) = drafts::decide(id, item, existing) {
                     return decision;
                 }
-                let merged = files::merged(command, item, existing.as_ref());
-                decide_put(id, merged.as_ref().unwrap_or(item), *when, existing.as_ref())
+                let merged = files::merged(command, item, existing);
+                decide_put(id, merged.as_ref().unwrap_or(item), *when, existing)
             }
             (_, None) => Decision::refuse("item_not_found"),
             (_, Some(_)) => append(Body::ItemDropped(ItemDropped { kind: kind.into(), id: id.clone() })),
@@ -147,12 +155,12 @@ impl ItemTable {
 
     /// Looks up a cached item. Returns `None` if it must be read from the store, and `Some(None)` if it does not exist.
     pub fn get(&self, kind: ItemKind, id: &str) -> Option<Option<&ItemRow>> {
-        self.items.get(&(kind, id.to_owned())).map(Option::as_ref)
+        self.items.get(&(kind, id.to_owned())).map(Option::as_deref)
     }
 
     /// Sets an item as of event `seq`, or removes it if `item` is `None`.
     pub fn put(&mut self, kind: ItemKind, id: &str, item: Option<ItemRow>, seq: u64) -> EventEffects {
-        self.items.put((kind, id.to_owned()), item.clone(), seq);
+        self.items.put((kind, id.to_owned()), item.clone().map(Box::new), seq);
         let view = match item {
             Some(row) => ViewWrite::Item { id: id.to_owned(), row },
             None => ViewWrite::ItemGone { kind, id: id.to_owned() },
@@ -162,7 +170,7 @@ impl ItemTable {
 
     /// Caches an item that was read from the store. An item that is already cached is at least as new, and is kept.
     pub fn loaded(&mut self, kind: ItemKind, id: String, item: Option<ItemRow>) {
-        self.items.load((kind, id), item);
+        self.items.load((kind, id), item.map(Box::new));
     }
 
     /// Records that all events up to `seq` are durable.

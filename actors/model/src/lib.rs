@@ -16,6 +16,7 @@ pub mod item_table;
 pub mod limits;
 pub mod login;
 pub mod markup;
+pub mod message_links;
 pub mod message_text;
 pub mod names;
 pub mod nesting;

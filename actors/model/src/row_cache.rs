@@ -44,6 +44,10 @@ impl<K: Ord + Clone, V> RowCache<K, V> {
         let (entries, order, unsaved) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
         Self { max, bytes: 0, bytes_max, size, entries, order, unsaved, clock: 0, durable: 0 }
     }
+    /// Returns an estimate of the memory that the cache takes. Tree nodes are about half full.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.bytes + self.entries.len() * 2 * (size_of::<(K, Entry<V>)>() + size_of::<(u64, K)>())
+    }
     /// Returns the value if it is cached.
     pub fn get(&self, key: &K) -> Option<&V> {
         self.entries.get(key).map(|entry| &entry.value)
@@ -90,18 +94,16 @@ impl<K: Ord + Clone, V> RowCache<K, V> {
     }
 
     fn evict(&mut self) {
-        let (mut saved, mut evicted) = (self.entries.len() - self.unsaved.len(), Vec::new());
-        for (at, key) in &self.order {
-            if saved <= self.max && (self.bytes <= self.bytes_max || saved <= ROWS_MIN) {
-                break;
-            }
-            if self.entries.get(key).is_none_or(|entry| entry.touched <= self.durable) {
-                self.bytes -= self.entries.remove(key).map_or(0, |entry| (self.size)(&entry.value));
-                saved -= 1;
-                evicted.push(*at);
-            }
+        let mut saved = self.entries.len() - self.unsaved.len();
+        let mut from = 0;
+        while saved > self.max || (self.bytes > self.bytes_max && saved > ROWS_MIN) {
+            let is_saved = |key: &K| self.entries.get(key).is_none_or(|entry| entry.touched <= self.durable);
+            let Some((&at, key)) = self.order.range(from..).find(|(_, key)| is_saved(key)) else { return };
+            self.bytes -= self.entries.remove(key).map_or(0, |entry| (self.size)(&entry.value));
+            self.order.remove(&at);
+            saved -= 1;
+            from = at;
         }
-        evicted.iter().for_each(|at| _ = self.order.remove(at));
     }
 }
 

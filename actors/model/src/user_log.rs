@@ -47,6 +47,13 @@ impl UserLog {
         Self { workspace, user, joined, marks, tokens, items, schedule: None }
     }
 
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let joined = self.joined.len() * size_of::<(ConversationId, JoinedRow)>();
+        let marks = self.marks.len() * size_of::<(ConversationId, MarkRow)>();
+        let tokens = self.tokens.len() * size_of::<(String, Option<TokenRow>)>();
+        2 * (joined + marks + tokens) + self.items.memory_bytes()
+    }
+
     /// Decides the outcome of a command. Only the user and the system may change a user's log.
     pub fn decide(&mut self, command: &Command, now: Micros) -> Decision {
         if command.sender.as_ref().is_some_and(|sender| *sender != self.user) {

@@ -46,6 +46,12 @@ impl Default for WorkspaceLog {
 }
 
 impl WorkspaceLog {
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let names = self.user_names.len() + self.emails.len() + self.conversations.len() + self.names.len();
+        let rows = self.users.len() * size_of::<UserRow>() + names * size_of::<(String, UserId)>();
+        2 * rows + self.items.memory_bytes()
+    }
+
     /// Builds the state from the stored views.
     pub fn new(
         workspace: Option<WorkspaceRow>,

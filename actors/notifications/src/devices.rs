@@ -89,8 +89,8 @@ pub(super) async fn find(
         let is_issued = context.store.token(&device.session).await?.is_some_and(|token| !token.revoked);
         let (log, name) = (Context::user(workspace, user), format!("session:{}", device.session));
         let session = context.store.item(&log, ItemKind::Credential, &name).await?.and_then(|item| item.what);
-        if is_issued && matches!(session, Some(What::Credential(own)) if own.until_us > context.host.now_us())
-        {
+        let now_us = context.router.clock().trusted_us();
+        if is_issued && matches!(session, Some(What::Credential(own)) if own.until_us > now_us) {
             return Ok(Some(device));
         }
         count_removal("signed_out");

@@ -29,6 +29,7 @@ use actors_channel::consumer::{Batch, Consumer, Scope};
 use actors_context::Context;
 use actors_model::command::CommandResult;
 use actors_model::item_table::PutCondition;
+use actors_model::user_log::notification_queue::{LEASE_US, due_us};
 use actors_store::{LogId, READ_ROWS_MAX};
 use aws_lc_rs::hmac;
 use futures::future::BoxFuture;
@@ -181,6 +182,12 @@ impl Notifier {
     }
 }
 
+/// Returns the time by which queues are scheduled and expire. Their timers fire by it too, so notifications continue
+/// after a jump of the clock, and none is scheduled years ahead.
+fn now_us(context: &Context) -> Micros {
+    context.router.clock().estimate_us()
+}
+
 /// Returns the cluster's secret, which the first node that needs it generates.
 async fn cluster_secret(context: &Context) -> Result<String, Refusal> {
     let mut random = [0; 32];
@@ -226,7 +233,8 @@ pub async fn wake(context: &Context, workspace: &WorkspaceId, user: &UserId) {
     let woken = async {
         let queues = context.store.items(&log, ItemKind::NotificationQueue, None, READ_ROWS_MAX).await?;
         for (id, _) in queues.rows {
-            let (user, at_us) = (user.to_string(), context.host.now_us());
+            let user = user.to_string();
+            let at_us = now_us(context);
             let change = What::NotificationQueue(NotificationQueue { user, at_us, ..Default::default() });
             logs::put(context, &log, &id, change, PutCondition::Either).await?;
         }
@@ -235,4 +243,20 @@ pub async fn wake(context: &Context, workspace: &WorkspaceId, user: &UserId) {
     if let Err(refusal) = woken.await {
         tracing::debug!(?log, %refusal, "failed to advance a user's notifications; they are sent later");
     }
+}
+
+/// Makes a log's queues due, because they may have been scheduled or leased by a clock that was ahead.
+#[cluster::boxed]
+pub async fn reschedule(context: &Context, log: &LogId) -> Result<(), Refusal> {
+    for (id, item) in context.all_items(log, ItemKind::NotificationQueue).await? {
+        let Some(What::NotificationQueue(queue)) = item.what else { continue };
+        let at_us = now_us(context);
+        // This leaves a running attempt alone, even if its node's clock is a little ahead.
+        if due_us(&queue) > at_us + 2 * LEASE_US {
+            // A change that names the lease ends it.
+            let change = NotificationQueue { at_us, messages: Vec::new(), evicted: 0, ..queue };
+            logs::put(context, log, &id, What::NotificationQueue(change), PutCondition::Either).await?;
+        }
+    }
+    Ok(())
 }

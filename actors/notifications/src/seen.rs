@@ -7,8 +7,14 @@ use actors_model::unread::{EXAMINED_MAX, ReadPosition, counts_in_conversation};
 use actors_store::{LogId, MessageRange, StoreError};
 use proto::id::UserId;
 use proto::ts::Micros;
-use proto::v1::MessageRow;
+use proto::v1::{MarkRow, MessageRow};
 use std::collections::BTreeMap;
+
+/// Returns whether a message counts as seen because its conversation had it before the user last joined, at
+/// `joined_seq`. A mark that the user has set since then decides instead.
+pub(crate) fn precedes_join(row: &MessageRow, joined_seq: u64, mark: Option<&MarkRow>) -> bool {
+    counts_in_conversation(row) && row.seq < joined_seq && mark.is_none_or(|mark| mark.seq < joined_seq)
+}
 
 /// What one user has seen in conversations, for the duration of a request. It examines each range of messages once.
 pub(crate) struct Seen<'a> {

@@ -4,7 +4,7 @@
 use super::prefs::{self, Prefs};
 use super::transport::SendError;
 use super::unread::{Checker, Unread};
-use super::{MAIL_QUEUE, Notifier, PUSH_QUEUE, compose, devices, logs, medium};
+use super::{MAIL_QUEUE, Notifier, PUSH_QUEUE, compose, devices, logs, medium, now_us};
 use actors_channel::router::back_off;
 use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
@@ -27,6 +27,8 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_MAX_US: Micros = 3600 * SECOND_US;
 /// Interval between attempts that fail because the store does.
 const STORE_RETRY_US: Micros = 20 * SECOND_US;
+/// Interval between attempts for a message that is dated in the future, and whose age is therefore unknown.
+const UNDATED_RETRY_US: Micros = 60 * SECOND_US;
 /// A message that could not be sent for this long is dropped.
 const EXPIRY_US: Micros = 3 * 24 * 3600 * SECOND_US;
 /// A message is not pushed if the user is active this long after it. Their open client has shown it.
@@ -94,7 +96,7 @@ pub(super) async fn run(notifier: Notifier, log: LogId, id: String, queue: Notif
         let (workspace, user) = (&log.workspace, &queue.user);
         tracing::warn!(%workspace, %user, medium, %error, "failed to send a notification; it stays queued");
         if *cause == "store" {
-            attempt.next_us = Some(shared.context.host.now_us() + STORE_RETRY_US);
+            attempt.next_us = Some(now_us(&shared.context) + STORE_RETRY_US);
         }
     }
     let is_sent = attempt.finished.len() > attempt.dropped.len();
@@ -153,7 +155,7 @@ impl Attempt<'_> {
         let reason_to_wait = self.reason_to_wait(&prefs).await?;
         let (mut checker, mut unread) = (Checker::new(context, workspace, &user, &prefs).await?, Vec::new());
         for message in &queue.messages {
-            let is_expired = message.us + EXPIRY_US < context.host.now_us();
+            let is_expired = message.us + EXPIRY_US < now_us(context);
             let verdict = if is_expired { Err("expired") } else { Box::pin(checker.check(message)).await? };
             match verdict {
                 Ok(message) => unread.push(message),
@@ -167,7 +169,9 @@ impl Attempt<'_> {
             return Ok(None);
         }
         let delay_us = self.notifier.delay_us(self.id, unread.iter().any(|message| message.rings));
-        let (now_us, due_us) = (context.host.now_us(), unread[0].row.us + delay_us);
+        let now_us = now_us(context);
+        // A message that is dated in the future has had its delay in the queue.
+        let due_us = if unread[0].row.us > now_us { now_us } else { unread[0].row.us + delay_us };
         let is_stale =
             self.id != MAIL_QUEUE && unread[unread.len() - 1].row.us + PUSH_WHILE_ACTIVE_US < now_us;
         match reason_to_wait {
@@ -178,7 +182,7 @@ impl Attempt<'_> {
                 Ok(Some("early"))
             }
             None if let Some(until_us) = self.paused_until_us(&destination) => {
-                self.next_us = Some(until_us);
+                self.next_us = Some(now_us + until_us.saturating_sub(context.host.now_us()));
                 Ok(Some("throttled"))
             }
             None => Box::pin(self.send(destination, &row, &unread)).await.map(|()| None),
@@ -199,7 +203,8 @@ impl Attempt<'_> {
 
     /// Returns `dnd` or `active` if the user is not to be notified now.
     async fn reason_to_wait(&mut self, prefs: &Prefs) -> Result<Option<&'static str>, Failed> {
-        let (context, now_us) = (self.context, self.context.host.now_us());
+        let context = self.context;
+        let now_us = now_us(context);
         let scheduled = prefs.quiet_period(now_us).filter(|(start_us, _)| *start_us <= now_us);
         let snoozed_us = prefs::snoozed_until(context, self.workspace, &self.user).await?;
         let paused_us = scheduled.map_or(0, |(_, end_us)| end_us).max(snoozed_us);
@@ -245,7 +250,7 @@ impl Attempt<'_> {
                 }
             };
         // After a pause of this node, another one may be about to repeat the attempt.
-        if context.host.now_us() + SEND_TIMEOUT.as_micros() as u64 > self.queue.lease_us {
+        if now_us(context) + SEND_TIMEOUT.as_micros() as u64 > self.queue.lease_us {
             return Err(Failed("busy", "the checks took too long".to_owned()));
         }
         match context.host.timeout(SEND_TIMEOUT, exchange).await {
@@ -269,10 +274,13 @@ impl Attempt<'_> {
     /// otherwise be sent again. The interval between attempts is the age of the newest message, so it doubles.
     async fn record(&self, log: &LogId) {
         let (host, queue) = (&self.context.host, self.queue);
-        let age_us = host.now_us().saturating_sub(queue.messages.last().map_or(0, |message| message.us));
+        let ended_us = now_us(self.context);
+        let newest_us = queue.messages.last().map_or(0, |message| message.us);
+        let age_us =
+            ended_us.checked_sub(newest_us).unwrap_or_else(|| UNDATED_RETRY_US.min(newest_us - ended_us));
         let change = NotificationQueue {
             messages: self.finished.clone(),
-            at_us: self.next_us.unwrap_or(host.now_us() + age_us.clamp(SECOND_US, RETRY_MAX_US)),
+            at_us: self.next_us.unwrap_or(ended_us + age_us.clamp(SECOND_US, RETRY_MAX_US)),
             ..queue.clone()
         };
         let mut failures = 0;
@@ -281,7 +289,8 @@ impl Attempt<'_> {
             let Err(refusal) = logs::put(self.context, log, self.id, what, PutCondition::Either).await else {
                 return;
             };
-            if host.now_us() > queue.lease_us || self.context.router.is_known_elsewhere(self.workspace) {
+            if now_us(self.context) > queue.lease_us || self.context.router.is_known_elsewhere(self.workspace)
+            {
                 return tracing::warn!(?log, %refusal, "failed to record a notification; it may be sent again");
             }
             host.sleep(back_off(failures)).await;

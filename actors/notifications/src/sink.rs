@@ -5,7 +5,7 @@ use super::directory::{self, Directory};
 use super::facts::{self, FactReader, Facts};
 use super::inbox::record::Recorder;
 use super::prefs::Prefs;
-use super::{BatchHook, MAIL_QUEUE, Notifier, PUSH_QUEUE, logs, medium, run_all};
+use super::{BatchHook, MAIL_QUEUE, Notifier, PUSH_QUEUE, logs, medium, now_us, run_all};
 use actors_channel::channel::load;
 use actors_channel::consumer::stored::StoredCursors;
 use actors_channel::consumer::{Batch, ConsumerError, Sink, SinkFuture};
@@ -89,7 +89,8 @@ fn consumer_error(refusal: Refusal) -> ConsumerError {
 
 impl NotificationSink {
     pub(super) fn new(notifier: Notifier) -> Self {
-        let (cursors, started_us) = (Cursors::new(&notifier.0.context), notifier.0.context.host.now_us());
+        let cursors = Cursors::new(&notifier.0.context);
+        let started_us = now_us(&notifier.0.context);
         let Context { router, store, .. } = &notifier.0.context;
         let slots = StoredCursors::new(router.clone(), store.clone(), "notifications");
         Self { notifier, cursors, slots, started_us, mail_since_us: OnceCell::new() }
@@ -114,12 +115,18 @@ impl NotificationSink {
 
     /// Returns the time of the oldest message that may notify anybody in a workspace.
     fn floor_us(&self, directory: &Directory, mail_since_us: Option<Micros>) -> Micros {
-        let since_us = mail_since_us.into_iter().chain(directory.push_since_us).min().unwrap_or(Micros::MAX);
-        since_us.max(self.context().host.now_us().saturating_sub(AGE_MAX_US))
+        let starts = mail_since_us.into_iter().chain(directory.push_since_us);
+        let since_us = starts.map(|since_us| self.unless_future(since_us)).min().unwrap_or(Micros::MAX);
+        since_us.max(now_us(self.context()).saturating_sub(AGE_MAX_US))
+    }
+
+    /// Ignores the start of mail or of a subscription if a clock that was ahead has dated it.
+    fn unless_future(&self, since_us: Micros) -> Micros {
+        if since_us > now_us(self.context()) { 0 } else { since_us }
     }
 
     fn inbox_floor_us(&self) -> Micros {
-        self.context().host.now_us().saturating_sub(INBOX_AGE_MAX_US)
+        now_us(self.context()).saturating_sub(INBOX_AGE_MAX_US)
     }
 
     /// A log without a recent event counts as processed, so old history is never read.
@@ -273,7 +280,7 @@ impl NotificationSink {
         let mut work = Vec::new();
         for facts in &round.messages {
             for (queue, since_us) in &queues {
-                if facts.us >= *since_us && prefs.wants(&user, facts) {
+                if facts.us >= self.unless_future(*since_us) && prefs.wants(&user, facts) {
                     work.push(self.enqueue(workspace, &user, queue, facts).boxed());
                 }
             }
@@ -294,7 +301,7 @@ impl NotificationSink {
         let change = NotificationQueue {
             user: user.to_string(),
             messages: vec![QueuedMessage { channel: facts.channel.to_string(), us: facts.us }],
-            at_us: facts.us + self.notifier.delay_us(queue, facts.rings()),
+            at_us: facts.us.min(now_us(self.context())) + self.notifier.delay_us(queue, facts.rings()),
             ..NotificationQueue::default()
         };
         let command =

@@ -1,18 +1,20 @@
 //! Thread subscriptions and read positions.
 //!
 //! A thread's author, the users that its parent names and those who reply follow it without a stored item. An item
-//! records that a user follows a thread for another reason, or has left it. A user who replies or is named after
-//! leaving follows it again.
+//! records that a user follows a thread for another reason, or has left it. The members of a direct conversation get
+//! one with a thread's first reply. A user who replies or is named after leaving follows it again.
 
+use super::inbox::mentions_everyone;
 use super::inbox::references::{self, References};
-use super::logs;
+use super::sink::INBOX_AGE_MAX_US;
+use super::{facts, logs};
 use actors_channel::views::Views;
 use actors_context::{Context, items};
 use actors_model::message_text::Mentions;
-use actors_model::unread::{EXAMINED_MAX, ReadPosition};
+use actors_model::unread::{EXAMINED_MAX, ReadPosition, counts_in_conversation};
 use actors_model::user_log::reference::{Reference, Role};
 use actors_store::{LogId, MessageRange, StoreError};
-use proto::id::UserId;
+use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::{ItemKind, MessageRow, ThreadStep};
@@ -122,7 +124,44 @@ pub(super) fn participants(message: &MessageRow) -> BTreeSet<UserId> {
     users
 }
 
-/// Returns the time up to which a user has read a thread. Earlier releases stored it in the workspace's shared log.
+fn position_id(log: &LogId, thread_us: Micros, user: &UserId) -> String {
+    format!("{}{user}", prefix("read", log, thread_us))
+}
+
+/// Copies a position that is about to leave a user's inbox to the workspace's shared log, if replies that it has read
+/// would otherwise be unread again. Those are the replies that address the user without a reference of their own: the
+/// recent ones of a direct conversation, and mentions of everyone.
+#[cluster::boxed]
+pub(super) async fn preserve_position(
+    context: &Context,
+    workspace: &WorkspaceId,
+    user: &UserId,
+    position: &Reference,
+) -> Result<(), Refusal> {
+    let Ok(channel) = ConversationId::parse(&position.channel) else { return Ok(()) };
+    let log = Context::conversation(workspace, &channel);
+    let Some(conversation) = context.views().conversation(&log).await? else { return Ok(()) };
+    let is_recent = position.at_us >= context.host.now_us().saturating_sub(INBOX_AGE_MAX_US);
+    if (is_recent && facts::is_direct(&conversation)) || covers_broadcast(context, &log, position).await? {
+        let id = position_id(&log, position.target_us, user);
+        logs::set(context, &logs::threads(workspace), &id, position.at_us.to_string()).await?;
+    }
+    Ok(())
+}
+
+/// Returns whether one of the last replies that a position has read mentions everyone in the conversation.
+async fn covers_broadcast(context: &Context, log: &LogId, position: &Reference) -> Result<bool, StoreError> {
+    let head = context.views().heads(vec![log.clone()]).await?.pop().flatten();
+    if head.is_none_or(|head| head.broadcast == 0) {
+        return Ok(false);
+    }
+    let range = MessageRange { from_us: 0, to_us: position.at_us, newest_first: true, limit: EXAMINED_MAX };
+    let replies = context.store.message_page(log, position.target_us, range).await?;
+    Ok(replies.iter().any(|reply| counts_in_conversation(reply) && mentions_everyone(reply)))
+}
+
+/// Returns the time up to which a user has read a thread. The workspace's shared log has the positions of earlier
+/// releases, and those of [`preserve_position`].
 pub(super) async fn read_us(
     views: Views<'_>,
     log: &LogId,
@@ -138,7 +177,7 @@ pub(super) async fn read_us(
     if views.has_no_preference_after(&shared, "read:").await? {
         return Ok(0);
     }
-    let id = format!("{}{user}", prefix("read", log, thread_us));
+    let id = position_id(log, thread_us, user);
     let item = views.uncached().item(&shared, ItemKind::Preference, &id).await?;
     Ok(item.and_then(items::value_of).and_then(|value| value.parse().ok()).unwrap_or(0))
 }

@@ -3,14 +3,14 @@
 use super::facts::{self, FactReader};
 use super::inbox::references::References;
 use super::prefs::Prefs;
-use super::seen::Seen;
+use super::seen::{Seen, precedes_join};
 use super::threads;
 use actors_context::Context;
 use actors_model::access::{Actor, InConversation, Place};
 use actors_store::{LogId, StoreError};
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::Micros;
-use proto::v1::{ConversationRow, MessageKind, MessageRow, QueuedMessage};
+use proto::v1::{ConversationRow, MarkRow, MessageKind, MessageRow, QueuedMessage};
 use std::collections::BTreeMap;
 
 /// A message that is to be sent, with its current text.
@@ -31,12 +31,18 @@ pub(super) struct Checker<'a> {
     workspace: &'a WorkspaceId,
     user: &'a UserId,
     prefs: &'a Prefs,
-    /// The time of the last message read in each conversation.
-    marks: BTreeMap<ConversationId, Micros>,
+    marks: BTreeMap<ConversationId, MarkRow>,
     references: References,
     seen: Seen<'a>,
     /// The conversations that were checked. `None` means that the user is not a member.
-    conversations: BTreeMap<ConversationId, Option<(ConversationRow, FactReader)>>,
+    conversations: BTreeMap<ConversationId, Option<Membership>>,
+}
+
+/// A conversation of which the user is a member.
+struct Membership {
+    conversation: ConversationRow,
+    joined_seq: u64,
+    reader: FactReader,
 }
 
 impl<'a> Checker<'a> {
@@ -46,8 +52,7 @@ impl<'a> Checker<'a> {
         user: &'a UserId,
         prefs: &'a Prefs,
     ) -> Result<Self, StoreError> {
-        let marks = context.store.marks(workspace, user).await?;
-        let marks = marks.into_iter().map(|(channel, mark)| (channel, mark.us)).collect();
+        let marks = context.store.marks(workspace, user).await?.into_iter().collect();
         let references = References::read(context, workspace, user).await?;
         let seen = Seen::new(context, context.views().uncached(), user);
         Ok(Self { context, workspace, user, prefs, marks, references, seen, conversations: BTreeMap::new() })
@@ -60,20 +65,31 @@ impl<'a> Checker<'a> {
         let Some(row) = row.filter(|row| row.kind() != MessageKind::Tombstone) else {
             return Ok(Err("deleted"));
         };
-        if self.is_read(&log, self.marks.get(&channel).copied().unwrap_or(0), &row).await? {
+        let mark = self.marks.get(&channel).copied();
+        if self.is_read(&log, mark.map_or(0, |mark| mark.us), &row).await? {
             return Ok(Err("read"));
         }
         if !self.conversations.contains_key(&channel) {
-            let is_member = context.store.member(&log, self.user).await?.is_some();
+            let member = context.store.member(&log, self.user).await?;
+            let is_member = member.is_some();
+            let joined_seq = member.map_or(0, |member| member.seq);
             let may =
                 |row: &_| Actor::MEMBER.may_in(Place::new(row, is_member), InConversation::Attend).is_ok();
             let found = context.store.conversation(self.workspace, &channel).await?.filter(may);
             let reader = FactReader::new(&log, &channel, found.as_ref().is_some_and(facts::is_direct));
-            self.conversations.insert(channel.clone(), found.map(|found| (found, reader)));
+            self.conversations.insert(
+                channel.clone(),
+                found.map(|conversation| Membership { conversation, joined_seq, reader }),
+            );
         }
-        let Some(Some((conversation, reader))) = self.conversations.get_mut(&channel) else {
+        let Some(Some(Membership { conversation, joined_seq, reader })) =
+            self.conversations.get_mut(&channel)
+        else {
             return Ok(Err("no_access"));
         };
+        if precedes_join(&row, *joined_seq, mark.as_ref()) {
+            return Ok(Err("read"));
+        }
         let facts = reader.read(context, &row).await?;
         if !self.prefs.wants(self.user, &facts) {
             return Ok(Err("unwanted"));

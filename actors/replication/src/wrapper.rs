@@ -61,9 +61,14 @@ impl Replication {
     }
 
     /// An owner acknowledges a retry from what it has loaded, so a load needs the same checks as an append.
-    async fn load(self, workspace: WorkspaceId, log: LogId) -> Result<ActivationSnapshot> {
+    async fn load(
+        self,
+        workspace: WorkspaceId,
+        log: LogId,
+        read: ReadActivation,
+    ) -> Result<ActivationSnapshot> {
         let generation = self.check_home(self.record(&workspace).await?.as_deref())?;
-        let snapshot = self.0.store.activation_snapshot(&log).await?;
+        let snapshot = read(&*self.0.store, &log).await?;
         if let Some((_, head)) = &snapshot.head {
             let now_us = self.0.host.now_us();
             let cause =
@@ -102,6 +107,18 @@ impl Replication {
 
 struct ReplicatedStore(Replication);
 
+/// One of the reads with which an owner loads a log.
+type ReadActivation = fn(&dyn Store, &LogId) -> StoreFuture<ActivationSnapshot>;
+
+impl ReplicatedStore {
+    fn load(&self, log: &LogId, read: ReadActivation) -> StoreFuture<ActivationSnapshot> {
+        match workspace_of(log) {
+            Some(workspace) => Box::pin(self.0.clone().load(workspace, log.clone(), read)),
+            None => read(self.inner(), log),
+        }
+    }
+}
+
 impl Wrapper for ReplicatedStore {
     fn inner(&self) -> &dyn Store {
         &**self.0.store()
@@ -133,10 +150,20 @@ impl Wrapper for ReplicatedStore {
     }
 
     fn activation_snapshot(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
-        match workspace_of(log) {
-            Some(workspace) => Box::pin(self.0.clone().load(workspace, log.clone())),
-            None => self.0.store().activation_snapshot(log),
-        }
+        self.load(log, |store, log| store.activation_snapshot(log))
+    }
+
+    fn activation_state(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
+        self.load(log, |store, log| store.activation_state(log))
+    }
+
+    fn member_and_conversation(
+        &self,
+        workspace: &WorkspaceId,
+        channel: &proto::id::ConversationId,
+        user: &proto::id::UserId,
+    ) -> StoreFuture<actors_store::MemberAndConversation> {
+        actors_store::wrapper::pass_member_and_conversation(self, workspace, channel, user)
     }
 
     fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> StoreFuture<usize> {

@@ -7,7 +7,7 @@ use crate::period::cutoff;
 use crate::{LastFailure, PassResult, due};
 use actors_channel::router::Router;
 use actors_context::Context;
-use actors_files::{BlobNames, FileStore, access, content};
+use actors_files::{access, deletion};
 use actors_store::LogId;
 use futures::FutureExt;
 use proto::id::{ConversationId, FileId, WorkspaceId};
@@ -88,17 +88,9 @@ async fn expire_in(context: &Context, log: &LogId, before_us: Micros) -> PassRes
             }
         }
         let Some(files) = context.files.store() else { return Ok(created_us) };
-        delete(context, files, log, &file).boxed().await?;
+        if deletion::delete(context, files, &log.workspace, &file, None).await? {
+            metrics::counter!("waggle_retention_deleted_total", "kind" => "file").increment(1);
+        }
     }
     Ok(oldest_us)
-}
-
-async fn delete(context: &Context, files: &FileStore, log: &LogId, file: &FileId) -> PassResult {
-    let names = BlobNames::new(&log.workspace, file);
-    files.record_deletion(&names).await?;
-    if context.remove_item(log, ItemKind::File, file.to_string()).await? {
-        metrics::counter!("waggle_retention_deleted_total", "kind" => "file").increment(1);
-    }
-    content::release(context, files, &log.workspace, file).await?;
-    Ok(files.blobs.remove(&names.deletion_record()).await?)
 }

@@ -83,8 +83,11 @@ impl Retention {
     }
 
     /// Deletes what has expired in this node's workspaces. Logs failures, and continues with the next conversation or
-    /// user.
+    /// user. Does nothing after an unexplained jump of the clock.
     pub async fn pass(&mut self) {
+        if self.context.router.clock().is_paused() {
+            return;
+        }
         let scanned = scan::run_if_needed(&self.context).boxed().await;
         self.failure.check(&"the scan", scanned);
         let visited = self.visit_due().boxed().await;
@@ -95,7 +98,8 @@ impl Retention {
     async fn visit_due(&mut self) -> PassResult {
         let (context, mut imported) = (&self.context, std::mem::take(&mut self.imported));
         let slots: BTreeSet<Slot> = Slot::all().filter(|slot| context.router.is_local(*slot)).collect();
-        let (now_us, mut visits) = (context.host.now_us(), Vec::new());
+        let now_us = context.router.clock().trusted_us();
+        let mut visits = Vec::new();
         let (mut after, mut more) = (None, !slots.is_empty());
         while more {
             let page = context.store.due_in(&slots, now_us, after, READ_ROWS_MAX).await?;

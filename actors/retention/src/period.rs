@@ -75,7 +75,7 @@ impl Period {
 /// Returns the time before which a workspace's data has expired, which is 0 if it is kept forever.
 pub(crate) async fn cutoff(context: &Context, workspace: &WorkspaceId) -> Result<Micros, StoreError> {
     let period_us = Period::of(context, workspace).await?.micros(context.config.retention_hours);
-    Ok(period_us.map_or(0, |period_us| context.host.now_us().saturating_sub(period_us)))
+    Ok(period_us.map_or(0, |period_us| context.router.clock().trusted_us().saturating_sub(period_us)))
 }
 
 impl FromStr for Period {

@@ -104,7 +104,8 @@ impl Source {
         workspace: &WorkspaceId,
         kept_us: Micros,
     ) -> Result<Option<Micros>, StoreError> {
-        let (cutoff_us, now_us) = (period::cutoff(context, workspace).await?, context.host.now_us());
+        let cutoff_us = period::cutoff(context, workspace).await?;
+        let now_us = context.router.clock().trusted_us();
         let mut until_us = kept_us + KEPT_US;
         if cutoff_us != 0 && self.kind != Kind::Handle {
             until_us = until_us.min((self.us + now_us).saturating_sub(cutoff_us));

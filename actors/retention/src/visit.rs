@@ -35,8 +35,9 @@ impl Visit {
             let texts = unrecovered::purge(&self.context, &self.workspace).await;
             next_us = content?.into_iter().chain(audit?).chain(texts?).min();
         }
+        let now_us = self.context.router.clock().trusted_us();
         // Otherwise the workspace stays due.
-        if self.failure.0.is_none() && next_us.is_none_or(|next_us| next_us > self.context.host.now_us()) {
+        if self.failure.0.is_none() && next_us.is_none_or(|next_us| next_us > now_us) {
             due::replace(&self.context, &self.workspace, seen, next_us).await?;
         }
         Ok(())
@@ -45,7 +46,8 @@ impl Visit {
     /// Deletes the expired messages and files. Returns when the next one expires.
     async fn expire_content(&mut self) -> PassResult<Option<Micros>> {
         let (context, workspace) = (&self.context, &self.workspace);
-        let (period, now_us) = (Period::of(context, workspace).await?, context.host.now_us());
+        let period = Period::of(context, workspace).await?;
+        let now_us = context.router.clock().trusted_us();
         // Until the nodes agree on the default, a due time could be too late for the final one.
         let undecided = (period == Period::Default && scan::has_other_default(context).await?).then_some(0);
         let Some(period_us) = period.micros(context.config.retention_hours) else { return Ok(undecided) };
@@ -64,7 +66,8 @@ impl Visit {
 
     /// Deletes the expired audit entries. Returns when the next one expires.
     async fn expire_audit_log(&self) -> PassResult<Option<Micros>> {
-        let (context, workspace, now_us) = (&self.context, &self.workspace, self.context.host.now_us());
+        let Self { context, workspace, .. } = self;
+        let now_us = context.router.clock().trusted_us();
         let Some(period_us) = Period::of_audit_log(context, workspace).await?.micros(0) else {
             return Ok(None);
         };

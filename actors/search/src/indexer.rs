@@ -201,8 +201,11 @@ fn changed_message(body: &Body) -> Option<Micros> {
 }
 
 async fn read_document(store: &dyn Store, log: &LogId, us: Micros) -> Result<Option<Document>, StoreError> {
-    let Some(row) = store.message(log, us).await? else { return Ok(None) };
-    let pins = store.item(log, ItemKind::Pin, &us.to_string()).await?.map(|_| us).into_iter().collect();
+    let pin = store.item(log, ItemKind::Pin, &us.to_string());
+    let (Some(row), pin) = futures::future::try_join(store.message(log, us), pin).await? else {
+        return Ok(None);
+    };
+    let pins = pin.map(|_| us).into_iter().collect();
     Ok(documents(store, log, &[row], &pins).await?.pop())
 }
 

@@ -22,6 +22,8 @@ use tokio::sync::oneshot;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The lowest effective `idle_away_ms`. Below it, a user who gives input would become away between two heartbeats.
 const IDLE_AWAY_MIN: Duration = Duration::from_secs(10);
+/// Checks for idleness are rounded up to a multiple of this time, so that many share one wake-up of a thread.
+const CHECK_GRAIN: Duration = Duration::from_millis(250);
 
 /// One user's connections to this gateway. Times are on the host's monotonic clock.
 #[derive(Default)]
@@ -157,7 +159,9 @@ impl ActivityTracker {
     fn check_at(&self, log: LogId, at: Duration) -> oneshot::Sender<()> {
         let (tracker, (timer, cancelled)) = (self.clone(), oneshot::channel());
         self.0.router.host().spawn("idle check", async move {
-            let wait = at.saturating_sub(tracker.now());
+            let grains = at.as_nanos().div_ceil(CHECK_GRAIN.as_nanos());
+            let wait =
+                Duration::from_nanos_u128(grains * CHECK_GRAIN.as_nanos()).saturating_sub(tracker.now());
             if tracker.0.router.host().timeout(wait, cancelled).await.is_err() {
                 tracker.update(&log, |user| drop(user.timer.take_if(|timer| timer.0 == at)));
             }

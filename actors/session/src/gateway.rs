@@ -27,6 +27,9 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{Notify, mpsc};
 
+/// A node admits this many sessions even if its memory is full.
+const FULL_MEMORY_SESSIONS_MIN: usize = 100;
+
 /// Interval at which connections that no shard notifies check whether the gateway is draining.
 const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -143,6 +146,8 @@ struct GatewayInner {
     node: Arc<str>,
     boot: u64,
     limiter: MailboxLimiter,
+    /// The number of sessions after the last admission for which the node had memory.
+    sessions_with_memory: AtomicUsize,
     /// The number of sessions of each connected user, by a hash of the workspace and the user.
     users: Mutex<BTreeMap<u64, usize>>,
     admission: Admission,
@@ -185,6 +190,7 @@ impl Gateway {
             node,
             boot,
             limiter,
+            sessions_with_memory: AtomicUsize::new(0),
             users: Mutex::default(),
             write_behind: OnceLock::new(),
             active,
@@ -222,7 +228,7 @@ impl Gateway {
         if self.is_suspended() {
             return Err(Refusal::Unavailable("the node is partitioned from other nodes".into()));
         }
-        let Some(permit) = self.0.limiter.try_acquire() else {
+        let Some(permit) = self.0.limiter.try_acquire().filter(|_| self.has_memory_for_session()) else {
             metrics::counter!("waggle_sessions_refused_total").increment(1);
             return Err(Refusal::Busy { retry_after_ms: 1000 });
         };
@@ -238,6 +244,15 @@ impl Gateway {
             _awake: None,
             user: None,
         })
+    }
+    /// Returns whether the memory budget allows the newest session. A full node only replaces the sessions that have
+    /// ended, because the allocator reuses their memory even if it does not return it.
+    fn has_memory_for_session(&self) -> bool {
+        if !self.context().host.memory().is_full() {
+            self.0.sessions_with_memory.store(self.sessions(), Ordering::Relaxed);
+            return true;
+        }
+        self.sessions() <= self.0.sessions_with_memory.load(Ordering::Relaxed).max(FULL_MEMORY_SESSIONS_MIN)
     }
     /// Returns whether the node is shutting down and admits no more sessions.
     pub fn is_closed(&self) -> bool {

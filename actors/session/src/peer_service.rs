@@ -15,6 +15,7 @@ use cluster::ownership::slots::Slot;
 use cluster::transport::rpc::{LinkedPeer, Service};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use proto::ts::Micros;
 use proto::v1::UserActivity;
 use std::collections::BTreeSet;
 use tokio::sync::oneshot;
@@ -94,19 +95,22 @@ impl PeerService {
         }
     }
 
-    fn handle_notice(&self, from: &NodeId, notice: PeerNotice) {
+    fn handle_notice(&self, from: &NodeId, notice: PeerNotice, thread_us: Micros) {
         // If the relay's mailbox is full, the next beacon reveals what it missed.
         let relay = |message| drop(self.relay.mailbox.try_send(message));
         match notice {
             PeerNotice::Deliver(events) => relay(RelayMessage::Deliver(events)),
             // The owner sends each tail only once, so it must not be dropped.
             PeerNotice::Beacon(tails) => self.relay.sink.send_tails(tails),
-            PeerNotice::Typed(log, user) => relay(RelayMessage::Typing(log, user)),
+            PeerNotice::Typed(log, user) => {
+                self.router.set_typing_thread(&log, &user, thread_us);
+                relay(RelayMessage::Typing(log, user));
+            }
             PeerNotice::SlotsAnew(slots) => self.resubscribe(slots),
             // Bypass the relay, whose mailbox may be full. The owner will not send this update again.
             PeerNotice::Presence(log, presence) => self.relay.watches.on_update(&log, presence),
             PeerNotice::Typing(..) if self.router.overload().sheds(Shed::Typing) => {}
-            PeerNotice::Typing(log, user) => self.router.typing_local(&log, user),
+            PeerNotice::Typing(log, user) => self.router.typing_in_thread_local(&log, user, thread_us),
             PeerNotice::Unsubscribe(log, boot) => {
                 if self.peers.is_current_incarnation(from, boot) {
                     self.router.unsubscribe_local(&log, from.as_str().into());
@@ -163,8 +167,8 @@ impl Service for PeerService {
     }
 
     fn notice(&self, from: &NodeId, body: Bytes) {
-        match PeerNotice::decode(body) {
-            Ok(notice) => self.handle_notice(from, notice),
+        match PeerNotice::decode_with_thread(body) {
+            Ok((notice, thread_us)) => self.handle_notice(from, notice, thread_us),
             Err(error) => tracing::warn!(peer = %from, %error, "failed to decode a peer's one-way message"),
         }
     }

@@ -71,6 +71,11 @@ const RECONNECT_URL_TICKS: u32 = 30;
 const LINGER: Duration = Duration::from_secs(2);
 /// Maximum number of the client's own RTM posts that are tracked in order to suppress their echo.
 const ECHOES_MAX: usize = 64;
+/// After a refusal with at least this retry time, the socket is not read for this long. Further commands would be
+/// refused too, at a cost. A longer pause would make the client's watchdog leave.
+const REFUSED_PAUSE_MS: u32 = 1000;
+/// At least this many frames are read between two such pauses, so that a ping behind refused posts waits only seconds.
+const FRAMES_BETWEEN_PAUSES: u8 = 8;
 
 /// A message to a session. The type must stay small, because a full mailbox holds many messages.
 pub enum ToSession {
@@ -162,6 +167,10 @@ struct Session {
     /// The tick count, which schedules `reconnect_url` frames for RTM clients.
     ticks: u32,
     rate: TokenBucket,
+    /// Whether the node has just refused a command for load, so that the socket should be left unread for a while.
+    must_pause: bool,
+    /// The number of frames to read before the next pause.
+    frames_until_pause: u8,
     ending: Option<EndReason>,
 }
 
@@ -204,6 +213,18 @@ pub fn run<S: FrameSocket>(
     }
 }
 
+/// Returns the socket's next frame once the pause has ended. Cancel-safe.
+async fn next_after<S: FrameSocket>(
+    pause: &mut Option<BoxFuture<'static, ()>>,
+    socket: &mut S,
+) -> Option<Result<Incoming, SocketError>> {
+    if let Some(timer) = pause {
+        timer.await;
+        *pause = None;
+    }
+    socket.next().await
+}
+
 fn count_close(code: CloseCode) {
     metrics::counter!("waggle_sessions_closed_total", "code" => code.name()).increment(1);
 }
@@ -217,6 +238,7 @@ impl Session {
         let mut mail = Mail::new();
         let mut reading: Option<CatchUpFuture> = None;
         let mut mail_first = true;
+        let mut pause = None;
         loop {
             if let Err(ending) = self.flush(socket).await {
                 return ending;
@@ -228,8 +250,12 @@ impl Session {
             if reading.is_none() {
                 reading = self.next_read();
             }
+            if std::mem::take(&mut self.must_pause) && self.frames_until_pause == 0 {
+                self.frames_until_pause = FRAMES_BETWEEN_PAUSES;
+                pause = Some(self.context().host.sleep(Duration::from_millis(REFUSED_PAUSE_MS.into())));
+            }
             {
-                let mut next = pin!(socket.next());
+                let mut next = pin!(next_after(&mut pause, socket));
                 let step = poll_fn(|cx| {
                     let event =
                         self.poll_next_event(cx, &mut reading, next.as_mut(), &mut mail, &mut mail_first);
@@ -256,6 +282,7 @@ impl Session {
             LoopEvent::Incoming(None | Some(Err(SocketError::Io(_)))) => return Err(EndReason::Disconnected),
             LoopEvent::Incoming(Some(Err(error))) => return Err(EndReason::Close(close_code_for(&error))),
             LoopEvent::Incoming(Some(Ok(incoming))) => {
+                self.frames_until_pause = self.frames_until_pause.saturating_sub(1);
                 self.handle_incoming(incoming);
                 // Drain the mailbox after every frame, so that a client that sends continuously still receives events.
                 self.mailbox.try_take(mail)

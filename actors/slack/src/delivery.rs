@@ -1,5 +1,7 @@
 //! An event in delivery to a channel's subscribers. It is shared by all of them and encoded once per wire form.
 
+use crate::native::frames_of;
+use crate::public_url::PublicUrl;
 use actors_model::access::settings::DEFAULT_CHANNELS_ITEM_ID;
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::archive::DESTINATION_PREFIX;
@@ -14,6 +16,7 @@ use proto::frame::WireForm;
 use proto::id::ChannelId;
 use proto::v1::event::Body;
 use proto::v1::{self, ConversationKind, Event, ItemKind};
+use std::borrow::Cow;
 use std::sync::OnceLock;
 
 /// One event of a log, as subscribers see it.
@@ -29,10 +32,12 @@ pub struct Delivery {
 }
 
 impl Delivery {
-    /// Creates a delivery and removes what subscribers must not see: the fingerprint, credentials and, in a workspace
-    /// log, the names and members of non-public conversations. Members get those from the conversation's own log.
+    /// Creates a delivery and removes what subscribers must not see: the fields for deduplication, credentials and, in
+    /// a workspace log, the names and members of non-public conversations. Members get those from the conversation's
+    /// own log.
     pub fn new(log: LogId, mut event: Event, event_context: EventContext) -> Self {
         event.fingerprint = 0;
+        event.key_lead_ms = 0;
         redact_credential(&mut event);
         redact_conversation(&mut event, |kind| kind != ConversationKind::Public);
         Self { log, event, aside: event_context, frames: Default::default() }
@@ -55,12 +60,25 @@ impl Delivery {
     }
     /// Returns the event's complete WebSocket frames in a wire form. They are encoded on first use and then shared.
     pub fn frames(&self, form: WireForm) -> &[Bytes] {
+        self.frames_at("", form)
+    }
+    /// Like [`Self::frames`], with this public URL in files, photos and emoji. The first call for a wire form decides
+    /// the URL, so all callers must pass that of their node.
+    pub fn frames_at(&self, public_url: &str, form: WireForm) -> &[Bytes] {
         let slot = match form {
             WireForm::Proto => 0,
             WireForm::Json => 1,
             WireForm::Rtm => 2,
         };
-        self.frames[slot].get_or_init(|| crate::native::frames_of(self, form))
+        self.frames[slot].get_or_init(|| {
+            let public_url = PublicUrl::new(public_url, &self.log.workspace);
+            match (public_url.event(&self.event), public_url.event_context(&self.aside)) {
+                (Cow::Borrowed(_), Cow::Borrowed(_)) => frames_of(self, form),
+                (event, aside) => {
+                    frames_of(&Self::new(self.log.clone(), event.into_owned(), aside.into_owned()), form)
+                }
+            }
+        })
     }
 }
 
@@ -193,13 +211,14 @@ mod tests {
                 sender: "U1".into(),
                 key: "k".into(),
                 fingerprint: 9,
+                key_lead_ms: 1,
                 body: Some(body),
                 ..Event::default()
             };
             let once = Delivery::new(log.clone(), event.clone(), EventContext::default()).event;
             let twice = Delivery::new(log.clone(), once.clone(), EventContext::default()).event;
             assert_eq!(twice, once);
-            let shown = Event { fingerprint: 0, ..event };
+            let shown = Event { fingerprint: 0, key_lead_ms: 0, ..event };
             assert_eq!(once == shown, kind == public, "{once:?}");
             assert!(kind == public || !format!("{once:?}").contains("general"), "{once:?}");
         }

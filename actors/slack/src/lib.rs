@@ -9,4 +9,5 @@ pub mod failure;
 pub mod file_type;
 pub mod json;
 pub mod native;
+pub mod public_url;
 pub mod rtm;

@@ -1,75 +1,117 @@
-//! Estimates the offset of another node's clock from one request and its response (Cristian, "Probabilistic clock
-//! synchronization", 1989).
+//! What a node does about a wrong clock: it pauses the work that cannot be undone, reports the clock, and lets an
+//! operator confirm it. `docs/operating/clocks.md` lists that work.
 
-use cluster::host::Host;
-use proto::ts::Micros;
+pub(super) mod check;
+pub(super) mod future_logs;
+mod offset;
+mod record;
+
+pub(super) use offset::{ClockOffset, ClockProbe};
+
+use super::Node;
+use actors_admin::{AdminError, arguments, define_commands, define_results, usage};
+use actors_channel::clock_guard::{ClockState, JUMP_MAX_US};
+use actors_channel::router::Router;
+use actors_model::calendar::{DAY_US, format_day};
+use cluster::ownership::slots::Slot;
+use record::{ClockRecord, MINUTE_US};
 use std::time::Duration;
 
-/// A larger offset is reported to operators, because message timestamps jump when a channel changes owner. Nothing else
-/// depends on clocks.
-const OFFSET_MAX_US: u64 = 1_000_000;
+/// Maximum time for which `health` searches the store for logs in the future.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The time at which a request was sent.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct ClockProbe {
-    wall: Micros,
-    at: Duration,
-}
+define_commands! {
+    pub(crate) const COMMANDS for Node;
 
-/// How far another node's clock is ahead, and the uncertainty of that estimate, in microseconds.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct ClockOffset {
-    pub(super) ahead_us: i64,
-    pub(super) uncertainty_us: u64,
-}
-
-impl ClockProbe {
-    pub(super) fn start(host: &Host) -> Self {
-        Self { wall: host.now_us(), at: host.monotonic() }
+    ConfirmClock {
+        verb: "cluster.confirm_clock",
+        right: Operate,
+        effect: Change,
+        apply_takes: (Node),
+        output: ConfirmedClock,
     }
-    /// Estimates the offset from a response that has just arrived. `now_us` is the responder's time.
-    pub(super) fn finish(self, host: &Host, now_us: Micros) -> ClockOffset {
-        let took = host.monotonic().saturating_sub(self.at);
-        let unsure_us = u64::try_from(took.as_micros()).unwrap_or(u64::MAX) / 2;
-        let middle = self.wall.saturating_add(unsure_us);
-        ClockOffset {
-            ahead_us: now_us.cast_signed().saturating_sub(middle.cast_signed()),
-            uncertainty_us: unsure_us,
+}
+
+arguments! {
+    /// Confirm that the node's clock is right after a jump or a long downtime. Retention then deletes what has expired
+    /// by that clock, and overdue scheduled messages are posted.
+    pub struct ConfirmClock {}
+}
+
+define_results! {
+    /// The result of `cluster.confirm_clock`.
+    struct ConfirmedClock {
+        /// The node whose clock was confirmed.
+        node: String,
+        /// Its time, in microseconds since 1970.
+        confirmed_us: u64,
+    }
+}
+
+impl ConfirmClock {
+    async fn apply(self, node: &Node) -> Result<ConfirmedClock, AdminError> {
+        let context = &node.context;
+        if node.is_ahead_of_peers().await {
+            return usage(format!(
+                "cannot confirm the clock of {}: it is more than a day ahead of at least half of the other nodes. \
+                 Nothing was changed; synchronize the clocks first",
+                node.me.id
+            ));
         }
+        let newest_minute = record::newest_minute(&*context.store, &Slot::all().collect()).await?;
+        let acknowledged_us = newest_minute.map_or(0, |minute| minute * MINUTE_US);
+        let confirmations = ClockRecord::read(&*context.store).await?.map_or(0, |it| it.confirmations) + 1;
+        let trusted_us = context.host.now_us();
+        // The record comes first, so that nothing is deleted by a clock that a restart would reject.
+        let record = ClockRecord { trusted_us, rejected_us: None, acknowledged_us, confirmations };
+        record.write(&context.host, &context.store).await?;
+        context.router.clock().set_reference(Some(trusted_us));
+        context.router.timers().request_reload();
+        Ok(ConfirmedClock { node: node.me.id.to_string(), confirmed_us: trusted_us })
     }
 }
 
-impl ClockOffset {
-    /// Returns the correction for the other node's timestamps. It is 0 if network delay could explain the offset.
-    pub(super) fn shift_us(self) -> i64 {
-        if self.ahead_us.unsigned_abs() > self.uncertainty_us { self.ahead_us } else { 0 }
-    }
-    /// Describes the offset as a health issue, if it is too large.
-    pub(super) fn health_issue(self, node: &str, me: &str) -> Option<String> {
-        let off_us = self.ahead_us.unsigned_abs();
-        let direction = if self.ahead_us > 0 { "ahead of" } else { "behind" };
-        let is_off = off_us > OFFSET_MAX_US.saturating_add(self.uncertainty_us);
-        let seconds = off_us as f64 / 1e6;
-        is_off.then(|| {
-            format!("the clock of {node} is {seconds:.1} s {direction} that of {me}: synchronize both clocks")
-        })
-    }
+/// Describes a jump of this node's clock as a health issue.
+pub(super) fn state_issue(router: &Router) -> Option<String> {
+    let (by_us, direction, effect) = match router.clock().state() {
+        ClockState::Ahead(by_us) => (
+            by_us,
+            "ahead of",
+            "retention and other expiry are paused, and scheduled messages and reminders wait",
+        ),
+        ClockState::Behind(by_us) => (by_us, "behind", "scheduled messages and reminders are late"),
+        _ => return None,
+    };
+    Some(format!(
+        "the clock of {} shows {}, which is {:.1} days {direction} the last trusted time: {effect}. Correct the \
+         clock or, if it is right, run: waggle cluster confirm-clock",
+        router.me(),
+        format_day(router.host().now_us()),
+        by_us as f64 / DAY_US as f64,
+    ))
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// Sets the gauge of the jump that this node has not accepted.
+pub(super) fn record_gauge(router: &Router) {
+    let jump_us = match router.clock().state() {
+        ClockState::Ahead(by_us) => by_us as f64,
+        ClockState::Behind(by_us) => -(by_us as f64),
+        _ => 0.0,
+    };
+    metrics::gauge!("waggle_clock_jump_seconds").set((jump_us / 1e6).round());
+}
 
-    #[test]
-    fn reports_an_offset_that_network_delay_cannot_explain() {
-        let clock = |ahead_us, unsure_us| ClockOffset { ahead_us, uncertainty_us: unsure_us };
-        let issue = |clock: ClockOffset| clock.health_issue("b", "a");
-        let late = "the clock of b is 600.0 s behind that of a: synchronize both clocks";
-        assert_eq!(issue(clock(-600_000_000, 400)).as_deref(), Some(late));
-        assert!(issue(clock(1_500_000, 0)).unwrap().contains("1.5 s ahead of"));
-        for fine in [clock(0, 0), clock(900_000, 0), clock(-1_200_000, 300_000)] {
-            assert_eq!(issue(fine), None, "{fine:?}");
-        }
-        assert_eq!([clock(300, 200), clock(-300, 400)].map(ClockOffset::shift_us), [300, 0]);
+impl Node {
+    /// Returns whether this node's clock has jumped ahead of those of at least half of the peers that respond.
+    async fn is_ahead_of_peers(&self) -> bool {
+        let mut peers = Box::pin(self.collect_stats()).await;
+        peers.remove(&self.me.id);
+        let behind = peers.values().filter(|(_, clock)| clock.ahead_us < -JUMP_MAX_US.cast_signed()).count();
+        behind > 0 && 2 * behind >= peers.len()
+    }
+
+    /// Names the logs that lie in the future. A store that does not respond is reported elsewhere.
+    pub(super) async fn future_logs_warning(&self) -> Option<String> {
+        self.context.host.timeout(SEARCH_TIMEOUT, future_logs::warning(&self.context)).await.ok()?.ok()?
     }
 }

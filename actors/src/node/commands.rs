@@ -2,6 +2,7 @@
 
 use super::Node;
 use super::activity::{NodeLatencies, SlotOwners};
+pub use super::clock::{ConfirmClock, ConfirmedClock};
 pub use super::overrides::commands::{AutoMove, Move, Overrides, Release, Spread};
 use super::results::{Answer, Envelope, Members, Nodes, Ordered, Placed, Progress, Shares, Traced, Troubles};
 use actors_admin::audit::console;
@@ -10,7 +11,7 @@ use actors_admin::{AdminError, arguments, define_commands};
 use actors_channel::router::Router;
 use actors_store::identity::StoreIdentity;
 use cluster::ownership::layout::{DrainOrigin, Order};
-use futures::future::{OptionFuture, join3};
+use futures::future::{OptionFuture, join4};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -105,7 +106,7 @@ define_commands! {
 
 fn own_commands() -> impl Iterator<Item = &'static Definition<Node>> {
     static TABLES: &[&[Definition<Node>]] =
-        &[COMMANDS, super::search::COMMANDS, super::overrides::commands::COMMANDS];
+        &[COMMANDS, super::clock::COMMANDS, super::search::COMMANDS, super::overrides::commands::COMMANDS];
     TABLES.iter().copied().flatten()
 }
 
@@ -149,7 +150,7 @@ impl Node {
 }
 
 arguments! {
-    /// List the nodes with their state, slots and sessions, and the background jobs.
+    /// List the nodes with their state, slots, sessions and memory, and the background jobs.
     pub struct Status {
         /// Whether the operator socket adds the busiest workspaces and channels.
         #[arg(skip)]
@@ -248,12 +249,17 @@ impl Health {
     async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         let gray = super::gray::gray_cells(&node.context, node.cluster.as_ref());
         let regions = OptionFuture::from(actors_regions::health(&node.context));
-        let (mut troubles, gray, regions) = join3(node.health_issues(), gray, regions).await;
+        let ((mut troubles, mut warnings), gray, regions, future_logs) =
+            join4(node.health_issues(), gray, regions, node.future_logs_warning()).await;
         let (peers, peer_issues) = regions.unzip();
         node.add_obstacles(&mut troubles);
         troubles.extend(gray.iter().map(ToString::to_string));
         troubles.extend(peer_issues.into_iter().flatten());
-        Ok(node.answer(Troubles { troubles, gray_cells: gray, storing_regions: peers }))
+        warnings.extend(node.rollback_warning());
+        warnings.extend(node.store_warnings());
+        warnings.extend(node.overview().health_warning());
+        warnings.extend(future_logs);
+        Ok(node.answer(Troubles { troubles, warnings, gray_cells: gray, storing_regions: peers }))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Metrics that are read from a node's state when it is scraped, so that keeping them current costs nothing.
 
-use super::{Node, gray};
+use super::{Node, clock, gray};
 use cluster::node::{CellId, NodeId};
 use cluster::ownership::cluster_view::ClusterView;
 use cluster::ownership::layout::FULL;
@@ -25,6 +25,7 @@ impl Node {
         let slots = self.context.router.table().now().owned_by(&self.me).count();
         metrics::gauge!("waggle_slots_owned").set(slots as f64);
         metrics::gauge!("waggle_channels_capacity").set(self.context.config.channels_capacity as f64);
+        clock::record_gauge(&self.context.router);
         if let Some(access) = &self.cluster {
             record_cells(&access.view.cluster(), &self.me.id, gray);
         }

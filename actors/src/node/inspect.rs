@@ -1,8 +1,8 @@
 //! Handles operators' requests about the node's cluster.
 
 use super::Node;
-use super::clock::{ClockOffset, ClockProbe};
-use super::results::{JobRow, NodeStatus, Statistics};
+use super::clock::{self, ClockOffset, ClockProbe};
+use super::results::{JobRow, MemoryRow, NodeStatus, ShareRow, Statistics};
 use actors_admin::{AdminError, usage};
 use actors_session::gateway::Gateway;
 use actors_session::write_behind::{self, WriteBehind};
@@ -24,7 +24,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, join_all, ready};
 use prost::Message;
 use proto::refusal::Refusal;
-use proto::v1::{FactsAnswer, FactsCall, JobStatus};
+use proto::v1::{FactsAnswer, FactsCall, JobStatus, MemoryShare, MemoryUse};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -135,6 +135,12 @@ impl NodeStats {
                 .collect(),
             jobs: self.host.jobs(),
             now_us: self.host.now_us(),
+            clock_issue: self
+                .gateway
+                .as_ref()
+                .and_then(|gateway| clock::state_issue(&gateway.context().router))
+                .unwrap_or_default(),
+            memory: self.host.memory().report(self.host.resident_bytes()),
             disk_full: self.store.is_disk_full(),
             journal_percent: queues.map_or(0, WriteBehind::percent_full),
             evidence: self
@@ -152,6 +158,20 @@ fn job_row(job: &JobStatus, now_us: u64) -> JobRow {
         ((interval_ms > 0).then_some(interval_ms), (!error.is_empty()).then_some(error));
     let finished_ms_ago = (runs > 0).then(|| now_us.saturating_sub(finished_us) / 1000);
     JobRow { name, interval_ms, is_running, runs, failures, error, finished_ms_ago }
+}
+
+fn memory_row(memory: &MemoryUse) -> MemoryRow {
+    let share_row = |share: &MemoryShare| ShareRow {
+        name: share.name.clone(),
+        limit_bytes: share.limit_bytes,
+        used_bytes: share.is_measured.then_some(share.used_bytes),
+    };
+    MemoryRow {
+        budget_bytes: memory.budget_bytes,
+        resident_bytes: (memory.resident_bytes > 0).then_some(memory.resident_bytes),
+        is_full: memory.is_full,
+        shares: memory.shares.iter().map(share_row).collect(),
+    }
 }
 
 /// Returns the sentence about a node whose store has a full disk.
@@ -214,17 +234,22 @@ impl Node {
         asked.into_iter().flatten().chain([own]).collect()
     }
 
-    /// Returns the cluster's health issues, one sentence each.
-    pub(super) async fn health_issues(&self) -> Vec<String> {
-        let (stats, me) = (self.collect_stats().await, self.me.id.as_str());
+    /// Returns the cluster's health issues, one sentence each, and the warnings about the nodes.
+    pub(super) async fn health_issues(&self) -> (Vec<String>, Vec<String>) {
+        let stats = self.collect_stats().await;
+        let me = self.me.id.as_str();
         let clocks = stats.iter().filter_map(|(node, (_, clock))| clock.health_issue(node.as_str(), me));
+        let jumps = stats.values().map(|(stats, _)| stats.clock_issue.clone()).filter(|it| !it.is_empty());
+        let clocks = clocks.chain(jumps);
         let disks =
             stats.iter().filter(|(_, (stats, _))| stats.disk_full).map(|(node, _)| disk_full_issue(node));
         let disks = disks.chain(self.unknown_next_regions(&stats));
         let journals = stats
             .iter()
             .filter_map(|(node, (stats, _))| write_behind::health_issue(node, stats.journal_percent));
-        self.overview().health_issues().into_iter().chain(disks).chain(journals).chain(clocks).collect()
+        let issues = self.overview().health_issues().into_iter().chain(disks).chain(journals).chain(clocks);
+        let full = stats.iter().filter(|(_, (stats, _))| stats.memory.as_ref().is_some_and(|it| it.is_full));
+        (issues.collect(), full.map(|(node, _)| super::memory::full_warning(node)).collect())
     }
 
     /// Returns the nodes, each with its statistics.
@@ -239,6 +264,7 @@ impl Node {
                 slowness: stats.slowness,
                 ordered: stats.ordered,
                 handed: stats.handed,
+                memory: stats.memory.as_ref().map(memory_row),
                 jobs: stats.jobs.iter().map(|job| job_row(job, stats.now_us)).collect(),
             });
             NodeStatus { summary, stats }

@@ -90,6 +90,8 @@ struct Checked {
     blocked_writes: Option<String>,
     /// The database's settings that can lose writes.
     store_issues: Vec<String>,
+    /// The risks in the database that are accepted, or could not be ruled out.
+    store_warnings: Vec<String>,
 }
 
 /// A node's latest results. Clones share them.
@@ -134,6 +136,16 @@ impl Node {
     pub fn set_store_issues(&self, issues: Vec<String>) {
         let known = std::mem::replace(&mut self.checks().lock().store_issues, issues.clone());
         issues.iter().filter(|issue| !known.contains(issue)).for_each(|issue| tracing::warn!("{issue}"));
+    }
+
+    /// Replaces the warnings about the database, which the cluster's health shows without failing.
+    pub fn set_store_warnings(&self, warnings: Vec<String>) {
+        self.checks().lock().store_warnings = warnings;
+    }
+
+    /// Returns the warnings about the database.
+    pub fn store_warnings(&self) -> Vec<String> {
+        self.checks().lock().store_warnings.clone()
     }
 
     /// Adds the sentences about obstacles that a list of health issues lacks.

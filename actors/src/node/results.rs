@@ -51,6 +51,9 @@ define_results! {
     /// The result of `cluster.health`.
     struct Troubles {
         troubles: Vec<String>,
+        /// What an operator should know, although it does not make the cluster unhealthy.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        warnings: Vec<String>,
         #[serde(skip_deserializing)]
         gray_cells: Vec<GrayCell>,
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -269,4 +272,25 @@ pub struct Statistics {
     pub handed: u64,
     #[serde(default)]
     pub jobs: Vec<JobRow>,
+    #[serde(default)]
+    pub memory: Option<MemoryRow>,
+}
+
+/// A node's memory budget and its use.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct MemoryRow {
+    pub budget_bytes: u64,
+    pub resident_bytes: Option<u64>,
+    pub is_full: bool,
+    pub shares: Vec<ShareRow>,
+}
+
+/// One cache's part of that budget. Some caches do not report their use.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ShareRow {
+    pub name: String,
+    pub limit_bytes: u64,
+    pub used_bytes: Option<u64>,
 }

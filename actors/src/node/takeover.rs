@@ -1,6 +1,7 @@
 //! Recovers slots that this node has acquired or whose actor has failed. It completes their channels' unfinished work
 //! and announces appends that went unnoticed. The cost depends on those slots, not on the size of the cluster.
 
+use super::clock::future_logs;
 use actors_channel::channel::load;
 use actors_channel::home;
 use actors_channel::peer_client::Peers;
@@ -59,6 +60,10 @@ pub(super) fn take_over(context: &Context, slots: BTreeSet<Slot>, exclusive: boo
 /// written to the log.
 async fn recover_channels(context: Context, slots: BTreeSet<Slot>, exclusive: bool) {
     let active = last_active(&context, &slots).await;
+    let now_us = context.router.clock().estimate_us();
+    if active.iter().any(|(_, head)| future_logs::is_future(head.last_us, now_us)) {
+        context.host.spawn("future logs", reschedule_future_logs(context.clone(), slots.clone()));
+    }
     // Consumers check after that read, and learn of later appends below.
     context.router.changes().record_takeover_of(&slots);
     let mut tails: BTreeMap<LogId, u64> = active.iter().map(|(log, head)| (log.clone(), head.tail)).collect();
@@ -81,6 +86,15 @@ async fn recover_channels(context: Context, slots: BTreeSet<Slot>, exclusive: bo
         context.router.timers().request_load(moved.iter().map(|(log, _)| Router::slot(log)));
         // The follow-ups must run even if the channel has no subscribers.
         context.router.activate_all(seed_tails_and_select_pending(&context, moved)).await;
+    }
+}
+
+/// Corrects the schedules that a previous owner has written by a clock that was ahead. Retries with backoff.
+async fn reschedule_future_logs(context: Context, slots: BTreeSet<Slot>) {
+    for backoff in backoffs() {
+        let Err(error) = future_logs::reschedule(&context, &slots).await else { return };
+        tracing::warn!(%error, "failed to reschedule the notifications of logs that lie in the future");
+        context.host.sleep(backoff).await;
     }
 }
 

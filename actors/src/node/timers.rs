@@ -1,4 +1,6 @@
 //! Fires the timers of the logs that this node owns, and loads them from the store after a takeover.
+//!
+//! Timers follow the trusted time, so none fires early when the clock jumps ahead.
 
 use actors_access::deactivation;
 use actors_apps::AppDispatchers;
@@ -35,7 +37,7 @@ const LOAD_BACKOFF: (Duration, Duration) = (Duration::from_millis(10), Duration:
 pub async fn run(gateway: Gateway) {
     let (context, permits) = (gateway.context().clone(), Arc::new(Semaphore::new(CONCURRENCY_MAX)));
     let loader = Job::on_demand("timer loader").backoff(LOAD_BACKOFF.0, LOAD_BACKOFF.1);
-    let until_us = context.host.now_us() + HORIZON_US;
+    let until_us = context.router.clock().trusted_us() + HORIZON_US;
     loader.spawn(
         &context.host,
         Loader { context: context.clone(), until_us, slots: BTreeSet::new(), after: None },
@@ -53,10 +55,11 @@ struct Firing {
 impl Work for Firing {
     async fn wait_for_work(&mut self) {
         let (host, timers) = (&self.gateway.context().host, self.gateway.context().router.timers());
+        let clock = self.gateway.context().router.clock();
         // The semaphore is never closed.
         let permit = self.permits.clone().acquire_owned().await.ok();
         let log = loop {
-            let now = host.now_us();
+            let now = clock.trusted_us();
             match timers.next(now, host.monotonic()) {
                 TimerAction::Fire(log) => break log,
                 TimerAction::Reload => timers.request_reload(),
@@ -101,7 +104,8 @@ async fn fire(gateway: Gateway, log: LogId, _permit: OwnedSemaphorePermit) {
     };
     actors_deletion::timer_fired(context, &log);
     fired.iter().for_each(|done| Notifier::timer_fired(context, &log, done));
-    let (row, now) = (context.store.due(&log).await, context.host.now_us());
+    let row = context.store.due(&log).await;
+    let now = context.router.clock().trusted_us();
     let is_app_started = !row.as_ref().is_ok_and(schedule::has_http_app)
         || AppDispatchers::of(context).start_http_delivery(&gateway, &log).await;
     let next = match (fired, row) {
@@ -160,8 +164,9 @@ impl Work for Loader {
     async fn wait_for_work(&mut self) {
         let Context { router, host, .. } = &self.context;
         loop {
-            if host.now_us() + HORIZON_US / 2 >= self.until_us {
-                self.until_us = host.now_us() + HORIZON_US;
+            let now_us = router.clock().trusted_us();
+            if now_us + HORIZON_US / 2 >= self.until_us {
+                self.until_us = now_us + HORIZON_US;
                 router.timers().request_reload();
             }
             self.slots = router.timers().take_requested();

@@ -50,7 +50,12 @@ pub fn revocations() -> LogId {
     named("CREVOKED")
 }
 
-fn named(conversation: &str) -> LogId {
+/// Returns the id of the log that records the last trusted time.
+pub fn clock() -> LogId {
+    named("CCLOCK")
+}
+
+pub(crate) fn named(conversation: &str) -> LogId {
     let workspace = WorkspaceId::parse(WORKSPACE).expect("the constant is a valid id");
     LogId::new(workspace, ConversationId::parse(conversation).expect("the name is a valid id"))
 }
@@ -60,6 +65,7 @@ fn named(conversation: &str) -> LogId {
 pub(crate) fn is_only_entries(append: &Append) -> bool {
     append.log.workspace.as_str() == WORKSPACE
         && append.log != crate::identity::log_id()
+        && append.log != crate::event_ids::log_id()
         && append
             .views
             .iter()

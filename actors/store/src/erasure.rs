@@ -83,6 +83,14 @@ pub fn described_file(event: &Event) -> Option<&str> {
     described.file.as_ref().filter(|file| !file.deleted).map(|_| kept.id.as_str())
 }
 
+/// The start of the ids that [`deletion_mark_id`] returns.
+pub const DELETION_MARK_PREFIX: &str = "deleting:";
+
+/// Returns the id of the record that exists in the log of a file's owner while the file is being deleted.
+pub fn deletion_mark_id(file: &str) -> String {
+    format!("{DELETION_MARK_PREFIX}{file}")
+}
+
 /// Returns the id of the file that an event of a user's log deletes.
 pub fn deleted_file(event: &Event) -> Option<&str> {
     match &event.body {

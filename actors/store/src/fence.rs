@@ -81,6 +81,7 @@ pub fn next_head(append: &Append) -> Head {
         batch: append.batch.0.to_vec(),
         countable: last.countable,
         broadcast: last.broadcast,
+        key_lead_ms: last.key_lead_ms,
         followed: if cluster::planted!(FollowedTooSoon) { last.seq } else { append.followed },
     }
 }

@@ -20,6 +20,8 @@ pub struct StoreIdentity {
     pub id: u64,
     /// Whether the store was restored or copied, so that a later history of its logs may exist elsewhere.
     pub is_restored: bool,
+    /// When the store got this identity. That of a copy is later than that of its source.
+    pub since_us: proto::ts::Micros,
 }
 
 /// The time at which the store was last found to have lost the end of its logs. Later events reuse the lost seqs.
@@ -46,20 +48,22 @@ pub fn log_id() -> LogId {
 impl StoreIdentity {
     /// Derives an identity from a random number.
     pub fn new(random: u64, is_restored: bool) -> Self {
-        Self { id: (random % HIGHEST_BIT) | HIGHEST_BIT, is_restored }
+        Self { id: (random % HIGHEST_BIT) | HIGHEST_BIT, is_restored, since_us: 0 }
     }
 
     /// Reads a store's identity. A store that only earlier builds have opened has none.
     #[cluster::boxed]
     pub async fn read(store: &dyn Store) -> Result<Option<Self>, StoreError> {
-        Ok(store.head(&log_id()).await?.map(|(_, head)| Self::new(xxh3_64(&head.batch), head.tail > 1)))
+        let Some((_, head)) = store.head(&log_id()).await? else { return Ok(None) };
+        Ok(Some(Self { since_us: head.last_us, ..Self::new(xxh3_64(&head.batch), head.tail > 1) }))
     }
 
     /// Returns the identity of these rows in this keyspace. A clone that the database's own tools have made has the
     /// same rows, under another name.
     #[must_use]
     pub fn in_keyspace(self, keyspace: &str) -> Self {
-        Self::new(xxh3_64_with_seed(keyspace.as_bytes(), self.id), self.is_restored)
+        let id = Self::new(xxh3_64_with_seed(keyspace.as_bytes(), self.id), self.is_restored).id;
+        Self { id, ..self }
     }
 }
 

@@ -10,6 +10,8 @@ pub mod bulk;
 pub mod by_timestamp;
 mod compat;
 pub mod erasure;
+#[doc(hidden)]
+pub mod event_ids;
 pub mod fence;
 pub mod identity;
 pub mod indexes;
@@ -25,6 +27,8 @@ pub mod peer_codec;
 pub mod redaction;
 pub mod remote;
 pub mod replica;
+#[doc(hidden)]
+pub mod rollback;
 pub mod row_keys;
 pub mod service;
 pub mod snapshots;
@@ -241,6 +245,9 @@ pub fn key_hash(sender: &str, key: &str) -> u128 {
 pub fn body_hash(event: &Event) -> u64 {
     event.fingerprint
 }
+
+/// The result of [`Store::member_and_conversation`].
+pub type MemberAndConversation = (Option<MemberRow>, Option<ConversationRow>);
 
 /// The future that a store operation returns. It does not borrow from the call.
 pub type StoreFuture<T> = BoxFuture<'static, Result<T, StoreError>>;

@@ -51,6 +51,19 @@ impl Wrapper for LiveStore {
         &*self.0
     }
 
+    fn activation_state(&self, log: &crate::LogId) -> crate::StoreFuture<crate::ActivationSnapshot> {
+        crate::wrapper::pass_activation_state(self, log)
+    }
+
+    fn member_and_conversation(
+        &self,
+        workspace: &WorkspaceId,
+        channel: &ConversationId,
+        user: &crate::UserId,
+    ) -> StoreFuture<crate::MemberAndConversation> {
+        crate::wrapper::pass_member_and_conversation(self, workspace, channel, user)
+    }
+
     /// Filters every result that can hold deleted rows. That shortens a page, so the lists below fill theirs.
     fn around<'a, T: Rows>(
         &self,

@@ -52,17 +52,21 @@ struct State {
 
 impl State {
     fn activation_snapshot(&self, log: &LogId) -> ActivationSnapshot {
-        let head = self.logs.head(log);
-        let (newest, followed) = head.as_ref().map_or((0, 0), |(bucket, head)| (*bucket, head.followed));
+        let state = self.activation_state(log);
+        let newest = state.head.as_ref().map_or(0, |(bucket, _)| *bucket);
         let keys = |bucket| self.logs.keys(log, bucket);
         ActivationSnapshot {
             older_keys: newest.checked_sub(1).map(keys).unwrap_or_default(),
             keys: keys(newest),
             directory: self.logs.directory(log, READ_ROWS_MAX),
-            unfollowed: self.logs.page(log, followed, READ_ROWS_MAX),
-            about: self.aggregate_rows(log),
-            head,
+            ..state
         }
+    }
+    fn activation_state(&self, log: &LogId) -> ActivationSnapshot {
+        let head = self.logs.head(log);
+        let followed = head.as_ref().map_or(0, |(_, head)| head.followed);
+        let unfollowed = self.logs.page(log, followed, READ_ROWS_MAX);
+        ActivationSnapshot::without_keys(head, unfollowed, self.aggregate_rows(log))
     }
     fn aggregate_rows(&self, log: &LogId) -> AggregateRows {
         let (views, workspace) = (&self.views, &log.workspace);
@@ -155,6 +159,9 @@ impl Store for MemoryStore {
     }
     fn activation_snapshot(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
         self.ready_with(|state| state.activation_snapshot(log))
+    }
+    fn activation_state(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
+        self.ready_with(|state| state.activation_state(log))
     }
     fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
         self.ready_with(|state| state.logs.page(log, after, limit))

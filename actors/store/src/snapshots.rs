@@ -36,6 +36,13 @@ pub struct ActivationSnapshot {
     pub about: AggregateRows,
 }
 
+impl ActivationSnapshot {
+    /// Creates the result of [`Store::activation_state`](crate::Store::activation_state).
+    pub fn without_keys(head: Option<(u32, Head)>, unfollowed: LogPage, about: AggregateRows) -> Self {
+        Self { head, older_keys: Vec::new(), keys: Vec::new(), directory: Vec::new(), unfollowed, about }
+    }
+}
+
 /// The view rows from which a log's aggregate is built. If a list has `more` set, the caller must read its other pages.
 #[derive(Debug, Clone, PartialEq)]
 pub enum AggregateRows {

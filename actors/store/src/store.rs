@@ -33,6 +33,12 @@ pub trait Store: Send + Sync + 'static {
         self.waking(log)
     }
 
+    /// Like [`Self::activation_snapshot`], but may leave the keys and the directory empty, so that the cost does not
+    /// depend on the log's age. The owner reads those when a command needs them.
+    fn activation_state(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
+        self.activation_snapshot(log)
+    }
+
     /// Returns at most `limit` (capped at [`READ_ROWS_MAX`]) rows after `after`, up to about 1 MiB. Returns at least
     /// one row if any exists.
     fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage>;
@@ -115,6 +121,17 @@ pub trait Store: Send + Sync + 'static {
         workspace: &WorkspaceId,
         channel: &ConversationId,
     ) -> StoreFuture<Option<ConversationRow>>;
+
+    /// Returns [`Self::member`] and [`Self::conversation`], in one read if the engine can.
+    fn member_and_conversation(
+        &self,
+        workspace: &WorkspaceId,
+        channel: &ConversationId,
+        user: &UserId,
+    ) -> StoreFuture<MemberAndConversation> {
+        let member = self.member(&LogId::of_conversation(workspace, channel), user);
+        Box::pin(futures::future::try_join(member, self.conversation(workspace, channel)))
+    }
 
     /// Lists a workspace's users by id.
     fn users(

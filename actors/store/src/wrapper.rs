@@ -29,6 +29,22 @@ impl CallInfo {
     }
 }
 
+/// Passes a call of [`Store::activation_state`] on to the inner store.
+pub fn pass_activation_state(wrapper: &impl Wrapper, log: &LogId) -> StoreFuture<ActivationSnapshot> {
+    wrapper.around(CallInfo::in_home_region("waking", log), || wrapper.inner().activation_state(log))
+}
+
+/// Passes a call of [`Store::member_and_conversation`] on to the inner store.
+pub fn pass_member_and_conversation(
+    wrapper: &impl Wrapper,
+    workspace: &WorkspaceId,
+    channel: &ConversationId,
+    user: &UserId,
+) -> StoreFuture<MemberAndConversation> {
+    let read = || wrapper.inner().member_and_conversation(workspace, channel, user);
+    wrapper.around(CallInfo::in_any_region("member_and_conversation"), read)
+}
+
 /// A [`Store`] in front of another one. Each call that it does not override goes through [`Self::around`].
 ///
 /// The replicated store must check a write before it starts, so it needs its own method for each new write.
@@ -61,6 +77,11 @@ pub trait Wrapper: Send + Sync + 'static {
     /// Implements [`Store::activation_snapshot`].
     fn activation_snapshot(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
         self.around(CallInfo::in_home_region("waking", log), || self.inner().activation_snapshot(log))
+    }
+    /// Implements [`Store::activation_state`]. The default is slower than [`pass_activation_state`], but includes what
+    /// a wrapper does in [`Self::activation_snapshot`].
+    fn activation_state(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
+        Wrapper::activation_snapshot(self, log)
     }
     /// Implements [`Store::log`].
     fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
@@ -154,6 +175,17 @@ pub trait Wrapper: Send + Sync + 'static {
         channel: &ConversationId,
     ) -> StoreFuture<Option<ConversationRow>> {
         self.around(CallInfo::in_any_region("conversation"), || self.inner().conversation(workspace, channel))
+    }
+    /// Implements [`Store::member_and_conversation`]. The default takes two reads, unlike
+    /// [`pass_member_and_conversation`], but includes what a wrapper does in each of them.
+    fn member_and_conversation(
+        &self,
+        workspace: &WorkspaceId,
+        channel: &ConversationId,
+        user: &UserId,
+    ) -> StoreFuture<MemberAndConversation> {
+        let member = Wrapper::member(self, &LogId::of_conversation(workspace, channel), user);
+        Box::pin(futures::future::try_join(member, Wrapper::conversation(self, workspace, channel)))
     }
     /// Implements [`Store::users`].
     fn users(

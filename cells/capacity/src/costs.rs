@@ -52,7 +52,7 @@ unit_costs! {
     CONNECTION_KIB "KiB", "connection's memory", "costs", "with 20 subscriptions";
     TLS_CONNECTION_KIB "KiB", "connection's memory with TLS", "costs", "with 20 subscriptions";
     CHANNEL_MIB "MiB", "active channel's memory", "costs", "with a full cache of 1,000 messages";
-    PROCESS_MIB "MiB", "process's memory", "workday-memory", "under load";
+    PROCESS_MIB "MiB", "process's memory", "workday-memory", "after a day";
     STORE_CACHE_FACTOR "times", "store cache's memory", "costs", "over storage.cache_bytes";
     EMBEDDED_BYTES "bytes", "message in the embedded store", "workday", "a live post of 12 words";
     CASSANDRA_BYTES "bytes", "message in Cassandra", "workday-cassandra", "a live post of 12 words, on one replica";
@@ -65,7 +65,7 @@ unit_costs! {
     CASSANDRA_DAY_US "µs", "rest of a day, Cassandra", "workday-cassandra", "per post, on one replica";
     EMBEDDED_DAY_BYTES "bytes", "day's events, embedded store", "workday", "per post, until they expire";
     CASSANDRA_DAY_BYTES "bytes", "day's events, Cassandra", "workday-cassandra", "per post, until they expire";
-    POSTGRES_APPEND_US "µs", "PostgreSQL append", "workday-postgres", "a busy day's time per append";
+    POSTGRES_APPEND_US "µs", "PostgreSQL append", "workday-postgres", "the rise between two rates, per append";
     POSTGRES_DAY_US "µs", "rest of a day, PostgreSQL", "workday-postgres", "per post, on the primary";
     POSTGRES_BYTES "bytes", "message in PostgreSQL", "workday-postgres", "a live post of 12 words, on one server";
     POSTGRES_DAY_BYTES "bytes", "day's events, PostgreSQL", "workday-postgres", "per post, until they expire";

@@ -3,13 +3,17 @@
 //! The measurements are in the module `measured`. The constants here are choices and limits, not measurements.
 
 mod costs;
+mod demand;
 mod measured;
 mod mix;
+mod people;
 mod request;
 
 use cluster::ownership::slots::SLOTS;
 pub use costs::UnitCost;
+use demand::Demand;
 pub use mix::Mix;
+pub use people::{Day, Layout, People, lay_out};
 pub use request::{Request, SearchKind, StoreKind};
 use serde::Serialize;
 
@@ -156,23 +160,6 @@ pub struct Plan {
     pub unit_costs: &'static [UnitCost],
 }
 
-/// The work of one tier, without the cost of its processes.
-#[derive(Default)]
-struct Demand {
-    cores: f64,
-    /// The additional CPU time while the clients of a lost cell reconnect.
-    reconnect_cores: f64,
-    memory_mib: f64,
-    /// The disk space of all copies. A lost cell's copies do not move to the others.
-    disk_gib: f64,
-    /// The work that every node repeats, so that more nodes do not divide it.
-    cores_each: f64,
-    memory_mib_each: f64,
-    disk_gib_each: f64,
-    /// The number of nodes that the limit on connections requires.
-    nodes_min: f64,
-}
-
 fn whole(amount: f64) -> u64 {
     amount.ceil() as u64
 }
@@ -186,62 +173,12 @@ fn cores(per_second: f64, microseconds_each: f64) -> f64 {
     per_second * microseconds_each / 1e6
 }
 
-impl Demand {
-    fn fixed_mib(&self) -> f64 {
-        self.memory_mib_each + measured::PROCESS_MIB
-    }
-
-    /// Returns the fewest nodes, equally many in each cell, that meet the demand without one cell.
-    fn spread(&self, request: &Request) -> Tier {
-        let usable_cores = request.node_cores as f64 * CPU_SHARE_MAX - measured::PROCESS_CORES;
-        // If the repeated work alone is too much, the plan names larger machines and has a warning.
-        let usable_cores =
-            Some(usable_cores - self.cores_each).filter(|left| *left > 0.0).unwrap_or(usable_cores);
-        let usable_mib = request.node_memory_gib as f64 * 1024.0 * SPACE_SHARE_MAX - self.fixed_mib();
-        let per_surviving_cell = |nodes: f64| whole(nodes.max(1.0)).div_ceil(request.cells - 1);
-        let by_cpu = per_surviving_cell((self.cores + self.reconnect_cores) / usable_cores);
-        let disks = whole(self.disk_gib / DISK_SHARE_MAX / request.node_disk_gib as f64);
-        let needs = [
-            (by_cpu, Resource::Cpu),
-            (per_surviving_cell(self.memory_mib / usable_mib), Resource::Memory),
-            (per_surviving_cell(self.nodes_min), Resource::Connections),
-            (disks.div_ceil(request.cells), Resource::Disk),
-        ];
-        let (per_cell, decided_by) = needs
-            .into_iter()
-            .fold((1, Resource::Minimum), |most, need| if need.0 > most.0 { need } else { most });
-        let tier = self.on(per_cell * request.cells, per_cell * (request.cells - 1));
-        Tier { decided_by, nodes_by_cpu: by_cpu * request.cells, ..tier }
-    }
-
-    fn spread_without_memory(&self, request: &Request) -> Tier {
-        Tier { memory_gib_each: None, used_memory_mib: None, ..self.spread(request) }
-    }
-
-    /// Returns a tier of `nodes` that are large enough for `survivors` of them to meet the demand.
-    fn on(&self, nodes: u64, survivors: u64) -> Tier {
-        let fixed_cores = self.cores_each + measured::PROCESS_CORES;
-        let cores_each = (self.cores + self.reconnect_cores) / survivors as f64 + fixed_cores;
-        let mib_each = self.memory_mib / survivors as f64 + self.fixed_mib();
-        Tier {
-            nodes,
-            cores_each: whole(cores_each / CPU_SHARE_MAX),
-            memory_gib_each: Some(whole(mib_each / SPACE_SHARE_MAX / 1024.0)),
-            disk_gib_each: whole((self.disk_gib / nodes as f64 + self.disk_gib_each) / DISK_SHARE_MAX),
-            used_cores: hundredths(self.cores + nodes as f64 * fixed_cores),
-            used_memory_mib: Some(whole(self.memory_mib + nodes as f64 * self.fixed_mib())),
-            decided_by: Resource::Minimum,
-            nodes_by_cpu: nodes,
-        }
-    }
-}
-
 /// Returns the memory that people at work need beyond their connections.
 fn people_mib(request: &Request) -> f64 {
     if request.mix.writes() > 0.0 { request.connections as f64 * measured::PERSON_KIB / 1024.0 } else { 0.0 }
 }
 
-fn gateways(request: &Request) -> Tier {
+fn gateway_demand(request: &Request) -> Demand {
     let (connections, limits) = (request.connections as f64, actors_channel::config::Config::default());
     let posts = request.messages_per_second as f64;
     let connection_us =
@@ -264,10 +201,10 @@ fn gateways(request: &Request) -> Tier {
         demand.memory_mib_each = measured::INDEX_MIB;
         demand.disk_gib_each = request.history_gib(measured::INDEX_BYTES);
     }
-    demand.spread(request)
+    demand
 }
 
-fn channel_nodes(request: &Request) -> Result<Tier, Impossible> {
+fn channel_demand(request: &Request) -> Demand {
     let (posts, limits) = (request.messages_per_second as f64, actors_channel::config::Config::default());
     // Without a number of channels, memory holds the messages of the time after which a channel is unloaded.
     let full_caches = posts * limits.channel_idle_ms as f64 / 1000.0 / limits.channel_recent_max as f64;
@@ -278,7 +215,12 @@ fn channel_nodes(request: &Request) -> Result<Tier, Impossible> {
         if request.search_kind() == SearchKind::Opensearch { measured::OPENSEARCH_FEED_US } else { 0.0 };
     let post_us =
         measured::POST_US + feed_us + request.mix.scale(measured::DAY_US) * (1.0 - GATEWAY_DAY_SHARE);
-    let tier = Demand { cores: cores(posts, post_us), memory_mib, ..Demand::default() }.spread(request);
+    Demand { cores: cores(posts, post_us), memory_mib, ..Demand::default() }
+}
+
+/// Spreads the demand of nodes that own channels.
+fn channel_nodes(request: &Request, demand: &Demand) -> Result<Tier, Impossible> {
+    let tier = demand.spread(request);
     if tier.nodes > u64::from(SLOTS) {
         Err(Impossible::MoreNodesThanSlots { nodes: tier.nodes })
     } else {
@@ -328,6 +270,11 @@ fn store_nodes(request: &Request) -> Result<Tier, Impossible> {
         let (cores, disk_gib) = (cores(posts * CASSANDRA_REPLICAS, post_us), copy_gib * CASSANDRA_REPLICAS);
         return Ok(Demand { cores, disk_gib, ..Demand::default() }.spread_without_memory(request));
     }
+    one_machine(request, &embedded_store_demand(request)?)
+}
+
+fn embedded_store_demand(request: &Request) -> Result<Demand, Impossible> {
+    let posts = request.messages_per_second as f64;
     let most = (measured::EMBEDDED_APPENDS_PER_S * CPU_SHARE_MAX / (1.0 + request.mix.writes())) as u64;
     if request.messages_per_second > most {
         return Err(Impossible::EmbeddedStoreTooSlow { most });
@@ -335,13 +282,16 @@ fn store_nodes(request: &Request) -> Result<Tier, Impossible> {
     let memory_mib = request.store_cache_mib as f64 * measured::STORE_CACHE_FACTOR;
     let disk_gib =
         request.history_gib(measured::EMBEDDED_BYTES) + request.day_gib(measured::EMBEDDED_DAY_BYTES);
-    let tier = Demand {
+    Ok(Demand {
         cores: cores(posts, measured::EMBEDDED_APPEND_US + request.mix.scale(measured::EMBEDDED_DAY_US)),
         memory_mib,
         disk_gib,
         ..Demand::default()
-    }
-    .on(1, 1);
+    })
+}
+
+fn one_machine(request: &Request, demand: &Demand) -> Result<Tier, Impossible> {
+    let tier = demand.on(1, 1);
     let (cores, memory_gib) = (tier.cores_each, tier.memory_gib_each.unwrap_or_default());
     match cores > request.node_cores || memory_gib > request.node_memory_gib {
         true => Err(Impossible::MachineTooSmall { cores, memory_gib }),
@@ -359,32 +309,32 @@ fn search_nodes(request: &Request) -> Option<Tier> {
 }
 
 /// Returns the limits that a deployment exceeds.
-fn warnings(request: &Request, gateways: Tier, channel_nodes: Tier, store_nodes: Tier) -> Vec<String> {
-    let (mut warnings, linked_nodes) = (Vec::new(), gateways.nodes + channel_nodes.nodes);
+fn warnings(request: &Request, linked_nodes: u64, gateways: Tier, store_nodes: Tier) -> Vec<String> {
+    let mut warnings = Vec::new();
     if linked_nodes > MESH_NODES_MAX {
         warnings.push(format!(
             "Warning: {linked_nodes} gateways and channel nodes exceed the {MESH_NODES_MAX} that a cluster supports. \
              Use several clusters."
         ));
     }
-    if gateways.cores_each > request.node_cores || gateways.disk_gib_each > request.node_disk_gib {
+    // A single node has the store too, and the next warning covers its disk.
+    let has_large_index = gateways != store_nodes && gateways.disk_gib_each > request.node_disk_gib;
+    if gateways.cores_each > request.node_cores || has_large_index {
         warnings.push(
             "Warning: a gateway's own index does not fit on its machine. Use --search opensearch.".into(),
         );
     }
     if store_nodes.disk_gib_each > request.node_disk_gib {
-        warnings.push("Warning: the history does not fit on one machine. Use --store cassandra.".into());
+        let remedy = "Raise --node-disk-gib, or use --store cassandra.";
+        warnings.push(format!("Warning: the history does not fit on one machine. {remedy}"));
     }
     warnings
 }
 
+/// Returns what a plan assumes and leaves out, apart from its rate of messages.
 fn notes(request: &Request) -> Vec<String> {
-    let Request { history_years, average_percent, .. } = request;
     let Mix { readers, reply_percent, mention_percent, reaction_percent } = request.mix;
     let mut notes = vec![
-        format!(
-            "Disk space is for {history_years} years of messages at {average_percent} % of the given rate."
-        ),
         "Files, search queries, socket buffers and the memory of the database and OpenSearch are not included."
             .into(),
         format!(
@@ -392,9 +342,6 @@ fn notes(request: &Request) -> Vec<String> {
              mentions and {reaction_percent} reactions."
         ),
     ];
-    if request.store == StoreKind::Embedded {
-        notes.push("The embedded store is one process. If its machine is lost, all cells stop.".into());
-    }
     if request.store == StoreKind::Postgres {
         notes.push(format!(
             "One primary takes all writes, and only its used cores are counted. On {} cores it ends at {} messages \
@@ -406,8 +353,8 @@ fn notes(request: &Request) -> Vec<String> {
     notes
 }
 
-/// Calculates a plan. The machine's size must be at least one core and one GiB.
-pub fn plan(mut request: Request) -> Result<Plan, Impossible> {
+/// Refuses a request that contradicts itself, and limits the readers to the members.
+fn checked(mut request: Request) -> Result<Request, Impossible> {
     let Request { members, connections, .. } = request;
     request.mix.readers = request.mix.readers.min(members);
     if request.cells < CELLS_MIN {
@@ -416,10 +363,26 @@ pub fn plan(mut request: Request) -> Result<Plan, Impossible> {
     if members > connections {
         return Err(Impossible::MoreMembersThanConnections { members, connections });
     }
-    let (store_nodes, channel_nodes, gateways) =
-        (store_nodes(&request)?, channel_nodes(&request)?, gateways(&request));
-    let (search_nodes, warnings) =
-        (search_nodes(&request), warnings(&request, gateways, channel_nodes, store_nodes));
+    Ok(request)
+}
+
+/// Calculates a plan. The machine's size must be at least one core and one GiB.
+pub fn plan(request: Request) -> Result<Plan, Impossible> {
+    let request = checked(request)?;
+    let store_nodes = store_nodes(&request)?;
+    let channel_nodes = channel_nodes(&request, &channel_demand(&request))?;
+    let gateways = gateway_demand(&request).spread(&request);
+    let search_nodes = search_nodes(&request);
+    let warnings = warnings(&request, gateways.nodes + channel_nodes.nodes, gateways, store_nodes);
+    let Request { history_years, average_percent, .. } = request;
+    let disk = format!(
+        "Disk space is for {history_years} years of messages at {average_percent} % of the given rate."
+    );
+    let mut notes = [vec![disk], notes(&request)].concat();
+    if request.store == StoreKind::Embedded {
+        notes.push("The embedded store is one process. If its machine is lost, all cells stop.".into());
+    }
+    notes.extend(warnings.clone());
     let tiers: Vec<Tier> = [gateways, channel_nodes, store_nodes].into_iter().chain(search_nodes).collect();
     let sum = |of: fn(&Tier) -> u64| -> u64 { tiers.iter().map(of).fold(0, u64::saturating_add) };
     Ok(Plan {
@@ -435,7 +398,7 @@ pub fn plan(mut request: Request) -> Result<Plan, Impossible> {
         memory_gib: sum(|tier| tier.nodes * tier.memory_gib_each.unwrap_or_default()),
         used_cores: hundredths(tiers.iter().map(|tier| tier.used_cores).sum()),
         used_memory_mib: sum(|tier| tier.used_memory_mib.unwrap_or_default()),
-        notes: [notes(&request), warnings.clone()].concat(),
+        notes,
         warnings,
         unit_costs: costs::ALL,
     })

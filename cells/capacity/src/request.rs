@@ -5,7 +5,7 @@ use clap::builder::RangedU64ValueParser;
 use clap::value_parser;
 use serde::Serialize;
 
-const SECONDS_PER_YEAR: f64 = 365.25 * 86_400.0;
+pub(crate) const SECONDS_PER_YEAR: f64 = 365.25 * 86_400.0;
 /// The events of a log that never expire: two buckets.
 const EVENTS_KEPT: f64 = 8192.0;
 const GIB: f64 = 1_073_741_824.0;

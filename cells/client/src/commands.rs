@@ -80,7 +80,7 @@ impl Client {
     }
     /// Sends a typing indicator, which has no response.
     pub fn typing(&self, channel: &str) {
-        let command = Command::Typing(v1::Typing { channel: channel.to_owned() });
+        let command = Command::Typing(v1::Typing { channel: channel.to_owned(), thread_us: 0 });
         self.shared.state().outbox.push(command, None);
         self.shared.outgoing.notify_one();
     }
@@ -129,7 +129,7 @@ impl Client {
     }
     /// Requests a `pong` with the same note. When it arrives, the server has read everything sent before it.
     pub async fn ping(&self, note: &str) -> Result<String, ClientError> {
-        match self.call(Command::Ping(v1::Ping { note: note.to_owned() })).await? {
+        match self.call(Command::Ping(v1::Ping { note: note.to_owned(), activity: None })).await? {
             Answer::Pong(pong) => Ok(pong.note),
             other => Err(ClientError::Unexpected(Box::new(other))),
         }

@@ -309,6 +309,41 @@ tests:
               summary: a has more than 80 % of the active channels that it is sized for.
               runbook_url: docs/operating/alerts.md#wagglechannelsnearcapacity
 
+  - name: One node is near its memory budget, and another has the same use and a larger one.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_node_info{instance="b:1", node="b", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_memory_resident_bytes{instance="a:1"}', values: 900x100 }
+      - { series: 'waggle_memory_resident_bytes{instance="b:1"}', values: 900x100 }
+      - { series: 'waggle_memory_budget_bytes{instance="a:1"}', values: 1000x100 }
+      - { series: 'waggle_memory_budget_bytes{instance="b:1"}', values: 1100x100 }
+    alert_rule_test:
+      - { eval_time: 9m, alertname: WaggleMemoryNearBudget, exp_alerts: [] }
+      - eval_time: 11m
+        alertname: WaggleMemoryNearBudget
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: "a:1", node: a, cell: c1, region: eu }
+            exp_annotations:
+              summary: a uses more than 88 % of its memory budget.
+              runbook_url: docs/operating/alerts.md#wagglememorynearbudget
+
+  - name: A clock is two years ahead for three minutes.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_clock_jump_seconds{instance="a:1"}', values: 0x4 63072000x12 0x20 }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: WaggleClockJumped, exp_alerts: [] }
+      - eval_time: 4m
+        alertname: WaggleClockJumped
+        exp_alerts:
+          - exp_labels: { severity: page, instance: "a:1", node: a, cell: c1, region: eu }
+            exp_annotations:
+              summary: The clock of a has jumped, so its retention and scheduled messages wait.
+              runbook_url: docs/operating/alerts.md#waggleclockjumped
+      - { eval_time: 6m, alertname: WaggleClockJumped, exp_alerts: [] }
+
   - name: A certificate has 20 days left, and is then renewed.
     interval: 15s
     input_series:
@@ -362,6 +397,21 @@ tests:
               summary: The database's settings can lose acknowledged messages.
               runbook_url: docs/operating/alerts.md#wagglestoreunsafe
       - { eval_time: 12m, alertname: WaggleStoreUnsafe, exp_alerts: [] }
+
+  - name: A backup is restored in the second hour.
+    interval: 1m
+    input_series:
+      - { series: 'waggle_store_rollback_timestamp_seconds{instance="a:1"}', values: _x60 3600x1500 }
+    alert_rule_test:
+      - { eval_time: 30m, alertname: WaggleStoreWentBack, exp_alerts: [] }
+      - eval_time: 2h
+        alertname: WaggleStoreWentBack
+        exp_alerts:
+          - exp_labels: { severity: ticket }
+            exp_annotations:
+              summary: The store went back in time, so revoked tokens may work again.
+              runbook_url: docs/operating/alerts.md#wagglestorewentback
+      - { eval_time: 25h10m, alertname: WaggleStoreWentBack, exp_alerts: [] }
 
   - name: A disk becomes full, and then has space again.
     interval: 15s

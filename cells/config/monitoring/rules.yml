@@ -203,6 +203,26 @@ groups:
           summary: "{{ $labels.node }} has more than 80 % of the active channels that it is sized for."
           runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglechannelsnearcapacity"
 
+      - alert: WaggleMemoryNearBudget
+        expr: |
+          (waggle_memory_resident_bytes / waggle_memory_budget_bytes > 0.88)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.node }} uses more than 88 % of its memory budget."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglememorynearbudget"
+
+      - alert: WaggleClockJumped
+        expr: |
+          (waggle_clock_jump_seconds != 0)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "The clock of {{ $labels.node }} has jumped, so its retention and scheduled messages wait."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#waggleclockjumped"
+
       - alert: WaggleCertificateExpiring
         expr: |
           (waggle_certificate_expiry_timestamp_seconds - time() < 21 * 86400)
@@ -239,6 +259,13 @@ groups:
         annotations:
           summary: "The database's settings can lose acknowledged messages."
           runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglestoreunsafe"
+
+      - alert: WaggleStoreWentBack
+        expr: time() - max(waggle_store_rollback_timestamp_seconds) < 24 * 3600
+        labels: { severity: ticket }
+        annotations:
+          summary: The store went back in time, so revoked tokens may work again.
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglestorewentback"
 
       - alert: WaggleDiskFull
         expr: |

@@ -5,7 +5,9 @@
 //! and gives each key to the struct that declares it.
 
 use super::Config;
+use super::memory::NodeAdded;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::ops::{Deref, DerefMut};
 use toml::{Table, Value};
 
@@ -17,6 +19,8 @@ pub struct Settings {
     pub base: Config,
     /// All others.
     pub added: Added,
+    /// The settings that a source has named, as `section.key`, even if they have their defaults.
+    pub(super) given: BTreeSet<String>,
 }
 
 /// New sections, and new keys of the sections of [`Config`]. Each field has its section's name, and a
@@ -25,6 +29,8 @@ pub struct Settings {
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Added {
+    /// The memory budget.
+    pub node: NodeAdded,
     /// PostgreSQL, in place of the embedded store.
     pub postgres: cells_store_postgres::Config,
     /// The mail server's connection limit and OAuth login.
@@ -34,6 +40,7 @@ pub struct Added {
 impl Added {
     /// Validates the constraints that types cannot express.
     pub(super) fn check(&self, base: &Config) -> Result<(), String> {
+        self.node.check()?;
         self.notifications.check(&base.notifications)
     }
 
@@ -58,6 +65,10 @@ impl Added {
 impl Settings {
     /// Gives each key to the struct that declares it. Fails if a key is unknown or has the wrong type.
     pub(super) fn from_table(mut base: Table) -> Result<Self, String> {
+        let mut given = BTreeSet::new();
+        for (section, keys) in &base {
+            given.extend(keys.as_table().into_iter().flatten().map(|(key, _)| format!("{section}.{key}")));
+        }
         let mut added = Table::new();
         for (section, declared) in Added::default().to_table() {
             let Some(Value::Table(keys)) = base.get(&section).cloned() else { continue };
@@ -70,7 +81,7 @@ impl Settings {
             added.insert(section, own.into());
         }
         let message = |error: toml::de::Error| error.message().to_owned();
-        Ok(Self { base: base.try_into().map_err(message)?, added: added.try_into().map_err(message)? })
+        Ok(Self { base: base.try_into().map_err(message)?, added: added.try_into().map_err(message)?, given })
     }
 
     /// Fails if a setting would be lost.
@@ -86,7 +97,7 @@ impl Settings {
 
 impl From<Config> for Settings {
     fn from(base: Config) -> Self {
-        Self { base, added: Added::default() }
+        Self { base, ..Self::default() }
     }
 }
 

@@ -9,6 +9,7 @@ mod aliases;
 mod cluster;
 mod compat;
 mod database;
+mod memory;
 mod regions;
 mod replication;
 pub mod spelling;
@@ -16,6 +17,7 @@ pub mod spelling;
 pub use added::{Added, Settings};
 pub use cluster::Cluster;
 pub use database::DatabaseConfig;
+pub use memory::NodeAdded;
 pub use replication::Replication;
 
 use ::cluster::charm::peer_report::is_url;

@@ -5,6 +5,7 @@ use std::fs;
 /// Each section's name, the source file that defines it, and its struct's name. Two structs take two rows.
 const SECTIONS: &[(&str, &str, &str)] = &[
     ("node", include_str!("lib.rs"), "Node"),
+    ("node", include_str!("memory.rs"), "NodeAdded"),
     ("cluster", include_str!("cluster.rs"), "Cluster"),
     ("replication", include_str!("replication.rs"), "Replication"),
     ("gateway", include_str!("../../settings/src/gateway.rs"), "Config"),

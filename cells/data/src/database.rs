@@ -1,8 +1,10 @@
 //! Opens the engine that the settings name, and hides what differs between databases from nodes and copies.
 
 use crate::backup;
+use actors_admin::store_identity::record_rollback;
 use actors_store::bulk::BulkStore;
 use actors_store::identity::StoreIdentity;
+use actors_store::rollback::Cause;
 use actors_store::{LogId, Store, StoreError};
 use anyhow::Result;
 use cells_config::DatabaseConfig;
@@ -112,7 +114,9 @@ impl OpenDatabase {
     pub async fn identity(&self, host: &Host) -> Result<StoreIdentity, StoreError> {
         let store = self.engine();
         if let Some(at_s) = self.went_back_at() {
-            crate::store_identity::renew_once(host, &*store, at_s).await?;
+            // All nodes notice the same loss. The epoch of the identity's head says which one was recorded last.
+            record_rollback(host, store.clone(), Cause::Database, at_s, &|head, _| head.epoch >= at_s)
+                .await?;
         }
         let identity = crate::store_identity::establish(host, &*store).await?;
         Ok(match &self.0 {
@@ -142,6 +146,14 @@ impl OpenDatabase {
         match &self.0 {
             Kind::Cassandra { .. } => Ok(Vec::new()),
             Kind::Postgres(store) => Ok(store.report().await?.unsafe_settings),
+        }
+    }
+
+    /// Returns what PostgreSQL's servers show of their settings and roles, or `None` for Cassandra.
+    pub async fn report(&self) -> Result<Option<postgres::Report>, StoreError> {
+        match &self.0 {
+            Kind::Cassandra { .. } => Ok(None),
+            Kind::Postgres(store) => store.report().await.map(Some),
         }
     }
 

@@ -9,10 +9,14 @@ mod ends;
 
 pub use ends::Location;
 
+use actors_admin::store_identity::Renewal;
 use actors_store::bulk::{BulkStore, Digest, Part, Row, fingerprint};
+use actors_store::rollback::{Cause, Rollback};
 use actors_store::{LogId, audit_log, identity};
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use cells_config::Settings;
+use cells_machine::database_marker::DatabaseMarker;
+use cells_operator::caller::this_process;
 use cells_store_cassandra::Config;
 use cluster::host::Host;
 use ends::{Source, Target};
@@ -69,6 +73,20 @@ pub struct Copied {
 
 /// Copies and verifies everything. Reads the whole source before it opens the target, so a damaged one changes nothing.
 pub async fn copy(host: &Host, request: &CopyRequest, progress: &ProgressBar) -> Result<Copied> {
+    copy_after(host, request, None, progress).await
+}
+
+/// Like [`copy`]. With a `loss`, the source is an earlier state of the installation, so the target records a rollback.
+pub(crate) async fn copy_after(
+    host: &Host,
+    request: &CopyRequest,
+    loss: Option<Cause>,
+    progress: &ProgressBar,
+) -> Result<Copied> {
+    if let (Location::Directory(from), Location::Directory(to)) = (&request.from, &request.to) {
+        let is_same = from.canonicalize().is_ok_and(|from| to.canonicalize().is_ok_and(|to| from == to));
+        ensure!(!is_same, "the source and the target are the same directory; name another as --to");
+    }
     let source = Box::pin(Source::open(host, request)).await?;
     let heads = source.store().all_heads().await?;
     ensure!(!heads.is_empty(), "{} holds no data; check --from", request.from);
@@ -113,8 +131,41 @@ pub async fn copy(host: &Host, request: &CopyRequest, progress: &ProgressBar) ->
         "{} has logs that the source has not; copy again to an empty target",
         request.to
     );
-    Box::pin(target.finish(host)).await?;
+    let mut renewal = Renewal::complete(last_rollback(source.store()).await?);
+    if let Some(cause) = loss {
+        renewal = renewal.after_loss(this_process(), cause);
+    }
+    Box::pin(target.finish(host, renewal)).await?;
     Ok(Copied { logs, rows, resumed_rows })
+}
+
+/// Records that other tools have put a store back to an earlier state. No node may be using it.
+pub async fn mark_restored(host: &Host, store: Location, settings: &Settings) -> Result<()> {
+    if let Location::Directory(path) = &store
+        && let Some(marker) = DatabaseMarker::find(path)
+    {
+        bail!("the node of {store} uses the database {}; name that URL instead", marker.url());
+    }
+    let request = CopyRequest::with_settings(store.clone(), store, settings, false);
+    let renewal = Renewal::complete(None).after_loss(this_process(), Cause::Operator);
+    Box::pin(Box::pin(Source::open(host, &request)).await?.renew(host, renewal)).await
+}
+
+async fn last_rollback(store: &dyn BulkStore) -> Result<Option<Rollback>> {
+    let (sender, mut chunks) = mpsc::channel::<Vec<Row>>(QUEUED_CHUNKS_MAX);
+    let receive = async move {
+        let mut last = None;
+        while let Some(rows) = chunks.recv().await {
+            for row in rows {
+                if let Row::Event(row) = row {
+                    last = row.event;
+                }
+            }
+        }
+        Ok(last)
+    };
+    let ((), last) = try_join(store.export(&Part::Log(identity::log_id()), sender), receive).await?;
+    Ok(last.and_then(Rollback::of_event))
 }
 
 /// Returns whether a log belongs to a workspace.

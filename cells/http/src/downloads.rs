@@ -72,7 +72,7 @@ fn may_redirect(route: Route<'_>, headers: &HeaderMap) -> bool {
 fn redirect(url: String) -> HttpResponse {
     let mut answer = Response::new(crate::full_body("")).with_status(StatusCode::FOUND);
     set(answer.headers_mut(), header::LOCATION, url);
-    answer.with_header(header::CACHE_CONTROL, "private, no-store")
+    answer
 }
 
 /// Sends the content of an open file.
@@ -147,9 +147,7 @@ fn session_token(gateway: &Gateway, headers: &HeaderMap, address: &str) -> Resul
 /// Lets a browser keep the images that the web client shows again and again while the user scrolls.
 fn allow_caching(headers: &mut HeaderMap, route: Route<'_>) {
     match route {
-        Route::WebFile(_) => {
-            headers.insert(header::VARY, HeaderValue::from_static("cookie"));
-        }
+        Route::WebFile(_) => {}
         Route::PublicFile(address) if address.starts_with(photos::PATH_PREFIX) => {}
         _ => return,
     }
@@ -161,7 +159,6 @@ fn describe(headers: &mut HeaderMap, file: &Download) {
     set(headers, header::CONTENT_DISPOSITION, disposition(&file.name));
     for (name, value) in [
         (header::ACCEPT_RANGES, "bytes"),
-        (header::CACHE_CONTROL, "private, no-store"),
         (header::CONTENT_SECURITY_POLICY, POLICY),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ] {

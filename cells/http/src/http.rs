@@ -8,8 +8,8 @@ use crate::route::Route;
 use crate::timer::HeaderTimer;
 use crate::write_timeout::WriteTimeout;
 use crate::{
-    Gateway, HttpResponse, Phase, ResponseExt, admission, api, cors, count_refusal, downloads, oauth, page,
-    upgrade, uploads, web,
+    Gateway, HttpResponse, Phase, ResponseExt, admission, api, caching, cors, count_refusal, downloads,
+    oauth, page, upgrade, uploads, web,
 };
 use hyper::{
     Method, Request, StatusCode,
@@ -199,6 +199,7 @@ async fn handle_request(http_conn: &Arc<HttpConnection>, request: Request<Reques
     if let Some(origin) = origin {
         cors::share(&mut answer, origin);
     }
+    caching::restrict(&mut answer, route);
     if gateway.phase() == Phase::Draining && answer.status() != StatusCode::SWITCHING_PROTOCOLS {
         answer = answer.closing();
     }

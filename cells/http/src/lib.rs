@@ -15,6 +15,7 @@ pub mod movable_stream;
 pub mod socket;
 
 pub mod api;
+mod caching;
 mod cors;
 mod downloads;
 mod echo;

@@ -47,7 +47,6 @@ pub(super) fn html(title: &str, text: &str) -> HttpResponse {
     answer(StatusCode::OK, "text/html; charset=utf-8", body)
         .with_header(header::CONTENT_SECURITY_POLICY, POLICY)
         .with_header(header::REFERRER_POLICY, "no-referrer")
-        .with_header(header::CACHE_CONTROL, "no-store")
 }
 
 /// Escapes text for use in HTML, including attribute values.

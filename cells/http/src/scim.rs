@@ -49,7 +49,6 @@ fn to_http(response: &Response) -> HttpResponse {
     let status = StatusCode::from_u16(response.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let body = if response.body.is_null() { String::new() } else { response.body.to_string() };
     let mut answer = page::answer(status, "application/scim+json; charset=utf-8", body);
-    answer.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     let (name, value) = match (response.status, response.body["meta"]["location"].as_str()) {
         (201, Some(location)) => (header::LOCATION, location),
         (401, _) => (header::WWW_AUTHENTICATE, "Bearer"),

@@ -7,7 +7,7 @@ mod workspaces;
 
 use crate::forwarding::routing_key::RoutingKey;
 use crate::request_body::RequestBody;
-use crate::{Gateway, HttpResponse, ResponseExt, api, page};
+use crate::{Gateway, HttpResponse, api, page};
 use actors_accounts::CookieChange;
 use actors_context::Context;
 use actors_slack::failure::Failure;
@@ -80,8 +80,7 @@ pub(super) async fn call(
         answer
     });
     let answer = Box::pin(answer).await;
-    let answer = answer.unwrap_or_else(|why| why.finish(failure(&Failure::named(why.error().to_owned()))));
-    answer.with_header(header::CACHE_CONTROL, "no-store")
+    answer.unwrap_or_else(|why| why.finish(failure(&Failure::named(why.error().to_owned()))))
 }
 
 /// Returns whether there are several storing regions, which do not have exactly one workspace between them.

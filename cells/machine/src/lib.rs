@@ -6,6 +6,9 @@
 #![allow(clippy::disallowed_methods)] // this crate implements the `Host` that all other code must use
 
 pub mod data_directory;
+pub mod database_marker;
+#[doc(hidden)]
+pub mod memory;
 pub mod text_file;
 
 use cluster::host::{Blocking, BusyTime, Entropy, Host, Machine as Seam};
@@ -28,6 +31,11 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 /// One in this many tasks that a shard runs is one that another thread has woken, if any is waiting. With Tokio's 31, a
 /// delivery behind a batch of logins would wait for 30 steps of other handshakes per login.
 const REMOTE_TASK_INTERVAL: u32 = 2;
+/// The store's reads get one thread per core, but at least this many, so that some can wait for the disk.
+const READ_THREADS_MIN: usize = 4;
+/// An idle blocking thread ends after this time, which returns the memory that it holds. Tokio wakes such threads in
+/// turn, so with its 10 s a few calls per second would keep all of them alive.
+const BLOCKING_KEEP_ALIVE: Duration = Duration::from_millis(200);
 
 /// The number of threads of each kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,6 +65,8 @@ struct OsHost {
     started: Instant,
     main: Handle,
     shards: Vec<Handle>,
+    /// Runs no tasks. Its blocking threads run the store's reads.
+    readers: Handle,
     tasks: TaskTracker,
     /// The label of the first critical task that panicked.
     failed: SetOnce<&'static str>,
@@ -67,6 +77,7 @@ pub struct Machine {
     os: Arc<OsHost>,
     host: Host,
     main: Option<Runtime>,
+    readers: Option<Runtime>,
     stopping: CancellationToken,
     shards: Vec<thread::JoinHandle<()>>,
 }
@@ -82,7 +93,12 @@ impl Machine {
             .thread_name("waggle")
             .worker_threads(Threads::or_cores(threads.workers))
             .max_blocking_threads(threads.blocking_max.max(1))
+            .thread_keep_alive(BLOCKING_KEEP_ALIVE)
             .enable_all()
+            .build()?;
+        let readers = Builder::new_current_thread()
+            .thread_name("waggle-reader")
+            .max_blocking_threads(Threads::or_cores(0).max(READ_THREADS_MIN).min(threads.blocking_max.max(1)))
             .build()?;
         let stopping = CancellationToken::new();
         let (mut shards, mut handles) = (Vec::new(), Vec::new());
@@ -95,11 +111,12 @@ impl Machine {
             started: Instant::now(),
             main: main.handle().clone(),
             shards: handles,
+            readers: readers.handle().clone(),
             tasks: TaskTracker::new(),
             failed: SetOnce::new(),
         });
         let host = Host::new(Arc::clone(&os) as Arc<dyn Seam>, entropy);
-        Ok(Self { os, host, main: Some(main), stopping, shards })
+        Ok(Self { os, host, main: Some(main), readers: Some(readers), stopping, shards })
     }
     /// Returns the handle that is passed to actors.
     pub fn host(&self) -> Host {
@@ -130,8 +147,8 @@ impl Machine {
             let _ = ended.send(()); // fails only if the caller has already timed out
         });
         let shards_ended = waiter.is_ok() && end.recv_timeout(limit).is_ok();
-        if let Some(main) = self.main.take() {
-            main.shutdown_timeout(deadline.saturating_duration_since(Instant::now()));
+        for runtime in [self.main.take(), self.readers.take()].into_iter().flatten() {
+            runtime.shutdown_timeout(deadline.saturating_duration_since(Instant::now()));
         }
         shards_ended && self.os.tasks.is_empty()
     }
@@ -140,12 +157,14 @@ impl Machine {
 impl Drop for Machine {
     fn drop(&mut self) {
         let Some(main) = self.main.take() else { return };
+        let readers = self.readers.take();
         self.stopping.cancel();
         let shards = std::mem::take(&mut self.shards);
         // `Runtime::shutdown_background` would detach threads while they end; see `spawn_detached`. If no thread can be
         // started, the runtime is dropped here.
         drop(spawn_detached("waggle-stop", move || {
             drop(main);
+            drop(readers);
             shards.into_iter().for_each(|shard| drop(shard.join()));
         }));
     }
@@ -252,6 +271,12 @@ impl Seam for OsHost {
     /// Uses the first shard's pool, which has no other work. The main pool hands closures to its threads in turn.
     fn blocking_write(&self, work: Blocking) -> BoxFuture<'static, ()> {
         self.run_blocking(&self.shards[0], work)
+    }
+    fn blocking_read(&self, work: Blocking) -> BoxFuture<'static, ()> {
+        self.run_blocking(&self.readers, work)
+    }
+    fn resident_bytes(&self) -> Option<u64> {
+        memory::resident_bytes()
     }
     /// Tokio runs a woken task next, so a writer would otherwise find only the first item of a burst.
     fn after_ready_tasks(&self) -> BoxFuture<'static, ()> {

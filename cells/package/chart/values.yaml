@@ -61,6 +61,7 @@ storage:
   # Empty: the default class.
   className: ""
 
+# A limit on memory becomes the node's budget. Without one, set node.memory_bytes to the request.
 resources:
   requests:
     cpu: 500m

@@ -19,6 +19,7 @@ use actors_store::LogId;
 use buffer::Buffer;
 use cluster::host::Host;
 use cluster::jobs::{Job, JobError, Next, Work};
+use cluster::memory::Share;
 use folder::OpenFolder;
 use futures::FutureExt;
 use parking_lot::{Mutex, MutexGuard, RwLock};
@@ -128,7 +129,8 @@ impl EmbeddedIndex {
         if let Some(folder) = &state.open {
             return Ok(folder.clone());
         }
-        let folder = Arc::new(OpenFolder::open_or_reset(&self.path, state.buffer.clone())?);
+        let writer_bytes = self.host.memory().limit(Share::Index).unwrap_or(folder::WRITER_BYTES);
+        let folder = Arc::new(OpenFolder::open_or_reset(&self.path, state.buffer.clone(), writer_bytes)?);
         *state = State { open: Some(folder.clone()), buffer: folder.buffer.clone() };
         Ok(folder)
     }

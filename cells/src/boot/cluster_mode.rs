@@ -1,6 +1,7 @@
 //! Joins a cluster: loads the node's credentials, starts gossip, and maintains links to the gossip members.
 
 use super::credential_reloader::{CredentialReloader, CredentialSource};
+use super::database::StoreFacts;
 use super::name_check::{NameCheck, NameStatus};
 use super::peer_tracker;
 use super::remote_region::{self, NoDatagrams, RemoteDialler};
@@ -125,14 +126,14 @@ pub(super) struct ClusterMembership {
     pub(super) shares_url: bool,
 }
 
-/// Joins the cluster, unless the node is standalone. `own_url` is the URL of the node's own listener. `store` is the
-/// identity of the store that the node uses directly.
+/// Joins the cluster, unless the node is standalone. `own_url` is the URL of the node's own listener. `store`
+/// describes the store that the node uses directly.
 pub(super) async fn join_if_clustered(
     host: &Host,
     me: &Node,
     config: &cells_config::Config,
     own_url: &str,
-    store: Option<StoreIdentity>,
+    store: Option<StoreFacts>,
 ) -> Result<Option<ClusterMembership>, JoinError> {
     if !config.cluster.is_clustered() {
         return Ok(None);
@@ -140,7 +141,8 @@ pub(super) async fn join_if_clustered(
     let (regions, shares_url) =
         (config.regions().map_err(JoinError::Region)?, config.actors.public_url != own_url);
     let roles = Roles::named(config.node.roles.iter().map(String::as_str));
-    join(host, me, roles, &config.cluster, regions, shares_url, store).await.map(Some)
+    let identity = store.map(|store| store.identity);
+    join(host, me, roles, &config.cluster, regions, shares_url, identity).await.map(Some)
 }
 
 async fn join(

@@ -1,12 +1,17 @@
 //! Opens a node's database, finds out which store the node has, and watches the database's settings.
 
+use super::last_writes::LastWrites;
 use super::{BootError, STORE_FILE, StartupRetry};
 use actors::node::Node;
+use actors_admin::store_identity::establish_event_ids;
 use actors_store::identity::{StoreIdentity, WentBack};
+use actors_store::rollback::Rollback;
 use actors_store::{Store, StoreError};
-use cells_config::Settings;
+use cells_config::{DatabaseConfig, Settings};
 use cells_data::database::OpenDatabase;
 use cells_data::store_identity;
+use cells_machine::data_directory::DirectoryError;
+use cells_machine::database_marker::DatabaseMarker;
 use cells_store_redb::{OpenError, RedbStore, SharedClaims};
 use cluster::host::Host;
 use cluster::ownership::claims::Claims;
@@ -21,7 +26,10 @@ pub(super) type Engine = (Arc<dyn Store>, Arc<dyn Claims>);
 
 /// Connects to the configured database, if there is one.
 pub(super) async fn connect(host: &Host, config: &Settings) -> Result<Option<OpenDatabase>, BootError> {
-    let Some(database) = config.database() else { return Ok(None) };
+    let Some(database) = config.database() else {
+        check_no_database_is_forgotten(config)?;
+        return Ok(None);
+    };
     let embedded = config.node.data.join(STORE_FILE);
     if embedded.exists() {
         tracing::warn!(
@@ -29,7 +37,33 @@ pub(super) async fn connect(host: &Host, config: &Settings) -> Result<Option<Ope
             "the embedded store is not used while a database is set; `waggle admin store copy` moves its data"
         );
     }
-    Ok(Some(OpenDatabase::for_node(host, &database, !config.replication.peers.is_empty()).await?))
+    let opened = OpenDatabase::for_node(host, &database, !config.replication.peers.is_empty()).await?;
+    // This follows the connection, so that a mistyped URL leaves no marker.
+    let url = match &database {
+        DatabaseConfig::Postgres(postgres) => cells_store_postgres::without_password(&postgres.url),
+        other => other.url().to_owned(),
+    };
+    if let Some(last) = DatabaseMarker::read(&config.node.data).filter(|last| last.url() != url) {
+        tracing::warn!(
+            last = last.url(),
+            now = url,
+            "this node last used another database URL; if it names another schema by mistake, the data is not there"
+        );
+    }
+    if let Err(error) = DatabaseMarker::write(&config.node.data, &url) {
+        tracing::warn!(%error, "cannot note the database in the data directory; never start this node without its URL");
+    }
+    Ok(Some(opened))
+}
+
+/// Fails if the node would open an embedded store in a directory that has used a database. A store that is there is the
+/// source of an earlier copy.
+fn check_no_database_is_forgotten(config: &Settings) -> Result<(), DirectoryError> {
+    let data = &config.node.data;
+    match DatabaseMarker::find(data).filter(|_| config.node.has_role("store")) {
+        Some(marker) => Err(DirectoryError::Unusable(data.clone(), marker.refusal())),
+        None => Ok(()),
+    }
 }
 
 /// Tells a node's sessions when the database last went back in time, and keeps its health informed of unsafe settings.
@@ -38,9 +72,7 @@ pub(super) async fn attach(node: &Node, database: Option<&OpenDatabase>, config:
     if let Some(at_s) = database.went_back_at() {
         node.context.router.extensions().insert(WentBack::at_second(at_s));
     }
-    if config.added.postgres.accept_unsafe_settings {
-        return;
-    }
+    last_writes(config).into_iter().for_each(|last_writes| last_writes.keep_saving(node.clone()));
     let (host, node) = (node.context.host.clone(), node.clone());
     read_settings(&node, &database).await;
     host.spawn("database settings", async move {
@@ -53,9 +85,11 @@ pub(super) async fn attach(node: &Node, database: Option<&OpenDatabase>, config:
 
 async fn read_settings(node: &Node, database: &OpenDatabase) {
     // Readiness reports a database that does not respond.
-    if let Ok(issues) = database.unsafe_settings().await {
-        metrics::gauge!("waggle_store_unsafe_settings").set(issues.len() as f64);
-        node.set_store_issues(issues);
+    if let Ok(report) = database.report().await {
+        let report = report.unwrap_or_default();
+        metrics::gauge!("waggle_store_unsafe_settings").set(report.issues.len() as f64);
+        node.set_store_warnings(report.warnings());
+        node.set_store_issues(report.issues);
     }
 }
 
@@ -73,20 +107,62 @@ pub(super) fn engine(
     })
 }
 
-/// Returns the identity of the store that this process uses directly, and creates it if necessary. A store that is full
+/// What a store records about itself.
+#[derive(Clone, Copy)]
+pub(super) struct StoreFacts {
+    pub(super) identity: StoreIdentity,
+    rollback: Option<Rollback>,
+}
+
+impl StoreFacts {
+    async fn with(identity: StoreIdentity, store: &dyn Store) -> Result<Self, StoreError> {
+        let rollback = if identity.is_restored { Rollback::read(store).await? } else { None };
+        Ok(Self { identity, rollback })
+    }
+
+    pub(super) fn attach_to(self, node: &Node) {
+        node.context.router.extensions().insert(self.identity);
+        self.rollback.into_iter().for_each(|rollback| node.set_rollback(rollback));
+    }
+}
+
+/// Returns the file in which a node on a database keeps its latest writes.
+pub(super) fn last_writes(config: &Settings) -> Option<LastWrites> {
+    let is_needed = config.database().is_some() && config.replication.peers.is_empty();
+    is_needed.then(|| LastWrites::in_directory(&config.node.data))
+}
+
+/// Returns the facts of the store that this process uses directly, and creates them if necessary. A store that is full
 /// or damaged may have none, because it must still serve reads.
-pub(super) async fn identity(
+pub(super) async fn facts(
     host: &Host,
+    config: &Settings,
     database: Option<&OpenDatabase>,
     own: Option<&Engine>,
-) -> Result<Option<StoreIdentity>, BootError> {
+) -> Result<Option<StoreFacts>, BootError> {
     let Some((store, _)) = own else { return Ok(None) };
-    let established = match database {
-        Some(database) => database.identity(host).await,
-        None => store_identity::establish(host, &**store).await,
+    let established = async {
+        let identity = match database {
+            Some(database) => {
+                // A loss that the database knows of is recorded first, so that the node's own check does not repeat it.
+                database.identity(host).await?;
+                if let Some(last_writes) = last_writes(config) {
+                    Box::pin(last_writes.check(host, store.clone())).await?;
+                }
+                database.identity(host).await?
+            }
+            None => store_identity::establish(host, &**store).await?,
+        };
+        match establish_event_ids(host, &**store, config.cluster.is_clustered()).await {
+            // The next start tries again.
+            Ok(()) | Err(StoreError::Full(_) | StoreError::Damaged(_)) => {
+                StoreFacts::with(identity, &**store).await
+            }
+            Err(error) => Err(error),
+        }
     };
-    match established {
-        Ok(identity) => Ok(Some(identity)),
+    match Box::pin(established).await {
+        Ok(facts) => Ok(Some(facts)),
         Err(error @ (StoreError::Full(_) | StoreError::Damaged(_))) => {
             tracing::warn!(%error, "the store has no identity; until a restart, peers on another store go unnoticed");
             Ok(None)
@@ -95,12 +171,16 @@ pub(super) async fn identity(
     }
 }
 
-/// Reads the identity from the store node, and retries while that is unreachable.
-pub(super) async fn remote_identity(host: &Host, store: &dyn Store) -> Option<StoreIdentity> {
+/// Reads the facts from the store node, and retries while that is unreachable.
+pub(super) async fn remote_facts(host: &Host, store: &dyn Store) -> Option<StoreFacts> {
+    let read = || async {
+        let Some(identity) = StoreIdentity::read(store).await? else { return Ok(None) };
+        StoreFacts::with(identity, store).await.map(Some)
+    };
     let mut attempts = StartupRetry { host, attempts: 0 };
     loop {
-        match StoreIdentity::read(store).await {
-            Ok(identity) => return identity,
+        match read().await {
+            Ok(facts) => return facts,
             Err(StoreError::Damaged(_)) => return None,
             Err(error) => {
                 attempts

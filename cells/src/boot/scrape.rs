@@ -15,6 +15,7 @@ use tokio::sync::Semaphore;
 
 /// The sources of one node's metrics.
 pub(super) struct Scrape {
+    host: Host,
     telemetry: Telemetry,
     /// The labels of `waggle_node_info`.
     identity: [(&'static str, String); 4],
@@ -35,6 +36,7 @@ impl Scrape {
     ) -> Result<Arc<Self>, BootError> {
         telemetry.spawn_upkeep(host);
         let scrape = Arc::new(Self {
+            host: host.clone(),
             telemetry: telemetry.clone(),
             identity: [
                 ("node", config.node.name.clone()),
@@ -80,6 +82,7 @@ impl Scrape {
         let node = self.node.get();
         let current = render_once(|| {
             metrics::gauge!("waggle_node_info", &self.identity).set(1.0);
+            super::memory::record_gauges(&self.host);
             if self.is_gateway {
                 let is_ready = node.is_some_and(|node| {
                     !node.gateway.is_draining()

@@ -4,6 +4,7 @@ mod cell_tables;
 mod drain;
 mod hot_spots;
 mod jobs;
+mod memory;
 mod plan;
 mod progress;
 mod top;
@@ -58,6 +59,7 @@ enum ClusterQuery {
     Trace(commands::Trace),
     Forget(commands::Forget),
     Health(commands::Health),
+    ConfirmClock(commands::ConfirmClock),
     Overrides(commands::Overrides),
     AutoMove(commands::AutoMove),
 }
@@ -86,6 +88,7 @@ impl ClusterQuery {
             Self::Trace(command) => Request::of(command),
             Self::Forget(command) => Request::of(command),
             Self::Health(command) => Request::of(command),
+            Self::ConfirmClock(command) => Request::of(command),
             Self::Overrides(command) => Request::of(command),
             Self::AutoMove(command) => Request::of(command),
         };
@@ -104,19 +107,32 @@ impl ClusterQuery {
         let text = match self {
             Self::Status(_) => {
                 let nodes = parse::<Nodes>(result)?.nodes;
-                status(&nodes) + &cell_tables::summary(&envelope) + &jobs::summary(&nodes)
+                status(&nodes)
+                    + &cell_tables::summary(&envelope)
+                    + &memory::summary(&nodes)
+                    + &jobs::summary(&nodes)
             }
             Self::Ring(_) => ring(&parse::<Shares>(result)?.nodes) + &cell_tables::summary(&envelope),
             Self::Placement(_) => placement(&parse(result)?, envelope.cells.len() > 1),
             Self::Why(_) => why(&parse::<Placed>(result)?.placement.slot),
             Self::Trace(_) => trace::text(&parse::<Traced>(result)?.trace),
             Self::Forget(_) => lines(&parse::<Members>(result)?.members),
-            Self::Health(_) if issues.is_empty() => "the cluster is healthy".to_owned(),
-            Self::Health(_) => lines(issues),
+            Self::Health(_) => health(issues, &parse::<Troubles>(result)?.warnings),
+            Self::ConfirmClock(_) => {
+                let commands::ConfirmedClock { node, confirmed_us, .. } = parse(result)?;
+                let time = jiff::Timestamp::from_microsecond(confirmed_us.cast_signed())?;
+                format!("confirmed the clock of {node}, which shows {time:.0}")
+            }
             Self::Overrides(_) | Self::AutoMove(_) => overrides(&parse(result)?),
         };
         Ok(text + &hot_spots::warnings(&envelope.hot_spots.unwrap_or_default()))
     }
+}
+
+fn health(issues: &[String], warnings: &[String]) -> String {
+    let mut text = if issues.is_empty() { "the cluster is healthy".to_owned() } else { lines(issues) };
+    text.extend(warnings.iter().map(|warning| format!("\nwarning: {}", cell(warning))));
+    text
 }
 
 fn lines(sentences: &[impl Serialize]) -> String {

@@ -116,7 +116,14 @@ impl Up {
             ("--listen", "gateway", "listen", self.listen.clone()),
         ];
         let mut sets = settings.set.clone();
-        let config = cells_config::Settings::load(settings.sources(None, own))?;
+        let mut config = cells_config::Settings::load(settings.sources(None, own))?;
+        // This process runs the load balancer, and takes a part too.
+        let budget =
+            config.added.node.divided(processes as u64 + 1, cells_machine::memory::available_bytes());
+        if let Some(bytes) = budget.map_err(anyhow::Error::msg)? {
+            config.added.node.memory_bytes = bytes;
+            sets.push(format!("node.memory_bytes={bytes}"));
+        }
         if !config.gateway.metrics_listen.is_empty() {
             sets.push(format!("{METRICS_SETTING}{}", config.gateway.metrics_listen));
             anyhow::ensure!(

@@ -150,7 +150,11 @@ impl Store for CassandraStore {
     }
     fn activation_snapshot(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
         let (store, log) = (self.clone(), log.clone());
-        Box::pin(async move { store.read_activation(&log).await })
+        Box::pin(async move { store.read_activation(&log, true).await })
+    }
+    fn activation_state(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
+        let (store, log) = (self.clone(), log.clone());
+        Box::pin(async move { store.read_activation(&log, false).await })
     }
     fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
         let (store, id) = (self.clone(), log.clone());

@@ -8,6 +8,22 @@ use std::path::{Path, PathBuf};
 
 /// The highest value of `connections_max`.
 const CONNECTIONS_MAX: usize = 256;
+/// The server's settings that can lose acknowledged writes.
+const CHECKED_SETTINGS: [&str; 3] = ["fsync", "full_page_writes", "synchronous_standby_names"];
+
+/// The connections on which statements are prepared.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum PreparedStatements {
+    /// Those that end at the server itself, and not at a pooler.
+    #[default]
+    Auto,
+    /// All of them.
+    Always,
+    /// None of them.
+    Never,
+}
 
 /// Settings for PostgreSQL. Unknown keys are errors.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,8 +40,14 @@ pub struct Config {
     pub connections_max: usize,
     /// Time limit for one statement, in ms.
     pub timeout_ms: u64,
-    /// Do not count the server's settings as a fault. Set it if the provider keeps commits safe by other
-    /// means, such as replicated disks, or if you accept that a failure can lose acknowledged messages.
+    /// Whether statements are prepared, which saves the server's CPU time: "auto" on connections without a
+    /// pooler, "always" or "never". Use "always" behind a pooler that supports them, such as PgBouncer 1.21
+    /// with max_prepared_statements.
+    pub prepared_statements: PreparedStatements,
+    /// The server's settings whose unsafe value is only a warning: any of fsync, full_page_writes and
+    /// synchronous_standby_names. List the last if the provider replicates the disk instead of using a standby.
+    pub accepted_settings: Vec<String>,
+    /// Accept all three of those settings at once. Prefer accepted_settings, which leaves the others checked.
     pub accept_unsafe_settings: bool,
 }
 
@@ -36,6 +58,8 @@ impl Default for Config {
             password_file: PathBuf::new(),
             connections_max: 5,
             timeout_ms: 10_000,
+            prepared_statements: PreparedStatements::Auto,
+            accepted_settings: Vec::new(),
             accept_unsafe_settings: false,
         }
     }
@@ -59,6 +83,11 @@ impl Config {
         !self.url.is_empty()
     }
 
+    /// Returns whether an unsafe value of this setting of the server is accepted.
+    pub(crate) fn accepts(&self, setting: &str) -> bool {
+        self.accept_unsafe_settings || self.accepted_settings.iter().any(|accepted| accepted == setting)
+    }
+
     /// Validates the settings of a configured database.
     pub fn check(&self) -> Result<(), OpenError> {
         if !(2..=CONNECTIONS_MAX).contains(&self.connections_max) {
@@ -69,6 +98,12 @@ impl Config {
         }
         if self.timeout_ms == 0 {
             return Err(OpenError::Setting("timeout_ms", "must be at least 1".into()));
+        }
+        if let Some(name) =
+            self.accepted_settings.iter().find(|name| !CHECKED_SETTINGS.contains(&name.as_str()))
+        {
+            let why = format!("{name:?} is none of {}", CHECKED_SETTINGS.join(", "));
+            return Err(OpenError::Setting("accepted_settings", why));
         }
         Address::parse(&self.url).map(drop)
     }

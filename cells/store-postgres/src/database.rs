@@ -1,17 +1,14 @@
 //! A connection to the database, before the engine uses it: its checks, and the creation of the schema.
 
-use crate::connection::only_row;
-use crate::error::Failure;
+use crate::engine::completeness;
 use crate::pool::Pool;
+use crate::schema::Functions;
 use crate::session::Session;
-use crate::{Config, OpenError, PostgresStore, Report};
+use crate::{Config, OpenError, PostgresStore, Report, schema};
 use cluster::host::Host;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio_postgres::types::{FromSqlOwned, Type};
 
-/// The version of the tables and functions that this build creates.
-pub const SCHEMA_VERSION: i32 = 1;
 /// After a promotion, a starting process waits this many times for a running one to confirm that nothing was lost.
 const CONFIRMATION_POLLS: u32 = 20;
 const CONFIRMATION_INTERVAL: Duration = Duration::from_millis(300);
@@ -28,26 +25,16 @@ impl Database {
         Ok(Self(Arc::new(pool)))
     }
 
-    /// Reads the server's settings.
+    /// Reads the server's settings, and asks the URL's other hosts for their role.
     #[cluster::boxed]
     pub async fn report(&self) -> Result<Report, OpenError> {
-        Ok(Report::read(&self.0).await?)
-    }
-
-    /// Runs a query for one value. `$1` and `{schema}` are the schema's name.
-    async fn value<T: FromSqlOwned>(&self, sql: &str) -> Result<T, Failure> {
-        let (sql, schema) = (sql.replace("{schema}", &self.0.schema), &self.0.schema);
-        Ok(only_row(self.0.query(&sql, &[(schema, Type::TEXT)]).await?)?.try_get(0)?)
+        Ok(Report::read(&self.0, self.0.take().await?).await?)
     }
 
     /// Returns the version of the schema, or 0 if there is none. Fails if this build cannot use it.
     #[cluster::boxed]
     pub async fn schema_version(&self) -> Result<i32, OpenError> {
-        if self.value("SELECT to_regclass($1 || '.store') IS NULL").await? {
-            return Ok(0);
-        }
-        let found = self.value("SELECT version FROM {schema}.store").await?;
-        if found > SCHEMA_VERSION { Err(OpenError::NewerSchema(found)) } else { Ok(found) }
+        schema::version(&self.0).await
     }
 
     /// Fails unless this user could create the schema, or write to its tables. Changes nothing.
@@ -62,8 +49,25 @@ impl Database {
         };
         let tables =
             [("head", "key"), ("state", "key"), ("history", "key"), ("writer", "id"), ("store", "id")];
-        let script = self.pending_script().await?.unwrap_or_else(|| tables.map(attempt).concat());
+        let script = match self.schema_version().await? {
+            0 => self.pending_script().await?.unwrap_or_default(),
+            _ => tables.map(attempt).concat(),
+        };
         self.run_script(&format!("BEGIN; {script} ROLLBACK")).await
+    }
+
+    /// Fails if a restore or a copy has left a table empty or has not finished. With `all_rows`, it also looks for the
+    /// last event of every log. Changes nothing.
+    #[cluster::boxed]
+    pub async fn check_complete(&self, all_rows: bool) -> Result<(), OpenError> {
+        if self.schema_version().await? == 0 {
+            return Ok(());
+        }
+        completeness::Tables::read(&self.0).await?.check_all()?;
+        if all_rows {
+            completeness::check_logs(&self.0).await?;
+        }
+        Ok(())
     }
 
     async fn run_script(&self, script: &str) -> Result<(), OpenError> {
@@ -74,41 +78,54 @@ impl Database {
     /// Returns the statements that [`Self::migrate`] would run, if any.
     #[cluster::boxed]
     pub async fn pending_script(&self) -> Result<Option<String>, OpenError> {
-        if self.schema_version().await? == SCHEMA_VERSION {
-            return Ok(None);
-        }
-        // `IF NOT EXISTS` would need the right to create schemas, even if this one exists.
-        let is_missing = self.value("SELECT to_regnamespace($1) IS NULL").await?;
-        let first = if is_missing { "CREATE SCHEMA {schema};\n" } else { "" };
-        Ok(Some([first, include_str!("schema.sql")].concat().replace("{schema}", &self.0.schema)))
+        schema::migration_script(&self.0).await
     }
 
-    /// Creates the schema in one transaction, unless it exists.
+    /// Creates the schema, or brings it to this build's version, in one transaction. Fails while a node of 0.3.0 runs.
     #[cluster::boxed]
     pub async fn migrate(&self) -> Result<(), OpenError> {
         let Some(script) = self.pending_script().await? else { return Ok(()) };
-        let created = self.run_script(&script).await;
-        // All nodes of a new cluster try at once, and all but one fail.
-        if self.schema_version().await? != SCHEMA_VERSION {
-            created?;
+        let migrated = self.run_script(&script).await;
+        // Another process may have done the same.
+        if self.pending_script().await?.is_some() {
+            migrated?;
         }
         Ok(())
+    }
+
+    /// Creates the schema, or replaces the functions of an earlier build. Returns the functions that it then has.
+    async fn prepare(&self) -> Result<Functions, OpenError> {
+        let Some(script) = schema::start_script(&self.0).await? else { return Ok(Functions::Current) };
+        let Err(error) = self.run_script(&script).await else { return Ok(Functions::Current) };
+        // All nodes of a new cluster try at once, and all but one fail.
+        if schema::start_script(&self.0).await?.is_none() {
+            return Ok(Functions::Current);
+        }
+        // A user that may write to the tables, but does not own the functions, can go on as before.
+        if !schema::has_usable_old_functions(&self.0).await? {
+            return Err(error);
+        }
+        tracing::warn!(%error, "cannot replace the schema's functions; do not rename the schema");
+        Ok(Functions::Released)
     }
 
     /// Creates a missing schema, and attaches this process to the store.
     #[cluster::boxed]
     pub async fn open(&self) -> Result<PostgresStore, OpenError> {
-        self.migrate().await?;
+        let functions = self.prepare().await?;
         self.check_writable().await?;
-        if !self.0.knows_lineage() {
-            self.0.find_primary(self.0.timeout()).await?;
-        }
+        // The first write would fill an empty table, and so hide the fault.
+        completeness::Tables::read(&self.0).await?.check_data()?;
+        // The first search had no lineage if the schema was new, and that of another schema if it was renamed.
+        self.0.refresh_lineage().await?;
         for _ in 0..CONFIRMATION_POLLS {
-            if self.value("SELECT lineage = {schema}.lineage()::text FROM {schema}.store").await? {
+            let is_confirmed = "SELECT lineage = {schema}.lineage()::text FROM {schema}.store";
+            if schema::value(&self.0, is_confirmed).await? {
                 break;
             }
             self.0.host.sleep(CONFIRMATION_INTERVAL).await;
         }
-        Ok(PostgresStore::new(Session::start(self.0.clone()).await?))
+        let version = self.schema_version().await?;
+        Ok(PostgresStore::new(Session::start(self.0.clone(), functions).await?, version))
     }
 }

@@ -4,8 +4,11 @@ mod active;
 mod append;
 mod bulk;
 mod claims;
+pub(crate) mod completeness;
 mod export;
 mod indexes;
+mod keys;
+mod listed;
 mod lists;
 mod logs;
 mod messages;
@@ -23,13 +26,21 @@ use actors_store::bulk::BulkStore;
 use actors_store::keys::Key;
 use actors_store::{LogId, StoreError, StoreFuture};
 use cluster::cache::Cache;
+use listed::{Listing, NewestMinutes};
 use parking_lot::Mutex;
 use proto::record::Record;
 use std::sync::Arc;
 
 type Result<T> = std::result::Result<T, StoreError>;
-/// The result of the last read or write of a log's head, if any. An append holds the lock, so appends keep their order.
-type KnownHead = Arc<tokio::sync::Mutex<Option<Vec<Entry>>>>;
+/// What this process last saw of a log, if anything. An append holds the lock, so appends keep their order.
+type KnownHead = Arc<tokio::sync::Mutex<Option<Known>>>;
+
+struct Known {
+    /// The result of the last read or write of the head.
+    head: Vec<Entry>,
+    /// Where the append that wrote that head has left the log among the active ones.
+    listing: Option<Listing>,
+}
 
 /// Maximum number of logs whose head is remembered. An append to any other takes one more read.
 const KNOWN_HEADS_MAX: usize = 100_000;
@@ -43,15 +54,20 @@ const KEYS_PER_READ: usize = 2048;
 pub struct PostgresStore {
     session: Arc<Session>,
     heads: Arc<Mutex<Cache<LogId, KnownHead>>>,
+    newest_minutes: Arc<NewestMinutes>,
+    /// The schema's version when the store was opened.
+    version: i32,
     /// The transaction in which all reads run, for a backup.
     snapshot: Option<Arc<Connection>>,
 }
 
 impl PostgresStore {
-    pub(crate) fn new(session: Session) -> Self {
+    pub(crate) fn new(session: Session, version: i32) -> Self {
         Self {
             session: Arc::new(session),
             heads: Arc::new(Mutex::new(Cache::new(KNOWN_HEADS_MAX))),
+            newest_minutes: Arc::default(),
+            version,
             snapshot: None,
         }
     }

@@ -2,6 +2,7 @@
 
 use actors_store::StoreError;
 use std::error::Error;
+use std::io;
 use tokio_postgres::error::{DbError, Severity};
 
 /// The reason why the database cannot be used. No stored data was changed.
@@ -29,14 +30,20 @@ pub enum OpenError {
 pub(crate) enum Cause {
     /// It was rolled back, perhaps because of one of its rows.
     Rejected,
+    /// It was rolled back, because a head has moved or a new row exists.
+    Conflict,
     /// It was rolled back, and so would any other write be.
     NoWrites,
     /// It was rolled back, because the disk is full.
     DiskFull,
     /// It was not sent, or the server is not the one to which this process is attached.
     NoPrimary,
+    /// It was not sent, because nothing listens at the server's port.
+    NotListening,
     /// It may have been committed.
     Unknown,
+    /// It may have been committed, and the server or the network may be frozen.
+    TimedOut,
 }
 
 #[derive(Debug, Clone)]
@@ -56,9 +63,11 @@ impl Failure {
 
     pub fn of_write(self) -> StoreError {
         match self.cause {
-            Cause::Unknown => StoreError::Unknown(self.text),
+            Cause::Unknown | Cause::TimedOut => StoreError::Unknown(self.text),
             Cause::DiskFull => StoreError::Full(self.text),
-            Cause::Rejected | Cause::NoWrites | Cause::NoPrimary => StoreError::Unavailable(self.text),
+            Cause::Rejected | Cause::Conflict | Cause::NoWrites | Cause::NoPrimary | Cause::NotListening => {
+                StoreError::Unavailable(self.text)
+            }
         }
     }
 }
@@ -74,10 +83,17 @@ impl From<tokio_postgres::Error> for Failure {
         // An error's detail is left out, because it can quote a row.
         let (cause, text, code) = match error.as_db_error() {
             Some(error) => (cause(error), error.message().to_owned(), error.code().code()),
+            None if is_not_listening(&error) => (Cause::NotListening, with_causes(&error), ""),
             None => (Cause::Unknown, with_causes(&error), ""),
         };
         Self::new(cause, remedy(code, &text).map(|remedy| format!("{text}. {remedy}")).unwrap_or(text))
     }
+}
+
+/// Only an attempt to connect fails in this way.
+fn is_not_listening(error: &tokio_postgres::Error) -> bool {
+    let cause = error.source().and_then(|cause| cause.downcast_ref::<io::Error>());
+    cause.is_some_and(|cause| cause.kind() == io::ErrorKind::ConnectionRefused)
 }
 
 pub(crate) fn with_causes(error: &tokio_postgres::Error) -> String {
@@ -92,6 +108,7 @@ fn cause(error: &DbError) -> Cause {
         _ if may_be_from_pooler || error.parsed_severity() != Some(Severity::Error) => Cause::Unknown,
         "WG001" => Cause::NoPrimary,
         "WG002" | "25006" => Cause::NoWrites,
+        "WG003" | "23505" => Cause::Conflict,
         "53100" => Cause::DiskFull,
         _ => Cause::Rejected,
     }
@@ -115,6 +132,9 @@ fn remedy(code: &str, text: &str) -> Option<&'static str> {
         "25006" => {
             "The server is read-only. Name the primary in postgres.url, and check default_transaction_read_only, \
              which providers set when a disk is nearly full"
+        }
+        "26000" | "42P05" => {
+            "The pooler does not support prepared statements; change postgres.prepared_statements"
         }
         "53100" => "Enlarge the database's disk; writes then resume by themselves",
         "53300" => "Raise the server's connection limit, or lower postgres.connections_max",

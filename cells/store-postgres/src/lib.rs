@@ -1,7 +1,7 @@
 //! The store engine for PostgreSQL. `docs/internals/design/postgres.md` explains the design.
 //!
-//! `schema.sql` holds the tables and the three functions that nodes call. `session` calls them on the current primary,
-//! and `engine` builds logs, views and claims from those calls.
+//! `schema.sql` holds the tables, and `functions.sql` the functions that nodes call. `session` calls them on the
+//! current primary, and `engine` builds logs, views and claims from those calls.
 
 mod config;
 mod connection;
@@ -10,15 +10,17 @@ mod engine;
 mod error;
 mod pool;
 mod report;
+mod schema;
 mod session;
 mod tls;
 mod url;
 
-pub use config::Config;
-pub use database::{Database, SCHEMA_VERSION};
+pub use config::{Config, PreparedStatements};
+pub use database::Database;
 pub use engine::PostgresStore;
 pub use error::OpenError;
 pub use report::Report;
+pub use schema::SCHEMA_VERSION;
 pub use url::{is_url, without_password};
 
 use cluster::host::Host;

@@ -1,48 +1,69 @@
-//! Finds the primary among a URL's hosts, and keeps idle connections to it. Callers limit how many they use.
+//! Keeps a bounded number of connections to the primary. If the server admits fewer, callers share those.
+
+mod primary;
+
+pub(crate) use primary::{OtherHost, Primary};
 
 use crate::config::read_text;
-use crate::connection::{Connection, Parameters, only_row};
+use crate::connection::{Connection, Parameters};
 use crate::error::{Cause, Failure};
 use crate::url::{Address, Endpoint};
 use crate::{Config, OpenError};
 use cluster::host::Host;
-use futures::StreamExt;
-use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Semaphore;
 use tokio_postgres::Row;
-use tokio_postgres::types::Type;
 use tokio_postgres_rustls::MakeRustlsConnect;
 use tokio_util::sync::CancellationToken;
 
-/// How long a search for the primary waits for a host, unless the URL has `connect_timeout`.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+/// After a failed login, the pool is one connection smaller for this long.
+const LOGIN_BACKOFF: Duration = Duration::from_secs(5);
 
-/// A running primary.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Primary {
-    /// The index of its host in the URL.
-    endpoint: usize,
-    /// The time at which its process started.
-    start: String,
-    /// The same for a primary and its standbys.
-    system: String,
-    /// Rises with each promotion.
-    timeline: i64,
-}
-
-#[derive(Default)]
+/// The primary, and the connections to it.
 struct Current {
     primary: Primary,
+    /// The primary's time when it was found.
+    found_us: i64,
     idle: Vec<Connection>,
+    /// Each connection that is in use, or being opened, holds a permit.
+    permits: Arc<Semaphore>,
+    /// Each connection, idle or in use, holds a clone.
+    open: Arc<()>,
+    /// Whether the last search could not log in to the primary.
+    refuses_logins: bool,
     /// Ends all connections to this primary.
     close: CancellationToken,
+}
+
+impl Current {
+    fn new(config: &Config, primary: Primary, found_us: i64) -> Self {
+        Self {
+            primary,
+            found_us,
+            idle: Vec::new(),
+            permits: Arc::new(Semaphore::new(config.connections_max)),
+            open: Arc::default(),
+            refuses_logins: false,
+            close: CancellationToken::new(),
+        }
+    }
+
+    fn remove_closed(&mut self) {
+        self.idle.retain(|connection| !connection.is_closed());
+    }
+
+    fn has_connections(&mut self) -> bool {
+        self.remove_closed();
+        Arc::strong_count(&self.open) > 1
+    }
 }
 
 pub(crate) struct Pool {
     pub host: Host,
     pub config: Config,
-    /// The schema's name, in quotes.
+    /// The schema's name, in quotes. It must be the first quoted name of each statement that calls a function.
     pub schema: String,
     endpoints: Vec<Endpoint>,
     tls: MakeRustlsConnect,
@@ -60,7 +81,7 @@ impl Pool {
             schema,
             endpoints,
             tls,
-            current: Mutex::default(),
+            current: Mutex::new(Current::new(config, Primary::default(), 0)),
         })
     }
 
@@ -68,34 +89,14 @@ impl Pool {
         Duration::from_millis(self.config.timeout_ms)
     }
 
-    pub fn probe_timeout(&self) -> Duration {
-        self.endpoints[0].driver.get_connect_timeout().copied().unwrap_or(PROBE_TIMEOUT)
-    }
-
-    pub fn has_several_hosts(&self) -> bool {
-        self.endpoints.len() > 1
-    }
-
-    /// Returns false if the schema, which reports the primary's timeline, did not exist at the last search.
-    pub fn knows_lineage(&self) -> bool {
-        !self.current.lock().primary.system.is_empty()
-    }
-
-    pub fn primary(&self) -> Primary {
-        self.current.lock().primary.clone()
-    }
-
-    pub fn primary_name(&self) -> &str {
-        &self.endpoints[self.current.lock().primary.endpoint].name
-    }
-
     /// Fails if a statement takes longer than the configured limit.
     pub async fn in_time<T>(&self, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
         self.host.timeout(self.timeout(), Box::pin(work)).await.unwrap_or_else(|_| {
             let (name, waited) = (self.primary_name(), self.config.timeout_ms);
-            let why =
-                format!("{name} did not respond within {waited} ms. Check it and its synchronous standby");
-            Err(Failure::new(Cause::Unknown, why))
+            let why = format!(
+                "{name} did not respond within {waited} ms. Check it, its locks and its synchronous standby"
+            );
+            Err(Failure::new(Cause::TimedOut, why))
         })
     }
 
@@ -106,88 +107,120 @@ impl Pool {
             let password = password.map_err(|error| Failure::new(Cause::NoPrimary, error.to_string()))?;
             driver.password(password.trim_end_matches(['\r', '\n']));
         }
-        Connection::open(&self.host, &driver, self.tls.clone(), close).await
+        Connection::open(&self.host, driver, self.tls.clone(), self.config.prepared_statements, close).await
     }
 
-    /// Closes the idle connections. They keep the role's settings from the time of their login.
+    /// Closes the idle connections, unless the last search has shown that they could not be replaced.
     pub fn close_idle(&self) {
-        self.current.lock().idle.clear();
+        let mut current = self.current.lock();
+        if !current.refuses_logins {
+            current.idle.clear();
+        }
     }
 
-    /// Takes an idle connection to the primary, or opens one.
+    /// Takes an idle connection to the primary, opens one, or waits for one that is in use.
     pub async fn take(&self) -> Result<Connection, Failure> {
-        let (endpoint, close) = {
-            let mut current = self.current.lock();
-            current.idle.retain(|connection| !connection.is_closed());
-            if let Some(connection) = current.idle.pop() {
-                return Ok(connection);
-            }
-            (current.primary.endpoint, current.close.child_token())
-        };
-        let connected = self.in_time(self.connect(endpoint, close)).await;
-        connected.map_err(|failure| Failure { cause: Cause::NoPrimary, ..failure })
+        let taken = self.in_time(self.take_or_wait()).await;
+        taken.map_err(|failure| Failure { cause: Cause::NoPrimary, ..failure })
     }
 
-    /// Runs one statement on the primary, as a transaction of its own.
-    pub async fn query(&self, sql: &str, parameters: Parameters<'_>) -> Result<Vec<Row>, Failure> {
-        let connection = self.take().await?;
-        let result = self.in_time(connection.query(sql, parameters)).await;
-        if !matches!(result, Err(Failure { cause: Cause::Unknown | Cause::NoPrimary, .. })) {
-            self.current.lock().idle.push(connection);
+    async fn take_or_wait(&self) -> Result<Connection, Failure> {
+        loop {
+            let permits = self.current.lock().permits.clone();
+            // The semaphore is closed when another primary is found.
+            let Ok(permit) = permits.acquire_owned().await else { continue };
+            let idle = {
+                let mut current = self.current.lock();
+                current.remove_closed();
+                current.idle.pop()
+            };
+            let taken = match idle {
+                Some(connection) => Ok(connection),
+                None => self.open_another().await,
+            };
+            let failure = match taken {
+                Ok(connection) => {
+                    connection.hold(permit);
+                    return Ok(connection);
+                }
+                Err(failure) => failure,
+            };
+            if !self.current.lock().has_connections() {
+                return Err(failure);
+            }
+            tracing::warn!(
+                cause = failure.text,
+                "cannot open another PostgreSQL connection; sharing the open ones"
+            );
+            let backoff = self.host.sleep(LOGIN_BACKOFF);
+            self.host.spawn("postgres login backoff", async move {
+                backoff.await;
+                drop(permit);
+            });
+        }
+    }
+
+    async fn open_another(&self) -> Result<Connection, Failure> {
+        let (endpoint, close) = {
+            let current = self.current.lock();
+            (current.primary.endpoint, current.close.clone())
+        };
+        let mut connection = self.connect(endpoint, close).await?;
+        connection.counted_by = Some(self.current.lock().open.clone());
+        Ok(connection)
+    }
+
+    /// Takes a connection for good. The pool may open another in its place.
+    pub async fn take_out(&self) -> Result<Connection, Failure> {
+        let mut connection = self.take().await?;
+        connection.counted_by = None;
+        connection.release_permits();
+        Ok(connection)
+    }
+
+    /// Keeps a connection for the next caller, unless its last result leaves its state or its server in doubt.
+    fn put_back<T>(&self, connection: Connection, result: Result<T, Failure>) -> Result<T, Failure> {
+        if !matches!(result, Err(Failure { cause: Cause::Unknown | Cause::TimedOut | Cause::NoPrimary, .. }))
+        {
+            // The caller that gets the permit needs this lock, so it finds the connection.
+            let mut current = self.current.lock();
+            connection.release_permits();
+            current.idle.push(connection);
         }
         result
     }
 
-    #[cluster::boxed]
-    async fn probe(&self, endpoint: usize) -> Result<Primary, Failure> {
-        let connection = self.connect(endpoint, CancellationToken::new()).await?;
-        let sql = "SELECT pg_is_in_recovery(), pg_postmaster_start_time()::text, to_regproc($1) IS NOT NULL";
-        let lineage = format!("{}.lineage", self.schema);
-        let row = only_row(connection.query(sql, &[(&lineage, Type::TEXT)]).await?)?;
-        if row.try_get(0)? {
-            let why = "it is a read-only standby. Name the primary in postgres.url, or promote this server";
-            return Err(Failure::new(Cause::NoPrimary, why));
-        }
-        let mut found = Primary { endpoint, start: row.try_get(1)?, ..Primary::default() };
-        if row.try_get(2)? {
-            let row = only_row(connection.query(&format!("SELECT * FROM {lineage}()"), &[]).await?)?;
-            (found.system, found.timeline) = (row.try_get(0)?, row.try_get(1)?);
-        }
-        Ok(found)
+    /// Runs one read on the primary, as a transaction of its own.
+    pub async fn query(&self, sql: &str, parameters: Parameters<'_>) -> Result<Vec<Row>, Failure> {
+        self.query_on(self.take().await?, sql, parameters).await
     }
 
-    /// Asks all hosts at once, and moves to the primary that was promoted last. A replaced primary that still runs
-    /// therefore gets no further statement.
-    #[cluster::boxed]
-    pub async fn find_primary(&self, limit: Duration) -> Result<(), Failure> {
-        let known = self.primary();
-        let probe = |at: usize| async move { (at, self.host.timeout(limit, self.probe(at)).await) };
-        let mut probes: FuturesUnordered<_> = (0..self.endpoints.len()).map(probe).collect();
-        let (mut primaries, mut reasons) = (Vec::new(), Vec::new());
-        while let Some((at, result)) = probes.next().await {
-            let name = &self.endpoints[at].name;
-            match result {
-                Ok(Ok(found)) if found.system == known.system && found.timeline < known.timeline => {
-                    reasons.push(format!("{name}: it was replaced by a failover. Make it a standby"));
-                }
-                Ok(Ok(found)) => {
-                    let is_promoted = found.system == known.system && found.timeline > known.timeline;
-                    primaries.push(found);
-                    if is_promoted {
-                        break;
-                    }
-                }
-                Ok(Err(failure)) => reasons.push(format!("{name}: {}", failure.text)),
-                Err(_) => reasons.push(format!("{name}: it did not respond within {limit:?}")),
-            }
-        }
-        let newest = primaries.into_iter().max_by_key(|found| (found.timeline, *found == known));
-        let primary = newest.ok_or_else(|| Failure::new(Cause::NoPrimary, reasons.join("; ")))?;
-        if primary != known {
-            std::mem::replace(&mut *self.current.lock(), Current { primary, ..Current::default() })
-                .close
-                .cancel();
-        }
-        Ok(())
+    /// Like [`Self::query`], on a connection from [`Self::take`].
+    pub async fn query_on(
+        &self,
+        connection: Connection,
+        sql: &str,
+        parameters: Parameters<'_>,
+    ) -> Result<Vec<Row>, Failure> {
+        let result = self.in_time(connection.query(sql, parameters)).await;
+        self.put_back(connection, result)
+    }
+
+    /// Calls one of the schema's functions, on a connection from [`Self::take`]. The call may be cancelled.
+    pub async fn call_on(
+        &self,
+        connection: Connection,
+        sql: &str,
+        parameters: Parameters<'_>,
+    ) -> Result<Vec<Row>, Failure> {
+        let result = self.in_time(connection.call(sql, parameters)).await;
+        self.put_back(connection, result)
+    }
+
+    /// Like [`Self::query`], for a statement that commits.
+    pub async fn write(&self, sql: &str, parameters: Parameters<'_>) -> Result<Vec<Row>, Failure> {
+        let connection = self.take().await?;
+        let result = self.in_time(connection.write(sql, parameters)).await;
+        self.put_back(connection, result)
     }
 }

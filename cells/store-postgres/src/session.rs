@@ -14,7 +14,7 @@
 //! The evidence has to come from outside the database. Each process counts its commits, both in memory and in its row
 //! of the table `writer`, and commits every second even when it is idle. Every call checks that the row has the
 //! remembered count, and that the server has not changed or restarted. Otherwise the process calls `attach` in
-//! `schema.sql`, which records a loss in either of these cases:
+//! `functions.sql`, which records a loss in either of these cases:
 //!
 //! - The row is missing, or its count is lower than the remembered one.
 //! - The server was promoted or restored, and the caller cannot rule out a loss: its commits did not wait for a
@@ -26,6 +26,9 @@
 
 mod change;
 mod confirmed;
+mod read_call;
+mod reader;
+mod write_call;
 mod writer;
 
 pub(crate) use change::{Change, Range, after};
@@ -34,13 +37,16 @@ use crate::Report;
 use crate::connection::{Connection, only_row};
 use crate::error::Failure;
 use crate::pool::Pool;
+use crate::schema::Functions;
 use actors_store::StoreError;
 use confirmed::Confirmed;
 use parking_lot::Mutex;
+use read_call::{Found, ReadCall, Source};
+use reader::QueuedRead;
 use std::sync::Arc;
-use tokio::sync::{Semaphore, SemaphorePermit, mpsc, oneshot};
-use tokio_postgres::types::{ToSql, Type};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
+use write_call::WriteCall;
 use writer::{HEARTBEAT_INTERVAL, Queued, Writer};
 
 /// Maximum number of changes, and of reads, that wait for a connection.
@@ -48,8 +54,10 @@ const WAITING_MAX: usize = 16_384;
 /// A process counts as stopped after it has missed this many heartbeats.
 const HEARTBEATS_MISSED: u32 = 3;
 /// Starts a snapshot. The server ends it if this process freezes, because it keeps vacuum from removing rows.
+/// A role's limit on transactions, which PostgreSQL has since version 17, would end every long backup.
 const BEGIN_SNAPSHOT: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;
-    SET LOCAL idle_in_transaction_session_timeout = '10min'; SELECT 1";
+    SET LOCAL idle_in_transaction_session_timeout = '10min';
+    SELECT set_config(name, '0', true) FROM pg_settings WHERE name = 'transaction_timeout'";
 
 /// A stored row.
 #[derive(Debug, Clone)]
@@ -80,44 +88,91 @@ struct Status {
     outage: Option<String>,
 }
 
-/// What the session and its writer share.
+/// What the session shares with its writer and its reader.
 struct Shared {
     pool: Arc<Pool>,
+    functions: Functions,
+    read_sql: String,
+    write_sql: String,
     /// This process's id in the table `writer`.
     id: i64,
     status: Mutex<Status>,
     went_back: CancellationToken,
+    /// Counts the calls that run beside the writer's.
+    running: Arc<Semaphore>,
+}
+
+impl Shared {
+    fn check_available(&self) -> Result<(), StoreError> {
+        self.status.lock().outage.clone().map_or(Ok(()), |why| Err(StoreError::Unavailable(why)))
+    }
+
+    async fn wait_for_turn(&self, turns: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, StoreError> {
+        let permit = match turns.clone().try_acquire_owned() {
+            Ok(permit) => Some(permit),
+            Err(_) => {
+                let turn = turns.clone().acquire_owned();
+                self.pool.host.timeout(self.pool.timeout(), turn).await.ok().and_then(Result::ok)
+            }
+        };
+        self.check_available()?;
+        permit.ok_or(StoreError::Busy)
+    }
+
+    /// Takes a connection for a read or for upkeep. Those leave one to the writer, also while they are being cancelled.
+    async fn take_connection(&self) -> Result<Connection, StoreError> {
+        let permit = self.wait_for_turn(&self.running).await?;
+        let taken = self.pool.take().await;
+        let connection = taken.inspect_err(|_| count_statement("read", false)).map_err(Failure::of_read)?;
+        connection.hold(permit);
+        Ok(connection)
+    }
 }
 
 pub(crate) struct Session {
     shared: Arc<Shared>,
-    /// The writer ends when this is dropped.
-    queue: mpsc::Sender<Queued>,
-    read_sql: String,
-    /// Count the reads that run, and those that run or wait.
-    running: Semaphore,
-    admitted: Semaphore,
+    /// The writer and the reader end when these are dropped.
+    writes: mpsc::Sender<Queued>,
+    reads: mpsc::Sender<QueuedRead>,
+    /// Count the calls that run alone, and those that wait for that.
+    running_alone: Arc<Semaphore>,
+    waiting_alone: Semaphore,
     /// The time at which the store was last found to have gone back, before this session, or 0.
     pub went_back_s: u64,
 }
 
 impl Session {
-    pub async fn start(pool: Arc<Pool>) -> Result<Self, Failure> {
-        let id = pool.host.entropy().next_u64().cast_signed();
-        let shared =
-            Shared { pool: pool.clone(), id, status: Mutex::default(), went_back: CancellationToken::new() };
-        let (shared, (queue, queued)) = (Arc::new(shared), mpsc::channel(WAITING_MAX));
+    pub async fn start(pool: Arc<Pool>, functions: Functions) -> Result<Self, Failure> {
+        let beside_writer = pool.config.connections_max - 1;
+        let shared = Arc::new(Shared {
+            pool: pool.clone(),
+            functions,
+            read_sql: format!("SELECT * FROM {}.read($1, $2, $3, $4, $5, $6, $7)", pool.schema),
+            write_sql: format!("SELECT * FROM {}.write($1, $2, $3, $4, $5, $6, $7)", pool.schema),
+            id: functions.writer_id(pool.host.entropy().next_u64()),
+            status: Mutex::default(),
+            went_back: CancellationToken::new(),
+            running: Arc::new(Semaphore::new(beside_writer)),
+        });
         let writer = Writer::start(shared.clone()).await?;
         let went_back_s = writer.went_back_s();
-        pool.host.spawn_critical("postgres writer", writer.run(queued));
+        let (writes, queued_writes) = mpsc::channel(WAITING_MAX);
+        let (reads, queued_reads) = mpsc::channel(WAITING_MAX);
+        pool.host.spawn_critical("postgres writer", writer.run(queued_writes));
+        pool.host.spawn_critical("postgres reader", reader::run(shared.clone(), queued_reads));
         Ok(Self {
             shared,
-            queue,
-            read_sql: format!("SELECT * FROM {}.read($1, $2, $3, $4, $5, $6, $7)", pool.schema),
-            running: Semaphore::new(pool.config.connections_max - 1),
-            admitted: Semaphore::new(WAITING_MAX),
+            writes,
+            reads,
+            // Large reads leave a connection to the small ones, unless there is only one.
+            running_alone: Arc::new(Semaphore::new((beside_writer - 1).max(1))),
+            waiting_alone: Semaphore::new(WAITING_MAX),
             went_back_s,
         })
+    }
+
+    pub fn now_us(&self) -> u64 {
+        self.shared.pool.host.now_us()
     }
 
     /// Completes when the store has lost commits, or was replaced by another.
@@ -125,33 +180,42 @@ impl Session {
         self.shared.went_back.cancelled().await;
     }
 
-    fn check_available(&self) -> Result<(), StoreError> {
-        self.shared.status.lock().outage.clone().map_or(Ok(()), |why| Err(StoreError::Unavailable(why)))
-    }
-
     /// Applies a change atomically. Returns false if its swap found another value, and nothing was written.
     pub async fn write(&self, change: Change) -> Result<bool, StoreError> {
-        self.check_available()?;
-        let (pool, (reply, outcome)) = (&self.shared.pool, oneshot::channel());
-        self.queue.try_send(Queued { change, reply }).map_err(|_| StoreError::Busy)?;
-        match pool.in_time(async { Ok(outcome.await) }).await {
+        self.shared.check_available()?;
+        let (reply, outcome) = oneshot::channel();
+        self.writes.try_send(Queued { change, reply }).map_err(|_| StoreError::Busy)?;
+        match self.shared.pool.in_time(async { Ok(outcome.await) }).await {
             Ok(Ok(outcome)) => outcome.map_err(Failure::of_write),
             Ok(Err(_)) => Err(StoreError::Unknown("the store was closed".into())),
             Err(late) => Err(late.of_write()),
         }
     }
 
-    async fn wait_for_connection(&self) -> Result<SemaphorePermit<'_>, StoreError> {
-        let _admitted = self.admitted.try_acquire().map_err(|_| StoreError::Busy)?;
-        let pool = &self.shared.pool;
-        let permit = match self.running.try_acquire() {
-            Ok(permit) => Some(permit),
-            Err(_) => {
-                pool.host.timeout(pool.timeout(), self.running.acquire()).await.ok().and_then(Result::ok)
-            }
-        };
-        self.check_available()?;
-        permit.ok_or(StoreError::Busy)
+    /// Like [`Self::write`], for a large change that the caller repeats if it is lost. It holds up no other write, and
+    /// becomes durable with the next one.
+    #[cluster::boxed]
+    pub async fn write_upkeep(&self, change: Change) -> Result<bool, StoreError> {
+        let Shared { pool, functions, write_sql, id, status, .. } = &*self.shared;
+        if *functions == Functions::Released {
+            return self.write(change).await;
+        }
+        let connection = self.take_connection_alone().await?;
+        let commits = status.lock().commits;
+        let call = WriteCall::upkeep(&change);
+        let rows = pool.call_on(connection, write_sql, &call.parameters(id, &commits)).await;
+        count_statement("write", rows.is_ok());
+        let refused = rows.and_then(only_row).and_then(|row| Ok(row.try_get::<_, Vec<i32>>(0)?));
+        Ok(refused.map_err(Failure::of_write)?.is_empty())
+    }
+
+    /// Takes a connection for a call that may be slow.
+    async fn take_connection_alone(&self) -> Result<Connection, StoreError> {
+        let _waiting = self.waiting_alone.try_acquire().map_err(|_| StoreError::Busy)?;
+        let permit = self.shared.wait_for_turn(&self.running_alone).await?;
+        let connection = self.shared.take_connection().await?;
+        connection.hold(permit);
+        Ok(connection)
     }
 
     /// Returns the rows of each range, all from one moment: that of `snapshot`, or the present.
@@ -166,10 +230,18 @@ impl Session {
             return Ok(Vec::new());
         }
         let attachments = self.shared.status.lock().attachments;
-        let permit = if snapshot.is_none() { Some(self.wait_for_connection().await?) } else { None };
-        let (found, writers) = self.query(snapshot, ranges, filter).await.map_err(Failure::of_read)?;
-        drop(permit);
-        let has_all = |confirmed: &Confirmed| writers.iter().all(|id| confirmed.contains(*id));
+        let found = match snapshot {
+            Some(connection) => self.read_alone(Source::Snapshot(connection), ranges, filter).await?,
+            None => match self.read_shared(ranges, filter).await? {
+                Some(found) => found,
+                None => {
+                    let connection = Box::new(self.take_connection_alone().await?);
+                    self.read_alone(Source::Pooled(connection), ranges, filter).await?
+                }
+            },
+        };
+        let written_by = || found.iter().flat_map(|found| &found.written_by);
+        let has_all = |confirmed: &Confirmed| written_by().all(|id| confirmed.contains(*id));
         if !self.shared.status.lock().confirmed.as_ref().is_none_or(has_all) {
             // The standby receives commits in order, so any later one confirms these rows.
             metrics::counter!("waggle_postgres_confirmations_total").increment(1);
@@ -182,64 +254,52 @@ impl Session {
         if self.shared.status.lock().attachments != attachments {
             return Err(StoreError::Unavailable("the primary changed during a read".into()));
         }
-        Ok(found)
+        Ok(found.into_iter().map(|found| found.entries).collect())
     }
 
-    /// Also returns the transactions that wrote the heads among the rows.
-    async fn query(
+    /// Returns `None` if the read needs a call of its own.
+    async fn read_shared(&self, ranges: &[Range], filter: Filter) -> Result<Option<Vec<Found>>, StoreError> {
+        if !reader::may_share(ranges, filter) {
+            return Ok(None);
+        }
+        self.shared.check_available()?;
+        let (reply, outcome) = oneshot::channel();
+        self.reads.try_send(QueuedRead { ranges: ranges.to_vec(), reply }).map_err(|_| StoreError::Busy)?;
+        match self.shared.pool.in_time(async { Ok(outcome.await) }).await {
+            Ok(Ok(outcome)) => outcome,
+            Ok(Err(_)) => Err(StoreError::Unavailable("the store was closed".into())),
+            Err(late) => Err(late.of_read()),
+        }
+    }
+
+    async fn read_alone(
         &self,
-        snapshot: Option<&Connection>,
+        source: Source<'_>,
         ranges: &[Range],
         filter: Filter,
-    ) -> Result<(Vec<Vec<Entry>>, Vec<u32>), Failure> {
-        let Shared { pool, id, status, .. } = &*self.shared;
-        let commits = if snapshot.is_some() { 0 } else { status.lock().commits };
-        let lows: Vec<&[u8]> = ranges.iter().map(|range| &*range.low).collect();
-        let highs: Vec<&[u8]> = ranges.iter().map(|range| &*range.high).collect();
-        let limits: Vec<i32> = ranges.iter().map(Range::signed_limit).collect();
-        let bytes_max = filter.bytes_max.and_then(|bytes| i32::try_from(bytes).ok());
-        let value_max = filter.value_max.map(|value| value.to_be_bytes().to_vec());
-        let parameters: [(&(dyn ToSql + Sync), Type); 7] = [
-            (id, Type::INT8),
-            (&commits, Type::INT8),
-            (&lows, Type::BYTEA_ARRAY),
-            (&highs, Type::BYTEA_ARRAY),
-            (&limits, Type::INT4_ARRAY),
-            (&bytes_max, Type::INT4),
-            (&value_max, Type::BYTEA),
-        ];
-        let rows = match snapshot {
-            Some(connection) => pool.in_time(connection.query(&self.read_sql, &parameters)).await,
-            None => pool.query(&self.read_sql, &parameters).await,
-        };
-        count_statement("read", rows.is_ok());
-        let (mut found, mut writers) = (vec![Vec::new(); ranges.len()], Vec::new());
-        for row in rows? {
-            let entry = Entry { key: row.try_get(1)?, value: row.try_get(2)? };
-            found[row.try_get::<_, i32>(0)? as usize - 1].push(entry);
-            writers.extend(row.try_get::<_, Option<i64>>(3)?.map(|id| id as u32));
-        }
-        Ok((found, writers))
+    ) -> Result<Vec<Found>, StoreError> {
+        let call = ReadCall::new(self.shared.functions, ranges, filter, usize::MAX);
+        call.send(&self.shared, source).await.map_err(Failure::of_read)
     }
 
     /// Returns a connection outside the pool, whose reads all see the present moment.
     pub async fn begin_snapshot(&self) -> Result<Connection, Failure> {
-        let connection = self.shared.pool.take().await?;
+        let connection = self.shared.pool.take_out().await?;
         self.shared.pool.in_time(connection.run_script(BEGIN_SNAPSHOT)).await?;
         Ok(connection)
     }
 
     pub async fn report(&self) -> Result<Report, StoreError> {
-        let _permit = self.wait_for_connection().await?;
-        Report::read(&self.shared.pool).await.map_err(Failure::of_read)
+        Report::read(&self.shared.pool, self.shared.take_connection().await?).await.map_err(Failure::of_read)
     }
 
     /// Returns the number of other processes that use the store. Waits until those that have just stopped are missed.
     pub async fn other_users(&self) -> Result<usize, Failure> {
         let (Shared { pool, id, .. }, silence) = (&*self.shared, HEARTBEAT_INTERVAL * HEARTBEATS_MISSED);
         let sql = format!(
-            "SELECT count(*) FROM {}.writer WHERE id <> {id} AND seen > now() - interval '{} s'",
+            "SELECT count(*) FROM {}.writer WHERE id >> 32 <> {} AND seen > now() - interval '{} s'",
             pool.schema,
+            id >> 32,
             silence.as_secs()
         );
         if only_row(pool.query(&sql, &[]).await?)?.try_get::<_, i64>(0)? > 0 {

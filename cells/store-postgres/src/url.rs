@@ -1,31 +1,52 @@
 //! Reads libpq's URLs. The driver reads most of one, but lacks the parameters for certificates, and would try several
 //! hosts one after another. No error repeats any part of a URL that may be a password.
 
+mod hosts;
+
+pub(crate) use hosts::Endpoint;
+
 use crate::OpenError;
 use crate::tls::{TlsOptions, Verify};
+use hosts::{Hosts, split_list};
 use percent_encoding::percent_decode_str;
 use std::time::Duration;
-use tokio_postgres::config::{Host, SslMode};
+use tokio_postgres::config::SslMode;
 
 const SCHEMES: [&str; 2] = ["postgres://", "postgresql://"];
 const FORM: &str = "postgres://USER@HOST:PORT/DATABASE, with special characters percent-encoded";
 const DEFAULT_SCHEMA: &str = "waggle";
-const DEFAULT_PORT: u16 = 5432;
 /// Maximum length of a name in PostgreSQL.
 const NAME_BYTES_MAX: usize = 63;
 /// Firewalls forget connections that are silent for some minutes.
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(30);
 /// Parameters that mean nothing here: the engine always uses the primary, and the last four are for other clients.
-const IGNORED: [&str; 9] = [
+const IGNORED: [&str; 15] = [
     "target_session_attrs",
     "load_balance_hosts",
     "client_encoding",
     "gssencmode",
+    "gssdelegation",
+    "gsslib",
+    "krbsrvname",
+    "fallback_application_name",
+    "max_protocol_version",
+    "sslcompression",
     "sslsni",
     "pgbouncer",
     "connection_limit",
     "pool_timeout",
     "supa",
+];
+/// Parameters whose value is free text, and so may have an `@`. The login's own two are not among them.
+const FREE_TEXTS: [&str; 8] = [
+    "application_name",
+    "fallback_application_name",
+    "options",
+    "dbname",
+    "host",
+    "sslrootcert",
+    "sslcert",
+    "sslkey",
 ];
 
 /// Returns whether a text is meant to name a PostgreSQL database, even if it is misspelled or in libpq's other form.
@@ -65,25 +86,25 @@ fn decode(text: &str) -> String {
     percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
+fn find_parameter(text: &str, name: &str) -> Option<usize> {
+    ['?', '&'].iter().filter_map(|start| text.find(&format!("{start}{name}="))).min()
+}
+
 impl<'a> Parts<'a> {
     fn of(url: &'a str) -> Option<Self> {
         let (scheme, rest) = url.trim().split_at(url.trim().find("://")? + "://".len());
         SCHEMES.iter().find(|known| known.eq_ignore_ascii_case(scheme))?;
         // People paste passwords without encoding them, so the login ends at the last `@` outside the parameters.
-        let starts = ["?user=", "&user=", "?password=", "&password="];
-        let end = starts.iter().filter_map(|start| rest.find(start)).min().unwrap_or(rest.len());
+        // For libpq, all that precedes an `@` before the first `/` is the login, whatever it looks like.
+        let login_bytes = split(rest, '/').0.find('@').unwrap_or(0);
+        let of_login = ["user", "password"].iter().filter_map(|name| find_parameter(rest, name));
+        let of_text = FREE_TEXTS.iter().filter_map(|name| find_parameter(&rest[login_bytes..], name));
+        let end = of_login.chain(of_text.map(|at| login_bytes + at)).min().unwrap_or(rest.len());
         let at = rest[..end].rfind('@');
         let (path, query) = split(at.map_or(rest, |at| &rest[at + 1..]), '?');
         let (hosts, database) = split(path, '/');
         Some(Self { scheme, login: at.map(|at| &rest[..at]), hosts, database, query })
     }
-}
-
-/// One host of a URL.
-pub(crate) struct Endpoint {
-    /// The host and port, for messages.
-    pub name: String,
-    pub driver: tokio_postgres::Config,
 }
 
 /// Everything that a URL says.
@@ -101,19 +122,31 @@ fn invalid(why: impl Into<String>) -> OpenError {
 impl Address {
     pub fn parse(url: &str) -> Result<Self, OpenError> {
         let parts = Parts::of(url).ok_or_else(|| invalid(format!("write it as {FORM}")))?;
-        let (mut schema, mut mode) = (DEFAULT_SCHEMA.to_owned(), None);
-        let (mut tls, mut for_driver) = (TlsOptions::default(), Vec::new());
+        let mut hosts = Hosts::parse(parts.hosts)?;
+        let mut schema = DEFAULT_SCHEMA.to_owned();
+        let mut mode = None;
+        let mut tls = TlsOptions::default();
+        let mut for_driver = Vec::new();
         for pair in parts.query.split('&').filter(|pair| !pair.is_empty()) {
-            match split(pair, '=') {
-                ("schema", name) => schema = decode(name),
-                ("sslmode", name) => mode = Some(name),
-                ("ssl", "true") => mode = mode.or(Some("require")),
+            let (name, value) = split(pair, '=');
+            match (decode(name).as_str(), decode(value).as_str()) {
+                ("schema", name) => name.clone_into(&mut schema),
+                ("host", list) => hosts.names = split_list(list),
+                ("hostaddr", list) => hosts.addresses = split_list(list),
+                ("port", list) => hosts.ports = split_list(list),
+                ("sslmode", name) => mode = Some(name.to_owned()),
+                ("ssl", "true") | ("requiressl", "1") => mode = mode.or(Some("require".to_owned())),
                 ("sslrootcert", "system") => tls.verify = Verify::Name,
-                ("sslrootcert", file) => tls.roots = Some(decode(file).into()),
-                ("sslcert", file) => tls.certificate = Some(decode(file).into()),
-                ("sslkey", file) => tls.key = Some(decode(file).into()),
+                ("sslrootcert", file) => tls.roots = Some(file.into()),
+                ("sslcert", file) => tls.certificate = Some(file.into()),
+                ("sslkey", file) => tls.key = Some(file.into()),
                 ("passfile", _) => return Err(invalid("put the password alone into postgres.password_file")),
                 ("keepalives_count", count) => for_driver.push(format!("keepalives_retries={count}")),
+                // These ask for nothing beyond what is always the case.
+                ("requiressl", "0")
+                | ("sslcertmode", "allow")
+                | ("ssl_min_protocol_version", "TLSv1" | "TLSv1.1" | "TLSv1.2")
+                | ("ssl_max_protocol_version", "TLSv1.3") => {}
                 (name, _) if IGNORED.contains(&name) => {}
                 _ => for_driver.push(pair.to_owned()),
             }
@@ -122,10 +155,28 @@ impl Address {
         if !(1..=NAME_BYTES_MAX).contains(&schema.len()) || !schema.bytes().all(is_plain) {
             return Err(invalid("schema must have 1 to 63 lower-case letters, digits or underscores"));
         }
-        let (mode, query) = (apply_mode(mode, &mut tls)?, for_driver.join("&").replace('@', "%40"));
-        let endpoints = parts.hosts.split(',').map(|host| endpoint(&parts, host.trim(), &query, mode));
-        Ok(Self { endpoints: endpoints.collect::<Result<_, _>>()?, schema: format!("\"{schema}\""), tls })
+        let mut driver = driver_config(&parts, &for_driver.join("&"))?;
+        driver.ssl_mode(apply_mode(mode.as_deref(), &mut tls)?);
+        Ok(Self { endpoints: hosts.endpoints(&driver)?, schema: format!("\"{schema}\""), tls })
     }
+}
+
+/// Returns the driver's settings for all hosts.
+fn driver_config(parts: &Parts, query: &str) -> Result<tokio_postgres::Config, OpenError> {
+    let defaults = format!("application_name=waggle&keepalives_idle={}", KEEPALIVE_IDLE.as_secs());
+    let parsed = format!("postgres:///{}?{defaults}&{query}", parts.database).replace('@', "%40").parse();
+    let mut driver: tokio_postgres::Config = parsed.map_err(|error| match query.contains("password=") {
+        true => invalid(format!("a parameter is invalid; write it as {FORM}")),
+        false => invalid(format!("{}; write it as {FORM}", crate::error::with_causes(&error))),
+    })?;
+    let (user, password) = split(parts.login.unwrap_or_default(), ':');
+    if !user.is_empty() {
+        driver.user(decode(user));
+    }
+    if !password.is_empty() {
+        driver.password(percent_decode_str(password).collect::<Vec<u8>>());
+    }
+    Ok(driver)
 }
 
 /// Decides what is verified. A URL that names authorities has them checked, as in libpq.
@@ -144,28 +195,6 @@ fn apply_mode(mode: Option<&str>, tls: &mut TlsOptions) -> Result<SslMode, OpenE
     } else {
         SslMode::Prefer
     })
-}
-
-fn endpoint(parts: &Parts, host: &str, query: &str, mode: SslMode) -> Result<Endpoint, OpenError> {
-    let defaults = format!("application_name=waggle&keepalives_idle={}", KEEPALIVE_IDLE.as_secs());
-    let parsed = format!("postgres://{host}/{}?{defaults}&{query}", parts.database).parse();
-    let mut driver: tokio_postgres::Config = parsed.map_err(|error| match query.contains("password=") {
-        true => invalid(format!("a parameter is invalid; write it as {FORM}")),
-        false => invalid(format!("{}; write it as {FORM}", crate::error::with_causes(&error))),
-    })?;
-    driver.ssl_mode(mode);
-    if let Some((user, password)) = parts.login.map(|login| split(login, ':')) {
-        driver.user(decode(user));
-        if !password.is_empty() {
-            driver.password(percent_decode_str(password).collect::<Vec<u8>>());
-        }
-    }
-    let name = match driver.get_hosts() {
-        [Host::Tcp(host)] => format!("{host}:{}", driver.get_ports().first().unwrap_or(&DEFAULT_PORT)),
-        [Host::Unix(folder)] => folder.display().to_string(),
-        _ => return Err(invalid(format!("name each host once; write it as {FORM}"))),
-    };
-    Ok(Endpoint { name, driver })
 }
 
 #[cfg(test)]
@@ -198,8 +227,30 @@ mod tests {
     }
 
     #[test]
+    fn reads_hosts_and_ports_as_libpq_does() {
+        for (url, names) in [
+            ("postgres://u@a/d?port=7", "a:7"),
+            ("postgres://u@a:6,b/d?port=7", "a:7 b:7"),
+            ("postgres://u@a:6/d?host=b", "b:6"),
+            ("postgres:///d?host=a,b&port=7,", "a:7 b:5432"),
+            ("postgres://u@:7/d?host=/run/a", "/run/a:7"),
+            ("postgres://u@%2Frun%2Fa/d", "/run/a"),
+            ("postgres:///d?hostaddr=127.0.0.2", "127.0.0.2:5432"),
+            ("postgres://u:p@a/d?application_name=chat@b:7", "a:5432"),
+            ("postgres://a/d?sslcompression=0&options=-c%20a.b=c@d", "a:5432"),
+        ] {
+            let address = Address::parse(url).expect(url);
+            let found: Vec<&str> = address.endpoints.iter().map(|endpoint| &*endpoint.name).collect();
+            assert_eq!(found.join(" "), names, "{url}");
+        }
+        for url in ["postgres://a,b,c/d?port=1,2", "postgres://a,/d", "postgres://a/d?sslcrl=revoked.pem"] {
+            assert!(Address::parse(url).is_err(), "{url}");
+        }
+    }
+
+    #[test]
     fn a_password_is_used_whole_and_never_shown() {
-        for password in ["secret", "a@secret", "a/secret?b=c#d", "a:secret"] {
+        for password in ["secret", "a@secret", "a/secret?b=c#d", "a:secret", "a?host=secret"] {
             let url = format!("postgres://u:{password}@a/d");
             let address = Address::parse(&url).expect("a URL");
             assert_eq!(address.endpoints[0].driver.get_password(), Some(password.as_bytes()));

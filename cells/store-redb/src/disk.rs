@@ -6,6 +6,7 @@
 use crate::reserve::Reserve;
 use parking_lot::Mutex;
 use redb::StorageBackend;
+use std::any::Any;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -32,6 +33,21 @@ fn blocking<T>(io: impl FnOnce() -> T) -> T {
 /// An operating system file with positional reads and writes.
 #[derive(Debug)]
 pub struct DiskFile(pub File);
+
+impl DiskFile {
+    /// Fills `out` if the kernel has all of it in its cache, and returns whether it did. It never waits for the disk.
+    #[cfg(target_os = "linux")]
+    fn read_cached(&self, offset: u64, out: &mut [u8]) -> bool {
+        use rustix::io::{ReadWriteFlags, preadv2};
+        let len = out.len();
+        preadv2(&self.0, &mut [io::IoSliceMut::new(out)], offset, ReadWriteFlags::NOWAIT) == Ok(len)
+    }
+
+    #[cfg(not(target_os = "linux"))]
+    fn read_cached(&self, _: u64, _: &mut [u8]) -> bool {
+        false
+    }
+}
 
 impl StorageBackend for DiskFile {
     fn len(&self) -> io::Result<u64> {
@@ -68,6 +84,8 @@ pub struct DiskError {
 #[derive(Debug, Clone)]
 pub struct Disk {
     backend: Arc<dyn StorageBackend>,
+    /// The same backend, if it is a file.
+    file: Option<Arc<DiskFile>>,
     fault: Arc<Mutex<Option<DiskError>>>,
     /// The space for writes that find the disk full.
     pub reserve: Option<Arc<Reserve>>,
@@ -76,12 +94,14 @@ pub struct Disk {
 impl Disk {
     /// Wraps a backend.
     pub fn new(backend: impl StorageBackend) -> Self {
-        Self { backend: Arc::new(backend), fault: Arc::default(), reserve: None }
+        let backend = Arc::new(backend);
+        let any: Arc<dyn Any + Send + Sync> = backend.clone();
+        Self { backend, file: any.downcast().ok(), fault: Arc::default(), reserve: None }
     }
 
     /// Wraps another backend, which shares this one's record of errors and its reserve.
     pub fn sibling(&self, backend: impl StorageBackend) -> Self {
-        Self { backend: Arc::new(backend), ..self.clone() }
+        Self { fault: self.fault.clone(), reserve: self.reserve.clone(), ..Self::new(backend) }
     }
 
     /// Takes the first error recorded since the last call.
@@ -140,6 +160,10 @@ impl StorageBackend for Disk {
         self.record_error(self.backend.len())
     }
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        // Moving the tasks takes another thread, and each thread holds memory of its own.
+        if can_block_in_place() && self.file.as_ref().is_some_and(|file| file.read_cached(offset, out)) {
+            return Ok(());
+        }
         self.record_error(blocking(|| self.backend.read(offset, out)))
     }
     fn set_len(&self, len: u64) -> io::Result<()> {

@@ -4,7 +4,7 @@
 //! Owns the `redb::Database`. If [`Engine::transact`] returns `Ok`, the write is durable. If it returns `NotApplied`,
 //! the write left no trace. Every other outcome is `Unknown`. The engine never writes to a file that it could not read.
 
-mod checkpoint;
+pub mod checkpoint;
 mod commit;
 mod file;
 mod reader;

@@ -65,7 +65,7 @@ use writer::{WriteOp, WriteOutcome, Writer};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct StorageConfig {
-    /// Size of the page cache, in bytes.
+    /// Size of the page cache, in bytes. Unless it is set, a small `node.memory_bytes` lowers it.
     pub cache_bytes: usize,
     /// Read every page when the store opens (about 3 s per million messages), and refuse a damaged file.
     /// If false, a damaged row is detected and reported when it is read.
@@ -160,7 +160,7 @@ impl RedbStore {
         let (host, engine) = (self.host.clone(), self.engine.clone());
         async move {
             let Some(found) = engine.read_in_place(&work) else {
-                return host.blocking(move || work(engine.reader())).await.unwrap_or_else(stopping);
+                return host.blocking_read(move || work(engine.reader())).await.unwrap_or_else(stopping);
             };
             // A loop of such reads must let other tasks run.
             tokio::task::coop::consume_budget().await;
@@ -176,7 +176,7 @@ impl RedbStore {
     ) -> StoreFuture<T> {
         count(operation);
         let (host, engine) = (self.host.clone(), self.engine.clone());
-        async move { host.blocking(move || work(&engine)).await.unwrap_or_else(stopping) }.boxed()
+        async move { host.blocking_read(move || work(&engine)).await.unwrap_or_else(stopping) }.boxed()
     }
 
     fn submit(

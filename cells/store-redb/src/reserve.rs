@@ -4,6 +4,7 @@
 //! counts as full until the reserve is whole again. Meanwhile the writer accepts only [essential](is_essential)
 //! appends. Space is released in small steps, so that another process which fills the disk gets little of it.
 
+use actors_store::erasure::DELETION_MARK_PREFIX;
 use actors_store::row_keys::kind_of;
 use actors_store::{Append, audit_log};
 use parking_lot::Mutex;
@@ -58,6 +59,7 @@ pub fn is_essential(append: &Append) -> bool {
         Some(Body::UserChanged(changed)) => changed.deactivated,
         Some(Body::ItemKept(kept)) => match kept.item.as_ref().map(kind_of) {
             Some(ItemKind::Preference) => matches!(append.log.channel, proto::id::ChannelId::Workspace(_)),
+            Some(ItemKind::FileRecord) => kept.id.starts_with(DELETION_MARK_PREFIX),
             kind => matches!(kind, Some(ItemKind::Credential | ItemKind::Deletion)),
         },
         _ => false,

@@ -17,17 +17,23 @@ use redb::ReadTransaction;
 
 /// Reads everything that an owner needs to activate a log.
 pub fn activation_snapshot(snapshot: &ReadTransaction, id: &LogId) -> Result<ActivationSnapshot> {
-    let head = reads::head(snapshot, id)?;
-    let (newest, followed) = head.as_ref().map_or((0, 0), |(bucket, head)| (*bucket, head.followed));
+    let state = activation_state(snapshot, id)?;
+    let newest = state.head.as_ref().map_or(0, |(bucket, _)| *bucket);
     let older_keys = newest.checked_sub(1).map(|older| keys(snapshot, id, older)).transpose()?;
     Ok(ActivationSnapshot {
         older_keys: older_keys.unwrap_or_default(),
         keys: keys(snapshot, id, newest)?,
         directory: directory(snapshot, id, READ_ROWS_MAX)?,
-        unfollowed: log(snapshot, id, followed, READ_ROWS_MAX)?,
-        about: aggregate_rows(snapshot, id)?,
-        head,
+        ..state
     })
+}
+
+/// Reads the same without the keys and the directory.
+pub fn activation_state(snapshot: &ReadTransaction, id: &LogId) -> Result<ActivationSnapshot> {
+    let head = reads::head(snapshot, id)?;
+    let followed = head.as_ref().map_or(0, |(_, head)| head.followed);
+    let unfollowed = log(snapshot, id, followed, READ_ROWS_MAX)?;
+    Ok(ActivationSnapshot::without_keys(head, unfollowed, aggregate_rows(snapshot, id)?))
 }
 
 fn aggregate_rows(snapshot: &ReadTransaction, id: &LogId) -> Result<AggregateRows> {

@@ -5,7 +5,7 @@ use crate::pending::{Needs, Pending};
 use crate::retention::RetentionStep;
 use crate::tables::{Definition, defs, get, read_table};
 use crate::writer::{WriteOp, WriteOutcome};
-use crate::{RedbStore, indexes, pages, reads, snapshots, views};
+use crate::{RedbStore, checkpointer, indexes, pages, reads, snapshots, views};
 use actors_store::indexes::ChangeKey;
 use actors_store::keys::Key;
 use actors_store::message_pages::PageSize;
@@ -48,6 +48,19 @@ impl RedbStore {
         work: impl Fn(&ReadTransaction) -> Result<T> + Send + 'static,
     ) -> StoreFuture<T> {
         self.run_read(operation, move |engine| engine.read(&Needs::All, work))
+    }
+
+    /// Like [`Self::read_all`], for a background job, which should not hold up the writer.
+    fn read_all_later<T: Send + 'static>(
+        &self,
+        operation: &'static str,
+        work: impl Fn(&ReadTransaction) -> Result<T> + Send + 'static,
+    ) -> StoreFuture<T> {
+        let store = self.clone();
+        Box::pin(async move {
+            checkpointer::write_deferred_in_steps(&store.host, &store.engine).await;
+            store.read_all(operation, work).await
+        })
     }
 
     /// Reads a page of the rows whose key is `at` plus one id.
@@ -127,6 +140,9 @@ impl Store for RedbStore {
     }
     fn activation_snapshot(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
         self.read_log("waking", log, snapshots::activation_snapshot)
+    }
+    fn activation_state(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
+        self.read_log("waking", log, snapshots::activation_state)
     }
     fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
         let log = log.clone();
@@ -233,6 +249,19 @@ impl Store for RedbStore {
         let key = Key::workspace(workspace).id(channel.as_str());
         self.read("conversation", move |snapshot| pages::get_row(snapshot, defs::conversation, &key))
     }
+    fn member_and_conversation(
+        &self,
+        workspace: &WorkspaceId,
+        channel: &ConversationId,
+        user: &UserId,
+    ) -> StoreFuture<actors_store::MemberAndConversation> {
+        let member = Key::log(&LogId::of_conversation(workspace, channel)).id(user.as_str());
+        let conversation = Key::workspace(workspace).id(channel.as_str());
+        self.read("member_and_conversation", move |snapshot| {
+            let member = pages::get_row(snapshot, defs::member, &member)?;
+            Ok((member, pages::get_row(snapshot, defs::conversation, &conversation)?))
+        })
+    }
     fn users(
         &self,
         workspace: &WorkspaceId,
@@ -333,7 +362,9 @@ impl Store for RedbStore {
     }
     fn newest_changes(&self, slots: &BTreeSet<Slot>) -> StoreFuture<Option<BTreeMap<Slot, u64>>> {
         let slots = slots.clone();
-        self.read_all("newest_changes", move |snapshot| indexes::newest_changes(snapshot, &slots).map(Some))
+        self.read_all_later("newest_changes", move |snapshot| {
+            indexes::newest_changes(snapshot, &slots).map(Some)
+        })
     }
     fn changed_logs(
         &self,
@@ -342,7 +373,7 @@ impl Store for RedbStore {
         limit: usize,
     ) -> StoreFuture<ListPage<ChangeKey, LogId>> {
         let from = from.clone();
-        self.read_all("changed_logs", move |snapshot| {
+        self.read_all_later("changed_logs", move |snapshot| {
             indexes::changed_logs(snapshot, &from, after.as_ref(), limit)
         })
     }

@@ -94,6 +94,12 @@ impl Position {
         self.offset == self.generation.start()
     }
 
+    /// Returns whether more than a quarter of the generation's space is used.
+    pub fn is_past_first_quarter(self) -> bool {
+        let start = self.generation.start();
+        self.offset - start > (self.generation.end() - start) / 4
+    }
+
     /// Returns whether the generation has room for this payload, and for the record that ends it.
     pub fn fits(self, payload: &[u8]) -> bool {
         self.offset + (record_len(payload.len()) + record_len(0)) as u64 <= self.generation.end()

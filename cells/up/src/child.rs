@@ -5,6 +5,7 @@ use cells_telemetry::Telemetry;
 use cells_telemetry::ready::NodeReady;
 use cluster::host::Host;
 use serde::Deserialize;
+use std::os::unix::process::ExitStatusExt;
 use std::{io, path::PathBuf, process::ExitStatus, process::Stdio, time::Duration};
 use tokio::{
     io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader},
@@ -13,6 +14,8 @@ use tokio::{
 
 /// Maximum time for a node to become ready. The first node waits for the owners of the workspace that it creates.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
+/// The number of SIGKILL, which is the same on every Unix.
+const SIGKILL: i32 = 9;
 /// Maximum length of a line read from a node, in bytes.
 const LINE_BYTES_MAX: u64 = 64 * 1024;
 /// Environment variables that are not passed to the children, because `waggle up` chooses these settings.
@@ -112,26 +115,40 @@ impl NodeProcess {
             return;
         }
         match self.process.wait().await {
-            Ok(status) => {
-                self.ended = Some(status);
-                let again = format!("waggle serve --config {}", self.file.display());
-                let node = &self.ready.node;
-                tracing::error!(
-                    node, pid = self.ready.pid, %status, again,
-                    "node process exited; the other nodes keep running"
-                );
-            }
+            Ok(status) => self.record_exit(status),
             Err(error) => tracing::error!(node = self.ready.node, %error, "cannot wait for the node process"),
         }
     }
 
-    /// Asks the node to drain, and kills it after `limit`. Returns true if it exited cleanly or had already exited.
+    fn record_exit(&mut self, status: ExitStatus) {
+        self.ended = Some(status);
+        let again = format!("waggle serve --config {}", self.file.display());
+        let node = &self.ready.node;
+        tracing::error!(
+            node, pid = self.ready.pid, %status, again,
+            "node process exited; the other nodes keep running"
+        );
+    }
+
+    /// Asks the node to drain, and kills it after `limit`. Returns true if it exited cleanly, had already exited, or
+    /// was killed by another process.
     pub(super) async fn stop(&mut self, host: &Host, limit: Duration) -> bool {
+        // The request to stop can arrive before the notice of an exit.
+        if self.ended.is_none()
+            && let Ok(Some(status)) = self.process.try_wait()
+        {
+            self.record_exit(status);
+        }
         if self.ended.is_some() {
             return true;
         }
         drop(self.stdin.take());
         match host.timeout(limit, self.process.wait()).await {
+            // A killed process takes a while to exit, so the signal may be older than the request.
+            Ok(Ok(status)) if status.signal() == Some(SIGKILL) => {
+                self.record_exit(status);
+                true
+            }
             Ok(Ok(status)) => status.success(),
             _ => {
                 let _ = self.process.kill().await; // fails only if the process is already exiting

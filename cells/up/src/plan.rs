@@ -4,6 +4,7 @@
 use super::metrics_address::{METRICS_SETTING, metrics_address};
 use super::topology::{LocalNode, STORE_CELL, Topology, region_name};
 use cells_config::{Bootstrap, OWN_URL, ROLES};
+use cells_machine::database_marker::DatabaseMarker;
 use cells_telemetry::ready::NodeReady;
 use cells_transport::credentials::folder;
 use cells_transport::credentials::folder::{AUTHORITY_FILE, CredentialFileError};
@@ -116,6 +117,12 @@ impl ClusterPlan {
             return Err(PlanError::Alone(alone, moved));
         }
         let store = topology.process_name(STORE);
+        let first_node = root.join(topology.process_name(FIRST_NODE));
+        if topology.any_database().is_none()
+            && let Some(marker) = DatabaseMarker::find(root).or_else(|| DatabaseMarker::read(&first_node))
+        {
+            return Err(PlanError::File(root.to_owned(), marker.refusal()));
+        }
         let plan = Self { root: root.to_owned(), store, options: options.clone(), topology, addresses };
         let credentials = plan.credentials();
         if !credentials.join(AUTHORITY_FILE).exists() {

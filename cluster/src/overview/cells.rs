@@ -10,6 +10,9 @@ use crate::region::RegionSettings;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
+/// With fewer cells than this, the others cannot be a majority without the largest, whatever their sizes.
+const CELLS_MIN: usize = 3;
+
 /// One node's view of all cells at one moment.
 pub struct ClusterOverview {
     overview: Overview,
@@ -165,6 +168,25 @@ impl ClusterOverview {
 
     /// Returns one sentence for each health issue of the nodes and cells.
     pub fn health_issues(&self) -> Vec<String> {
+        let mut issues = self.faults();
+        if !self.has_only_unequal_cells(&issues) {
+            issues.extend(self.majority_risk());
+        }
+        issues
+    }
+
+    /// Returns the risk of unequal cells that all work. It is no issue, because scripts wait for issues to end, and
+    /// this one lasts until a node is added.
+    pub fn health_warning(&self) -> Option<String> {
+        self.majority_risk().filter(|_| self.has_only_unequal_cells(&self.faults()))
+    }
+
+    fn has_only_unequal_cells(&self, faults: &[String]) -> bool {
+        faults.is_empty() && self.cells().iter().filter(|cell| cell.blocks > 0).count() >= CELLS_MIN
+    }
+
+    /// Returns the nodes, cells and regions that do not work or are drained.
+    fn faults(&self) -> Vec<String> {
         let mut issues = self.overview.node_issues(self.cluster.majority(&self.overview.me.id));
         if self.cluster.has_several_cells() {
             for CellSummary { cell, nodes, slots, .. } in self.cells().iter().filter(|cell| cell.up == 0) {
@@ -180,15 +202,19 @@ impl ClusterOverview {
             let drained = describe(target, drain);
             issues.push(format!("{drained}{left}; to end the drain, run: waggle cluster undrain {target}"));
         }
+        issues
+    }
+
+    /// Describes the cells whose loss would leave no majority, if there are any.
+    fn majority_risk(&self) -> Option<String> {
         let critical: Vec<&str> = self.cluster.critical_cells().into_iter().map(CellId::as_str).collect();
-        if !critical.is_empty() {
-            issues.push(format!(
+        (!critical.is_empty()).then(|| {
+            format!(
                 "if {} is lost, the remaining cells cannot form a majority, and its slots move only when an \
                  operator drains it; use at least three undrained cells of equal size",
                 critical.join(" or ")
-            ));
-        }
-        issues
+            )
+        })
     }
 }
 

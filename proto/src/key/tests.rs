@@ -73,3 +73,12 @@ proptest! {
         prop_assert_eq!(check(&text, now) == Err(KeyError::Malformed), !legal);
     }
 }
+
+#[test]
+fn a_servers_key_has_a_time_but_never_becomes_too_old() {
+    let key = mint_for_server(1_700_000_000_123_456, u128::MAX);
+    assert_eq!(any_time_us(&key), Some(1_700_000_000_123_000));
+    assert_eq!(check(&key, Micros::MAX), Ok(()));
+    assert_eq!(any_time_us("s-0123456789abcdef0123456789abcdef"), None, "the form of release 0.3.0");
+    assert_eq!(any_time_us(&mint(5000, 1)), Some(5000));
+}

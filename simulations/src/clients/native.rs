@@ -238,7 +238,7 @@ impl NativeClient {
             Op::Typing { channel } => {
                 let channel = self.person.channel(channel)?;
                 self.person.record_typing(&channel);
-                self.send_frame(socket, 0, Ask::Typing(Typing { channel })).await?;
+                self.send_frame(socket, 0, Ask::Typing(Typing { channel, thread_us: 0 })).await?;
             }
             Op::Pause { channel } => {
                 let channel = self.person.channel(channel)?;
@@ -246,7 +246,7 @@ impl NativeClient {
                 self.send_frame(socket, 0, Ask::Unfollow(unfollow)).await?;
                 self.last_frame_id += 1;
                 self.paused.insert(self.last_frame_id, channel);
-                self.send_frame(socket, self.last_frame_id, Ask::Ping(Ping { note: String::new() })).await?;
+                self.send_frame(socket, self.last_frame_id, Ask::Ping(Ping::default())).await?;
             }
             Op::Flood { channel, count } => {
                 for _ in 0..count {

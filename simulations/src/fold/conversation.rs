@@ -1,6 +1,7 @@
 //! The fold of a conversation log.
 
 mod deletion;
+mod erased_versions;
 mod queries;
 
 use super::{Items, check_order, invalid_event, unless, user};
@@ -42,6 +43,8 @@ pub struct ConversationFold {
     pub items: Items,
     /// The messages that the log edits. Their posts have the current content.
     edited: BTreeSet<Micros>,
+    /// The sender of each event that stored an item and is blanked, by its time.
+    blanked: BTreeMap<Micros, String>,
     privileged: Privileged,
     /// The timestamp of each event, in order.
     times: Vec<Micros>,
@@ -146,6 +149,7 @@ impl ConversationFold {
                 let is_stored = self.items.0.contains_key(&(dropped.kind(), dropped.id.clone()));
                 unless(!is_stored, event, || "drops a thread's item that is still in the log".into())
             }
+            Body::ItemKept(kept) if erased_versions::concerns(kept) => self.keep_version(event, kept),
             Body::ItemKept(kept) if kept.id == "posting" => {
                 self.row.posting = posting_rule(kept);
                 self.items.apply(event)

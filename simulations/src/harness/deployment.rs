@@ -16,6 +16,8 @@ use crate::world::machine::{Hardware, MachineId};
 use crate::world::report::Checked;
 use actors::node::Node;
 use actors_channel::config::Config;
+use actors_store::identity::StoreIdentity;
+use actors_store::rollback::Rollback;
 use actors_store::{LogId, Store};
 pub use boot::BootError;
 pub(crate) use boot::serve_http;
@@ -49,8 +51,12 @@ pub struct Deployment {
     /// See [`FakeSlotTable`].
     fake_table: Arc<FakeSlotTable>,
     config: Config,
+    /// Whether some of the processes get a tiny memory budget.
+    is_memory_tight: bool,
     /// The addresses of the tenants whose clients may reach only some nodes.
     restricted: Mutex<BTreeMap<usize, Vec<Arc<AtomicU32>>>>,
+    /// What a starting node learns about its store, if the scenario has given the store an identity.
+    store_facts: Mutex<Option<(StoreIdentity, Option<Rollback>)>>,
 }
 
 /// Returns the name of a deployment's standalone node.
@@ -95,7 +101,25 @@ impl Deployment {
             (vec![own(NodeSlotKind::Node, node_id(number), [first, spare])], store, None)
         };
         let (vault, restricted) = (SimStore::new(&world, store, rng), Mutex::default());
-        Self { number, seats, vault, peers, network, fake_table, config, world, restricted }
+        let store_facts = Mutex::default();
+        Self {
+            number,
+            seats,
+            vault,
+            peers,
+            network,
+            fake_table,
+            config,
+            world,
+            restricted,
+            store_facts,
+            is_memory_tight: false,
+        }
+    }
+
+    /// Sets what the nodes learn about their store from their next start on.
+    pub(crate) fn set_store_facts(&self, identity: StoreIdentity, rollback: Option<Rollback>) {
+        *self.store_facts.lock() = Some((identity, rollback));
     }
 
     /// Returns the addresses to which clients connect.

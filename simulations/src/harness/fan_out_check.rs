@@ -21,6 +21,8 @@ const ARRIVES_WITHIN: Duration = Duration::from_millis(200);
 
 /// Writes a system event to every conversation after all clients have left.
 pub async fn write_without_subscribers(harness: &Harness) -> Checked {
+    let unloads = || harness.world.metrics().sum("waggle_logs_unloaded_total");
+    let unloads_before = unloads();
     let posts = all_channels(harness)
         .map(|(tenant, channel)| set_topic(harness, tenant, channel, "is anybody there"));
     let posts = try_join_all(posts.collect::<Vec<_>>()).await?;
@@ -31,7 +33,8 @@ pub async fn write_without_subscribers(harness: &Harness) -> Checked {
         let replay = context(harness, tenant).router.read(&tenant.log(channel), seq - 1, 1).await;
         replay.map_err(|error| availability::failed("cannot read a log", error))?;
     }
-    bounds::recent_reads(reads() - before)
+    // A log that was unloaded for its memory needs one read.
+    bounds::recent_reads((reads() - before).saturating_sub(unloads() - unloads_before))
 }
 
 /// Writes a system event to each conversation in turn while all clients are subscribed, and checks its copies.

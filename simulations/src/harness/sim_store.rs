@@ -52,6 +52,11 @@ impl SimStore {
         self.disk.lock().clone()
     }
 
+    /// Replaces the disk. No machine may have it open.
+    pub(crate) fn replace_disk(&self, disk: SimDisk) {
+        *self.disk.lock() = disk;
+    }
+
     /// Returns the engine open on the store's own machine, bypassing fault injection.
     pub fn engine(&self) -> Option<Arc<dyn Store>> {
         let open = self.open.lock();

@@ -54,7 +54,7 @@ impl EventFingerprint {
 /// Hashes the fields of an event that subscribers see, except its content. For a non-public conversation, the
 /// workspace's subscribers see only that it exists.
 fn metadata_hash(event: &Event) -> u64 {
-    let mut shown = Event { fingerprint: 0, ..event.clone() };
+    let mut shown = Event { fingerprint: 0, key_lead_ms: 0, ..event.clone() };
     let closed = match &mut shown.body {
         Some(Body::ConversationAdded(added)) if added.kind() != ConversationKind::Public => {
             *added = ConversationAdded { kind: added.kind, ..ConversationAdded::default() };

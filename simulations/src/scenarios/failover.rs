@@ -21,6 +21,7 @@ mod cassandra_reader;
 mod cassandra_rivals;
 mod cassandra_writes;
 pub mod cell_traffic;
+pub(super) mod clock_jumps;
 pub mod console;
 mod consumer_services;
 pub mod consumers;

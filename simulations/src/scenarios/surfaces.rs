@@ -1,6 +1,8 @@
 //! The [generated workload](crate::surfaces) on a standalone node or a cluster: first without faults, and then under
 //! those of the chaos scenario.
 
+pub(super) mod restores;
+
 use super::{Settings, chaos};
 use crate::faults::Fault;
 use crate::fold::losses::Losses;
@@ -14,6 +16,7 @@ use crate::world::panics::PLANNED_PANICS;
 use crate::world::report::Checked;
 use actors_files::memory::MemoryBlobs;
 use futures::future::try_join;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -26,20 +29,27 @@ const NODES: usize = 3;
 /// Maximum time of a healthy disk's access, in ms.
 const ACCESS_MS: u64 = 2;
 
-struct Servers(Arc<Deployment>, MemoryBlobs);
+struct Servers {
+    site: Arc<Deployment>,
+    blobs: Mutex<MemoryBlobs>,
+}
 
 impl Installation for Servers {
     fn sites(&self) -> Vec<Site> {
-        let nodes = self.0.nodes().filter_map(|slot| Some((slot.machine(), slot.node()?))).collect();
-        vec![Site { nodes, store: self.0.vault.engine().or_else(|| self.0.store()), blobs: self.1.clone() }]
+        let nodes = self.site.nodes().filter_map(|slot| Some((slot.machine(), slot.node()?))).collect();
+        vec![Site {
+            nodes,
+            store: self.site.vault.engine().or_else(|| self.site.store()),
+            blobs: self.blobs.lock().clone(),
+        }]
     }
 
     fn operator(&self) -> &'static str {
-        if self.0.is_cell() { "cluster_operator" } else { "operator" }
+        if self.site.is_cell() { "cluster_operator" } else { "operator" }
     }
 
     fn variables(&self) -> BTreeMap<String, String> {
-        ["node", "home", "standby"].map(|name| (name.to_owned(), self.0.first().id.to_string())).into()
+        ["node", "home", "standby"].map(|name| (name.to_owned(), self.site.first().id.to_string())).into()
     }
 }
 
@@ -54,11 +64,15 @@ fn plan(world: &World, settings: &Settings) -> Plan {
     Plan { faults, workspaces: Vec::new(), clients: Vec::new(), deeds: Vec::new(), tight: false, ..plan }
 }
 
-pub(crate) async fn start(world: &World, settings: &Settings) -> Checked<(Arc<Harness>, Client)> {
+async fn start_on(world: &World, settings: &Settings) -> Checked<(Arc<Harness>, Arc<Servers>)> {
     let harness = Arc::new(Box::pin(Harness::build(world, plan(world, settings))).await?);
-    let client =
-        Client::new(world, Arc::new(Servers(harness.sites[0].clone(), MemoryBlobs::default())), None);
-    Ok((harness, client))
+    let servers = Servers { site: harness.sites[0].clone(), blobs: Mutex::default() };
+    Ok((harness, Arc::new(servers)))
+}
+
+pub(crate) async fn start(world: &World, settings: &Settings) -> Checked<(Arc<Harness>, Client)> {
+    let (harness, servers) = start_on(world, settings).await?;
+    Ok((harness, Client::new(world, servers, None)))
 }
 
 pub(super) async fn run(world: World, settings: Settings) -> Checked {
@@ -68,21 +82,27 @@ pub(super) async fn run(world: World, settings: Settings) -> Checked {
         for _ in 0..CALM_CASES {
             client.draw().await?;
         }
-        client.expect_faults().await;
-        let until = world.now() + harness.plan.heals_at();
-        let faults = async {
-            chaos::run_fault_phase(&harness).await?;
-            harness.heal_faults().await
-        };
-        let cases = async {
-            while world.now() < until {
-                client.draw().await?;
-            }
-            Ok(())
-        };
-        try_join(Box::pin(faults), cases).await?;
-        client.finish(&Losses::default()).await?;
-        no_panic::caught(world.metrics(), world.counted(PLANNED_PANICS))
+        Box::pin(run_under_faults(&harness, &mut client)).await
     };
     surfaces::bounded(&world, Box::pin(run)).await
+}
+
+/// Draws cases under the plan's faults, and then checks all stored data.
+async fn run_under_faults(harness: &Arc<Harness>, client: &mut Client) -> Checked {
+    let world = &harness.world;
+    client.expect_faults().await;
+    let until = world.now() + harness.plan.heals_at();
+    let faults = async {
+        chaos::run_fault_phase(harness).await?;
+        harness.heal_faults().await
+    };
+    let cases = async {
+        while world.now() < until {
+            client.draw().await?;
+        }
+        Ok(())
+    };
+    try_join(Box::pin(faults), cases).await?;
+    client.finish(&Losses::default()).await?;
+    no_panic::caught(world.metrics(), world.counted(PLANNED_PANICS))
 }

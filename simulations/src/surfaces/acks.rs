@@ -1,4 +1,5 @@
-//! The writes that the client has seen acknowledged. Only responses add to this list, and nothing clears it.
+//! The writes that the client has seen acknowledged. Only responses add to this list, and only a restore
+//! shortens it.
 //!
 //! A fold of the logs cannot miss a post that was acknowledged and never logged, or that a failover has removed. So
 //! each acknowledgement must first find its event, and that event must still be at its place when the run ends. A call
@@ -19,7 +20,7 @@ use proto::v1::Event;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Ack {
     surface: String,
     at: Duration,
@@ -34,7 +35,7 @@ struct Ack {
     event: Option<Origin>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Acks {
     writes: Vec<Ack>,
     /// The ids of the channels, people and workspaces whose deletion was acknowledged, and of those where it may have
@@ -115,7 +116,7 @@ impl Client {
         Ok(())
     }
 
-    async fn final_events(&self, log: &LogId) -> Checked<Vec<Event>> {
+    pub(super) async fn final_events(&self, log: &LogId) -> Checked<Vec<Event>> {
         let installation = &self.transport.installation;
         let store = installation.sites().swap_remove(installation.home(log.workspace.as_str())).store;
         let store = store.ok_or_else(|| availability::INVARIANT.violation("the store is down"))?;

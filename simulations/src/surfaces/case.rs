@@ -114,6 +114,7 @@ impl Client {
             sent: self.world.now(),
             file: None,
             is_refused: true,
+            is_lost: false,
         })
     }
 

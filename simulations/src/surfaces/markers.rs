@@ -4,12 +4,12 @@ use super::access;
 use super::facts::{Facts, Fold, State};
 use super::peers::{DELETION, Delivery, SHARED_LINKS};
 use super::table::Table;
-use crate::invariants::audiences;
+use crate::invariants::{audiences, no_phantom};
 use crate::world::report::Checked;
 use proto::ts::Micros;
 use std::time::Duration;
 
-const PREFIX: &str = "mk";
+pub(super) const PREFIX: &str = "mk";
 const DIGITS: usize = 5;
 const SUFFIX: char = 'z';
 /// Number of characters before a marker that a report shows.
@@ -44,6 +44,8 @@ pub(super) struct Marker {
     pub(super) file: Option<String>,
     /// Whether every call that had it was refused.
     pub(super) is_refused: bool,
+    /// Whether it was sent after a backup that has since been restored.
+    pub(super) is_lost: bool,
 }
 
 #[derive(Default)]
@@ -81,14 +83,15 @@ impl Markers {
         }
     }
 
-    /// Returns whether the logs say that a marker's subject has been deleted.
+    /// Returns whether the logs say that a marker's subject has been deleted, or a restore has lost it.
     pub(super) fn is_erased(&self, fold: &Fold, number: usize) -> bool {
         let (marker, state) = (&self.0[number], &fold.state);
         let is_erased = |user: &String| state.users.get(user).is_some_and(|user| user.is_erased);
         let is_deleted = |channel: &String| state.channels.get(channel).is_some_and(|found| found.is_deleted);
         let is_file_gone = |file: &String| fold.deleted_files.contains(file) || is_erased(&marker.author);
         let is_unshared = marker.file.as_ref().is_some_and(|file| fold.unshared_files.contains(file));
-        (state.deleted_workspaces.contains(&marker.workspace) && marker.subject != Subject::Public)
+        marker.is_lost
+            || (state.deleted_workspaces.contains(&marker.workspace) && marker.subject != Subject::Public)
             || marker.file.as_ref().is_some_and(is_file_gone)
             || match self.subject(fold, number) {
                 Subject::Public | Subject::Workspace | Subject::Group => false,
@@ -114,6 +117,9 @@ impl Markers {
     ) -> Checked<usize> {
         let Delivery { user, what, requested, text } = delivery;
         for (number, marker) in find(text).filter_map(|number| Some((number, self.0.get(number)?))) {
+            no_phantom::INVARIANT.check(!marker.is_lost, || {
+                format!("{what} shows {marker:?}, which a restore has lost: {}", excerpt(text, number))
+            })?;
             let subject = self.subject(&facts.fold, number);
             let may_know = |state: &State| {
                 let is_in = |audience: &str, channel: &str| {

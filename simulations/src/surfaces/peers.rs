@@ -67,8 +67,8 @@ pub(super) struct State {
     pub(super) indexes: BTreeMap<MachineId, Arc<MemoryIndex>>,
     mails: Vec<Mail>,
     interactions: Vec<Value>,
-    /// Each app event, with its bot's id as `bot`.
-    events: Vec<Value>,
+    /// Each app event, with its bot's id as `bot`, and with the fields of its envelope that identify it.
+    pub(super) events: Vec<Value>,
 }
 
 /// Cheap to clone.
@@ -140,6 +140,10 @@ impl Peers {
         });
     }
 
+    pub(super) fn has_mailed(&self, marker: &str) -> bool {
+        self.state.lock().mails.iter().any(|mail| mail.text.contains(marker))
+    }
+
     fn receive_event(&self, mut payload: Value) {
         let bot = text(&payload["authorizations"][0]["user_id"]);
         let receiver = format!("{}/{bot}", text(&payload["team_id"]));
@@ -152,7 +156,11 @@ impl Peers {
         let is_deletion = event.get("deleted_ts").is_some()
             || event.pointer("/message/subtype") == Some(&json!("tombstone"));
         event["bot"] = bot.into();
-        self.state.lock().events.push(event.clone());
+        let mut event = event.clone();
+        for field in ["event_id", "event_time", "team_id"] {
+            event[field] = payload[field].clone();
+        }
+        self.state.lock().events.push(event);
         self.deliver(
             &receiver,
             if is_deletion { DELETION } else { "an app's event" },

@@ -39,7 +39,7 @@ impl Scene {
 }
 
 /// What the client keeps between cases.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Population {
     other_workspace: String,
     /// The variables of the app whose bot is `$bot`.

@@ -6,6 +6,7 @@ use super::transport::{Call, Outcome, Reply, Transport, path};
 use crate::world::stream::SimStream;
 use futures::{SinkExt, StreamExt};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio_tungstenite::{WebSocketStream, client_async};
 use tungstenite::client::IntoClientRequest;
@@ -13,6 +14,23 @@ use tungstenite::{Error, Message};
 
 /// The time for which a connection stays open after its call, and receives what others do.
 const OPEN_FOR: Duration = Duration::from_secs(10);
+
+/// The time for which a resuming client waits for `skip_to`.
+const SKIPS_WITHIN: Duration = Duration::from_millis(500);
+
+/// The server's response to a native client's `hello`.
+pub(super) struct Resumed {
+    pub(super) generation: u32,
+    /// The seq after which each log's deliveries start.
+    pub(super) following: BTreeMap<String, u64>,
+    /// The logs whose history the client must read again, with the seq at which they continue.
+    pub(super) skipped: BTreeMap<String, u64>,
+}
+
+/// Returns the log and the seq in a cursor or a `skip_to`.
+fn position(fields: &Value) -> (String, u64) {
+    (text(&fields["channel"]), text(&fields["seq"]).parse().unwrap_or(0))
+}
 
 struct Connection {
     transport: Transport,
@@ -75,7 +93,34 @@ impl Connection {
     }
 }
 
+fn handshake(url: &str, is_native: bool) -> Option<tungstenite::handshake::client::Request> {
+    let mut request = format!("ws://waggle{}", path(url)).into_client_request().ok()?;
+    if is_native {
+        request.headers_mut().insert("sec-websocket-protocol", "waggle.v1.json".parse().ok()?);
+    }
+    Some(request)
+}
+
 impl Transport {
+    /// Sends a call's arguments as `hello`, and closes the connection soon after the `welcome`.
+    pub(super) async fn resume(&self, call: &Call) -> Option<Resumed> {
+        let request = handshake("/connect", true)?;
+        let socket = Box::pin(client_async(request, self.connect(&call.workspace).await?)).await.ok()?.0;
+        let mut connection =
+            Connection { transport: self.clone(), socket, call: call.clone(), opened: self.world.now() };
+        let mut hello = call.arguments.clone();
+        hello["token"] = call.credential.as_str().into();
+        connection.send(json!({ "id": "1", "hello": hello })).await?;
+        let welcome = connection.find(|frame| frame["re"] == "1").await?["welcome"].take();
+        let following = welcome["following"].as_array()?.iter().map(position).collect();
+        let mut skipped = BTreeMap::new();
+        let is_skip = |frame: &Value| frame["skipTo"].is_object();
+        while let Ok(Some(frame)) = self.host.timeout(SKIPS_WITHIN, connection.find(is_skip)).await {
+            skipped.extend([position(&frame["skipTo"])]);
+        }
+        Some(Resumed { generation: welcome["generation"].as_u64().unwrap_or(0) as u32, following, skipped })
+    }
+
     /// Opens a connection, and sends a call's frame if it has one.
     pub(super) async fn use_socket(&self, (kind, name): (&str, &str), call: &Call) -> Option<Reply> {
         let (protocol, name) = if kind == "receive" { (name, None) } else { (kind, Some(name)) };
@@ -89,10 +134,7 @@ impl Transport {
                 refused => return Some(refused),
             },
         };
-        let mut request = format!("ws://waggle{}", path(&url)).into_client_request().ok()?;
-        if protocol == "frame" {
-            request.headers_mut().insert("sec-websocket-protocol", "waggle.v1.json".parse().ok()?);
-        }
+        let request = handshake(&url, protocol == "frame")?;
         let socket = match Box::pin(client_async(request, self.connect(&call.workspace).await?)).await {
             Err(Error::Http(response)) => {
                 return Some((Outcome::Refused(response.status().to_string()), Value::Null));

@@ -147,6 +147,13 @@ impl<S: Store, H: StoreHook> Wrapper for HookedStore<S, H> {
         &*self.inner
     }
 
+    fn activation_state(
+        &self,
+        log: &actors_store::LogId,
+    ) -> actors_store::StoreFuture<actors_store::ActivationSnapshot> {
+        actors_store::wrapper::pass_activation_state(self, log)
+    }
+
     fn around<'a, T: Rows>(
         &self,
         call: CallInfo,

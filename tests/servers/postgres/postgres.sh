@@ -10,7 +10,7 @@
 # sorts by a language's rules and is not in UTF-8. The superuser `postgres` needs no password.
 #
 #   POSTGRES_BIN       the folder of the programs [default: Debian's newest]
-#   POSTGRES_PRIMARY   the port of a server of which this one becomes a standby
+#   POSTGRES_PRIMARY   the port of a server of which this one becomes a standby, with the name `standby`
 #   POSTGRES_SETTINGS  further lines of postgresql.conf
 
 set -euo pipefail
@@ -46,6 +46,7 @@ start() {
   [ "$(id -u)" != 0 ] || chown nobody "$data"
   if [ -n "${POSTGRES_PRIMARY:-}" ]; then
     unprivileged pg_basebackup -h 127.0.0.1 -p "$POSTGRES_PRIMARY" -U postgres -D "$data" -R -c fast --no-sync
+    echo 'cluster_name = standby' >>"$data/postgresql.conf"
   else
     unprivileged initdb -D "$data" -U postgres -A trust -E LATIN1 --locale-provider icu --icu-locale sv \
       --wal-segsize 4 --no-sync >/dev/null

@@ -144,7 +144,8 @@ async fn typing_is_seen_by_others_and_leaves_no_trace() -> Result<()> {
     (0..5).for_each(|_| pair.ada_client.typing(&pair.channel));
     let typed = |frame: &Say| matches!(frame, Say::Typed(_));
     let seen = step("typed", pair.bob_client.notices(1, typed)).await??;
-    let expected = proto::v1::Typed { channel: pair.channel.clone(), user: pair.ada.id.clone() };
+    let expected =
+        proto::v1::Typed { channel: pair.channel.clone(), user: pair.ada.id.clone(), thread_us: 0 };
     assert_eq!(seen, [Say::Typed(expected)]);
     assert_eq!(step("a pong", pair.ada_client.ping("after")).await??, "after");
     assert_eq!(step("a pong", pair.bob_client.ping("after")).await??, "after");

@@ -88,6 +88,8 @@ async fn reminders_and_offsets_from_before_time_zones_keep_their_times() -> Resu
     let data = golden_data("schedules/data.zip")?;
     let recorded: Value = serde_json::from_slice(&fs::read(data.path().join("recorded.json"))?)?;
     let node = Node::serve(ServeOptions::default().on(data)).await?;
+    // The data is older than any downtime that needs no confirmation, or will be.
+    node.cluster_exits("confirm-clock", 0, "confirmed").await?;
     let token = recorded["token"].as_str().context("a token")?;
     let call = |method, args| Box::pin(node.ok(method, token, args));
     let due = async || anyhow::Ok(call("reminders.list", json!({})).await?["reminders"][0]["time"].take());

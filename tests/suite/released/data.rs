@@ -17,8 +17,12 @@ impl Upgraded {
     }
 
     async fn start_on(data: Arc<ScratchDir>) -> Result<Self> {
+        Self::start_with(data, Vec::new()).await
+    }
+
+    async fn start_with(data: Arc<ScratchDir>, mut args: Vec<String>) -> Result<Self> {
         let recorded: Value = serde_json::from_str(&fs::read_to_string(fixture_path("replies.json"))?)?;
-        let args = vec![format!("--set=actors.public_url={}", string(&recorded["public_url"])?)];
+        args.push(format!("--set=actors.public_url={}", string(&recorded["public_url"])?));
         let mut node =
             Node::serve(ServeOptions { args, data: Some(data), ..ServeOptions::default() }).await?;
         // The public URL only appears in replies. Requests go to the node's own address.
@@ -87,7 +91,10 @@ fn the_comparison_allows_only_added_fields() {
 
 #[tokio::test]
 async fn reads_return_what_the_released_binary_returned() -> Result<()> {
-    let upgraded = Upgraded::start().await?;
+    assert_released_replies(&Upgraded::start().await?).await
+}
+
+async fn assert_released_replies(upgraded: &Upgraded) -> Result<()> {
     let mut found = Vec::new();
     for call in array(&upgraded.recorded["calls"])? {
         let (user, method) = (string(&call["user"])?, string(&call["method"])?);
@@ -124,6 +131,8 @@ async fn uploaded_files_are_served_unchanged() -> Result<()> {
 #[tokio::test]
 async fn overdue_timers_fire() -> Result<()> {
     let upgraded = Upgraded::start().await?;
+    // The node was stopped for years, which it cannot tell from a wrong clock.
+    upgraded.node.cluster_exits("confirm-clock", 0, "confirmed").await?;
     let overdue = &upgraded.recorded["overdue"];
     let (user, expected) = (string(&overdue["user"])?, array(&overdue["texts"])?);
     let polling = async || {
@@ -156,4 +165,32 @@ async fn old_tokens_and_webhooks_post_messages_that_survive_a_restart() -> Resul
     let restarted = Upgraded::start_on(upgraded.node.kill().await?).await?;
     assert_eq!(restarted.texts("ann", &channel).await?, expected);
     Ok(())
+}
+
+/// `postgres-rows.zip` has the rows that `waggle admin store copy` of `c5b83990` wrote from the data directory.
+mod postgres {
+    use super::*;
+    use tests::harness::postgres::{Postgres, url_of};
+
+    #[tokio::test]
+    async fn the_rows_of_schema_1_read_the_same_before_and_after_the_migration() -> Result<()> {
+        let server = Postgres::start(None)?;
+        let url = url_of(&[&server]);
+        let rows = golden_data("released/postgres-rows.zip")?;
+        for is_migrated in [false, true] {
+            server.sql("DROP SCHEMA IF EXISTS waggle CASCADE").await?;
+            server.create_released_schema().await?;
+            server.run_file(&arg(&rows.path().join("rows.sql"))).await?;
+            if is_migrated {
+                waggle_ok(&["admin", "store", "migrate", "--store", &url], &[]).await?;
+            }
+            let data = golden_data("released/data.zip")?;
+            fs::remove_file(data.path().join("store.redb"))?;
+            let upgraded = Upgraded::start_with(data, vec![format!("--store={url}")]).await?;
+            assert_released_replies(&upgraded).await?;
+            upgraded.node.kill().await?;
+            assert_eq!(server.sql("SELECT version = 2 FROM waggle.store").await? == "t", is_migrated);
+        }
+        Ok(())
+    }
 }

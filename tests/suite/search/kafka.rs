@@ -94,6 +94,7 @@ impl Broker {
             Box::pin(self.a_member_that_cannot_join_is_not_current()),
             Box::pin(self.a_refused_connection_is_explained()),
             Box::pin(self.the_store_has_the_cursors_that_the_topic_lacks()),
+            Box::pin(self.a_restored_store_takes_no_event_or_cursor_of_its_lost_history()),
         )?;
         Ok(())
     }
@@ -162,6 +163,27 @@ impl Broker {
         team.post(&team.ann, &team.tea, "hello").await?;
         team.until_indexed(1, 1).await?;
         assert_eq!(team.consumed("kafka").await?, 1.0, "the store has the cursors");
+        Ok(())
+    }
+
+    async fn a_restored_store_takes_no_event_or_cursor_of_its_lost_history(&self) -> Result<()> {
+        let team = self.node(&[(TOPIC, "restored")]).await?;
+        let backup = arg(&team.node.backup().await?);
+        for text in ["note lost", "note lost too"] {
+            team.post(&team.ann, &team.tea, text).await?;
+        }
+        team.until_indexed(1, 2).await?;
+
+        // Under a new name, the node's group reads the topic from its start.
+        let data = Arc::new(ScratchDir::new()?);
+        waggle_ok(&["admin", "restore", &backup, "--data", &arg(&data.path())], &[]).await?;
+        let settings = self.settings(&[(TOPIC, "restored"), ("WAGGLE_NODE__NAME", "node-2")]);
+        let team = Team { node: Node::serve(serve_options(&env(&settings)).on(data)).await?, ..team };
+        team.post(&team.ann, &team.tea, "note new").await?;
+        eventually("the new event to be published", async || Ok(team.consumed("kafka").await? >= 1.0))
+            .await?;
+        team.until_indexed(1, 1).await?;
+        assert_eq!(team.found("note").await?, ["note new"]);
         Ok(())
     }
 

@@ -44,10 +44,12 @@ fn the_view_follows_the_manifest_into_other_workspaces() {
         let install = json!({ "workspace": "other", "client_id": format!("{}.{}", ann.workspace, bot.id) });
         let there =
             SlackUser::holding(&node.admin("app.install", install).await["environment"]["SLACK_BOT_TOKEN"]);
+        assert_eq!(node.ok(&there, "client.appCommands", json!({})).await["agents"][0]["user_id"], bot.id);
         let change = json!({ "workspace": "acme", "user": "deployer", "manifest": with_features(json!({})) });
         node.admin("app.change", change).await;
-        assert_eq!(node.ok(&ann, "client.appCommands", json!({})).await["agents"], json!([]));
-        assert_eq!(node.ok(&there, "client.appCommands", json!({})).await["agents"][0]["user_id"], bot.id);
+        for user in [&ann, &there] {
+            assert_eq!(node.ok(user, "client.appCommands", json!({})).await["agents"], json!([]));
+        }
     });
 }
 
@@ -184,5 +186,103 @@ fn a_removed_agent_leaves_no_working_session_or_scheduled_message() {
         }
         let log = Context::user(&ann.ids().0, &bot.id.parse().unwrap());
         assert!(node.context.all_items(&log, proto::v1::ItemKind::Scheduled).await.unwrap().is_empty());
+    });
+}
+
+/// Starts a stream in a new thread of Ann. Returns the thread's `ts`, and the arguments of a further piece.
+async fn start_answer(node: &LocalNode, scene: &AppScene) -> (String, Value) {
+    let root = node.post(&scene.ann, &scene.tea, "question").await;
+    let start = json!({ "channel": scene.tea, "thread_ts": root, "markdown_text": "Well," });
+    let stream = node.answer(&scene.bot, "chat.startStream", start).await["ts"].take();
+    (root, json!({ "channel": scene.tea, "ts": stream, "markdown_text": " more" }))
+}
+
+#[test]
+fn an_answer_can_be_stopped_after_its_question_is_deleted() {
+    LocalNode::acme(async |node| {
+        let scene = scene(node, "agent_view").await;
+        let AppScene { ann, bot, token, tea } = &scene;
+        let mut socket = node.app(token).await;
+        let (root, piece) = start_answer(node, &scene).await;
+        node.ok(ann, "chat.delete", json!({ "channel": tea, "ts": root })).await;
+        let args = json!({ "channel": tea, "threads": root });
+        let threads = async || node.ok(ann, "client.agentThreads", args.clone()).await["threads"].take();
+        assert_fields(&threads().await[&root][0], json!({ "status": "processing", "can_stop": true }));
+        node.ok(ann, "client.agentStop", json!({ "channel_id": tea, "thread_ts": root })).await;
+        let stopped = next_event(&mut socket, "type", "agent_session_stopped").await;
+        assert_eq!(stopped["streaming_message_ts"], json!([piece["ts"]]));
+        node.refuses(bot, "chat.appendStream", piece, "stopped_by_user").await;
+        assert_eq!(threads().await, json!({}));
+    });
+}
+
+#[test]
+fn a_stream_can_end_but_not_grow_where_its_bot_may_no_longer_post() {
+    LocalNode::acme(async |node| {
+        let scene = scene(node, "agent_view").await;
+        let AppScene { ann, bot, tea, .. } = &scene;
+        let (root, stopped) = start_answer(node, &scene).await;
+        let (_, piece) = start_answer(node, &scene).await;
+        node.operate("channel.posting", json!({ "channel": tea, "mode": "admins" })).await;
+        node.ok(ann, "client.agentStop", json!({ "channel_id": tea, "thread_ts": root })).await;
+        node.refuses(bot, "chat.appendStream", stopped, "stopped_by_user").await;
+        for method in ["chat.appendStream", "chat.stopStream"] {
+            node.refuses(bot, method, piece.clone(), "restricted_action_read_only_channel").await;
+        }
+        let ended = node.ok(bot, "chat.stopStream", json!({ "channel": tea, "ts": piece["ts"] })).await;
+        assert_eq!(ended["message"]["text"], "Well,");
+    });
+}
+
+#[test]
+fn a_thread_whose_question_was_deleted_is_not_used_again() {
+    LocalNode::acme(async |node| {
+        let AppScene { ann, bot, .. } = scene(node, "assistant_view").await;
+        let direct = node.direct(&ann, &bot.id).await;
+        let args = json!({ "id": direct, "type": "messages" });
+        let open = async || text(&node.ok(&ann, OPEN, args.clone()).await["thread_ts"]);
+        let first = open().await;
+        node.reply(&bot, &direct, &first, "How can I help?").await;
+        assert_eq!(open().await, first);
+        let question = node.reply(&ann, &direct, &first, "my salary").await;
+        node.ok(&ann, "chat.delete", json!({ "channel": direct, "ts": question })).await;
+        assert_ne!(open().await, first);
+    });
+}
+
+#[test]
+fn an_erasure_removes_a_persons_titles_and_the_prompts_that_were_made_for_them() {
+    LocalNode::acme(async |node| {
+        let AppScene { ann, bot, tea, .. } = scene(node, "agent_view").await;
+        let bob = node.person("bob").await;
+        node.invite(&ann, &tea, &bob.id).await;
+        for titles in [[(&bot, "first"), (&bob, "quokka")], [(&bob, "quokka"), (&ann, "kept")]] {
+            let place = json!({ "channel_id": tea, "thread_ts": node.post(&ann, &tea, "question").await });
+            node.ok(&bot, "agents.sessions.setStatus", place.with(json!({ "status": "active" }))).await;
+            for (who, title) in titles {
+                node.ok(who, "agents.sessions.rename", place.with(json!({ "title": title }))).await;
+            }
+        }
+        let direct = node.direct(&bob, &bot.id).await;
+        let prompts = json!({ "channel_id": direct, "prompts": [{ "title": "More", "message": "quokka" }] });
+        node.ok(&bot, "assistant.threads.setSuggestedPrompts", prompts).await;
+        let log = |channel: &str| Context::conversation(&ann.ids().0, &channel.parse().unwrap());
+        let stored = async |channel: &str| {
+            let items = node.context.all_items(&log(channel), proto::v1::ItemKind::Preference).await.unwrap();
+            format!("{items:?} {:?}", node.events(&log(channel)).await)
+        };
+        let counts =
+            async || [stored(&tea).await, stored(&direct).await].map(|all| all.matches("quokka").count());
+        assert_eq!(counts().await, [3, 2]);
+        node.operate("user.erase", json!({ "user": "bob", "confirm": "bob", "messages": true })).await;
+        node.until("the words are gone", async || counts().await == [0, 0]).await;
+        assert_eq!(
+            stored(&tea).await.matches("kept").count(),
+            2,
+            "another's title keeps its item and its event"
+        );
+        for channel in [&tea, &direct] {
+            simulations::fold::ConversationFold::of(&node.events(&log(channel)).await).unwrap();
+        }
     });
 }

@@ -1,5 +1,7 @@
 //! The events that only apps receive, links and their unfurls, and the warnings about a manifest.
 
+mod links;
+
 use super::apps::{AppScene, next_envelope, next_event, next_payload, with_events, with_features};
 use super::event_scopes::replay;
 use super::method_table::is_write_mode;

@@ -305,3 +305,17 @@ fn app_receives_and_unfurls_links_of_its_domains() {
         node.refuses(&bot, "chat.unfurl", json!({ "channel": tea, "ts": ts }), "missing_unfurls").await;
     });
 }
+
+#[test]
+fn an_expired_message_is_announced_as_deleted() {
+    LocalNode::acme(async |node| {
+        let AppScene { ann, token, tea, .. } = AppScene::invited(node, manifest_named("deployer")).await;
+        let mut socket = node.app(&token).await;
+        let ts = node.post(&ann, &tea, "old").await;
+        let expiry_us = proto::ts::parse(&ts).unwrap() + 1_100_000;
+        node.until("the message expires", async || node.context.host.now_us() > expiry_us).await;
+        node.operate("retention.set", json!({ "period": "1s" })).await;
+        actors_retention::Retention::new(node.context.clone()).pass().await;
+        assert_eq!(next_event(&mut socket, "deleted_ts", &ts).await["subtype"], "message_deleted");
+    });
+}

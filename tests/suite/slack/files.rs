@@ -1,5 +1,7 @@
 //! In-process tests of files: upload, sharing, search, listing, deletion and access control.
 
+mod public_url;
+
 use crate::prelude::in_process::*;
 use actors_files::download::Download;
 use actors_files::sweep::sweep;

@@ -1,5 +1,6 @@
 //! Threads and activity: what enters them, what leaves them, and their read positions.
 
+mod absence;
 mod costs;
 mod generated;
 mod model;
@@ -203,5 +204,27 @@ fn activity_shows_what_still_concerns_the_user() {
         let log = Context::conversation(&bob.ids().0, &team.tea.parse().unwrap());
         node.context.store.retain_views(&log, node.context.host.now_us()).await.unwrap();
         assert_eq!(team.activity().await, json!([]), "the messages have expired");
+    });
+}
+
+#[test]
+fn the_members_of_a_direct_conversation_follow_its_threads_until_they_leave() {
+    LocalNode::acme(async |node| {
+        let team = Team::new(node).await;
+        let Team { ann, bob, cat, .. } = &team;
+        let group = node.direct(ann, &format!("{},{}", bob.id, cat.id)).await;
+        let root = node.post(ann, &group, "idea").await;
+        node.reply(ann, &group, &root, "detail").await;
+        for user in [bob, cat] {
+            node.until("the thread is unread", async || team.badges(user).await[0] == 1).await;
+        }
+        node.ok(bob, "subscriptions.thread.remove", json!({ "channel": group, "thread_ts": root })).await;
+        let later = node.post(ann, &group, "second idea").await;
+        for thread in [&root, &later] {
+            node.reply(ann, &group, thread, "more").await;
+        }
+        node.until("both threads are unread", async || team.badges(cat).await[0] == 2).await;
+        team.settle().await;
+        assert_eq!(team.threads().await, json!([[later, 1]]));
     });
 }

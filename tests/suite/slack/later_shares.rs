@@ -1,5 +1,8 @@
 //! Files that are uploaded first, and shared later by a link, a block or `file_ids`.
 
+mod ended;
+
+use super::apps::{AppScene, with_features};
 use super::files::download_as;
 use crate::prelude::in_process::*;
 
@@ -23,6 +26,15 @@ async fn send(node: &LocalNode, sender: &SlackUser, method: &str, channel: &str,
     let answer = node.answer(sender, method, args).await;
     assert_eq!(answer["ok"], true, "{answer}");
     answer
+}
+
+/// Makes a message due, given the reply of `chat.scheduleMessage`.
+async fn post_scheduled_now(node: &LocalNode, author: &SlackUser, scheduled: &Value) {
+    let id = scheduled["scheduled_message_id"].str();
+    let item = node.context.item(&author.log(), proto::v1::ItemKind::Scheduled, id).await.unwrap();
+    let Some(What::Scheduled(mut message)) = item else { panic!("it is not scheduled") };
+    message.post_at_us = node.context.host.now_us();
+    node.context.put_item(&author.log(), id, What::Scheduled(message), PutCondition::Present).await.unwrap();
 }
 
 #[test]
@@ -61,7 +73,7 @@ fn a_message_shares_the_files_that_it_names_until_it_is_deleted() {
 }
 
 #[test]
-fn a_message_keeps_no_name_of_a_file_whose_deletion_has_begun() {
+fn a_message_keeps_no_name_of_a_file_that_an_earlier_release_is_deleting() {
     LocalNode::acme(async |node| {
         let (ann, _, c) = node.pair_in(["ann", "bob"], "tea").await;
         let (file, workspace) = (upload(node, &ann).await, ann.ids().0);
@@ -168,18 +180,11 @@ fn a_scheduled_message_shares_the_files_that_exist_when_it_is_posted() {
         let (kept, deleted) = (upload(node, &ann).await, upload(node, &ann).await);
         let text = format!("{} {}", kept["permalink"].str(), deleted["permalink"].str());
         let args = json!({ "text": text, "post_at": node.context.host.now_us() / 1_000_000 + 3600 });
-        let id = send(node, &ann, "chat.scheduleMessage", &c, args).await["scheduled_message_id"].take();
+        let scheduled = send(node, &ann, "chat.scheduleMessage", &c, args).await;
         node.ok(&ann, "files.delete", json!({ "file": deleted["id"] })).await;
         assert!(!can_read(node, &bob, &kept).await);
         let mut rtm = node.rtm(&bob).await;
-        let row =
-            node.context.store.item(&ann.log(), proto::v1::ItemKind::Scheduled, id.str()).await.unwrap();
-        let Some(What::Scheduled(mut message)) = row.unwrap().what else { panic!("it is not scheduled") };
-        message.post_at_us = node.context.host.now_us();
-        node.context
-            .put_item(&ann.log(), id.str(), What::Scheduled(message), PutCondition::Present)
-            .await
-            .unwrap();
+        post_scheduled_now(node, &ann, &scheduled).await;
         let posted = rtm.find_unchecked(|frame| frame["files"].is_array()).await;
         assert_eq!(column(&posted["files"], "name"), ["chart.txt"]);
         assert!(can_read(node, &bob, &kept).await);
@@ -229,6 +234,23 @@ fn webhooks_and_streams_share_their_bots_files() {
         let ts = send(node, &bot, "chat.startStream", &c, args).await["ts"].take();
         send(node, &bot, "chat.stopStream", &c, json!({ "ts": ts, "markdown_text": end })).await;
         assert!(can_read(node, &ann, &elsewhere).await);
+    });
+}
+
+#[test]
+fn a_stream_shares_its_links_however_it_ends() {
+    LocalNode::acme_with(LocalNode::unthrottled_config(), async |node| {
+        let AppScene { ann, bot, tea, .. } =
+            AppScene::invited(node, with_features(json!({ "agent_view": {} }))).await;
+        for (who, method) in [(&ann, "client.agentStop"), (&bot, "chat.update")] {
+            let file = upload(node, &bot).await;
+            let text = format!("See [the figures]({}).", file["permalink"].str());
+            let args = json!({ "markdown_text": text, "thread_ts": node.post(&ann, &tea, "well?").await });
+            let ts = send(node, &bot, "chat.startStream", &tea, args.clone()).await["ts"].take();
+            assert!(!can_read(node, &ann, &file).await);
+            send(node, who, method, &tea, args.with(json!({ "channel_id": tea, "ts": ts }))).await;
+            assert!(can_read(node, &ann, &file).await, "{method}");
+        }
     });
 }
 

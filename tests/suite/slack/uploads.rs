@@ -228,3 +228,20 @@ async fn every_node_of_a_cluster_has_every_file() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_message_id_posts_once_even_if_the_file_is_uploaded_again() -> Result<()> {
+    let (node, admin) = start(&[]).await?;
+    let complete = async |key: &str| {
+        let (url, id) = admin.reserve(&node, "a.txt", 1).await?;
+        http::send("POST", &url, &[], b"a".to_vec()).await?;
+        let args = json!({ "files": [{ "id": id }], "channel_id": admin.channel, "client_msg_id": key });
+        node.api("files.completeUploadExternal", &admin.token, args).await
+    };
+    assert_eq!(complete("first").await?["ok"], true);
+    assert_eq!(complete("first").await?["error"], "idempotency_key_reused");
+    assert_eq!(complete("not a key").await?["error"], "invalid_idempotency_key");
+    let history = admin.history(&node, &admin.channel).await?;
+    assert_eq!(history.iter().filter(|message| message["files"].is_array()).count(), 1);
+    Ok(())
+}

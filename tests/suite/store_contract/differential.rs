@@ -198,6 +198,7 @@ impl RandomWrites {
     ) {
         let id = &log.id;
         assert_agree!(engine, memory, activation_snapshot(id));
+        assert_agree!(engine, memory, activation_state(id));
         let (after, limit) = (self.entropy.below(log.tail + 1), 1 + self.pick(50));
         assert_agree!(engine, memory, head(id));
         assert_agree!(engine, memory, due(id));
@@ -206,6 +207,9 @@ impl RandomWrites {
         assert_agree!(engine, memory, directory(id, limit));
         assert_agree!(engine, memory, keys(id, log.bucket));
         assert_agree!(engine, memory, members(id, None, 2));
+        if let Some(channel) = id.channel.conversation() {
+            assert_agree!(engine, memory, member_and_conversation(&id.workspace, channel, &user("U1")));
+        }
         for newest_first in [true, false] {
             let range = MessageRange { from_us: 0, to_us: log.last_us, newest_first, limit };
             assert_agree!(engine, memory, messages(id, range));

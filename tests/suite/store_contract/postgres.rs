@@ -1,18 +1,28 @@
 //! Runs the PostgreSQL engine on real servers: the contract, batches, and commits that a standby lacks.
 
+mod maintenance;
+mod migration;
+mod reports;
+mod restores;
+mod work;
+
 use super::builders::LogBuilder;
 use super::differential;
 use crate::prelude::in_process::*;
 use cells_machine::{Machine, Threads};
-use cells_store_postgres::PostgresStore;
+use cells_store_postgres::{Config, PostgresStore};
 use std::sync::LazyLock;
 use tests::harness::postgres::{Postgres, new_url, url_of};
 
 static MACHINE: LazyLock<Machine> =
     LazyLock::new(|| Machine::start(Threads { shards: 1, workers: 1, blocking_max: 4 }).expect("threads"));
 
+fn config(url: &str) -> Config {
+    Config::default().with_url(url)
+}
+
 async fn open_with(url: &str, timeout_ms: u64) -> PostgresStore {
-    let mut config = cells_store_postgres::Config::default().with_url(url);
+    let mut config = config(url);
     config.timeout_ms = timeout_ms;
     cells_store_postgres::connect(&MACHINE.host(), &config).await.expect("a schema")
 }

@@ -95,6 +95,8 @@ async fn a_released_backup_keeps_its_period_its_file_job_and_its_audit_entries()
     waggle_ok(&["admin", "restore", backup, "--data", &arg(&data.path())], &[]).await?;
     let _clamd = clamd(&scanner, port, "yes").await?;
     let node = Node::serve(options(&data, &[OFTEN, &format!("files.scanner=127.0.0.1:{port}")])).await?;
+    // The backup is older than any downtime that needs no confirmation, or will be.
+    node.cluster_exits("confirm-clock", 0, "confirmed").await?;
     let token = node.admin(&["token", "create", "--user", "ada", "--workspace", "lasting"]).await?;
     eventually("the message expires and the file is scanned", async || {
         let files = node.ok("files.list", token.trim(), json!({})).await?;

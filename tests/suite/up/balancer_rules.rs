@@ -4,8 +4,9 @@ use super::balancers::{Balancer, start_shipped};
 use crate::fixtures::mock_server::{Received, Responder};
 use crate::prelude::*;
 use hyper::Response;
+use std::io;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 /// Refuses a request that ends in `busy`, and dies on one that ends in `dies`.
@@ -21,9 +22,13 @@ async fn start(program: &str, [a, b, c]: [Responder; 3]) -> Result<([MockServer;
     Ok((nodes, balancer))
 }
 
+fn is_check(path: &str) -> bool {
+    path == "/readyz" || path.starts_with("/healthz")
+}
+
 /// Returns the requests that reached the nodes since the last call, other than health checks.
 fn received(nodes: &[MockServer]) -> Vec<Received> {
-    nodes.iter().flat_map(MockServer::take).filter(|request| request.path != "/readyz").collect()
+    nodes.iter().flat_map(MockServer::take).filter(|request| !is_check(&request.path)).collect()
 }
 
 async fn status(method: &str, balancer: &Balancer, path: &str) -> Result<u16> {
@@ -76,7 +81,6 @@ async fn follows_the_rules(program: &str) -> Result<()> {
     }
     received(&nodes);
 
-    // nginx avoids a node after each GET, so no more than three of them find one.
     for (method, path) in [
         ("GET", "api/oauth.v2.access?dies"),
         ("GET", "auth.revoke?dies"),
@@ -143,26 +147,68 @@ async fn envoy_as_it_ships_follows_cell_weights_and_drains() -> Result<()> {
     wait_for_shares(&balancer, &nodes, [0, 30, 30]).await
 }
 
-#[tokio::test]
-async fn haproxy_and_envoy_as_it_ships_forward_while_no_node_is_ready() -> Result<()> {
-    static IS_READY: AtomicBool = AtomicBool::new(true);
-    fn read_only(request: &Received) -> Option<Response<String>> {
-        MockServer::status(if request.path == "/readyz" && !IS_READY.load(Relaxed) { 503 } else { 200 })
+static IS_READY: AtomicBool = AtomicBool::new(true);
+static IS_FROZEN: AtomicBool = AtomicBool::new(false);
+
+fn raw_response(status: u16) -> Box<dyn AsyncRead + Send + Unpin> {
+    Box::new(io::Cursor::new(format!("HTTP/1.1 {status} \r\nconnection: close\r\ncontent-length: 0\r\n\r\n")))
+}
+
+fn responding(path: &str) -> Box<dyn AsyncRead + Send + Unpin> {
+    raw_response(match path {
+        "/readyz" if !IS_READY.load(Relaxed) => 503,
+        "/healthz/all" => 404,
+        _ => 200,
+    })
+}
+
+/// Once frozen, it answers no check. It refuses calls, so that the test sees them without waiting for a timeout.
+fn freezing(path: &str) -> Box<dyn AsyncRead + Send + Unpin> {
+    match IS_FROZEN.load(Relaxed) {
+        false => responding(path),
+        true if is_check(path) => Box::new(tokio::io::simplex(1).0),
+        true => raw_response(410),
     }
-    for program in ["haproxy", "envoy"] {
+}
+
+/// Waits until a round of calls, of every kind, reaches only nodes that respond.
+async fn wait_until_avoided(balancer: &Balancer) -> Result<()> {
+    let round = async || {
+        for path in ["api/auth.test", "web/invitations/create", "upload/v1/T1-F1"].repeat(10) {
+            if status("POST", balancer, path).await? != 200 {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    };
+    eventually("the frozen node to be avoided", round).await
+}
+
+#[tokio::test]
+async fn each_balancer_as_it_ships_avoids_a_frozen_node_also_while_none_is_ready() -> Result<()> {
+    for program in ["haproxy", "nginx", "envoy"] {
         IS_READY.store(true, Relaxed);
-        let (nodes, balancer) = start(program, [read_only; 3]).await?;
+        IS_FROZEN.store(false, Relaxed);
+        let nodes = [
+            MockServer::raw(|path, _| Ok(freezing(path))).await?,
+            MockServer::raw(|path, _| Ok(responding(path))).await?,
+            MockServer::raw(|path, _| Ok(responding(path))).await?,
+        ];
+        let balancer = start_shipped(program, &nodes.each_ref().map(|node| node.url.clone())).await?;
+        IS_FROZEN.store(true, Relaxed);
+        wait_until_avoided(&balancer).await.context(program)?;
+
         IS_READY.store(false, Relaxed);
-        for node in &nodes {
+        for node in nodes[1..].iter().filter(|_| program != "nginx") {
             node.take();
             let mut probes = 0;
-            eventually("two failed probes", async || {
+            eventually("several failed probes", async || {
                 probes += node.take().len();
-                Ok(probes >= 2)
+                Ok(probes >= 4)
             })
             .await?;
         }
-        assert_eq!(status("POST", &balancer, "api/conversations.history").await?, 200);
+        wait_until_avoided(&balancer).await.context(program)?;
     }
     Ok(())
 }

@@ -24,3 +24,15 @@ async fn a_clean_stop_logs_no_warning() -> Result<()> {
     }
     Ok(())
 }
+
+/// The node is frozen so that `up` learns of its death only during the stop, as it can when the two signals are close.
+#[tokio::test]
+async fn a_node_that_is_killed_does_not_fail_the_stop_of_the_others() -> Result<()> {
+    let node = Node::serve(serve_options(&[]).set(&["log.filter=info"]).up(1)).await?;
+    node.signal_node("node-1", libc::SIGSTOP)?;
+    node.signal(libc::SIGTERM)?;
+    node.until_logged("draining").await?;
+    node.signal_node("node-1", libc::SIGKILL)?;
+    assert_eq!(node.ended().await?, 0);
+    Ok(())
+}

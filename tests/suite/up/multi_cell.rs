@@ -56,6 +56,23 @@ async fn restarted_node_knows_every_cell_as_soon_as_it_is_ready() -> Result<()> 
 }
 
 #[tokio::test]
+async fn a_fourth_node_in_three_cells_is_a_warning_and_no_issue() -> Result<()> {
+    let cells = Node::cells(3, 2).await?;
+    for name in ["node-4", "node-6"] {
+        cells.kill_nodes(&[name]).await?;
+        eventually("the node to be forgotten", async || {
+            Ok(cells.cluster(&["forget", name]).await?.0 == Some(0))
+        })
+        .await?;
+    }
+    // The node learns of the removal at its next read of the members. Only then is the risk a warning.
+    let risk = "if cell-1 is lost, the remaining cells cannot form a majority";
+    let is_warning = |text: &str| text.starts_with("the cluster is healthy\n") && text.contains(risk);
+    assert_eq!(cells.until_health(is_warning).await?.0, Some(0));
+    Ok(())
+}
+
+#[tokio::test]
 async fn up_refuses_an_impossible_number_of_cells() -> Result<()> {
     for (cells, expected) in [("0", "--cells"), ("11", "cannot start 33 nodes")] {
         run_waggle(&format!("up --cells {cells} --nodes 3")).await?.assert_error(2, &[expected]);

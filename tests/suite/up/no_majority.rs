@@ -4,7 +4,9 @@
 use crate::prelude::*;
 
 const NODES: usize = 4;
-const CHANNELS: usize = 10;
+const CHANNELS_MIN: usize = 10;
+/// One node may own three quarters of a workspace's slots, so ten channels can have the same owner.
+const CHANNELS_MAX: usize = 80;
 
 /// Connects a native client and reads all stored events of a dead node's channel. Returns the client and the channel's
 /// tail.
@@ -20,19 +22,20 @@ async fn connect_and_read(node: &Node, who: &TestUser, lost: &str) -> Result<(Cl
 async fn surviving_half_serves_its_own_slots_and_takes_over_none() -> Result<()> {
     let node = Node::up_healthy(NODES, &[]).await?;
     let ann = node.person("ann").await?;
-    let channels = node.channels(CHANNELS, &ann).await?;
     let post = async |channel: &str, text: &str| {
         node.api("chat.postMessage", &ann.token, json!({ "channel": channel, "text": text })).await
     };
     let texts = async |channel: &str| http::posts(&node.base_url, &ann.token, channel).await;
-    let mut owners = Vec::new();
-    for channel in &channels {
-        ensure!(post(channel, "before").await?["ok"] == true);
-        owners.push(node.owner(channel).await?);
+    let mut channels = Vec::new();
+    let mut owners = BTreeSet::new();
+    while channels.len() < CHANNELS_MIN || owners.len() < 2 {
+        ensure!(channels.len() < CHANNELS_MAX, "{CHANNELS_MAX} channels have one owner: {owners:?}");
+        let channel = node.channel(&format!("c{}", channels.len()), &[&ann]).await?;
+        ensure!(post(&channel, "before").await?["ok"] == true);
+        owners.insert(node.owner(&channel).await?);
+        channels.push(channel);
     }
-    // Pick two nodes that own channels. A workspace's channels are spread over four nodes.
-    let dead: Vec<&String> = owners.iter().collect::<BTreeSet<_>>().into_iter().take(2).collect();
-    ensure!(dead.len() == 2, "{CHANNELS} channels have one owner: {owners:?}");
+    let dead: Vec<&String> = owners.iter().take(2).collect();
     node.kill_nodes(&[dead[0], dead[1]]).await?;
 
     let issue = "reaches 2 of 4 members, including itself: without a majority";

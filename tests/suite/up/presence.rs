@@ -90,3 +90,26 @@ async fn typing_is_limited_to_shown_conversations_after_a_reconnect_and_a_failov
     assert!(!hears_both(&typist, &reader, [two, one]).await?, "after a switch");
     Ok(())
 }
+
+#[tokio::test]
+async fn typing_names_its_thread_at_the_owner_and_at_other_nodes() -> Result<()> {
+    let node = Node::up_healthy(3, &[]).await?;
+    let ann = node.person("ann").await?;
+    let bob = node.person("bob").await?;
+    let channel = node.create_channel(&ann.token, "tea", false).await?;
+    node.ok("conversations.join", &bob.token, json!({ "channel": channel })).await?;
+    let owner = node.owner(&channel).await?;
+    let mut readers = Vec::new();
+    for member in node.members() {
+        readers.push(RawSocket::at(&member.url, &bob.token).await?);
+    }
+    for (thread_us, expected) in [(7, json!("7")), (0, Value::Null)] {
+        // A session sends at most one indicator in three seconds.
+        let mut typist = RawSocket::at(&node.members_except(&owner)[0].url, &ann.token).await?;
+        typist.send_json(&json!({ "typing": { "channel": channel, "threadUs": thread_us } })).await?;
+        for reader in &mut readers {
+            assert_eq!(reader.until("typed").await?["threadUs"], expected);
+        }
+    }
+    Ok(())
+}

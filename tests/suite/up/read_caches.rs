@@ -96,3 +96,74 @@ async fn marks_and_removals_hold_at_all_nodes_after_the_owner_is_killed() -> Res
     }
     Ok(())
 }
+
+mod postgres {
+    use crate::prelude::*;
+    use actors_store::{Append, Appended, BatchId, LogId, Store, ViewWrite};
+    use cells_machine::{Machine, Threads};
+    use cells_store_postgres::{Config, connect};
+    use proto::id::UserId;
+    use proto::v1::event::Body;
+    use proto::v1::{Event, UserChanged};
+    use tests::harness::postgres::new_url;
+
+    const MESSAGES: usize = 10;
+    const SEARCHES: usize = 10;
+
+    /// Renames a user under the epoch of the log's last writer, as an append of that owner would that commits late.
+    async fn rename_as_earlier_owner(url: &str, user: &str, name: &str) -> Result<()> {
+        let machine = Machine::start(Threads { shards: 1, workers: 1, blocking_max: 1 })?;
+        let store = connect(&machine.host(), &Config::default().with_url(url)).await?;
+        let (workspace, _) = store.workspaces().await?.remove(0);
+        let log = LogId::of_workspace(&workspace);
+        let user = UserId::parse(user)?;
+        let (bucket, head) = store.head(&log).await?.context("a head")?;
+        let mut row = store.user(&workspace, &user).await?.context("a user")?;
+        name.clone_into(&mut row.name);
+        let body = Some(Body::UserChanged(UserChanged::default()));
+        let event =
+            Event { seq: head.tail + 1, us: head.last_us + 1, epoch: head.epoch, body, ..Event::default() };
+        let append = Append {
+            slot: actors_channel::router::Router::slot(&log),
+            log,
+            bucket,
+            tail: head.tail,
+            epoch: head.epoch,
+            batch: BatchId([1; 16]),
+            followed: event.seq,
+            events: vec![event],
+            views: vec![ViewWrite::User { user, row }],
+        };
+        ensure!(store.append(append).await? == Appended::Applied);
+        Ok(())
+    }
+
+    #[tokio::test]
+    async fn a_search_after_a_restart_reads_few_rows_and_notices_a_late_append() -> Result<()> {
+        let url = new_url();
+        let node = Node::open(serve_options(&[]).set(&["actors.api_rate_factor=0"]).args(&["--store", &url]))
+            .await?;
+        let (ann, channel) = node.person_in("ann", "notes").await?;
+        for _ in 0..MESSAGES {
+            node.post(&ann.token, &channel, "honey").await?;
+        }
+        let node = node.restart().await?;
+        let has_sender = async |name: &str| {
+            let found = node.ok("search.messages", &ann.token, json!({ "query": "honey" })).await?;
+            Ok(found["messages"]["matches"][MESSAGES - 1]["username"] == name)
+        };
+        eventually("the index", async || has_sender("ann").await).await?;
+        let calls = async |operation: &str| {
+            metrics::read(&node.base_url, "waggle_store_calls_total", &[&format!("\"{operation}\"")]).await
+        };
+        let before = (calls("user").await?, calls("member_and_conversation").await?);
+        for _ in 0..SEARCHES {
+            ensure!(has_sender("ann").await?);
+        }
+        assert!(calls("user").await? - before.0 < SEARCHES as f64, "the sender comes from the cache");
+        assert_eq!(calls("member_and_conversation").await? - before.1, SEARCHES as f64);
+
+        Box::pin(rename_as_earlier_owner(&url, &ann.id, "anne")).await?;
+        eventually("the late append", async || has_sender("anne").await).await
+    }
+}

@@ -77,12 +77,31 @@ fn every_surface_succeeds_and_is_refused_in_a_batch_of_generated_calls() {
     assert_counted(&runs, "surfaces.id", &["foreign", "deleted", "missing"], 1);
 }
 
+/// Seed 7 has a cluster.
+#[test]
+fn nothing_from_before_a_restore_is_taken_for_a_new_event() {
+    let runs: Vec<_> =
+        ["2", "7"].into_iter().flat_map(|seed| simulate("surfaces-restores", "", seed)).collect();
+    assert_counted(&runs, "surfaces", &["restores"], 2);
+    assert_counted(
+        &runs,
+        "surfaces",
+        &["reused_cursors", "reused_app_positions", "reused_mail_positions"],
+        1,
+    );
+}
+
 /// In seed 437 an account is lost although its own log has arrived. In 527 a deletion's redactions are lost.
 #[test]
 fn erasure_survives_logs_that_a_failover_cuts_unevenly() {
     for run in ["437", "527"].into_iter().flat_map(|seed| simulate("surfaces-regions", "", seed)) {
         assert!(run["ok"] == true && run["counts"]["homes.failovers"].as_u64() > Some(0), "{run}");
     }
+}
+
+#[test]
+fn nothing_expires_by_a_clock_that_has_jumped() {
+    assert_counted(&simulate("clock", "", "1..1"), "clock", &["restarts", "pauses"], 20);
 }
 
 #[test]

@@ -33,6 +33,7 @@ pub struct Welcome {
 #[serde(rename_all = "camelCase")]
 pub struct Limits {
     pub activity_interval_ms: Option<u64>,
+    pub ping_takes_activity: Option<bool>,
 }
 
 #[derive(Default, Deserialize)]

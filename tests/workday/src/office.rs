@@ -123,6 +123,8 @@ pub struct Office {
     pub tally: RefCell<Tally>,
     pub readers: Cell<usize>,
     pub activity_interval: Cell<Duration>,
+    /// Whether the server takes the activity report in a ping.
+    pub ping_takes_activity: Cell<bool>,
     speed: Cell<f64>,
     heartbeat_speed: Cell<f64>,
     unanswered: Cell<usize>,
@@ -145,6 +147,7 @@ impl Office {
             tally: RefCell::default(),
             readers: Cell::new(0),
             activity_interval: Cell::new(ACTIVITY_INTERVAL),
+            ping_takes_activity: Cell::new(false),
             speed: Cell::new(1.0),
             heartbeat_speed: Cell::new(1.0),
             unanswered: Cell::new(0),
@@ -157,8 +160,12 @@ impl Office {
         }
         let pages = office.pages.borrow().clone();
         seed::all(pages.into_iter().map(Page::open)).await?;
-        spawn_local(office.beat(office.activity_interval.get(), Page::report_activity));
-        spawn_local(office.beat(PING_INTERVAL, Page::check_connection));
+        if office.ping_takes_activity.get() {
+            spawn_local(office.beat(PING_INTERVAL, Page::keep_alive));
+        } else {
+            spawn_local(office.beat(office.activity_interval.get(), Page::report_activity));
+            spawn_local(office.beat(PING_INTERVAL, Page::check_connection));
+        }
         Ok(office)
     }
 

@@ -19,7 +19,7 @@ use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async_with_conf
 
 const RECONNECT_DELAY: Duration = Duration::from_millis(400);
 const WATCHED_USERS: usize = 10;
-const QUEUED_FRAMES_MAX: usize = 64;
+const QUEUED_FRAMES_MAX: usize = 1024;
 const READ_BUFFER_BYTES: usize = 2048;
 
 type Stream = WebSocketStream<MaybeTlsStream<TcpStream>>;
@@ -32,6 +32,8 @@ pub struct Socket {
     in_use: RwLock<()>,
     /// Whether a frame has arrived since the last check of the connection.
     has_heard: Cell<bool>,
+    /// Whether that check sent no activity report, so that the next one must.
+    is_report_due: Cell<bool>,
     last_id: Cell<u64>,
     replies: RefCell<HashMap<u64, oneshot::Sender<Result<Frame>>>>,
     cursors: RefCell<HashMap<String, u64>>,
@@ -87,6 +89,8 @@ impl Page {
         if let Some(ms) = welcome.limits.activity_interval_ms.filter(|_| !self.is_baseline()) {
             self.office.activity_interval.set(Duration::from_millis(ms));
         }
+        let takes_activity = welcome.limits.ping_takes_activity == Some(true);
+        self.office.ping_takes_activity.set(takes_activity && !self.is_baseline());
         for cursor in welcome.following {
             self.socket.cursors.borrow_mut().entry(cursor.channel).or_insert(cursor.seq);
         }
@@ -133,6 +137,18 @@ impl Page {
     pub fn check_connection(&self) {
         if !self.socket.has_heard.take() || self.is_baseline() {
             self.ping();
+        }
+    }
+
+    /// Does the work of both timers: a report in every second interval, or in a ping after a silent one.
+    pub fn keep_alive(&self) {
+        let was_due = self.socket.is_report_due.take();
+        if !self.socket.has_heard.take() {
+            self.write(self.next_id(), "ping", json!({ "activity": {} }));
+        } else if was_due {
+            self.report_activity();
+        } else {
+            self.socket.is_report_due.set(true);
         }
     }
 

@@ -11,11 +11,13 @@ use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use proto::id::WorkspaceId;
-use proto::v1::Credential;
+use proto::v1::{Credential, ItemKind};
 
-/// The item exists while a second factor is required.
+/// The id of the item that exists while a second factor is required.
+const REQUIREMENT_ID: &str = "two-factor";
+
 fn requirement<'a>(context: &'a Context, workspace: &WorkspaceId) -> Credentials<'a> {
-    Credentials::new(context, Context::workspace(workspace), "two-factor")
+    Credentials::new(context, Context::workspace(workspace), REQUIREMENT_ID)
 }
 
 /// Returns whether a workspace requires a second factor.
@@ -36,6 +38,16 @@ pub async fn set(context: &Context, workspace: &WorkspaceId, is_required: bool) 
         Box::pin(async move { enforce(context, person).await.map(usize::from) })
     });
     enforced.await.map(drop)
+}
+
+/// Like [`enforce`], for each request of a session. It takes the requirement from the cache of views.
+pub(crate) async fn enforce_in_session(context: &Context, person: Person<'_>) -> Result<bool, Failure> {
+    let log = Context::workspace(person.0);
+    let requirement = context.views().item(&log, ItemKind::Credential, REQUIREMENT_ID).await?;
+    if requirement.is_none() || is_enrolled(context, person).await? {
+        return Ok(false);
+    }
+    Box::pin(enforce(context, person)).await
 }
 
 /// Replaces a person's sessions with challenges if a required factor is missing, and returns whether it is.

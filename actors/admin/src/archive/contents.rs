@@ -145,6 +145,7 @@ impl Person {
     async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
         let user = find::user(context, &workspace, &self.user).await?;
         let row = context.store.user(&workspace, &user).await?.unwrap_or_default();
+        let row = context.public_url(&workspace).user(&row);
         Ok(json!(json::user(&workspace, &user, &row, Viewer { email: true, now_us: context.host.now_us() })))
     }
 }
@@ -165,11 +166,14 @@ impl PersonalItems {
         let (_, kind) = found.ok_or(AdminError::NotFound { kind: "list", name: self.list })?;
         let page = context.store.items(&log, kind, self.after, PAGE_ITEMS_MAX).await?;
         let next = page.rows.last().filter(|_| page.more).map(|(id, _)| id.clone());
-        Ok(Listing { rows: page.rows.into_iter().filter_map(item).collect(), next }.named("items"))
+        let public_url = context.public_url(&workspace);
+        let rows =
+            page.rows.into_iter().filter_map(|(id, row)| item(&id, public_url.item(&row).into_owned()));
+        Ok(Listing { rows: rows.collect(), next }.named("items"))
     }
 }
 
-fn item((id, row): (String, ItemRow)) -> Option<Value> {
+fn item(id: &str, row: ItemRow) -> Option<Value> {
     Some(match row.what? {
         What::KeptFile(kept) => json::file::file(&kept.file?).into(),
         What::Preference(preference) => json!({ "name": id, "value": preference.value }),

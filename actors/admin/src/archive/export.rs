@@ -32,7 +32,7 @@ pub(super) async fn users(context: &Context, args: &commands::ListUsers) -> Resu
     let next = page.rows.last().filter(|_| page.more).map(|(user, _)| user.to_string());
     let viewer = Viewer { email: true, now_us: context.host.now_us() };
     let shape = |(id, row): &(UserId, UserRow)| {
-        let mut user = json::user(&workspace, id, row, viewer);
+        let mut user = json::user(&workspace, id, &context.public_url(&workspace).user(row), viewer);
         // Slack's shape omits this for a deactivated guest, whom an import would then make a member.
         if row.guest {
             user.insert("is_restricted".into(), true.into());
@@ -149,7 +149,9 @@ pub(super) async fn history(context: &Context, args: &commands::History) -> Resu
     let as_text = args.as_text;
     let form = if as_text { StoredJson::Verbatim } else { StoredJson::Parsed };
     for row in &rows[..count] {
-        let mut shape = message::archived(row, shaped::message_as(form, &workspace, channel.as_str(), row));
+        let current = context.public_url(&workspace).message(row);
+        let mut shape =
+            message::archived(row, shaped::message_as(form, &workspace, channel.as_str(), &current));
         if let Some(reactions) = shaped::reactions(&reactions, row.us) {
             shape.insert("reactions".into(), reactions);
         }

@@ -118,7 +118,8 @@ impl Unrecovered {
         let user_name = user_name(context, workspace, &sender).await?;
         let stored = MessageRow { us, sender, thread_us, content: Some(content), ..MessageRow::default() };
         Ok(Some(Shown {
-            message: message::message(workspace, &channel, &stored).into(),
+            message: message::message(workspace, &channel, &context.public_url(workspace).message(&stored))
+                .into(),
             kind,
             channel,
             channel_name: row.map(|row| row.name).filter(|name| !name.is_empty()),

@@ -1,21 +1,26 @@
 //! Agent sessions: `agents.sessions.*`, the user's stop button, and the effect of streams on a session.
 
 use super::thread::{AgentThread, Look, Part, Session, SessionStatus, StoredPart};
-use super::{Identity, Place, look, notify, require_bot, view};
+use super::{Identity, Place, look, notify, require_bot, streams, view};
 use crate::app_notices::Notice;
 use crate::args::RequiredText;
+use crate::chat::stream;
 use crate::{ApiResult, Call, access};
+use actors_access::auth;
 use actors_context::Context;
-use actors_context::app_registry::app_settings;
+use actors_context::app_registry::{app_settings, is_uninstalled};
 use actors_context::items::{keep, set_value};
-use actors_model::command::{Command, Operation};
+use actors_model::command::Command;
+use actors_model::idempotency::Args;
 use actors_model::item_table::PutCondition;
+use actors_model::login::Login;
+use actors_model::scopes::Scopes;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use actors_store::{MessageRange, message_pages};
 use proto::id::{ConversationId, UserId};
 use proto::ts::{self, Micros};
-use proto::v1::{Content, ItemKind, ThreadStep};
+use proto::v1::{Content, ItemKind, ThreadStep, TokenKind};
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -23,7 +28,7 @@ use std::collections::BTreeMap;
 const PROCESSING_TTL_S: u64 = 3600;
 const TITLE_CHARS_MAX: usize = 200;
 /// Number of a thread's newest replies among which the stop button closes streams.
-const STOPPED_REPLIES_MAX: usize = 100;
+pub(super) const STOPPED_REPLIES_MAX: usize = 100;
 const STOPPED_EVENT: &str = "agent_session_stopped";
 
 crate::api_args! {
@@ -136,7 +141,9 @@ pub async fn rename(call: &Call) -> ApiResult {
 pub async fn stop(call: &Call) -> ApiResult {
     let args = Place::parse(&call.args);
     let thread = named_thread(call, &args).await?;
-    for (bot, session) in Sessions::read(call, &thread).await?.by_bot {
+    let mut sessions = streams::sessions(call, &thread).await?;
+    sessions.extend(Sessions::read(call, &thread).await?.by_bot);
+    for (bot, session) in sessions {
         if thread.has_lost(call, bot.as_str()).await? {
             if is_member(call, &thread, &bot).await? {
                 close_streams(call, &thread, &bot).await?;
@@ -168,12 +175,12 @@ async fn close_streams(call: &Call, thread: &AgentThread, bot: &UserId) -> Resul
         (row.sender == bot.as_str() && row.content.is_some_and(|content| content.streaming)).then_some(row.us)
     });
     let open: Vec<Micros> = open.await?.into_iter().flatten().collect();
+    let agent = call_as_bot(call, bot).await?;
     let mut closed = Vec::new();
     for target_us in open {
         call.execute(log.clone(), set_value(stopped_id(target_us), true.to_string())).await?;
-        let content = Content { streamed: true, ..Content::default() };
-        match call.execute(log.clone(), Command::by(bot, Operation::Edit { target_us, content })).await {
-            Ok(_) => closed.push(ts::format(target_us)),
+        match stream::close(&agent, &thread.channel, target_us).await {
+            Ok(()) => closed.push(ts::format(target_us)),
             // The app has stopped or deleted the stream in the meantime.
             Err(failure)
                 if matches!(&*failure.code, "message_not_in_streaming_state" | "message_not_found") => {}
@@ -181,6 +188,19 @@ async fn close_streams(call: &Call, thread: &AgentThread, bot: &UserId) -> Resul
         }
     }
     Ok(closed)
+}
+
+/// Returns a call in a bot's name, with the scopes of its app. A bot that has lost its access shares no files.
+async fn call_as_bot(call: &Call, bot: &UserId) -> Result<Call, Failure> {
+    let context = &call.context;
+    let log = Context::user(call.workspace(), bot);
+    let user = context.store.user(call.workspace(), bot).await?.unwrap_or_default();
+    let has_access = !user.deactivated && !is_uninstalled(context, &log).await?;
+    let app = app_settings(context, &log).await?.filter(|_| has_access);
+    let mut login = Login::of_bot(call.workspace(), bot, &user);
+    login.scopes =
+        Scopes::of(TokenKind::Bot, app.map_or_else(|| vec!["chat:write".to_owned()], |app| app.scopes));
+    Ok(Call::new(context, auth::Identity { login, kind: TokenKind::Bot, user }, Args::default()))
 }
 
 /// Returns the id of the item that marks a stream as stopped by a user.
@@ -234,12 +254,22 @@ async fn put_session(
     look: Look,
     stream_us: Micros,
 ) -> Result<bool, Failure> {
-    let app = app_settings(&call.context, &Context::user(call.workspace(), call.user())).await?;
-    let can_stop =
-        app.is_some_and(|app| app.events.is_empty() || app.events.iter().any(|name| name == STOPPED_EVENT));
-    let expires = call.context.called_us() / 1_000_000 + PROCESSING_TTL_S;
-    thread.put(call, Part::Session(Session { status, expires, can_stop, stream_us, look })).await?;
+    let can_stop = can_stop(call, call.user()).await?;
+    thread
+        .put(call, Part::Session(Session { status, expires: expiry(call), can_stop, stream_us, look }))
+        .await?;
     Ok(can_stop)
+}
+
+/// Returns whether users can stop a bot, which requires that its app subscribes to the stop event.
+pub(super) async fn can_stop(call: &Call, bot: &UserId) -> Result<bool, Failure> {
+    let app = app_settings(&call.context, &Context::user(call.workspace(), bot)).await?;
+    Ok(app.is_some_and(|app| app.events.is_empty() || app.events.iter().any(|name| name == STOPPED_EVENT)))
+}
+
+/// Returns the time at which a session that starts `processing` now turns into `active`.
+pub(super) fn expiry(call: &Call) -> u64 {
+    call.context.called_us() / 1_000_000 + PROCESSING_TTL_S
 }
 
 /// Makes a member follow the thread. The parent's author and those who have replied keep their own choice.

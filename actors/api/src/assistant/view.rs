@@ -13,7 +13,7 @@ use serde_json::json;
 /// The start of a view's item id. The bot's user id follows.
 const ITEM_PREFIX: &str = "agent:";
 /// Maximum number of a workspace's views that clients are offered.
-const LISTED_MAX: usize = 100;
+pub const LISTED_MAX: usize = 100;
 
 /// A manifest's `assistant_view` or `agent_view`.
 #[derive(Debug, Default, Clone, Serialize, Deserialize)]
@@ -91,13 +91,22 @@ pub async fn write(
     Ok(())
 }
 
-/// Returns a workspace's views, each with its bot's user id.
+/// Returns a workspace's views, each with its bot's user id. They include those of uninstalled apps.
 pub async fn all(context: &Context, workspace: &WorkspaceId) -> Result<Vec<(String, AgentView)>, StoreError> {
     let log = Context::workspace(workspace);
-    let page =
-        context.store.items(&log, ItemKind::Preference, Some(ITEM_PREFIX.to_owned()), LISTED_MAX).await?;
-    let views = page.rows.into_iter().filter_map(|(id, row)| {
-        Some((id.strip_prefix(ITEM_PREFIX)?.to_owned(), serde_json::from_str(&value_of(row)?).ok()?))
-    });
-    Ok(views.collect())
+    let mut after = ITEM_PREFIX.to_owned();
+    let mut views = Vec::new();
+    loop {
+        let page = context.store.items(&log, ItemKind::Preference, Some(after.clone()), LISTED_MAX).await?;
+        let is_last = !page.more || page.rows.is_empty();
+        for (id, row) in page.rows {
+            let Some(bot) = id.strip_prefix(ITEM_PREFIX) else { return Ok(views) };
+            let view = value_of(row).and_then(|value| serde_json::from_str(&value).ok());
+            views.extend(view.map(|view| (bot.to_owned(), view)));
+            after = id;
+        }
+        if is_last {
+            return Ok(views);
+        }
+    }
 }

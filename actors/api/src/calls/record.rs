@@ -112,12 +112,13 @@ impl Record {
 
     /// Stores a new call. A retry gets the call of the first attempt.
     pub(super) async fn create(self, call: &Call) -> Result<Self, Failure> {
+        let now_us = call.context.router.clock().trusted_us();
         // The new id is random, so the calls after it are a sample.
         let (log, after) = address(call, &self.id)?;
         for (id, row) in
             call.context.store.items(&log, ItemKind::FileRecord, Some(after), SWEPT_MAX).await?.rows
         {
-            if id.starts_with(CALL_PREFIX) && row.updated_us + LIFETIME_US < call.context.host.now_us() {
+            if id.starts_with(CALL_PREFIX) && row.updated_us + LIFETIME_US < now_us {
                 Context { once: None, ..call.context.clone() }.remove_call(&log, id, &row).await?;
             }
         }

@@ -8,7 +8,7 @@ use crate::items::{ITEMS_MAX, ItemErrors, ItemPage};
 use crate::{ApiResult, Call, access, items, page};
 use actors_context::Context;
 use actors_conversations::create_conversation;
-use actors_model::conversation::files::is_named;
+use actors_model::conversation::files::{links, remove_unnamed};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_slack::json;
@@ -79,7 +79,7 @@ pub async fn schedule(call: &Call) -> ApiResult {
     let id = call.context.mint('Q');
     let message = delayed_message_json(call, &content);
     let files = attach::referenced(call, &channel, &content).await?;
-    let content = Some(Content { files, ..content });
+    let content = Some(without_file_names(Content { files, ..content }));
     let scheduled =
         Scheduled { channel: channel.to_string(), post_at_us, content, thread_us, reply_broadcast };
     store(call, id.clone(), scheduled, PutCondition::Absent).await?;
@@ -115,15 +115,21 @@ pub async fn update(call: &Call) -> ApiResult {
             check_capacity(call, &conversation.id, message.post_at_us, Some(&id)).await?;
         }
     }
-    let mut files = std::mem::take(&mut content.files);
-    files.retain(|file| is_named(&content, &file.id));
-    content.files = files;
+    remove_unnamed(&mut content);
     let added =
         attach::referenced_by_edit(call, &conversation.id, message.content.as_ref(), &content).await?;
     content.files.extend(added);
-    message.content = Some(content);
+    message.content = Some(without_file_names(content));
     store(call, id, message, PutCondition::Present).await?;
     Ok(Object::new())
+}
+
+/// Removes the names from the links to a message's files. A deletion does not reach a message that is not yet posted.
+fn without_file_names(mut content: Content) -> Content {
+    for file in content.files.clone() {
+        links::remove_name(&mut content, &file.id);
+    }
+    content
 }
 
 fn post_time(call: &Call, post_at: Time) -> Result<Micros, Failure> {

@@ -10,7 +10,8 @@ use actors_model::command::{CommandResult, Operation};
 use actors_model::conversation::stream::extended;
 use actors_slack::failure::Failure;
 use actors_slack::json;
-use proto::ts;
+use proto::id::ConversationId;
+use proto::ts::{self, Micros};
 use proto::v1::Content;
 use serde_json::{Value, json};
 
@@ -98,6 +99,14 @@ pub async fn stop(call: &Call) -> ApiResult {
     session::follow_stream(call, &channel, target_us, status).await?;
     let message = stored_message(call, &channel, &done, target_us).await?;
     Ok(json::object(json!({ "channel": channel.as_str(), "ts": ts::format(target_us), "message": message })))
+}
+
+/// Closes a stream without a further piece. Its links then share their files, as after `chat.stopStream`.
+pub(crate) async fn close(call: &Call, channel: &ConversationId, target_us: Micros) -> Result<(), Failure> {
+    let content = Content { streamed: true, ..Content::default() };
+    execute_message_command(call, channel, Operation::Edit { target_us, content }, String::new())
+        .await
+        .map(drop)
 }
 
 fn piece(blocks: Vec<Value>, streaming: bool) -> Content {

@@ -2,7 +2,6 @@
 //!
 //! A named file that the sender may not share does not fail the call. Its link still works for those who may read it.
 
-use super::references;
 use crate::{Call, access, webhook};
 use actors_channel::file_shares;
 use actors_context::Context;
@@ -10,7 +9,7 @@ use actors_files::access::{grant_to, has_use_outside, stored_metadata};
 use actors_files::{BlobNames, text};
 use actors_model::access::{Actor, InConversation, OnFile, OnMessage};
 use actors_model::command::Operation;
-use actors_model::conversation::files::{CONVERSATIONS_MAX, FILES_MAX, is_named, share_id};
+use actors_model::conversation::files::{CONVERSATIONS_MAX, FILES_MAX, references, share_id};
 use actors_model::conversation::stream;
 use actors_slack::failure::Failure;
 use proto::id::{ConversationId, FileId, UserId, WorkspaceId};
@@ -88,17 +87,23 @@ pub(crate) async fn referenced_by_edit(
     before: Option<&Content>,
     content: &Content,
 ) -> Result<Vec<File>, Failure> {
-    let mut ids = references::find(&call.context.config.public_url, call.workspace(), content);
+    let named_in =
+        |content: &Content| references::find(&call.context.config.public_url, call.workspace(), content);
+    let mut ids = named_in(content);
     ids.retain(|id| content.files.iter().all(|file| file.id != id.as_str()));
     let mut files = Vec::new();
     // The web client does not tell a person that a pasted link would share the file.
     if ids.is_empty() || is_browser_session(call).await? {
         return Ok(files);
     }
+    let unshared_in = |old: &Content| {
+        let mut ids = named_in(old);
+        ids.retain(|id| old.files.iter().all(|file| file.id != id.as_str()));
+        ids
+    };
+    let unshared = before.map(unshared_in).unwrap_or_default();
     for id in ids {
-        if before.is_some_and(|old| {
-            is_named(old, id.as_str()) && old.files.iter().all(|file| file.id != id.as_str())
-        }) {
+        if unshared.contains(&id) {
             warn_not_shared(call, id.as_str(), "the message named it before this edit; use file_ids");
         } else if content.files.len() + files.len() >= FILES_MAX {
             warn_not_shared(call, id.as_str(), &format!("a message has at most {FILES_MAX} files"));
@@ -193,8 +198,8 @@ pub(crate) async fn finish(
     Ok(())
 }
 
-/// A deletion reads the file's conversations before it removes the file, so it can miss a message whose sender still
-/// finds the file. Its record lasts until the file is gone, and must therefore be read before the file.
+/// Finds a deletion that a node of an earlier release runs. It stores no mark, but only a record in the file storage.
+/// That record lasts until the file is gone, and must therefore be read before the file.
 async fn is_being_deleted(call: &Call, file: &File) -> bool {
     let (Some(store), Ok(id)) = (call.context.files.store(), FileId::parse(&file.id)) else { return false };
     match store.read_record(&BlobNames::new(call.workspace(), &id).deletion_record()).await {

@@ -95,7 +95,9 @@ pub async fn describe(context: &Context, bot: &Login, state: &mut Value) -> Resu
     for mut input in inputs(state) {
         let mut files = Vec::new();
         for id in input.take().into_iter().flatten() {
-            files.extend(access::find(context, bot, &id).await?.map(|found| file::file(&found.file)));
+            let found = access::find(context, bot, &id).await?;
+            files
+                .extend(found.map(|found| file::file(&context.public_url(&bot.workspace).file(&found.file))));
         }
         *input.files = files.into();
     }

@@ -2,53 +2,35 @@
 
 use actors_context::{Context, items};
 use actors_files::upload::FileUploadError;
-use actors_files::{BlobNames, access, content};
+use actors_files::{access, deletion};
 use actors_model::command::{Command, Operation};
-use actors_model::conversation::files::share_id;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use proto::id::{ConversationId, FileId, WorkspaceId};
 use proto::refusal::Refusal;
+use proto::v1::KeptFile;
 use proto::v1::item_row::What;
-use proto::v1::{ItemKind, KeptFile};
 
 const NOT_FOUND: Refusal = Refusal::Named("file_not_found");
 
-/// Deletes a file that was shared in these conversations. Messages that contained it then show it as deleted.
+/// Deletes a file. Messages that contained it then show it as deleted.
+#[cluster::boxed]
+pub async fn delete_file(context: &Context, workspace: &WorkspaceId, id: &FileId) -> Result<(), Failure> {
+    let store = context.files.store().ok_or_else(|| FileUploadError::Off.failure())?;
+    let was_present = deletion::delete(context, store, workspace, id, id.owner().as_ref()).await?;
+    if was_present { Ok(()) } else { Err(NOT_FOUND.into()) }
+}
+
+/// The released form of [`delete_file`]. It ignores the conversations, because a deletion reads them itself.
+#[doc(hidden)]
 #[cluster::boxed]
 pub async fn delete(
     context: &Context,
     workspace: &WorkspaceId,
     id: &FileId,
-    channels: &[ConversationId],
+    _channels: &[ConversationId],
 ) -> Result<(), Failure> {
-    let store = context.files.store().ok_or_else(|| FileUploadError::Off.failure())?;
-    let names = BlobNames::new(workspace, id);
-    store.record_deletion(&names).await?;
-    unshare(context, workspace, id, channels).await?;
-    let latest = access::stored_metadata(context, workspace, id).await?.unwrap_or_default().channels;
-    as_owner(context, workspace, id, Operation::Drop { kind: ItemKind::File, id: id.to_string() }).await?;
-    // A message may have shared the file in the meantime. The sender of a later one finds the deletion's record.
-    let latest: Vec<_> = latest.iter().filter_map(|channel| ConversationId::parse(channel).ok()).collect();
-    unshare(context, workspace, id, &latest).await?;
-    content::release(context, store, workspace, id).await?;
-    store.blobs.remove(&names.deletion_record()).await?;
-    Ok(())
-}
-
-async fn unshare(
-    context: &Context,
-    workspace: &WorkspaceId,
-    id: &FileId,
-    channels: &[ConversationId],
-) -> Result<(), Failure> {
-    for channel in channels {
-        for share in access::all_sharing_messages(context, workspace, channel, id).await? {
-            let log = Context::conversation(workspace, channel);
-            context.remove_item(&log, ItemKind::SharedFile, share_id(id.as_str(), share.us)).await?;
-        }
-    }
-    Ok(())
+    delete_file(context, workspace, id).await
 }
 
 /// Revokes a file's public link, if it has one.

@@ -41,6 +41,7 @@ crate::api_args! {
     pub struct Complete<'a> {
         files: Required<Json<'a>>,
         channel_id: Option<String>,
+        client_msg_id: String,
         sharing: Sharing<'a>,
     }
 
@@ -55,7 +56,8 @@ crate::api_args! {
     }
 }
 
-/// `access.completeUploadExternal`. A retry after a lost response does not share the files twice.
+/// `files.completeUploadExternal`. A retry after a lost response does not share the files twice. With the same
+/// `client_msg_id`, neither does one that has uploaded them again.
 pub async fn complete_upload_external(call: &Call) -> ApiResult {
     let args = Complete::parse(&call.args);
     let malformed = || Failure::argument("files", "must be a list of objects with an id");
@@ -72,11 +74,12 @@ pub async fn complete_upload_external(call: &Call) -> ApiResult {
     let named: Option<Vec<TitledUpload>> = list.iter().map(named).collect();
     let mut channels = args.sharing.channels.read()?;
     channels.extend(args.channel_id);
-    let files = share(call, &args.sharing, named.ok_or_else(malformed)?, &channels).await?;
+    let named = named.ok_or_else(malformed)?;
+    let files = share(call, &args.sharing, named, &channels, &args.client_msg_id).await?;
     Ok(json::object(json!({ "files": files })))
 }
 
-/// `access.upload`: the single-call upload used by older clients. `content` holds a snippet's text. If the request
+/// `files.upload`: the single-call upload used by older clients. `content` holds a snippet's text. If the request
 /// carried a file, `file` holds the id under which its content was stored.
 pub async fn upload(call: &Call) -> ApiResult {
     let args = Upload::parse(&call.args);
@@ -94,17 +97,21 @@ pub async fn upload(call: &Call) -> ApiResult {
         (None, None) => return Err(Failure::named("no_file_data")),
     };
     let title = args.title;
-    let files = share(call, &args.sharing, vec![(id, title)], &args.sharing.channels.read()?).await?;
+    let files = share(call, &args.sharing, vec![(id, title)], &args.sharing.channels.read()?, "").await?;
     Ok(json::object(json!({ "file": files.into_iter().next() })))
 }
 
-/// Completes the caller's uploads, shares them in these conversations, and returns the resulting files.
+/// Completes the caller's uploads, shares them in these conversations, and returns the resulting files. Without a
+/// `key`, the first upload's id is the idempotency key of the messages.
 async fn share(
     call: &Call,
     args: &Sharing<'_>,
     named: Vec<TitledUpload>,
     channels: &[String],
+    key: &str,
 ) -> Result<Vec<Object>, Failure> {
+    let key = if key.is_empty() { named[0].0.as_str() } else { key };
+    proto::key::check(key, call.context.host.now_us()).map_err(Refusal::BadKey)?;
     let to = destinations(call, channels).await?;
     let thread_us = thread(call, args, &to).await?;
     let text = args.initial_comment.clone();
@@ -129,7 +136,7 @@ async fn share(
         let mut verb = Operation::Post { content, thread_us, reply_broadcast: false, client_msg_id };
         let attached = attach::prepare(call, &conversation.id, &mut verb).await?;
         // The idempotency key ensures that an upload is shared only once per conversation.
-        let command = Command::by(call.user(), verb).keyed(named[0].0.as_str());
+        let command = Command::by(call.user(), verb).keyed(key);
         match call.execute(call.log(&conversation.id), command).await {
             Err(failure) if may_differ && failure.code == Refusal::KeyReused.code() => {}
             Err(failure) => return Err(failure),

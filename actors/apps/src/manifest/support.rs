@@ -79,7 +79,7 @@ const UNSENT_EVENTS: &[(&str, &str)] = &[
     ("call_rejected user_huddle_changed", "apps are not told who joins or declines a call"),
     (
         "channel_history_changed group_history_changed im_history_changed",
-        "imports and retention are not announced",
+        "an import is not announced, and retention sends message_deleted for each message",
     ),
     (
         "email_domain_changed team_domain_change team_rename",

@@ -57,8 +57,7 @@ impl ActiveChannel {
     pub(super) fn unload(&mut self, reason: Option<&StoreError>) -> Option<LogWriter> {
         let HotState { log, aggregate, .. } = self.hot.take()?;
         if !cluster::planted!(RecentKeptOnReload) {
-            let recent =
-                std::mem::replace(&mut self.recent, RecentEvents::new(self.args.config.channel_recent_max));
+            let recent = std::mem::replace(&mut self.recent, self.args.new_recent_events());
             let (unwritten, tail) = (log.unwritten().cloned().collect(), log.durable());
             let is_unreached = matches!(reason, Some(StoreError::Unavailable(_)));
             self.fallback =

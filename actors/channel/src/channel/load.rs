@@ -20,6 +20,7 @@ use actors_store::{
 use cluster::ownership::slots::Slot;
 use futures::future::{BoxFuture, ready};
 use proto::id::ChannelId;
+use proto::ts::Micros;
 use proto::v1::Head;
 use proto::v1::event::Body;
 use std::sync::Arc;
@@ -50,15 +51,18 @@ pub async fn load(
     epoch: u64,
     limits: ConversationLimits,
 ) -> Result<LoadedChannel, StoreError> {
-    load_lists(store, id, slot, epoch, limits, Lists::Whole, None).await
+    load_with(store, id, slot, epoch, limits, Extent::Whole, None).await
 }
 
-/// How much of a conversation's members, or of a workspace's users and conversations, is loaded.
+/// How much of a log's state is loaded.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Lists {
+pub(super) enum Extent {
     Whole,
-    /// The caller reads other rows when a command needs them.
-    FirstPage,
+    /// No idempotency keys, and the first page of a conversation's members or of a workspace's users and
+    /// conversations. The caller reads the rest when a command needs it.
+    Start {
+        now: Micros,
+    },
 }
 
 /// Returns whether the rows are incomplete, and their aggregate can work with that.
@@ -73,29 +77,33 @@ fn may_stay_partial(about: &AggregateRows) -> bool {
     }
 }
 
-/// Like [`load`], with this much of the lists. It also brings the cache of views up to the loaded state.
-pub(super) async fn load_lists(
+/// Like [`load`], to this extent. It also brings the cache of views up to the loaded state.
+pub(super) async fn load_with(
     store: Arc<dyn Store>,
     id: LogId,
     slot: Slot,
     epoch: u64,
     limits: ConversationLimits,
-    lists: Lists,
+    extent: Extent,
     views: Option<&ViewCache>,
 ) -> Result<LoadedChannel, StoreError> {
     for _ in 0..LOAD_ATTEMPTS_MAX {
         let entry = views.map(|views| (views, views.begin_load(&id, epoch)));
-        let ActivationSnapshot { head, older_keys, keys, directory, unfollowed, mut about } =
-            store.activation_snapshot(&id).await?;
+        let read = match extent {
+            Extent::Whole => store.activation_snapshot(&id),
+            Extent::Start { .. } => store.activation_state(&id),
+        };
+        let ActivationSnapshot { head, older_keys, keys, directory, unfollowed, mut about } = read.await?;
         let begun = head.as_ref().map(|(_, head)| head);
         let tail = begun.map_or(0, |head| head.tail);
         entry.inspect(|(views, entry)| views.end_load(&id, *entry, begun, Some(&about)));
-        let is_partial = lists == Lists::FirstPage && may_stay_partial(&about);
+        let is_partial = extent != Extent::Whole && may_stay_partial(&about);
         let is_single_read =
             !is_partial && read_remaining_rows(&*store, &id, &mut about).await? && ends_at(&unfollowed, tail);
-        let window = match &head {
-            None => DedupWindow::default(),
-            Some((bucket, _)) => DedupWindow::load(*bucket, older_keys, keys, directory),
+        let window = match (&head, extent) {
+            (None, _) => DedupWindow::default(),
+            (Some((bucket, head)), Extent::Start { now }) => DedupWindow::resume(*bucket, head, now),
+            (Some((bucket, _)), Extent::Whole) => DedupWindow::load(*bucket, older_keys, keys, directory),
         };
         let mut aggregate = build_aggregate(&id, begun, about, limits);
         if is_partial {

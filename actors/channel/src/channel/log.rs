@@ -53,7 +53,7 @@ pub struct LogWriter {
     countable: u64,
     broadcast: u64,
     followed: u64,
-    window: DedupWindow,
+    pub(super) window: DedupWindow,
     staged: VecDeque<StagedEvent>,
     /// The events of the batch in flight, oldest first.
     in_flight: Vec<StagedEvent>,
@@ -113,6 +113,18 @@ impl LogWriter {
         }
         self.window.look_up(command.sender_str(), &command.key, fingerprint, now)
     }
+    /// Returns the bucket whose keys must be read to look up a command's key and that of its predecessor.
+    pub(super) fn unread_bucket(&self, command: &Command, now: Micros) -> Option<u32> {
+        for key in [&command.key, &command.after].into_iter().filter(|key| !key.is_empty()) {
+            match self.window.find(command.sender_str(), key, now) {
+                Err(KeyLookup::Unread(bucket)) => return Some(bucket),
+                Err(KeyLookup::New) => {}
+                // The command is answered without its predecessor.
+                _ => return None,
+            }
+        }
+        None
+    }
     /// Refuses a command whose predecessor has not been sequenced.
     pub fn check_order(&self, command: &Command) -> Result<(), Refusal> {
         let is_next = command.after.is_empty() || self.window.has(command.sender_str(), &command.after);
@@ -121,7 +133,7 @@ impl LogWriter {
         }
         Err(if command.attempt == 0 { Command::OUT_OF_ORDER } else { Command::RESENT_OUT_OF_ORDER })
     }
-    /// Caches the keys of a closed bucket.
+    /// Caches the keys of a bucket.
     pub fn insert_keys(&mut self, bucket: u32, keys: Vec<KeyRecord>) {
         self.window.insert_bucket_keys(bucket, keys);
     }
@@ -151,6 +163,7 @@ impl LogWriter {
             countable: self.countable,
             broadcast: self.broadcast,
             fingerprint,
+            key_lead_ms: self.window.key_lead_ms(self.last_us),
             past: draft.at_us != 0,
             body: Some(draft.body),
         }
@@ -226,6 +239,15 @@ impl LogWriter {
         self.durable += done.len() as u64;
         self.written = true;
         done
+    }
+    /// Frees what a burst of commands or retries has left behind.
+    pub(super) fn shrink(&mut self, now: Micros) {
+        self.staged.shrink_to_fit();
+        self.window.shrink(now);
+    }
+    /// Returns an estimate of the memory that the writer takes.
+    pub(super) fn bytes(&self) -> usize {
+        (self.staged.capacity() + self.in_flight.capacity()) * size_of::<StagedEvent>() + self.window.bytes()
     }
     /// Returns all pending events in order, to be run again. Called when the batch can never be applied.
     pub fn abandon(self) -> Vec<StagedEvent> {

@@ -1,8 +1,10 @@
-//! Reads the members, users and conversations that a large log did not load. See [`actors_model::partial`].
+//! Reads what a log did not load: idempotency keys, and the members, users and conversations of a large log. See
+//! [`super::key_reads`] and [`actors_model::partial`].
 //!
 //! Such a row may reflect another owner's event that this owner has not seen. The fence then rejects this owner's next
 //! append, and the command is decided again after a reload.
 
+use super::key_reads::{FoundKeys, WantedKeys};
 use super::load::all_pages;
 use super::{ActiveChannel, ChannelMsg};
 use crate::mailbox_limiter::PendingReply;
@@ -10,7 +12,7 @@ use actors_model::command::Command;
 use actors_model::partial::{FoundRows, WantedRows};
 use actors_store::{LogId, READ_ROWS_MAX, Store, StoreError, StoreFuture};
 use futures::FutureExt;
-use futures::future::try_join_all;
+use futures::future::{try_join, try_join_all};
 use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
 use tokio::sync::oneshot;
@@ -18,7 +20,7 @@ use tokio::sync::oneshot;
 /// Maximum number of a channel's point reads in flight. A lookup serves no further command once it has that many.
 const READS_MAX: usize = 64;
 
-type LookupResult = Result<(WantedRows, FoundRows), StoreError>;
+type LookupResult = Result<(WantedRows, FoundRows, FoundKeys), StoreError>;
 
 /// The commands that wait for rows, and the one lookup in flight. Bounded by the channel's mailbox limit.
 #[derive(Default)]
@@ -27,11 +29,21 @@ pub(crate) struct Lookups {
     result: Option<oneshot::Receiver<LookupResult>>,
 }
 
+impl Lookups {
+    pub(super) fn is_reading(&self) -> bool {
+        self.result.is_some()
+    }
+}
+
 impl ActiveChannel {
     /// Returns whether a command lacks rows, or would overtake a command of its sender that does.
     pub(super) fn must_wait_for_lookup(&self, command: &Command) -> bool {
-        !self.wanted_by(command).is_empty()
+        self.needs_lookup(command)
             || self.lookups.waiting.iter().any(|(earlier, _)| earlier.sender == command.sender)
+    }
+
+    fn needs_lookup(&self, command: &Command) -> bool {
+        !self.wanted_by(command).is_empty() || self.unread_bucket(command).is_some()
     }
 
     fn wanted_by(&self, command: &Command) -> WantedRows {
@@ -49,15 +61,17 @@ impl ActiveChannel {
                 wanted.extend(self.wanted_by(command));
             }
         }
+        let keys: WantedKeys = self.wanted_keys();
         let (store, id, myself) = (self.args.store().clone(), self.args.id.clone(), self.myself.clone());
         let (sender, receiver) = oneshot::channel();
         self.lookups.result = Some(receiver);
         self.args.host().spawn("channel lookup", async move {
-            let found = AssertUnwindSafe(read(&*store, &id, &wanted)).catch_unwind().await;
+            let reads = try_join(read(&*store, &id, &wanted), keys.read(&*store, &id));
+            let found = AssertUnwindSafe(reads).catch_unwind().await;
             let found = found
                 .unwrap_or_else(|_| Err(StoreError::Unavailable("the task that reads rows failed".into())));
             // A reload drops the receiver, because the rows may be older than the new state.
-            if sender.send(found.map(|found| (wanted, found))).is_ok() {
+            if sender.send(found.map(|(rows, keys)| (wanted, rows, keys))).is_ok() {
                 let _ = myself.cast(ChannelMsg::Idle);
             }
         });
@@ -66,14 +80,15 @@ impl ActiveChannel {
     /// Handles the waiting commands again if the lookup has ended.
     pub(super) fn finish_lookup(&mut self) {
         let Some(Ok(result)) = self.lookups.result.as_mut().map(oneshot::Receiver::try_recv) else { return };
-        let result = result.map(|(wanted, found)| {
+        let result = result.map(|(wanted, rows, keys)| {
             if let Some(hot) = &mut self.hot {
-                hot.aggregate.add_rows(wanted, found);
+                hot.aggregate.add_rows(wanted, rows);
             }
+            self.add_keys(keys);
         });
         for (command, reply) in std::mem::take(&mut self.lookups.waiting) {
             match &result {
-                Err(error) if !self.wanted_by(&command).is_empty() => {
+                Err(error) if self.needs_lookup(&command) => {
                     reply.answer(Err(command.refused(error.clone().into())));
                 }
                 _ => self.handle_command(command, reply),
@@ -92,6 +107,9 @@ pub(super) async fn read(
     wanted: &WantedRows,
 ) -> Result<FoundRows, StoreError> {
     let (mut found, workspace) = (FoundRows::default(), &id.workspace);
+    if wanted.is_empty() {
+        return Ok(found);
+    }
     if id.channel.conversation().is_some() {
         let members = match wanted.all {
             true => all_pages(|after| store.members(id, after, READ_ROWS_MAX)).await?,

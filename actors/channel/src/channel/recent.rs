@@ -1,21 +1,37 @@
 //! A hot channel's most recent events, for replays that do not need the store.
 //!
 //! Most events are never replayed, and the log of each active user holds hundreds of them. An event is therefore kept
-//! encoded until its first replay where possible, at a tenth of the memory.
+//! encoded where possible, at a tenth of the memory. A replay decodes it until the channel's next idle check.
 
 use super::replay::size_of_delivery;
 use actors_model::command::EventContext;
 use actors_slack::delivery::Delivery;
 use actors_store::page::LOG_PAGE_BYTES;
 use actors_store::{LogId, erasure, redact, thread_items};
-use prost::Message;
-use proto::v1::Event;
+use prost::{Message, encoding};
+use proto::ts::Micros;
 use proto::v1::event::Body;
+use proto::v1::{Event, MessageRow};
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 
 /// Maximum size of the cached events, in bytes. The newest event is kept regardless of its size.
 const BYTES_MAX: usize = 8 * 1024 * 1024;
+/// The memory of a decoded event with its frames: a fixed part, and a multiple of its encoded size.
+const DECODED_BYTES: usize = 1024;
+const DECODED_FACTOR: usize = 4;
+
+/// An event with its context, as it is encoded.
+#[derive(Message)]
+struct Encoded {
+    #[prost(message, required, tag = 1)]
+    event: Event,
+    #[prost(message, optional, boxed, tag = 2)]
+    message: Option<Box<MessageRow>>,
+    #[prost(message, optional, boxed, tag = 3)]
+    parent: Option<Box<MessageRow>>,
+}
 
 /// An event. It has a delivery, an encoding, or both.
 #[derive(Debug)]
@@ -23,11 +39,33 @@ struct Entry {
     encoded: Box<[u8]>,
     /// Shared by all replays, so that its frames are built once.
     delivery: OnceLock<Arc<Delivery>>,
+    /// The times of the message and the parent in its context, or 0.
+    context_us: [Micros; 2],
+    /// The size of the event and its context when it was added.
+    size: u32,
 }
 
 impl Entry {
-    fn decoded(delivery: Arc<Delivery>) -> Self {
-        Self { encoded: Box::default(), delivery: delivery.into() }
+    fn new(delivery: Arc<Delivery>) -> Self {
+        let rows = context_rows(&delivery);
+        let context_us = rows.map(|row| row.map_or(0, |row| row.us));
+        if must_stay_decoded(&delivery) {
+            let size = u32::try_from(size_of_delivery(&delivery)).unwrap_or(u32::MAX);
+            return Self { encoded: Box::default(), delivery: delivery.into(), context_us, size };
+        }
+        // This writes an `Encoded` without copying its parts.
+        let rows = (2..).zip(rows).filter_map(|(tag, row)| Some((tag, row?)));
+        let rows_len: usize = rows.clone().map(|(tag, row)| encoding::message::encoded_len(tag, row)).sum();
+        let mut encoded = Vec::with_capacity(encoding::message::encoded_len(1, &delivery.event) + rows_len);
+        encoding::message::encode(1, &delivery.event, &mut encoded);
+        rows.for_each(|(tag, row)| encoding::message::encode(tag, row, &mut encoded));
+        let size = u32::try_from(encoded.len()).unwrap_or(u32::MAX);
+        Self { encoded: encoded.into(), delivery: OnceLock::new(), context_us, size }
+    }
+
+    /// Returns an estimate of the memory that the delivery takes, if there is one.
+    fn decoded_bytes(&self) -> usize {
+        self.delivery.get().map_or(0, |_| DECODED_BYTES + DECODED_FACTOR * self.size as usize)
     }
 }
 
@@ -38,34 +76,60 @@ pub struct RecentEvents {
     /// The log and the seq of the oldest entry.
     first: Option<(LogId, u64)>,
     events: VecDeque<Entry>,
-    /// The size of each event when it was added, and their sum.
-    sizes: VecDeque<u32>,
+    /// The sum of the entries' sizes.
     bytes: usize,
+    /// The sum of their [`Entry::decoded_bytes`].
+    decoded_bytes: AtomicUsize,
 }
 
 impl RecentEvents {
     /// Creates an empty cache for at most `max` events.
     pub fn new(max: usize) -> Self {
-        Self { max, first: None, events: VecDeque::new(), sizes: VecDeque::new(), bytes: 0 }
+        Self { max, first: None, events: VecDeque::new(), bytes: 0, decoded_bytes: AtomicUsize::new(0) }
     }
     /// Adds the next event, evicting the oldest if the cache is full.
     pub fn push(&mut self, delivery: Arc<Delivery>) {
-        let is_plain = !must_stay_decoded(&delivery);
-        let size = if is_plain { delivery.event.encoded_len() } else { size_of_delivery(&delivery) };
-        while (self.events.len() == self.max || self.bytes + size > BYTES_MAX)
-            && let Some(oldest) = self.sizes.pop_front()
+        let log = delivery.log.clone();
+        let seq = delivery.event.seq;
+        let entry = Entry::new(delivery);
+        while (self.events.len() == self.max || self.bytes + entry.size as usize > BYTES_MAX)
+            && let Some(oldest) = self.events.pop_front()
         {
-            self.events.pop_front();
-            self.bytes -= oldest as usize;
+            self.uncount(&oldest);
         }
-        let size = u32::try_from(size).unwrap_or(u32::MAX);
-        self.sizes.push_back(size);
-        self.bytes += size as usize;
-        self.first = Some((delivery.log.clone(), delivery.event.seq - self.events.len() as u64));
-        self.events.push_back(match is_plain {
-            true => Entry { encoded: delivery.event.encode_to_vec().into(), delivery: OnceLock::new() },
-            false => Entry::decoded(delivery),
-        });
+        self.first = Some((log, seq - self.events.len() as u64));
+        self.count(&entry);
+        self.events.push_back(entry);
+    }
+    fn count(&mut self, entry: &Entry) {
+        self.bytes += entry.size as usize;
+        *self.decoded_bytes.get_mut() += entry.decoded_bytes();
+    }
+    fn uncount(&mut self, entry: &Entry) {
+        self.bytes -= entry.size as usize;
+        *self.decoded_bytes.get_mut() -= entry.decoded_bytes();
+    }
+    /// Replaces the entry at this index with a changed event and context.
+    fn replace(&mut self, index: usize, change: impl FnOnce(&mut Event, &mut EventContext)) {
+        let Some(cached) = self.events.get(index).and_then(|entry| self.delivery_of(entry)) else { return };
+        let mut event = cached.event.clone();
+        let mut context = cached.aside.clone();
+        change(&mut event, &mut context);
+        let entry = Entry::new(Arc::new(Delivery::new(cached.log.clone(), event, context)));
+        self.count(&entry);
+        let replaced = std::mem::replace(&mut self.events[index], entry);
+        self.uncount(&replaced);
+    }
+    /// Frees the decoded copies that replays have made.
+    pub(super) fn shrink(&mut self) {
+        for entry in self.events.iter_mut().filter(|entry| !entry.encoded.is_empty()) {
+            *self.decoded_bytes.get_mut() -= entry.decoded_bytes();
+            entry.delivery.take();
+        }
+    }
+    /// Returns an estimate of the memory that the cache takes.
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.events.capacity() * size_of::<Entry>() + self.bytes + self.decoded_bytes.load(Relaxed)
     }
     /// Erases an event's content, as the store did, so that later replays return the redacted event.
     pub fn redact(&mut self, seq: u64) {
@@ -96,33 +160,28 @@ impl RecentEvents {
             seqs.into_iter().for_each(|seq| self.redact(seq));
         }
         let Some(previous) = previous else { return };
-        for entry in &mut self.events {
-            let Some(cached) = entry.delivery.get() else { continue };
-            let EventContext { message, parent, .. } = &cached.aside;
-            let context = if cached.event.seq == newest.event.seq {
-                EventContext { previous: None, ..cached.aside.clone() }
-            } else if [message, parent].into_iter().flatten().any(|row| row.us == previous.us) {
-                EventContext::default()
-            } else {
-                continue;
-            };
-            *entry =
-                Entry::decoded(Arc::new(Delivery::new(cached.log.clone(), cached.event.clone(), context)));
+        let Some((_, first)) = self.first else { return };
+        for (index, seq) in (0..self.events.len()).zip(first..) {
+            if seq == newest.event.seq {
+                self.replace(index, |_, context| context.previous = None);
+            } else if self.events[index].context_us.contains(&previous.us) {
+                self.replace(index, |_, context| *context = EventContext::default());
+            }
         }
     }
     /// Applies `change` to the cached event with this seq.
     pub(super) fn change(&mut self, seq: u64, change: impl FnOnce(&mut Event)) {
-        let Some((log, first)) = &self.first else { return };
-        let index = seq.checked_sub(*first).and_then(|index| usize::try_from(index).ok());
-        if let Some(entry) = index.and_then(|index| self.events.get_mut(index)) {
-            let mut event = delivery_of(log, entry).event.clone();
-            change(&mut event);
-            *entry = Entry::decoded(Arc::new(Delivery::new(log.clone(), event, EventContext::default())));
+        let index = self.first.as_ref().and_then(|(_, first)| seq.checked_sub(*first));
+        if let Some(index) = index.and_then(|index| usize::try_from(index).ok()) {
+            self.replace(index, |event, context| {
+                change(event);
+                *context = EventContext::default();
+            });
         }
     }
     /// Returns the events, newest first.
     pub fn newest_first(&self) -> impl Iterator<Item = &Event> {
-        self.events.iter().rev().filter_map(|entry| Some(&delivery_of(&self.first.as_ref()?.0, entry).event))
+        self.events.iter().rev().filter_map(|entry| Some(&self.delivery_of(entry)?.event))
     }
     /// Like [`Self::newest_first`], but may leave out the events for which [`must_stay_decoded`] does not hold.
     pub(super) fn newest_changes_first(&self) -> impl Iterator<Item = &Event> {
@@ -131,40 +190,58 @@ impl RecentEvents {
     /// Returns up to `limit` events after `after`, or `None` if the cache does not reach back that far. Like a page
     /// from the store, they end at [`LOG_PAGE_BYTES`].
     pub fn after(&self, after: u64, limit: usize) -> Option<Vec<Arc<Delivery>>> {
-        let (log, first) = self.first.as_ref()?;
+        let (_, first) = self.first.as_ref()?;
         let off = u64::from(cluster::planted!(RecentOffByOne));
         let skip = usize::try_from((after + 1 + off).checked_sub(*first)?.saturating_sub(off)).ok()?;
         let mut bytes = 0;
-        let fits = |size: &&u32| {
+        let fits = |entry: &&Entry| {
             let is_first = bytes == 0;
-            bytes += **size as usize;
+            bytes += entry.size as usize;
             is_first || bytes <= LOG_PAGE_BYTES
         };
-        let count = self.sizes.iter().skip(skip).take(limit).take_while(fits).count();
-        Some(self.events.iter().skip(skip).take(count).map(|entry| delivery_of(log, entry).clone()).collect())
+        let page = self.events.iter().skip(skip).take(limit).take_while(fits);
+        page.map(|entry| self.delivery_of(entry).cloned()).collect()
+    }
+
+    /// Decodes an entry, unless it has a delivery already.
+    fn delivery_of<'a>(&self, entry: &'a Entry) -> Option<&'a Arc<Delivery>> {
+        let (log, _) = self.first.as_ref()?;
+        Some(entry.delivery.get_or_init(|| {
+            let Encoded { event, message, parent } =
+                Encoded::decode(&*entry.encoded).expect("the cache encoded this event");
+            let context = EventContext {
+                message: message.map(Arc::from),
+                parent: parent.map(Arc::from),
+                previous: None,
+            };
+            self.decoded_bytes.fetch_add(DECODED_BYTES + DECODED_FACTOR * entry.size as usize, Relaxed);
+            Arc::new(Delivery::new(log.clone(), event, context))
+        }))
     }
 }
 
-/// Returns whether an event's frames need its context, or whether a deletion or a degraded read searches for it.
+/// Returns the message and the parent that an event's frames need. Those of a post need none, unless it is a reply.
+fn context_rows(delivery: &Delivery) -> [Option<&MessageRow>; 2] {
+    let EventContext { message, parent, .. } = &delivery.aside;
+    match delivery.event.body {
+        Some(Body::Posted(_)) if parent.is_none() => [None, None],
+        _ => [message.as_deref(), parent.as_deref()],
+    }
+}
+
+/// Returns whether a deletion or a degraded read searches for an event, or whether it has an earlier version of a
+/// message, which is about to be erased.
 fn must_stay_decoded(delivery: &Delivery) -> bool {
     let Delivery { event, aside: context, .. } = delivery;
     match event.body {
-        // The frames of a post need no context, unless it is a reply.
-        Some(Body::Posted(_)) => context.parent.is_some(),
+        Some(Body::Posted(_)) => false,
         Some(Body::Created(_) | Body::Joined(_) | Body::Left(_)) => true,
         _ => {
-            *context != EventContext::default()
+            context.previous.is_some()
                 || erasure::described_file(event).is_some()
                 || thread_items::stored_by(event).is_some()
         }
     }
-}
-
-fn delivery_of<'a>(log: &LogId, entry: &'a Entry) -> &'a Arc<Delivery> {
-    entry.delivery.get_or_init(|| {
-        let event = Event::decode(&*entry.encoded).expect("the cache encoded this event");
-        Arc::new(Delivery::new(log.clone(), event, EventContext::default()))
-    })
 }
 
 #[cfg(test)]
@@ -188,7 +265,7 @@ mod tests {
     fn replays_have_the_frames_of_the_live_events_and_share_them() {
         let (mut recent, live) = (RecentEvents::new(3), [5, 6, 7, 8].map(|seq| post(seq, seq == 7)));
         live.iter().for_each(|delivery| recent.push(delivery.clone()));
-        assert_eq!(live.each_ref().map(Arc::strong_count), [1, 1, 2, 1], "only the reply is held");
+        assert_eq!(live.each_ref().map(Arc::strong_count), [1; 4], "all are encoded");
         assert!(recent.after(4, 9).is_none());
         let replayed = recent.after(5, 9).unwrap();
         for form in [WireForm::Proto, WireForm::Json, WireForm::Rtm] {
@@ -198,6 +275,10 @@ mod tests {
         }
         assert!(Arc::ptr_eq(&recent.after(7, 1).unwrap()[0], &replayed[2]));
         assert!(recent.newest_first().map(|event| event.seq).eq([8, 7, 6]));
+        let with_copies = recent.memory_bytes();
+        recent.shrink();
+        assert!(replayed.iter().all(|one| Arc::strong_count(one) == 1));
+        assert!(recent.memory_bytes() <= with_copies - 3 * DECODED_BYTES);
     }
 
     #[test]
@@ -238,7 +319,7 @@ mod tests {
         let mut recent = RecentEvents::new(3);
         (1..=2).for_each(|seq| recent.push(post(seq, false)));
         recent.redact(1);
-        assert!(recent.events[0].encoded.is_empty());
+        assert!(!String::from_utf8_lossy(&recent.events[0].encoded).contains("text 1"));
         let replayed = format!("{:?}", recent.after(0, 9).unwrap());
         assert!(!replayed.contains("text 1") && replayed.contains("text 2"), "{replayed}");
     }

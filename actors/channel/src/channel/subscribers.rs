@@ -17,6 +17,7 @@ use bytes::Bytes;
 use cluster::FastMap;
 use parking_lot::Mutex;
 use proto::id::UserId;
+use proto::ts::Micros;
 use proto::v1::{Presence, UserActivity};
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -169,11 +170,11 @@ impl GatewaySink {
         }
     }
     /// Sends a typing indicator. It is transient, so it is dropped if the queue is full.
-    fn typing(&self, log: &LogId, user: &UserId) {
+    fn typing(&self, log: &LogId, user: &UserId, thread_us: Micros) {
         let (log, user) = (log.clone(), user.clone());
         match &self.gateway.target {
             SinkTarget::Local(relay) => drop(relay.try_send(RelayMessage::Typing(log, user))),
-            SinkTarget::Remote(peer) => drop(peer.notify(&PeerNotice::Typed(log, user))),
+            SinkTarget::Remote(peer) => drop(peer.notify_in_thread(&PeerNotice::Typed(log, user), thread_us)),
         }
     }
 }
@@ -231,7 +232,11 @@ impl Subscribers {
     }
     /// Sends a typing indicator to each gateway.
     pub fn typing(&self, log: &LogId, user: &UserId) {
-        self.sinks().iter().for_each(|sink| sink.typing(log, user));
+        self.typing_in_thread(log, user, 0);
+    }
+
+    pub(crate) fn typing_in_thread(&self, log: &LogId, user: &UserId, thread_us: Micros) {
+        self.sinks().iter().for_each(|sink| sink.typing(log, user, thread_us));
     }
 }
 

@@ -13,8 +13,8 @@ use crate::mailbox_limiter::PendingReply;
 use crate::presence;
 use crate::slot::SlotMsg;
 use crate::trace_buffer::{TraceSpan, TraceStage};
-use actors_model::aggregate::{Decision, EventDraft, LoadedRow, MissingRow, parking_key_for};
-use actors_model::command::{Command, CommandResult};
+use actors_model::aggregate::{Decision, EventDraft, MissingRow, parking_key_for};
+use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::follow_ups;
 use actors_slack::delivery::Delivery;
 use actors_store::row_keys::bucket_of;
@@ -80,19 +80,23 @@ impl ActiveChannel {
         command: Command,
         reply: PendingReply,
     ) -> Result<(), Box<(MissingRow, Command, PendingReply)>> {
+        if let Err(error) = self.check_key(&command) {
+            reply.answer(Err(error.into()));
+            return Ok(());
+        }
         let Some(hot) = &mut self.hot else {
             self.waiting.push_back((command, reply));
             return Ok(());
         };
         let now = self.args.host().now_us();
         let fingerprint = command.verb.fingerprint();
-        if let Err(error) = proto::key::check(&command.key, now) {
-            reply.answer(Err(error.into()));
-            return Ok(());
-        }
+        let clock = self.args.router.clock();
         match hot.log.look_up_key(&command, fingerprint, now) {
             KeyLookup::New => {}
-            KeyLookup::Unread(bucket) => return Err(Box::new((MissingRow::Keys(bucket), command, reply))),
+            KeyLookup::Unread(_) => {
+                self.wait_for_keys(command, reply);
+                return Ok(());
+            }
             KeyLookup::Forgotten => {
                 reply.answer(Err(KeyError::TooOld.into()));
                 return Ok(());
@@ -118,7 +122,8 @@ impl ActiveChannel {
             reply.answer(Err(command.refused(refusal)));
             return Ok(());
         }
-        let decision = hot.aggregate.decide(&command, now);
+        let decided_at = if matches!(*command.verb, Operation::Ring) { clock.trusted_us() } else { now };
+        let decision = hot.aggregate.decide(&command, decided_at);
         let Some(decision) = hot.aggregate.review(&command, decision, reply.rights.as_deref(), now) else {
             self.read_rights(command, reply);
             return Ok(());
@@ -134,6 +139,16 @@ impl ActiveChannel {
             Decision::Append(draft) => self.stage(command, reply, *draft, fingerprint, now),
         }
         Ok(())
+    }
+
+    /// Handles a command whose key cannot be looked up: the store has stalled, or the key's record left memory while
+    /// the command was parked.
+    fn wait_for_keys(&mut self, command: Command, reply: PendingReply) {
+        if let Some(refusal) = self.stalled.clone() {
+            return reply.answer(Err(command.refused(refusal)));
+        }
+        self.lookups.waiting.push((command, reply));
+        self.start_lookup();
     }
 
     /// Replies to a command that was decided from memory. Pending events may have affected the decision and may still
@@ -233,10 +248,6 @@ impl ActiveChannel {
             return self.row_ahead(need, row, queue);
         }
         match row.map(|row| row.loaded) {
-            Ok(LoadedRow::Keys(bucket, keys)) => {
-                self.args.host().fault(FaultPoint::OldKeysRead);
-                hot.log.insert_keys(bucket, keys);
-            }
             Ok(loaded) => hot.aggregate.insert_row(loaded),
             Err(error) => {
                 for (command, reply) in queue {
@@ -379,6 +390,7 @@ impl ActiveChannel {
             self.args.host().fault(FaultPoint::BucketOpened);
             self.apply_retention();
         }
+        self.forget_old_keys();
         let due = self.parking.due(durable);
         due.into_iter().for_each(|need| self.fetch(need));
         let ahead = std::mem::take(&mut self.parking.ahead);

@@ -93,7 +93,7 @@ impl From<SlotMessage> for SlotMsg {
             SlotMessage::Stands(log, tail) => Self::TailInherited(log, tail),
             SlotMessage::Unsubscribe(log, gateway) => Self::Unsubscribe(log, gateway),
             SlotMessage::Forget(gateway) => Self::Forget(gateway),
-            SlotMessage::Typing(log, user) => Self::Typing(log, user),
+            SlotMessage::Typing(log, user) => Self::Typing(log, user, 0),
             SlotMessage::Presence(log, watcher, reply, permit) => Self::Presence(log, watcher, reply, permit),
             SlotMessage::Unwatch(log, gateway) => Self::Unwatch(log, gateway),
             SlotMessage::ByHand(log, is_away) => Self::AwayChanged(log, is_away),

@@ -17,6 +17,9 @@ const STARTED_US: (u64, u64) = (50_000_000, 1_795_305_169_000_000);
 #[derive(Default)]
 struct FakeMachine {
     passed_ms: AtomicU64,
+    reads: AtomicU64,
+    /// The tasks that wait for the store.
+    waiting: Mutex<Vec<BoxFuture<'static, ()>>>,
     /// Whether the store hangs.
     is_store_down: AtomicBool,
     /// The node that the slot rows name, if it is not this one.
@@ -34,9 +37,10 @@ impl Machine for FakeMachine {
         assert_eq!(delay, CLAIM_READ_TIMEOUT);
         if self.is_store_down.load(Relaxed) { ready(()).boxed() } else { pending().boxed() }
     }
-    fn spawn(&self, _: &'static str, task: BoxFuture<'static, ()>) {
-        let ended = task.now_or_never();
+    fn spawn(&self, _: &'static str, mut task: BoxFuture<'static, ()>) {
+        let ended = (&mut task).now_or_never();
         assert_eq!(ended.is_none(), self.is_store_down.load(Relaxed));
+        self.waiting.lock().extend(ended.is_none().then_some(task));
     }
     fn spawn_on(&self, _: usize, label: &'static str, task: BoxFuture<'static, ()>) {
         self.spawn(label, task);
@@ -53,6 +57,7 @@ struct FakeClaims(Arc<FakeMachine>);
 
 impl Claims for FakeClaims {
     fn read(&self, partition: u16) -> BoxFuture<'static, Result<Vec<(Slot, SlotRow)>, ClaimsError>> {
+        self.0.reads.fetch_add(1, Relaxed);
         if self.0.is_store_down.load(Relaxed) {
             return pending().boxed();
         }
@@ -104,7 +109,19 @@ fn reads_are_stale_while_the_store_is_unreachable() {
     let confirmed = STARTED_US.1 + 2_000_000;
     assert_eq!([mode(1), mode(9_000)], [ServingMode::Stale(confirmed); 2]);
     machine.is_store_down.store(false, Relaxed);
-    assert_eq!(mode(0), ServingMode::Fresh);
+    assert_eq!(mode(500), ServingMode::Fresh);
+}
+
+#[test]
+fn callers_share_a_read_of_the_claim_that_has_just_begun() {
+    let machine = Arc::new(FakeMachine::default());
+    let (ownership, mode) = owner(&machine);
+    machine.is_store_down.store(true, Relaxed);
+    _ = [mode(2_000), mode(0), mode(499)];
+    assert_eq!(ownership.still_owns(Slot::new(7).unwrap()).now_or_never(), None);
+    assert_eq!(machine.reads.load(Relaxed), 1);
+    mode(1);
+    assert_eq!(machine.reads.load(Relaxed), 2);
 }
 
 #[test]

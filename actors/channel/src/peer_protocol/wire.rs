@@ -212,7 +212,7 @@ fn unsubscribe_message(log: &LogId, boot: BootId) -> PeerUnsubscribe {
 }
 
 fn typing(log: &LogId, user: &UserId) -> PeerTyping {
-    PeerTyping { log: Some(log.into()), user: user.to_string() }
+    PeerTyping { log: Some(log.into()), user: user.to_string(), thread_us: 0 }
 }
 
 impl TryFrom<v1::PeerNotice> for PeerNotice {

@@ -13,6 +13,8 @@ use std::time::Duration;
 
 /// Delayed commands are checked at least this often, so that they leave soon after their limit has ended.
 const RELEASE_INTERVAL_MAX: Duration = Duration::from_millis(100);
+/// They are released in batches at least this far apart. Singly, each would take a commit that others wait for.
+const RELEASE_INTERVAL_MIN: Duration = Duration::from_millis(10);
 
 /// Returns whether rate limits and shedding apply to a command. They never apply to imports, nor to the system's own
 /// commands, such as revocations and membership follow-ups. Mentions count, because one post can cause fifty.
@@ -94,7 +96,7 @@ impl Router {
                 Release::Wait(wait) => wait,
                 Release::Done => return,
             };
-            self.host().sleep(wait.min(RELEASE_INTERVAL_MAX)).await;
+            self.host().sleep(wait.clamp(RELEASE_INTERVAL_MIN, RELEASE_INTERVAL_MAX)).await;
         }
     }
 

@@ -12,7 +12,7 @@ use crate::channel::degraded_read::DegradedReadResult;
 use crate::channel::replay::Replay;
 use crate::channel::subscribers::GatewaySink;
 use crate::home;
-use crate::peer_client::{PeerCallError, Peers};
+use crate::peer_client::{Peer, PeerCallError, Peers};
 use crate::peer_protocol::{PeerAnswer, PeerCall, PeerNotice};
 use actors_model::command::{Command, CommandResult, Reply, ReplyTo};
 use actors_store::{LogId, StoreError};
@@ -402,6 +402,12 @@ impl Router {
             self.wait_before_retry(slot, tries).await;
         }
         Err(StoreError::Unavailable("the channel currently has no reachable owner".into()))
+    }
+
+    /// Returns the log's owner, if that is another node.
+    pub(super) fn remote_owner(&self, log: &LogId) -> Option<Peer> {
+        let Route::Remote { node, .. } = self.0.appender.routes.route(Self::slot(log)) else { return None };
+        Some(self.0.peers.as_ref()?.peer(&node))
     }
 
     /// Sends a one-way message to the log's owner. Does nothing if this node is the owner.

@@ -1,28 +1,31 @@
 //! Keeps small rows of a log's views in the memory of its owner.
 //!
 //! Owns: an entry for each log of this node that was written or read recently.
-//! Promises: a row reflects every append that this node or an earlier owner has acknowledged. It is served only under a
-//! fresh claim (F6), so a later owner's append is missed for at most that long.
+//! Promises: a row reflects every append that this node has acknowledged. It is served only under a fresh claim (F6),
+//! and another owner's append is missed for at most as long as a claim stays fresh.
 //! May lose: everything; the reader then uses the store.
 //! Never does: hold the text of a message, check access, or activate a channel.
 
 use super::entry::{Entry, LIST_ROWS_MAX, Lookup, fits};
 use super::query::{self, Query, Row, View};
-use super::remote;
+use super::{STALE_MAX, remote};
 use crate::channel::append::Appender;
 use crate::config::Config;
 use crate::home;
 use crate::ownership::ServingMode;
 use crate::router::Router;
+use actors_store::system_logs::SystemLog;
 use actors_store::{AggregateRows, Append, LogId, StoreError};
 use cluster::cache::{FastCache, Sweep, Swept};
+use cluster::memory::Share;
 use cluster::transport::rpc::Rpc;
+use proto::id::ChannelId;
 use proto::v1::Head;
 use proto::v1::event::Body;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Maximum size of all entries of a node, in bytes.
+/// Maximum size of all entries of a node without a memory budget, in bytes.
 const BYTES_MAX: usize = 128 * 1024 * 1024;
 /// Number of sweeps in `actors.dormant_after_ms`. An entry that is unused for so many is dropped.
 const IDLE_SWEEPS_MAX: u32 = 5;
@@ -68,6 +71,11 @@ impl Sweep for Entries {
     }
 }
 
+/// Returns whether many readers share a log that may not be written for days.
+fn is_shared(log: &LogId) -> bool {
+    matches!(log.channel, ChannelId::Workspace(_)) || SystemLog::of(log).is_some()
+}
+
 /// A node's cache of views.
 pub struct ViewCache {
     appender: Appender,
@@ -86,6 +94,9 @@ impl ViewCache {
         let sweep_interval = Duration::from_millis(idle_ms) / IDLE_SWEEPS_MAX;
         let cache =
             Self { appender: appender.clone(), rpc: rpc.cloned(), sweep_interval, entries: Arc::default() };
+        if let Some(bytes_max) = appender.host.memory().limit(Share::Views) {
+            cache.entries.lock().by_log = FastCache::weighted(bytes_max, Entry::bytes);
+        }
         let entries = cache.entries.clone();
         router
             .on_home_change(move |workspace, _| entries.lock().retain(|log, _| log.workspace != *workspace));
@@ -95,6 +106,10 @@ impl ViewCache {
 
     pub(crate) fn of(router: &Router) -> Option<&Self> {
         router.extensions().views.get()
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.entries.lock().by_log.weight()
     }
 
     /// Gives a log an entry under this epoch, unless it has one.
@@ -171,11 +186,33 @@ impl ViewCache {
             let head = entry.head.as_ref().filter(|_| entry.epoch == epoch)?;
             // Until this owner has written, an append of an earlier one may still commit.
             let is_fenced = head.epoch == epoch || self.appender.claims.is_exclusive();
+            if !is_fenced && !is_shared(log) {
+                return Some((entry.id, Lookup::Declined));
+            }
+            // A shared log's head is then read again so often that such an append is noticed in time.
+            if !is_fenced
+                && entry.head_read_at.is_none_or(|at| self.appender.host.monotonic() >= at + STALE_MAX)
+            {
+                return None;
+            }
             // The workspace's log writes the row of a conversation that has no event yet.
             let tail = tail.max(u64::from(log.channel.conversation().is_some()));
-            let is_current = is_fenced && head.tail >= tail;
-            Some((entry.id, if is_current { entry.look_up(query) } else { Lookup::Declined }))
+            Some((entry.id, if head.tail >= tail { entry.look_up(query) } else { Lookup::Declined }))
         })?
+    }
+
+    /// Starts a log's entry at its stored head, or confirms that the entry is still there. Drops one that is behind.
+    async fn read_head(&self, log: &LogId, epoch: u64) -> Result<(), StoreError> {
+        let id = self.begin_load(log, epoch);
+        let began = self.appender.host.monotonic();
+        let head = self.appender.store.head(log).await?;
+        self.end_load(log, id, head.as_ref().map(|(_, head)| head), None);
+        self.entries.lock().change(log, |entry| {
+            if entry.id == id {
+                entry.head_read_at = entry.head_read_at.max(Some(began));
+            }
+        });
+        Ok(())
     }
 
     /// Returns a query's rows as of `tail` or later, or `None` if the caller must read the store.
@@ -191,13 +228,13 @@ impl ViewCache {
             return Ok(None);
         }
         let Some(epoch) = self.fresh_epoch(router, log).await else { return Ok(None) };
-        let (store, mut found) = (&*self.appender.store, self.look_up(log, epoch, tail, query));
+        let store = &*self.appender.store;
+        let mut found = self.look_up(log, epoch, tail, query);
         if found.is_none() {
-            let id = self.begin_load(log, epoch);
-            match store.head(log).await {
+            match Box::pin(self.read_head(log, epoch)).await {
                 // The rows may still be readable.
                 Err(StoreError::Damaged(_)) => return Ok(None),
-                head => self.end_load(log, id, head?.as_ref().map(|(_, head)| head), None),
+                read => read?,
             }
             found = self.look_up(log, epoch, tail, query);
         }

@@ -11,6 +11,7 @@ use prost::Message;
 use proto::v1::{Event, Head, MessageRow};
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
+use std::time::Duration;
 
 /// Maximum number of rows of a list that is cached whole. One store read shows whether a list has more.
 pub(super) const LIST_ROWS_MAX: usize = READ_ROWS_MAX - 1;
@@ -124,6 +125,8 @@ pub(super) struct Entry {
     pub(super) epoch: u64,
     /// The head that the rows reflect, once it is known. It has no batch and no follow-up position.
     pub(super) head: Option<Head>,
+    /// The monotonic time at which the last store read began that found no later head.
+    pub(super) head_read_at: Option<Duration>,
     pub(super) idle_sweeps: u32,
     tables: Vec<Table>,
 }

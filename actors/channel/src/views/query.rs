@@ -27,6 +27,8 @@ pub(super) enum View {
     Tokens = 10,
     Threads = 11,
     Preferences = 12,
+    /// Single credentials of a workspace's log, such as its rules for signing in.
+    Credentials = 13,
 }
 
 impl View {
@@ -34,8 +36,15 @@ impl View {
         match kind {
             ItemKind::Thread => Some(Self::Threads),
             ItemKind::Preference => Some(Self::Preferences),
+            ItemKind::Credential => Some(Self::Credentials),
             _ => None,
         }
+    }
+
+    /// Returns the view that caches single items of this kind in this log.
+    pub(super) fn of_items_in(log: &LogId, kind: ItemKind) -> Option<Self> {
+        let is_workspace = matches!(log.channel, ChannelId::Workspace(_));
+        Self::of_items(kind).filter(|view| is_workspace || *view != Self::Credentials)
     }
 }
 
@@ -215,6 +224,7 @@ async fn load_row(store: &dyn Store, log: &LogId, query: &Query) -> Result<Optio
         }
         (View::Threads, _) => store.item(log, ItemKind::Thread, id).await?.as_ref().map(encoded),
         (View::Preferences, _) => store.item(log, ItemKind::Preference, id).await?.as_ref().map(encoded),
+        (View::Credentials, _) => store.item(log, ItemKind::Credential, id).await?.as_ref().map(encoded),
         _ => return Err(unsupported(log, query)),
     })
 }

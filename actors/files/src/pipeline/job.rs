@@ -40,7 +40,8 @@ impl Job {
             return self.remove_record().await;
         }
         let upload_us = self.store.limits.upload_ms.saturating_mul(1000 * sweep::AGE_FACTOR);
-        self.is_shared |= self.id.created_us().saturating_add(upload_us) <= self.context.host.now_us();
+        let now_us = self.context.router.clock().trusted_us();
+        self.is_shared |= self.id.created_us().saturating_add(upload_us) <= now_us;
         if let Some((file, _)) = self.read().await? {
             if file.scan() == FileScan::Pending && self.store.options().scanner.is_none() {
                 return Ok(false);

@@ -1,6 +1,9 @@
 //! Files attached to messages. The conversation's file list follows the posts, edits and deletions of its
 //! messages. If the owner deletes a file, the message remains and shows the file as deleted.
 
+pub mod links;
+pub mod references;
+
 use super::message_cache::MessageLookup;
 use super::{Conversation, append_silent};
 use crate::aggregate::{Decision, EventEffects, MissingRow};
@@ -73,9 +76,17 @@ fn unshare(message: &MessageRow, file: &File) -> ViewWrite {
     ViewWrite::ItemGone { kind: ItemKind::SharedFile, id: share_id(&file.id, message.us) }
 }
 
-/// Returns whether a file's id occurs anywhere in the text, the blocks or the attachments.
+/// Returns whether the content names a file by a `slack_file` object, or by a link outside code with any address.
 pub fn is_named(content: &Content, id: &str) -> bool {
-    [&content.text, &content.blocks, &content.attachments].iter().any(|part| part.contains(id))
+    references::at_any_address(content).contains(id)
+}
+
+/// Removes the referenced files that the content no longer names.
+pub fn remove_unnamed(content: &mut Content) {
+    if content.files.iter().any(|file| file.referenced) {
+        let named = references::at_any_address(content);
+        content.files.retain(|file| !file.referenced || named.contains(&file.id));
+    }
 }
 
 /// Makes an imported message name the stored copy of a file instead of its original.
@@ -105,9 +116,12 @@ pub(super) fn follow_edit(content: &mut Content, added: &[File]) -> Result<(), R
             None => content.files.push(file.clone()),
         }
     }
-    let mut kept = std::mem::take(&mut content.files);
-    kept.retain(|file| !file.referenced || is_named(content, &file.id));
-    content.files = kept;
+    remove_unnamed(content);
+    // The sender may have read the message before one of its files was deleted.
+    let deleted = content.files.iter().filter(|file| file.deleted);
+    for id in Vec::from_iter(deleted.map(|file| file.id.clone())) {
+        links::remove_name(content, &id);
+    }
     if count(&content.files) > limit { Err(Refusal::Named("too_many_files")) } else { Ok(()) }
 }
 
@@ -185,9 +199,11 @@ impl Conversation {
             return EventEffects { views: vec![gone], aside: EventContext::default() };
         };
         let mut row = previous.as_ref().clone();
-        let shown = row.content.iter_mut().flat_map(|content| &mut content.files);
-        for shown in shown.filter(|shown| shown.id == file) {
-            *shown = tombstone(shown);
+        if let Some(content) = &mut row.content {
+            for shown in content.files.iter_mut().filter(|shown| shown.id == file) {
+                *shown = tombstone(shown);
+            }
+            links::remove_name(content, file);
         }
         row.body_seqs = erasure::needed_seqs(&row);
         let mut views = vec![gone, super::apply::redaction(&previous)];

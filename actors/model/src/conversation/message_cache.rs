@@ -44,7 +44,7 @@ enum CachedMessage {
 impl CachedMessage {
     fn bytes(&self) -> usize {
         match self {
-            Self::Decoded(row) => row.encoded_len(),
+            Self::Decoded(row) => size_of::<MessageRow>() + row.encoded_len(),
             Self::Encoded(bytes) => bytes.len(),
         }
     }
@@ -73,6 +73,9 @@ impl MessageCache {
         let size = |cached: &Option<CachedMessage>| cached.as_ref().map_or(0, CachedMessage::bytes);
         let messages = RowCache::with_bytes_max(max, MESSAGE_BYTES_MAX, size);
         Self { messages, reactions: RowCache::new(max), previous: None }
+    }
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.messages.memory_bytes() + self.reactions.memory_bytes()
     }
     pub(super) fn get(&self, us: Micros) -> Option<Arc<MessageRow>> {
         self.messages.get(&us)?.as_ref().map(CachedMessage::row)

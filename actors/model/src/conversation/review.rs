@@ -27,6 +27,8 @@ impl Conversation {
         let (Some(sender), Some(row)) = (&command.sender, &self.row) else { return Some(decision) };
         match (&*command.verb, &decision) {
             (Operation::Import { .. }, _) => {}
+            // The stream of a sender who has lost the right to post would otherwise stay open forever.
+            (Operation::Edit { content, .. }, _) if super::stream::only_closes(content) => {}
             // A surface gives a moderator's deletion this reach once it has recorded it in the audit log.
             (
                 Operation::Delete { target_us },

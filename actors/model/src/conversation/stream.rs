@@ -55,6 +55,11 @@ impl Conversation {
     }
 }
 
+/// Returns whether a piece closes its stream, and adds nothing to it.
+pub(super) fn only_closes(piece: &Content) -> bool {
+    piece.streamed && !piece.streaming && matches!(&*piece.blocks, "" | "[]") && piece.metadata.is_empty()
+}
+
 /// Returns a streamed message with one more piece. A block of the piece that has an id is appended. One without an id
 /// continues the stream's last Markdown, or updates its plan or one of its tasks.
 pub fn extended(before: Content, piece: &Content) -> Content {

@@ -16,6 +16,10 @@ pub fn linked(text: &str, chars_max: usize) -> String {
 
 /// Returns the web links outside the code of a stored text, in order. A bare `www.` link gets `https://`.
 pub fn urls(text: &str) -> Vec<String> {
+    let has_www = || text.as_bytes().windows(WWW.len()).any(|part| part.eq_ignore_ascii_case(WWW.as_bytes()));
+    if !text.contains("://") && !has_www() {
+        return Vec::new();
+    }
     let text = with_brackets(text, &[SCHEMES[0], SCHEMES[1], WWW]);
     let (mut urls, mut rest) = (Vec::new(), text.as_str());
     while let Some(at) = rest.find(['<', '`']) {

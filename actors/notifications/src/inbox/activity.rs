@@ -4,7 +4,7 @@ use super::{Inbox, references};
 use crate::directory::Directory;
 use crate::facts::FactReader;
 use crate::prefs::Prefs;
-use crate::seen::Seen;
+use crate::seen::{Seen, precedes_join};
 use crate::threads;
 use actors_context::Context;
 use actors_model::login::Login;
@@ -166,10 +166,22 @@ impl<'a> Activity<'a> {
     }
 
     async fn has_read(&mut self, channel: &ConversationId, row: &MessageRow) -> Result<bool, StoreError> {
-        let (references, log) = (&self.inbox.own.references, self.inbox.log(channel));
-        let mark_us = self.inbox.own.marks.get(channel).map_or(0, |mark| mark.us);
-        Ok(references.at_us(Role::Read, channel, row.thread_us) >= row.us
-            || self.seen.in_conversation(references, &log, mark_us, row).await?)
+        let own = &self.inbox.own;
+        let log = self.inbox.log(channel);
+        let mark = own.marks.get(channel);
+        let in_thread_us = own.references.at_us(Role::Read, channel, row.thread_us);
+        if in_thread_us >= row.us
+            || own.joined.get(channel).is_some_and(|joined| precedes_join(row, joined.seq, mark))
+            || self.seen.in_conversation(&own.references, &log, mark.map_or(0, |mark| mark.us), row).await?
+        {
+            return Ok(true);
+        }
+        // A reply's mention of everyone stays listed when its thread's position has left the inbox.
+        Ok(in_thread_us == 0
+            && row.thread_us != 0
+            && row.reply_broadcast
+            && threads::read_us(self.inbox.views, &log, row.thread_us, &self.inbox.login.user).await?
+                >= row.us)
     }
 
     /// Returns the strongest reason why a message's present text concerns the user.

@@ -73,13 +73,15 @@ impl Inbox<'_> {
     pub async fn thread(&mut self, thread: &Reference) -> Result<Option<FollowedThread>, StoreError> {
         let Some((conversation, parent)) = self.parent(thread).await? else { return Ok(None) };
         let read_us = self.read_us(thread);
-        let limit = if parent.latest_reply_us > read_us { EXAMINED_MAX } else { LATEST_REPLIES };
+        // As for the badge, the reference decides. Replies from a time when the user was no member have not moved it.
+        let has_news = thread.at_us > read_us;
+        let limit = if has_news && parent.latest_reply_us > read_us { EXAMINED_MAX } else { LATEST_REPLIES };
         let range = MessageRange { from_us: 0, to_us: Micros::MAX, newest_first: true, limit };
         let replies = self.context.store.message_page(&self.log(&conversation.id), parent.us, range).await?;
         // The consumer has yet to move the read position past a very recent reply of the user.
         let mut position = ReadPosition::at(read_us).of(&self.login.user, thread.at_us);
         position.advance(&replies);
-        let unread = replies.iter().filter(|reply| position.is_unread(reply)).count();
+        let unread = replies.iter().filter(|reply| has_news && position.is_unread(reply)).count();
         let latest = replies.iter().take(LATEST_REPLIES).rev().map(|reply| reply.us).collect();
         Ok(Some(FollowedThread { conversation, latest, read_us: position.read_us(), unread }))
     }

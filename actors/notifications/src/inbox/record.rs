@@ -93,11 +93,17 @@ impl<'a> Recorder<'a> {
         if post.thread_us == 0 {
             return Ok(());
         }
+        let participants = threads::participants(post);
+        let members = self.direct_members().await?;
         let added = self.new_followers.entry(post.thread_us).or_default();
-        for user in threads::participants(post) {
-            let is_new = !facts.followers.contains(&user) && !added.contains(&user);
-            if is_new && threads::left_us(self.context, self.log, post.thread_us, &user).await? <= post.us {
-                added.insert(user);
+        for user in participants.iter().chain(&members) {
+            if facts.followers.contains(user) || added.contains(user) {
+                continue;
+            }
+            // Only a reply that involves a user undoes their choice to leave the thread.
+            let left_us = threads::left_us(self.context, self.log, post.thread_us, user).await?;
+            if left_us == 0 || (participants.contains(user) && left_us <= post.us) {
+                added.insert(user.clone());
             }
         }
         if !added.is_empty() {
@@ -114,6 +120,15 @@ impl<'a> Recorder<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Returns the members of a direct conversation, who follow each of its threads. A channel has none.
+    async fn direct_members(&self) -> Result<Vec<UserId>, StoreError> {
+        let row = self.conversation.conversation(self.log).await?;
+        if !row.as_ref().is_some_and(facts::is_direct) {
+            return Ok(Vec::new());
+        }
+        self.conversation.members(self.log).await
     }
 
     pub(crate) async fn add_reaction(&mut self, event: &Event, target_us: Micros) -> Result<(), StoreError> {
@@ -152,16 +167,22 @@ impl<'a> Recorder<'a> {
         references::advance(self.context, to, reference).await
     }
 
-    /// Only members get references, because other users must not learn of a private conversation.
+    /// Only members get references, because other users must not learn of a private conversation. A deactivated member
+    /// gets them too: their conversations' counts go on, and their badges must agree with those after a reactivation.
     async fn is_recipient(&self, user: &UserId) -> Result<bool, StoreError> {
-        let (views, workspace) = (self.context.views(), &self.log.workspace);
-        let may = |row: UserRow| Actor::of(&row).may(InWorkspace::BeNotified).is_ok();
-        // The consumer decides only once, so the store confirms that a user is unknown or deactivated.
-        Ok(self.conversation.is_member(self.log, user).await?
-            && match views.user(workspace, user).await? {
-                Some(row) if !row.deactivated => may(row),
-                _ => views.uncached().user(workspace, user).await?.is_some_and(may),
-            })
+        if !self.conversation.is_member(self.log, user).await? {
+            return Ok(false);
+        }
+        let views = self.context.views();
+        let row = match views.user(&self.log.workspace, user).await? {
+            // The consumer decides only once, so the store confirms that a user is unknown.
+            None => views.uncached().user(&self.log.workspace, user).await?,
+            found => found,
+        };
+        let may_when_active = |row: UserRow| {
+            Actor::of(&UserRow { deactivated: false, ..row }).may(InWorkspace::BeNotified).is_ok()
+        };
+        Ok(row.filter(|row| !row.erased).is_some_and(may_when_active))
     }
 
     async fn store(&self, user: &UserId, changes: &Changes) -> Result<(), Refusal> {

@@ -1,6 +1,6 @@
 //! Reads and writes the references of an inbox, and keeps their number bounded.
 
-use crate::{logs, run_all};
+use crate::{logs, run_all, threads};
 use actors_channel::views::Views;
 use actors_context::Context;
 use actors_model::command::Command;
@@ -50,6 +50,8 @@ impl References {
     pub(super) async fn read_in(views: Views<'_>, log: &LogId) -> Result<Self, StoreError> {
         let rows = views.items(log, ItemKind::Thread).await?;
         let mut all: Vec<Reference> = rows.into_iter().filter_map(Reference::of_item).collect();
+        // Collecting reuses the allocation of the rows, which are far larger.
+        all.shrink_to_fit();
         all.sort_by(|a, b| key(a).cmp(&key(b)));
         Ok(Self(all))
     }
@@ -168,23 +170,28 @@ pub(crate) async fn advance(context: &Context, log: &LogId, reference: Reference
 
 /// Removes a user's oldest references, until the limits hold.
 pub(crate) async fn trim(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<(), Refusal> {
-    let log = Context::user(workspace, user);
-    let mut all = References::read_in(context.views(), &log).await?;
+    let log = &Context::user(workspace, user);
+    let mut all = References::read_in(context.views(), log).await?;
     let (excess, mut work) = (all.take_excess(), Vec::new());
     for one in &excess {
-        let covered = if one.role == Role::Read { all.covered_by(one) } else { Vec::new() };
-        work.push(remove(context, &log, one, covered).boxed());
+        if one.role == Role::Read {
+            work.push(remove_position(context, log, user, one, all.covered_by(one)).boxed());
+        } else {
+            work.push(async move { logs::remove(context, log, ItemKind::Thread, &one.id()).await }.boxed());
+        }
     }
     run_all(work).await
 }
 
-/// Removes a reference. A thread's position is the only record that the mentions in it were read, so those go first.
-async fn remove(
+/// Removes a thread's position. It is the only record that the mentions in it were read, so those go first.
+async fn remove_position(
     context: &Context,
     log: &LogId,
+    user: &UserId,
     reference: &Reference,
     covered: Vec<&Reference>,
 ) -> Result<(), Refusal> {
+    threads::preserve_position(context, &log.workspace, user, reference).await?;
     for mention in covered {
         let mut parent_us = mention.parent_us;
         if parent_us == 0

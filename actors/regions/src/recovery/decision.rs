@@ -142,6 +142,7 @@ pub(super) fn decide<'a>(log: &LogId, event: &'a Event) -> Decision<'a> {
         countable: _,
         broadcast: _,
         fingerprint: _,
+        key_lead_ms: _,
         past,
         body,
     } = event;

@@ -78,10 +78,15 @@ impl Session {
         if re == 0 {
             return;
         }
-        let (context, login, form) = (self.context().clone(), self.login.clone(), self.form);
+        let context = self.context().clone();
+        let login = self.login.clone();
+        let form = self.form;
         self.spawn_request(re, "session start", async move {
             match Box::pin(first_screen::native(&context, &login, &after)).await {
-                Ok(screen) => native::server_frame(re, Say::FirstScreen(screen), form),
+                Ok(mut screen) => {
+                    context.public_url(&login.workspace).update_users(&mut screen.users);
+                    native::server_frame(re, Say::FirstScreen(screen), form)
+                }
                 Err(error) => native::refuse(re, &refusal(error), form),
             }
         });
@@ -91,10 +96,15 @@ impl Session {
         if re == 0 {
             return;
         }
-        let (cache, login, form) = (EdgeCache::of(self.context()), self.login.clone(), self.form);
+        let context = self.context().clone();
+        let login = self.login.clone();
+        let form = self.form;
         self.spawn_request(re, "session query", async move {
-            match cache.query(&login, &query).await {
-                Ok(results) => native::server_frame(re, Say::Results(results), form),
+            match EdgeCache::of(&context).query(&login, &query).await {
+                Ok(mut results) => {
+                    context.public_url(&login.workspace).update_users(&mut results.users);
+                    native::server_frame(re, Say::Results(results), form)
+                }
                 Err(refusal) => native::refuse(re, &refusal, form),
             }
         });
@@ -120,7 +130,7 @@ impl Session {
         let cached = cache.read_at(workspace, seq, |directory| {
             Some(describe(directory)).filter(|all| all.len() == wanted.len())
         });
-        let users = match cached {
+        let mut users = match cached {
             Some(users) => users,
             None if context.host.monotonic() < push.paused_until => return,
             None => match context.host.timeout(WAIT_MAX, cache.current(workspace)).await {
@@ -132,6 +142,7 @@ impl Session {
                 }
             },
         };
+        context.public_url(workspace).update_users(&mut users);
         push.record_sent(wanted);
         metrics::counter!("waggle_profiles_pushed_total").increment(users.len() as u64);
         for users in users.chunks(query::RESULTS_MAX) {

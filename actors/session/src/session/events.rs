@@ -3,7 +3,9 @@
 use super::candidates::StartPosition;
 use super::cursors::LiveEventAction;
 use super::pings::PingAction;
-use super::{CatchUpRead, EndReason, PendingCommand, RECONNECT_URL_TICKS, Session, ToSession};
+use super::{
+    CatchUpRead, EndReason, PendingCommand, RECONNECT_URL_TICKS, REFUSED_PAUSE_MS, Session, ToSession,
+};
 use crate::relocation::MOVED;
 use crate::shard::ShardMessage;
 use actors_channel::router::{RESENDS_MAX, back_off};
@@ -14,7 +16,7 @@ use actors_slack::native;
 use actors_store::{LogId, StoreError};
 use proto::close::CloseCode;
 use proto::frame::{self, WireForm};
-use proto::id::{ChannelId, ConversationId};
+use proto::id::{ChannelId, ConversationId, UserId};
 use proto::refusal::Refusal;
 use proto::v1::event::Body;
 use proto::v1::server_frame::Frame as Say;
@@ -37,7 +39,7 @@ impl Session {
                     self.traced_writes.push((count, delivery));
                 }
             }
-            ToSession::Typing(typed) => self.send_typing(&typed.0, typed.1.as_str()),
+            ToSession::Typing(typed) => self.send_typing(&typed),
             ToSession::Answered(number, result) => self.handle_reply(number, *result),
             ToSession::Lost(number) => self.handle_lost_reply(number),
             ToSession::Again(number) => self.resend(number),
@@ -69,7 +71,9 @@ impl Session {
         if native || (of_conversation && !self.is_echo(delivery)) {
             self.pings.sent();
             let restricted = delivery.for_login(&self.login);
-            self.out.extend(restricted.as_ref().unwrap_or(delivery).frames(self.form).iter().cloned());
+            let shown = restricted.as_ref().unwrap_or(delivery);
+            let frames = shown.frames_at(&self.context().config.public_url, self.form);
+            self.out.extend(frames.iter().cloned());
         }
         if let (Some(edits), Some(Body::Edited(_) | Body::Deleted(_))) = (&self.edits, &delivery.event.body) {
             let _ = edits.try_send(delivery.clone());
@@ -188,14 +192,16 @@ impl Session {
         }
     }
 
-    fn send_typing(&mut self, log: &LogId, user: &str) {
-        if user == self.login.user.as_str() || !self.cursors.follows(&log.channel) {
+    fn send_typing(&mut self, typist: &(LogId, UserId)) {
+        let (log, user) = typist;
+        if *user == self.login.user || !self.cursors.follows(&log.channel) {
             return;
         }
-        let channel = log.channel.to_string();
+        let thread_us = self.context().router.typing_thread(typist);
+        let typed = Typed { channel: log.channel.to_string(), user: user.to_string(), thread_us };
         self.out.push(match self.form {
-            WireForm::Rtm => frame::text(actors_slack::rtm::typing(&channel, user).as_bytes()),
-            form => native::server_frame(0, Say::Typed(Typed { channel, user: user.to_owned() }), form),
+            WireForm::Rtm => frame::text(actors_slack::rtm::typing(&typed.channel, &typed.user).as_bytes()),
+            form => native::server_frame(0, Say::Typed(typed), form),
         });
     }
 
@@ -219,6 +225,7 @@ impl Session {
     }
 
     fn send_reply(&mut self, pending: PendingCommand, result: Result<CommandResult, Refusal>) {
+        self.must_pause |= matches!(result, Err(Refusal::Busy { retry_after_ms: REFUSED_PAUSE_MS.. }));
         let result = result.map_err(|refusal| pending.command.refused(refusal));
         if matches!(result, Err(Refusal::Unavailable(_) | Refusal::OutOfReach(_) | Refusal::Unknown)) {
             metrics::counter!("waggle_session_commands_total", "outcome" => "failed").increment(1);

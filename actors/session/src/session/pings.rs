@@ -19,12 +19,14 @@ pub enum PingAction {
 /// The ping state of one connection.
 #[derive(Debug, Default)]
 pub struct PingState {
-    /// Number of pings sent since the last frame from the client.
+    /// Number of pings sent since the last frame from the client, or left to the client.
     unanswered: u32,
     /// Whether events were sent since the last tick.
     sent_events: bool,
     /// Number of skipped pings since the last ping, or since the client last sent data.
     skipped: u32,
+    /// Whether the client keeps the connection alive itself, until it falls silent.
+    is_client_pinging: bool,
 }
 
 impl PingState {
@@ -36,6 +38,10 @@ impl PingState {
     pub(super) fn heard_data(&mut self) {
         self.skipped = 0;
     }
+    /// Records a ping of a client that sends a frame within every two intervals.
+    pub(super) fn heard_keep_alive(&mut self) {
+        self.is_client_pinging = true;
+    }
     /// Records that events were sent.
     pub fn sent(&mut self) {
         self.sent_events = true;
@@ -45,7 +51,14 @@ impl PingState {
         if self.unanswered >= MISSED_MAX {
             return PingAction::Dead;
         }
-        if std::mem::take(&mut self.sent_events) && self.unanswered == 0 && self.skipped < SKIPPED_MAX {
+        let has_sent_events = std::mem::take(&mut self.sent_events);
+        // The skipped pings count as missed, so a dead client is found just as soon.
+        if self.is_client_pinging && self.unanswered + 1 < MISSED_MAX {
+            self.unanswered += 1;
+            return PingAction::Spare;
+        }
+        self.is_client_pinging = false;
+        if has_sent_events && self.unanswered == 0 && self.skipped < SKIPPED_MAX {
             self.skipped += 1;
             return PingAction::Spare;
         }
@@ -66,6 +79,20 @@ mod tests {
         assert_eq!([(); 4].map(|()| pings.tick()), [Ping, Ping, Ping, Dead]);
         pings.heard();
         assert_eq!(pings.tick(), Ping);
+    }
+
+    #[test]
+    fn client_that_pings_gets_no_ping_and_is_found_dead_just_as_soon() {
+        let mut pings = PingState::default();
+        for _ in 0..3 {
+            pings.heard();
+            pings.heard_keep_alive();
+            pings.sent();
+            assert_eq!([(); 2].map(|()| pings.tick()), [Spare, Spare]);
+        }
+        assert_eq!([(); 2].map(|()| pings.tick()), [Ping, Dead]);
+        pings.heard();
+        assert_eq!(pings.tick(), Ping, "a page whose timers are throttled is pinged as before");
     }
 
     #[test]

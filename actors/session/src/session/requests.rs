@@ -25,6 +25,7 @@ use proto::ts;
 use proto::v1::client_frame::Frame;
 use proto::v1::server_frame::Frame as Say;
 use proto::v1::{Content, Cursor, Event, Following, JoinedRow, Page, Pong};
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -175,10 +176,14 @@ impl Session {
         match frame {
             Frame::Hello(_) => self.end(CloseCode::ProtocolError),
             Frame::Ping(ping) => {
+                if let Some(report) = ping.activity {
+                    self.pings.heard_keep_alive();
+                    self.report_activity(report);
+                }
                 self.pings.sent();
                 self.out.push(native::server_frame(re, Say::Pong(Pong { note: ping.note }), self.form));
             }
-            Frame::Typing(typing) => self.typing(&typing.channel),
+            Frame::Typing(typing) => self.typing(&typing.channel, typing.thread_us),
             Frame::Show(show) => self.mailbox.show(&show.channels),
             Frame::Unfollow(unfollow) => self.unsubscribe(&unfollow.channels),
             Frame::Range(range) => self.range(re, &range.channel, range.after, range.limit),
@@ -210,7 +215,7 @@ impl Session {
         }
     }
 
-    fn typing(&mut self, channel: &str) {
+    fn typing(&mut self, channel: &str, thread_us: ts::Micros) {
         let Ok(channel) = ChannelId::parse(channel) else { return };
         let now = self.context().host.monotonic();
         let lately = |(last, at): &(ChannelId, Duration)| *last == channel && now - *at < TYPING_INTERVAL;
@@ -222,7 +227,7 @@ impl Session {
         if self.cursors.follows(&channel) && channel.conversation().is_some() {
             self.last_typing = Some((channel.clone(), now));
             let log = LogId::new(self.login.workspace.clone(), channel);
-            self.context().router.typing(&log, self.login.user.clone());
+            self.context().router.typing_in_thread(&log, self.login.user.clone(), thread_us);
         }
     }
 
@@ -253,7 +258,12 @@ impl Session {
                 Err(refusal) => native::refuse(re, &refusal, form),
                 Ok(replay) => {
                     let stale_since_us = replay.stale_since.unwrap_or_default();
-                    let events = page_of(&replay, |delivery| delivery.for_login(&login));
+                    let mut events = page_of(&replay, |delivery| delivery.for_login(&login));
+                    for event in &mut events {
+                        if let Cow::Owned(current) = context.public_url(&log.workspace).event(event) {
+                            *event = current;
+                        }
+                    }
                     let (channel, tail) = (log.channel.to_string(), replay.tail);
                     native::server_frame(re, Say::Page(Page { channel, events, tail, stale_since_us }), form)
                 }
@@ -360,7 +370,7 @@ impl Session {
             Ok(RtmRequest::Ping { id, extras }) => {
                 self.out.push(frame::text(rtm::pong(id, &extras).as_bytes()));
             }
-            Ok(RtmRequest::Typing { channel }) => self.typing(&channel),
+            Ok(RtmRequest::Typing { channel }) => self.typing(&channel, 0),
             Ok(RtmRequest::Message(message)) => self.rtm_message(message),
             Ok(RtmRequest::Watch { id, users }) => {
                 let watched = self.watch(&users);

@@ -1,5 +1,5 @@
-//! Checks a client's cursors after the failover of a region or of a database, which can lose the end of a log and
-//! reuse its seqs.
+//! Checks a client's cursors after the failover of a region or the rollback of a store. Both can lose the end of a log
+//! and reuse its seqs.
 
 use super::Session;
 use actors_channel::channel::load;
@@ -8,6 +8,7 @@ use actors_replication::Replication;
 use actors_slack::native;
 use actors_store::LogId;
 use actors_store::identity::WentBack;
+use actors_store::rollback::{ClientGeneration, Rollback, tag_of};
 use bytes::Bytes;
 use proto::frame::WireForm;
 use proto::id::ChannelId;
@@ -17,13 +18,13 @@ use proto::v1::{Cursor, SkipTo};
 use std::collections::{BTreeMap, BTreeSet};
 
 const HOUR_US: u64 = 3_600_000_000;
-/// How far a node's clock may be behind the database's.
+/// How far a node's clock may be behind the one that has dated a rollback.
 const CLOCK_SKEW_US: u64 = 60_000_000;
 
 /// The result of the check.
 #[derive(Default)]
 pub(super) struct Rewind {
-    /// The workspace's generation.
+    /// The generation, as clients know it.
     pub generation: u32,
     /// The cursors that were lowered.
     pub rewound: Vec<Cursor>,
@@ -48,17 +49,35 @@ impl Session {
     /// Lowers the cursors that lie beyond a cut. `known` is their generation, if the client has named it.
     pub(super) async fn rewind(&self, cursors: &mut [Cursor], known: Option<u32>) -> Result<Rewind, Refusal> {
         let router = &self.context().router;
+        let known = known.map(ClientGeneration::decode);
         let mut rewind = match router.has_homes() {
-            true => Box::pin(self.check_cursors(cursors, known)).await?,
+            true => Box::pin(self.check_cursors(cursors, known.map(|known| known.workspace))).await?,
             false => Rewind::default(),
         };
-        if let Some(WentBack { at_us, .. }) = router.extensions().get()
-            && self.is_recent(at_us)
-            && !cursors.is_empty()
+        let rollback: Option<Rollback> = router.extensions().get();
+        rewind.generation = ClientGeneration::new(rollback, rewind.generation).encode();
+        if !cursors.is_empty()
+            && let Some(from_us) = self.doubtful_from(rollback, known)
         {
-            Box::pin(self.check_restored(cursors, at_us, &mut rewind)).await?;
+            Box::pin(self.check_restored(cursors, from_us, &mut rewind)).await?;
         }
         Ok(rewind)
+    }
+
+    /// Returns the time from which a client may hold other events than the logs have, if it may at all.
+    fn doubtful_from(&self, rollback: Option<Rollback>, known: Option<ClientGeneration>) -> Option<u64> {
+        match known.map(|known| known.tag) {
+            // The client may come from another restore of another backup, and the clock may have been wrong. No time
+            // is thus safe. It happens once, because the client keeps the new generation.
+            Some(tag) if tag != tag_of(rollback) => Some(0),
+            Some(_) if rollback.is_some() => None,
+            _ => {
+                // A database knows of losses that an earlier version has not recorded as a rollback.
+                let went_back: Option<WentBack> = self.context().router.extensions().get();
+                let at_us = rollback.map(|rollback| rollback.at_us).or(went_back.map(|went| went.at_us))?;
+                self.is_recent(at_us).then(|| at_us.saturating_sub(CLOCK_SKEW_US))
+            }
+        }
     }
 
     fn is_recent(&self, at_us: u64) -> bool {
@@ -77,11 +96,11 @@ impl Session {
         Ok(readable)
     }
 
-    /// Trusts only the cursors whose event is from before the store went back. Any other may be that of a lost event.
+    /// Trusts only the cursors whose event is from before `from_us`. Any other may be that of a lost event.
     async fn check_restored(
         &self,
         cursors: &mut [Cursor],
-        at_us: u64,
+        from_us: u64,
         rewind: &mut Rewind,
     ) -> Result<(), Refusal> {
         let mut readable = self.last_readable().await?;
@@ -92,7 +111,7 @@ impl Session {
                 let log = LogId::new(self.login.workspace.clone(), channel);
                 let page = self.context().store.log(&log, seq - 1, 1).await?;
                 seq = seq.min(page.tail);
-                if seq > 0 && page.events.iter().all(|event| event.us + CLOCK_SKEW_US >= at_us) {
+                if seq > 0 && page.events.iter().all(|event| event.us >= from_us) {
                     rewind.uncertain.insert(cursor.channel.clone());
                 }
             }

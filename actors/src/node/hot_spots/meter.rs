@@ -2,8 +2,9 @@
 
 use super::counter::{Counter, KeySample};
 use super::metered_store::MeteredStore;
+use crate::node::rollback::AppliedWrite;
 use actors_channel::router::Router;
-use actors_store::{LogId, Store, StoreError};
+use actors_store::{Store, StoreError};
 use cluster::host::Host;
 use cluster::ownership::slots::Slot;
 use parking_lot::{Mutex, MutexGuard};
@@ -16,6 +17,8 @@ use std::time::Duration;
 const PERIOD: Duration = Duration::from_secs(10);
 /// Maximum number of channels, of workspaces, of slots and of operations that a node reports.
 const REPORTED_MAX: usize = 64;
+/// Maximum number of logs whose last write a node remembers.
+const LAST_WRITES_MAX: usize = 16;
 
 /// A node's events or calls per second, by key.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -58,6 +61,8 @@ struct Window {
     /// The store calls since the node started, by operation.
     calls_total: BTreeMap<&'static str, u64>,
     failed_appends: Option<FailedAppends>,
+    /// The last write to each of the logs that were written last, oldest first.
+    last_writes: Vec<AppliedWrite>,
 }
 
 /// The appends that have failed since the last one that was applied.
@@ -78,6 +83,14 @@ impl Window {
             self.previous = std::mem::take(&mut self.current);
             self.since += PERIOD;
         }
+    }
+
+    fn remember(&mut self, write: &AppliedWrite) {
+        let earlier = self.last_writes.iter().rposition(|earlier| earlier.log == write.log);
+        if let Some(replaced) = earlier.or((self.last_writes.len() == LAST_WRITES_MAX).then_some(0)) {
+            self.last_writes.remove(replaced);
+        }
+        self.last_writes.push(write.clone());
     }
 
     fn load(&self, now: Duration) -> NodeLoad {
@@ -138,11 +151,15 @@ impl Meter {
         self.window().calls_total.clone()
     }
 
-    pub(super) fn count_events(&self, log: &LogId, events: u64) {
+    pub(super) fn count_events(&self, last: &AppliedWrite, events: u64) {
         let mut window = self.window();
         window.failed_appends = None;
+        let log = &last.log;
         if log.workspace.as_str() == actors_store::audit_log::WORKSPACE {
             return;
+        }
+        if events > 0 {
+            window.remember(last);
         }
         let current = &mut window.current;
         current.slots.add(&Router::slot(log), events);
@@ -150,6 +167,10 @@ impl Meter {
         if let Some(channel) = log.channel.conversation() {
             current.channels.add(&(log.workspace.clone(), channel.clone()), events);
         }
+    }
+
+    pub(in crate::node) fn last_writes(&self) -> Vec<AppliedWrite> {
+        self.window().last_writes.clone()
     }
 
     /// Records an error that concerns the whole store, unless it is a full disk or overload, which have own reports.

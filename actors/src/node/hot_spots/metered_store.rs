@@ -1,6 +1,7 @@
 //! A store that counts its calls and passes them on.
 
 use super::Meter;
+use crate::node::rollback::AppliedWrite;
 use actors_store::wrapper::{CallInfo, Rows, Wrapper};
 use actors_store::{
     Append, Appended, LogId, LoginSnapshot, MessageRange, ScanFuture, Store, StoreError, StoreFuture,
@@ -20,6 +21,22 @@ impl Wrapper for MeteredStore {
         &*self.store
     }
 
+    fn activation_state(
+        &self,
+        log: &actors_store::LogId,
+    ) -> actors_store::StoreFuture<actors_store::ActivationSnapshot> {
+        actors_store::wrapper::pass_activation_state(self, log)
+    }
+
+    fn member_and_conversation(
+        &self,
+        workspace: &proto::id::WorkspaceId,
+        channel: &proto::id::ConversationId,
+        user: &proto::id::UserId,
+    ) -> StoreFuture<actors_store::MemberAndConversation> {
+        actors_store::wrapper::pass_member_and_conversation(self, workspace, channel, user)
+    }
+
     fn around<'a, T: Rows>(
         &self,
         call: CallInfo,
@@ -35,10 +52,13 @@ impl Wrapper for MeteredStore {
 
     fn append_shared(&self, append: Arc<Append>) -> StoreFuture<Appended> {
         self.meter.count_call("append");
-        let (meter, log, events) = (self.meter.clone(), append.log.clone(), append.events.len() as u64);
+        let meter = self.meter.clone();
+        let events = append.events.len() as u64;
+        let us = append.events.last().map_or(0, |event| event.us);
+        let last = AppliedWrite { log: append.log.clone(), seq: append.tail + events, us };
         let count = move |outcome: &Result<Appended, StoreError>| match outcome {
             Ok(Appended::Refused(_)) => {}
-            Ok(_) => meter.count_events(&log, events),
+            Ok(_) => meter.count_events(&last, events),
             Err(error) => meter.record_failed_append(error),
         };
         self.store.append_shared(append).inspect(count).boxed()

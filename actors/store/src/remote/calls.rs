@@ -22,7 +22,10 @@ impl Store for RemoteStore {
         self.get(Call::Heads(v1::StoreGetHeads { logs: logs.into_wire() }), Some(requested))
     }
     fn activation_snapshot(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
-        self.get(Call::Waking(v1::StoreGetWaking { log: Some(log.into()) }), None)
+        self.get(Call::Waking(v1::StoreGetWaking { log: Some(log.into()), without_keys: false }), None)
+    }
+    fn activation_state(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
+        self.get(Call::Waking(v1::StoreGetWaking { log: Some(log.into()), without_keys: true }), None)
     }
     fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
         self.get(Call::Log(v1::StoreGetLog { log: Some(log.into()), after, limit: limit.into_wire() }), None)

@@ -13,6 +13,7 @@ pub(super) fn serve(store: &dyn Store, call: Call) -> Result<ResponseFuture, Mal
     Ok(match call {
         Call::Head(of) => respond(store.head(&log(of.log)?)),
         Call::Heads(of) => respond(store.heads(Wire::from_wire(of.logs)?)),
+        Call::Waking(of) if of.without_keys => respond(store.activation_state(&log(of.log)?)),
         Call::Waking(of) => respond(store.activation_snapshot(&log(of.log)?)),
         Call::Log(of) => respond(store.log(&log(of.log)?, of.after, count_from_wire(of.limit))),
         Call::Keys(of) => respond(store.keys(&log(of.log)?, of.bucket)),

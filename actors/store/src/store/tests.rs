@@ -20,6 +20,7 @@ fn read_all(store: &dyn Store) -> Vec<samples::CallRecord> {
         record("head", store.head(&log)),
         record("heads", store.heads(vec![log.clone()])),
         record("activation_snapshot", store.activation_snapshot(&log)),
+        record("activation_state", store.activation_state(&log)),
         record("log", store.log(&log, 20, 9)),
         record("keys", store.keys(&log, 1)),
         record("directory", store.directory(&log, 9)),
@@ -36,6 +37,7 @@ fn read_all(store: &dyn Store) -> Vec<samples::CallRecord> {
         record("marks", store.marks(&workspace, &user)),
         record("user", store.user(&workspace, &user)),
         record("conversation", store.conversation(&workspace, &channel)),
+        record("member_and_conversation", store.member_and_conversation(&workspace, &channel, &user)),
         record("users", store.users(&workspace, None, 9)),
         record("conversations", store.conversations(&workspace, None, 9)),
         record("workspaces", store.workspaces()),
@@ -78,6 +80,10 @@ impl wrapper::Wrapper for Recorder {
         &self.0
     }
 
+    fn activation_state(&self, log: &crate::LogId) -> crate::StoreFuture<crate::ActivationSnapshot> {
+        crate::wrapper::pass_activation_state(self, log)
+    }
+
     fn around<'a, T: Rows>(
         &self,
         call: CallInfo,
@@ -104,10 +110,15 @@ fn every_read_reaches_the_engine_through_wrappers_and_the_remote_store() {
     assert_eq!(results, read_all(&engine));
 
     let calls = recorder.1.lock();
-    assert_eq!(calls.len(), results.len());
-    for (call, (read, _)) in calls.iter().zip(results) {
+    let parts = |(read, _): samples::CallRecord| match read {
+        "member_and_conversation" => vec!["member", "conversation"],
+        read => vec![read],
+    };
+    let reads: Vec<&str> = results.into_iter().flat_map(parts).collect();
+    assert_eq!(calls.len(), reads.len());
+    for (call, read) in calls.iter().zip(reads) {
         match read {
-            "activation_snapshot" => {
+            "activation_snapshot" | "activation_state" => {
                 assert_eq!((call.name, &call.home_only), ("waking", &Some(samples::log("C1"))))
             }
             "login_snapshots" | "logins" => assert_eq!((call.name, &call.home_only), ("arrivals", &None)),
@@ -131,5 +142,8 @@ fn only_an_activation_sees_deleted_rows() {
         reads.filter(|(_, result)| result.contains("deleted: true")).map(|(name, _)| name).collect()
     };
     assert!(with_deleted_rows(&engine).len() >= 7);
-    assert_eq!(with_deleted_rows(&*live::without_deleted(Arc::new(engine))), ["activation_snapshot"]);
+    assert_eq!(
+        with_deleted_rows(&*live::without_deleted(Arc::new(engine))),
+        ["activation_snapshot", "activation_state"]
+    );
 }

@@ -21,6 +21,9 @@ impl<W: Wrapper> Store for W {
     fn activation_snapshot(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
         Wrapper::activation_snapshot(self, log)
     }
+    fn activation_state(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
+        Wrapper::activation_state(self, log)
+    }
     fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
         Wrapper::log(self, log, after, limit)
     }
@@ -93,6 +96,14 @@ impl<W: Wrapper> Store for W {
         channel: &ConversationId,
     ) -> StoreFuture<Option<ConversationRow>> {
         Wrapper::conversation(self, workspace, channel)
+    }
+    fn member_and_conversation(
+        &self,
+        workspace: &WorkspaceId,
+        channel: &ConversationId,
+        user: &UserId,
+    ) -> StoreFuture<MemberAndConversation> {
+        Wrapper::member_and_conversation(self, workspace, channel, user)
     }
     fn users(
         &self,

@@ -19,6 +19,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{ChildStdout, Command};
 use tokio::sync::Semaphore;
@@ -37,6 +38,8 @@ const PIECE_BYTES: u64 = 1024 * 1024;
 const NOTES_MAX: usize = 40;
 /// Maximum number of attempts to store a job's result.
 const REPORT_ATTEMPTS_MAX: usize = 10;
+/// The wait before each of a worker's requests while the node's memory is full. Nothing else sheds an import.
+const FULL_MEMORY_PAUSE: Duration = Duration::from_millis(250);
 
 struct LocalRunner {
     store: FileStore,
@@ -244,6 +247,9 @@ impl Run {
             match receive::<Report>(&mut output).await? {
                 Report::Request(verb) => {
                     let args = receive(&mut output).await?;
+                    if self.context.host.memory().is_full() {
+                        self.context.host.sleep(FULL_MEMORY_PAUSE).await;
+                    }
                     let response = match confined::request(&self.context, &self.job, &verb, args).await {
                         Err(error) if !confined::is_about_content(&error) => {
                             bail!("the server could not continue ({error})")

@@ -7,13 +7,17 @@ use super::work_folder::WorkFolder;
 use super::{FILES_PREFIX, LAYOUT, MANIFEST_ENTRY, Manifest, ROWS_ENTRY, Summary, up_store_folder};
 use crate::store_copy::{self, CopyRequest, Location};
 use crate::store_identity;
+use actors_admin::store_identity::Renewal;
 use actors_files::blobs::BlobStore;
 use actors_files::inventory::is_blob_name;
+use actors_store::rollback::Cause;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use cells_config::Config;
 use cells_files::blobs::FolderBlobs;
 use cells_files::blobs::s3::S3Blobs;
 use cells_machine::data_directory::{DataDirectory, STORE_FILE};
+use cells_machine::database_marker::DatabaseMarker;
+use cells_operator::caller::this_process;
 use cells_store_redb::dump::{FORMAT, OfflineStore, RawRow};
 use cluster::host::Host;
 use futures::TryStreamExt;
@@ -106,11 +110,12 @@ impl Destination {
     }
 
     /// Gives a complete, closed file an identity of its own, makes it the directory's store, and returns its new path.
-    pub(crate) async fn install(&self, host: &Host, file: &Path) -> Result<PathBuf> {
-        Box::pin(store_identity::renew_file(host, file)).await?;
+    pub(crate) async fn install(&self, host: &Host, file: &Path, renewal: Renewal) -> Result<PathBuf> {
+        Box::pin(store_identity::renew_file(host, file, renewal)).await?;
         let installed = self.store_folder.join(STORE_FILE);
         fs::create_dir_all(&self.store_folder)?;
         fs::rename(file, &installed)?;
+        DatabaseMarker::remove_all(self.directory.path())?;
         File::open(&self.store_folder)?.sync_all()?;
         File::open(self.directory.path())?.sync_all()?;
         Ok(installed)
@@ -127,8 +132,10 @@ pub async fn restore(
 ) -> Result<()> {
     restore_files(host, backup, (destination.directory.path(), config), progress).await?;
     let partial = destination.file(PARTIAL_FILE);
+    // The file has the log of its identity, and so its last rollback.
+    let renewal = Renewal::complete(None).after_loss(this_process(), Cause::Restore);
     let written = match backup.write_store(&partial, progress) {
-        Ok(()) => destination.install(host, &partial).await,
+        Ok(()) => destination.install(host, &partial, renewal).await,
         Err(error) => Err(error),
     };
     if written.is_err() {
@@ -158,7 +165,17 @@ pub async fn restore_to_database(
     let request =
         CopyRequest::with_settings(Location::Directory(folder.path().to_owned()), to, config, false);
     progress.set_style(ProgressStyle::with_template("{msg} {wide_bar} {human_pos}/{human_len}")?);
-    Box::pin(store_copy::copy(host, &request, progress)).await.map(drop)
+    Box::pin(store_copy::copy_after(host, &request, Some(Cause::Restore), progress)).await?;
+    // A directory with a store of its own has only lent its space.
+    let stores = [directory.path().join(STORE_FILE), up_store_folder(directory.path()).join(STORE_FILE)];
+    if !stores.iter().any(|file| file.exists())
+        && let Err(error) = DatabaseMarker::write(directory.path(), &request.to.to_string())
+    {
+        eprintln!(
+            "waggle: warning: the data is restored, but its directory has no note of the database: {error}"
+        );
+    }
+    Ok(())
 }
 
 fn lock(data: &Path) -> Result<DataDirectory> {

@@ -3,6 +3,7 @@
 use super::{CopyRequest, audit};
 use crate::backup::{Destination, up_store_folder};
 use crate::database::{Engine, OpenDatabase};
+use actors_admin::store_identity::{Renewal, renew};
 use actors_store::audit_log;
 use actors_store::bulk::{BulkStore, Digest, Part};
 use anyhow::{Context, Result, anyhow, bail, ensure};
@@ -16,6 +17,8 @@ use std::{fmt, fs, path::PathBuf, str::FromStr, sync::Arc};
 
 /// The start of the name of an unfinished store file. The source's fingerprint follows.
 const PARTIAL_PREFIX: &str = "store.redb.copying-";
+const RENAME_HINT: &str =
+    ". To reuse the name, stop all nodes and run ALTER SCHEMA name RENAME TO another_name";
 /// The number of logs that an empty database may have: the audit log and its identity.
 const OWN_LOGS: usize = 2;
 
@@ -67,7 +70,7 @@ async fn connect(host: &Host, request: &CopyRequest, at: &Location, creates: boo
     };
     OpenDatabase::for_copy(host, config, creates)
         .await?
-        .with_context(|| format!("{at} holds no data; check --from"))
+        .with_context(|| format!("{at} holds no data; check the URL"))
 }
 
 /// The store that is read.
@@ -75,6 +78,7 @@ pub(super) enum Source {
     /// The locks on the directory and on the file keep nodes out.
     File {
         store: RedbBulk,
+        file: PathBuf,
         _lock: DataDirectory,
     },
     Database {
@@ -90,13 +94,12 @@ impl Source {
             Location::Directory(path) => {
                 let files = [path.join(STORE_FILE), up_store_folder(path).join(STORE_FILE)];
                 let file = files.iter().find(|file| file.is_file());
-                let file = file.with_context(|| {
-                    format!("{from} has no {STORE_FILE}; give a data directory as --from")
-                })?;
-                let in_use = |error: &dyn fmt::Display| anyhow!("{error}. Stop all nodes before a copy");
+                let file =
+                    file.with_context(|| format!("{from} has no {STORE_FILE}; name a data directory"))?;
+                let in_use = |error: &dyn fmt::Display| anyhow!("{error}. Stop all nodes first");
                 let lock = DataDirectory::lock(path).map_err(|error| in_use(&error))?;
                 let store = OfflineStore::open(file).map_err(|error| in_use(&error))?;
-                Self::File { store: RedbBulk::new(host.clone(), store), _lock: lock }
+                Self::File { store: RedbBulk::new(host.clone(), store), file: file.clone(), _lock: lock }
             }
             _ => {
                 let database = connect(host, request, from, false).await?;
@@ -130,10 +133,21 @@ impl Source {
         }
         ensure!(
             others == 0,
-            "{} is in use by {others} other waggle processes. Stop all nodes before a copy",
+            "{} is in use by {others} other waggle processes. Stop all nodes first",
             request.from
         );
         Ok(())
+    }
+
+    /// Gives the store itself a new identity.
+    pub(super) async fn renew(self, host: &Host, renewal: Renewal) -> Result<()> {
+        match self {
+            Self::File { store, file, _lock } => {
+                store.into_inner().context("the file is still being read; run the command again")?.close()?;
+                crate::store_identity::renew_file(host, &file, renewal).await
+            }
+            Self::Database { store, .. } => Ok(renew(host, store.clone(), &*store, renewal).await?),
+        }
     }
 
     /// Fails if a file has rows that no part contains.
@@ -191,7 +205,8 @@ impl Target {
             && super::read(&*store, &Part::Shared, None).await?.rows == 0;
         ensure!(
             is_empty && database.begin_copy(fingerprint).await?,
-            "{to} is not empty and was left unchanged. Name a new {kind}, and start no node on it before the copy"
+            "{to} is not empty and was left unchanged. Name a new {kind}, and start no node on it before the copy{}",
+            if matches!(to, Location::Postgres(_)) { RENAME_HINT } else { "" }
         );
         Ok((Self::Database { store, database }, false))
     }
@@ -210,18 +225,18 @@ impl Target {
     }
 
     /// Lets nodes start on the target, and records the copy in it.
-    pub(super) async fn finish(self, host: &Host) -> Result<()> {
+    pub(super) async fn finish(self, host: &Host, renewal: Renewal) -> Result<()> {
         match self {
             Self::File { store, partial, destination } => {
                 store
                     .into_inner()
                     .context("the file is still being written; run the command again")?
                     .close()?;
-                let file = destination.install(host, &partial).await?;
+                let file = destination.install(host, &partial, renewal).await?;
                 audit::record_in_file(host, &file, "store.copy").await;
             }
             Self::Database { store, database } => {
-                Box::pin(crate::store_identity::renew(host, &*store)).await?;
+                renew(host, store.clone(), &*store, renewal).await?;
                 database.finish_copy().await?;
                 audit::record(host, store, "store.copy").await;
             }

@@ -2,7 +2,7 @@
 
 use super::cookie::{Site, cookies};
 use crate::request_body::RequestBody;
-use crate::{Gateway, HttpResponse, ResponseExt, api, page};
+use crate::{Gateway, HttpResponse, api, page};
 use cookie::{Cookie, SameSite, time};
 use futures::future::BoxFuture;
 use hyper::{
@@ -107,5 +107,5 @@ fn refusal(status: StatusCode, code: &'static str, why: &str) -> HttpResponse {
 
 fn answer(status: StatusCode, outcome: &'static str, body: &Value) -> HttpResponse {
     metrics::counter!("waggle_console_requests_total", "outcome" => outcome).increment(1);
-    page::json(status, body).with_header(header::CACHE_CONTROL, "no-store")
+    page::json(status, body)
 }

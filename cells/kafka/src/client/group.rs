@@ -2,7 +2,7 @@
 
 use super::context::Context;
 use super::progress::{Offsets, Progress};
-use super::topics::{Topics, has_topic};
+use super::topics::{HISTORY_HEADER, Topics, has_topic};
 use actors_channel::consumer::broker::{Broker, Delivery, ReaderStatus, Record};
 use actors_channel::consumer::changes::parse_log_name;
 use actors_channel::consumer::{ConsumerError, Scope};
@@ -10,7 +10,7 @@ use prost::Message as _;
 use proto::v1::Event;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::error::KafkaError;
-use rdkafka::message::BorrowedMessage;
+use rdkafka::message::{BorrowedMessage, Headers};
 use rdkafka::{Message, Offset, TopicPartitionList};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
@@ -115,7 +115,7 @@ impl Reader<'_> {
                     published_us =
                         time_ms.map_or(published_us, |ms| published_us.min(ms.saturating_mul(1000)));
                     bytes += message.payload_len();
-                    records.extend(decode(&message));
+                    records.extend(decode(&message, self.topics.history.as_deref()));
                     has_more = records.len() >= RECORDS_MAX || bytes >= BYTES_MAX;
                 }
                 Err(error @ KafkaError::MessageConsumptionFatal(_)) => return Err(self.error(error)),
@@ -191,11 +191,15 @@ fn to_offsets(partitions: &TopicPartitionList) -> Result<Offsets, KafkaError> {
 }
 
 /// Returns `None` for a record that Waggle did not publish.
-fn decode(message: &BorrowedMessage<'_>) -> Option<Record> {
+fn decode(message: &BorrowedMessage<'_>, history: Option<&str>) -> Option<Record> {
     let Some(log) = message.key_view::<str>().and_then(|key| parse_log_name(key.ok()?)) else {
         metrics::counter!("waggle_kafka_invalid_records_total").increment(1);
         return None;
     };
     let event = message.payload().and_then(|payload| Event::decode(payload).ok());
-    Some(Record { log, event: event.filter(|event| event.seq > 0) })
+    let mut headers = message.headers().into_iter().flat_map(Headers::iter);
+    let published_in = headers.find(|header| header.key == HISTORY_HEADER).and_then(|header| header.value);
+    // The store may have lost an event from before its rollback, so the consumer reads that log from the store.
+    let is_current = published_in == history.map(str::as_bytes);
+    Some(Record { log, event: event.filter(|event| event.seq > 0 && is_current) })
 }

@@ -6,7 +6,6 @@
 use super::cursors::{Cursor, Cursors};
 use super::topics::{TIMEOUT, Topics};
 use actors_channel::consumer::ConsumerError;
-use actors_channel::consumer::changes::log_name;
 use actors_channel::consumer::stored::StoredCursors;
 use actors_channel::router::Router;
 use actors_store::LogId;
@@ -75,20 +74,21 @@ impl Positions {
     /// Looks a log up in memory. A cursor from the topic may be another node's, which has not copied it.
     fn find(&self, topic: &Cursors, log: &LogId, found: &mut BTreeMap<LogId, u64>) -> bool {
         let mut unsaved = self.unsaved.lock();
-        unsaved.extend(topic.get(&log_name(log)).map(|cursor| (log.clone(), cursor.seq)));
+        unsaved.extend(topic.get(&self.topics.cursor_key(log)).map(|cursor| (log.clone(), cursor.seq)));
         found.extend(unsaved.get(log).map(|seq| (log.clone(), *seq)));
         found.contains_key(log)
     }
 
     /// Returns a cursor that replaces the log's current one.
-    pub(super) async fn next(&self, log: &LogId, name: &str, seq: u64) -> Result<Cursor, ConsumerError> {
+    pub(super) async fn next(&self, log: &LogId, seq: u64) -> Result<Cursor, ConsumerError> {
         let seq = self.stored.cursor_at(log, seq).await?;
-        let version = self.recent.get(name).unwrap_or_default().version.saturating_add(1);
+        let version =
+            self.recent.get(&self.topics.cursor_key(log)).unwrap_or_default().version.saturating_add(1);
         Ok(Cursor { version: version.max(self.topics.host.now_us()), seq })
     }
 
     pub(super) fn record(&self, log: &LogId, cursor: Cursor) {
-        self.recent.update(&log_name(log), cursor);
+        self.recent.update(&self.topics.cursor_key(log), cursor);
         self.unsaved.lock().insert(log.clone(), cursor.seq);
     }
 

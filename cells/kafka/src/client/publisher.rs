@@ -4,7 +4,7 @@
 //! An empty value stands for an event that is too large or has expired, and makes consumers read the store.
 
 use super::positions::Positions;
-use super::topics::{TIMEOUT, Topics};
+use super::topics::{HISTORY_HEADER, TIMEOUT, Topics};
 use actors_channel::consumer::changes::log_name;
 use actors_channel::consumer::stored::StoredCursors;
 use actors_channel::consumer::{Batch, ConsumerError, Sink, SinkFuture};
@@ -13,6 +13,7 @@ use cluster::ownership::slots::Slot;
 use futures::FutureExt;
 use futures::future::try_join_all;
 use prost::Message;
+use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use tokio::sync::Mutex;
 
@@ -49,7 +50,12 @@ impl Publisher {
     ) -> Result<(), ConsumerError> {
         let mut receipts = Vec::new();
         for (key, value) in records {
-            let queued = producer.send_result(FutureRecord::to(topic).key(key).payload(&value));
+            let mut record = FutureRecord::to(topic).key(key).payload(&value);
+            if let Some(history) = &self.topics.history {
+                let header = Header { key: HISTORY_HEADER, value: Some(history) };
+                record = record.headers(OwnedHeaders::new().insert(header));
+            }
+            let queued = producer.send_result(record);
             receipts.push(queued.map_err(|(error, _)| self.topics.error("publish", error))?);
         }
         let receipts = try_join_all(receipts).await.map_err(|error| self.topics.error("publish", error))?;
@@ -69,10 +75,12 @@ impl Publisher {
                 let fits = event.encoded_len() <= EVENT_BYTES_MAX;
                 events.push((name, if fits { event.encode_to_vec() } else { Vec::new() }));
             }
-            cursors.push((name, self.positions.next(&batch.log, name, batch.end()).await?));
+            let cursor = self.positions.next(&batch.log, batch.end()).await?;
+            cursors.push((self.topics.cursor_key(&batch.log), cursor));
         }
         self.send(producer, &self.topics.config.topic, events).await?;
-        let records = cursors.iter().map(|(name, cursor)| (*name, cursor.encode().into_bytes())).collect();
+        let records =
+            cursors.iter().map(|(key, cursor)| (key.as_str(), cursor.encode().into_bytes())).collect();
         self.send(producer, &self.topics.cursor_topic(), records).await?;
         batches
             .iter()

@@ -4,6 +4,8 @@ use super::Config;
 use super::context::Context;
 use actors_channel::consumer::ConsumerError;
 use actors_channel::consumer::broker::ReaderStatus;
+use actors_channel::consumer::changes::log_name;
+use actors_store::LogId;
 use cluster::host::Host;
 use rdkafka::ClientConfig;
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
@@ -15,6 +17,8 @@ use std::fmt::Display;
 use std::time::Duration;
 use tokio::sync::watch;
 
+/// The header of the records that were published after a rollback. Its value is [`Topics::history`].
+pub(super) const HISTORY_HEADER: &str = "waggle-history";
 /// Time for which a new topic keeps events, in ms: 7 days.
 const RETENTION_MS: &str = "604800000";
 /// Size of a segment of the cursor topic, in bytes. Kafka compacts only closed segments.
@@ -33,6 +37,8 @@ pub(super) struct Topics {
     pub(super) config: Config,
     /// The node's name.
     pub(super) node: String,
+    /// The tag of the store's last rollback. The topics may hold events that the store has lost before it.
+    pub(super) history: Option<String>,
     /// The status of the node's member of each purpose's group.
     pub(super) readers: watch::Sender<BTreeMap<&'static str, ReaderStatus>>,
     /// The settings for TLS and SASL, with the password.
@@ -43,9 +49,15 @@ pub(super) struct Topics {
 
 impl Topics {
     /// Creates the topics in the background, unless they exist.
-    pub(super) fn start(host: Host, config: Config, security: ClientConfig, node: String) -> Self {
+    pub(super) fn start(
+        host: Host,
+        config: Config,
+        security: ClientConfig,
+        node: String,
+        history: Option<String>,
+    ) -> Self {
         let (readers, creation) = Default::default();
-        let topics = Self { host, config, node, readers, security, creation };
+        let topics = Self { host, config, node, history, readers, security, creation };
         let this = topics.clone();
         topics.host.spawn_critical("kafka topics", async move {
             while let Err(error) = this.create().await {
@@ -62,6 +74,15 @@ impl Topics {
     /// Returns the reason why the readers have not started, if it is known.
     pub(super) fn creation_error(&self) -> Option<ConsumerError> {
         self.creation.borrow().clone()?.err()
+    }
+
+    /// Returns the key of a log's cursor. After a rollback, the store's cursors replace those of the lost history.
+    pub(super) fn cursor_key(&self, log: &LogId) -> String {
+        let name = log_name(log);
+        match &self.history {
+            Some(history) => format!("{name}@{history}"),
+            None => name,
+        }
     }
 
     pub(super) fn cursor_topic(&self) -> String {

@@ -27,8 +27,8 @@ use tantivy::{
     Term,
 };
 
-/// Maximum memory for documents that are not yet written to disk.
-const WRITER_BYTES: usize = 32 * 1024 * 1024;
+/// Maximum memory for documents that are not yet written to disk, on a node without a memory budget.
+pub(super) const WRITER_BYTES: usize = 32 * 1024 * 1024;
 /// Number of operations that go to the indexing thread together, so that it wakes once for all of them.
 const OPERATIONS_PER_BATCH: usize = 256;
 /// Segments with fewer entries are merged regardless of their sizes. With tantivy's 10,000, a quiet node would rewrite
@@ -69,10 +69,14 @@ fn is_disk_full(error: &TantivyError) -> bool {
 impl OpenFolder {
     /// Opens the subfolder of this format. If that is damaged or missing, empties the whole folder and starts again.
     /// `buffer` has the writes that were waiting when the folder was closed.
-    pub(super) fn open_or_reset(path: &Path, buffer: Arc<RwLock<Buffer>>) -> tantivy::Result<Self> {
+    pub(super) fn open_or_reset(
+        path: &Path,
+        buffer: Arc<RwLock<Buffer>>,
+        writer_bytes: usize,
+    ) -> tantivy::Result<Self> {
         let current = path.join(FORMAT);
         if current.exists() {
-            match without_panic(|| Self::open(&current, buffer)) {
+            match without_panic(|| Self::open(&current, buffer, writer_bytes)) {
                 Err(error) if !matches!(error, TantivyError::LockFailure(..)) && !is_disk_full(&error) => {
                     metrics::counter!("waggle_search_index_resets_total").increment(1);
                     tracing::warn!(%error, path = %path.display(), "the search index is damaged; rebuilding it");
@@ -84,10 +88,10 @@ impl OpenFolder {
             fs::remove_dir_all(path)?;
         }
         fs::DirBuilder::new().recursive(true).mode(0o700).create(&current)?;
-        Self::open(&current, Arc::default())
+        Self::open(&current, Arc::default(), writer_bytes)
     }
 
-    fn open(path: &Path, buffer: Arc<RwLock<Buffer>>) -> tantivy::Result<Self> {
+    fn open(path: &Path, buffer: Arc<RwLock<Buffer>>, writer_bytes: usize) -> tantivy::Result<Self> {
         let fields = Fields::new();
         let index = Index::open_or_create(MmapDirectory::open(path)?, fields.schema.clone())?;
         if !index.validate_checksum()?.is_empty() {
@@ -95,7 +99,7 @@ impl OpenFolder {
         }
         let reader: IndexReader = index.reader_builder().reload_policy(ReloadPolicy::Manual).try_into()?;
         let options =
-            IndexWriterOptions::builder().memory_budget_per_thread(WRITER_BYTES).num_merge_threads(1);
+            IndexWriterOptions::builder().memory_budget_per_thread(writer_bytes).num_merge_threads(1);
         let (writer, mut merges) = (index.writer_with_options(options.build())?, LogMergePolicy::default());
         merges.set_min_layer_size(SMALL_SEGMENT_ENTRIES);
         writer.set_merge_policy(Box::new(merges));

@@ -31,7 +31,8 @@ pub(super) enum DatabaseCommand {
     /// Report the replication, durability settings and schema version of the database. Fails unless they are
     /// suitable for this build.
     Check {
-        /// Check the timestamps of all Cassandra rows, instead of 100,000 in each table. Use it after a restore.
+        /// Check the timestamps of all Cassandra rows, instead of 100,000 in each table. On PostgreSQL, look for the
+        /// last event of every log. Use it after a restore.
         #[arg(long)]
         all_rows: bool,
         #[command(flatten)]
@@ -39,6 +40,8 @@ pub(super) enum DatabaseCommand {
     },
     /// Copy all data from one store to another, of any engine. Stop all nodes first.
     Copy(super::store_copy::StoreCopy),
+    /// Record that a snapshot or a copied folder has put the store back to an earlier state. Stop all nodes first.
+    MarkRestored(super::store_copy::MarkRestored),
 }
 
 /// Names the database in the same ways as `waggle serve`.
@@ -92,8 +95,9 @@ impl DatabaseCommand {
                 async |database| migrate(&database, dry_run, json).await,
             ),
             Self::Copy(copy) => return copy.run(json),
+            Self::MarkRestored(mark) => mark.run(json),
             Self::Check { all_rows, database } => database.with_database(
-                async |host, config| postgres::check(host, config, json).await,
+                async |host, config| postgres::check(host, config, all_rows, json).await,
                 async |database| check(&database, all_rows, json).await,
             ),
         };

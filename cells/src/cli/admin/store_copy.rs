@@ -1,8 +1,8 @@
-//! `waggle admin store copy`.
+//! `waggle admin store copy` and `waggle admin store mark-restored`, which work on a store that no node uses.
 
 use super::super::output;
 use anyhow::{Context, Result};
-use cells_config::Sources;
+use cells_config::{Settings, Sources};
 use cells_data::store_copy;
 use cells_data::store_copy::{Copied, CopyRequest};
 use cells_machine::{Machine, Threads};
@@ -49,17 +49,43 @@ impl StoreCopy {
         // The command line's own errors would repeat a URL that contains a password.
         let parse = |text: &str, flag| text.parse().map_err(anyhow::Error::msg::<String>).context(flag);
         let (from, to) = (parse(&self.from, "--from")?, parse(&self.to, "--to")?);
-        let environment = std::env::vars().collect();
-        let config = cells_config::Settings::load_without_files(Sources {
-            file: self.config,
-            environment,
-            flags: Vec::new(),
-            sets: self.set,
-        })?;
+        let config = settings(self.config, self.set)?;
         let request = CopyRequest::with_settings(from, to, &config, self.up);
         let style = ProgressStyle::with_template("{msg} {wide_bar} {human_pos}/{human_len}, {eta} left")?;
         let progress = ProgressBar::no_length().with_style(style).with_finish(ProgressFinish::AndClear);
         let machine = Machine::start(Threads { shards: 1, ..Threads::default() })?;
         machine.block_on(store_copy::copy(&machine.host(), &request, &progress))
     }
+}
+
+#[derive(Debug, Args)]
+pub(super) struct MarkRestored {
+    /// A data directory, or a database's URL as for `waggle serve --store`.
+    store: String,
+    /// A configuration file with the other settings of the sections `postgres` and `cassandra`.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Override any setting, such as cassandra.username. May be repeated.
+    #[arg(long, value_name = "SECTION.KEY=VALUE")]
+    set: Vec<String>,
+}
+
+impl MarkRestored {
+    pub(super) fn run(self, json: bool) -> Result<()> {
+        let store = self.store.parse().map_err(anyhow::Error::msg::<String>)?;
+        let config = settings(self.config, self.set)?;
+        let machine = Machine::start(Threads { shards: 1, ..Threads::default() })?;
+        let marked = machine.block_on(store_copy::mark_restored(&machine.host(), store, &config));
+        marked.context("the store was not marked as restored")?;
+        super::store::print(if json {
+            r#"{"marked":true}"#
+        } else {
+            "marked the store as restored; start all nodes"
+        })
+    }
+}
+
+fn settings(file: Option<PathBuf>, sets: Vec<String>) -> Result<Settings> {
+    let environment = std::env::vars().collect();
+    Ok(Settings::load_without_files(Sources { file, environment, flags: Vec::new(), sets })?)
 }

@@ -19,14 +19,14 @@ const ATTEMPTS_MAX: usize = 4;
 impl CassandraStore {
     /// Settles a log, reads its rows, and verifies that the head has not moved. Rows are written only after their head,
     /// so the rows then belong to exactly that head.
-    pub(super) async fn read_activation(&self, log: &LogId) -> Result<ActivationSnapshot> {
+    pub(super) async fn read_activation(&self, log: &LogId, with_keys: bool) -> Result<ActivationSnapshot> {
         for _ in 0..ATTEMPTS_MAX {
             let (head, first) =
                 try_join(Box::pin(self.settle_any(log, ReadMode::Serial)), self.progress(log, LOG_FIRST))
                     .await?;
             let used = head.as_ref().filter(|head| !head.is_vacant());
             self.take_over(log, used).await?;
-            let snapshot = Box::pin(self.rows_at(log, used, first.position)).await?;
+            let snapshot = Box::pin(self.rows_at(log, used, first.position, with_keys)).await?;
             let now = self.current_head(log, ReadMode::Quorum).await?;
             if now.map(|now| now.position()) == head.map(|head| head.position())
                 || planted!(SnapshotNotRechecked)
@@ -37,10 +37,18 @@ impl CassandraStore {
         Err(StoreError::Busy)
     }
 
-    async fn rows_at(&self, log: &LogId, head: Option<&LogHead>, first: u64) -> Result<ActivationSnapshot> {
+    async fn rows_at(
+        &self,
+        log: &LogId,
+        head: Option<&LogHead>,
+        first: u64,
+        with_keys: bool,
+    ) -> Result<ActivationSnapshot> {
         let followed = head.map_or(0, |head| head.head.followed);
+        // A log without a head has neither keys nor buckets to read.
+        let head_for_keys = head.filter(|_| with_keys);
         let keys_before = |distance: u32| -> StoreFuture<_> {
-            match head.and_then(|head| head.bucket.checked_sub(distance)) {
+            match head_for_keys.and_then(|head| head.bucket.checked_sub(distance)) {
                 Some(bucket) => self.read_keys(log, bucket),
                 None => Box::pin(std::future::ready(Ok(Vec::new()))),
             }
@@ -48,7 +56,7 @@ impl CassandraStore {
         let (older_keys, keys, directory, unfollowed, about) = try_join5(
             keys_before(1),
             keys_before(0),
-            self.buckets(log, head, first, READ_ROWS_MAX),
+            self.buckets(log, head_for_keys, first, READ_ROWS_MAX),
             self.log_page(log, head, first, followed, READ_ROWS_MAX),
             self.aggregate_rows(log),
         )

@@ -17,7 +17,7 @@ const SLOTS_PER_READ: usize = 64;
 
 const _: () = assert!(
     ACTIVE_MINUTES_MAX == 7 * 24 * 60 && ACTIVE_PRUNED_MAX == 2 && LAST_ACTIVE_MINUTES == 3,
-    "mark_active in schema.sql has the same numbers"
+    "mark_active in functions.sql has the same numbers"
 );
 
 pub(super) fn decode(entry: &Entry) -> Result<(ChangeKey, LogId)> {

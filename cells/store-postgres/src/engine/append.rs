@@ -1,15 +1,13 @@
 //! Appends. The node checks the fence against the head that it knows, and the server applies the rows only if the
 //! head is still the same.
 
-use super::rows::{
-    BucketRecord, HeadRecord, KeyRow, Kind, OutboxRecord, bucket_key, single, stored_bytes, view_of,
-};
-use super::{ATTEMPTS_MAX, PostgresStore, Result, indexes};
+use super::rows::{BucketRecord, HeadRecord, Kind, OutboxRecord, bucket_key, single, stored_bytes, view_of};
+use super::{ATTEMPTS_MAX, Known, PostgresStore, Result, indexes};
 use crate::session::{Change, Entry, Filter, Range};
 use actors_store::fence::{self, BucketAction};
 use actors_store::keys::Key;
 use actors_store::view_rows::{RowChange, View, for_each_row};
-use actors_store::{Append, Appended, LogId, StoreError, ViewWrite, body_hash, erasure, key_hash, replica};
+use actors_store::{Append, Appended, LogId, StoreError, ViewWrite, erasure, replica};
 use proto::id::ChannelId;
 use proto::record::seal_at;
 use proto::v1::{Event, Head, LogRow};
@@ -21,7 +19,8 @@ impl PostgresStore {
     pub(super) async fn append_in_order(self, append: Arc<Append>) -> Result<Appended> {
         let key = Kind::Head.of(&append.log);
         let mut known = self.known_head(&append.log).lock_owned().await;
-        let mut guess = known.take().or_else(|| (append.tail == 0).then(Vec::new));
+        let (guess, listed) = known.take().map(|Known { head, listing }| (head, listing)).unzip();
+        let mut guess = guess.or_else(|| (append.tail == 0).then(Vec::new));
         for _ in 0..ATTEMPTS_MAX {
             let is_guess = guess.is_some();
             let [stored, next_bucket] = match guess.take() {
@@ -45,8 +44,14 @@ impl PostgresStore {
                 open_bucket(&mut change, &append, newest.map(|(_, head)| head));
             }
             self.add_rows(&mut change, &append).await?;
+            let listing = self.newest_minutes.listing_after(&append, self.session.now_us());
+            // The swap of a guessed head proves that this process has made the log's last append.
+            let is_listed = is_guess && listing.is_some() && listing == listed.flatten();
+            if !is_listed {
+                list_as_active(&mut change, &append);
+            }
             if self.session.write(change).await? {
-                *known = Some(vec![Entry { key: key.bytes().to_vec(), value }]);
+                *known = Some(Known { head: vec![Entry { key: key.bytes().to_vec(), value }], listing });
                 return Ok(Appended::Applied);
             }
         }
@@ -59,11 +64,8 @@ impl PostgresStore {
             if let Some(current) = erasures.remove(&event.seq) {
                 erasure::apply(&mut event, current);
             }
-            add_event(
-                change,
-                log,
-                &LogRow { event: Some(event), batch: append.batch.0.to_vec(), ..LogRow::default() },
-            );
+            let row = LogRow { event: Some(event), batch: append.batch.0.to_vec(), ..LogRow::default() };
+            self.add_event(change, log, &row);
         }
         // The swap of the head proves that no other append has changed these events since this read.
         let earlier = self.get_each::<LogRow>(erasures.keys().map(|seq| Kind::Event.of(log).u64(*seq)));
@@ -72,15 +74,20 @@ impl PostgresStore {
             row.event.iter_mut().for_each(|event| erasure::apply(event, current));
             change.replace(&Kind::Event.of(log).u64(seq), &row);
         }
-        for minute in fence::minutes(append) {
-            change.mark_active(&Kind::Minutes.of_slot(append.slot), minute, &Key::default().and_log(log));
-        }
         if replica::has_outbox(append) {
             let record =
                 OutboxRecord { append: replica::encode_append(&replica::without_outbox(append.clone())) };
             change.put(&Kind::Outbox.of(log).u64(append.tail + append.events.len() as u64), &record);
         }
         self.add_views(change, log, &append.views).await
+    }
+
+    pub(super) fn add_event(&self, change: &mut Change, log: &LogId, row: &LogRow) {
+        let Some(event) = &row.event else { return };
+        change.put_new(&Kind::Event.of(log).u64(event.seq), row);
+        if let Some(key_row) = self.key_row(log, event) {
+            change.put_new(&Kind::IdempotencyKey.of(log).u64(event.seq), &key_row);
+        }
     }
 
     /// Adds view writes. A workspace's log does not replace a row that a conversation's own log may have written.
@@ -126,18 +133,9 @@ fn open_bucket(change: &mut Change, append: &Append, previous: Option<Head>) {
     );
 }
 
-pub(super) fn add_event(change: &mut Change, log: &LogId, row: &LogRow) {
-    let Some(event) = &row.event else { return };
-    change.put(&Kind::Event.of(log).u64(event.seq), row);
-    if !event.key.is_empty() {
-        let key = key_hash(&event.sender, &event.key);
-        let row = KeyRow {
-            key_high: (key >> 64) as u64,
-            key_low: key as u64,
-            us: event.us,
-            body: body_hash(event),
-        };
-        change.put(&Kind::IdempotencyKey.of(log).u64(event.seq), &row);
+fn list_as_active(change: &mut Change, append: &Append) {
+    for minute in fence::minutes(append) {
+        change.mark_active(&Kind::Minutes.of_slot(append.slot), minute, &Key::default().and_log(&append.log));
     }
 }
 

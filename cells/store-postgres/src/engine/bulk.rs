@@ -1,6 +1,5 @@
 //! The export and import of a whole store, for copies and backups.
 
-use super::append::add_event;
 use super::rows::{BucketRecord, HeadRecord, Kind, SlotsRecord, bucket_key, token_key, whole_view};
 use super::{PostgresStore, Result, active, indexes};
 use crate::session::{Change, Entry, Range};
@@ -63,7 +62,7 @@ impl PostgresStore {
         let mut views = Vec::new();
         for row in rows {
             match row {
-                Row::Event(row) => add_event(change, log, &row),
+                Row::Event(row) => self.add_event(change, log, &row),
                 Row::View(view) => views.push(view),
                 Row::Token(hash, row) => views.push(ViewWrite::Token { hash, row }),
                 Row::Buckets(buckets) => {

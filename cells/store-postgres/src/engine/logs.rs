@@ -1,11 +1,11 @@
-//! Reads of a log's events, buckets and idempotency keys.
+//! Reads of a log's events and buckets.
 
-use super::rows::{BucketRecord, HeadRecord, KeyRow, Kind, bucket_key, single};
+use super::rows::{BucketRecord, HeadRecord, Kind, bucket_key, single};
 use super::{PostgresStore, Result, up_to_bytes};
 use crate::session::{Entry, Range};
 use actors_store::bulk::Bucket;
 use actors_store::page::{LOG_PAGE_BYTES, rows_max};
-use actors_store::{KeyRecord, LogId, LogPage, READ_ROWS_MAX};
+use actors_store::{LogId, LogPage, READ_ROWS_MAX};
 use prost::Message;
 use proto::v1::{BucketRow, LogRow};
 
@@ -65,19 +65,6 @@ pub(super) fn empty_page() -> LogPage {
     LogPage { first: 1, ..LogPage::default() }
 }
 
-pub(super) fn key_records(found: &[Entry]) -> Result<Vec<KeyRecord>> {
-    let record = |entry: &Entry| {
-        let KeyRow { key_high, key_low, us, body } = entry.open()?;
-        Ok(KeyRecord {
-            key: (u128::from(key_high) << 64) | u128::from(key_low),
-            seq: entry.last_number(),
-            us,
-            body,
-        })
-    };
-    found.iter().map(record).collect()
-}
-
 impl PostgresStore {
     pub(super) async fn read_log(self, log: LogId, after: u64, limit: usize) -> Result<LogPage> {
         let ranges = [
@@ -93,18 +80,5 @@ impl PostgresStore {
     pub(super) async fn read_buckets(self, log: LogId, limit: usize) -> Result<Vec<(u32, Bucket)>> {
         let [head, found] = self.fetch(bucket_ranges(&log, limit)).await?;
         buckets(&log, &head, &found)
-    }
-
-    pub(super) async fn read_keys(self, log: LogId, bucket: u32) -> Result<Vec<KeyRecord>> {
-        let keys =
-            [Kind::Head.of(&log), bucket_key(&log, bucket), bucket_key(&log, bucket.saturating_add(1))];
-        let [head, own, next] = self.fetch(keys.each_ref().map(Range::single)).await?;
-        let Some((HeadRecord { head, .. }, BucketRecord { first_seq, .. })) =
-            single(&head)?.zip(single(&own)?)
-        else {
-            return Ok(Vec::new());
-        };
-        let last = single::<BucketRecord>(&next)?.map_or(head.tail, |next| next.first_seq - 1);
-        self.scan(seqs(Kind::IdempotencyKey, &log, first_seq, last), |found| key_records(&found)).await
     }
 }

@@ -2,6 +2,7 @@
 
 use super::bulk::head_bytes;
 use super::export::views_of;
+use super::listed::MINUTE_US;
 use super::lists::Id;
 use super::logs::seqs;
 use super::rows::{HeadRecord, Kind, OutboxRecord, single, stored_bytes, token_key, view_of};
@@ -17,8 +18,6 @@ use actors_store::{ListPage, LogId, READ_ROWS_MAX, Store, ViewWrite};
 use prost::Message;
 use proto::id::{ChannelId, ConversationId};
 use proto::v1::{Head, TokenRow};
-
-const MINUTE_US: u64 = 60_000_000;
 
 /// Starts a change that applies only while a log has no head.
 fn without_head(log: &LogId) -> Change {

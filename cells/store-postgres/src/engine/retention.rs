@@ -1,4 +1,4 @@
-//! Retention, in steps that are small enough to share a transaction with appends.
+//! Retention. It holds up no append: a bucket is dropped beside the writer, and messages in small steps.
 
 use super::logs::{self, seqs};
 use super::rows::{BucketRecord, Kind, view_of};
@@ -39,7 +39,7 @@ impl PostgresStore {
                 change.delete(seqs(kind, &log, bucket.first_seq, bucket.head.tail));
             }
             // Another process is dropping these buckets, or has reset the log.
-            if !self.session.write(change).await? {
+            if !self.session.write_upkeep(change).await? {
                 break;
             }
             count += 1;

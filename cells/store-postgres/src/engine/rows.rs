@@ -27,7 +27,7 @@ pub(super) enum Kind {
     Copy = 5,
     /// Slot: its three newest minutes, newest first.
     Minutes = 16,
-    /// Slot, minute and log: nothing. `mark_active` in `schema.sql` expects it right after `Minutes`.
+    /// Slot, minute and log: nothing. `mark_active` in `functions.sql` expects it right after `Minutes`.
     Active = 17,
     /// Log and last seq: [`OutboxRecord`].
     Outbox = 18,
@@ -41,7 +41,7 @@ pub(super) enum Kind {
     TokenByUser = 22,
     /// Log and seq: the event.
     Event = 64,
-    /// Log and seq: [`KeyRow`].
+    /// Log and seq: [`KeyRow`]. The module `keys` says which logs have them.
     IdempotencyKey = 65,
 }
 

@@ -3,7 +3,7 @@
 use super::lists::{Id, decode, page_range};
 use super::logs::{self, STORED_PAGE_BYTES, seqs};
 use super::rows::{HeadRecord, Kind, single, token_key, view_of};
-use super::{ATTEMPTS_MAX, PostgresStore, Result, up_to_bytes};
+use super::{ATTEMPTS_MAX, Known, PostgresStore, Result, up_to_bytes};
 use crate::session::{Entry, Filter, Range};
 use actors_store::indexes::page_of;
 use actors_store::view_rows::View;
@@ -11,6 +11,7 @@ use actors_store::{
     ActivationSnapshot, AggregateRows, ListPage, LogId, LoginSnapshot, MembershipSnapshot, READ_ROWS_MAX,
     StoreError,
 };
+use futures::future::try_join3;
 use proto::id::{ChannelId, ConversationId, UserId, WorkspaceId};
 use proto::record::Record;
 use proto::v1::{JoinedRow, MemberRow, TokenRow};
@@ -123,9 +124,10 @@ impl Login {
 }
 
 impl PostgresStore {
-    /// Reads the head with the views, and then the rows that end at that head.
-    pub(super) async fn read_activation(self, log: LogId) -> Result<ActivationSnapshot> {
-        let ranges = [logs::bucket_ranges(&log, READ_ROWS_MAX).into(), aggregate_ranges(&log)].concat();
+    /// Reads the head with the views, and then the rows that end at that head. The directory has at most `buckets_max`
+    /// buckets, and only their keys are read.
+    pub(super) async fn read_activation(self, log: LogId, buckets_max: usize) -> Result<ActivationSnapshot> {
+        let ranges = [logs::bucket_ranges(&log, buckets_max).into(), aggregate_ranges(&log)].concat();
         let found = self.fetch_all(&ranges, Filter::default()).await?;
         let mut snapshot = ActivationSnapshot {
             head: single(&found[0])?.map(|HeadRecord { bucket, head }| (bucket, head)),
@@ -137,20 +139,20 @@ impl PostgresStore {
         };
         let Some((_, head)) = &snapshot.head else { return Ok(snapshot) };
         if let Ok(mut known) = self.known_head(&log).try_lock() {
-            *known = Some(found[0].clone());
+            *known = Some(Known { head: found[0].clone(), listing: None });
         }
         let keys = |back: usize| {
-            let row = snapshot.directory.iter().nth_back(back).map(|(_, row)| *row).unwrap_or_default();
-            seqs(Kind::IdempotencyKey, &log, row.first_seq, row.last_seq)
+            let bucket = snapshot.directory.iter().nth_back(back).map(|(_, row)| *row).unwrap_or_default();
+            self.keys_between(&log, bucket.first_seq, bucket.last_seq)
         };
         let unfollowed =
             seqs(Kind::Event, &log, head.followed.saturating_add(1), head.tail).limit(READ_ROWS_MAX);
-        let ranges = [keys(1), keys(0), seqs(Kind::Event, &log, 0, head.tail).limit(1), unfollowed];
-        // A bucket's keys are far smaller than a page.
-        let [older_keys, keys, oldest, events] =
-            self.fetch_filtered(ranges, up_to_bytes(STORED_PAGE_BYTES)).await?;
+        let ranges = [seqs(Kind::Event, &log, 0, head.tail).limit(1), unfollowed];
+        let events = self.fetch_filtered(ranges, up_to_bytes(STORED_PAGE_BYTES));
+        let (older_keys, keys, [oldest, events]) = try_join3(keys(1), keys(0), events).await?;
         snapshot.unfollowed = logs::page(head.tail, &oldest, head.followed, &events)?;
-        (snapshot.older_keys, snapshot.keys) = (logs::key_records(&older_keys)?, logs::key_records(&keys)?);
+        snapshot.older_keys = older_keys;
+        snapshot.keys = keys;
         Ok(snapshot)
     }
 

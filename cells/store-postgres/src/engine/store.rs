@@ -1,7 +1,7 @@
 //! The store interface. Reads of a single row or range are complete here.
 
 use super::lists::page_range;
-use super::rows::{HeadRecord, Kind, token_key, view_of, whole_view};
+use super::rows::{HeadRecord, Kind, single, token_key, view_of, whole_view};
 use super::{PostgresStore, Result, active, logs};
 use crate::session::Range;
 use actors_store::indexes::{ChangeKey, page_of};
@@ -10,8 +10,9 @@ use actors_store::page::rows_max;
 use actors_store::row_keys::{ALWAYS, earliest};
 use actors_store::view_rows::{RowName, View};
 use actors_store::{
-    ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
-    ReactionCount, ScanFuture, Store, StoreFuture, fence, replica,
+    ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot,
+    MemberAndConversation, MessageRange, READ_ROWS_MAX, ReactionCount, ScanFuture, Store, StoreFuture, fence,
+    replica,
 };
 use cluster::ownership::slots::Slot;
 use futures::TryFutureExt;
@@ -43,7 +44,10 @@ impl Store for PostgresStore {
         Box::pin(found.map_ok(|all| all.into_iter().map(|record| Some(record?.head)).collect()))
     }
     fn activation_snapshot(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
-        Box::pin(self.clone().read_activation(log.clone()))
+        Box::pin(self.clone().read_activation(log.clone(), READ_ROWS_MAX))
+    }
+    fn activation_state(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
+        Box::pin(self.clone().read_activation(log.clone(), 0))
     }
     fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
         Box::pin(self.clone().read_log(log.clone(), after, limit))
@@ -128,6 +132,23 @@ impl Store for PostgresStore {
         channel: &ConversationId,
     ) -> StoreFuture<Option<ConversationRow>> {
         self.get(&view_of(View::Conversation, &LogId::of_workspace(workspace)).id(channel.as_str()))
+    }
+    fn member_and_conversation(
+        &self,
+        workspace: &WorkspaceId,
+        channel: &ConversationId,
+        user: &UserId,
+    ) -> StoreFuture<MemberAndConversation> {
+        let log = LogId::of_conversation(workspace, channel);
+        let ranges = [
+            Range::single(&view_of(View::Conversation, &log).id(channel.as_str())),
+            Range::single(&view_of(View::Member, &log).id(user.as_str())),
+        ];
+        let store = self.clone();
+        Box::pin(async move {
+            let [conversation, member] = store.fetch(ranges).await?;
+            Ok((single(&member)?, single(&conversation)?))
+        })
     }
     fn users(
         &self,

@@ -1,4 +1,4 @@
-//! The arguments of the functions `read` and `write` in `schema.sql`.
+//! The key ranges that the engine reads, and the changes that it writes.
 
 use actors_store::keys::Key;
 use proto::record::{Record, seal_at};
@@ -6,6 +6,24 @@ use proto::record::{Record, seal_at};
 /// Returns the lowest key above this one.
 pub(crate) fn after(key: &[u8]) -> Vec<u8> {
     [key, &[0]].concat()
+}
+
+/// The table of a row.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Table {
+    Head,
+    State,
+    History,
+}
+
+impl Table {
+    pub fn of(key: &[u8]) -> Self {
+        match key.first() {
+            None | Some(..16) => Self::Head,
+            Some(16..64) => Self::State,
+            Some(64..) => Self::History,
+        }
+    }
 }
 
 /// The keys from `low` up to, but excluding, `high`.
@@ -40,21 +58,39 @@ impl Range {
         Self { low: self.low.max(key.map(|key| after(key.bytes())).unwrap_or_default()), ..self }
     }
 
-    pub(super) fn signed_limit(&self) -> i32 {
-        let limit = i32::try_from(self.limit).unwrap_or(i32::MAX);
+    pub(super) fn is_single(&self) -> bool {
+        self.limit > 0 && self.high.strip_suffix(&[0]) == Some(&self.low)
+    }
+
+    /// Returns the limit as the function `read` takes it, and at most `rows_max`.
+    pub(super) fn signed_limit(&self, rows_max: usize) -> i32 {
+        let limit = i32::try_from(self.limit.min(rows_max)).unwrap_or(i32::MAX);
         if self.is_reversed { -limit } else { limit }
     }
 }
 
 /// What a step does. The methods of [`Change`] describe each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[repr(u8)]
 pub(super) enum Action {
-    Swap = b's',
-    MarkActive = b'a',
-    Put = b'p',
-    Replace = b'r',
-    Delete = b'd',
+    Swap,
+    MarkActive,
+    Put,
+    PutNew,
+    Replace,
+    Delete,
+}
+
+impl Action {
+    /// Returns its name in the function `write`.
+    pub fn letter(self) -> u8 {
+        match self {
+            Self::Swap => b's',
+            Self::MarkActive => b'a',
+            Self::Put | Self::PutNew => b'p',
+            Self::Replace => b'r',
+            Self::Delete => b'd',
+        }
+    }
 }
 
 pub(super) struct Step {
@@ -70,7 +106,7 @@ impl Step {
         match self.action {
             Action::Swap => (0, &self.key),
             Action::MarkActive => (1, &self.key),
-            Action::Put | Action::Replace | Action::Delete => (2, &[]),
+            Action::Put | Action::PutNew | Action::Replace | Action::Delete => (2, &[]),
         }
     }
 }
@@ -101,6 +137,11 @@ impl Change {
 
     pub fn put(&mut self, key: &Key, record: &impl Record) {
         self.put_bytes(key, seal_at(key.bytes(), record));
+    }
+
+    /// Like [`Self::put`], for a row of `history`. It is cheaper if the row does not exist, and slow if it does.
+    pub fn put_new(&mut self, key: &Key, record: &impl Record) {
+        self.push(Action::PutNew, key, seal_at(key.bytes(), record), None);
     }
 
     pub fn put_bytes(&mut self, key: &Key, value: Vec<u8>) {

@@ -5,12 +5,14 @@
 //! May lose: nothing. Each change is applied, refused, failed, or reported as unknown.
 //! Never does: send a change again whose outcome is unknown, or keep a transaction open between two round trips.
 
-use super::change::{Change, Step};
+use super::change::Change;
 use super::confirmed::Confirmed;
+use super::write_call::WriteCall;
 use super::{Shared, count_statement};
 use crate::connection::{Parameters, only_row};
 use crate::error::{Cause, Failure};
 use crate::pool::Primary;
+use crate::schema::Functions;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
@@ -45,7 +47,6 @@ struct StoreRow {
 
 pub(super) struct Writer {
     shared: Arc<Shared>,
-    write_sql: String,
     store: Option<StoreRow>,
     /// The primary to which this process last tried to attach.
     tried: Primary,
@@ -57,11 +58,9 @@ pub(super) struct Writer {
 impl Writer {
     #[cluster::boxed]
     pub async fn start(shared: Arc<Shared>) -> Result<Self, Failure> {
-        let write_sql = format!("SELECT * FROM {}.write($1, $2, $3, $4, $5, $6, $7)", shared.pool.schema);
         let mut writer = Self {
             tried: shared.pool.primary(),
             shared,
-            write_sql,
             store: None,
             searched_at: Duration::ZERO,
             next_warning_at: Duration::ZERO,
@@ -86,11 +85,12 @@ impl Writer {
             if queue.is_empty() {
                 host.after_ready_tasks().await;
             }
-            let Err(cause) = self.commit(fill_batch(first, &mut queue)).await else { continue };
+            let Err(mut cause) = self.commit(fill_batch(first, &mut queue)).await else { continue };
             if cause == Cause::NoWrites && host.monotonic() < self.searched_at + SLOW_COMMIT {
                 continue;
             }
-            while let Err(failure) = self.reconnect().await {
+            while let Err(failure) = self.reconnect(cause).await {
+                cause = failure.cause;
                 self.set_outage(Some(failure.text.clone()));
                 while let Ok(unsent) = queue.try_recv() {
                     _ = unsent.reply.send(Err(Failure::new(Cause::NoPrimary, &failure.text)));
@@ -126,11 +126,11 @@ impl Writer {
                 Err(_) => Err(Failure::new(Cause::NoPrimary, "the previous write failed")),
             };
             match outcome.as_ref().map_err(|failure| failure.cause) {
-                Err(Cause::Rejected | Cause::DiskFull) if part.len() > 1 => {
+                Err(Cause::Rejected | Cause::Conflict | Cause::DiskFull) if part.len() > 1 => {
                     parts.extend([part.split_off(part.len() / 2), part]);
                     continue;
                 }
-                Ok(_) | Err(Cause::Rejected | Cause::DiskFull) => {}
+                Ok(_) | Err(Cause::Rejected | Cause::Conflict | Cause::DiskFull) => {}
                 Err(cause) => result = Err(cause),
             }
             let now = self.shared.pool.host.monotonic();
@@ -151,27 +151,16 @@ impl Writer {
     /// Sends changes as one transaction, and returns the indexes of the refused ones.
     #[cluster::boxed]
     async fn send(&self, batch: &[Queued]) -> Result<Vec<i32>, Failure> {
-        let mut steps: Vec<(i32, &Step)> = Vec::new();
-        for (index, queued) in (0..).zip(batch) {
-            steps.extend(queued.change.steps.iter().map(|step| (index, step)));
-        }
-        steps.sort_by_key(|(_, step)| step.lock_order());
-        let changes: Vec<i32> = steps.iter().map(|(index, _)| *index).collect();
-        let actions: Vec<i8> = steps.iter().map(|(_, step)| step.action as i8).collect();
-        let keys: Vec<&[u8]> = steps.iter().map(|(_, step)| &*step.key).collect();
-        let values: Vec<&[u8]> = steps.iter().map(|(_, step)| &*step.value).collect();
-        let operands: Vec<Option<&[u8]>> = steps.iter().map(|(_, step)| step.operand.as_deref()).collect();
-        let commits = self.shared.status.lock().commits;
-        let parameters: [(&(dyn ToSql + Sync), Type); 7] = [
-            (&self.shared.id, Type::INT8),
-            (&commits, Type::INT8),
-            (&changes, Type::INT4_ARRAY),
-            (&actions, Type::CHAR_ARRAY),
-            (&keys, Type::BYTEA_ARRAY),
-            (&values, Type::BYTEA_ARRAY),
-            (&operands, Type::BYTEA_ARRAY),
-        ];
-        let row = self.call(&self.write_sql, &parameters).await?;
+        let changes: Vec<&Change> = batch.iter().map(|queued| &queued.change).collect();
+        let row = match self.shared.functions {
+            Functions::Released => self.write(WriteCall::in_steps(&changes)).await?,
+            Functions::Current => match self.write(WriteCall::with_sets(&changes)).await {
+                Err(failure) if failure.cause == Cause::Conflict => {
+                    self.write(WriteCall::in_steps(&changes)).await?
+                }
+                row => row?,
+            },
+        };
         metrics::counter!("waggle_postgres_changes_total").increment(batch.len() as u64);
         let confirmed = Confirmed::parse(row.try_get(3)?, row.try_get(4)?)
             .ok_or_else(|| Failure::new(Cause::Unknown, "the server sent a snapshot in an unknown form"))?;
@@ -179,6 +168,11 @@ impl Writer {
         (status.commits, status.confirmed) =
             (row.try_get(1)?, row.try_get::<_, bool>(2)?.then_some(confirmed));
         Ok(row.try_get(0)?)
+    }
+
+    async fn write(&self, call: WriteCall<'_>) -> Result<Row, Failure> {
+        let commits = self.shared.status.lock().commits;
+        self.call(&self.shared.write_sql, &call.parameters(&self.shared.id, &commits)).await
     }
 
     /// Runs a statement that writes. A frozen primary closes no connection, so only the search ends the wait for it.
@@ -193,23 +187,27 @@ impl Writer {
         };
         let rows = tokio::select! {
             biased;
-            rows = pool.query(sql, parameters) => rows,
+            rows = pool.write(sql, parameters) => rows,
             never = search => never,
         };
-        count_statement("write", rows.is_ok());
+        count_statement("write", rows.as_ref().err().is_none_or(|failure| failure.cause == Cause::Conflict));
         only_row(rows?)
     }
 
     /// Finds the primary, and attaches to it if it is another process than before.
     #[cluster::boxed]
-    async fn reconnect(&mut self) -> Result<(), Failure> {
+    async fn reconnect(&mut self, cause: Cause) -> Result<(), Failure> {
         let pool = self.shared.pool.clone();
-        pool.close_idle();
         // A search during the failed statement may have found it already.
         let searched = pool.primary();
         if std::mem::replace(&mut self.tried, searched.clone()) == searched {
-            pool.find_primary(pool.probe_timeout()).await?;
+            pool.find_primary(pool.probe_timeout()).await.inspect_err(|_| pool.close_idle())?;
             self.tried = pool.primary();
+        }
+        // Idle connections keep the settings of their login, such as read-only, and a firewall may have dropped them
+        // all. The loss of one connection says nothing about the others.
+        if matches!(cause, Cause::NoWrites | Cause::TimedOut) {
+            pool.close_idle();
         }
         // This is a read, so that a primary that takes no writes still serves reads.
         let (id, commits) = (self.shared.id, self.shared.status.lock().commits);
@@ -222,7 +220,7 @@ impl Writer {
     }
 
     async fn attach(&mut self) -> Result<(), Failure> {
-        let Shared { pool, id, status, went_back } = &*self.shared;
+        let Shared { pool, id, status, went_back, .. } = &*self.shared;
         let (commits, was_synchronous) = {
             let mut status = status.lock();
             status.attachments += 1;

@@ -10,12 +10,15 @@ use redb::{Database, WriteTransaction};
 use std::collections::VecDeque;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// Maximum number of logs in one step. Each changes about four pages.
-const STEP_LOGS_MAX: usize = 256;
+/// Maximum number of logs in one step. Each changes about four pages, and an append that cannot be deferred waits for
+/// the whole step.
+pub const STEP_LOGS_MAX: usize = 32;
+/// The same while the checkpoint is behind the writer. Larger steps need fewer syncs.
+const HURRIED_STEP_LOGS_MAX: usize = 256;
 /// A step takes no further log once their appends have this size.
 const STEP_BYTES_MAX: usize = 512 * 1024;
-/// After this many appends that were committed only in memory, a step writes their pages.
-const UNWRITTEN_MAX: usize = 1024;
+/// After this many appends or logs that were committed only in memory, a step writes their pages.
+const UNWRITTEN_MAX: usize = 128;
 
 /// The state of the write-ahead log of one database.
 #[derive(Debug, Default)]
@@ -24,8 +27,15 @@ pub(super) struct Progress {
     pub position: Option<Position>,
     /// While the database still needs the previous generation: the logs that may have deferred appends in it.
     pub remaining: Option<VecDeque<LogId>>,
-    /// The number of appends that were committed in memory since the last durable commit.
+    /// The number of appends and logs that were committed in memory since the last durable commit.
     pub unwritten: usize,
+}
+
+impl Progress {
+    /// Returns whether the checkpoint must hurry. If the log fills first, the writer runs all remaining steps itself.
+    fn is_behind(&self) -> bool {
+        self.remaining.is_some() && self.position.is_some_and(Position::is_past_first_quarter)
+    }
 }
 
 /// Makes a transaction's commit write all changed pages.
@@ -45,19 +55,22 @@ impl State {
             return Ok(());
         }
         let _applying = self.lock_applying();
-        self.apply_and_commit(database, needs, |transaction| {
+        let logs = self.apply_and_commit(database, needs, |transaction| {
             wal::commit_in_memory(transaction);
             Ok(())
-        })
+        })?;
+        self.progress().unwritten += logs;
+        Ok(())
     }
 
-    /// The caller holds [`Self::lock_applying`]. `prepare` decides how the transaction is committed.
+    /// The caller holds [`Self::lock_applying`]. `prepare` decides how the transaction is committed. Returns the number
+    /// of logs that had appends.
     fn apply_and_commit(
         &self,
         database: &Database,
         needs: &Needs,
         prepare: impl FnOnce(&mut WriteTransaction) -> Result<()>,
-    ) -> Result<()> {
+    ) -> Result<usize> {
         let logs = self.pending().copy(needs);
         let mut transaction = database.begin_write()?;
         let mut tables = Tables::open(&transaction)?;
@@ -67,7 +80,7 @@ impl State {
         transaction.commit()?;
         self.pending().remove(&logs);
         metrics::counter!("waggle_store_bulk_applies_total").increment(1);
-        Ok(())
+        Ok(logs.len())
     }
 
     fn has_step(&self) -> bool {
@@ -87,8 +100,9 @@ impl State {
             bytes += pending.bytes(log);
             has_room
         };
+        let logs_max = if progress.is_behind() { HURRIED_STEP_LOGS_MAX } else { STEP_LOGS_MAX };
         let logs: Vec<LogId> =
-            progress.remaining.iter().flatten().take(STEP_LOGS_MAX).take_while(fits).cloned().collect();
+            progress.remaining.iter().flatten().take(logs_max).take_while(fits).cloned().collect();
         let (count, is_last) =
             (logs.len(), progress.remaining.as_ref().is_some_and(|all| all.len() == logs.len()));
         let generation = progress.position.filter(|_| is_last).map(|position| position.generation);
@@ -112,6 +126,36 @@ impl Engine {
     /// Returns whether [`Self::step`] has work. It does not wait for a database that is being replaced.
     pub fn has_step(&self) -> bool {
         self.state.try_read().is_some_and(|state| state.serves(true) && state.has_step())
+    }
+
+    /// Returns whether the next step should run without a pause.
+    pub fn is_checkpoint_behind(&self) -> bool {
+        self.state.try_read().is_some_and(|state| state.progress().is_behind())
+    }
+
+    /// Returns the logs that have deferred appends, or none while the database cannot be written.
+    pub fn deferred_logs(&self) -> Vec<LogId> {
+        let state = self.state.try_read().filter(|state| state.serves(true));
+        state.map(|state| state.pending().logs()).unwrap_or_default()
+    }
+
+    /// Writes the deferred appends of these logs to the database file, as a step does.
+    pub fn write_deferred(&self, logs: Vec<LogId>) -> Result<(), TransactionFailure> {
+        let write = |state: &State, database: &Database, outcome: &mut Option<()>| {
+            let _applying = state.lock_applying();
+            let needs = Needs::Logs(logs);
+            let uses_wal = state.progress().position.is_some();
+            if uses_wal && state.pending().has(&needs) {
+                state.progress().unwritten = 0;
+                state.apply_and_commit(database, &needs, |transaction| {
+                    commit_durably(transaction);
+                    Ok(())
+                })?;
+            }
+            *outcome = Some(());
+            Ok(())
+        };
+        self.write(write, |_, _| Ok(None))
     }
 
     /// Returns whether the write-ahead log holds appends that this engine wrote since it started the log, or

@@ -15,6 +15,7 @@ use actors::node::Node;
 use cells_http::Gateway;
 use cells_http::config::Config;
 use cluster::host::Host;
+use cluster::memory::Share;
 use cluster::node::{BootId, CellId, Node as Me};
 use cluster::transport::link::LinkConfig;
 use std::{
@@ -24,6 +25,8 @@ use std::{
 
 /// Number of failed starts tolerated on a healthy disk.
 const FAILED_STARTS_MAX: u32 = 1;
+/// A budget that holds two logs, so that logs unload all the time.
+const TINY_BUDGET_BYTES: usize = 64 * 1024;
 
 /// The reason why booting a node slot failed.
 #[derive(Debug)]
@@ -58,11 +61,20 @@ pub(crate) fn serve_http(world: &World, machine: MachineId, node: &Node) -> Gate
 }
 
 impl Deployment {
+    /// With `is_memory_tight`, a process starts with a tiny memory budget half of the time.
+    pub(crate) fn with_tight_memory(self, is_memory_tight: bool) -> Self {
+        Self { is_memory_tight, ..self }
+    }
+
     /// Boots a node slot's machine and starts its process.
     pub async fn boot(&self, node_slot: &NodeSlot) -> Result<(), BootError> {
         let machine = node_slot.machine();
         let host = self.world.boot(machine);
         self.world.count("boots", 1);
+        if self.is_memory_tight && host.entropy().below(2) == 0 {
+            let shares = vec![(Share::Logs, TINY_BUDGET_BYTES), (Share::Views, 4096), (Share::History, 4096)];
+            host.memory().set_budget(TINY_BUDGET_BYTES as u64, shares);
+        }
         if let Some(point) = node_slot.take_crash_point() {
             self.world.crash_at(machine, point, 1, Crash::Process);
         }
@@ -90,6 +102,10 @@ impl Deployment {
             return Err(BootError::Died);
         }
         if let Some(node) = &running.node {
+            if let Some((identity, rollback)) = *self.store_facts.lock() {
+                node.context.router.extensions().insert(identity);
+                rollback.into_iter().for_each(|rollback| node.set_rollback(rollback));
+            }
             let root = node.clone();
             self.world.on_crash(machine, move |_| root.kill());
             serve_http(&self.world, machine, node);

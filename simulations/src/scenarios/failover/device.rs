@@ -107,7 +107,7 @@ impl Device {
                 send(Ask::Activity(report))?;
             }
             if let Some(channel) = state.typing.pop() {
-                send(Ask::Typing(Typing { channel }))?;
+                send(Ask::Typing(Typing { channel, thread_us: 0 }))?;
             }
             let Some(received) = received else { continue };
             let bytes = received?;

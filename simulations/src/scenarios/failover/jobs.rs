@@ -1,5 +1,6 @@
 //! The jobs scenario. A user posts, stores files and schedules messages, and operators act, while the owners of the
-//! schedules crash. Then all clocks advance beyond the retention period. No slot owner has the file storage.
+//! schedules crash. Then all clocks advance beyond the retention period, and an operator confirms them. No slot owner
+//! has the file storage.
 //!
 //! The scenario checks that:
 //! - messages and files stay until they expire, and are then deleted;
@@ -40,30 +41,23 @@ const INVARIANT: Invariant = Invariant::of_scenario("jobs");
 const HOURS: f64 = 0.01;
 const PASS_INTERVAL: Duration = Duration::from_secs(2);
 const SETTLED_WITHIN: Duration = Duration::from_secs(90);
-const DAY_US: u64 = 24 * 3600 * 1_000_000;
+pub(super) const DAY_US: u64 = 24 * 3600 * 1_000_000;
 /// Maximum number of rounds, so that one read returns all messages.
 const ROUNDS_MAX: usize = 400;
 
-struct Scenario {
-    fixture: Arc<FailoverCluster>,
+pub(super) struct Scenario {
+    pub(super) fixture: Arc<FailoverCluster>,
     blobs: MemoryBlobs,
     logs: Vec<LogId>,
-    rng: Entropy,
+    pub(super) rng: Entropy,
 }
 
 /// Runs the scenario for the configured time.
 pub async fn run(world: World, settings: Settings) -> Checked {
-    let config = Config { retention_interval_ms: PASS_INTERVAL.as_millis() as u64, ..Config::default() };
-    let (reads, blobs) = (ReadCounter::default(), MemoryBlobs::default());
-    let layout = Layout { config, ..Layout::on(Backend::Counted(reads.clone())) };
-    let fixture = FailoverCluster::new(&world, layout);
+    let reads = ReadCounter::default();
+    let scenario = Box::pin(Scenario::start(&world, Backend::Counted(reads.clone()))).await;
+    let fixture = &scenario.fixture;
     let clients = &fixture.clients;
-    for number in 0..fixture.node_count() {
-        fixture.keep_up(number);
-        clients.spawn("jobs", start_jobs(fixture.clone(), blobs.clone(), number));
-    }
-    let logs = Box::pin(fixture.populate(1)).await;
-    let scenario = Scenario { fixture: fixture.clone(), blobs, logs, rng: world.entropy("jobs") };
     let (until, mut audited) = (world.now() + settings.span_or(HOURS), Vec::new());
     while audited.is_empty() || (world.now() < until && audited.len() < ROUNDS_MAX) {
         Box::pin(scenario.write(audited.len())).await;
@@ -73,14 +67,15 @@ pub async fn run(world: World, settings: Settings) -> Checked {
         audited.push(Box::pin(scenario.operate(audited.len(), "1y")).await);
         world.sleep(Duration::from_millis(scenario.rng.below(3000))).await;
     }
-    while !Box::pin(scenario.set_period("1d")).await {
-        world.sleep(POLL_INTERVAL).await;
-    }
+    Box::pin(scenario.insist_on_period("1d")).await;
     let rounds = audited.len();
     scenario.settle([rounds, rounds, rounds]).await?;
     for machine in fixture.machines() {
         world.set_skew(machine, Skew { offset_us: 2 * DAY_US as i64, ..Skew::default() });
     }
+    let operator = fixture.node(0).expect("all nodes run");
+    let confirmed = fixture.operate(&operator, "cluster.confirm_clock", json!({})).await;
+    INVARIANT.check(confirmed.is_some(), || "the clock cannot be confirmed".to_owned())?;
     crash_an_owner(fixture.clone(), scenario.rng.clone()).await;
     // The near messages expire, and the distant ones take their place.
     scenario.settle([0, rounds, 0]).await?;
@@ -122,8 +117,21 @@ async fn crash_an_owner(fixture: Arc<FailoverCluster>, rng: Entropy) {
 }
 
 impl Scenario {
+    /// Starts a cluster with its jobs, and creates the workspace.
+    pub(super) async fn start(world: &World, backend: Backend) -> Self {
+        let config = Config { retention_interval_ms: PASS_INTERVAL.as_millis() as u64, ..Config::default() };
+        let fixture = FailoverCluster::new(world, Layout { config, ..Layout::on(backend) });
+        let blobs = MemoryBlobs::default();
+        for number in 0..fixture.node_count() {
+            fixture.keep_up(number);
+            fixture.clients.spawn("jobs", start_jobs(fixture.clone(), blobs.clone(), number));
+        }
+        let logs = Box::pin(fixture.populate(1)).await;
+        Self { fixture, blobs, logs, rng: world.entropy("jobs") }
+    }
+
     /// Posts a message, stores a file, and schedules a near and a distant message.
-    async fn write(&self, round: usize) {
+    pub(super) async fn write(&self, round: usize) {
         let now_us =
             Box::pin(post(&self.fixture, &self.logs[0], 0, &format!("post-{round}"), &self.rng)).await.us;
         let id = FileId::new(now_us, self.rng.next_u64(), &user(0));
@@ -159,6 +167,13 @@ impl Scenario {
         recorded == Some(Ok(()))
     }
 
+    /// Sets a period, and repeats that until it is acknowledged.
+    pub(super) async fn insist_on_period(&self, period: &str) {
+        while !Box::pin(self.set_period(period)).await {
+            self.fixture.world.sleep(POLL_INTERVAL).await;
+        }
+    }
+
     async fn set_period(&self, period: &str) -> bool {
         let (_, incarnation, context) = self.fixture.any_node(&self.rng).await;
         let args = json!({ "workspace": workspace().as_str(), "period": period });
@@ -167,7 +182,7 @@ impl Scenario {
     }
 
     /// Waits until all nodes run, and the numbers of posts, scheduled posts and blobs are these for several passes.
-    async fn settle(&self, expected: [usize; 3]) -> Checked {
+    pub(super) async fn settle(&self, expected: [usize; 3]) -> Checked {
         let (world, mut passes) = (&self.fixture.world, 0);
         let until = world.now() + SETTLED_WITHIN;
         while passes < 3 {

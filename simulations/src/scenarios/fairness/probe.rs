@@ -36,7 +36,7 @@ impl Probe {
                 // Each new watch is answered with the user's presence, and each change of channel with an indicator.
                 let users = if round.is_multiple_of(2) { vec![typist_id.to_string()] } else { Vec::new() };
                 send(&watcher, Ask::Watch(Watch { users }));
-                send(&typist, Ask::Typing(Typing { channel: channels[round % 2].clone() }));
+                send(&typist, Ask::Typing(Typing { channel: channels[round % 2].clone(), thread_us: 0 }));
                 send(
                     &typist,
                     Ask::Mark(Mark { channel: channels[0].clone(), key: String::new(), target_us }),

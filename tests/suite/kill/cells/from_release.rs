@@ -10,6 +10,7 @@ use cells_machine::{Machine, Threads};
 use cells_store_cassandra::Config;
 use std::sync::atomic::Ordering::Relaxed;
 use tests::harness::cassandra::{new_url, shared_contact};
+use tests::harness::postgres::{Postgres, url_of};
 
 /// This release has one cell and the embedded store.
 const FIRST_RELEASE: &str = "ceaf4d3";
@@ -19,6 +20,8 @@ const SECOND_RELEASE: &str = "427d8617";
 const THIRD_RELEASE: &str = "5e51ed64";
 /// Version 0.2.0.
 const FOURTH_RELEASE: &str = "9d918a5b";
+/// Version 0.3.0, with PostgreSQL schema 1.
+const FIFTH_RELEASE: &str = "c5b83990";
 const NODES: usize = 2;
 /// A stopping node drains its sessions within 1 s.
 const DRAIN_WINDOW: (&str, &str) = ("WAGGLE_NODE__DRAIN_WINDOW_MS", "1000");
@@ -129,6 +132,29 @@ async fn upgrade_and_migrate(commit: &str) -> Result<()> {
     traffic.during("migration of the schema", Box::pin(migration)).await?;
     let machine = Machine::start(Threads { shards: 1, workers: 1, blocking_max: 1 })?;
     let store = Box::pin(cells_store_cassandra::connect(&machine.host(), &config)).await?;
+    Box::pin(traffic.verify_on(cells, Some(&store))).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn fifth_release_on_postgres_is_upgraded_cell_by_cell_and_migrated() -> Result<()> {
+    let server = Postgres::start(None)?;
+    let url = url_of(&[&server]);
+    let migrate = ["admin", "store", "migrate", "--store", url.as_str()];
+    let mut cells = Node::balanced(released_cells(FIFTH_RELEASE)?.args(&["--store", &url])).await?;
+    let traffic = Box::pin(Traffic::start(&cells, false)).await?;
+    for cell in CELLS {
+        assert_refused(waggle_ok(&migrate, &[]).await, &["Upgrade all nodes first"]);
+        traffic.during(&format!("upgrade of {cell}"), Box::pin(upgrade_cell(&mut cells, cell))).await?;
+        cells.until_healthy().await?;
+    }
+    let migration = eventually("the migration", async || Ok(waggle(&migrate, &[]).await?.status.success()));
+    traffic.during("migration of the schema", Box::pin(migration)).await?;
+    // A node uses the new version from its next start.
+    traffic.during("restart of a cell", Box::pin(upgrade_cell(&mut cells, CELLS[0]))).await?;
+    let machine = Machine::start(Threads { shards: 1, workers: 1, blocking_max: 1 })?;
+    let config = cells_store_postgres::Config::default().with_url(&url);
+    let store = cells_store_postgres::connect(&machine.host(), &config).await?;
+    assert_eq!(store.went_back_at(), None);
     Box::pin(traffic.verify_on(cells, Some(&store))).await
 }
 

@@ -94,3 +94,45 @@ fn trimming_never_makes_a_read_mention_unread() {
         assert_eq!(team.stored(bob, Role::Read).await.len(), THREADS_MAX + 40);
     });
 }
+
+/// Pushes all of Bob's threads and their positions out of his inbox.
+async fn displace_threads(team: &Team<'_>) {
+    let (workspace, user) = team.bob.ids();
+    let now_us = team.node.context.host.now_us();
+    for (role, count) in [(Role::Reply, THREADS_MAX), (Role::Read, THREADS_MAX + 50)] {
+        let other = |number: usize| Reference::new(role, &format!("C{number:010}"), 1, now_us);
+        for number in 1..count {
+            team.node.system(team.bob.log(), other(number).keep()).await.unwrap();
+        }
+        references::set(&team.node.context, &workspace, &user, other(0)).await.unwrap();
+    }
+    assert!(team.stored(&team.bob, Role::Read).await.iter().all(|position| position.target_us == 1));
+}
+
+#[test]
+fn read_replies_stay_read_after_their_thread_has_left_the_list() {
+    LocalNode::acme(async |node| {
+        let team = Team::new(node).await;
+        let Team { ann, bob, tea, .. } = &team;
+        let direct = node.direct(bob, &ann.id).await;
+        let mut threads = Vec::new();
+        for (channel, text) in [(&direct, "answer"), (tea, "<!channel> answer")] {
+            let root = node.post(bob, channel, "question").await;
+            let place = json!({ "channel": channel, "thread_ts": root });
+            let reply = place.with(json!({ "text": text, "reply_broadcast": channel == tea }));
+            let read = node.ok(ann, "chat.postMessage", reply.clone()).await["ts"].take();
+            node.ok(ann, "chat.postMessage", reply).await;
+            node.ok(bob, "subscriptions.thread.mark", place.with(json!({ "ts": read }))).await;
+            threads.push((channel, root));
+        }
+        node.until("both threads are listed", async || team.stored(bob, Role::Reply).await.len() == 2).await;
+        team.settle().await;
+        displace_threads(&team).await;
+        assert_eq!(team.activity().await, json!([["broadcast", true], ["broadcast", false]]));
+        for (channel, root) in &threads {
+            node.reply(ann, channel, root, "one more").await;
+        }
+        node.until("both threads return", async || team.badges(bob).await[0] == 2).await;
+        assert_eq!(team.threads().await, json!([[threads[1].1, 2], [threads[0].1, 2]]));
+    });
+}

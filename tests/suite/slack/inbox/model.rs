@@ -120,7 +120,7 @@ impl Model {
         });
         if let Some(parent) = post.parent {
             let involves_bob = |post: Post| post.author != Author::Ann || post.text.name;
-            let joins = (involves_bob(post) || involves_bob(self.messages[parent].post))
+            let joins = (self.is_direct || involves_bob(post) || involves_bob(self.messages[parent].post))
                 && self.followed.insert(parent);
             for reply in self.replies(parent) {
                 let one = &self.messages[reply];

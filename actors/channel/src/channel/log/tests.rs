@@ -183,6 +183,8 @@ fn keys_last_two_buckets_and_timestamped_keys_are_searched_further_back() {
     fill(&mut log, 1, 1);
     assert_eq!(bucket_of(log.tail), 2);
     assert_eq!(seen(&log, "plain"), KeyLookup::New, "the key has no timestamp");
+    (0..200).for_each(|number| _ = stage(&mut log, &format!("later{number}"), 1, NOW));
+    log.window.forget_old_records(log.tail);
     assert_eq!(seen(&log, &timed), KeyLookup::Unread(0));
     let key = key_hash("U1", &timed);
     log.insert_keys(0, vec![KeyRecord { key, seq: 2, us: NOW + 1, body: 7 }]);
