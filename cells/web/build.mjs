@@ -85,7 +85,7 @@ async function clientScripts() {
 }
 
 /** The files that a start without a network needs, apart from the page. */
-const OFFLINE_FILES = /^(app\.|RichInput-|chunk-|emoji\.json|locale-|icon\.svg)/;
+const OFFLINE_FILES = /^(app\.|RichInput-|chunk-|emoji\.json|locale-|icon.*\.svg)/;
 
 /**
  * Builds the service worker. It has the hashes of its files, so browsers see a new worker when any of them changes.

@@ -121,7 +121,7 @@ test("text after a click goes to the message box, and is never a shortcut", asyn
   await button(page, "tada").click();
   await sends("thanks");
   await keyboard.type("half");
-  await act(page, "quince", "React with eyes");
+  await act(page, "quince", "React with +1");
   await keyboard.type(" done");
   await message(page, "quince").locator(".message-text").click();
   await sends(", at last", "half done, at last");

@@ -13,9 +13,14 @@ import { route, type Scene, Visitor } from "./generated/visitor";
  * - 2 returns to a draft, whose caret must stay at its end;
  * - 7 adds two reactions, whose order must survive a reload;
  * - 228 types after closing a thread, which must not edit its message;
- * - 527 writes offline in a channel from which Ada is then removed.
+ * - 527 writes offline in a channel from which Ada is then removed;
+ * - 1002 writes while a file waits for the network, which must not lock the box;
+ * - 1005 looks a channel up while Ada is removed from it, which must not make her a member again;
+ * - 1009 chooses a new person offline, whose conversation must not open later.
  */
-const KEPT_SEEDS = "2,7,228,527";
+const KEPT_SEEDS = "2,7,228,527,1002,1005,1009";
+/** Visits with lower seeds take fewer kinds of step, so that the early kept seeds stay on their course. */
+const EXTENDED_FROM = 1000;
 const STEPS = 20;
 /** Every fifth visit has the width of a phone. */
 const NARROW_EVERY = 5;
@@ -39,7 +44,10 @@ async function prepare(server: Server, seed: number): Promise<Scene> {
     await ledger.post(ada, channel, "Quince harvest");
     await ledger.post(bob, channel, "Plum jam");
   }
-  return { seed, server, link: await Link.to(server.url), ledger, ada, bob, channels };
+  const stranger = await server.person(`stranger${seed}`, "Cy");
+  const names = [`cellar-${seed}`, `barn-${seed}`, bob.name, stranger.name];
+  const link = await Link.to(server.url);
+  return { seed, server, link, ledger, ada, bob, channels, names, isExtended: seed >= EXTENDED_FROM };
 }
 
 /** Each sentence is posted once where it was written, or else the pages of drafts and unsent messages show it. */
@@ -54,7 +62,9 @@ async function checkSentences({ ledger, bob, channels }: Scene, visitor: Visitor
       await visitor.look();
       kept += await visitor.page.locator("main .page").allTextContents();
     }
-    for (const { text, state } of ledger.sentences) {
+    for (const { text, state, isFile } of ledger.sentences) {
+      // The page of drafts does not list their files.
+      if (isFile && state === "draft") continue;
       const copies = kept.split(text).length - 1 + Number(stored.some((one) => one.text.includes(text)));
       if (state !== "abandoned" && copies !== 1) found.push(`"${text}" (${state}) is posted or kept ${copies} times`);
     }
@@ -65,10 +75,12 @@ async function checkSentences({ ledger, bob, channels }: Scene, visitor: Visitor
 
 async function compare(used: Page, fresh: Page, paths: string[]): Promise<void> {
   await used.setViewportSize(TALL);
-  // Each browser has its own collapsed sections.
-  await used.locator(".section-title [aria-expanded=false]").evaluateAll((all: HTMLElement[]) => {
-    for (const one of all) one.click();
-  });
+  // Each browser has its own collapsed sections and filter.
+  await used
+    .locator(".section-title [aria-expanded=false], .workspace [aria-pressed=true]")
+    .evaluateAll((all: HTMLElement[]) => {
+      for (const one of all) one.click();
+    });
   await fresh.locator("main h1").waitFor({ state: "attached" });
   for (const path of new Set(paths)) {
     const content = async (page: Page): Promise<string[]> => {

@@ -288,7 +288,7 @@ test("the keyboard alone works a sidebar of 500 channels and pages through peopl
     await expect(section(page, "Starred").locator(":focus")).toHaveText("topic-311");
     await press("c", "ArrowLeft");
     await expect(section(page, "Channels")).toHaveText("topic-300");
-    await press("Home", "Shift+Tab", "Shift+Tab");
+    await press("Home", "Shift+Tab", "Shift+Tab", "Shift+Tab");
     await expect(focused).toHaveText("Skip to the content");
     await press("Enter", "Control+/");
     await inspect(page, "shortcuts");

@@ -69,7 +69,7 @@ test("Back closes the image viewer, and a closed viewer takes no step of its own
     await expect(page).toHaveURL(path);
   }
   await page.goBack();
-  await expect(page).toHaveURL("/client/later");
+  await expect(page).toHaveURL("/client");
 });
 
 test("suggestions stay on the screen at 200 % zoom", async ({ server, visit }) => {

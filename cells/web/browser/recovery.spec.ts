@@ -82,7 +82,7 @@ test("a person joins by domain, must set up a second factor, and resets the pass
   await expect(owner.getByRole("heading")).toHaveText("Your address is verified");
 
   const [recoveryCode = ""] = await enrol(ann, "phone");
-  await expect(composer(ann)).toBeVisible();
+  await expect(ann.getByRole("navigation", { name: "Tabs" })).toBeVisible();
   const laptop = await visit("/", { on });
   await button(laptop, "No password, or forgotten it?").click();
   await submit(laptop, { "User name or email": "ann@example.org" }, "Email me a link");

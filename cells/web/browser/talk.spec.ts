@@ -96,7 +96,9 @@ test("files are picked, pasted, dropped and cancelled", async ({ server, visit }
   await give("drop", "cancelled.txt");
   await expect(a.getByRole("progressbar", { name: "Uploading cancelled.txt" })).toBeVisible();
   await say(a, "Three files");
+  await button(a, "Edit before sending").click();
   await button(a, "Cancel cancelled.txt").click();
+  await composer(a).press("Enter");
 
   const shared = message(b, "Three files");
   await expect(shared.locator("pre")).toHaveText(["text of pasted.txt", "text of dropped.txt"]);

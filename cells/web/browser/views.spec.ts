@@ -21,7 +21,7 @@ for (const [width, device] of Object.entries(DEVICES)) {
     try {
       const page = await visit(`/client/${channel}/thread/${thread}`, { as: ada, on: server, ...device });
       const open = async (name: string) => {
-        if (width === "narrow") await button(page, "Show conversations").click();
+        if (width === "narrow") await button(page, "Show conversations").or(sidebarLink(page, "Home")).last().click();
         await sidebarLink(page, name).click();
       };
       await expect(page.getByText("this release 👍")).toBeVisible();

@@ -4,9 +4,10 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 
 export class Link {
-  /** While `deaf`, requests reach the server and its responses are lost. */
-  private state: "up" | "deaf" | "frozen" | "down" = "up";
+  /** While `deaf`, requests reach the server and its responses are lost. While `late`, they wait. */
+  private state: "up" | "deaf" | "late" | "frozen" | "down" = "up";
   private readonly sockets = new Set<Socket>();
+  private readonly upstreams = new Set<Socket>();
   private readonly server = createServer((client) => this.relay(client));
 
   private constructor(private readonly ports: number[]) {}
@@ -29,6 +30,17 @@ export class Link {
 
   loseResponses(): void {
     this.state = "deaf";
+  }
+
+  holdResponses(): void {
+    this.state = "late";
+    for (const upstream of this.upstreams) upstream.pause();
+  }
+
+  /** Delivers the responses that were held, on the same connections. */
+  releaseResponses(): void {
+    this.state = "up";
+    for (const upstream of this.upstreams) upstream.resume();
   }
 
   /** Keeps all connections open and silent, even if the server ends. */
@@ -63,11 +75,14 @@ export class Link {
       socket.on("error", () => socket.destroy());
       socket.on("close", () => {
         this.sockets.delete(socket);
+        this.upstreams.delete(socket);
         if (this.state !== "frozen") client.end();
         upstream.end();
       });
     }
     client.pipe(upstream);
     upstream.on("data", (data) => this.state === "up" && client.write(data));
+    this.upstreams.add(upstream);
+    if (this.state === "late") upstream.pause();
   }
 }

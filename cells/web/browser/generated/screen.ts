@@ -27,25 +27,41 @@ export interface Screen {
 
 declare global {
   interface Window {
-    traffic: { requests: number; isConnected: boolean };
+    traffic: { requests: number; writes: number; commands: Set<string>; isConnected: boolean };
   }
 }
 
-/** Follows the page's requests and its socket, so that a step can wait for them instead of for a fixed time. */
+/** Follows the page's requests, socket and stored files, so that a step can wait for them instead of for a fixed time. */
 export function watchTraffic(): void {
-  const [traffic, send] = [{ requests: 0, isConnected: false }, fetch];
+  const traffic = { requests: 0, writes: 0, commands: new Set<string>(), isConnected: false };
+  const send = fetch;
   window.traffic = traffic;
   window.fetch = (...request) => {
     traffic.requests++;
     return send(...request).finally(() => traffic.requests--);
   };
+  const { put } = IDBObjectStore.prototype;
+  IDBObjectStore.prototype.put = function (...values) {
+    traffic.writes++;
+    for (const end of ["complete", "abort"]) this.transaction.addEventListener(end, () => traffic.writes--);
+    return put.apply(this, values);
+  };
   window.WebSocket = class extends WebSocket {
     constructor(url: string | URL, protocols?: string | string[]) {
       super(url, protocols);
       traffic.isConnected = false;
+      traffic.commands.clear();
       this.addEventListener("message", ({ data }) => {
-        traffic.isConnected ||= String(data).includes('"welcome"');
+        const { re, welcome } = JSON.parse(data);
+        traffic.isConnected ||= Boolean(welcome);
+        traffic.commands.delete(String(re));
       });
+    }
+
+    override send(text: string): void {
+      const { id, open } = JSON.parse(text);
+      if (open) traffic.commands.add(String(id));
+      super.send(text);
     }
   };
 }
@@ -55,10 +71,11 @@ export async function settle({ isOnline, timeoutMs }: { isOnline: boolean; timeo
   const endMs = Date.now() + timeoutMs;
   for (let calm = 0; calm < 2; ) {
     await new Promise(requestAnimationFrame);
-    const { requests, isConnected } = window.traffic;
+    const { writes, commands, isConnected } = window.traffic;
+    const requests = window.traffic.requests + commands.size;
     const busy = document.querySelector(".skeleton, .editor [aria-busy=true]")?.parentElement?.className;
-    calm = isOnline && (requests > 0 || !isConnected || busy !== undefined) ? 0 : calm + 1;
-    if (Date.now() > endMs) return JSON.stringify({ requests, isConnected, busy });
+    calm = writes > 0 || (isOnline && (requests > 0 || !isConnected || busy !== undefined)) ? 0 : calm + 1;
+    if (Date.now() > endMs) return JSON.stringify({ requests, writes, isConnected, busy });
   }
   return "";
 }
@@ -133,4 +150,15 @@ export function readContent(): string[] {
     (one) => (one.value ?? one.textContent).match(/[a-z]+/g) ?? [],
   );
   return [...messages, ...others.map((one) => one.textContent), drafts.join(" ")];
+}
+
+/** Pastes an indented line of a page that preserves its spaces. Returns false unless the rich editor has the focus. */
+export function pasteLine(line: string): boolean {
+  const box = document.activeElement;
+  if (!box?.matches("[contenteditable=true]")) return false;
+  const clipboardData = new DataTransfer();
+  clipboardData.setData("text/plain", `.\n  ${line}`);
+  clipboardData.setData("text/html", `<span style="white-space: pre-wrap">.\n  ${line}</span>`);
+  box.dispatchEvent(new ClipboardEvent("paste", { clipboardData, bubbles: true, cancelable: true }));
+  return true;
 }

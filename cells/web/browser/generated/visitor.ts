@@ -4,8 +4,8 @@ import { createHash } from "node:crypto";
 import { expect, type Page } from "@playwright/test";
 import type { Link } from "../../testing/link";
 import type { Person, Server } from "../../testing/server";
-import type { Ledger, Sentence } from "./ledger";
-import { type Box, type Control, readControls, readScreen, type Screen, settle } from "./screen";
+import { type Ledger, type Sentence, toUs } from "./ledger";
+import { type Box, type Control, pasteLine, readControls, readScreen, type Screen, settle } from "./screen";
 
 const SETTLE_TIMEOUT_MS = 15_000;
 /** Each starts with the letter of a shortcut. */
@@ -14,7 +14,7 @@ const MOVES = ["Tab", "Shift+Tab", "F6", "Shift+F6", "Shift+F6 ArrowUp", "Shift+
 const KEYS = ["Escape", "Alt+ArrowDown", "Alt+ArrowUp", "Control+k", "Control+Shift+Y"];
 /** Controls that discard or move text on purpose, change the meaning of Enter, or lead out of the visit. */
 const AVOIDED =
-  /^(Delete|Discard|Schedule|Code block|Sign out|Leave|Join|Close conv|Attach|Copy|Turn on|Custom|Browse|People)|call/;
+  /^(Delete|Discard|Schedule|Code block|Sign out|Leave|Join|Close conv|Attach|Copy|Turn on|Custom|Browse|People)|call| sending$|^(Cancel|Remove) file/;
 
 export interface Scene {
   seed: number;
@@ -25,6 +25,10 @@ export interface Scene {
   bob: Person;
   /** A private channel, a public one and a direct conversation. */
   channels: [string, string, string];
+  /** What Ada may type in the switcher. The last is a person with whom she has no conversation. */
+  names: string[];
+  /** Whether the visit also pastes, uploads, deletes, uses the switcher and Back, and gets late responses. */
+  isExtended: boolean;
 }
 
 /** Shows an address without loading the page again. */
@@ -41,6 +45,8 @@ export class Visitor {
   private readonly left = new Set<string>();
   private step = 0;
   private isOnline = true;
+  /** Whether the network is only holding the responses. */
+  private isLate = false;
   /** Whether keys have moved the focus since the last click or sentence. */
   private hasMoved = false;
   private otherTab?: Page;
@@ -92,6 +98,7 @@ export class Visitor {
 
   private async act(screen: Screen): Promise<void> {
     const hasThread = this.page.url().includes("thread/");
+    const more = Number(this.scene.isExtended);
     const steps: [name: string, weight: number, take: () => Promise<unknown>][] = [
       ["action", 6, () => this.useMessage()],
       ["message", 2, () => this.click("message")],
@@ -100,10 +107,14 @@ export class Visitor {
       ["page", 3, () => this.click("page")],
       ["home", screen.boxes.length > 0 ? 0 : 12, () => this.goHome()],
       ["keys", screen.isInList && this.hasMoved ? 20 : 4, () => this.pressKeys(screen)],
-      ["back", hasThread ? 1 : 0, () => this.goBack()],
+      ["back", Number(hasThread) + more, () => this.goBack()],
       ["reload", 0.7, () => this.reload()],
       ["tab", this.otherTab ? 3 : Number(this.isOnline), () => this.changeTab()],
       ["network", this.isOnline ? 2 : 4, () => (this.isOnline ? this.cut() : this.reconnect())],
+      ["late", this.isOnline ? 3 * more : 0, async () => this.holdResponses()],
+      ["switch", (this.isOnline ? 1 : 5) * more, () => this.useSwitcher()],
+      ["attach", 3 * more, () => this.attach(screen)],
+      ["delete", 1.5 * more, () => this.deleteMessage(screen)],
       ["post", 3, () => this.postAsBob(screen)],
       ["membership", this.isOnline ? 0.5 : 4, () => this.changeMembership(screen)],
     ];
@@ -139,6 +150,42 @@ export class Visitor {
     await this.click("action");
   }
 
+  /** If the conversation does not open at once, Ada gives up and goes on writing. */
+  private async useSwitcher(): Promise<void> {
+    const { names } = this.scene;
+    const name = this.pick(names, String, (one) => (one === names.at(-1) ? 3 : 1)) ?? "";
+    await this.press("Control+k");
+    await this.page.getByRole("dialog").getByRole("textbox").fill(name);
+    this.note(`choose ${name}`);
+    await this.look();
+    await this.press("Enter");
+    this.hasMoved = false;
+    if ((await this.look()).hasDialog) await this.press("Escape");
+  }
+
+  private async attach({ focused, channel }: Screen): Promise<void> {
+    if (focused?.kind !== "message" || !channel) return;
+    const name = `file ${this.code()}`;
+    this.note(`attach "${name}"`);
+    const picker = this.page.locator(".composer:focus-within input[type=file]");
+    await picker.setInputFiles({ name, mimeType: "application/octet-stream", buffer: Buffer.from(name) });
+    this.scene.ledger.sentences.push({ text: name, place: focused.place, state: "draft", isFile: true });
+  }
+
+  private async deleteMessage({ channel }: Screen): Promise<void> {
+    const own = this.page.locator("main > .pane article.plain[aria-label^='Ada,']:not([data-awaits]):visible").last();
+    if (!channel || this.left.has(channel) || (await own.count()) === 0) return;
+    const us = (await own.getAttribute("data-us")) ?? "";
+    const shown = await own.locator(".message-text, .files").allTextContents();
+    this.note(`delete "${shown}"`);
+    await own.focus();
+    await own.getByRole("button", { name: "More actions" }).press("Enter");
+    await this.page.getByRole("menuitem", { name: "Delete message" }).click();
+    await this.page.getByRole("button", { name: "Delete", exact: true }).click();
+    this.hasMoved = false;
+    this.scene.ledger.delete(channel, us, shown.join(" "));
+  }
+
   private async leaveDialog(): Promise<void> {
     if (this.random("choose") < 0.75 && (await this.click("dialog"))) return;
     await this.press("Escape");
@@ -155,7 +202,8 @@ export class Visitor {
     const keys = this.pick(isSteering ? ["t", "a", "u", "m", "Escape"] : [...MOVES, ...KEYS, ...arrows]) ?? "";
     for (const key of keys.split(" ")) {
       const now = (await this.page.evaluate(readScreen)).focused;
-      if (key === "ArrowUp" && now?.text) return;
+      // With a waiting message, the key would take that back.
+      if (key === "ArrowUp" && (now?.text || (now && (await this.page.locator("article.pending").count())))) return;
       this.hasMoved ||= /Tab|F6/.test(key) || (key === "ArrowUp" && !now);
       await this.press(key);
     }
@@ -176,7 +224,7 @@ export class Visitor {
       await this.restoreNetwork();
     }
     await this.page.goto(url);
-    await this.page.locator("main .pane").first().waitFor({ state: "attached" });
+    await this.page.locator(".sidebar .workspace").waitFor({ state: "attached" });
     this.hasMoved = false;
   }
 
@@ -202,10 +250,21 @@ export class Visitor {
     this.isOnline = false;
   }
 
+  private holdResponses(): void {
+    this.note("hold the responses");
+    this.scene.link.holdResponses();
+    this.isOnline = false;
+    this.isLate = true;
+  }
+
   private async restoreNetwork(): Promise<void> {
     this.note("restore the network");
-    this.scene.link.restore();
     this.isOnline = true;
+    if (this.isLate) {
+      this.isLate = false;
+      return this.scene.link.releaseResponses();
+    }
+    this.scene.link.restore();
     for (const tab of this.page.context().pages()) {
       await tab.evaluate(() => {
         window.traffic.isConnected = false;
@@ -214,15 +273,25 @@ export class Visitor {
     }
   }
 
+  /** What arrives now must move neither the screen nor the focus, unless it takes their conversation away. */
   async reconnect(): Promise<void> {
     if (this.isOnline) return;
+    const place = ({ focused, hasDialog }: Screen) => ({ url: this.page.url(), box: focused?.place, hasDialog });
+    const screen = await this.look();
+    const before = place(screen);
     await this.restoreNetwork();
     await this.awaitMembership();
+    const after = place(await this.look());
+    // A conversation that could not be loaded gets its message box only now.
+    if (!this.everLeft.has(screen.channel ?? ""))
+      expect(after, "a late response has moved the screen").toEqual({ ...before, box: before.box ?? after.box });
   }
 
   private async postAsBob({ channel = this.scene.channels[0] }: Screen): Promise<void> {
     const { ledger, bob } = this.scene;
-    const roots = ledger.posted.filter((one) => one.channel === channel && !one.isReply);
+    const roots = ledger.posted.filter(
+      (one) => one.channel === channel && !one.isReply && !ledger.deleted.has(toUs(one.ts)),
+    );
     const root = this.random("reply") < 0.5 ? this.pick(roots, ({ text }) => text) : undefined;
     this.note(root ? `Bob replies to "${root.text}"` : "Bob posts");
     await ledger.post(bob, channel, `News ${this.code().toUpperCase()}`, root?.ts);
@@ -274,13 +343,16 @@ export class Visitor {
     // A search for a sentence would leave nothing to choose.
     if (screen.hasDialog && this.random("search") < 0.7) return;
     const text = `${this.pick(WORDS)} ${this.code()}`;
-    this.note(`type "${text}"`);
-    await this.page.keyboard.type(`${text} `);
+    const pastes = this.scene.isExtended && this.random("paste") < 0.2;
+    const isPasted = pastes && (await this.page.evaluate(pasteLine, `${text} `));
+    this.note(`${isPasted ? "paste" : "type"} "${text}"`);
+    if (!isPasted) await this.page.keyboard.type(`${text} `);
     const { boxes } = await this.page.evaluate(readScreen);
     const box = boxes.find((one) => one.text.includes(text) && apparent.some(({ place }) => place === one.place));
     if (!box)
       throw new Error(`"${text}" is not in ${JSON.stringify(apparent)}; the boxes are ${JSON.stringify(boxes)}`);
     if (box.kind === "field") return;
+    if (isPasted && !box.text.includes(`  ${text}`)) throw new Error(`"${text}" has lost its indent: "${box.text}"`);
     if (!box.text.trimEnd().endsWith(text)) throw new Error(`"${text}" is not at the caret: "${box.text}"`);
     if (box.kind === "message") this.hasMoved = false;
     this.scene.ledger.sentences.push({ text, place: box.place, state: "draft" });

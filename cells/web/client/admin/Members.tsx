@@ -7,7 +7,7 @@ import { PeoplePicker } from "../screens/people";
 import { displayName, user } from "../state/users";
 import { Button } from "../ui/controls";
 import { t } from "../ui/i18n";
-import { Dialog, reporting, show } from "../ui/overlay";
+import { closer, Dialog, reporting, show } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 import { Named } from "./parts";
 import { Table } from "./Table";
@@ -25,7 +25,11 @@ export function Members(props: MembersProps) {
   const { value, placeholder } = useLoaded(load, []);
   const [removed, setRemoved] = useState<string[]>([]);
   const members = value?.filter((id) => !removed.includes(id));
-  const addAndReturn = (users: string[]) => add(users).then(() => show(<Members {...props} />));
+  const addAndReturn = async (users: string[]): Promise<void> => {
+    const close = closer();
+    await add(users);
+    if (close()) show(<Members {...props} />);
+  };
   const pick = () =>
     show(
       <PeoplePicker

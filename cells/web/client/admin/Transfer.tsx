@@ -6,7 +6,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { hasStopped, type Job, JobCard, useJobs } from "../screens/archives";
 import { explain } from "../state/errors";
 import { isOwner } from "../state/rights";
-import { send } from "../state/uploads";
+import { send } from "../state/transfer";
 import { Button } from "../ui/controls";
 import { t } from "../ui/i18n";
 import { reporting } from "../ui/overlay";

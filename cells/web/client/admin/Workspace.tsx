@@ -7,6 +7,7 @@ import { client } from "../state/connection";
 import { session } from "../state/http";
 import { isOwner } from "../state/rights";
 import { clearStorage } from "../state/storage";
+import { removeFiles } from "../state/storedFiles";
 import { Button, Field, Form } from "../ui/controls";
 import { t } from "../ui/i18n";
 import { show, toast } from "../ui/overlay";
@@ -21,6 +22,7 @@ async function deleteWorkspace(confirm: string): Promise<void> {
   client().close();
   await admin("workspace.delete", { confirm });
   clearStorage();
+  void removeFiles();
   history.replaceState(null, "", "/");
   render(
     <Card>

@@ -8,7 +8,7 @@ import { Fragment } from "preact";
 import { PageHeader } from "../screens/PageHeader";
 import { session } from "../state/http";
 import { isAdmin, may } from "../state/rights";
-import { isSidebarOpen, route } from "../state/router";
+import { isPageListOpen, route } from "../state/router";
 import { IconButton } from "../ui/controls";
 import { Icon } from "../ui/Icon";
 import { GROUPS, PAGES } from "./pages";
@@ -19,10 +19,15 @@ const currentPage = () => openPages().find(({ path }) => path === route.value.se
 
 export function AdminSidebar() {
   const close = () => {
-    isSidebarOpen.value = false;
+    isPageListOpen.value = false;
   };
   return (
-    <nav class="sidebar admin-sidebar" aria-label={t("Administration")}>
+    <nav
+      class="sidebar admin-sidebar"
+      aria-label={t("Administration")}
+      data-covering={isPageListOpen.value || undefined}
+      onCancel={close}
+    >
       <div class="workspace">
         <img src="/icon.svg" alt="" width={26} height={26} />
         <strong class="grow">

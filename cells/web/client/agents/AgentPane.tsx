@@ -28,7 +28,7 @@ import { displayName } from "../state/users";
 import { addDialogEntry } from "../ui/back";
 import { Field, Form, IconButton } from "../ui/controls";
 import { t } from "../ui/i18n";
-import { closeOverlay, Dialog, show } from "../ui/overlay";
+import { closer, Dialog, show } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 import { Activity } from "./Activity";
 import { History } from "./History";
@@ -79,7 +79,7 @@ function Rename({ list, title }: { list: Timeline; title: string }): JSX.Element
     <Dialog label={t("Rename the conversation")}>
       <Form
         submit={t("Save")}
-        onSubmit={(values) => api("agents.sessions.rename", { ...thread, ...values }).then(closeOverlay)}
+        onSubmit={(values) => api("agents.sessions.rename", { ...thread, ...values }).then(closer())}
       >
         <Field label={t("Title")} name="title" defaultValue={title} maxLength={TITLE_CHARS_MAX} required autofocus />
       </Form>

@@ -7,7 +7,8 @@ import { agentOf, agents, openAgent, showAgent, watchSent } from "../state/agent
 import { client } from "../state/connection";
 import type { Conversation } from "../state/conversations";
 import { draftKey, loadDraft } from "../state/drafts";
-import { conversationPath, navigate } from "../state/router";
+import { laterNavigation } from "../state/intent";
+import { conversationPath } from "../state/router";
 import type { Timeline } from "../state/timeline";
 import { displayName } from "../state/users";
 import { IconButton } from "../ui/controls";
@@ -56,8 +57,10 @@ export function useAnswerThread(of: Conversation, list: Timeline): void {
   useLayoutEffect(() => {
     if (!bot) return;
     let askedUs = 0;
+    let open = laterNavigation();
     const stopSent = watchSent(list, (us) => {
       askedUs = us;
+      open = laterNavigation();
     });
     const stopAnswers = client().on("event", (channel, { posted, itemKept }) => {
       const threadUs = Number(posted?.threadUs ?? itemKept?.id?.split(":")[0]);
@@ -65,7 +68,7 @@ export function useAnswerThread(of: Conversation, list: Timeline): void {
       askedUs = 0;
       // The thread takes the focus, so it must not open while the user writes the next message.
       if (openAgent.peek()?.threadUs !== threadUs && !loadDraft(draftKey(channel, 0)))
-        navigate(conversationPath(channel, threadUs));
+        open(conversationPath(channel, threadUs));
     });
     return () => {
       stopSent();

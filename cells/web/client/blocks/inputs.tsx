@@ -9,7 +9,7 @@ import type { Input } from "../composer/input";
 import type { Written } from "../composer/lines";
 import { UploadList } from "../composer/UploadList";
 import { api } from "../state/http";
-import { attach, detach, finishUploads, uploadsOf } from "../state/uploads";
+import { attach, detach, finishUploads, INPUT_DRAFT, uploadsOf } from "../state/uploads";
 import { Button } from "../ui/controls";
 import { t, tn } from "../ui/i18n";
 import { array, type Json, string, words } from "./json";
@@ -52,7 +52,7 @@ export function RichTextInput({ element, name, value, onChange, onEnter }: Value
 /** Files upload at once, but are completed only on submission. Those of a discarded form therefore expire. */
 export function FileInput({ element, name, onChange }: ValueProps): JSX.Element {
   const surface = useContext(SurfaceContext);
-  const draft = `input:${useId()}`;
+  const draft = INPUT_DRAFT + useId();
   const picker = useRef<HTMLInputElement>(null);
   const [failure, setFailure] = useState("");
   const endings = array(element.filetypes).map((type) => `.${string(type).toLowerCase()}`);
@@ -60,7 +60,7 @@ export function FileInput({ element, name, onChange }: ValueProps): JSX.Element 
   useEffect(() => {
     const completed = new Set<string>();
     const prepare = async (): Promise<void> => {
-      const all = [...(await finishUploads(draft)).keys()].map((id) => ({ id }));
+      const all = (await finishUploads(draft)).map((id) => ({ id }));
       const files = all.filter(({ id }) => !completed.has(id));
       if (files.length > 0) await api("files.completeUploadExternal", { files });
       for (const { id } of files) completed.add(id);

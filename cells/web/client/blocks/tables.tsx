@@ -2,6 +2,7 @@
 
 import { type ComponentChild, h, type JSX } from "preact";
 import { useState } from "preact/hooks";
+import { WideTable } from "../text/WideTable";
 import { Button } from "../ui/controls";
 import { t } from "../ui/i18n";
 import { BlockElement } from "./Element";
@@ -23,7 +24,7 @@ function Grid({
 }): JSX.Element {
   return (
     <div class="prose block-table">
-      <table>
+      <WideTable>
         {caption ? <caption>{words(caption)}</caption> : null}
         {head && (
           <thead>
@@ -31,7 +32,7 @@ function Grid({
           </thead>
         )}
         <tbody>{children}</tbody>
-      </table>
+      </WideTable>
     </div>
   );
 }

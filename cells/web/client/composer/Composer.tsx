@@ -31,6 +31,7 @@ import { asTyped, isBlank, type Written } from "./lines";
 import { scheduleDraft, sendDraft } from "./send";
 import { offerSendTimes } from "./sendTime";
 import { UploadList } from "./UploadList";
+import { takeBack, waitingPost } from "./waiting";
 
 const TYPING_INTERVAL_MS = 3000;
 
@@ -52,9 +53,9 @@ export function attachFiles({ channel, threadUs }: Timeline, files: Iterable<Fil
   }
 }
 
-function Typing({ channel }: { channel: string }): JSX.Element {
+function Typing({ channel, threadUs }: { channel: string; threadUs: number }): JSX.Element {
   const [name, other, third] = typists.value
-    .filter((one) => one.channel === channel)
+    .filter((one) => one.channel === channel && one.threadUs === threadUs)
     .map(({ user }) => <bdi key={user}>{displayName(user)}</bdi>);
   if (third) return <span>{t("Several people are typing…")}</span>;
   return (
@@ -92,8 +93,12 @@ const isPosted = (typed: string): boolean => !COMMAND.test(typed) || /^\/(me|shr
 function editLastOnArrowUp(event: KeyboardEvent, timeline: Timeline): void {
   if (event.key !== "ArrowUp" || event.altKey) return;
   // A correction that is meant for the unsent message must not go into an older one.
-  if (pendingIn(timeline).length > 0) {
-    toast(t("Your last message has not been sent, so you cannot change it yet."));
+  const unsent = pendingIn(timeline).at(-1);
+  if (unsent) {
+    const entry = waitingPost(unsent.key);
+    event.preventDefault();
+    if (entry) takeBack(entry);
+    else toast(t("Your last message has not been sent, so you cannot change it yet."));
     return;
   }
   const last = timeline.messages.findLast((one) => !one.isAgentStart && canEdit(withChanges(timeline.channel, one)));
@@ -114,6 +119,16 @@ async function offerSnippet(text: string, timeline: Timeline, input: RefObject<I
   else input.current?.insert(text);
 }
 
+/** Office programs put a picture of the copied text beside it. A copied image or file may have its name or address. */
+function isPictureOfText(data: DataTransfer): boolean {
+  const [first, second] = data.files;
+  const text = data.getData("text/plain").trim();
+  const html = data.getData("text/html");
+  if (!text || second || !first?.type.startsWith("image/")) return false;
+  if (html) return /\S/.test(html.replace(/<(head|style|xml)\b.*?<\/\1>|<!--.*?-->|<[^>]*>|&nbsp;/gis, ""));
+  return !text.includes(first.name) && !/^(https?|file|blob|data):\S+$/.test(text);
+}
+
 function attachPasted(event: ClipboardEvent, timeline: Timeline, input: RefObject<Input>): void {
   const text = event.clipboardData?.getData("text/plain") ?? "";
   if (isTooLong(escaped(text))) {
@@ -121,8 +136,7 @@ function attachPasted(event: ClipboardEvent, timeline: Timeline, input: RefObjec
     void offerSnippet(text, timeline, input);
     return;
   }
-  // Office programs put a picture of the copied text beside the text.
-  if (!event.clipboardData?.files.length || event.clipboardData.types.includes("text/rtf")) return;
+  if (!event.clipboardData?.files.length || isPictureOfText(event.clipboardData)) return;
   event.preventDefault();
   attachFiles(timeline, event.clipboardData.files);
 }
@@ -145,7 +159,7 @@ function StatusLine({
           {failure}
         </span>
       ) : (
-        !threadUs && <Typing channel={channel} />
+        <Typing channel={channel} threadUs={threadUs} />
       )}
       {partner && user(partner)?.deleted && <span>{t("This person is deactivated, and cannot read messages.")}</span>}
       {localOnly.value.includes(draftKey(channel, threadUs)) && (
@@ -190,7 +204,7 @@ export function Composer({ timeline, label, canBroadcast }: ComposerProps): JSX.
     saveDraft(draft, written);
     if (!written || Date.now() - typedMs.current < TYPING_INTERVAL_MS || asTyped(written).startsWith("/")) return;
     typedMs.current = Date.now();
-    client().typing(channel);
+    client().typing(channel, threadUs);
   };
   const send = (work: Promise<boolean>): Promise<unknown> => {
     focus();

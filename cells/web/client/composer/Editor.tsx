@@ -6,6 +6,7 @@ import type { ComponentChildren, ComponentType, JSX, RefObject } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { pickEmoji } from "../messages/EmojiPicker";
 import { isComposing } from "../state/drafts";
+import { enterAddsLine } from "../state/prefs";
 import { useChoices } from "../ui/choices";
 import { IconButton } from "../ui/controls";
 import { t } from "../ui/i18n";
@@ -93,7 +94,8 @@ export function Editor({ isInline, draft, audience, onSubmit, attached, tools, c
     // Safari reports the Enter that ends a composition with the key code 229.
     if (event.isComposing || event.keyCode === 229 || completion.onKey(event, pickKeys)) return;
     const format = formatOfKey(event);
-    const addsLine = (): boolean => event.shiftKey || input.current?.isInCodeBlock() || isTouchScreen();
+    const addsLine = (): boolean =>
+      event.shiftKey || input.current?.isInCodeBlock() || isTouchScreen() || enterAddsLine();
     if (format) input.current?.toggle(format);
     else if (event.key === "Escape" && choices.length > 0) setBefore("");
     else if (event.key === "Enter" && onSubmit && (event.ctrlKey || event.metaKey || !addsLine())) {

@@ -35,7 +35,7 @@ interface InlineProps {
   onClose(): void;
 }
 
-const originalOf = (message: InlineProps["message"]): Written =>
+export const originalOf = (message: InlineProps["message"]): Written =>
   prefersMarkup.peek() && !message.blocks ? toTyped(message.text) : fromMessage(message);
 
 /** It stays open until `onSave` has succeeded, so a refusal loses nothing. */

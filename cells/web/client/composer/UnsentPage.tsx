@@ -12,13 +12,15 @@ import { myId } from "../state/http";
 import { fromContent } from "../state/message";
 import { channelOf, failureOf, type Pending, unsent } from "../state/pending";
 import { route } from "../state/router";
-import { plainText } from "../text/markup";
+import { copiedText } from "../text/markup";
 import { IconButton } from "../ui/controls";
 import { shortTime } from "../ui/format";
 import { t, tn } from "../ui/i18n";
 import { copy } from "../ui/overlay";
 import { Empty } from "../ui/states";
 import { Row } from "./DraftsPage";
+import { UploadList } from "./UploadList";
+import { WaitingActions } from "./waiting";
 
 /** Counts waiting entries only without a connection, so that the link does not appear with each message. */
 export function unsentBadge(): Badge {
@@ -48,7 +50,7 @@ function UnsentRow({ entry }: { entry: Pending }): JSX.Element {
   const { key, post, change, sentMs, failure } = entry;
   const [channel, us] = [channelOf(entry), sentMs * 1000];
   const content = change?.kind === "edit" ? change.content : post?.content;
-  const copyText = () => copy(plainText(content?.text ?? ""), t("Text copied"));
+  const copyText = () => copy(copiedText(content?.text ?? ""), t("Text copied"));
   return (
     <Row
       channel={channel}
@@ -64,7 +66,9 @@ function UnsentRow({ entry }: { entry: Pending }): JSX.Element {
           message={{ ...fromContent(content), us, user: myId(), kind: "pending" }}
         />
       )}
+      <UploadList draft={key} isFixed />
       <SendFailure of={{ key, failure: failureOf(entry) }} />
+      <WaitingActions messageKey={key} />
     </Row>
   );
 }

@@ -1,56 +1,63 @@
 import { FileText, X } from "lucide";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { detach, type Upload, uploadsOf } from "../state/uploads";
+import { notice } from "../state/connection";
+import { contentOf, detach, type Upload, uploadsOf } from "../state/uploads";
 import { withoutBidiControls } from "../state/users";
 import { IconButton } from "../ui/controls";
 import { fileSize } from "../ui/format";
 import { Icon } from "../ui/Icon";
 import { t } from "../ui/i18n";
+import { useLoaded } from "../ui/states";
 
-function Thumbnail({ file }: { file: File }): JSX.Element {
+function Thumbnail({ upload }: { upload: Upload }): JSX.Element {
+  const { value: content } = useLoaded(() => contentOf(upload), [upload]);
   const [url, setUrl] = useState("");
   useEffect(() => {
     // An SVG file would get this page's origin if its address were opened.
-    if (!/^image\/(?!svg)/.test(file.type)) return;
-    const created = URL.createObjectURL(file);
+    if (!content || !/^image\/(?!svg)/.test(content.type)) return;
+    const created = URL.createObjectURL(content);
     setUrl(created);
     return () => URL.revokeObjectURL(created);
-  }, [file]);
+  }, [content]);
   return url ? <img src={url} alt="" onError={() => setUrl("")} /> : <Icon of={FileText} />;
 }
 
-function UploadItem({ upload }: { upload: Upload }) {
-  const { file, progress, failure } = upload;
-  const name = withoutBidiControls(file.name);
+function UploadItem({ upload, isFixed }: { upload: Upload; isFixed?: boolean }): JSX.Element {
+  const { progress, failure } = upload;
+  const name = withoutBidiControls(upload.name);
   const isRunning = progress.value < 1 && !failure.value;
+  const status = isRunning ? t("Waiting for a connection") : fileSize(upload.size);
   return (
     <li>
-      <Thumbnail file={file} />
+      <Thumbnail upload={upload} />
       <span class="grow">
         <bdi>{name}</bdi>
-        {isRunning ? (
+        {isRunning && !notice.value ? (
           <progress value={progress.value} aria-label={t("Uploading {name}", { name })} />
         ) : (
-          <small class={failure.value ? "field-error" : "muted"}>{failure.value || fileSize(file.size)}</small>
+          <small class={failure.value ? "field-error" : "muted"}>{failure.value || status}</small>
         )}
       </span>
-      <IconButton
-        icon={X}
-        label={isRunning ? t("Cancel {name}", { name }) : t("Remove {name}", { name })}
-        onClick={() => detach(upload)}
-      />
+      {!isFixed && (
+        <IconButton
+          icon={X}
+          label={isRunning ? t("Cancel {name}", { name }) : t("Remove {name}", { name })}
+          onClick={() => detach(upload)}
+        />
+      )}
     </li>
   );
 }
 
-export function UploadList({ draft }: { draft: string }) {
+/** `isFixed` is for the files of a waiting message, which cannot be removed singly. */
+export function UploadList({ draft, isFixed }: { draft: string; isFixed?: boolean }): JSX.Element | null {
   const list = uploadsOf(draft);
   if (list.length === 0) return null;
   return (
-    <ul class="uploads" aria-label={t("Attached files")}>
+    <ul class="uploads" aria-label={isFixed ? t("Files being sent") : t("Attached files")}>
       {list.map((upload) => (
-        <UploadItem key={upload} upload={upload} />
+        <UploadItem key={upload.id} upload={upload} isFixed={isFixed} />
       ))}
     </ul>
   );

@@ -1,23 +1,25 @@
 // The built-in slash commands. A command that fails leaves its text in the message box.
 
-import { directChannel } from "../screens/people";
+import { leaveChannel } from "../screens/channels";
+import { directChannel, requireConnection } from "../screens/people";
 import { offers } from "../state/apps";
-import { client } from "../state/connection";
 import { type Conversation, ensureConversation, isDirect, label } from "../state/conversations";
 import { allEmoji } from "../state/emoji";
 import { api, myId, RequestError } from "../state/http";
+import type { laterNavigation } from "../state/intent";
 import { sendMessage } from "../state/pending";
 import { channelPrefs, loadPrefs, prefs, saveChannel, snoozedUntilMs } from "../state/prefs";
 import { isAway, setAway } from "../state/presence";
-import { conversationPath, navigate } from "../state/router";
+import { conversationPath } from "../state/router";
 import { usergroup } from "../state/usergroups";
+import { displayName } from "../state/users";
 import { escaped, lookUpNames, NAME_STOP, toMarkup, toTyped } from "../text/markup";
 import { shortTime } from "../ui/format";
 import { t } from "../ui/i18n";
 import { confirmThen, reporting, toast } from "../ui/overlay";
 import { invite } from "./AbsentHint";
 import { toContent } from "./content";
-import { asLines, parseSpans, textSpans } from "./lines";
+import { asLines, asTyped, parseSpans, type Span, textSpans, type Written } from "./lines";
 import { type Audience, confirmBroadcast } from "./mentions";
 import { pauseMinutes } from "./phrases";
 import { confirmation, type Reminder } from "./reminder";
@@ -31,12 +33,15 @@ export interface Destination {
   replyBroadcast: boolean;
 }
 
+/** Shows an address, unless the user has turned to something else while the command ran. */
+type Open = ReturnType<typeof laterNavigation>;
+
 interface Command {
   name: string;
   usage?: string;
   desc?: string;
   /** Absent for an app's command. Resolves to false if the user has cancelled it. */
-  run?(typed: string, to: Destination): Promise<unknown>;
+  run?(typed: string, to: Destination, open: Open): Promise<unknown>;
 }
 
 export const audienceOf = ({ channel, threadUs, replyBroadcast }: Destination): Audience => ({
@@ -53,8 +58,8 @@ function channelOf(id: string): Conversation {
   return isDirect(found) ? refuse(t("This command works only in a channel.")) : found;
 }
 
-async function remind(typed: string): Promise<unknown> {
-  if (typed === "list") return navigate("/client/later");
+async function remind(typed: string, _: Destination, open: Open): Promise<unknown> {
+  if (typed === "list") return open("/client/later");
   const [, who = "", rest = ""] = toMarkup(typed).match(/^(?:(me|<[@#!][^>]+>|[@#]\S+)\s+)?(.*)$/is) ?? [];
   const channel = who.match(/^<#(\w+)/)?.[1];
   if (!channel && !/^(me)?$/i.test(who) && who !== `<@${myId()}>`)
@@ -142,34 +147,35 @@ async function mute(_: string, { channel }: Destination): Promise<void> {
   toast(muted ? t("{name} is muted.", { name }) : t("{name} is no longer muted.", { name }));
 }
 
-async function leave(_: string, { channel }: Destination): Promise<void> {
+async function leave(_: string, { channel }: Destination, open: Open): Promise<void> {
   const of = channelOf(channel);
-  const act = (): Promise<void> =>
-    client()
-      .send("leave", { channel })
-      .then(() => navigate("/client/browse"));
-  if (!of.info?.is_private) return act();
+  if (!of.info?.is_private) return leaveChannel(channel, open);
   const title = t("Leave {name}?", { name: label(of) });
-  confirmThen({ title, body: t("You will need an invitation to come back."), yes: t("Leave") }, () => reporting(act()));
+  confirmThen({ title, body: t("You will need an invitation to come back."), yes: t("Leave") }, () =>
+    reporting(leaveChannel(channel)),
+  );
 }
 
 /** Only the first name is the recipient, because the message may begin with another one. */
-async function dm(typed: string): Promise<void> {
+async function dm(typed: string, _: Destination, open: Open): Promise<void> {
   const [, user, rest = ""] = toMarkup(typed).match(/^<@(\w+)>[,:]?(?:\s+(.*))?$/s) ?? [];
+  // Offline, a name that the page has not seen yet cannot be looked up.
+  if (!user && /^[@＠]\S/.test(typed)) requireConnection();
   if (!user) refuse(t("Start with a person of this workspace, as in “/dm @ada Hello”. Nothing was sent."));
   const content = rest ? toContent(toTyped(rest)) : undefined;
   const to = { channel: await directChannel([user]), threadUs: 0, replyBroadcast: false };
   if (content) sendMessage({ ...to, content });
-  navigate(conversationPath(to.channel));
+  const isOpened = open(conversationPath(to.channel));
+  if (content && !isOpened) toast(t("Your message is on its way to {name}.", { name: displayName(user) }));
 }
 
-async function join(typed: string): Promise<void> {
+async function join(typed: string, _: Destination, open: Open): Promise<void> {
   if (!typed) refuse(t("Name a channel, as in “/join #design”."));
   const name = `#${typed.replace(/^#/, "").replace(/\s+/g, "-")}`;
   await lookUpNames(name);
   const channel = toMarkup(name).match(/^<#(\w+)[^>]*>$/)?.[1] ?? refuse(t("No channel {name} was found.", { name }));
   if (!ensureConversation(channel).isMember) await api("conversations.join", { channel });
-  navigate(conversationPath(channel));
+  open(conversationPath(channel));
 }
 
 const BUILT_IN: Command[] = [
@@ -183,6 +189,7 @@ const BUILT_IN: Command[] = [
   { name: "/away", desc: t("Appear as away, or as active again"), run: away },
   { name: "/mute", desc: t("Mute or unmute this conversation"), run: mute },
   { name: "/dm", usage: t("@person [text]"), desc: t("Send a direct message"), run: dm },
+  { name: "/msg", usage: t("@person [text]"), desc: t("Send a direct message"), run: dm },
   { name: "/join", usage: t("#channel"), desc: t("Join and open a channel"), run: join },
   { name: "/leave", desc: t("Leave this channel"), run: leave },
 ];
@@ -195,15 +202,26 @@ export function allCommands(): Command[] {
 
 export const COMMAND = /^(\/[^\s/]+)(?:\s+([\s\S]*))?$/;
 
+/** Returns the text of a known command, even if it is bold, italic or struck through from its start. */
+export function commandIn(written: Written): string | undefined {
+  const unstyled = (span: Span): Span => ({ ...span, style: span.style?.code ? span.style : undefined });
+  const plain =
+    typeof written === "string" ? written : written.map((line) => ({ ...line, spans: line.spans.map(unstyled) }));
+  return [asTyped(written), asTyped(plain)].find((typed) => {
+    const name = typed.match(COMMAND)?.[1]?.toLowerCase();
+    return name && allCommands().some((one) => one.name === name);
+  });
+}
+
 /** Resolves to false if the user has cancelled the command. */
-export async function runCommand(typed: string, to: Destination): Promise<boolean> {
+export async function runCommand(typed: string, to: Destination, open: Open): Promise<boolean> {
   const [, command = "", text = ""] = typed.trim().match(COMMAND) ?? [];
   const { run, usage } = allCommands().find(({ name }) => name === command.toLowerCase()) ?? {};
   if (run && !usage && text)
     refuse(t("{command} applies to this conversation. Remove the text after it.", { command }));
   return (
     (await (run
-      ? run(text, to)
+      ? run(text, to, open)
       : api("chat.command", { channel: to.channel, command, text: text.replaceAll(NAME_STOP, "") }))) !== false
   );
 }

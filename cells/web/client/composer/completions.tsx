@@ -96,7 +96,8 @@ function commands(query: string): Suggestion[] {
   );
 }
 
-const WORD = /(?<=^\+?|[\s(])(?::[a-z+-][\w+-]+|:\d\d\d)$|^\/[^\s/]*$/;
+/** An emoticon such as `:-P` is not the start of an emoji's name. */
+const WORD = /(?<=^\+?|[\s(]):(?:[a-z][\w+-]+|[+-]1|\d\d\d)$|^\/[^\s/]*$/;
 /** A person's name may have five words. It may follow the letters and punctuation of text without spaces. */
 const NAME = new RegExp(
   String.raw`(?<=^|[\s(\u3001-\u303f！（），：；？]|${UNSPACED})(?:#[^\s@＠#]*|[@＠](?:[^\s@＠#]+[^\S\n]){0,4}[^\s@＠#]*)$`,
@@ -112,6 +113,8 @@ export function complete(
   const end = before.slice(-100);
   const word = (end.match(WORD) ?? end.match(NAME))?.[0] ?? "";
   if (/^[@＠]/.test(word)) return { word, suggestions: people(asHandle(word.slice(1)), channel) };
+  // In “PR #12”, the number is no channel.
+  if (/^#\d+$/.test(word)) return { word, suggestions: [] };
   const source = { "#": channels, ":": emoji, "/": hasCommands ? commands : undefined }[word.charAt(0)];
   return { word, suggestions: source?.(word.slice(1)) ?? [] };
 }

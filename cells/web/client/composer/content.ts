@@ -72,13 +72,17 @@ function toPart(lines: [Line, ...Line[]], isLast: boolean): object {
   return { type: isQuoted ? "rich_text_quote" : "rich_text_section", elements };
 }
 
-/** Removes the empty lines and the spaces at both ends. */
+const withoutStart = (text: string, hasLines: boolean): string =>
+  hasLines ? text.replace(/^\s*\n/, "") : text.trimStart();
+
+/** Removes the empty lines and the spaces at both ends. The first of several lines keeps its indent. */
 function trimmed(all: Line[]): Line[] {
   const hasText = (line: Line): boolean => !isBlank([line]);
   const lines = structuredClone(all.slice(all.findIndex(hasText), all.findLastIndex(hasText) + 1));
   const prose = (line?: Line): Span[] => (line && line.language === undefined ? line.spans : []);
   const [first, last] = [prose(lines[0])[0], prose(lines.at(-1)).at(-1)];
-  if (first?.type === "text" && !first.style?.code) first.text = first.text?.trimStart();
+  const hasLines = lines.length > 1 || Boolean(lines[0]?.spans.some(({ text }) => text?.includes("\n")));
+  if (first?.type === "text" && !first.style?.code) first.text = withoutStart(first.text ?? "", hasLines);
   if (last?.type === "text" && !last.style?.code) last.text = last.text?.trimEnd();
   return lines;
 }
@@ -92,7 +96,9 @@ export const toRichText = (written: Written): Json | null =>
 
 function convert(written: Written): Content {
   if (isBlank(written)) return { text: "" };
-  if (typeof written === "string") return { text: toMarkup(written.trim()) };
+  if (typeof written === "string") {
+    return { text: toMarkup(withoutStart(written, written.trim().includes("\n")).trimEnd()) };
+  }
   const lines = trimmed(written).map(withReferences);
   const elements = toParts(lines);
   const content = { text: linesMarkup(lines), blocks: JSON.stringify([{ type: "rich_text", elements }]) };

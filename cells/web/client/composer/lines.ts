@@ -5,7 +5,16 @@ import { findEmoji, mayBeEmoji } from "../state/emoji";
 import { usergroup } from "../state/usergroups";
 import { isLanguage } from "../text/languages";
 import { runs } from "../text/lists";
-import { escaped, plainText, referenceText, splitReference, toMarkup, toTyped, unescaped } from "../text/markup";
+import {
+  escaped,
+  linkTarget,
+  plainText,
+  referenceText,
+  splitReference,
+  toMarkup,
+  toTyped,
+  unescaped,
+} from "../text/markup";
 
 /** From the outermost to the innermost. */
 export const MARKERS = { bold: "*", italic: "_", strike: "~", code: "`" };
@@ -110,7 +119,7 @@ export function withReferences(line: Line): Line {
 }
 
 const reference = (target: string, label?: unknown): string =>
-  `<${escaped(target).replaceAll("|", "%7C")}${label ? `|${escaped(String(label))}` : ""}>`;
+  `<${linkTarget(target)}${label ? `|${escaped(String(label))}` : ""}>`;
 
 /** Returns the markup of a span without its style. */
 export function spanMarkup(span: Span): string {

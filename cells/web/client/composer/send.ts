@@ -3,16 +3,17 @@
 import { clearDraft, draftKey, loadDraft } from "../state/drafts";
 import { mayBeEmoji } from "../state/emoji";
 import { api, myId, RequestError } from "../state/http";
+import { laterNavigation } from "../state/intent";
 import { toTs } from "../state/message";
 import { pendingIn, sendChange, sendMessage, withChanges } from "../state/pending";
 import { timeline } from "../state/timeline";
-import { shareUploads, uploadsOf } from "../state/uploads";
+import { failedUpload, uploadsOf } from "../state/uploads";
 import { lookUpNames } from "../text/markup";
 import { dateAndTime } from "../ui/format";
 import { t } from "../ui/i18n";
 import { toast } from "../ui/overlay";
 import { checkMentions } from "./AbsentHint";
-import { audienceOf, COMMAND, type Destination, runCommand } from "./commands";
+import { audienceOf, COMMAND, commandIn, type Destination, runCommand } from "./commands";
 import { resolveContent, toContent } from "./content";
 import { asTyped, unresolvedText } from "./lines";
 import { confirmBroadcast } from "./mentions";
@@ -32,32 +33,33 @@ function reactToLast({ channel, threadUs }: Destination, name: string): void {
 }
 
 /**
- * An ordinary message moves to the outbox before this returns. Anything else stays a draft until it has succeeded.
+ * A message moves to the outbox with its files before this returns. A command stays a draft until it has succeeded.
  * Resolves to false if the user has cancelled it.
  */
 export async function sendDraft(to: Destination): Promise<boolean> {
   const { channel, threadUs } = to;
   const key = draftKey(channel, threadUs);
   const written = loadDraft(key);
-  const [typed, hasFiles] = [asTyped(written), uploadsOf(key).length > 0];
+  const typed = commandIn(written) ?? asTyped(written);
+  const hasFiles = uploadsOf(key).length > 0;
+  // Posted as a message, “/dm @ada …” would show a private text to the whole conversation.
+  if (hasFiles && commandIn(written))
+    throw new RequestError("usage", t("A command cannot have files. Nothing was sent."));
+  const open = laterNavigation();
   const lookUp = lookUpNames(unresolvedText(written));
   if (lookUp) await lookUp;
   const reaction = !hasFiles && typed.trim().match(REACTION)?.[1];
   if (reaction && mayBeEmoji(reaction)) reactToLast(to, reaction);
   else if (COMMAND.test(typed) && !hasFiles) {
-    if (!(await runCommand(typed, to))) return false;
+    if (!(await runCommand(typed, to, open))) return false;
   } else {
     const content = toContent(written);
     const answer = confirmBroadcast(audienceOf(to), content.text);
     if (answer && !(await answer)) return false;
-    const share = {
-      channel_id: channel,
-      thread_ts: threadUs ? toTs(threadUs) : undefined,
-      initial_comment: content.text,
-      blocks: content.blocks,
-    };
-    if (!hasFiles) sendMessage({ ...to, content });
-    else if (!(await shareUploads(key, share))) return false;
+    if (uploadsOf(key).some(({ failure }) => failure.peek())) throw failedUpload();
+    // The user may have removed the last file in the meantime.
+    if (!content.text && uploadsOf(key).length === 0) return false;
+    sendMessage({ ...to, content }, key);
     checkMentions(key, channel, content.text);
   }
   clearDraft(key, written);
@@ -69,7 +71,7 @@ export async function scheduleDraft(to: Destination, seconds: number): Promise<b
   const { channel, threadUs, replyBroadcast } = to;
   const key = draftKey(channel, threadUs);
   const written = loadDraft(key);
-  if (COMMAND.test(asTyped(written)) || uploadsOf(key).length > 0) {
+  if (COMMAND.test(commandIn(written) ?? asTyped(written)) || uploadsOf(key).length > 0) {
     throw new RequestError("usage", t("Commands and files cannot be scheduled. Your draft is unchanged."));
   }
   const thread = threadUs ? { thread_ts: toTs(threadUs), reply_broadcast: replyBroadcast } : {};

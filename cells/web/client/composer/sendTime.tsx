@@ -3,7 +3,7 @@
 import { Field, Form } from "../ui/controls";
 import { timeOfDay } from "../ui/format";
 import { t } from "../ui/i18n";
-import { closeOverlay, Dialog, reporting, show, showMenu } from "../ui/overlay";
+import { closer, Dialog, reporting, show, showMenu } from "../ui/overlay";
 
 const MORNING_HOUR = 9;
 
@@ -21,7 +21,7 @@ export function askSendTime(schedule: Schedule, initial = morning(1)): void {
     <Dialog label={t("Schedule message")}>
       <Form
         submit={t("Schedule")}
-        onSubmit={({ time = "" }) => schedule(new Date(time).getTime() / 1000).then(closeOverlay)}
+        onSubmit={({ time = "" }) => schedule(new Date(time).getTime() / 1000).then(closer())}
       >
         <Field
           label={t("Date and time")}

@@ -6,7 +6,7 @@ import { api, RequestError } from "../state/http";
 import { Field, Form } from "../ui/controls";
 import { dateAndTime, shortTime } from "../ui/format";
 import { t } from "../ui/i18n";
-import { closeOverlay, Dialog, reporting, toast } from "../ui/overlay";
+import { closer, Dialog, reporting, toast } from "../ui/overlay";
 
 const MORNING_HOUR = 9;
 
@@ -33,8 +33,9 @@ export function ReminderDialog({ text, replaces }: { text?: string; replaces?: s
   const submit = async ({ about, at = "" }: Record<string, string>): Promise<void> => {
     const ms = preset?.() ?? new Date(at).getTime();
     if (!(ms > Date.now())) throw new RequestError("time_in_past", t("That time has passed. Choose a later one."));
+    const close = closer();
     await api("reminders.add", { text: text ?? about, time: Math.round(ms / 1000) });
-    closeOverlay();
+    close();
     toast(t("Reminder set for {time}", { time: dateAndTime(ms * 1000) }));
     if (replaces) reporting(api("reminders.delete", { reminder: replaces }));
   };

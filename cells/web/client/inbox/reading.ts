@@ -2,6 +2,7 @@
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { MESSAGE } from "../messages/keys";
+import type { News } from "../messages/NewMessagesBar";
 import { openAgent } from "../state/agents";
 import { type Conversation, mentionCount, unreadCount } from "../state/conversations";
 import { inboxVersion } from "../state/inbox";
@@ -16,6 +17,7 @@ import { reporting } from "../ui/overlay";
 /** Properties of `MessageList`. */
 interface Reading {
   unreadAfterUs?: number;
+  news?: News;
   onCaughtUp?(): void;
   onMarkRead?(): void;
 }
@@ -69,7 +71,13 @@ export function useChannelReading(of: Conversation, list: Timeline): Reading {
     addEventListener("keydown", onKey);
     return () => removeEventListener("keydown", onKey);
   }, []);
-  return { unreadAfterUs: line.current, onCaughtUp, onMarkRead: of.isKeptUnread && hasUnread ? onMarkRead : undefined };
+  const news = isCopy ? undefined : { count: unreadCount(of), afterUs: seenUs(of), markRead: onMarkRead };
+  return {
+    unreadAfterUs: line.current,
+    news,
+    onCaughtUp,
+    onMarkRead: of.isKeptUnread && hasUnread ? onMarkRead : undefined,
+  };
 }
 
 interface UnreadReplies {

@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { allEmoji, type Emoji, findEmoji, skinTone, withSkinTone } from "../state/emoji";
 import { savePrefs } from "../state/prefs";
-import { load, save } from "../state/storage";
+import { recentEmoji, rememberEmoji } from "../state/recentEmoji";
 import { EmojiGlyph } from "../text/inline";
 import { ranked } from "../ui/choices";
 import { SearchField } from "../ui/controls";
@@ -11,7 +11,6 @@ import { closeOverlay, Layer, moveFocus, reporting, show } from "../ui/overlay";
 
 const COLUMNS = 8;
 const RESULTS_MAX = 120;
-const FAVOURITES = ["+1", "white_check_mark", "eyes", "tada", "heart", "joy", "pray", "rocket"];
 const STEPS = { ArrowLeft: -1, ArrowRight: 1, ArrowUp: -COLUMNS, ArrowDown: COLUMNS };
 const CATEGORIES: Record<string, string> = {
   Custom: t("Custom"),
@@ -25,8 +24,6 @@ const CATEGORIES: Record<string, string> = {
   Symbols: t("Symbols"),
   Flags: t("Flags"),
 };
-
-const recentNames = () => [...new Set([...(load<string[]>("emoji") ?? []), ...FAVOURITES])].slice(0, COLUMNS);
 
 const TONES = [
   t("No skin tone"),
@@ -64,7 +61,7 @@ function EmojiPicker({ anchor, onPick }: { anchor: Element; onPick(name: string)
     ? ranked(all, query.replaceAll(":", ""), (emoji) => emoji.words, RESULTS_MAX)
     : all.filter((emoji) => emoji.category === category);
   const pick = (name: string) => {
-    save("emoji", [...new Set([name, ...recentNames()])].slice(0, COLUMNS));
+    rememberEmoji(name);
     closeOverlay();
     onPick(withSkinTone(name));
   };
@@ -96,7 +93,7 @@ function EmojiPicker({ anchor, onPick }: { anchor: Element; onPick(name: string)
           {!query &&
             grid(
               t("Frequently used"),
-              recentNames().flatMap((name) => findEmoji(name) ?? []),
+              recentEmoji().flatMap((name) => findEmoji(name) ?? []),
             )}
           {grid(
             query ? (shown.length ? t("Results") : t("No emoji matches")) : (CATEGORIES[category] ?? category),

@@ -1,19 +1,19 @@
 // Previews and viewers of files.
 
-import { ChevronLeft, ChevronRight, Download, FileClock, FileText, FileX, ShieldAlert } from "lucide";
+import { Download, FileClock, FileText, FileX, ShieldAlert } from "lucide";
 import type { JSX } from "preact";
-import { useLayoutEffect, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { RequestError } from "../state/http";
 import type { FileInfo } from "../state/message";
 import { inRegion } from "../state/regions";
 import { timelines } from "../state/timeline";
 import { withoutBidiControls } from "../state/users";
-import { IconButton } from "../ui/controls";
 import { fileSize } from "../ui/format";
 import { Icon } from "../ui/Icon";
 import { t } from "../ui/i18n";
 import { Dialog, show } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
+import { ImageViewer, type ViewedImage } from "./ImageViewer";
 import { PdfViewer } from "./PdfViewer";
 
 const PREVIEW_WIDTH_MAX = 400;
@@ -88,33 +88,12 @@ function imagesAround(file: FileInfo): FileInfo[] {
   );
 }
 
-function ImageViewer({ first, all }: { first: FileInfo; all: FileInfo[] }): JSX.Element {
-  const [index, setIndex] = useState(all.indexOf(first));
-  const file = all[index] ?? first;
-  const move = (step = 0): void => setIndex((before) => (before + step + all.length) % all.length);
-  useLayoutEffect(() => {
-    const onKey = ({ key }: KeyboardEvent): void => move({ ArrowLeft: -1, ArrowRight: 1 }[key]);
-    addEventListener("keydown", onKey);
-    return () => removeEventListener("keydown", onKey);
-  }, []);
-  return (
-    <Dialog label={nameOf(file)} look={all.length > 1 ? "viewer gallery" : "viewer"}>
-      <img key={file.id} src={fullImage(file)} alt={file.alt || nameOf(file)} />
-      <div class="dialog-actions">
-        {all.length > 1 && (
-          <div class="toolbar">
-            <IconButton icon={ChevronLeft} label={t("Previous image")} onClick={() => move(-1)} />
-            <span role="status">
-              {index + 1} / {all.length}
-            </span>
-            <IconButton icon={ChevronRight} label={t("Next image")} onClick={() => move(1)} />
-          </div>
-        )}
-        <DownloadButton file={file} />
-      </div>
-    </Dialog>
-  );
-}
+const viewed = (file: FileInfo): ViewedImage => ({
+  name: nameOf(file),
+  alt: file.alt || nameOf(file),
+  url: fullImage(file),
+  actions: <DownloadButton file={file} />,
+});
 
 function DocumentViewer({ file }: { file: FileInfo }): JSX.Element {
   const download = <DownloadButton file={file} />;
@@ -133,13 +112,9 @@ function DocumentViewer({ file }: { file: FileInfo }): JSX.Element {
 }
 
 function showViewer(file: FileInfo): void {
-  show(
-    viewerKind(file) === "image" ? (
-      <ImageViewer first={file} all={imagesAround(file)} />
-    ) : (
-      <DocumentViewer file={file} />
-    ),
-  );
+  if (viewerKind(file) !== "image") return void show(<DocumentViewer file={file} />);
+  const all = imagesAround(file);
+  show(<ImageViewer images={all.map(viewed)} first={all.indexOf(file)} />);
 }
 
 function Picture({ file }: { file: FileInfo }): JSX.Element {

@@ -8,6 +8,7 @@ import { Receipts } from "../inbox/Receipts";
 import { DayButton } from "../navigation/JumpToDate";
 import { hasBooted, myId } from "../state/http";
 import { pending, pendingIn } from "../state/pending";
+import { listName, type ReadingPosition, readingPositions } from "../state/positions";
 import type { Timeline } from "../state/timeline";
 import { Button } from "../ui/controls";
 import { dayName } from "../ui/format";
@@ -17,6 +18,7 @@ import { Failure, Skeleton } from "../ui/states";
 import { editing } from "./actions";
 import { onMessageKey, useRowFocus } from "./keys";
 import { MessageRow } from "./MessageRow";
+import { NewMessagesBar, type News } from "./NewMessagesBar";
 import { type Row, rowsOf } from "./rows";
 import { useVirtualList } from "./useVirtualList";
 
@@ -30,7 +32,10 @@ interface ListProps {
   canAct: boolean;
   /** The message to scroll to and highlight. */
   targetUs?: number;
+  /** Where the reader has left the list. A target overrides it. */
+  position?: ReadingPosition;
   unreadAfterUs?: number;
+  news?: News;
   introduction?: ComponentChildren;
   /** Called while the newest message is on screen. */
   onCaughtUp?(): void;
@@ -133,19 +138,39 @@ export function PendingRows({ timeline }: { timeline: Timeline }) {
   );
 }
 
+/** A day's divider has left the viewport once this much of its row has. */
+const DIVIDER_PX = 24;
+
+/** Returns the first message in the viewport, and how much of its row is above that. */
+function topOf(
+  virtualizer: ReturnType<typeof useVirtualList>,
+  rows: Row[],
+  scrollPx: number,
+): { row?: Row; offsetPx: number } {
+  const item = virtualizer.getVirtualItemForOffset(scrollPx);
+  if (!item) return { offsetPx: 0 };
+  // The introduction is no message.
+  if (!rows[item.index]?.message) return { row: rows[item.index + 1], offsetPx: scrollPx - item.end };
+  return { row: rows[item.index], offsetPx: scrollPx - item.start };
+}
+
 function LoadedList(props: ListProps) {
-  const { timeline, targetUs, unreadAfterUs } = props;
+  const { timeline, targetUs, unreadAfterUs, news } = props;
+  // The position is needed until the list has settled there.
+  const restored = useRef(!targetUs && props.position?.us ? props.position : undefined);
   const version = timeline.changes.track();
   const rows = useMemo(
     () => rowsOf(timeline, pendingIn(timeline), unreadAfterUs),
     [version, pending.value, unreadAfterUs],
   );
-  const [start] = useState(() =>
-    rows.findIndex((row) => (targetUs ? (row.message?.us ?? 0) >= targetUs : row.startsUnread)),
-  );
+  const [start] = useState(() => {
+    const startUs = targetUs ?? restored.current?.us;
+    return rows.findIndex((row) => (startUs ? (row.message?.us ?? 0) >= startUs : row.startsUnread));
+  });
   const { scroller, isAtEnd, follow, onScroll, stick } = useFollowing(timeline, start < 0 && !timeline.hasNewer);
   const focus = useRowFocus(scroller, rows, timeline, onScroll);
-  const virtualizer = useVirtualList(timeline, scroller, rows, start < 0 ? rows.length : start, focus.index);
+  const contextPx = restored.current && start >= 0 ? -restored.current.offsetPx : undefined;
+  const virtualizer = useVirtualList(timeline, scroller, rows, start < 0 ? rows.length : start, focus.index, contextPx);
   const lastOwn = useMemo(
     () =>
       timeline.threadUs || timeline.hasNewer
@@ -161,7 +186,11 @@ function LoadedList(props: ListProps) {
   };
   useLayoutEffect(() => {
     timeline.isFollowing = isAtEnd;
-    if (start >= 0) virtualizer.scrollToIndex(start, { align: targetUs ? "center" : "start", onSettled: onScroll });
+    const onSettled = (): void => {
+      restored.current = undefined;
+      onScroll();
+    };
+    if (start >= 0) virtualizer.scrollToIndex(start, { align: targetUs ? "center" : "start", onSettled });
     return () => {
       timeline.isFollowing = true;
     };
@@ -182,6 +211,15 @@ function LoadedList(props: ListProps) {
     if (endIndex >= rows.length - PREFETCH_ROWS) void timeline.extend("newer");
     if (isAtEnd && !timeline.hasNewer) props.onCaughtUp?.();
   });
+  const savePosition = (): void => {
+    onScroll();
+    const { row, offsetPx } = topOf(virtualizer, rows, scroller.current?.scrollTop ?? 0);
+    readingPositions.save(listName(timeline), { us: timeline.isFollowing ? 0 : (row?.message?.us ?? 0), offsetPx });
+  };
+  const { range } = virtualizer;
+  const top = topOf(virtualizer, rows, virtualizer.scrollOffset ?? 0);
+  const isDayHidden = !timeline.threadUs && top.offsetPx > (top.row?.startsDay ? DIVIDER_PX : -1);
+  const scrollTo = (index: number): void => virtualizer.scrollToIndex(index, { align: "start", onSettled: onScroll });
   const isAway = !isAtEnd && (timeline.hasNewer || (virtualizer.range?.endIndex ?? Infinity) < rows.length - 1);
   return (
     <div class={`message-list ${timeline.threadUs ? "" : "from-end"}`}>
@@ -193,12 +231,18 @@ function LoadedList(props: ListProps) {
           </button>
         </p>
       )}
+      <div class="list-top">
+        {news && range && !props.onMarkRead && (
+          <NewMessagesBar {...{ timeline, rows, range, news, isAtEnd, scrollTo }} lineAfterUs={unreadAfterUs} />
+        )}
+        {isDayHidden && top.row?.message && <span class="sticky-day" data-day={dayName(top.row.message.us)} />}
+      </div>
       <section
         ref={scroller}
         // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrolling region must be reachable by keyboard.
         tabIndex={0}
         aria-label={props.label}
-        onScroll={onScroll}
+        onScroll={savePosition}
         onFocusIn={focus.onFocusIn}
         onKeyDown={(event) => focus.onKey(event) || onMessageKey(event, timeline, props.canAct)}
       >
@@ -257,6 +301,7 @@ export function MessageList(props: ListProps) {
         key={timeline.generation}
         {...props}
         targetUs={isFirst ? targetUs : undefined}
+        position={isFirst ? props.position : undefined}
         unreadAfterUs={isFirst || props.unreadAfterUs !== firstLine.current ? props.unreadAfterUs : undefined}
       />
       {timeline.hasNewer && <PendingRows timeline={timeline} />}

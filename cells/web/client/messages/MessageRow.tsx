@@ -4,13 +4,15 @@ import { Eye, Pin } from "lucide";
 import { useState } from "preact/hooks";
 import { RemoteImage } from "../blocks/Text";
 import { MessageEditor } from "../composer/MessageEditor";
+import { UploadList } from "../composer/UploadList";
+import { WaitingActions } from "../composer/waiting";
 import { UserStatus } from "../navigation/UserStatus";
 import { showProfile } from "../screens/people";
 import { myId } from "../state/http";
 import type { Message } from "../state/message";
 import { withChanges } from "../state/pending";
 import { isPinned } from "../state/pins";
-import { conversationPath, permalink } from "../state/router";
+import { permalink } from "../state/router";
 import type { Timeline } from "../state/timeline";
 import { isMyUsergroup } from "../state/usergroups";
 import { displayName, user, withoutBidiControls } from "../state/users";
@@ -25,6 +27,7 @@ import { Avatar } from "./Avatar";
 import { editing, MessageActions } from "./actions";
 import { ChangeStatus, Reactions, SavedFlag, SendFailure, ThreadSummary } from "./footers";
 import { MessageBody } from "./MessageBody";
+import { ParentLink } from "./ParentLink";
 import { linksElsewhere, PageCards } from "./Previews";
 
 interface MessageRowProps {
@@ -137,15 +140,22 @@ export function MessageRow({ timeline, message: stored, isContinued, isTarget, c
         {isHeaderless ? (
           <span class="time">{timeOfDay(us).replace(/\s\D+$/, "")}</span>
         ) : (
-          <AuthorPicture message={message} />
+          // The name does the same for keyboards and screen readers.
+          <button
+            type="button"
+            class="portrait"
+            tabIndex={-1}
+            aria-hidden="true"
+            onClick={(event) => showProfile(event, message.user)}
+          >
+            <AuthorPicture message={message} />
+          </button>
         )}
       </div>
       <div class="message-main">
         {!isHeaderless && <Header timeline={timeline} message={message} />}
         {message.isBroadcast && !timeline.threadUs && (
-          <a class="replied" href={conversationPath(channel, message.threadUs)}>
-            {t("Replied to a thread")}
-          </a>
+          <ParentLink timeline={timeline} threadUs={message.threadUs ?? 0} />
         )}
         {isEditing ? (
           <MessageEditor channel={channel} message={message} />
@@ -156,7 +166,9 @@ export function MessageRow({ timeline, message: stored, isContinued, isTarget, c
         {linksElsewhere(message) && <PageCards channel={channel} us={us} isOwn={isOwn} />}
         <Reactions channel={channel} message={message} />
         {!timeline.threadUs && <ThreadSummary channel={channel} message={message} />}
+        {kind === "pending" && <UploadList draft={message.key ?? ""} isFixed />}
         <SendFailure of={message} />
+        {kind === "pending" && <WaitingActions messageKey={message.key} />}
         {!isEditing && <ChangeStatus channel={channel} message={message} />}
       </div>
       {(isHovered || hasFocus) && kind === "plain" && !isEditing && message.awaits !== "delete" && (

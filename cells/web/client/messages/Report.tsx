@@ -5,7 +5,7 @@ import { web } from "../state/http";
 import { toTs } from "../state/message";
 import { Field, Form } from "../ui/controls";
 import { t } from "../ui/i18n";
-import { closeOverlay, Dialog, toast } from "../ui/overlay";
+import { closer, Dialog, toast } from "../ui/overlay";
 
 const NOTE_CHARS_MAX = 200;
 
@@ -19,8 +19,9 @@ export const REPORT_KINDS = {
 export function ReportDialog({ channel, us }: { channel: string; us: number }) {
   const where = ensureConversation(channel);
   const send = async ({ kind, note }: Record<string, string>) => {
+    const close = closer();
     await web("admin/message.report", { channel, ts: toTs(us), kind, note: note || undefined });
-    closeOverlay();
+    close();
     toast(t("The message is reported."));
   };
   return (

@@ -16,32 +16,43 @@ import {
   Trash,
   Zap,
 } from "lucide";
+import { useState } from "preact/hooks";
 import { inboxItems } from "../inbox/menu";
 import { shortcuts } from "../state/apps";
 import { ensureConversation } from "../state/conversations";
+import { withSkinTone } from "../state/emoji";
 import { api, myId } from "../state/http";
 import { type FileInfo, type Message, toTs } from "../state/message";
 import { sendChange } from "../state/pending";
 import { isPinned } from "../state/pins";
+import { recentEmoji, rememberEmoji } from "../state/recentEmoji";
 import { isAdmin, isInEditWindow, mayPost } from "../state/rights";
 import { conversationPath, navigate, permalink } from "../state/router";
 import { type Timeline, timelinesOf } from "../state/timeline";
 import { withoutBidiControls } from "../state/users";
-import { plainText } from "../text/markup";
+import { EmojiGlyph } from "../text/inline";
 import { IconButton } from "../ui/controls";
 import { t } from "../ui/i18n";
 import { confirmThen, copy, type MenuItem, reporting, show, showMenu } from "../ui/overlay";
+import { copyMessage } from "./copyText";
 import { pickEmoji } from "./EmojiPicker";
 import { ForwardDialog } from "./Forward";
 import { ReportDialog } from "./Report";
 
-const QUICK_REACTIONS = { "+1": "👍", white_check_mark: "✅", eyes: "👀" };
+const QUICK_REACTIONS = 3;
+/** The first quick reactions are drawn without waiting for the list of all emoji. */
+const KNOWN_CHARS = new Map([
+  ["+1", "👍"],
+  ["white_check_mark", "✅"],
+  ["eyes", "👀"],
+]);
 
 /** The message that is being edited, and the list in which it is. */
 export const editing = signal<{ timeline: Timeline; us: number } | undefined>(undefined);
 
 export function toggleReaction(channel: string, message: Message, name: string): void {
   const isMine = message.reactions?.some((reaction) => reaction.name === name && reaction.users.includes(myId()));
+  if (!isMine) rememberEmoji(name);
   void sendChange({ kind: isMine ? "unreact" : "react", channel, targetUs: message.us, name });
 }
 
@@ -97,13 +108,14 @@ function showMore(event: Event, { timeline, message, canAct }: ActionsProps): vo
   const pinned = isPinned(channel, us);
   const context = { channel_id: channel, message_ts: toTs(us) };
   const link = location.origin + permalink(channel, us, message.threadUs);
+  const article = (event.currentTarget as Element).closest("article");
   const edit = () => {
     editing.value = { timeline, us };
   };
   showMenu(event, t("Message actions"), [
     canAct && canEdit(message) && { label: t("Edit message"), icon: Pencil, act: edit },
     { label: t("Copy link"), icon: Link, act: () => copy(link, t("Link copied")) },
-    { label: t("Copy text"), icon: Copy, act: () => copy(plainText(message.text), t("Text copied")) },
+    { label: t("Copy text"), icon: Copy, act: () => copyMessage(message.text, article) },
     ...inboxItems(timeline, message),
     canAct &&
       mayPost(ensureConversation(channel)) && {
@@ -124,6 +136,8 @@ export function MessageActions(props: ActionsProps) {
   const { timeline, message, canAct } = props;
   const { channel } = timeline;
   const react = (name: string) => toggleReaction(channel, message, name);
+  // The buttons keep their order while the pointer is among them.
+  const [quick] = useState(() => recentEmoji().slice(0, QUICK_REACTIONS).map(withSkinTone));
   const reply = () => navigate(conversationPath(channel, message.threadUs ?? message.us));
   const more = (
     <IconButton icon={Ellipsis} data-key="." label={t("More actions")} onClick={(event) => showMore(event, props)} />
@@ -144,7 +158,7 @@ export function MessageActions(props: ActionsProps) {
     );
   return (
     <div class="message-actions">
-      {Object.entries(timeline.threadUs ? {} : QUICK_REACTIONS).map(([name, char]) => (
+      {(timeline.threadUs ? [] : quick).map((name) => (
         <button
           key={name}
           type="button"
@@ -152,7 +166,7 @@ export function MessageActions(props: ActionsProps) {
           aria-label={t("React with {name}", { name })}
           onClick={() => react(name)}
         >
-          {char}
+          {KNOWN_CHARS.get(name) ?? <EmojiGlyph name={name} />}
         </button>
       ))}
       <IconButton

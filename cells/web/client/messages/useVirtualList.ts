@@ -41,6 +41,7 @@ export function useVirtualList(
   rows: { key: string }[],
   startIndex: number,
   keptIndex: number,
+  contextPx = CONTEXT_PX,
 ) {
   const [, render] = useReducer<number, void>((count) => count + 1, 0);
   const [last] = useState(() => lastSizes.get(timeline));
@@ -70,7 +71,7 @@ export function useVirtualList(
     overscan,
     paddingStart: PADDING_PX,
     paddingEnd: END_PADDING_PX,
-    scrollPaddingStart: CONTEXT_PX,
+    scrollPaddingStart: contextPx,
     anchorTo: "end" as const,
     scrollToFn: elementScroll,
     observeElementRect,

@@ -12,7 +12,7 @@ import { safeUrl } from "../text/markup";
 import { Field, Form, IconButton } from "../ui/controls";
 import { Icon } from "../ui/Icon";
 import { t } from "../ui/i18n";
-import { closeOverlay, confirmThen, Dialog, reporting, show, showMenu } from "../ui/overlay";
+import { closer, confirmThen, Dialog, reporting, show, showMenu } from "../ui/overlay";
 
 export const mayBookmark = (of: Conversation): boolean => of.isMember && !of.info?.is_archived && mayPost(of);
 
@@ -27,9 +27,10 @@ export function BookmarkDialog({ channel, bookmark }: { channel: string; bookmar
   const save = async ({ link = "", title = "" }: Record<string, string>): Promise<void> => {
     const { href, host } = webAddress(link.trim());
     const args = { channel_id: channel, link: href, title: title.trim() || host };
+    const close = closer();
     if (bookmark) await api("bookmarks.edit", { ...args, bookmark_id: bookmark.id });
     else await api("bookmarks.add", { ...args, type: "link" });
-    closeOverlay();
+    close();
   };
   return (
     <Dialog label={bookmark ? t("Edit bookmark") : t("Add a bookmark")}>

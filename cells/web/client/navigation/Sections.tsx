@@ -12,7 +12,7 @@ import { hasDraft } from "../state/drafts";
 import { may } from "../state/rights";
 import { conversationPath, route } from "../state/router";
 import { attention, isCustom, isMuted, moveConversation, moveSection, type Section, sections } from "../state/sidebar";
-import { load, save } from "../state/storage";
+import { useStoredFlag } from "../state/storedFlag";
 import { IconButton } from "../ui/controls";
 import { Icon } from "../ui/Icon";
 import { t, tn } from "../ui/i18n";
@@ -121,14 +121,10 @@ function useRenderedCount(channels: string[]): number {
   return count;
 }
 
-function SectionList({ section }: { section: Section }): JSX.Element {
+function SectionList({ section, isFiltered }: { section: Section; isFiltered: boolean }): JSX.Element {
   const { id, name, channels } = section;
-  const [isCollapsed, setCollapsed] = useState(() => Boolean(load(`collapsed:${id}`)));
+  const [isCollapsed, collapse] = useStoredFlag(`collapsed:${id}`);
   const [isOver, setOver] = useState(false);
-  const collapse = (wanted: boolean): void => {
-    setCollapsed(wanted);
-    save(`collapsed:${id}`, wanted || undefined);
-  };
   const onKeyDown = (event: KeyboardEvent): void => {
     if (!event.altKey && ["ArrowLeft", "ArrowRight"].includes(event.key)) collapse(event.key === "ArrowLeft");
   };
@@ -180,7 +176,7 @@ function SectionList({ section }: { section: Section }): JSX.Element {
       </div>
       <ul aria-label={name}>
         {rows.map((one) => (
-          <Row key={one.id} of={one} isCollapsed={isCollapsed} />
+          <Row key={one.id} of={one} isCollapsed={isCollapsed || isFiltered} />
         ))}
       </ul>
       {rows.length === 0 && isCustom(section) && !isCollapsed && (
@@ -190,7 +186,8 @@ function SectionList({ section }: { section: Section }): JSX.Element {
   );
 }
 
-export function Sections(): JSX.Element {
+/** With `isFiltered`, they list only the unread conversations and the open one. */
+export function Sections({ isFiltered }: { isFiltered: boolean }): JSX.Element {
   // A row or section that moves or disappears loses the focus.
   const focused = document.activeElement?.id ?? "";
   useLayoutEffect(() => {
@@ -207,7 +204,7 @@ export function Sections(): JSX.Element {
   return (
     <>
       {sections.value.filter(isShown).map((section) => (
-        <SectionList key={section.id} section={section} />
+        <SectionList key={section.id} section={section} isFiltered={isFiltered} />
       ))}
     </>
   );

@@ -1,18 +1,11 @@
 // The list of keyboard shortcuts.
 
 import type { JSX } from "preact";
+import { enterAddsLine } from "../state/prefs";
 import { t } from "../ui/i18n";
 import { Dialog } from "../ui/overlay";
+import { keyName } from "./keyNames";
 import { PAGES } from "./pages";
-
-const isApple = /Mac|iP/.test(navigator.platform);
-const KEY_NAMES: Record<string, string> = {
-  Mod: isApple ? "⌘" : t("Ctrl"),
-  Alt: isApple ? "⌥" : "Alt",
-  Shift: t("Shift"),
-};
-
-export const keyName = (key: string): string => KEY_NAMES[key] ?? key;
 
 type Shortcut = [keys: string, effect: string];
 
@@ -21,6 +14,7 @@ const groups = (): [string, Shortcut[]][] => [
     t("Navigation"),
     [
       ["Mod K", t("Jump to a conversation, or search")],
+      ["Mod F", t("Search in this conversation")],
       ["Alt ↑/↓", t("Previous or next conversation")],
       ["Alt Shift ↑/↓", t("Previous or next unread conversation")],
       ["F6", t("Next part of the screen")],
@@ -53,6 +47,7 @@ const groups = (): [string, Shortcut[]][] => [
       ["M", t("Remind me")],
       ["U", t("Mark unread")],
       ["Esc", t("Mark the conversation as read")],
+      ["Shift Esc", t("Mark all conversations as read")],
       ["Delete", t("Delete message")],
       [".", t("More actions")],
     ],
@@ -60,8 +55,8 @@ const groups = (): [string, Shortcut[]][] => [
   [
     t("Writing"),
     [
-      ["Enter", t("Send")],
-      ["Shift Enter", t("New line")],
+      [enterAddsLine() ? "Mod Enter" : "Enter", t("Send")],
+      [enterAddsLine() ? "Enter" : "Shift Enter", t("New line")],
       ["↑", t("Edit your last message")],
       ["Mod B", t("Bold")],
       ["Mod I", t("Italic")],

@@ -8,7 +8,7 @@ import { EmojiGlyph } from "../text/inline";
 import { ranked, useChoices } from "../ui/choices";
 import { Button, Field, Form, SearchField } from "../ui/controls";
 import { t } from "../ui/i18n";
-import { closeOverlay, Dialog, reporting } from "../ui/overlay";
+import { closer, Dialog, reporting } from "../ui/overlay";
 import { SelectField } from "./SelectField";
 import { DEFAULT_EMOJI, useStatus } from "./UserStatus";
 
@@ -52,8 +52,9 @@ async function saveStatus(text: string, emoji: string, untilMs: number): Promise
     status_emoji: emoji && `:${emoji}:`,
     status_expiration: Math.floor(untilMs / 1000),
   };
+  const close = closer();
   await api("users.profile.set", { profile });
-  closeOverlay();
+  close();
 }
 
 function EmojiSearch({ onPick }: { onPick(name: string): void }): JSX.Element {

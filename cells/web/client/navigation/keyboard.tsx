@@ -1,9 +1,16 @@
 // The keys that move through the frame. `Shortcuts.tsx` lists them for the user.
 
+import { copySelectedMessage } from "../messages/copyText";
 import { Switcher } from "../screens/Switcher";
+import { searchPathIn } from "../search/scope";
+import { conversation, unreadConversations } from "../state/conversations";
+import { watchActions } from "../state/intent";
+import { markAllRead } from "../state/marks";
 import { conversationPath, navigate, route } from "../state/router";
 import { attention, listedConversations } from "../state/sidebar";
-import { show } from "../ui/overlay";
+import { t, tn } from "../ui/i18n";
+import { titleCutText } from "../ui/overflow";
+import { confirmThen, reporting, show, toast } from "../ui/overlay";
 import { PAGES } from "./pages";
 import { Shortcuts } from "./Shortcuts";
 import { hasMovedByKeyboard, typeInMessageBox, visible, watchTyping } from "./typing";
@@ -51,22 +58,41 @@ function stepConversation(step: number, onlyUnread: boolean): void {
   if (next) navigate(conversationPath(next.id));
 }
 
-/** Handles the keys of the whole page. Returns a function that stops it. */
+/** Handles the keys, the pointer and copying for the whole page. Returns a function that stops it. */
 export function listenForKeys(): () => void {
   const listening = new AbortController();
   watchTyping(listening.signal);
+  watchActions(listening.signal);
+  titleCutText(listening.signal);
   addEventListener("keydown", onGlobalKey, { signal: listening.signal });
+  addEventListener("copy", copySelectedMessage, { signal: listening.signal });
   return () => listening.abort();
+}
+
+function markEverythingRead(): void {
+  const unread = unreadConversations().filter(({ isMember }) => isMember);
+  const question = {
+    title: t("Mark all conversations as read?"),
+    body: tn("{count} conversation has unread messages.", "{count} conversations have unread messages.", unread.length),
+    yes: t("Mark all as read"),
+    look: "primary",
+  };
+  if (unread.length > 0) confirmThen(question, () => reporting(markAllRead(unread)));
+  else toast(t("No conversation has unread messages. Threads are marked as read on their own page."));
 }
 
 function onGlobalKey(event: KeyboardEvent): void {
   const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
   const command = (event.ctrlKey || event.metaKey) && !event.altKey ? event.key.toUpperCase() : "";
   const page = event.shiftKey && !event.defaultPrevented && PAGES.find(({ key }) => key === command);
+  // Elsewhere, Ctrl+F remains the browser's own search.
+  const searched = command === "F" && !event.shiftKey && conversation(route.peek().channel ?? "");
   if (command === "K") show(<Switcher />);
   else if (document.querySelector("dialog[open]") || typeInMessageBox(event)) return;
   else if (command === "/") show(<Shortcuts />);
   else if (page) navigate(`/client/${page.name}`);
+  else if (searched) navigate(searchPathIn(searched));
+  else if (event.key === "Escape" && event.shiftKey) markEverythingRead();
   else if (event.altKey && step) stepConversation(step, event.shiftKey);
   else if (event.key === "F6") stepRegion(event.shiftKey ? -1 : 1);
   else return;

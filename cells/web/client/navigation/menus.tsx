@@ -14,13 +14,16 @@ import {
   FolderPlus,
   Link,
   Pencil,
+  Search,
   Star,
   StarOff,
   Trash2,
   X,
 } from "lucide";
 import type { JSX } from "preact";
+import { searchPathIn } from "../search/scope";
 import { type Conversation, isDirect, label, unreadCount } from "../state/conversations";
+import { laterNavigation } from "../state/intent";
 import { markAllRead } from "../state/marks";
 import { saveChannel } from "../state/prefs";
 import { conversationPath, navigate, route } from "../state/router";
@@ -43,7 +46,7 @@ import {
 } from "../state/sidebar";
 import { Field, Form } from "../ui/controls";
 import { t } from "../ui/i18n";
-import { closeOverlay, confirmThen, Dialog, type MenuItem, reporting, show, showMenu } from "../ui/overlay";
+import { closer, confirmThen, Dialog, type MenuItem, reporting, show, showMenu } from "../ui/overlay";
 import { BookmarkDialog, mayBookmark } from "./Bookmarks";
 import { JumpToDate } from "./JumpToDate";
 
@@ -52,12 +55,13 @@ const NAME_CHARS_MAX = 80;
 /** Renames `section`, or creates a section and moves `channel` into it. */
 function SectionDialog({ section, channel }: { section?: Section; channel?: string }): JSX.Element {
   const save = async ({ name = "" }: Record<string, string>): Promise<void> => {
+    const close = closer();
     if (section) await renameSection(section.id, name.trim());
     else {
       const id = await createSection(name.trim());
       if (channel) reporting(moveConversation(channel, id));
     }
-    closeOverlay();
+    close();
   };
   return (
     <Dialog label={section ? t("Rename section") : t("Create a section")}>
@@ -118,12 +122,13 @@ export function showSectionMenu(event: Event, section: Section): void {
 }
 
 async function close(one: Conversation): Promise<void> {
+  const open = laterNavigation();
   if (unreadCount(one) > 0) await markAllRead([one]);
   await setOpen(one.id, false);
   if (route.peek().channel !== one.id) return;
   // Opening an unread conversation would mark it as read.
   const next = listedConversations().find((other) => other !== one && unreadCount(other) === 0);
-  navigate(next ? conversationPath(next.id) : "/client/unreads");
+  open(next ? conversationPath(next.id) : "/client/unreads");
 }
 
 function memberItems(one: Conversation): MenuItem[] {
@@ -154,6 +159,7 @@ export function showConversationMenu(event: Event, one: Conversation): void {
   showMenu(event, label(one), [
     unreadCount(one) > 0 && { label: t("Mark as read"), icon: CheckCheck, act: () => reporting(markAllRead([one])) },
     ...(one.isMember ? memberItems(one) : []),
+    { label: t("Search here"), icon: Search, act: () => navigate(searchPathIn(one)) },
     { label: t("Jump to a date"), icon: CalendarDays, act: () => show(<JumpToDate channel={one.id} />) },
     { label: t("Files"), icon: Files, act: () => navigate(`/client/files/${one.id}`) },
     mayBookmark(one) && {

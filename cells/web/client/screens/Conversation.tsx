@@ -25,8 +25,9 @@ import {
 import { leavesForLink } from "../state/elsewhere";
 import { api, hasBooted, myId } from "../state/http";
 import { loadPins, pins } from "../state/pins";
+import { listName, type ReadingPosition, readingPositions } from "../state/positions";
 import { isGuest, may, mayPost } from "../state/rights";
-import { conversationPath, navigate, type Route, route } from "../state/router";
+import { conversationPath, isNarrow, navigate, type Route, returnTo, route } from "../state/router";
 import { type Timeline, timeline } from "../state/timeline";
 import { recordVisit } from "../state/visits";
 import { InlineMrkdwn } from "../text/Mrkdwn";
@@ -34,16 +35,21 @@ import { Button, IconButton } from "../ui/controls";
 import { Icon } from "../ui/Icon";
 import { t, tx } from "../ui/i18n";
 import { reporting, show } from "../ui/overlay";
+import { Splitter } from "../ui/Splitter";
 import { Empty, useLoaded } from "../ui/states";
 import { Header } from "./ConversationHeader";
 import { ConversationIcon } from "./ConversationIcon";
 import { addPeople } from "./Details";
+import { FirstRun, firstRunStep } from "./FirstRun";
 import { Invitations } from "./Invitations";
 import { FollowButton } from "./NotificationSettings";
 import { PageHeader } from "./PageHeader";
 
 /** With more unread messages, a conversation opens at its read mark instead of its end. */
 const UNREAD_IN_FIRST_PAGE_MAX = 50;
+
+const THREAD_PX_MIN = 320;
+const THREAD_PX_MAX = 1200;
 
 const canWrite = (of: Conversation) => of.isMember && !of.info?.is_archived;
 
@@ -100,7 +106,8 @@ function Introduction({ of }: { of: Conversation }) {
         canWrite(of) &&
         !isGuest.value &&
         (of.info?.is_general ? (
-          may("invite") && (
+          may("invite") &&
+          firstRunStep() === "done" && (
             <Button icon={UserPlus} onClick={() => show(<Invitations />)}>
               {t("Invite a colleague")}
             </Button>
@@ -110,6 +117,7 @@ function Introduction({ of }: { of: Conversation }) {
             {t("Add people")}
           </Button>
         ))}
+      {of.info?.is_general && <FirstRun />}
     </div>
   );
 }
@@ -158,29 +166,47 @@ export function prepare(list: Timeline, of: Conversation, targetUs: number | und
   void list.open(aroundUs);
 }
 
+/** Where a list starts: at a linked message, where the reader had been, or by default. */
+interface Arrival {
+  number: number;
+  targetUs?: number;
+  position?: ReadingPosition;
+}
+
+/** Returns a new arrival whenever the address asks the list to move. */
+function useArrival(list: Timeline, targetUs: number | undefined): Arrival {
+  const arrival = useRef<Arrival | undefined>(undefined);
+  return useMemo(() => {
+    const last = arrival.current;
+    const number = (last?.number ?? 0) + 1;
+    const returned = readingPositions.onReturn(listName(list));
+    // Opening or closing a thread changes the address too, but must leave the list alone.
+    if (returned && (!last || targetUs || last.targetUs)) arrival.current = { number, position: returned };
+    else if (targetUs) arrival.current = { number, targetUs };
+    arrival.current ??= { number, position: readingPositions.latest(listName(list)) };
+    return arrival.current;
+  }, [route.value]);
+}
+
 function ChannelMessages({ of, targetUs }: { of: Conversation; targetUs?: number }) {
   conversationChanges.track();
   const list = timeline(of.id);
-  // Each jump scrolls to its target, even if the previous one had the same.
-  const jump = targetUs && route.value;
-  const jumps = useRef(0);
-  useMemo(() => jump && jumps.current++, [jump]);
-  useMemo(() => prepare(list, of, targetUs), [jump, hasBooted.value]);
+  const arrival = useArrival(list, targetUs);
+  useMemo(() => prepare(list, of, arrival.targetUs ?? (arrival.position?.us || undefined)), [arrival, hasBooted.value]);
   useAnswerThread(of, list);
   const reading = useChannelReading(of, list);
   useEffect(() => {
     recordVisit(of.id);
     if (hasBooted.value && (!pins.value[of.id] || !of.isMember)) loadPins(of.id).catch(() => {});
   }, [hasBooted.value]);
-  const visit = useRef(targetUs);
-  visit.current = targetUs ?? visit.current;
   return (
     <MessageList
-      key={jumps.current}
+      key={arrival.number}
       timeline={list}
       label={t("Messages")}
       canAct={canWrite(of)}
-      targetUs={visit.current}
+      targetUs={arrival.targetUs}
+      position={arrival.position}
       introduction={<Introduction of={of} />}
       {...reading}
     />
@@ -211,11 +237,13 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
   const parts = useParts(list);
   const unread = useUnreadReplies(of, threadUs);
   const reading = useThreadReading(of, list, unread);
+  const [position] = useState(() => readingPositions.latest(listName(list)));
   const [isFromKeyboard] = useState(hasMovedByKeyboard);
   const close = (event: UIEvent) => {
     // `detail` counts clicks. A user of the keyboard keeps the place in the list.
     const toMessage = (isFromKeyboard && event.detail === 0) || isTouchScreen();
-    navigate(conversationPath(of.id));
+    // On a phone the thread is a screen above the conversation, to which Back must not return.
+    (isNarrow.peek() ? returnTo : navigate)(conversationPath(of.id));
     requestAnimationFrame(() => {
       const message = document.querySelector<HTMLElement>(`article[data-us="${threadUs}"]`);
       const box = document.querySelector<HTMLElement>(".composer .message-input");
@@ -244,11 +272,19 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
           label={t("Replies")}
           canAct={canWrite(of)}
           targetUs={targetUs}
+          position={unread?.afterUs ? undefined : position}
           {...reading}
         />
         {canWrite(of) && <Activity list={list} parts={parts} />}
         {canWrite(of) && <MessageBox of={of} list={list} label={t("Reply")} />}
       </DropZone>
+      <Splitter
+        name="thread"
+        label={t("Width of the thread")}
+        side="left"
+        minPx={THREAD_PX_MIN}
+        maxPx={THREAD_PX_MAX}
+      />
     </aside>
   );
 }

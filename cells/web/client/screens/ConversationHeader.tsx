@@ -8,7 +8,8 @@ import { AppTabs } from "../navigation/AppsPage";
 import { Bookmarks } from "../navigation/Bookmarks";
 import { showConversationMenu } from "../navigation/menus";
 import { PauseText, StatusText } from "../navigation/UserStatus";
-import { type Conversation, conversationChanges, isDirect, title } from "../state/conversations";
+import { searchPathIn } from "../search/scope";
+import { type Conversation, conversationChanges, title } from "../state/conversations";
 import { pins } from "../state/pins";
 import { navigate } from "../state/router";
 import { setOpen, setStarred, starred } from "../state/sidebar";
@@ -32,7 +33,6 @@ export function Header({ of }: { of: Conversation }): JSX.Element {
   const members = of.info?.num_members ?? 0;
   const partner = of.info?.is_im ? of.others[0] : undefined;
   const isStarred = starred.value.has(of.id);
-  const search = `/client/search${isDirect(of) ? "" : `?q=${encodeURIComponent(`in:${title(of)} `)}`}`;
   return (
     <>
       <PageHeader>
@@ -59,7 +59,7 @@ export function Header({ of }: { of: Conversation }): JSX.Element {
         </p>
         {!partner && (
           <Button
-            look="quiet"
+            look="quiet wide-only"
             icon={Users}
             aria-label={tn("{count} member", "{count} members", members)}
             onClick={() => show(<Details of={of} first="Members" />)}
@@ -68,7 +68,7 @@ export function Header({ of }: { of: Conversation }): JSX.Element {
           </Button>
         )}
         <Button
-          look="quiet"
+          look="quiet wide-only"
           icon={Pin}
           aria-label={t("{count} pinned", { count: pinned })}
           onClick={() => show(<Details of={of} first="Pinned" />)}
@@ -77,7 +77,7 @@ export function Header({ of }: { of: Conversation }): JSX.Element {
         </Button>
         <CallButton of={of} />
         <AgentButton partner={partner} />
-        <IconButton icon={Search} label={t("Search")} onClick={() => navigate(search)} />
+        <IconButton class="wide-only" icon={Search} label={t("Search")} onClick={() => navigate(searchPathIn(of))} />
         <IconButton
           icon={EllipsisVertical}
           label={t("Conversation options")}

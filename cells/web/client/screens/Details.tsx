@@ -2,20 +2,19 @@
 
 import { Pin, UserPlus } from "lucide";
 import { useState } from "preact/hooks";
-import { client } from "../state/connection";
 import { type Conversation, conversationChanges, isDirect, label } from "../state/conversations";
 import { api, apiList, myId } from "../state/http";
+import { watchIntent } from "../state/intent";
 import { loadPins, pins } from "../state/pins";
 import { isAdmin, may, mayPost } from "../state/rights";
-import { navigate } from "../state/router";
 import { displayName } from "../state/users";
 import { unescaped } from "../text/markup";
 import { ranked } from "../ui/choices";
 import { Button, Field, Form, SearchField, Tabs } from "../ui/controls";
 import { t } from "../ui/i18n";
-import { closeOverlay, confirmThen, Dialog, reporting, show } from "../ui/overlay";
+import { closer, confirmThen, Dialog, reporting, show } from "../ui/overlay";
 import { Empty, useLoaded } from "../ui/states";
-import { channelName, confirmPrivate } from "./channels";
+import { channelName, confirmPrivate, leaveChannel } from "./channels";
 import { ConversationNotifications } from "./NotificationSettings";
 import { openDirect, PEOPLE_SHOWN_MAX, PeoplePicker, PersonRow } from "./people";
 import { MessageCard } from "./Search";
@@ -27,12 +26,15 @@ const membersOf = (channel: string) => apiList<string>("conversations.members", 
 
 export async function addPeople(of: Conversation): Promise<void> {
   const invite = (users: string[]) =>
-    api("conversations.invite", { channel: of.id, users: users.join() }).then(closeOverlay);
+    api("conversations.invite", { channel: of.id, users: users.join() }).then(closer());
+  const isWanted = watchIntent();
+  const members = await membersOf(of.id);
+  if (!isWanted()) return;
   show(
     <PeoplePicker
       title={t("Add people to {name}", { name: label(of) })}
       submit={t("Add")}
-      excluded={await membersOf(of.id)}
+      excluded={members}
       onSubmit={invite}
     />,
   );
@@ -57,21 +59,18 @@ function About({ of }: { of: Conversation }) {
   const { id: channel, info } = of;
   const before = { topic: unescaped(info?.topic?.value ?? ""), purpose: unescaped(info?.purpose?.value ?? "") };
   const save = async ({ name, topic, purpose }: Record<string, string>) => {
+    const close = closer();
     if (channelName(name) !== info?.name) await api("conversations.rename", { channel, name: channelName(name) });
     if (topic !== before.topic) await api("conversations.setTopic", { channel, topic });
     if (purpose !== before.purpose) await api("conversations.setPurpose", { channel, purpose });
-    closeOverlay();
+    close();
   };
   const leave = () => {
     const body = info?.is_private
       ? t("You will need an invitation to come back.")
       : t("You can join again at any time.");
     confirmThen({ title: t("Leave {name}?", { name: label(of) }), body, yes: t("Leave") }, () =>
-      reporting(
-        client()
-          .send("leave", { channel })
-          .then(() => navigate("/client/browse")),
-      ),
+      reporting(leaveChannel(channel)),
     );
   };
   const archive = () =>

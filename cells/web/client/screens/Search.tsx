@@ -12,7 +12,8 @@ import { SearchBox } from "../search/SearchBox";
 import { conversation, label } from "../state/conversations";
 import { api } from "../state/http";
 import { fromSlack, type Message, type SlackMessage, toUs } from "../state/message";
-import { navigate, permalink, type Route } from "../state/router";
+import { pagePositions } from "../state/positions";
+import { address, navigate, permalink, type Route } from "../state/router";
 import { Button, Tabs } from "../ui/controls";
 import { dateAndTime } from "../ui/format";
 import { t, tn, tx } from "../ui/i18n";
@@ -51,10 +52,17 @@ async function readPage(args: object): Promise<Reply> {
   }
 }
 
+/** A click anywhere on a card follows its link, unless it is for another control or ends a selection. */
+function followLink({ target, currentTarget }: MouseEvent): void {
+  if ((target as Element).closest("a, button, input, select, audio, video") || !getSelection()?.isCollapsed) return;
+  (currentTarget as Element).querySelector<HTMLElement>(".message-header > a")?.click();
+}
+
 /** A message outside its list, with a link to it. */
 export function MessageCard({ channel, message, place }: { channel: string; message: Message; place?: string }) {
   return (
-    <article class="message card">
+    // biome-ignore lint/a11y/useKeyWithClickEvents: the link does the same for keyboards.
+    <article class="message card linked" onClick={followLink}>
       <Avatar id={message.user} />
       <div class="message-main">
         <div class="message-header">
@@ -104,13 +112,28 @@ function highlight(root: HTMLElement, query: string, results: Results): void {
 interface Asked {
   query: string;
   sort: Sort;
+  page: number;
 }
 
-function ResultPage({ query, sort, page, onPage }: Asked & { page: number; onPage(page: number): void }) {
+function pathOf({ query, sort, page }: Asked): string {
+  return searchPath(query) + (sort === "score" ? "&sort=score" : "") + (page > 1 ? `&page=${page}` : "");
+}
+
+function ResultPage(asked: Asked) {
+  const { query, sort, page } = asked;
   const root = useRef<HTMLDivElement>(null);
+  const onPage = (wanted: number): void => navigate(pathOf({ ...asked, page: wanted }), true);
   const args = { query, page, count: PAGE_RESULTS, sort, highlight: true, include_public: true };
   const { value, placeholder } = useLoaded(() => readPage(args), []);
   useLayoutEffect(() => void (root.current && value && highlight(root.current, query, value.messages)));
+  useLayoutEffect(() => {
+    const scroller = root.current?.closest(".page");
+    if (!scroller) return;
+    scroller.scrollTop = pagePositions.onReturn("search") ?? 0;
+    const save = (): void => pagePositions.save("search", scroller.scrollTop);
+    scroller.addEventListener("scroll", save);
+    return () => scroller.removeEventListener("scroll", save);
+  }, [Boolean(value)]);
   if (!value) return placeholder;
   const { total, matches, partial } = value.messages;
   const notes = value.warning ? (value.response_metadata?.messages ?? []) : [];
@@ -147,17 +170,16 @@ function ResultPage({ query, sort, page, onPage }: Asked & { page: number; onPag
   );
 }
 
-function ResultPages(props: Asked) {
-  const [page, setPage] = useState(1);
-  return <ResultPage key={page} {...props} page={page} onPage={setPage} />;
-}
-
 export function SearchPage({ query = "" }: Route) {
   const [round, setRound] = useState(0);
-  const [sort, setSort] = useState<Sort>("timestamp");
+  // The address has the order and the page too, so that Back and a reload keep them.
+  const { searchParams } = address.value;
+  const sort = searchParams.get("sort") === "score" ? "score" : "timestamp";
+  const page = Math.max(1, Math.trunc(Number(searchParams.get("page"))) || 1);
+  const setSort = (wanted: Sort): void => navigate(pathOf({ query, sort: wanted, page: 1 }), true);
   const search = (text: string): void => {
     setRound(round + 1);
-    navigate(searchPath(text));
+    navigate(pathOf({ query: text, sort, page: 1 }));
   };
   return (
     <div class="pane">
@@ -166,12 +188,12 @@ export function SearchPage({ query = "" }: Route) {
       </PageHeader>
       <div class="page">
         <SearchBox query={query} onSearch={search} />
-        <Filters query={query} />
+        <Filters query={query} search={search} />
         <Names query={query} />
         {query.trim() ? (
           <>
             <Tabs names={Object.keys(SORTS) as Sort[]} labels={SORTS} current={sort} onSelect={setSort} />
-            <ResultPages key={`${round}/${sort}/${query}`} query={query} sort={sort} />
+            <ResultPage key={`${round}/${sort}/${page}/${query}`} {...{ query, sort, page }} />
           </>
         ) : (
           <Empty icon={Search} title={t("Search messages, people and channels")}>

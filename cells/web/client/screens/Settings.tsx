@@ -4,6 +4,7 @@ import { Monitor, Smartphone } from "lucide";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { ReceiptsSetting } from "../inbox/Receipts";
 import { Avatar } from "../messages/Avatar";
+import { keyName } from "../navigation/keyNames";
 import { SelectField } from "../navigation/SelectField";
 import { client } from "../state/connection";
 import { forgetCopy } from "../state/copies";
@@ -11,7 +12,7 @@ import { api, isSigningOut, myId, session, token, web } from "../state/http";
 import { clearDevice } from "../state/installation";
 import { askForNotifications, permission } from "../state/notifications";
 import { unsent } from "../state/pending";
-import { savePrefs } from "../state/prefs";
+import { enterAddsLine, savePrefs } from "../state/prefs";
 import { clearStorage } from "../state/storage";
 import { chooseWorkspace } from "../state/tab";
 import { refreshUser, user } from "../state/users";
@@ -19,7 +20,7 @@ import { Button, Field, Form, Tabs } from "../ui/controls";
 import { dateAndTime, hourCycle } from "../ui/format";
 import { Icon } from "../ui/Icon";
 import { LANGUAGES, language, setLanguage, t } from "../ui/i18n";
-import { closeOverlay, confirmThen, Dialog, reporting, toast } from "../ui/overlay";
+import { closer, confirmThen, Dialog, reporting, toast } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 import { setTheme, THEME_LABELS, THEMES, theme } from "../ui/theme";
 import { CurrentPassword, NewPassword } from "./accountFields";
@@ -37,6 +38,11 @@ const PERMISSIONS: Record<string, string> = {
 };
 
 const CLOCKS = { "": t("As in the browser"), h23: t("24 hours (16:30)"), h12: t("12 hours (4:30 PM)") };
+
+const ENTER_EFFECTS = {
+  send: t("Sends it"),
+  line: t("Starts a new line, and {key} Enter sends", { key: keyName("Mod") }),
+};
 
 const METHODS: Record<string, string> = {
   sso: t("single sign-on"),
@@ -89,7 +95,7 @@ function Profile() {
     if (body.has("image")) changePhoto("users.setPhoto", body);
   };
   return (
-    <Form submit={t("Save")} onSubmit={(values) => api("users.profile.set", { profile: values }).then(closeOverlay)}>
+    <Form submit={t("Save")} onSubmit={(values) => api("users.profile.set", { profile: values }).then(closer())}>
       <div class="toolbar">
         <Avatar id={myId()} size={64} />
         <input ref={picker} type="file" accept="image/*,.heic" hidden onChange={picked} />
@@ -125,6 +131,12 @@ function Preferences() {
         value={hourCycle.value ?? ""}
         onSelect={(cycle) => reporting(savePrefs({ time24: cycle ? cycle === "h23" : null }))}
       />
+      <SelectField
+        label={t("Enter in a message")}
+        options={Object.entries(ENTER_EFFECTS)}
+        value={enterAddsLine() ? "line" : "send"}
+        onSelect={(effect) => reporting(savePrefs({ msg_input_send_btn: effect === "line" }))}
+      />
       <ReceiptsSetting />
       <div class="field">
         <strong>{t("Desktop notifications")}</strong>
@@ -141,8 +153,9 @@ function Password() {
   useEffect(() => reporting(token(true)), []);
   const { has_password } = session.value ?? {};
   const save = async ({ password, current }: Record<string, string>) => {
+    const close = closer();
     await web("password", { password, current });
-    closeOverlay();
+    close();
     toast(t("Your password is saved."));
   };
   return (

@@ -1,10 +1,11 @@
-import { Bell, BellOff, Keyboard, LogOut, Moon, Search, Settings, Smile, Sun, UserPlus, X } from "lucide";
+import { Bell, BellOff, Keyboard, ListFilter, LogOut, Moon, Search, Settings, Smile, Sun, UserPlus } from "lucide";
 import type { JSX } from "preact";
 import { Avatar } from "../messages/Avatar";
 import { onSidebarKey } from "../navigation/keyboard";
+import { keyName } from "../navigation/keyNames";
 import { PageLinks } from "../navigation/PageLinks";
 import { Sections } from "../navigation/Sections";
-import { keyName, Shortcuts } from "../navigation/Shortcuts";
+import { Shortcuts } from "../navigation/Shortcuts";
 import { SidebarLists } from "../navigation/SidebarLists";
 import { StatusEditor } from "../navigation/StatusEditor";
 import { StatusText, useStatus } from "../navigation/UserStatus";
@@ -13,17 +14,21 @@ import { api, myId } from "../state/http";
 import { askForNotifications, permission } from "../state/notifications";
 import { isAway, setAway } from "../state/presence";
 import { may } from "../state/rights";
-import { isSidebarOpen } from "../state/router";
+import { useStoredFlag } from "../state/storedFlag";
 import { displayName, user } from "../state/users";
 import { IconButton } from "../ui/controls";
 import { Icon } from "../ui/Icon";
 import { t } from "../ui/i18n";
 import { memo } from "../ui/memo";
 import { reporting, show, showMenu } from "../ui/overlay";
+import { Splitter } from "../ui/Splitter";
 import { Invitations } from "./Invitations";
 import { SettingsDialog, signOut } from "./Settings";
 import { Switcher } from "./Switcher";
 import { WorkspaceMenu } from "./WorkspaceMenu";
+
+const WIDTH_PX_MIN = 200;
+const WIDTH_PX_MAX = 520;
 
 function Account(): JSX.Element {
   const status = useStatus(myId());
@@ -61,15 +66,18 @@ function Account(): JSX.Element {
 }
 
 export const Sidebar = memo<object>(() => {
-  const close = (): void => {
-    isSidebarOpen.value = false;
-  };
+  const [isFiltered, setFiltered] = useStoredFlag("only-unread");
   return (
     <nav class="sidebar" aria-label={t("Workspace")} onKeyDown={onSidebarKey}>
       <div class="workspace">
         <img src="/icon.svg" alt="" width={26} height={26} />
         <WorkspaceMenu />
-        <IconButton class="narrow-only" icon={X} label={t("Hide conversations")} onClick={close} />
+        <IconButton
+          icon={ListFilter}
+          label={t("Show only unread conversations")}
+          aria-pressed={isFiltered}
+          onClick={() => setFiltered(!isFiltered)}
+        />
       </div>
       <button type="button" class="jump" onClick={() => show(<Switcher />)}>
         <Icon of={Search} size={16} />
@@ -78,7 +86,7 @@ export const Sidebar = memo<object>(() => {
       </button>
       <SidebarLists>
         <PageLinks />
-        <Sections />
+        <Sections isFiltered={isFiltered} />
         {may("invite") && (
           <button type="button" class="sidebar-action" onClick={() => show(<Invitations />)}>
             <span class="conversation-icon">
@@ -97,6 +105,13 @@ export const Sidebar = memo<object>(() => {
         </button>
       )}
       <Account />
+      <Splitter
+        name="sidebar"
+        label={t("Width of the sidebar")}
+        side="right"
+        minPx={WIDTH_PX_MIN}
+        maxPx={WIDTH_PX_MAX}
+      />
     </nav>
   );
 });

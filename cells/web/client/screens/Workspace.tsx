@@ -6,13 +6,14 @@ import { AppModals } from "../blocks/AppModals";
 import { UnsentNotice } from "../composer/UnsentPage";
 import { focusContent, focusRegion, listenForKeys } from "../navigation/keyboard";
 import { PAGES } from "../navigation/pages";
+import { TabBar } from "../navigation/TabBar";
 import { notice } from "../state/connection";
 import { conversation, label } from "../state/conversations";
 import { session } from "../state/http";
 import { hasInboxNews } from "../state/inbox";
 import { hasNewRelease, showBadge } from "../state/installation";
 import { announcement, isAttended } from "../state/notifications";
-import { conversationPath, isSidebarOpen, navigate, route } from "../state/router";
+import { conversationPath, isNarrow, isSidebarOpen, navigate, route } from "../state/router";
 import { hasUnread, listedConversations, mentionTotal } from "../state/sidebar";
 import { load } from "../state/storage";
 import { t } from "../ui/i18n";
@@ -23,13 +24,17 @@ import { IncomingCall } from "./calls";
 import { SharePage } from "./SharePage";
 import { Sidebar } from "./Sidebar";
 
+let hasStarted = false;
+
+/** Opens the last conversation. A phone stays at the list, except at a newcomer's first visit. */
 function Home() {
   useLayoutEffect(() => {
-    const joined = listedConversations();
     const last = load<string>("last-conversation");
+    if (isNarrow.value && (last || hasStarted)) return;
+    const joined = listedConversations();
     const first = joined.find(({ id }) => id === last) ?? joined.find(({ info }) => info?.is_general) ?? joined[0];
-    navigate(first ? conversationPath(first.id) : "/client/browse", true);
-  }, []);
+    navigate(first ? conversationPath(first.id) : "/client/browse", !isNarrow.value);
+  }, [isNarrow.value]);
   return null;
 }
 
@@ -82,6 +87,9 @@ function Status() {
 export function Workspace() {
   const administration = useAdministration();
   useLayoutEffect(listenForKeys, []);
+  useEffect(() => {
+    hasStarted = true;
+  }, []);
   // The control that opened a page or the sidebar may be gone. A conversation focuses its message box itself.
   useEffect(() => {
     const isLost = (): boolean =>
@@ -100,6 +108,7 @@ export function Workspace() {
         {!administration.page && <OpenAgent />}
         <Status />
       </main>
+      {isNarrow.value && !route.value.channel && !administration.page && <TabBar />}
       <IncomingCall />
       <AppModals />
       <Overlays />

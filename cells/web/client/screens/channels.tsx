@@ -12,13 +12,14 @@ import {
   title,
 } from "../state/conversations";
 import { api, web } from "../state/http";
+import { laterNavigation } from "../state/intent";
 import { may } from "../state/rights";
 import { conversationPath, navigate } from "../state/router";
 import { plainText } from "../text/markup";
 import { ranked } from "../ui/choices";
 import { Button, Field, Form, SearchField } from "../ui/controls";
 import { t, tn } from "../ui/i18n";
-import { closeOverlay, confirmThen, Dialog, reporting, show } from "../ui/overlay";
+import { closer, confirmThen, Dialog, reporting, show } from "../ui/overlay";
 import { Empty, useLoaded } from "../ui/states";
 import { ConversationIcon } from "./ConversationIcon";
 import { PageHeader } from "./PageHeader";
@@ -55,10 +56,10 @@ export function ChannelFields() {
 export function CreateChannel() {
   const create = async ({ name, purpose, secret }: Record<string, string>) => {
     const args = { name: channelName(name), is_private: Boolean(secret) };
+    const close = closer();
     const { channel } = await api<{ channel: SlackConversation }>("conversations.create", args);
     addConversation(channel).isMember = true;
-    closeOverlay();
-    navigate(conversationPath(channel.id));
+    if (close()) navigate(conversationPath(channel.id));
     if (purpose) reporting(api("conversations.setPurpose", { channel: channel.id, purpose }));
   };
   return (
@@ -68,6 +69,11 @@ export function CreateChannel() {
       </Form>
     </Dialog>
   );
+}
+
+export async function leaveChannel(channel: string, open = laterNavigation()): Promise<void> {
+  await client().send("leave", { channel });
+  open("/client/browse");
 }
 
 export function confirmPrivate(channel: string, name: string, onDone?: () => void): void {

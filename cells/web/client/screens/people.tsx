@@ -6,9 +6,10 @@ import { useEffect, useState } from "preact/hooks";
 import { Avatar } from "../messages/Avatar";
 import { Paged } from "../navigation/Paged";
 import { LocalTime, PauseText, StatusText } from "../navigation/UserStatus";
-import { client } from "../state/connection";
+import { client, notice } from "../state/connection";
 import { conversations } from "../state/conversations";
-import { myId } from "../state/http";
+import { myId, RequestError } from "../state/http";
+import { watchIntent } from "../state/intent";
 import { may } from "../state/rights";
 import { conversationPath, navigate } from "../state/router";
 import {
@@ -36,14 +37,23 @@ const CHOICES_MAX = 6;
 /** The server reports this for a user without a time zone. */
 const UNSET_ZONE = "Etc/UTC";
 
+/** Throws if a new conversation cannot be opened, because the page is offline. */
+export function requireConnection(): void {
+  if (notice.peek()) throw new RequestError("usage", t("You are offline. A new conversation needs a connection."));
+}
+
 /** Returns the id of the direct conversation with these people, which is created if necessary. */
 export async function directChannel(users: string[]): Promise<string> {
   const known = conversations().find(({ info, others }) => info?.is_im && users.join() === others.join());
-  return known?.id ?? (await client().send("open", { users })).channel;
+  if (known) return known.id;
+  requireConnection();
+  return (await client().send("open", { users })).channel;
 }
 
 export async function openDirect(users: string[]): Promise<void> {
+  const isWanted = watchIntent();
   const channel = await directChannel(users);
+  if (!isWanted()) return;
   closeOverlay();
   navigate(conversationPath(channel));
 }

@@ -5,10 +5,9 @@ import { type Json, object, string } from "../blocks/json";
 import { Select } from "../blocks/Select";
 import { conversation, conversations, isDirect } from "../state/conversations";
 import { myId } from "../state/http";
-import { navigate } from "../state/router";
 import { activeUsers, displayName, user } from "../state/users";
 import { t } from "../ui/i18n";
-import { filterOf, searchPath, withFilter, withHandles } from "./query";
+import { filterOf, withFilter, withHandles } from "./query";
 
 const PERIODS_DAYS = [1, 7, 30, 365];
 const CONTENTS = Object.entries({
@@ -25,7 +24,7 @@ function period(days: number): Json {
   return { value, text: days === 1 ? t("Today") : t("Last {count} days", { count: days }) };
 }
 
-export function Filters({ query: typed }: { query: string }): JSX.Element {
+export function Filters({ query: typed, search }: { query: string; search(query: string): void }): JSX.Element {
   const people = activeUsers();
   const names = people.flatMap(({ id, name, real_name = "" }): [string, string][] => [
     [real_name, name],
@@ -44,7 +43,7 @@ export function Filters({ query: typed }: { query: string }): JSX.Element {
       element={{ ...element, placeholder: name }}
       name={name}
       value={value}
-      onChange={(choice) => navigate(searchPath(withFilter(query, filter, choice ? write(choice) : "")))}
+      onChange={(choice) => search(withFilter(query, filter, choice ? write(choice) : ""))}
     />
   );
   const fixed = (filter: string, name: string, options: Json[]): JSX.Element => {

@@ -78,10 +78,13 @@ export function useParts({ channel, threadUs }: Timeline): Part[] {
     const stops = [
       client().on("event", (from, { itemKept, itemDropped, deleted, left, sender, us }) => {
         if (from !== channel) return;
-        if (left) load();
-        if (Number(deleted?.targetUs) === threadUs) setParts([]);
+        const isParentDeleted = Number(deleted?.targetUs) === threadUs;
+        if (isParentDeleted) setParts([]);
+        // A stream that outlives its thread's parent still has a session, so that the user can stop it.
+        if (left || isParentDeleted) load();
         const isDropped = ({ type, user }: Part): boolean =>
-          type === "ai_agent_session" && itemDropped?.id === `${threadUs}:with:${user}`;
+          (type === "ai_agent_session" && itemDropped?.id === `${threadUs}:with:${user}`) ||
+          (type === "ai_assistant_title" && itemDropped?.id === `${threadUs}:title`);
         if (itemDropped) setParts((known) => known.filter((part) => !isDropped(part)));
         const value = itemKept?.id?.startsWith(`${threadUs}:`) && string(object(itemKept.item?.preference).value);
         if (value) add([{ ...JSON.parse(value), user: sender, us: Number(us) }]);

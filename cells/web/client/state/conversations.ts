@@ -202,7 +202,8 @@ export function recountFromMark(one: Conversation): void {
 
 export function addConversation(info: SlackConversation): Conversation {
   const one = ensureConversation(info.id);
-  one.info = info;
+  // Only the first load has `seq`, and proves a membership with it. A later copy of these details must not.
+  one.info = { ...info, seq: undefined };
   one.isOutdated = false;
   if (info.is_im) one.others = [info.user || myId()];
   else if (info.members) one.others = info.members.filter((id) => id !== myId());

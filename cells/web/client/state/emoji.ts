@@ -88,6 +88,7 @@ export const skinTone = (): string => String(prefs.value?.preferred_skin_tone).m
 
 /** Adds the user's skin tone to the name of an emoji that can have one. */
 export function withSkinTone(name: string): string {
+  if (skinTone() === "1") return name;
   const toned = `${name}::skin-tone-${skinTone()}`;
   return findEmoji(toned)?.char === findEmoji(name)?.char ? name : toned;
 }

@@ -138,8 +138,12 @@ export async function token(renew = false): Promise<string> {
   return session.peek()?.token ?? "";
 }
 
-/** Calls a Web API method. Retries share one idempotency key. */
-export function api<Result>(method: string, args: Record<string, unknown> | FormData = {}): Promise<Result> {
+/** Calls a Web API method. Retries share one idempotency key, and end when `abort` is signalled. */
+export function api<Result>(
+  method: string,
+  args: Record<string, unknown> | FormData = {},
+  abort?: AbortSignal,
+): Promise<Result> {
   const key = newKey();
   const text = (value: unknown) => (typeof value === "object" ? JSON.stringify(value) : String(value));
   const body =
@@ -148,9 +152,11 @@ export function api<Result>(method: string, args: Record<string, unknown> | Form
       : new URLSearchParams(
           Object.entries(args).flatMap(([name, value]) => (value == null ? [] : [[name, text(value)]])),
         );
-  return retrying(async () =>
-    post(`/api/${method}`, { body, headers: { authorization: `Bearer ${await token()}`, "idempotency-key": key } }),
-  );
+  return retrying(async () => {
+    const headers = { authorization: `Bearer ${await token()}`, "idempotency-key": key };
+    abort?.throwIfAborted();
+    return post(`/api/${method}`, { body, headers });
+  });
 }
 
 const LIST_PAGES_MAX = 20;

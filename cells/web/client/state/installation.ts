@@ -5,6 +5,7 @@ import { client } from "./connection";
 import { conversation } from "./conversations";
 import { navigate } from "./router";
 import { discardShare } from "./share";
+import { removeFiles } from "./storedFiles";
 import { closeNotifications } from "./tray";
 
 export const hasNewRelease = signal(false);
@@ -32,13 +33,17 @@ export function keepInstalled(): void {
   check();
 }
 
-/** Shows the number of mentions on the app's icon, or a dot for other unread messages. */
+/** Shows the number of mentions on the app's icon, or a dot for other unread messages. The tab's icon gets a dot. */
 export function showBadge(mentions: number, hasUnread: boolean): void {
+  const icon = mentions ? "/icon-mention.svg" : hasUnread ? "/icon-unread.svg" : "/icon.svg";
+  const link = document.querySelector("link[rel=icon]");
+  if (link?.getAttribute("href") !== icon) link?.setAttribute("href", icon);
   navigator.setAppBadge?.(mentions || (hasUnread ? undefined : 0)).catch(() => {});
 }
 
 /** Removes what the session has left outside local storage. */
 export async function clearDevice(): Promise<void> {
   showBadge(0, false);
-  await Promise.allSettled([discardShare(), closeNotifications(({ channel }) => Boolean(conversation(channel)))]);
+  const closing = closeNotifications(({ channel }) => Boolean(conversation(channel)));
+  await Promise.allSettled([discardShare(), removeFiles(), closing]);
 }

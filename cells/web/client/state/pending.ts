@@ -9,15 +9,23 @@ import { t } from "../ui/i18n";
 import { client, onlineClient } from "./connection";
 import { conversation } from "./conversations";
 import { explain, explainPost } from "./errors";
-import { myId } from "./http";
+import { myId, RequestError } from "./http";
 import { fromContent, type Message, withReaction } from "./message";
+import { shareFiles } from "./shareFiles";
 import { load, namesStartingWith, save } from "./storage";
 import { type Timeline, timeline, timelinesOf } from "./timeline";
+import { detach, moveUploads, uploadsOf } from "./uploads";
 
 /** How long another tab's entry is left to that tab, which may have been closed. */
 const TAKE_OVER_MS = 2000;
-/** Changes have their own prefix in storage, because an older client takes every `pending:` entry for a post. */
-const [POSTS, CHANGES] = ["pending:", "change:"];
+/** Each kind has its own prefix in storage, because an older client takes every `pending:` entry for a plain post. */
+const POSTS = "pending:";
+const CHANGES = "change:";
+const SHARES = "share:";
+/** The number of withdrawn posts that are remembered. */
+const WITHDRAWN_MAX = 1000;
+/** After these errors of the Web API, a message may have been posted. */
+const IN_DOUBT = ["unreachable", "internal_error", "idempotency_key_too_old"];
 /** These refusals of a reaction or deletion leave nothing to do. */
 const NEEDLESS = ["already_reacted", "no_reaction", "message_not_found"];
 
@@ -31,6 +39,8 @@ type Work =
 export type Pending = Work & {
   key: string;
   sentMs: number;
+  /** The number of a post's files. They are the uploads whose `draft` is `key`. */
+  fileCount?: number;
   failure?: string;
   /** Whether the server may have applied it in spite of the failure. */
   isUnknown?: boolean;
@@ -45,10 +55,12 @@ export const unsent = computed(() => pending.value.filter(({ seq }) => !seq));
 /** Undefined without changes, so that a post does not render every row again. */
 const changes = computed(() => (pending.value.some(({ change }) => change) ? pending.value : undefined));
 /** The keys for which this tab awaits an answer. */
-const inFlight = new Set<string>();
+const inFlight = new Map<string, AbortController>();
+/** The keys of posts that the user has taken back. An earlier attempt may have reached the server. */
+const withdrawn = new Set<string>();
 
 export const channelOf = ({ post, change }: Pending): string => (post ? post.channel : change.channel);
-const nameOf = ({ post, key }: Pending): string => (post ? POSTS : CHANGES) + key;
+const nameOf = ({ post, fileCount, key }: Pending): string => (fileCount ? SHARES : post ? POSTS : CHANGES) + key;
 const find = (key: string): Pending | undefined => pending.peek().find((other) => other.key === key);
 
 export const failureOf = ({ failure, isUnknown }: Pending): string | undefined =>
@@ -59,8 +71,17 @@ export function discardPending(key: string): void {
   if (!entry) return;
   pending.value = pending.peek().filter((other) => other !== entry);
   save(nameOf(entry), undefined);
+  inFlight.get(key)?.abort();
+  uploadsOf(key).forEach(detach);
   // The real message must appear in the same rendering.
   for (const one of timelinesOf(channelOf(entry))) one.changes.now();
+}
+
+/** Cancels a post. If it turns out that the server already had it, this page deletes it. */
+export function withdraw(key: string): void {
+  if (withdrawn.size >= WITHDRAWN_MAX) withdrawn.clear();
+  withdrawn.add(key);
+  discardPending(key);
 }
 
 function show(entry: Pending): void {
@@ -90,42 +111,53 @@ function refused(entry: Pending, error: unknown): void {
   // The next page sends it again, or another tab has settled it.
   if (client().state === "closed" || !find(entry.key)) return;
   const refusal = error instanceof RefusedError ? error : undefined;
+  const isUnknown = error instanceof RequestError ? IN_DOUBT.includes(error.code) : refusal?.state !== "not_applied";
   const hasText = !entry.change || entry.change.kind === "edit";
   const failure = hasText ? explainPost(error) : explain(error);
   if (!hasText && NEEDLESS.includes(refusal?.code ?? "")) discardPending(entry.key);
-  else keep({ ...entry, failure, isUnknown: refusal?.state !== "not_applied" });
+  else keep({ ...entry, failure, isUnknown });
 }
 
-function request({ key, post, change }: Pending): Promise<Ack> {
-  if (post) return client().send("post", post, { key });
-  const { kind, ...command } = change;
-  return client().send(kind, command, { key });
+async function request(entry: Pending, signal: AbortSignal): Promise<void> {
+  const { key, post, change, fileCount } = entry;
+  if (change) {
+    const { kind, ...command } = change;
+    acknowledged(entry, await client().send(kind, command, { key, signal }));
+  } else if (fileCount) {
+    await shareFiles({ key, post, fileCount }, signal);
+    discardPending(key);
+  } else acknowledged(entry, await client().send("post", post, { key, signal }));
 }
 
 async function deliver(entry: Pending): Promise<void> {
   if (entry.failure || inFlight.has(entry.key)) return;
-  inFlight.add(entry.key);
-  await request(entry).then(
-    (ack) => acknowledged(entry, ack),
-    (error) => refused(entry, error),
-  );
+  const abort = new AbortController();
+  inFlight.set(entry.key, abort);
+  await request(entry, abort.signal).catch((error) => refused(entry, error));
   inFlight.delete(entry.key);
 }
 
 const deliverAll = (): void => unsent.peek().forEach(deliver);
 
-async function add(work: Work): Promise<Pending | undefined> {
-  const entry = { ...work, key: newKey(), sentMs: Math.max(Date.now(), (pending.peek().at(-1)?.sentMs ?? 0) + 1) };
+async function add(work: Work, draft?: string): Promise<Pending | undefined> {
+  const sentMs = Math.max(Date.now(), (pending.peek().at(-1)?.sentMs ?? 0) + 1);
+  const entry: Pending = { ...work, key: newKey(), sentMs };
   // It must not overtake what another tab has left.
   deliverAll();
+  if (draft) {
+    // Another tab must know the files before it sees their message.
+    moveUploads(draft, entry.key);
+    entry.fileCount = uploadsOf(entry.key).length || undefined;
+  }
   keep(entry);
   await deliver(entry);
   return find(entry.key);
 }
 
-export function sendMessage(post: Commands["post"]): void {
+/** With `draft`, the message takes that draft's files. */
+export function sendMessage(post: Commands["post"], draft?: string): void {
   const shownUs = timeline(post.channel, post.threadUs).messages.at(-1)?.us ?? 0;
-  void add({ post, afterUs: Math.max(shownUs, conversation(post.channel)?.latestUs ?? 0) });
+  void add({ post, afterUs: Math.max(shownUs, conversation(post.channel)?.latestUs ?? 0) }, draft);
 }
 
 /** Resolves when the server has answered. After a refusal, the result has a `failure`. */
@@ -144,14 +176,17 @@ export function retryPending(key: string): void {
 
 /** Removes the entries that an event of a conversation replaces. Without an event, some events were skipped. */
 export function settlePending(channel: string, event?: LogEvent): void {
-  if (event?.sender === myId()) discardPending(event.key ?? "");
+  if (event?.sender === myId()) {
+    discardPending(event.key ?? "");
+    if (withdrawn.delete(event.key ?? "")) void sendChange({ kind: "delete", channel, targetUs: Number(event.us) });
+  }
   const reached = Number(event?.seq ?? Infinity);
   for (const one of pending.peek())
     if (one.seq && one.seq <= reached && channelOf(one) === channel) discardPending(one.key);
 }
 
 function followOtherTab({ key: name }: StorageEvent): void {
-  const [, prefix, key] = name?.match(`:(${POSTS}|${CHANGES})(.+)$`) ?? [];
+  const [, prefix, key] = name?.match(`:(${POSTS}|${CHANGES}|${SHARES})(.+)$`) ?? [];
   if (!key || find(key)?.seq) return;
   const entry = load<Pending>(prefix + key);
   if (entry) {
@@ -162,7 +197,7 @@ function followOtherTab({ key: name }: StorageEvent): void {
 
 /** Resends what an earlier page left unanswered, and follows the other tabs. */
 export function startPending(): void {
-  const names = [POSTS, CHANGES].flatMap(namesStartingWith);
+  const names = [POSTS, CHANGES, SHARES].flatMap(namesStartingWith);
   names.flatMap((name) => load<Pending>(name) ?? []).forEach(show);
   deliverAll();
   client().on("state", (state) => state === "online" && deliverAll());
@@ -177,10 +212,11 @@ export function startPending(): void {
 export function pendingIn({ channel, threadUs, messages }: Timeline): Message[] {
   return pending.value.flatMap((entry): Message | [] => {
     if (!entry.post || entry.post.channel !== channel || (entry.post.threadUs ?? 0) !== threadUs) return [];
-    const { key, post, afterUs, sentMs } = entry;
-    // History has no keys, so a message that was loaded before its acknowledgement is recognised by its text.
-    const isSame = (one: Message): boolean =>
-      one.user === myId() && (one.key ? one.key === key : one.us > afterUs && one.text === post.content.text);
+    const { key, post, afterUs, sentMs, fileCount = 0 } = entry;
+    // History has no keys, so a message that was loaded before its acknowledgement is recognised by its content.
+    const isAlike = ({ us, text, files = [] }: Message): boolean =>
+      us > afterUs && text === post.content.text && (!fileCount || files[0]?.id === (uploadsOf(key)[0]?.fileId ?? ""));
+    const isSame = (one: Message): boolean => one.user === myId() && (one.key ? one.key === key : isAlike(one));
     const failure = failureOf(entry);
     if (!failure && messages.some(isSame)) return [];
     return { ...fromContent(post.content), us: sentMs * 1000, key, user: myId(), kind: "pending", failure };

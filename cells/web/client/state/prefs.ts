@@ -53,6 +53,9 @@ export const schedule = computed(() => ({
   end: String(prefs.value?.dnd_end_hour ?? "08:00").padStart(5, "0"),
 }));
 
+/** Whether Enter starts a new line in a message. Ctrl+Enter then sends it. */
+export const enterAddsLine = (): boolean => parsed(prefs.value?.msg_input_send_btn) === true;
+
 export function channelPrefs(channel: string): ChannelPrefs {
   const own = record(record(all.value.channels)[channel]) as ChannelPrefs;
   return { ...own, muted: own.muted || list(prefs.value?.muted_channels).includes(channel) };

@@ -77,16 +77,16 @@ export async function setAway(isWanted: boolean): Promise<void> {
   isAway.value = isWanted;
 }
 
-export const typists = signal<{ channel: string; user: string }[]>([]);
+export const typists = signal<{ channel: string; user: string; threadUs: number }[]>([]);
 
 export function stoppedTyping(channel: string, user: string): void {
   const rest = typists.value.filter((other) => other.channel !== channel || other.user !== user);
   if (rest.length < typists.value.length) typists.value = rest;
 }
 
-export function startedTyping(channel: string, user: string): void {
+export function startedTyping(channel: string, user: string, threadUs: number): void {
   stoppedTyping(channel, user);
-  const entry = { channel, user };
+  const entry = { channel, user, threadUs };
   typists.value = [...typists.value, entry];
   setTimeout(() => {
     typists.value = typists.value.filter((other) => other !== entry);

@@ -3,15 +3,15 @@
 import { attempt, forgetCopies, forgetCopy } from "./copies";
 import { session } from "./http";
 
-const prefix = () => `waggle:${session.peek()?.team.id}:${session.peek()?.user.id}:`;
+export const storagePrefix = (): string => `waggle:${session.peek()?.team.id}:${session.peek()?.user.id}:`;
 
 export function load<Value>(name: string): Value | undefined {
-  return attempt(() => JSON.parse(localStorage.getItem(prefix() + name) ?? "null") ?? undefined);
+  return attempt(() => JSON.parse(localStorage.getItem(storagePrefix() + name) ?? "null") ?? undefined);
 }
 
 /** Stores a value, or removes it if it is undefined. */
 export function save(name: string, value: unknown): void {
-  const key = prefix() + name;
+  const key = storagePrefix() + name;
   const write = (): boolean => {
     if (value === undefined) localStorage.removeItem(key);
     else localStorage.setItem(key, JSON.stringify(value));
@@ -25,7 +25,7 @@ export function save(name: string, value: unknown): void {
 
 export function namesStartingWith(start: string): string[] {
   const keys = attempt(() => Object.keys(localStorage)) ?? [];
-  return keys.filter((key) => key.startsWith(prefix() + start)).map((key) => key.slice(prefix().length));
+  return keys.filter((key) => key.startsWith(storagePrefix() + start)).map((key) => key.slice(storagePrefix().length));
 }
 
 export function clearStorage(): void {

@@ -43,6 +43,7 @@ import { applyToThreads } from "./threads";
 import { applyToTimelines, forgetTimelines, timelines, timelinesOf } from "./timeline";
 import { reportZone } from "./timeZone";
 import { closeNotificationsWhenRead } from "./tray";
+import { startUploads } from "./uploads";
 import { applyToUsergroups, ensureUsergroups } from "./usergroups";
 import { addPushedUsers, addUsers, isUserInUse, refreshUser, renewUsers } from "./users";
 
@@ -200,7 +201,7 @@ function listen(client: Client): void {
   // Lost messages may also be in threads, pins, previews, the inbox and the unread counts.
   client.on("rewound", () => reloadThrough(client.regionUrl));
   client.on("profiles", addPushedUsers);
-  client.on("typing", (channel, user) => user === myId() || startedTyping(channel, user));
+  client.on("typing", (channel, user, threadUs) => user === myId() || startedTyping(channel, user, threadUs));
   client.on("presence", presenceChanged);
   reportActivity(client);
   reportShown(client);
@@ -219,5 +220,7 @@ function listen(client: Client): void {
     for (const one of timelines()) if (one.error) void one.open();
   });
   startDrafts();
+  // Waiting messages need their files.
+  startUploads();
   startPending();
 }

@@ -2,7 +2,7 @@
 
 import { load, save } from "./storage";
 
-const VISITS_MAX = 6;
+const VISITS_MAX = 30;
 
 /** Returns their ids, the latest first. */
 export const recentVisits = (): string[] => load<string[]>("recent-conversations") ?? [];

@@ -6,6 +6,7 @@ import { useMemo } from "preact/hooks";
 import { IconButton } from "../ui/controls";
 import { t } from "../ui/i18n";
 import { onDemand } from "../ui/lazy";
+import { useSideways } from "../ui/overflow";
 import { copy } from "../ui/overlay";
 import { isLanguage } from "./languages";
 
@@ -36,7 +37,9 @@ export function CodeBlock({ text, language = "", children }: Code & { children?:
   const highlighted = useMemo(() => module?.highlight(text, language), [module, text, language]);
   return (
     <div class="code-block" dir="ltr">
-      <pre data-language={isKnown ? language : undefined}>{highlighted ?? children ?? text}</pre>
+      <pre ref={useSideways<HTMLPreElement>(text)} data-language={isKnown ? language : undefined}>
+        {highlighted ?? children ?? text}
+      </pre>
       <IconButton icon={Copy} label={t("Copy code")} onClick={() => copy(text, t("Code copied"))} />
     </div>
   );

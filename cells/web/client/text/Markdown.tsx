@@ -7,6 +7,7 @@ import { CodeBlock } from "./CodeBlock";
 import { Link, Reference } from "./inline";
 import { WithEmoji } from "./Mrkdwn";
 import { unescaped } from "./markup";
+import { WideTable } from "./WideTable";
 
 /** Longer texts, and those with more markers, stay plain, because the lexer's time can grow quadratically. */
 const CHARS_MAX = 40_000;
@@ -19,10 +20,10 @@ function table({ header, rows }: Tokens.Table): ComponentChild {
     <tr>{cells.map((cell) => h(tag, null, all(cell.tokens)))}</tr>
   );
   return (
-    <table>
+    <WideTable>
       <thead>{row("th", header)}</thead>
       <tbody>{rows.map((cells) => row("td", cells))}</tbody>
-    </table>
+    </WideTable>
   );
 }
 

@@ -1,7 +1,7 @@
 // Finds web addresses, email addresses and emoticons in plain text.
 
-import type { ComponentChild } from "preact";
-import { EMAIL, WEB_ADDRESS } from "./addresses";
+import { type ComponentChild, h } from "preact";
+import { addressIn, EMAIL, WEB_ADDRESS } from "./addresses";
 import { Link } from "./inline";
 
 /** How many more elements a message may create. The rest of its text stays plain. */
@@ -29,7 +29,11 @@ let pattern: RegExp | undefined;
 export const newBudget = (): Budget => ({ spans: SPANS_MAX });
 
 function element([found, web, email]: RegExpMatchArray): ComponentChild {
-  if (web) return <Link url={/^w/i.test(web) ? `https://${web}` : web}>{web}</Link>;
+  if (web) {
+    const address = addressIn(web);
+    const url = /^w/i.test(address) ? `https://${address}` : address;
+    return [address && h(Link, { url, children: address }), web.slice(address.length)];
+  }
   if (email) return <Link url={`mailto:${email}`}>{email}</Link>;
   return (
     <span class="emoji" title={found}>

@@ -50,7 +50,7 @@ export function EmojiGlyph({ name }: { name: string }) {
   );
 }
 
-/** Renders the inside of `<…>`. */
+/** Renders the inside of `<…>`. With `data-reference`, a copied mention is pasted as a mention. */
 export function Reference({ inside }: { inside: string }) {
   const [target] = splitReference(inside);
   const id = target.slice(1);
@@ -59,14 +59,19 @@ export function Reference({ inside }: { inside: string }) {
   if (seconds) return <>{dateAndTime(Number(seconds) * 1e6)}</>;
   if (target.startsWith("@")) {
     return (
-      <button type="button" class={`mention ${id === myId() ? "me" : ""}`} onClick={(event) => showProfile(event, id)}>
+      <button
+        type="button"
+        class={`mention ${id === myId() ? "me" : ""}`}
+        data-reference={target}
+        onClick={(event) => showProfile(event, id)}
+      >
         <bdi>{text}</bdi>
       </button>
     );
   }
   if (target.startsWith("#")) {
     return (
-      <a class="mention" href={conversationPath(id)}>
+      <a class="mention" data-reference={target} href={conversationPath(id)}>
         <bdi>{text}</bdi>
       </a>
     );
@@ -74,11 +79,16 @@ export function Reference({ inside }: { inside: string }) {
   if (target.startsWith("!subteam^")) {
     const group = target.slice("!subteam^".length);
     return (
-      <bdi class={`mention ${isMyUsergroup(group) ? "me" : ""}`} title={usergroup(group)?.name}>
+      <bdi class={`mention ${isMyUsergroup(group) ? "me" : ""}`} data-reference={target} title={usergroup(group)?.name}>
         {text}
       </bdi>
     );
   }
-  if (target.startsWith("!")) return <bdi class="mention me">{text}</bdi>;
+  if (target.startsWith("!"))
+    return (
+      <bdi class="mention me" data-reference={target}>
+        {text}
+      </bdi>
+    );
   return <Link url={unescaped(target)}>{text}</Link>;
 }

@@ -4,13 +4,12 @@ import { conversation } from "../state/conversations";
 import { usergroup } from "../state/usergroups";
 import { displayName, user } from "../state/users";
 import { t } from "../ui/i18n";
+import { addressIn, BARE_URL } from "./addresses";
 import { EVERYONE, knownName, lookUp, queriesFor, SPACED } from "./names";
 
 export const REFERENCE = /<([^<>\n]+)>/g;
-/** Punctuation after a URL is not part of it, except for a pair of parentheses, as in `/wiki/Bee_(insect)`. */
-const ENDS_IN_PARENTHESES = /[^\s<>`|]*\([^\s<>`|()]*\)(?=[.,;:!?'"*_~)\]]*(?![^\s<>`|]))/;
-const ENDS_IN_WORD = /[^\s<>`|]*[^\s<>`|.,;:!?'"*_~()\]]/;
-export const BARE_URL = new RegExp(`https?://(?:${ENDS_IN_PARENTHESES.source}|${ENDS_IN_WORD.source})`);
+/** The parentheses of an address in `[label](address)` may be nested this deeply. */
+const PARENTHESES_DEPTH_MAX = 12;
 /** An invisible character that keeps a handle and the words after it from being read as a longer name. */
 export const NAME_STOP = "\u2060";
 const NAME_CHARS_MAX = 100;
@@ -49,11 +48,29 @@ export function referenceText(inside: string): string {
 
 export const plainText = (text: string) => unescaped(text.replace(REFERENCE, (_, inside) => referenceText(inside)));
 
+/** Like `plainText`, with the address of each link whose label does not show it. */
+export function copiedText(text: string): string {
+  const words = (_: string, inside: string): string => {
+    const [target, label] = splitReference(inside);
+    if (!label || /^[@#!]/.test(target)) return referenceText(inside);
+    return target.replace(/^\w+:(\/\/)?|\/$/g, "") === label || target === label ? label : `${label} (${target})`;
+  };
+  return unescaped(text.replace(REFERENCE, words));
+}
+
+/** In markup, a bar would end the address. */
+export const linkTarget = (url: string): string => escaped(url).replaceAll("|", "%7C");
+
+const balanced = (depth: number): string =>
+  depth ? String.raw`(?:[^\s()]|\(${balanced(depth - 1)}\))*` : String.raw`[^\s()]*`;
+
 const TYPED = new RegExp(
   [
     /(?<code>```[\s\S]+?```|`[^`\n]+`)/,
-    /\[(?<label>[^[\]\n]+)\]\((?<href>(?:https?:\/\/|mailto:)[^\s()|]+)\)/,
-    new RegExp(`(?<url>${BARE_URL.source})`),
+    new RegExp(
+      String.raw`\[(?<label>[^[\]\n]+)\]\((?<href>(?:https?://|mailto:)(?!\))${balanced(PARENTHESES_DEPTH_MAX)})\)`,
+    ),
+    new RegExp(`(?<url>${BARE_URL})`),
     new RegExp(String.raw`(?<!${SPACED})(?=(?<name>[@＠#](?!\s)[^\n@＠\x60${NAME_STOP}]{1,${NAME_CHARS_MAX}})).`, "u"),
   ]
     .map((part) => part.source)
@@ -77,9 +94,10 @@ export function toMarkup(typed: string): string {
     if (index < end) continue;
     const found = name ? knownName(name) : undefined;
     markup += escaped(typed.slice(end, index));
-    if (label && href) markup += `<${escaped(href)}|${escaped(label)}>`;
-    else markup += url ? `<${escaped(url)}>` : (found?.markup ?? escaped(whole));
-    end = index + (found ?? whole).length;
+    const address = url && addressIn(url, typed, index);
+    if (label && href) markup += `<${linkTarget(href)}|${escaped(label)}>`;
+    else markup += address ? `<${linkTarget(address)}>` : (found?.markup ?? escaped(whole));
+    end = index + (found ?? (address || whole)).length;
     if (found && typed[end] === NAME_STOP) end++;
   }
   return markup + escaped(typed.slice(end));

@@ -49,8 +49,9 @@ function fit(list: HTMLElement | null): void {
   const { top, bottom } = list.getBoundingClientRect();
   const { offsetTop = 0, height = innerHeight } = visualViewport ?? {};
   const ceiling = Math.max(offsetTop, list.closest(".page, .dialog-body")?.getBoundingClientRect().top ?? 0);
+  const floor = Math.min(offsetTop + height, list.closest(".page")?.getBoundingClientRect().bottom ?? Infinity);
   const isAbove = top < list.parentElement.getBoundingClientRect().top;
-  list.style.maxHeight = `${(isAbove ? bottom - ceiling : offsetTop + height - top) - EDGE_PX}px`;
+  list.style.maxHeight = `${(isAbove ? bottom - ceiling : floor - top) - EDGE_PX}px`;
 }
 
 /** Returns the list, the ARIA attributes for its text field, and a key handler that says whether it used the key. */

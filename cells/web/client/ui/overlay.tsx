@@ -5,6 +5,7 @@ import { type IconNode, X } from "lucide";
 import { type ComponentChildren, Fragment } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { explain } from "../state/errors";
+import { isNarrow } from "../state/router";
 import { addDialogEntry } from "./back";
 import { Button, IconButton } from "./controls";
 import { Icon } from "./Icon";
@@ -46,6 +47,19 @@ export function closeOverlay(): void {
   overlay.value = undefined;
 }
 
+/**
+ * Call it before a request. The result closes the present dialog, unless the user has left that in the meantime, and
+ * returns whether it did.
+ */
+export function closer(): () => boolean {
+  const shown = overlay.peek();
+  return () => {
+    if (overlay.peek() !== shown) return false;
+    closeOverlay();
+    return true;
+  };
+}
+
 export function toast(text: string): void {
   toastText.value = text;
   clearTimeout(toastTimer);
@@ -59,10 +73,26 @@ export function reporting(action: Promise<unknown>): void {
   action.catch((error) => toast(explain(error)));
 }
 
+/** Returns whether it has worked. Unlike `navigator.clipboard`, this passes the HTML on as it is. */
+function copyWithHtml(text: string, html: string): boolean {
+  let isWritten = false;
+  const write = (event: ClipboardEvent): void => {
+    event.preventDefault();
+    event.stopPropagation();
+    event.clipboardData?.setData("text/plain", text);
+    event.clipboardData?.setData("text/html", html);
+    isWritten = true;
+  };
+  document.addEventListener("copy", write, true);
+  document.execCommand("copy");
+  document.removeEventListener("copy", write, true);
+  return isWritten;
+}
+
 /** Copies text. Browsers have no clipboard on plain HTTP, so the text is then shown for copying by hand. */
-export async function copy(text: string, done: string): Promise<void> {
+export async function copy(text: string, done: string, html?: string): Promise<void> {
   try {
-    await navigator.clipboard.writeText(text);
+    if (!html || !copyWithHtml(text, html)) await navigator.clipboard.writeText(text);
     toast(done);
   } catch {
     prompt(t("Copy this:"), text);
@@ -112,6 +142,8 @@ function place(dialog: HTMLElement, anchor: DOMRect): void {
 /** A modal surface without a title bar. It closes on Escape, and on a press outside it. */
 export function Layer({ label, look = "", anchor, onClose = closeOverlay, onKeyDown, children }: LayerProps) {
   const ref = useRef<HTMLDialogElement>(null);
+  // On a phone, a menu is a sheet that covers the page.
+  useLayoutEffect(() => void (isNarrow.peek() && addDialogEntry()), []);
   useLayoutEffect(() => {
     const dialog = ref.current;
     const rectangle = anchor?.getBoundingClientRect();

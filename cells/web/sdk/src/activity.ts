@@ -11,6 +11,10 @@ function interval(idleMs: number): number {
   return idleMs < IDLE_AFTER_MS ? 15_000 : 60_000;
 }
 
+export interface Report {
+  idleMs: number;
+}
+
 export class Activity {
   /** Times are on the wall clock, which also advances while the device sleeps. */
   private lastInputAt?: number;
@@ -18,7 +22,7 @@ export class Activity {
   /** The server's interval for a user who is not idle. */
   private offeredMs?: number;
   private timer?: ReturnType<typeof setTimeout>;
-  private write?: (frame: object) => void;
+  private write?: (report?: Report) => void;
 
   /** Records the user's last input. It brings the next report forward, but not to within 5 s of the previous one. */
   input(idleMs: number): void {
@@ -30,7 +34,7 @@ export class Activity {
   }
 
   /** Returns the report to send now, if the program reports activity. */
-  report(): { idleMs: number } | undefined {
+  report(): Report | undefined {
     if (this.lastInputAt === undefined) return undefined;
     const at = Date.now();
     const idleMs = Math.round(Math.min(Math.max(at - this.lastInputAt, 0), IDLE_MAX_MS));
@@ -38,7 +42,14 @@ export class Activity {
     return { idleMs };
   }
 
-  connected(write: (frame: object) => void, offeredMs?: number): void {
+  /** Like `report`, and starts the time until the next one. */
+  takeReport(): Report | undefined {
+    const report = this.report();
+    this.schedule();
+    return report;
+  }
+
+  connected(write: (report?: Report) => void, offeredMs?: number): void {
     this.offeredMs = offeredMs;
     this.write = write;
     this.schedule();
@@ -54,10 +65,7 @@ export class Activity {
     if (!this.write || this.lastInputAt === undefined) return;
     const { at = 0, intervalMs: ownMs = 0, isIdle } = this.sent ?? {};
     const intervalMs = (this.sent && !isIdle && this.offeredMs) || ownMs;
-    const beat = () => {
-      this.write?.({ activity: this.report() });
-      this.schedule();
-    };
+    const beat = () => this.write?.(this.takeReport());
     this.timer = setTimeout(beat, Math.min(Math.max(at + intervalMs - Date.now(), 0), intervalMs));
   }
 }

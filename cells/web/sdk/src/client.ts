@@ -1,10 +1,21 @@
 // The connection: handshake, keep-alive, go-away and reconnection.
 
-import { Activity } from "./activity.js";
+import { Activity, type Report } from "./activity.js";
 import { Backoff, type BackoffOptions } from "./backoff.js";
-import type { Ack, Commands, FirstScreen, LogEvent, Query, Results, ServerFrame, User, Welcome } from "./frames.js";
+import type {
+  Ack,
+  Commands,
+  FirstScreen,
+  Limits,
+  LogEvent,
+  Query,
+  Results,
+  ServerFrame,
+  User,
+  Welcome,
+} from "./frames.js";
 import { newKey } from "./keys.js";
-import { Outbox } from "./outbox.js";
+import { Outbox, type SendOptions } from "./outbox.js";
 import { Reads } from "./reads.js";
 import { RefusedError } from "./refused.js";
 import { Regions } from "./regions.js";
@@ -51,7 +62,7 @@ export interface ClientEvents {
   /** A region's failover has lost the channel's events after `seq`. New events reuse their positions. */
   rewound(channel: string, seq: number): void;
   state(state: ConnectionState, reason?: string): void;
-  typing(channel: string, user: string): void;
+  typing(channel: string, user: string, threadUs: number): void;
   /** The users that the next events show. Needs the option `profiles`. */
   profiles(users: User[]): void;
   presence(active: string[], away: string[]): void;
@@ -103,6 +114,8 @@ export class Client {
   private isRedirected = false;
   private mustRenew = false;
   private silentIntervals = 0;
+  /** Whether a keep-alive ping has been sent since the last frame arrived. */
+  private isPinging = false;
   private watched: string[] = [];
   private shown?: string[];
 
@@ -133,17 +146,11 @@ export class Client {
     return () => this.listeners[name].delete(listener);
   }
 
-  /**
-   * Queues a command, and resends it with the same key until the server answers. Rejects with a `RefusedError`.
-   * `onAccepted` is called if a write-behind workspace has journalled a post that has no position yet.
-   */
-  send<Name extends keyof Commands>(
-    name: Name,
-    command: Commands[Name],
-    { key = newKey(), onAccepted }: { key?: string; onAccepted?: () => void } = {},
-  ): Promise<Ack> {
+  /** Queues a command, and resends it with the same key until the server answers. Rejects with a `RefusedError`. */
+  send<Name extends keyof Commands>(name: Name, command: Commands[Name], options: SendOptions = {}): Promise<Ack> {
     if (this.state === "closed") return Promise.reject(new RefusedError({ code: "closed" }));
-    const answer = this.outbox.add({ [name]: name === "open" ? command : { ...command, key } }, onAccepted);
+    const { key = newKey() } = options;
+    const answer = this.outbox.add({ [name]: name === "open" ? command : { ...command, key } }, options);
     this.watchdog.watch();
     return answer;
   }
@@ -158,9 +165,9 @@ export class Client {
     return this.reads.query(query);
   }
 
-  /** Tells a conversation that the user is typing. Does nothing while offline. */
-  typing(channel: string): void {
-    if (this.state === "online") this.write({ typing: { channel } });
+  /** Tells a conversation that the user is typing, there or in a thread. Does nothing while offline. */
+  typing(channel: string, threadUs = 0): void {
+    if (this.state === "online") this.write({ typing: threadUs ? { channel, threadUs } : { channel } });
   }
 
   /**
@@ -287,9 +294,12 @@ export class Client {
       this.isRedirected = false;
       this.mustRenew = false;
       this.backoff.reset();
-      this.keepAlive(welcome.limits.pingIntervalMs);
+      this.keepAlive(welcome.limits);
       this.watchdog.enter("online");
-      this.userActivity.connected((frame) => this.write(frame), welcome.limits.activityIntervalMs);
+      this.userActivity.connected(
+        (report) => this.sendActivity(welcome.limits, report),
+        welcome.limits.activityIntervalMs,
+      );
       if (this.watched.length > 0) this.write({ watch: { users: this.watched } });
       this.outbox.connected((frame, onReply) => this.request(frame, onReply), welcome.limits);
       this.reads.connected((frame, onReply) => this.request(frame, onReply));
@@ -304,12 +314,26 @@ export class Client {
   }
 
   /** Browsers hide WebSocket pings, so the client sends its own after an interval without any frame. */
-  private keepAlive(intervalMs: number): void {
-    this.schedule(intervalMs, () => {
+  private keepAlive(limits: Limits): void {
+    this.schedule(limits.pingIntervalMs, () => {
       if (++this.silentIntervals >= SILENT_INTERVALS_MAX) return this.failed();
-      if (this.silentIntervals > 1) this.request({ ping: {} }, () => {});
-      this.keepAlive(intervalMs);
+      if (this.silentIntervals > 1 && !this.isPinging) {
+        this.ping(limits, limits.pingTakesActivity ? this.userActivity.takeReport() : undefined);
+      }
+      this.keepAlive(limits);
     });
+  }
+
+  /** On a silent connection the report goes out as a ping, so that one exchange serves both sides. */
+  private sendActivity(limits: Limits, activity?: Report): void {
+    if (limits.pingTakesActivity && this.silentIntervals > 0) this.ping(limits, activity);
+    else this.write({ activity });
+  }
+
+  private ping(limits: Limits, activity?: Report): void {
+    this.isPinging = true;
+    // The intervals start again at the reply, so that the next report is due just before the next ping.
+    this.request({ ping: { activity } }, () => activity && this.keepAlive(limits));
   }
 
   private received(text: string): void {
@@ -321,6 +345,7 @@ export class Client {
       return;
     }
     this.silentIntervals = 0;
+    this.isPinging = false;
     this.watchdog.heard(Boolean(frame.ack ?? frame.accepted ?? frame.refused));
     const { re, deliver, beacon, skipTo, typed, here, goAway } = frame;
     if (re) {
@@ -331,7 +356,7 @@ export class Client {
     else if (beacon) this.streams.beacon(beacon.tails ?? []);
     else if (skipTo) this.streams.skipTo(skipTo.channel, Number(skipTo.seq));
     else if (frame.profiles) this.emit("profiles", frame.profiles.users ?? []);
-    else if (typed) this.emit("typing", typed.channel, typed.user);
+    else if (typed) this.emit("typing", typed.channel, typed.user, Number(typed.threadUs ?? 0));
     else if (here) this.emit("presence", here.active ?? [], here.away ?? []);
     else if (goAway) {
       clearTimeout(this.goAway?.timer);

@@ -105,6 +105,7 @@ export interface Limits {
   pingIntervalMs: number;
   followsMax: number;
   activityIntervalMs?: number;
+  pingTakesActivity?: boolean;
 }
 
 export interface Welcome {
@@ -212,7 +213,7 @@ export interface ServerFrame {
   beacon?: { tails?: Cursor[] };
   skipTo?: { channel: string; seq: Int64 };
   goAway?: { reason?: string; delayMs?: number; address?: string };
-  typed?: { channel: string; user: string };
+  typed?: { channel: string; user: string; threadUs?: string };
   page?: Page;
   firstScreen?: Partial<FirstScreen> & { next?: string };
   results?: Partial<Results>;

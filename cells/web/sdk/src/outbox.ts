@@ -11,13 +11,21 @@ const STALL_MAX_MS = 8000;
 /** The refusals of a region that cannot write. */
 const UNDECIDED = ["service_unavailable", "internal_error"];
 
-interface Entry {
+export interface SendOptions {
+  /** The idempotency key. The default is a new one. */
+  key?: string;
+  /** Called if a write-behind workspace has journalled a post that has no position yet. */
+  onAccepted?: () => void;
+  /** Once it aborts, the command is not sent or resent. An attempt that is on its way may still take effect. */
+  signal?: AbortSignal;
+}
+
+interface Entry extends SendOptions {
   frame: object;
   bytes: number;
   /** `accepted` commands are in the gateway's journal, and no longer count as in flight. */
   stage: "queued" | "sent" | "accepted";
   wasSent: boolean;
-  onAccepted?: () => void;
   resolve(ack: Ack): void;
   reject(error: RefusedError): void;
 }
@@ -32,13 +40,13 @@ export class Outbox {
 
   constructor(private readonly onStalled: () => void) {}
 
-  add(frame: object, onAccepted?: () => void): Promise<Ack> {
+  add(frame: object, { onAccepted, signal }: SendOptions): Promise<Ack> {
     return new Promise((resolve, reject) => {
       if (this.entries.size >= QUEUED_MAX) {
         throw new RefusedError({ code: "queue_full", detail: `${QUEUED_MAX} commands are already waiting` });
       }
       const bytes = new TextEncoder().encode(JSON.stringify(frame)).length + ID_BYTES;
-      this.entries.add({ frame, bytes, stage: "queued", wasSent: false, onAccepted, resolve, reject });
+      this.entries.add({ frame, bytes, stage: "queued", wasSent: false, onAccepted, signal, resolve, reject });
       this.flush();
     });
   }
@@ -61,11 +69,12 @@ export class Outbox {
 
   close(): void {
     clearTimeout(this.pause);
-    for (const { reject, wasSent } of this.entries) {
-      const state = wasSent ? "unknown" : "not_applied";
-      reject(new RefusedError({ code: "closed", detail: "the client closed before the server answered", state }));
-    }
-    this.entries.clear();
+    for (const entry of this.entries) this.drop(entry, "closed", "the client closed before the server answered");
+  }
+
+  private drop(entry: Entry, code: string, detail: string): void {
+    this.entries.delete(entry);
+    entry.reject(new RefusedError({ code, detail, state: entry.wasSent ? "unknown" : "not_applied" }));
   }
 
   private endStall(): void {
@@ -80,12 +89,13 @@ export class Outbox {
     for (const entry of this.entries) {
       if (inFlight >= limits.postsInFlightMax) break;
       if (entry.stage !== "queued") continue;
+      if (entry.signal?.aborted) {
+        this.drop(entry, "cancelled", "the command was cancelled");
+        continue;
+      }
       if (entry.bytes > limits.frameBytesMax) {
         // The server would close the connection.
-        this.entries.delete(entry);
-        const detail = `the command is larger than ${limits.frameBytesMax} bytes`;
-        const state = entry.wasSent ? "unknown" : "not_applied";
-        entry.reject(new RefusedError({ code: "frame_too_large", detail, state }));
+        this.drop(entry, "frame_too_large", `the command is larger than ${limits.frameBytesMax} bytes`);
         continue;
       }
       inFlight++;

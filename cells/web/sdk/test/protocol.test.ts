@@ -359,6 +359,25 @@ test("a busy connection sends three frames a minute if the server offers a longe
   assert.equal(socket.frames("ping").length, 1, "silence is probed");
 });
 
+test("an idle connection has one exchange in 20 s, and still gives up a silent server", (t) => {
+  const { client, last, tick } = scripted(t);
+  client.activity();
+  const limits = { ...LIMITS, activityIntervalMs: 20_000, pingTakesActivity: true };
+  const socket = last().welcome(undefined, undefined, limits);
+  socket.sent.length = 0;
+  let answered = 0;
+  for (let step = 0; step < 3010; step++) {
+    for (const { id } of socket.frames("ping").slice(answered)) socket.say({ re: id, pong: {} });
+    answered = socket.frames("ping").length;
+    tick(100);
+  }
+  // The user gives no input, so the reports become rarer after two minutes, and the pings do not.
+  assert.equal(socket.sent.length, 15);
+  assert.ok(socket.sent.every((frame) => frame.ping.activity.idleMs > 0));
+  for (let intervals = 0; intervals < 3; intervals++) tick(LIMITS.pingIntervalMs);
+  assert.notEqual(client.state, "online");
+});
+
 test("names the shown conversations after each change and on each connection", (t) => {
   const { client, last, tick } = scripted(t);
   const lists = () =>

@@ -14,7 +14,7 @@ import { asLines, type Span, spanMarkup, type Written } from "../lines";
 import { activeFormats, hasMark, isInCodeBlock, keys, toggleFormat, withinText } from "./editing";
 import { editLink } from "./link";
 import { highlightNames } from "./names";
-import { clipboard, insertTyped, pasteSpecially } from "./paste";
+import { beforePaste, clipboard, insertTyped, pasteSpecially } from "./paste";
 import { fromDocument, marks, toDocument } from "./schema";
 import { typing } from "./typing";
 
@@ -79,7 +79,10 @@ class RichBox implements Input {
           focus: restoreCaret,
           keydown: (_, event) => this.onKeyDown(event),
           beforeinput: (_, event) => this.onBeforeInput(event),
-          paste: (_, event) => this.props.onPaste?.(event),
+          paste: (_, event) => {
+            beforePaste(event);
+            this.props.onPaste?.(event);
+          },
           // The pane attaches dropped files.
           drop: (_, event) => Boolean(event.dataTransfer?.files.length),
           click: (_, event) => event.preventDefault(),

@@ -75,8 +75,13 @@ function cellOf(cell: HTMLTableCellElement): Cell {
 
 /** Rich text has no tables, so a table becomes a code block. One that only lays out a page stays text. */
 function alignTables(page: Document): void {
+  // Sites that show source code have a table too, but its column of line numbers is empty.
+  const filledColumns = (table: HTMLTableElement): Set<number> => {
+    const cells = [...table.rows].flatMap((row) => [...row.cells]);
+    return new Set(cells.filter(({ textContent }) => textContent.trim()).map(({ cellIndex }) => cellIndex));
+  };
   const hasData = (table: HTMLTableElement): boolean =>
-    !table.matches("[role=presentation], :has(table, pre)") && [...table.rows].some(({ cells }) => cells.length > 1);
+    !table.matches("[role=presentation], :has(table, pre)") && filledColumns(table).size > 1;
   for (const table of [...page.querySelectorAll("table")].filter(hasData)) {
     const textContent = gridText([...table.rows].map(({ cells }) => [...cells].map(cellOf)));
     table.replaceWith(Object.assign(page.createElement("pre"), { textContent }));

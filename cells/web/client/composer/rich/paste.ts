@@ -1,12 +1,13 @@
 // Text that enters the editor all at once: from the clipboard, a suggestion, dictation or a text expander.
 
-import { Fragment, Slice } from "prosemirror-model";
+import { DOMParser, Fragment, type ParseOptions, Slice } from "prosemirror-model";
 import type { EditorProps, EditorView } from "prosemirror-view";
 import { safeUrl } from "../../text/markup";
 import { asLines } from "../lines";
+import { prepareCopied } from "./copied";
 import { isInCodeBlock, paragraphs } from "./editing";
 import { withStructure } from "./office";
-import { marks, nodes, toDocument } from "./schema";
+import { marks, nodes, schema, toDocument } from "./schema";
 
 /** Paragraphs at its ends join the text around the caret. */
 function opened(content: Fragment): Slice {
@@ -43,15 +44,33 @@ export function pasteSpecially(view: EditorView, { clipboardData }: ClipboardEve
 const startsWithTable = ({ content: { firstChild } }: Slice): boolean =>
   firstChild?.type === nodes.codeBlock && firstChild.textContent.startsWith("| ");
 
+class CopiedHtmlParser extends DOMParser {
+  /** The text of the paste in progress. ProseMirror gives its parser only the HTML. */
+  plain = "";
+
+  override parseSlice(dom: Node, options?: ParseOptions): Slice {
+    if (dom instanceof Element) prepareCopied(dom, this.plain);
+    this.plain = "";
+    return super.parseSlice(dom, options);
+  }
+}
+
+const clipboardParser = new CopiedHtmlParser(schema, DOMParser.fromSchema(schema).rules);
+
+/** Call it before ProseMirror handles a paste. */
+export function beforePaste({ clipboardData }: ClipboardEvent): void {
+  clipboardParser.plain = clipboardData?.getData("text/plain") ?? "";
+}
+
 export const clipboard: EditorProps = {
+  clipboardParser,
   // This is no sanitiser: the HTML is parsed in an inert document. Even there, the page's policy blocks and
   // reports styles and handlers.
   transformPastedHTML: (html) =>
     withStructure(
       html
         .replace(/<(\/?)style\b/gi, "<$1title")
-        .replace(/<[a-z][^<>]*>/gi, (tag) => tag.replace(/\s(style|on\w+)=/gi, " data-$1="))
-        .replace(/<\/t[dh]>/gi, " $&"),
+        .replace(/<[a-z][^<>]*>/gi, (tag) => tag.replace(/\s(style|on\w+)=/gi, " data-$1=")),
     ),
   // Pasted logs and paths are full of markers, so only text with a code block counts as markup.
   clipboardTextParser: (text, _, isPlain) =>

@@ -1,8 +1,9 @@
 // The editor's document, and its conversion to and from lines. Pasted HTML keeps only what this schema names.
 
 import { type Mark, type MarkSpec, type Node, Schema, type TagParseRule } from "prosemirror-model";
+import { addressIn, BARE_URL } from "../../text/addresses";
 import { runs } from "../../text/lists";
-import { BARE_URL, plainText, safeUrl } from "../../text/markup";
+import { plainText, safeUrl } from "../../text/markup";
 import { INDENT_MAX, type Line, parseSpans, type Span, STYLES, spanMarkup, textSpans, type Written } from "../lines";
 
 /** Pasted `style` attributes arrive as `data-style`. See `paste.ts`. */
@@ -27,7 +28,8 @@ function pastedAtom(element: HTMLElement): { span: Span } | false {
 
 function pastedLink(element: HTMLElement): { href: string } | false {
   const href = safeUrl(element.getAttribute("href"));
-  return href ? { href } : false;
+  // A link whose text is its address keeps that spelling, and so needs no label.
+  return href ? { href: safeUrl(element.textContent) === href ? element.textContent : href } : false;
 }
 
 export const schema = new Schema({
@@ -127,7 +129,7 @@ export function inlineNodes(spans: Span[]): Node[] {
       .slice(index + 1, index + 2)
       .map(spanMarkup)
       .join("");
-    const isBare = !text && (url + following).match(BARE_URL)?.[0] === url;
+    const isBare = !text && addressIn((url + following).match(BARE_URL)?.[0] ?? "") === url;
     return textNodes(text || url, isBare ? set : [marks.link.create({ href: url }), ...set]);
   });
 }

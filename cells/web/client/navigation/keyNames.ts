@@ -1,0 +1,12 @@
+// What modifier keys are called on this device.
+
+import { t } from "../ui/i18n";
+
+const isApple = /Mac|iP/.test(navigator.platform);
+const KEY_NAMES: Record<string, string> = {
+  Mod: isApple ? "⌘" : t("Ctrl"),
+  Alt: isApple ? "⌥" : "Alt",
+  Shift: t("Shift"),
+};
+
+export const keyName = (key: string): string => KEY_NAMES[key] ?? key;
