@@ -14,6 +14,8 @@ pub mod items;
 mod lists;
 pub mod placement;
 pub mod rate_limits;
+#[doc(hidden)]
+pub mod removals;
 pub mod resume_cache;
 pub mod tickets;
 pub mod workspaces;

@@ -4,7 +4,7 @@
 //! mark are therefore read and counted.
 
 use actors_model::message_text::Mentions;
-use actors_model::unread::{EXAMINED_MAX, ReadPosition, counts_in_conversation};
+use actors_model::unread::{EXAMINED_MAX, ReadPosition, can_be_unread, counts_in_conversation};
 use actors_model::user_log::reference::{Reference, Role};
 use actors_store::{LogId, MessageRange, Store, StoreError, message_pages};
 use proto::id::UserId;
@@ -55,6 +55,11 @@ impl Unread {
         let mut newest = store.message_page(log, 0, range).await?;
         let mut is_partial = newest.len() == COUNTED_MAX || message_pages::is_full(&newest);
         let oldest_us = newest.last().map_or(0, |row| row.us);
+        if let Some(oldest) = newest.last().filter(|row| is_partial && row.imported) {
+            // Imported history can fill any number of pages. Its running count shows whether anything precedes it.
+            let event = store.log(log, oldest.seq.saturating_sub(1), 1).await?.events.pop();
+            is_partial = event.is_none_or(|event| event.countable > mark.countable);
+        }
         newest.retain(counts_in_conversation);
         if let Some(own) = position.advance(&newest) {
             (mark.us, mark.seq, is_partial) = (own.us, own.seq, false);
@@ -63,7 +68,7 @@ impl Unread {
         let may_have_gaps =
             !is_partial || head.tail.saturating_sub(mark.seq) != head.countable - mark.countable;
         let unchecked_before_us = if is_partial && may_have_gaps { oldest_us } else { 0 };
-        let posts = newest.iter().filter(|row| row.kind() == MessageKind::Plain);
+        let posts = newest.iter().filter(|row| can_be_unread(row));
         let (unread, own): (Vec<_>, Vec<_>) = posts.partition(|row| position.is_unread(row));
         let read_max = mark.countable.max(head.countable.saturating_sub(unread.len() as u64));
         mark.countable = if is_partial { read_max.min(mark.countable + own.len() as u64) } else { read_max };

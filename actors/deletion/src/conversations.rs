@@ -3,6 +3,7 @@
 use crate::messages::Messages;
 use crate::{StepResult, Subject, Task, homes, logs};
 use actors_context::Context;
+use actors_context::removals::Removals;
 use actors_model::command::Operation;
 use actors_model::item_table::CONVERSATION_KINDS;
 use actors_store::{LogId, thread_items};
@@ -31,7 +32,7 @@ impl Task<'_> {
             {
                 let is_channel = matches!(row.kind(), ConversationKind::Public | ConversationKind::Private);
                 if is_channel && !row.deleted && context.store.member(&log, user).await?.is_some() {
-                    logs::remove(context, &log, Operation::Kick { user: user.clone() }).await?;
+                    remove_one(context, &log, Operation::Kick { user: user.clone() }).await?;
                 }
                 if *messages && !row.deleted {
                     delete_messages(context, &log, user).await?;
@@ -59,6 +60,10 @@ impl Task<'_> {
     }
 }
 
+async fn remove_one(context: &Context, log: &LogId, verb: Operation) -> StepResult {
+    logs::remove_with(Removals::begin(context, log).await?, verb).await
+}
+
 async fn delete_messages(context: &Context, log: &LogId, user: &UserId) -> StepResult {
     let mut messages = Messages::default();
     while let Some(rows) = messages.next(&*context.store, log).await? {
@@ -74,11 +79,12 @@ async fn delete_messages(context: &Context, log: &LogId, user: &UserId) -> StepR
             drops.push(logs::remove(context, log, Operation::Drop { kind: ItemKind::Preference, id }));
         }
         logs::run_all(drops).await?;
-        let mut deletions = Vec::new();
-        for row in rows.iter().filter(|row| row.sender == user.as_str()) {
-            deletions.push(logs::remove(context, log, Operation::Delete { target_us: row.us }));
+        let own: Vec<u64> = rows.iter().filter(|row| row.sender == user.as_str()).map(|row| row.us).collect();
+        if !own.is_empty() {
+            let removals = Removals::begin(context, log).await?;
+            let delete = |target_us| logs::remove_with(removals, Operation::Delete { target_us });
+            logs::run_all(own.into_iter().map(delete).collect()).await?;
         }
-        logs::run_all(deletions).await?;
     }
     Ok(())
 }
@@ -115,10 +121,10 @@ async fn delete_descriptions(
     row: &ConversationRow,
 ) -> StepResult {
     if row.topic_by == user.as_str() && !row.topic.is_empty() {
-        logs::remove(context, log, Operation::SetTopic { topic: String::new() }).await?;
+        remove_one(context, log, Operation::SetTopic { topic: String::new() }).await?;
     }
     if row.purpose_by == user.as_str() && !row.purpose.is_empty() {
-        logs::remove(context, log, Operation::SetPurpose { purpose: String::new() }).await?;
+        remove_one(context, log, Operation::SetPurpose { purpose: String::new() }).await?;
     }
     let is_description = |event: &Event| {
         matches!(event.body, Some(Body::TopicSet(_) | Body::PurposeSet(_)))

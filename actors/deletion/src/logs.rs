@@ -1,6 +1,7 @@
 //! Removes items and redacts events in any log. All changes are commands, so they pass through the log's owner.
 
 use crate::StepResult;
+use actors_context::removals::Removals;
 use actors_context::{Context, Pages};
 use actors_model::command::{Command, Operation};
 use actors_model::deletion::erase;
@@ -9,6 +10,7 @@ use actors_store::{LogId, READ_ROWS_MAX};
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, TryStreamExt};
+use proto::id::ChannelId;
 use proto::refusal::Refusal;
 use proto::v1::event::Body;
 use proto::v1::{Erased, Event, ItemKind, ItemRow};
@@ -33,14 +35,20 @@ pub(crate) fn execute<'a>(context: &'a Context, log: &LogId, command: Command) -
 
 /// Runs an operation that removes something. It is no failure if that is already gone.
 pub(crate) fn remove<'a>(context: &'a Context, log: &LogId, verb: Operation) -> BoxFuture<'a, StepResult> {
+    context.execute(log.clone(), Command::system("", verb)).map(|done| unless_gone(done.map(drop))).boxed()
+}
+
+/// Like [`remove`], in a conversation that stays.
+pub(crate) fn remove_with(removals: Removals<'_>, verb: Operation) -> BoxFuture<'_, StepResult> {
+    removals.run(verb).map(unless_gone).boxed()
+}
+
+fn unless_gone(done: Result<(), Refusal>) -> StepResult {
     const GONE: [&str; 4] = ["item_not_found", "message_not_found", "channel_not_found", "team_not_found"];
-    let done = context.execute(log.clone(), Command::system("", verb));
-    Box::pin(async move {
-        match done.await {
-            Err(Refusal::Named(code)) if GONE.contains(&code) => Ok(()),
-            result => Ok(result.map(drop)?),
-        }
-    })
+    match done {
+        Err(Refusal::Named(code)) if GONE.contains(&code) => Ok(()),
+        result => Ok(result?),
+    }
 }
 
 /// Runs work with bounded concurrency.
@@ -101,7 +109,13 @@ pub(crate) async fn redact(context: &Context, log: &LogId, filter: EventFilter<'
     }
     // The newest go first, because only the event that stores an item leads to its removal.
     for seqs in seqs.rchunks(REDACTIONS_MAX) {
-        execute(context, log, erase(Erased { seqs: seqs.to_vec(), ..Erased::default() })).await?;
+        let command = erase(Erased { seqs: seqs.to_vec(), ..Erased::default() });
+        match log.channel {
+            ChannelId::Conversation(_) => {
+                Removals::begin(context, log).await?.run(Operation::clone(&command.verb)).await?
+            }
+            _ => execute(context, log, command).await?,
+        }
     }
     Ok(())
 }

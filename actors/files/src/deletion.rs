@@ -10,6 +10,7 @@
 use super::blobs::BlobError;
 use super::{BlobNames, FileStore, access, content};
 use actors_context::Context;
+use actors_context::removals::Removals;
 use actors_model::command::{Command, Operation};
 use actors_model::conversation::files::share_id;
 use actors_model::item_table::PutCondition;
@@ -97,9 +98,14 @@ async fn remove_mark(context: &Context, workspace: &WorkspaceId, id: &FileId) ->
 async fn unshare(context: &Context, workspace: &WorkspaceId, id: &FileId) -> Result<(), Failure> {
     let channels = access::stored_metadata(context, workspace, id).await?.unwrap_or_default().channels;
     for channel in channels.iter().filter_map(|channel| ConversationId::parse(channel).ok()) {
+        let log = Context::conversation(workspace, &channel);
+        let removals = Removals::begin(context, &log).await?;
         for share in access::all_sharing_messages(context, workspace, &channel, id).await? {
             let verb = Operation::Drop { kind: ItemKind::SharedFile, id: share_id(id.as_str(), share.us) };
-            remove(context, Context::conversation(workspace, &channel), Command::system("", verb)).await?;
+            match removals.run(verb).await {
+                Err(Refusal::Named(code)) if GONE.contains(&code) => {}
+                done => done?,
+            }
         }
     }
     Ok(())

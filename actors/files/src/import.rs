@@ -124,6 +124,9 @@ pub async fn advance(
         return Ok(if linked.is_some() { Progress::Attached } else { Progress::Known });
     }
     let Some(linked) = linked.cloned() else { return Ok(Progress::Known) };
+    if was_deleted(context, &link.workspace, &link.id).await? {
+        return Ok(Progress::Skipped("file_deleted".into()));
+    }
     let Some(owner) = link.owner(context, &linked, &sender).await? else {
         return Ok(Progress::Skipped("file_no_owner".into()));
     };
@@ -182,6 +185,17 @@ pub async fn conversations_of(
     let Some(id) = link.local_id(context).await? else { return Ok(None) };
     let kept = access::stored_metadata(context, &link.workspace, &id).await?;
     Ok(kept.map(|kept| kept.channels.iter().filter_map(|id| ConversationId::parse(id).ok()).collect()))
+}
+
+/// Returns whether an earlier import has stored the file with this id in its archive, and it has been deleted since.
+#[doc(hidden)]
+#[cluster::boxed]
+pub async fn was_deleted(context: &Context, workspace: &WorkspaceId, id: &str) -> Result<bool, StoreError> {
+    let record = Table::Imports.rows(workspace, id).get(&*context.store, "").await?;
+    let stored =
+        record.filter(|record| !record.is_pending).and_then(|record| FileId::parse(&record.file).ok());
+    let Some(stored) = stored else { return Ok(false) };
+    Ok(access::stored_metadata(context, workspace, &stored).await?.is_none())
 }
 
 fn upload_failure(error: FileUploadError) -> Failure {
@@ -282,10 +296,18 @@ impl Link {
         let arrived = arrived.ok_or_else(|| upload_failure(FileUploadError::Unknown))?;
         let file = pipeline::prepare(context, store, &self.workspace, &id, arrived).await?;
         let file = Some(File { created_us: linked.created_us.max(1), user: linked.user.clone(), ..file });
-        let local = FileRecord { file: id.to_string(), ..FileRecord::default() };
-        Table::Imports.rows(&self.workspace, &self.id).put(context, "", local, PutCondition::Either).await?;
+        // The record comes first, so that a repeated import finds the file. It is pending until the file exists, so
+        // that an interruption is not taken for a deletion.
+        Box::pin(self.record(context, &id, true)).await?;
         let kept = KeptFile { file, channels: vec![self.channel.to_string()], public: String::new() };
-        Box::pin(self.write(context, &id, kept, PutCondition::Absent)).await
+        Box::pin(self.write(context, &id, kept, PutCondition::Absent)).await?;
+        Box::pin(self.record(context, &id, false)).await
+    }
+
+    async fn record(&self, context: &Context, id: &FileId, is_pending: bool) -> Result<(), Failure> {
+        let local = FileRecord { file: id.to_string(), is_pending, ..FileRecord::default() };
+        Table::Imports.rows(&self.workspace, &self.id).put(context, "", local, PutCondition::Either).await?;
+        Ok(())
     }
 
     async fn write(

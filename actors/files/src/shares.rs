@@ -2,6 +2,7 @@
 
 use super::records;
 use actors_context::Context;
+use actors_context::removals::ends_with_import;
 use actors_model::command::Operation;
 use actors_model::conversation::files::share_id;
 use actors_model::item_table::PutCondition;
@@ -51,7 +52,9 @@ impl Share<'_> {
 
     /// Sends an update. It has no effect if the message or its file has been deleted.
     async fn update(&self, id: &str, update: SharedFile) -> Result<(), Failure> {
-        let is_history = self.file.created_us != 0 && self.has_only_history().await?;
+        // An event with the current time would keep a later archive from continuing the history.
+        let is_history =
+            self.file.created_us != 0 && ends_with_import(&*self.context.store, &self.log).await?;
         let id = share_id(id, self.us);
         let item = ItemRow { what: Some(What::SharedFile(update)), ..ItemRow::default() };
         let verb = if is_history {
@@ -62,13 +65,5 @@ impl Share<'_> {
         };
         records::execute(self.context, &self.log, verb).await?;
         Ok(())
-    }
-
-    /// Returns whether the last event was imported. An event with the current time would then keep a later archive
-    /// from continuing the history.
-    async fn has_only_history(&self) -> Result<bool, StoreError> {
-        let store = &self.context.store;
-        let tail = store.head(&self.log).await?.map_or(0, |(_, head)| head.tail);
-        Ok(store.log(&self.log, tail.saturating_sub(1), 1).await?.events.iter().any(|event| event.past))
     }
 }

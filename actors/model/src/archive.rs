@@ -105,6 +105,7 @@ pub fn reason(why: &str) -> &str {
         "email_taken" => "another user has the address, so this user has none",
         "folder_ambiguous" => "the folder's name fits several conversations",
         "folder_not_listed" => "no list of conversations names the folder, so its members are unknown",
+        "file_deleted" => "it has been deleted here",
         "file_is_page" => "its link leads to a web page, probably because the export's token has expired",
         "file_no_link" => "the archive has neither its content nor a link to it",
         "file_no_owner" => "neither its uploader nor any member of the conversation is a user here",

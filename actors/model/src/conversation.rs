@@ -7,7 +7,8 @@ mod apply;
 pub mod calls;
 mod deletion;
 pub mod files;
-mod import;
+#[doc(hidden)]
+pub mod import;
 mod message_cache;
 pub mod omitted;
 mod partial;
@@ -70,6 +71,8 @@ pub struct Conversation {
     channel: proto::id::ConversationId,
     /// The time of the log's last event.
     last_us: Micros,
+    /// Whether the last event is known not to be imported. It is unknown until this state has applied one.
+    ends_with_live_event: bool,
 }
 
 impl Conversation {
@@ -95,6 +98,7 @@ impl Conversation {
             items,
             channel,
             last_us: 0,
+            ends_with_live_event: false,
         }
     }
     /// Sets the time of the log's last event.

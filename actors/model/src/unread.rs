@@ -19,10 +19,16 @@ pub fn unlabelled(client_msg_id: &str) -> &str {
     client_msg_id.strip_prefix(DEFERRED).unwrap_or(client_msg_id)
 }
 
-/// Returns whether a message's sender wrote it at its time and place. A system message, a deferred or recovered post
-/// and the announcement of a reminder only have their name on them.
+/// Returns whether a message is of the kind that the running counts include: neither a system message nor imported.
+#[doc(hidden)]
+pub fn can_be_unread(row: &MessageRow) -> bool {
+    row.kind() == MessageKind::Plain && !row.imported
+}
+
+/// Returns whether a message's sender wrote it at its time and place. A system message, an imported, deferred or
+/// recovered post and the announcement of a reminder only have their name on them.
 pub fn is_in_person(row: &MessageRow) -> bool {
-    row.kind() == MessageKind::Plain
+    can_be_unread(row)
         && !row.client_msg_id.starts_with(DEFERRED)
         && row.content.as_ref().is_some_and(|content| content.written_us == 0 && !content.reminder)
 }
@@ -76,6 +82,6 @@ impl ReadPosition {
     /// one microsecond before the chosen message.
     pub fn is_unread(&self, row: &MessageRow) -> bool {
         let is_kept = || row.us <= self.settled_us && (is_in_person(row) || row.us - 1 == self.read_us);
-        row.kind() == MessageKind::Plain && row.us > self.read_us && (!self.is_own(row) || is_kept())
+        can_be_unread(row) && row.us > self.read_us && (!self.is_own(row) || is_kept())
     }
 }

@@ -6,7 +6,8 @@
 use crate::PassResult;
 use crate::period::cutoff;
 use actors_context::Context;
-use actors_model::command::{Command, Operation};
+use actors_context::removals::Removals;
+use actors_model::command::Operation;
 use actors_model::deletion::erase;
 use actors_store::{LogId, MessageRange};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -34,8 +35,7 @@ pub(crate) async fn expire(
     if first_us >= before_us {
         return Ok(first_us);
     }
-    // A deletion has the current time, and an import cannot add anything before it. Wait until the import has
-    // been still for a whole interval.
+    // An import would lose the parents of its next replies. Wait until it has been still for a whole interval.
     let tail = context.store.head(log).await?.map_or(0, |(_, head)| head.tail);
     let last = context.store.log(log, tail.saturating_sub(1), 1).await?;
     if last.events.iter().any(|event| event.past) && imported_tail != Some(tail) {
@@ -65,7 +65,8 @@ pub(crate) async fn expire(
         return Ok(oldest_us);
     }
     // The event makes the owner drop its cached history. The next pass looks for further parents.
-    context.execute(log.clone(), erase(Erased::default())).await?;
+    let event = Operation::clone(&erase(Erased::default()).verb);
+    Removals::begin(context, log).await?.run(event).await?;
     Ok(first_us)
 }
 
@@ -94,16 +95,17 @@ async fn expire_replies(context: &Context, log: &LogId, parent_us: Micros, befor
     }
 }
 
-async fn delete(context: &Context, log: &LogId, rows: &[MessageRow]) -> Result<(), Refusal> {
+async fn delete(context: &Context, log: &LogId, rows: &[MessageRow]) -> PassResult {
     let targets: Vec<Micros> =
         rows.iter().filter(|row| row.kind() != MessageKind::Tombstone).map(|row| row.us).collect();
+    let removals = Removals::begin(context, log).await?;
     let delete_one = |target_us| async move {
-        match context.execute(log.clone(), Command::system("", Operation::Delete { target_us })).await {
-            Ok(_) => metrics::counter!("waggle_retention_deleted_total", "kind" => "message").increment(1),
+        match removals.run(Operation::Delete { target_us }).await {
+            Ok(()) => metrics::counter!("waggle_retention_deleted_total", "kind" => "message").increment(1),
             Err(Refusal::Named("message_not_found")) => {}
             Err(refusal) => return Err(refusal),
         }
         Ok(())
     };
-    stream::iter(targets).map(Ok).try_for_each_concurrent(DELETIONS_IN_FLIGHT_MAX, delete_one).await
+    Ok(stream::iter(targets).map(Ok).try_for_each_concurrent(DELETIONS_IN_FLIGHT_MAX, delete_one).await?)
 }

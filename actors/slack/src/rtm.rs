@@ -106,7 +106,8 @@ pub fn conversation_events_as(
     event_context: &EventContext,
 ) -> Vec<Object> {
     let ChannelId::Conversation(channel) = &log.channel else { return Vec::new() };
-    if event.past {
+    // A client may have read an imported message from the history, so it must learn of its deletion.
+    if event.past && !matches!(event.body, Some(proto::v1::event::Body::Deleted(_))) {
         return Vec::new();
     }
     conversation::events(form, &log.workspace, channel.as_str(), event, event_context)

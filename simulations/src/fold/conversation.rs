@@ -232,6 +232,7 @@ impl ConversationFold {
         row.reply_broadcast = posted.reply_broadcast;
         row.client_msg_id = posted.client_msg_id.clone();
         row.body_seqs = vec![event.seq];
+        row.imported = event.past;
         if event.past {
             if posted.kind() != MessageKind::Unknown {
                 row.kind = posted.kind;

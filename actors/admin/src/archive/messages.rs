@@ -12,7 +12,7 @@ use actors_model::conversation::is_reaction_name;
 use actors_model::names;
 use actors_store::{LogId, MessageRange, READ_ROWS_MAX, message_pages};
 use futures::{StreamExt, stream};
-use proto::id::UserId;
+use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::event::Body;
@@ -56,7 +56,8 @@ pub(super) async fn import_messages(
         let erasure = user_lookup.erasure(by.as_ref()).unwrap_or_default();
         let posted = message::posted(message, by.is_some(), &context.config);
         match posted.and_then(|posted| without_erased(posted, message, erasure)) {
-            Ok(posted) => {
+            Ok(mut posted) => {
+                Box::pin(remove_deleted_files(context, &workspace, &mut posted)).await?;
                 let dropped = message::files(message).iter().skip(message::FILES_MAX);
                 dropped.for_each(|_| counts.skip("attached files: too_many_files"));
                 pending.push(ImportedMessage { us, by, posted });
@@ -92,6 +93,23 @@ fn without_erased(mut posted: Posted, source: &Value, erasure: Erasure) -> Resul
         }
     }
     Ok(posted)
+}
+
+/// Shows a file as deleted if an earlier import has stored it and somebody has deleted it since.
+async fn remove_deleted_files(
+    context: &Context,
+    workspace: &WorkspaceId,
+    posted: &mut Posted,
+) -> Result<(), AdminError> {
+    for file in posted.content.iter_mut().flat_map(|content| &mut content.files) {
+        if !file.deleted
+            && !file.id.is_empty()
+            && actors_files::import::was_deleted(context, workspace, &file.id).await?
+        {
+            *file = File { id: std::mem::take(&mut file.id), deleted: true, ..File::default() };
+        }
+    }
+    Ok(())
 }
 
 /// Counts the messages as [`post`] would, without sending them.

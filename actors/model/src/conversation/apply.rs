@@ -20,7 +20,7 @@ use std::sync::Arc;
 impl Conversation {
     /// Applies an event to the state. Events arrive in order, exactly once.
     pub fn apply(&mut self, event: &Event) -> EventEffects {
-        self.last_us = event.us;
+        self.note_last(event);
         match &event.body {
             Some(Body::Posted(posted)) => self.posted(event, posted),
             Some(Body::Edited(edited)) => self.edited(event, edited),
@@ -80,6 +80,7 @@ impl Conversation {
             reply_broadcast: posted.reply_broadcast,
             client_msg_id: posted.client_msg_id.clone(),
             body_seqs: vec![event.seq],
+            imported: event.past,
             bucket: bucket_of(event.seq),
             ..MessageRow::default()
         };

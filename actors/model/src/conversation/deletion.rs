@@ -16,6 +16,11 @@ impl Conversation {
 
     pub(crate) fn decide_deletion(&self, command: &Command) -> Option<Decision> {
         match (carried(command), &*command.verb, &command.sender) {
+            (
+                Some(Body::Erased(erased)),
+                Operation::Import { at_us: super::import::AFTER_HISTORY, .. },
+                _,
+            ) if self.created => Some(self.date_removal(decide_erasure(erased, self.is_deleted()))),
             (Some(Body::Erased(erased)), ..) if self.created => {
                 Some(decide_erasure(erased, self.is_deleted()))
             }
@@ -29,6 +34,7 @@ impl Conversation {
     }
 
     pub(crate) fn apply_deletion(&mut self, event: &Event) -> Option<Vec<ViewWrite>> {
+        self.note_last(event);
         let views = match event.body.as_ref()? {
             Body::Erased(erased) if erased.closed => {
                 let ConversationRow { kind, creator, created_us, members, .. } =

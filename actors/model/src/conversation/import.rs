@@ -1,5 +1,8 @@
 //! Imports history from an archive. Events carry their original times and must arrive in time order. They cause no
 //! notifications and add no system messages, because the archive contains its own.
+//!
+//! Nothing can be inserted before an event with the current time. While a log ends with imported events, retention and
+//! erasure therefore date their removals directly after the last one, so that a later archive can still continue it.
 
 use super::message_cache::MessageLookup;
 use super::{Conversation, append_silent, set_description};
@@ -10,13 +13,42 @@ use proto::id::UserId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::event::Body;
-use proto::v1::{ItemKept, Posted};
+use proto::v1::{self, Event, ItemKept, ItemKind, Posted};
 use std::sync::Arc;
 
 /// Retry delay for an import command that arrives before its predecessor, in ms.
 const EARLY_RETRY_MS: u32 = 20;
 
+/// The `at_us` of a removal that follows imported history.
+pub(super) const AFTER_HISTORY: Micros = 1;
+
+/// Returns the form of a system's removal that leaves a log open to a later import, if it has one.
+pub fn after_history(verb: &Operation) -> Option<Operation> {
+    let what = match verb.clone() {
+        Operation::Delete { target_us } => Body::Deleted(v1::Deleted { target_us, files: Vec::new() }),
+        Operation::Kick { user } => Body::Left(v1::Left { user: user.to_string(), by: String::new() }),
+        Operation::SetTopic { topic } => Body::TopicSet(v1::TopicSet { topic, set_us: 0 }),
+        Operation::SetPurpose { purpose } => Body::PurposeSet(v1::PurposeSet { purpose, set_us: 0 }),
+        Operation::Drop { kind: kind @ ItemKind::SharedFile, id } => {
+            Body::ItemDropped(v1::ItemDropped { kind: kind.into(), id })
+        }
+        Operation::Import { what, .. } if matches!(&*what, Body::Erased(erased) if !erased.closed) => *what,
+        _ => return None,
+    };
+    Some(Operation::Import { at_us: AFTER_HISTORY, after_us: 0, what: Box::new(what) })
+}
+
 impl Conversation {
+    pub(super) fn note_last(&mut self, event: &Event) {
+        self.last_us = event.us;
+        self.ends_with_live_event = !event.past;
+    }
+
+    /// Dates a removal directly after the history, unless somebody has written since its sender looked at the log.
+    pub(super) fn date_removal(&self, decision: Decision) -> Decision {
+        if self.ends_with_live_event { decision } else { with_import_time(AFTER_HISTORY, decision) }
+    }
+
     /// Decides an import command. `at_us` is the original time, or 0 for directly after the log's last event.
     /// `after_us` is the time that the log must already have reached.
     pub(super) fn import(
@@ -35,10 +67,18 @@ impl Conversation {
             return Decision::Refuse(Refusal::Busy { retry_after_ms: EARLY_RETRY_MS });
         }
         let kind = row.kind();
+        let is_removal =
+            at_us == AFTER_HISTORY && command.sender.is_none() && !matches!(what, Body::Posted(_));
         let decision = match what {
             Body::Posted(posted) => self.import_message(at_us, posted),
             Body::Reacted(reacted) => self.react(command, reacted.target_us, &reacted.name, true),
             Body::Joined(joined) => self.join(UserId::parse(&joined.user).ok().as_ref(), "", kind),
+            Body::Deleted(deleted) if is_removal => self.delete(command, deleted.target_us),
+            Body::Left(left) if is_removal => self.leave(UserId::parse(&left.user).ok().as_ref(), "", kind),
+            Body::ItemDropped(dropped) if is_removal && dropped.kind() == ItemKind::SharedFile => {
+                let drop = Operation::Drop { kind: ItemKind::SharedFile, id: dropped.id.clone() };
+                self.drop_file(&Command { verb: Arc::new(drop), ..command.clone() }, &dropped.id)
+            }
             Body::TopicSet(set) if set.topic == row.topic => Decision::Nothing(None),
             Body::TopicSet(set) => set_description(kind, &set.topic, |_| what.clone()),
             Body::PurposeSet(set) if set.purpose == row.purpose => Decision::Nothing(None),
@@ -58,7 +98,7 @@ impl Conversation {
             }
             _ => Decision::refuse("method_not_supported_for_channel_type"),
         };
-        with_import_time(at_us, decision)
+        if is_removal { self.date_removal(decision) } else { with_import_time(at_us, decision) }
     }
 
     fn import_message(&self, at_us: Micros, posted: &Posted) -> Decision {

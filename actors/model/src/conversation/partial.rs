@@ -36,6 +36,7 @@ impl Conversation {
                 Operation::Invite { user } | Operation::Kick { user } => BTreeSet::from([user.clone()]),
                 Operation::Import { what, .. } => match &**what {
                     Body::Joined(joined) => UserId::parse(&joined.user).into_iter().collect(),
+                    Body::Left(left) => UserId::parse(&left.user).into_iter().collect(),
                     _ => BTreeSet::new(),
                 },
                 _ => BTreeSet::new(),

@@ -44,6 +44,23 @@ fn imports_message_once_at_its_original_time() {
 }
 
 #[test]
+fn a_removal_follows_the_history_until_somebody_writes() {
+    let mut fixture = imported_conversation(100);
+    let removal = |verb: Operation| super::super::import::after_history(&verb).unwrap();
+    for us in [200, 300] {
+        fixture.import("UANN", (us, 0), posted(0, "a")).unwrap();
+    }
+    assert!(fixture.rows[&200].imported);
+    assert_eq!(fixture.system(removal(delete(200))), Ok(301));
+    assert_eq!(fixture.system(removal(Operation::Kick { user: user("UBOB") })), Ok(302));
+    assert_eq!(fixture.import("UANN", (400, 0), posted(0, "b")), Ok(400));
+    let live = fixture.run_as("UANN", post("hello")).unwrap();
+    assert!(!fixture.rows[&live].imported);
+    fixture.system(removal(delete(300))).unwrap();
+    assert!(fixture.ends_with_live_event, "a later import must still see that the channel is in use");
+}
+
+#[test]
 fn out_of_order_import_must_be_retried() {
     let mut fixture = imported_conversation(100);
     let early = fixture.import("UANN", (300, 200), posted(0, "b"));
