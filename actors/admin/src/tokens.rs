@@ -8,7 +8,7 @@ use crate::page::{self, PAGE_ROWS, Page};
 use crate::users::sessions::is_session;
 use crate::{AdminError, arguments, define_commands, find, regions, usage};
 use actors_access::auth::{self, Identity};
-use actors_api::provision::{create_webhook, issue_token};
+use actors_api::provision::{create_webhook_with, issue_token};
 use actors_api::webhook;
 use actors_context::Context;
 use actors_model::access::{InConversation, may_use_credential};
@@ -118,6 +118,12 @@ arguments! {
         /// Name or id of the bot that posts the messages.
         #[arg(long)]
         user: String,
+        /// Let a message's `channel` name a public channel, a private one that the bot is in, or a person as @name.
+        #[arg(long)]
+        any_channel: bool,
+        /// How messages are formatted. Mattermost's dialect is Markdown, with @name and ~channel [default: slack].
+        #[arg(long, value_parser = ["slack", "mattermost"], ignore_case = true)]
+        dialect: Option<String>,
     }
 
     /// List a workspace's valid webhooks, without their URLs. `token revoke` takes their ids.
@@ -296,7 +302,19 @@ impl CreateWebhook {
         if bot.is_empty() {
             return usage(format!("a webhook {NEEDS_BOT}"));
         }
-        let (url, token) = create_webhook(context, workspace, &channel, (&user, &bot)).await?;
+        if self.any_channel && Box::pin(guard::sees_more(manager, &user)).await? {
+            return usage(
+                "this bot is or was in a private conversation or a workspace that you are not in, so its webhook \
+                 cannot post to any channel; choose another bot, or ask an operator",
+            );
+        }
+        let mut scopes = if self.any_channel { webhook::any_channel_scopes() } else { Vec::new() };
+        match self.dialect.unwrap_or_default().to_ascii_lowercase().as_str() {
+            "" | "slack" => {}
+            "mattermost" => scopes.push(webhook::MATTERMOST_SCOPE.to_owned()),
+            other => return usage(format!("dialect must be slack or mattermost, not {other:?}")),
+        }
+        let (url, token) = create_webhook_with(context, workspace, &channel, (&user, &bot), scopes).await?;
         Ok(Webhook {
             id: token_id(&auth::hash(&token)),
             url,
@@ -331,12 +349,15 @@ impl ListWebhooks {
                     (target.to_string(), row.unwrap_or_default().name)
                 }
             };
+            let has = |wanted: &str| row.scopes.iter().any(|scope| scope == wanted);
             rows.extend((!revoked).then_some(ListedWebhook {
                 id,
                 name,
                 user,
                 channel,
                 channel_name,
+                any_channel: has(webhook::ANY_CHANNEL_SCOPE),
+                dialect: if has(webhook::MATTERMOST_SCOPE) { "mattermost" } else { "slack" },
                 created,
             }));
         }
@@ -352,6 +373,8 @@ struct ListedWebhook {
     /// Empty, like its name, if the caller may not see the channel.
     channel: String,
     channel_name: String,
+    any_channel: bool,
+    dialect: &'static str,
     created: u64,
 }
 

@@ -113,13 +113,17 @@ pub fn reject_guest(call: &Call) -> Result<(), Failure> {
     call.require(InWorkspace::ManageChannels)
 }
 
-/// Resolves the destination of a message: a conversation id, `#name`, a bare name or a user id. For a user id, opens
-/// the direct conversation.
+/// Resolves the destination of a message: a conversation id, `#name`, a bare name, a user id or `@name`. For a user,
+/// opens the direct conversation.
 pub async fn destination(call: &Call, text: &str) -> Result<ConversationId, Failure> {
     if let Ok(id) = ConversationId::parse(text) {
         return Ok(id);
     }
-    if let Ok(user) = UserId::parse(text) {
+    let user = match text.strip_prefix('@') {
+        Some(handle) => Some(user_by_handle(call, handle).await?.ok_or_else(Failure::channel_not_found)?),
+        None => UserId::parse(text).ok(),
+    };
+    if let Some(user) = user {
         let opened = create_conversation::open_direct(&call.context, &call.me.login, &[user]).await;
         return match opened {
             Ok(opened) => Ok(opened.channel),
@@ -154,8 +158,18 @@ pub(crate) async fn check_post(
     Ok(())
 }
 
+/// Returns the active user with this handle. As in Slack, `@` may also precede an id.
+pub(crate) async fn user_by_handle(call: &Call, handle: &str) -> Result<Option<UserId>, Failure> {
+    let snapshot = edge_cache::current(&call.context, call.workspace()).await?;
+    let named = snapshot.read(|directory| {
+        let mut users = directory.users_by_handle(handle).into_iter();
+        users.find(|(_, row)| !row.deactivated).map(|(id, _)| id.clone())
+    });
+    Ok(named.or_else(|| UserId::parse(handle).ok()))
+}
+
 /// Returns the conversation with this name if the caller can see it.
-async fn by_name(call: &Call, name: &str) -> Result<Option<ConversationId>, Failure> {
+pub(crate) async fn by_name(call: &Call, name: &str) -> Result<Option<ConversationId>, Failure> {
     let snapshot = edge_cache::current(&call.context, call.workspace()).await?;
     match snapshot.read(|directory| directory.channel_named(name)) {
         Some((id, _)) => Ok(call.visible(id).await?.map(|conversation| conversation.id)),

@@ -69,9 +69,23 @@ pub async fn create_webhook(
     channel: &ConversationId,
     (user, bot): (&UserId, &str),
 ) -> Result<(String, String), Refusal> {
+    create_webhook_with(context, workspace, channel, (user, bot), Vec::new()).await
+}
+
+/// Like [`create_webhook`], with further scopes.
+#[doc(hidden)]
+#[cluster::boxed]
+pub async fn create_webhook_with(
+    context: &Context,
+    workspace: &WorkspaceId,
+    channel: &ConversationId,
+    (user, bot): (&UserId, &str),
+    further_scopes: Vec<String>,
+) -> Result<(String, String), Refusal> {
     invite(context, workspace, channel, user).await?;
     let (token, hash) = auth::new_webhook_token(context);
-    let issue = Operation::IssueToken { hash, kind: TokenKind::Bot, scopes: webhook::scopes(channel) };
+    let scopes = [webhook::scopes(channel), further_scopes].concat();
+    let issue = Operation::IssueToken { hash, kind: TokenKind::Bot, scopes };
     context.execute(Context::user(workspace, user), Command::system("", issue)).await?;
     Ok((webhook::url(context, workspace.as_str(), bot, &token), token))
 }

@@ -1,15 +1,38 @@
 //! Incoming webhooks: URLs through which simple integrations post to one conversation. The last path segment is a token
-//! of the posting bot. Its scopes name the conversation and allow no other method.
+//! of the posting bot. Its scopes name the conversation and allow no other method. Its creator may also let each post
+//! name another one.
 
-use crate::{Call, Response, args, chat};
-use actors_access::auth;
+mod mattermost;
+
+use crate::{Call, Response, access, args, chat};
+use actors_access::auth::{self, Identity};
 use actors_context::Context;
+use actors_edge::edge_cache;
 use actors_model::idempotency::Args;
 use actors_slack::failure::Failure;
 use proto::id::ConversationId;
 
 /// The scope of a webhook token. The token also has this scope suffixed with `:` and the target conversation's id.
 pub const SCOPE: &str = "incoming-webhook";
+
+/// The scope with which a post's `channel` takes effect.
+#[doc(hidden)]
+pub const ANY_CHANNEL_SCOPE: &str = "incoming-webhook.any-channel";
+/// The scope of a webhook whose messages are in Mattermost's dialect.
+#[doc(hidden)]
+pub const MATTERMOST_SCOPE: &str = "incoming-webhook.mattermost";
+/// Ends a text that was cut.
+const CUT_MARK: &str = "…";
+/// Opens and closes a code block.
+const FENCE: &str = "```";
+/// Maximum length of a channel's name in the log, in characters.
+const LOGGED_NAME_CHARS_MAX: usize = 80;
+
+/// Returns the further scopes of a webhook whose posts may name their conversation.
+#[doc(hidden)]
+pub fn any_channel_scopes() -> Vec<String> {
+    vec![ANY_CHANNEL_SCOPE.to_owned(), "chat:write.public".to_owned()]
+}
 
 /// Returns the scopes of a webhook token for this conversation.
 pub fn scopes(channel: &ConversationId) -> Vec<String> {
@@ -47,8 +70,44 @@ async fn post(context: &Context, path: &str, args: Args) -> Result<(), Failure> 
     let channel = scopes.split(',').find_map(|scope| scope.strip_prefix(SCOPE)?.strip_prefix(':'));
     let channel = channel.ok_or_else(|| Failure::named("no_service"))?;
     context.rates.post("webhook", &me.login, channel)?;
-    let mut args = args::unwrap_payload(args).map_err(Failure::named)?;
+    let args = args::unwrap_payload(args).map_err(Failure::named)?;
+    // Many senders neither retry nor show the response, so only the log can tell that an alert is missing.
+    Box::pin(deliver(context, me, channel, args)).await.inspect_err(|failure| {
+        tracing::warn!(workspace, bot, error = %failure.code, "a webhook's message was not posted");
+    })
+}
+
+/// Posts a webhook's message. `own` is the id of the webhook's conversation.
+async fn deliver(context: &Context, me: Identity, own: &str, mut args: Args) -> Result<(), Failure> {
+    let named =
+        args::text(&args, "channel").map(|name| name.trim().to_owned()).filter(|name| !name.is_empty());
+    let bot = Call::new(context, me.clone(), Args::new());
+    let channel = match named {
+        // A name that is not found is refused. The message may be meant for fewer people than `own` has.
+        Some(named) if me.login.scopes.has(ANY_CHANNEL_SCOPE) => {
+            access::destination(&bot, &named).await?.to_string()
+        }
+        Some(named) => {
+            report_ignored_channel(context, &me, own, &named).await;
+            own.to_owned()
+        }
+        None => own.to_owned(),
+    };
     args.insert("channel".into(), channel.into());
+    if me.login.scopes.has(MATTERMOST_SCOPE) {
+        Box::pin(mattermost::translate(&bot, &mut args)).await?;
+    }
+    let text_chars_max = context.config.text_chars_max;
+    for (name, chars_max) in
+        [("text", text_chars_max), ("markdown_text", chat::MARKDOWN_CHARS_MAX.min(text_chars_max))]
+    {
+        if let Some(shorter) = args::text(&args, name).and_then(|text| cut(&text, chars_max)) {
+            args.insert(name.into(), shorter.into());
+            // Names that become links would make the text too long again.
+            args.remove("link_names");
+            args.remove("parse");
+        }
+    }
     let call = Call::new(context, me, args);
     let posted = call.run_until_known("chat.postMessage", || Box::pin(chat::post_message(&call))).await;
     posted.map(drop).map_err(|failure| match failure.code.as_ref() {
@@ -56,4 +115,45 @@ async fn post(context: &Context, path: &str, args: Args) -> Result<(), Failure> 
         "not_in_channel" => Failure::named("channel_not_found"),
         _ => failure,
     })
+}
+
+/// Logs that a post names another conversation than the one to which it goes.
+async fn report_ignored_channel(context: &Context, me: &Identity, own: &str, named: &str) {
+    let Ok(snapshot) = edge_cache::current(context, &me.login.workspace).await else { return };
+    let found = snapshot.read(|directory| directory.channel_named(named.trim_start_matches('#')));
+    if named != own && found.is_none_or(|(id, _)| id.as_str() != own) {
+        tracing::warn!(
+            workspace = %me.login.workspace,
+            bot = me.login.bot_id.as_str(),
+            named = ?named.chars().take(LOGGED_NAME_CHARS_MAX).collect::<String>(),
+            posted_to = own,
+            "ignoring the channel in a webhook's message; to allow it, create the webhook with --any-channel"
+        );
+    }
+}
+
+/// Returns the start of a text that is too long, with a mark at its end. A code block that was open there is closed.
+fn cut(text: &str, chars_max: usize) -> Option<String> {
+    text.chars().nth(chars_max)?;
+    let room = chars_max.saturating_sub(CUT_MARK.chars().count() + FENCE.len());
+    let start: String = text.chars().take(room).collect();
+    let end = if start.matches(FENCE).count() % 2 == 1 { FENCE } else { "" };
+    Some(format!("{start}{CUT_MARK}{end}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_text_over_the_limit_is_cut() {
+        assert_eq!(cut("ääääääääää", 10), None);
+        assert_eq!(cut("äääääääääää", 10).as_deref(), Some("ääääää…"));
+    }
+
+    #[test]
+    fn an_open_code_block_is_closed_within_the_limit() {
+        assert_eq!(cut("```one two three```", 12).as_deref(), Some("```one t…```"));
+        assert_eq!(cut("```a``` two three", 12).as_deref(), Some("```a``` …"));
+    }
 }
