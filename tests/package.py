@@ -25,6 +25,8 @@ TIMEOUT_S = 60
 # The files of both packages, relative to the installation prefix.
 FILES = {
     "bin/waggle",
+    "lib/systemd/system/waggle-backup.service",
+    "lib/systemd/system/waggle-backup.timer",
     "lib/systemd/system/waggle.service",
     "lib/sysusers.d/waggle.conf",
     "share/bash-completion/completions/waggle",
@@ -120,13 +122,15 @@ class Packages(InstallTest):
         unit = (unpacked / "lib/systemd/system/waggle.service").read_text()
         self.assertIn(f"\nExecStart={prefix}/bin/waggle serve --config /etc/waggle/waggle.toml\n", unit)
         if shutil.which("systemd-analyze"):
-            # systemd-analyze requires the binary to exist, so it checks a copy of the unit that names the unpacked one.
-            copy = self.directory / "waggle.service"
-            copy.write_text(unit.replace(f"ExecStart={prefix}/", f"ExecStart={unpacked}/"))
-            result = subprocess.run(["systemd-analyze", "verify", copy], capture_output=True, text=True)
+            # systemd-analyze requires the binary to exist, so it checks copies of the units that name the unpacked one.
+            copies = []
+            for original in (unpacked / "lib/systemd/system").iterdir():
+                copies.append(self.directory / original.name)
+                copies[-1].write_text(original.read_text().replace(f"ExecStart={prefix}/", f"ExecStart={unpacked}/"))
+            result = subprocess.run(["systemd-analyze", "verify", *copies], capture_output=True, text=True)
             self.assertEqual(result.returncode, 0, result.stderr)
             # An unknown key only produces a warning.
-            self.assertNotIn("waggle.service", result.stderr)
+            self.assertNotRegex(result.stderr, r"waggle(-backup)?\.(service|timer)")
 
         sections = run("readelf", "--sections", "--wide", unpacked / "bin/waggle")
         self.assertIn(".symtab", sections)

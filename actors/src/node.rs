@@ -11,6 +11,8 @@ mod bus;
 mod clock;
 pub mod clustered;
 pub mod commands;
+#[doc(hidden)]
+pub mod doctor;
 mod drain;
 mod gateway_drain;
 mod gauges;

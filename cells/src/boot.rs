@@ -1,5 +1,6 @@
 //! Starts a node's components from its configuration, and stops them in reverse order.
 
+mod clients;
 mod cluster_mode;
 mod credential_reloader;
 mod database;
@@ -21,7 +22,6 @@ pub use cells_machine::data_directory::DataDirectory;
 use cells_machine::data_directory::STORE_FILE;
 use cells_operator::OperatorService;
 use cells_outbound::http_client::HyperHttpClient;
-use cells_telemetry::ready;
 pub use cells_telemetry::ready::ReadyInfo;
 use cluster_mode::ClusterMembership;
 pub use cluster_mode::JoinError;
@@ -31,14 +31,13 @@ pub use error::BootError;
 use actors::node::{Node, StartError};
 use actors_admin::{AdminError, Bootstrap};
 use actors_store::remote::RemoteStore;
-use cells_config::{Config, OWN_URL, Settings};
-use cells_http::{Gateway, Phase, listener, tls::Tls};
+use cells_config::{Config, Settings};
+use cells_http::{Gateway, Phase};
 use cells_store_redb::RedbStore;
 use cells_telemetry::Telemetry;
 use cluster::host::Host;
 use cluster::node::{BootId, CellId, Node as Me, NodeId};
-use std::{collections::BTreeSet, io, path::Path, sync::Arc, time::Duration};
-use tokio::net::TcpListener;
+use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 use tokio_util::sync::CancellationToken;
 
 #[doc(hidden)]
@@ -95,11 +94,7 @@ impl RunningNode {
         memory::set_budget(&host, &mut config);
         let network = config.network.load().map_err(BootError::Network)?;
         let blobs = Box::pin(files::open_for_node(&host, &config, &network, directory.path())).await?;
-        let (listener, own_url, tls) = listen(&host, &config.gateway).await?;
-        resolve_urls(&mut config.actors, &own_url);
-        let scrape = scrape::Scrape::start(&host, &config, telemetry).await?;
-        let gateway = Gateway::new(host.clone(), config.gateway.clone(), scrape.renderer());
-        host.spawn_critical("listener", gateway.clone().with_tls(tls).listen(listener));
+        let (gateway, own_url, scrape) = Box::pin(clients::listen(&host, &mut config, telemetry)).await?;
 
         let database = database::connect(&host, &config).await?;
         let me = this_node(&host, &config)?;
@@ -118,7 +113,8 @@ impl RunningNode {
         files::serve_backups(&host, &config, directory.path(), store.as_ref(), for_backups, blobs.as_ref())?;
         let name_lost = handles.as_ref().map(|handles| handles.name_lost.clone()).unwrap_or_default();
         gateway.set_phase(Phase::Claiming);
-        let mut ready = ReadyInfo::of(&config, own_url, handles.as_ref().map(|handles| &handles.address));
+        let mut ready =
+            ReadyInfo::of(&config, own_url.clone(), handles.as_ref().map(|handles| &handles.address));
         let drain_window = Duration::from_millis(config.node.drain_window_ms);
         let (mut node, mut sign_in) = (None, None);
         if has("gateway") || has("channels") {
@@ -129,6 +125,7 @@ impl RunningNode {
             sign_in = sign_in::prepare(&started, directory.path(), &ready.base_url, seeded.is_some()).await;
             files::attach(&started.context, &config, blobs);
             attach_http_clients(&started, &config);
+            crate::doctor::attach(&started, &config, directory.path(), &own_url);
             let operator = directory.path().join(cells_operator::SOCKET_FILE);
             serve_operator_socket(&host, &operator, &started, &gateway, handles.as_ref())?;
             ready.set_operator_socket(&operator);
@@ -365,16 +362,6 @@ fn attach_http_clients(node: &Node, config: &Settings) {
     node.context.courier.set(Arc::new(HyperHttpClient::for_node(&node.context, config.courier.clone())));
 }
 
-/// Fills in the URLs that default to the listen address.
-fn resolve_urls(actors: &mut actors_channel::config::Config, own_url: &str) {
-    if actors.public_url.is_empty() {
-        own_url.clone_into(&mut actors.public_url);
-    }
-    if actors.gateway_url == OWN_URL {
-        actors.gateway_url = ready::reachable(own_url, &actors.public_url).to_owned();
-    }
-}
-
 /// Serves operator requests about the node, and about its own and its peers' certificates.
 fn serve_operator_socket(
     host: &Host,
@@ -462,18 +449,6 @@ async fn seed(
             seeded => return Ok(seeded?),
         }
     }
-}
-
-/// Loads the certificate, if there is one, and binds the clients' address. Also returns the node's own URL.
-async fn listen(
-    host: &Host,
-    config: &cells_http::config::Config,
-) -> Result<(TcpListener, String, Option<Tls>), BootError> {
-    let failed = |e| BootError::Listen(config.listen.clone(), e);
-    let tls = Tls::start(host, config).map_err(|e| failed(io::Error::other(e)))?;
-    let listener = listener::bind(&config.listen).await.map_err(failed)?;
-    let url = ready::url(listener.local_addr().map_err(failed)?);
-    Ok((listener, if tls.is_some() { url.replacen("http", "https", 1) } else { url }, tls))
 }
 
 async fn open_store(

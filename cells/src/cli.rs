@@ -5,6 +5,7 @@ mod announce;
 mod cluster;
 mod completions;
 mod config;
+mod doctor;
 mod output;
 mod remote;
 mod request;
@@ -36,6 +37,9 @@ enum Command {
     Admin(admin::Admin),
     /// Inspect cluster membership, slot ownership and health, and drain cells or nodes.
     Cluster(cluster::Cluster),
+    /// Check the proxy, the machine, the mail server, the store and the backups of a running node. Exit with code 1 if
+    /// there is a problem.
+    Doctor(doctor::Doctor),
     /// Show the available settings.
     Config(config::Config),
     /// Print a shell completion script.
@@ -59,6 +63,7 @@ impl Cli {
             Command::Up(up) => up.run(),
             Command::Admin(admin) => Ok(admin.run().unwrap_or_else(|code| code)),
             Command::Cluster(cluster) => cluster.run(),
+            Command::Doctor(doctor) => doctor.run(),
             Command::Config(config) => config.run(),
             Command::Completions(completions) => completions.run(),
             Command::ExtractText(extract) => extract.run(),

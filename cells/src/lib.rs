@@ -1,11 +1,12 @@
 //! The `waggle` binary: its command line, and the wiring of a node.
 //!
-//! [`boot`] assembles a node from `actors` and the `cells-*` crates, and stops it again. This crate implements no
-//! feature itself.
+//! [`boot`] assembles a node from `actors` and the `cells-*` crates, and stops it again. Its only feature is
+//! `waggle doctor`, whose checks need most of them.
 
 pub mod boot;
 pub mod cli;
 mod compat;
+mod doctor;
 pub mod search;
 
 #[doc(hidden)]

@@ -85,7 +85,7 @@ impl Admission {
         check_method(context, person, method).await?;
         let mut is_enrolled = two_factor::is_enrolled(context, person).await?;
         if !is_enrolled && !policy::is_required(context, person.0).await? {
-            let key = Box::new(Box::pin(sessions::start(context, person, method, request.user_agent)).await?);
+            let key = Box::new(Box::pin(sessions::start(context, person, method, request)).await?);
             // An enrolment ends the sessions that exist at that time, which may not have included this one.
             is_enrolled = two_factor::is_enrolled(context, person).await?;
             if !is_enrolled {

@@ -26,6 +26,16 @@ enum Key {
     Address(IpAddr),
 }
 
+impl Key {
+    /// Groups IPv6 addresses by /64, because one customer has a whole prefix.
+    fn of_address(address: IpAddr) -> Self {
+        Self::Address(match address {
+            IpAddr::V4(_) => address,
+            IpAddr::V6(v6) => IpAddr::V6((v6.to_bits() >> 64 << 64).into()),
+        })
+    }
+}
+
 /// A node's count of recent attempts.
 pub(crate) struct Attempts(Mutex<Cache<Key, Pacer>>);
 
@@ -82,8 +92,9 @@ impl Attempts {
             Ok((key, bucket))
         };
         let of_name = counted(Key::Name(auth::hash(name)), "name", PER_NAME_PER_MINUTE)?;
-        let of_address =
-            address.map(|from| counted(Key::Address(from), "address", PER_ADDRESS_PER_MINUTE)).transpose()?;
+        let of_address = address
+            .map(|from| counted(Key::of_address(from), "address", PER_ADDRESS_PER_MINUTE))
+            .transpose()?;
         take_shared().map_err(|retry_after_ms| refusal("name", retry_after_ms))?;
         for (key, bucket) in [of_name].into_iter().chain(of_address) {
             buckets.insert(key, bucket);
@@ -97,7 +108,7 @@ impl Attempts {
         buckets.remove(&key);
         if let Some(address) = address {
             let token = Rate::per_minute(PER_ADDRESS_PER_MINUTE).interval();
-            buckets.update(&Key::Address(address), |bucket| bucket.refund(token));
+            buckets.update(&Key::of_address(address), |bucket| bucket.refund(token));
         }
     }
 }
@@ -130,6 +141,17 @@ mod tests {
             assert_eq!(attempts.take(&name, office, Duration::ZERO), Ok(()));
             attempts.succeeded(&name, office);
         }
+    }
+
+    #[test]
+    fn the_addresses_of_an_ipv6_network_share_a_limit() {
+        let attempts = Attempts::default();
+        let from = |network: u16, host: u16| {
+            let address = IpAddr::from([0x2001, 0xdb8, 0, network, 0, 0, 0, host]);
+            attempts.take(&host.to_string(), Some(address), Duration::ZERO).is_ok()
+        };
+        assert_eq!((0..100).filter(|host| from(1, *host)).count(), 60);
+        assert!(from(2, 100));
     }
 
     #[test]

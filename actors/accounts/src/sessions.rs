@@ -1,11 +1,11 @@
 //! Browser sessions. A session is a token row, which decides whether it is valid, and an item that describes it to its
 //! user. Both have the hash of the session's key as their name.
 
-use crate::credentials::{Credentials, Stored, expiry};
+use crate::credentials::{Credentials, Stored, expiry, with_data};
 use crate::first_use::FirstUse;
 use crate::links::first::BY_FIRST_LINK;
 use crate::two_factor::{challenges, policy};
-use crate::{admission, args, everyone, passwords, team_json};
+use crate::{Request, admission, args, everyone, passwords, team_json};
 use actors_access::auth;
 use actors_access::auth::Identity;
 use actors_access::session_key::{SessionKey, TOKEN_TTL};
@@ -21,7 +21,9 @@ use futures::future::{try_join_all, try_join3};
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::{Credential, TokenKind};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
+use std::net::IpAddr;
 use std::time::Duration;
 
 /// Lifetime of a session.
@@ -65,12 +67,21 @@ pub async fn identify(context: &Context, key: Option<&SessionKey>) -> Result<Ide
     if lacks_factor { Err(not_signed_in()) } else { Ok(me) }
 }
 
+/// The further fields of a session's item.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct SessionData {
+    /// The address from which the session began, if the gateway knew it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    address: Option<IpAddr>,
+}
+
 /// Starts a session. The item is stored before the token row, so every valid session is in the user's list.
 pub(crate) async fn start(
     context: &Context,
     person: Person<'_>,
     method: &str,
-    user_agent: &str,
+    request: &Request<'_>,
 ) -> Result<SessionKey, Failure> {
     let sessions = sessions(context, person);
     for hash in sessions.surplus(SESSIONS_MAX).await? {
@@ -80,8 +91,9 @@ pub(crate) async fn start(
     let method = if must_be_first { BY_LINK } else { method };
     let until_us = expiry(context, SESSION_TTL);
     let key = SessionKey::generate(context.host.entropy(), until_us);
-    let user_agent = user_agent.chars().take(USER_AGENT_CHARS_MAX).collect();
-    let session = Credential { until_us, method: method.to_owned(), user_agent, ..Credential::default() };
+    let user_agent = request.user_agent.chars().take(USER_AGENT_CHARS_MAX).collect();
+    let data = with_data(&SessionData { address: request.address }, until_us);
+    let session = Credential { method: method.to_owned(), user_agent, ..data };
     sessions.put(&key.hash(), session, PutCondition::Absent).await?;
     let (kind, scopes) = (TokenKind::User, Scopes::default_for(TokenKind::User).to_vec());
     let issue = Operation::IssueToken { hash: key.hash(), kind, scopes };
@@ -232,7 +244,10 @@ pub(crate) async fn describe(call: &Call, key: &SessionKey) -> ApiResult {
 
 /// Lists the caller's sessions.
 pub(crate) async fn list(call: &Call) -> ApiResult {
+    let items = sessions(&call.context, caller(call));
     let shown = |session: &Stored| {
+        // A session with damaged details must still be listed, so that its user can end it.
+        let data: SessionData = items.decode(&session.credential).unwrap_or_default();
         json!({
             "id": session.name,
             "current": session.name == call.me.login.token_hash,
@@ -240,6 +255,7 @@ pub(crate) async fn list(call: &Call) -> ApiResult {
             "expires_us": session.credential.until_us,
             "method": session.credential.method,
             "user_agent": session.credential.user_agent,
+            "address": data.address,
         })
     };
     let sessions: Vec<_> = valid(&call.context, caller(call)).await?.iter().map(shown).collect();

@@ -105,8 +105,13 @@ define_commands! {
 }
 
 fn own_commands() -> impl Iterator<Item = &'static Definition<Node>> {
-    static TABLES: &[&[Definition<Node>]] =
-        &[COMMANDS, super::clock::COMMANDS, super::search::COMMANDS, super::overrides::commands::COMMANDS];
+    static TABLES: &[&[Definition<Node>]] = &[
+        COMMANDS,
+        super::clock::COMMANDS,
+        super::doctor::COMMANDS,
+        super::search::COMMANDS,
+        super::overrides::commands::COMMANDS,
+    ];
     TABLES.iter().copied().flatten()
 }
 
@@ -247,19 +252,26 @@ impl Ring {
 
 impl Health {
     async fn apply(self, node: &Node) -> Result<Value, AdminError> {
-        let gray = super::gray::gray_cells(&node.context, node.cluster.as_ref());
-        let regions = OptionFuture::from(actors_regions::health(&node.context));
+        Ok(node.answer(node.troubles().await))
+    }
+}
+
+impl Node {
+    /// Returns the cluster's issues and warnings.
+    pub(super) async fn troubles(&self) -> Troubles {
+        let gray = super::gray::gray_cells(&self.context, self.cluster.as_ref());
+        let regions = OptionFuture::from(actors_regions::health(&self.context));
         let ((mut troubles, mut warnings), gray, regions, future_logs) =
-            join4(node.health_issues(), gray, regions, node.future_logs_warning()).await;
+            join4(self.health_issues(), gray, regions, self.future_logs_warning()).await;
         let (peers, peer_issues) = regions.unzip();
-        node.add_obstacles(&mut troubles);
+        self.add_obstacles(&mut troubles);
         troubles.extend(gray.iter().map(ToString::to_string));
         troubles.extend(peer_issues.into_iter().flatten());
-        warnings.extend(node.rollback_warning());
-        warnings.extend(node.store_warnings());
-        warnings.extend(node.overview().health_warning());
+        warnings.extend(self.rollback_warning());
+        warnings.extend(self.store_warnings());
+        warnings.extend(self.overview().health_warning());
         warnings.extend(future_logs);
-        Ok(node.answer(Troubles { troubles, warnings, gray_cells: gray, storing_regions: peers }))
+        Troubles { troubles, warnings, gray_cells: gray, storing_regions: peers }
     }
 }
 

@@ -6,6 +6,7 @@
 
 use super::Config;
 use super::memory::NodeAdded;
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::ops::{Deref, DerefMut};
@@ -21,6 +22,8 @@ pub struct Settings {
     pub added: Added,
     /// The settings that a source has named, as `section.key`, even if they have their defaults.
     pub(super) given: BTreeSet<String>,
+    /// The ranges in `gateway.trusted`. That field of [`Config`] can hold only single addresses.
+    trusted_ranges: Vec<IpNet>,
 }
 
 /// New sections, and new keys of the sections of [`Config`]. Each field has its section's name, and a
@@ -69,6 +72,7 @@ impl Settings {
         for (section, keys) in &base {
             given.extend(keys.as_table().into_iter().flatten().map(|(key, _)| format!("{section}.{key}")));
         }
+        let trusted_ranges = take_trusted_ranges(&mut base)?;
         let mut added = Table::new();
         for (section, declared) in Added::default().to_table() {
             let Some(Value::Table(keys)) = base.get(&section).cloned() else { continue };
@@ -81,11 +85,24 @@ impl Settings {
             added.insert(section, own.into());
         }
         let message = |error: toml::de::Error| error.message().to_owned();
-        Ok(Self { base: base.try_into().map_err(message)?, added: added.try_into().map_err(message)?, given })
+        let base = base.try_into().map_err(message)?;
+        let added = added.try_into().map_err(message)?;
+        Ok(Self { base, added, given, trusted_ranges })
+    }
+
+    /// Returns the ranges in `gateway.trusted`.
+    #[doc(hidden)]
+    pub fn trusted_ranges(&self) -> &[IpNet] {
+        &self.trusted_ranges
     }
 
     /// Fails if a setting would be lost.
     pub(super) fn into_base(self) -> Result<Config, String> {
+        if !self.trusted_ranges.is_empty() {
+            let why =
+                "gateway.trusted has a range, but this program cannot use it; it must call `Settings::load`";
+            return Err(why.to_owned());
+        }
         match self.added.changed().first() {
             None => Ok(self.base),
             Some((section, key, _)) => Err(format!(
@@ -93,6 +110,21 @@ impl Settings {
             )),
         }
     }
+}
+
+/// Removes the ranges from `gateway.trusted`, and returns them.
+fn take_trusted_ranges(table: &mut Table) -> Result<Vec<IpNet>, String> {
+    let trusted = table.get_mut("gateway").and_then(|gateway| gateway.get_mut("trusted"));
+    let Some(Value::Array(items)) = trusted else { return Ok(Vec::new()) };
+    let is_range = |item: &mut Value| item.as_str().is_some_and(|text| text.contains('/'));
+    let parse = |item: Value| match item.as_str().and_then(|text| text.parse::<IpNet>().ok()) {
+        None => Err("expected an address, or a range such as 172.18.0.0/16".to_owned()),
+        Some(range) if range.prefix_len() == 0 => {
+            Err(format!("{range} would let every client choose its own address; list only the proxies"))
+        }
+        Some(range) => Ok(range),
+    };
+    items.extract_if(.., is_range).map(parse).collect()
 }
 
 impl From<Config> for Settings {

@@ -11,6 +11,8 @@ pub mod runner;
 mod scan;
 pub mod worker;
 
+#[doc(hidden)]
+pub use export::export_to_stream;
 pub use export::{ExportOptions, export, export_with};
 pub use import::{check_import, import, import_with_files};
 pub use scan::scan;

@@ -4,6 +4,8 @@
 //! `waggle admin` process writes it to a ZIP file, so the node needs no access to the destination.
 
 mod catch_up;
+#[doc(hidden)]
+pub mod last;
 mod restore;
 mod save;
 mod source;
@@ -12,6 +14,8 @@ mod work_folder;
 
 pub use restore::{Destination, Verified, restore, restore_to_database, verify};
 pub use save::save;
+#[doc(hidden)]
+pub use save::stream;
 pub use source::Source;
 pub use staging::{Database, Staging};
 

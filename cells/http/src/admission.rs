@@ -1,5 +1,6 @@
 //! Admission control: limits the connections that have not sent a request yet, and those that serve HTTP.
 
+use crate::client_address::TrustedProxies;
 use crate::config::Config;
 use parking_lot::{Mutex, MutexGuard};
 use std::{
@@ -62,7 +63,7 @@ struct AdmissionCounters {
     handshakes: BoundedCounter,
     http: BoundedCounter,
     per_address_max: usize,
-    trusted: Vec<IpAddr>,
+    trusted: TrustedProxies,
     per_address: Mutex<BTreeMap<IpAddr, usize>>,
 }
 
@@ -73,13 +74,19 @@ pub struct Admission(Arc<AdmissionCounters>);
 impl Admission {
     /// Creates an admission controller with no connections.
     pub fn new(config: &Config) -> Self {
+        Self::behind(config, TrustedProxies::new(&config.trusted, &[]))
+    }
+    pub(crate) fn behind(config: &Config, trusted: TrustedProxies) -> Self {
         Self(Arc::new(AdmissionCounters {
             handshakes: BoundedCounter::new(config.handshakes_max),
             http: BoundedCounter::new(config.http_connections_max),
             per_address_max: config.handshakes_per_ip_max,
-            trusted: config.trusted.clone(),
+            trusted,
             per_address: Mutex::default(),
         }))
+    }
+    pub(crate) fn trusted(&self) -> &TrustedProxies {
+        &self.0.trusted
     }
     /// Acquires a permit for a connection that has not sent its first request. Dropping the permit releases it.
     pub fn handshake(&self, address: IpAddr) -> Result<HandshakePermit, AdmissionError> {
@@ -87,7 +94,7 @@ impl Admission {
             return Err(AdmissionError::Handshakes);
         }
         metrics::gauge!(PENDING).increment(1.0);
-        let mut permit = HandshakePermit { counts: Arc::clone(&self.0), address: None };
+        let mut permit = HandshakePermit { counts: Arc::clone(&self.0), peer: address, address: None };
         if let Some(address) = self.0.limit_key(address) {
             let mut counts = self.0.addresses();
             let count = counts.entry(address).or_default();
@@ -126,7 +133,7 @@ impl AdmissionCounters {
     /// because one customer has a whole prefix.
     fn limit_key(&self, address: IpAddr) -> Option<IpAddr> {
         let address = address.to_canonical();
-        if self.per_address_max == 0 || address.is_loopback() || self.trusted.contains(&address) {
+        if self.per_address_max == 0 || self.trusted.is_exempt(address) {
             return None;
         }
         Some(match address {
@@ -143,13 +150,15 @@ impl AdmissionCounters {
 #[derive(Debug)]
 pub struct HandshakePermit {
     counts: Arc<AdmissionCounters>,
+    peer: IpAddr,
+    /// The key under which the connection is counted, unless it is exempt.
     address: Option<IpAddr>,
 }
 
 impl HandshakePermit {
-    /// Returns the address under which the client is counted, or `None` if it is exempt from limits per address.
-    pub(crate) fn address(&self) -> Option<IpAddr> {
-        self.address
+    /// Returns the address of the connection's other end.
+    pub(crate) fn peer(&self) -> IpAddr {
+        self.peer.to_canonical()
     }
 }
 

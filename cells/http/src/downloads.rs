@@ -145,7 +145,7 @@ fn session_token(gateway: &Gateway, headers: &HeaderMap, address: &str) -> Resul
 }
 
 /// Lets a browser keep the images that the web client shows again and again while the user scrolls.
-fn allow_caching(headers: &mut HeaderMap, route: Route<'_>) {
+pub(super) fn allow_caching(headers: &mut HeaderMap, route: Route<'_>) {
     match route {
         Route::WebFile(_) => {}
         Route::PublicFile(address) if address.starts_with(photos::PATH_PREFIX) => {}

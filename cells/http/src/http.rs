@@ -9,7 +9,7 @@ use crate::timer::HeaderTimer;
 use crate::write_timeout::WriteTimeout;
 use crate::{
     Gateway, HttpResponse, Phase, ResponseExt, admission, api, caching, cors, count_refusal, downloads,
-    oauth, page, upgrade, uploads, web,
+    oauth, page, probe, surroundings, upgrade, uploads, web,
 };
 use hyper::{
     Method, Request, StatusCode,
@@ -23,6 +23,7 @@ use parking_lot::Mutex;
 use std::{
     convert::Infallible,
     future::{Future, poll_fn},
+    net::IpAddr,
     pin::{Pin, pin},
     sync::{
         Arc,
@@ -34,6 +35,9 @@ use tracing::Instrument;
 
 /// The smallest buffer size that hyper accepts.
 const BUFFER_BYTES_MIN: usize = 8192;
+/// A head up to this many times `header_bytes_max` is still parsed, so that its refusal can name the limit. hyper's own
+/// refusal has no body.
+const PARSED_HEAD_FACTOR: usize = 2;
 /// The header that identifies a request in responses and logs.
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-slack-req-id");
 /// The response for a connection that is over a limit, sent before anything is read from it.
@@ -43,8 +47,8 @@ pub(super) const TOO_MANY: &[u8] =
 /// The state of one connection, shared by its requests.
 pub(super) struct HttpConnection {
     pub(super) gateway: Gateway,
-    /// The client's address, unless it is exempt from limits per address.
-    address: Option<std::net::IpAddr>,
+    /// The address of the connection's other end, which may be a proxy.
+    pub(super) peer: IpAddr,
     /// Whether the peer is a gateway of another storing region.
     pub(super) is_forwarded: bool,
     permit: Mutex<ConnectionPermit>,
@@ -69,6 +73,19 @@ impl HttpConnection {
             *permit = ConnectionPermit::Http(self.gateway.0.admission.http()?);
         }
         Ok(())
+    }
+    /// Returns the address of a request's client, unless it is exempt or unknown.
+    fn client(&self, request: &Request<RequestBody>) -> Option<IpAddr> {
+        if self.is_forwarded {
+            return forwarding::client_address(request);
+        }
+        self.gateway.0.admission.trusted().client(self.peer, request.headers())
+    }
+    /// Like [`Self::client`], for the limits per address. With `handshakes_per_ip_max = 0`, the peer may be a proxy
+    /// that is not listed, so its own address is not limited.
+    fn limited_client(&self, request: &Request<RequestBody>) -> Option<IpAddr> {
+        let limits_peers = self.gateway.0.config.handshakes_per_ip_max > 0;
+        self.client(request).filter(|client| limits_peers || *client != self.peer)
     }
     /// Records that the connection becomes a WebSocket after the current response.
     pub(super) fn set_upgrade(&self, agreed: upgrade::PendingUpgrade) {
@@ -104,18 +121,19 @@ pub(super) async fn serve<S: MovableStream>(
     let answered = Arc::new(AtomicBool::new(false));
     let extra_idle = Duration::from_millis(config.keep_alive_ms).saturating_sub(head);
     let stalled = Duration::from_millis(config.write_timeout_ms);
+    let head_bytes_max = config.header_bytes_max.saturating_mul(PARSED_HEAD_FACTOR);
     let mut builder = Builder::new();
     builder
         .timer(HeaderTimer::new(host.clone(), extra_idle, Arc::clone(&answered)))
         .header_read_timeout(head)
-        .max_header_size(config.header_bytes_max)
-        .max_buf_size(config.header_bytes_max.max(BUFFER_BYTES_MIN))
+        .max_header_size(head_bytes_max)
+        .max_buf_size(head_bytes_max.max(BUFFER_BYTES_MIN))
         .half_close(true);
-    let address = permit.address();
+    let peer = permit.peer();
     let permit = Mutex::new(ConnectionPermit::Handshake(permit));
     let http_conn = Arc::new(HttpConnection {
         gateway: gateway.clone(),
-        address,
+        peer,
         is_forwarded,
         permit,
         answered,
@@ -132,6 +150,9 @@ pub(super) async fn serve<S: MovableStream>(
         (ended, _) => {
             if let Err(error) = ended {
                 count_error(&error);
+                if error.is_parse_too_large() {
+                    surroundings::report_large_headers(&gateway, peer);
+                }
             }
             let limit = Duration::from_millis(gateway.0.config.close_timeout_ms);
             let _ = host.timeout(limit, linger(&mut stream)).await;
@@ -180,17 +201,13 @@ async fn handle_request(http_conn: &Arc<HttpConnection>, request: Request<Reques
     // `Route` is a released enum, so SCIM has no variant in it.
     let is_scim = crate::scim::path(uri.path()).is_some();
     let label = if is_scim { "scim" } else { route.label() };
-    let span = tracing::info_span!("request", %id, method = %request.method(), route = label);
+    let client = http_conn.client(&request).map(tracing::field::display);
+    let span = tracing::info_span!("request", %id, method = %request.method(), route = label, client);
     let since = gateway.0.host.monotonic();
     let origin = cors::allowed_origin(gateway, route, request.headers());
     let mut answer = match http_conn.promote_to_http() {
         Ok(()) if origin.is_some() && request.method() == Method::OPTIONS => cors::preflight(),
-        Ok(()) => match gateway.forwarder() {
-            Some(forwarder) => {
-                Box::pin(serve_at_home(forwarder, http_conn, route, request, &id)).instrument(span).await
-            }
-            None => serve_route(http_conn, route, request, &id).instrument(span).await,
-        },
+        Ok(()) => serve_admitted(http_conn, route, request, &id).instrument(span).await,
         Err(full) => {
             count_refusal(full.limit());
             page::refusal(StatusCode::SERVICE_UNAVAILABLE, "too_many_connections", Some(1)).closing()
@@ -215,6 +232,31 @@ async fn handle_request(http_conn: &Arc<HttpConnection>, request: Request<Reques
     answer
 }
 
+/// Serves a request whose connection is within the limits.
+async fn serve_admitted(
+    http_conn: &Arc<HttpConnection>,
+    route: Route<'_>,
+    request: Request<RequestBody>,
+    id: &str,
+) -> HttpResponse {
+    let gateway = &http_conn.gateway;
+    // The gateway that forwards a request has checked it, and has added headers of its own.
+    if !http_conn.is_forwarded {
+        if let Some(refusal) = surroundings::refuse_large_headers(gateway, http_conn.peer, route, &request) {
+            return refusal;
+        }
+        // A probe claims an address on purpose, so it must not be taken for a proxy's request.
+        if probe::is_probe(gateway, request.headers()) {
+            return Box::pin(probe::answer(gateway, http_conn.peer, route, request)).await;
+        }
+        surroundings::check_proxy(gateway, http_conn.peer, request.headers());
+    }
+    match gateway.forwarder() {
+        Some(forwarder) => Box::pin(serve_at_home(forwarder, http_conn, route, request, id)).await,
+        None => serve_route(http_conn, route, request, id).await,
+    }
+}
+
 /// Like [`serve_route`], in the storing region that is the workspace's home.
 async fn serve_at_home<'a>(
     forwarder: Forwarder<'a>,
@@ -228,7 +270,8 @@ async fn serve_at_home<'a>(
     if http_conn.is_forwarded {
         return forwarder.serve_peer(request, &*local).await;
     }
-    let mut answer = forwarder.serve_client(request, http_conn.address, &*local).await;
+    let client = http_conn.limited_client(&request);
+    let mut answer = forwarder.serve_client(request, client, &*local).await;
     match Tunnel::of(&mut answer) {
         Some(tunnel) => upgrade::accept_tunnel(http_conn, tunnel, answer),
         None => answer,
@@ -272,9 +315,11 @@ async fn serve_route(
         }
         Route::Asset(name) => Box::pin(web::assets::serve(gateway, name, request.headers())).await,
         Route::Web(action) => {
-            let address =
-                if http_conn.is_forwarded { forwarding::client_address(&request) } else { http_conn.address };
-            Box::pin(web::call(gateway, action, request, address)).await
+            let client = web::Client {
+                address: http_conn.client(&request),
+                limited: http_conn.limited_client(&request),
+            };
+            Box::pin(web::call(gateway, action, request, client)).await
         }
         Route::Health => page::health(),
         Route::Ready => gateway.ready(),

@@ -16,6 +16,7 @@ pub mod socket;
 
 pub mod api;
 mod caching;
+mod client_address;
 mod cors;
 mod downloads;
 mod echo;
@@ -24,10 +25,13 @@ mod http;
 mod multipart;
 mod oauth;
 mod page;
+#[doc(hidden)]
+pub mod probe;
 pub mod proxy;
 mod request_body;
 pub mod route;
 mod scim;
+mod surroundings;
 pub mod timer;
 pub mod tls;
 mod unsubscribe;
@@ -37,6 +41,8 @@ mod web;
 pub mod write_timeout;
 
 pub use cells_settings::gateway as config;
+#[doc(hidden)]
+pub use client_address::FORWARDED_FOR;
 pub use web::console::{Console, ConsoleRequest, ConsoleResponse};
 
 use actors::node::Node;
@@ -44,12 +50,14 @@ use actors_files::blobs::BlobError;
 use actors_session::admission::turns::{HandshakeTurns, yield_now};
 use admission::Admission;
 use bytes::Bytes;
+use client_address::TrustedProxies;
 use cluster::host::{Entropy, Host};
 use config::Config;
 use futures::stream::BoxStream;
 use http_body_util::{Either, Full, StreamBody};
 use hyper::header::{CONNECTION, HeaderValue, IntoHeaderName};
 use hyper::{StatusCode, body::Frame};
+use ipnet::IpNet;
 use movable_stream::MovableStream;
 use socket::SocketLimits;
 use std::{
@@ -123,6 +131,7 @@ struct Shared {
     console: OnceLock<Console>,
     forwarding: OnceLock<forwarding::Forwarding>,
     metrics: Metrics,
+    warnings: surroundings::Warnings,
     draining: CancellationToken,
     closed: CancellationToken,
 }
@@ -134,13 +143,18 @@ pub struct Gateway(Arc<Shared>);
 impl Gateway {
     /// Creates a gateway with no node attached yet.
     pub fn new(host: Host, config: Config, metrics: Metrics) -> Self {
+        Self::with_trusted_ranges(host, config, &[], metrics)
+    }
+    /// Like [`Self::new`], and also trusts the proxies in these ranges.
+    #[doc(hidden)]
+    pub fn with_trusted_ranges(host: Host, config: Config, ranges: &[IpNet], metrics: Metrics) -> Self {
         let socket_limits = Arc::new(SocketLimits {
             host: host.clone(),
             frame_bytes_max: config.frame_bytes_max,
             control_frames_per_s_max: config.control_frames_per_s_max,
             close_timeout: Duration::from_millis(config.close_timeout_ms),
         });
-        let admission = Admission::new(&config);
+        let admission = Admission::behind(&config, TrustedProxies::new(&config.trusted, ranges));
         let calls = Semaphore::new(config.calls_max.min(Semaphore::MAX_PERMITS));
         let transfers = Arc::new(Semaphore::new(config.transfers_max.min(Semaphore::MAX_PERMITS)));
         let (phase, node) = (AtomicU8::new(0), OnceLock::new());
@@ -166,6 +180,7 @@ impl Gateway {
             console: OnceLock::new(),
             forwarding: OnceLock::new(),
             metrics,
+            warnings: Default::default(),
             draining,
             closed,
         }))

@@ -6,7 +6,7 @@ use crate::http::HttpConnection;
 use crate::movable_stream::MovableStream;
 use crate::route::Route;
 use crate::socket::Socket;
-use crate::{Gateway, HttpResponse, Phase, ResponseExt, count_refusal, full_body, page};
+use crate::{Gateway, HttpResponse, Phase, ResponseExt, count_refusal, full_body, page, surroundings};
 use actors_access::auth;
 use actors_apps::socket_mode;
 use actors_model::login::Login;
@@ -61,7 +61,12 @@ pub(super) async fn upgrade<B>(
             conn.set_upgrade(pending);
             answer
         }
-        Err(answer) => *answer,
+        Err(answer) => {
+            if answer.status() == StatusCode::UPGRADE_REQUIRED {
+                surroundings::check_refused_handshake(&conn.gateway, conn.peer, request);
+            }
+            *answer
+        }
     }
 }
 

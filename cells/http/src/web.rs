@@ -7,7 +7,7 @@ mod workspaces;
 
 use crate::forwarding::routing_key::RoutingKey;
 use crate::request_body::RequestBody;
-use crate::{Gateway, HttpResponse, api, page};
+use crate::{Gateway, HttpResponse, api, page, surroundings};
 use actors_accounts::CookieChange;
 use actors_context::Context;
 use actors_slack::failure::Failure;
@@ -20,15 +20,29 @@ use hyper::{
 use serde_json::json;
 use std::net::IpAddr;
 
+/// The actions that take a secret from someone who is not signed in.
+const SIGN_INS: [&str; 4] = ["signin", "challenge/answer", "link/confirm", "invitation/accept"];
+/// Their failures that a guess causes.
+const WRONG_SECRETS: [&str; 4] = ["invalid_credentials", "wrong_code", "invalid_link", "invalid_invitation"];
+
+/// Where a request comes from.
+#[derive(Clone, Copy)]
+pub(super) struct Client {
+    /// Its address, unless that is loopback or a trusted proxy's.
+    pub(super) address: Option<IpAddr>,
+    /// The same, if the limits per address apply to it.
+    pub(super) limited: Option<IpAddr>,
+}
+
 /// Handles `POST /web/ACTION`. Signing in is origin-checked too, so that another site cannot choose the account.
 pub(super) async fn call(
     gateway: &Gateway,
     action: &str,
     request: Request<RequestBody>,
-    address: Option<IpAddr>,
+    client: Client,
 ) -> HttpResponse {
     if let Some(action) = action.strip_prefix("console/") {
-        return Box::pin(console::call(gateway, action, request, address)).await;
+        return Box::pin(console::call(gateway, action, request, client.address)).await;
     }
     if gateway.node().is_none() {
         return failure(&Failure::named("service_unavailable"));
@@ -45,7 +59,8 @@ pub(super) async fn call(
             Ok(key) => key,
             Err(why) => return failure(&why),
         };
-        let request = actors_accounts::Request { action, args, key, user_agent: &user_agent, address };
+        let request =
+            actors_accounts::Request { action, args, key, user_agent: &user_agent, address: client.limited };
         let answer = match action.strip_prefix("admin/") {
             Some(verb) => Box::pin(administer(context, verb, &request)).await,
             None if action == "workspaces" => {
@@ -61,15 +76,18 @@ pub(super) async fn call(
             }
             None => gateway.0.accounts.call(context, &request).await,
         };
-        let (mut body, change) = match answer {
+        let (mut body, change) = match answer.inspect_err(|why| log_failed_sign_in(action, why, client)) {
             Ok(done) => done,
             Err(why) => return failure(&why),
         };
         if action == "info" && has_other_workspaces(gateway).await {
             body.insert("workspace".into(), serde_json::Value::Null);
         }
-        if matches!(action, "boot" | "token") && !site.region_origins.is_empty() {
-            body.insert("region_origins".into(), site.regions_with_session(&headers).into());
+        if matches!(action, "boot" | "token") {
+            compare_clocks(gateway, &request, &mut body);
+            if !site.region_origins.is_empty() {
+                body.insert("region_origins".into(), site.regions_with_session(&headers).into());
+            }
         }
         let workspace = body.get("team").and_then(|team| team["id"].as_str()).unwrap_or_default();
         let session = (request.key.as_ref(), workspace);
@@ -81,6 +99,24 @@ pub(super) async fn call(
     });
     let answer = Box::pin(answer).await;
     answer.unwrap_or_else(|why| why.finish(failure(&Failure::named(why.error().to_owned()))))
+}
+
+/// Writes the record that the fail2ban filter in `docs/operating/one-server.md` matches. It has no text from the client,
+/// who could otherwise forge a record, or may have typed a password as the name.
+fn log_failed_sign_in(action: &str, failure: &Failure, client: Client) {
+    let error: &str = &failure.code;
+    if SIGN_INS.contains(&action) && WRONG_SECRETS.contains(&error) {
+        tracing::info!(client = client.address.map(tracing::field::display), action, error, "sign-in failed");
+    }
+}
+
+/// Checks the time that a signed-in browser has sent, and adds the node's time to the response.
+fn compare_clocks(gateway: &Gateway, request: &actors_accounts::Request<'_>, body: &mut Object) {
+    if let Ok(browser_ms) = request.text("clock_ms").parse() {
+        let user = body.get("user").and_then(|user| user["id"].as_str()).unwrap_or_default();
+        surroundings::check_browser_clock(gateway, user, browser_ms);
+        body.insert("clock_ms".into(), (gateway.0.host.now_us() / 1000).into());
+    }
 }
 
 /// Returns whether there are several storing regions, which do not have exactly one workspace between them.

@@ -1,6 +1,6 @@
 //! A blocking client for the operator socket, used by CLI commands.
 
-use super::{REPLY_BYTES_MAX, Reply, Request, address, remote};
+use super::{REPLY_BYTES_MAX, Reply, Request, address, remote, socket_path};
 use std::{
     io::{self, BufRead, BufReader, Read, Write},
     os::unix::net::UnixStream,
@@ -35,10 +35,10 @@ pub fn send_request(operator: &Path, request: &Request) -> Result<Reply, Operato
     if address::is_remote(operator) {
         return remote::client::send_request(operator, request);
     }
-    let socket_path = operator.display().to_string();
+    let shown = operator.display().to_string();
     let mut stream =
-        UnixStream::connect(operator).map_err(|e| OperatorClientError::NoNode(socket_path.clone(), e))?;
-    exchange(&mut stream, request).map_err(|e| OperatorClientError::NoAnswer(socket_path, e))
+        socket_path::connect(operator).map_err(|e| OperatorClientError::NoNode(shown.clone(), e))?;
+    exchange(&mut stream, request).map_err(|e| OperatorClientError::NoAnswer(shown, e))
 }
 
 fn exchange(stream: &mut UnixStream, request: &Request) -> io::Result<Reply> {

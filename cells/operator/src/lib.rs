@@ -10,6 +10,8 @@ mod compat;
 pub mod console;
 mod dispatcher;
 mod remote;
+#[doc(hidden)]
+pub mod socket_path;
 
 pub use remote::address;
 
@@ -126,7 +128,8 @@ pub fn bind(path: &Path) -> io::Result<UnixListener> {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
     }
-    let listener = UnixListener::bind(path)?;
+    let short = socket_path::SocketPath::of(path)?;
+    let listener = UnixListener::bind(short.as_ref())?;
     fs::set_permissions(path, Permissions::from_mode(0o600))?;
     Ok(listener)
 }

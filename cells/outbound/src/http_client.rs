@@ -8,6 +8,8 @@ mod download;
 mod proxy;
 
 pub use cells_settings::outbound::Config;
+#[doc(hidden)]
+pub use connector::tls_connector;
 
 use actors_context::Context;
 use actors_context::http_client::{

@@ -60,6 +60,13 @@ pub fn start_with(
     Ok(())
 }
 
+/// Connects to the mail server and logs in, without sending a message. The error is the reason for a failure.
+#[doc(hidden)]
+pub async fn check_mail_login(node: &Node, config: &Config, added: &Added) -> Result<(), String> {
+    let mailer = smtp::SmtpMailer::new(&node.context, config, added, &node.context.config.public_url)?;
+    Box::pin(mailer.check_login()).await.map_err(|why| one_line(&why))
+}
+
 /// Shortens a server's text to one line for the log.
 fn one_line(text: &str) -> String {
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");

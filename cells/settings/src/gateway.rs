@@ -25,7 +25,8 @@ pub struct Config {
     pub handshakes_max: usize,
     /// The same limit per IP address. 0: no limit. Loopback and `trusted` addresses are exempt.
     pub handshakes_per_ip_max: usize,
-    /// Addresses exempt from the per-address limit, such as load balancers in front of this node.
+    /// Addresses of the proxies and load balancers in front of this node, or ranges such as 172.18.0.0/16.
+    /// They are exempt from the per-address limit, and their X-Forwarded-For header names the client.
     pub trusted: Vec<IpAddr>,
     /// A connection's first request must be complete within this time, in ms.
     pub handshake_timeout_ms: u64,
@@ -72,7 +73,7 @@ impl Default for Config {
             handshakes_per_ip_max: 64,
             trusted: Vec::new(),
             handshake_timeout_ms: 5000,
-            header_bytes_max: 8192,
+            header_bytes_max: 32 * 1024,
             http_connections_max: 4096,
             keep_alive_ms: 60_000,
             body_bytes_max: 1024 * 1024,

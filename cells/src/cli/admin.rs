@@ -55,11 +55,11 @@ enum SpecialCommand {
 }
 
 impl SpecialCommand {
-    fn run(self, node: Option<std::path::PathBuf>, json: bool) -> ExitCode {
+    fn run(self, node: Option<std::path::PathBuf>, json: bool) -> Result<ExitCode, ExitCode> {
         match self {
-            Self::Audit(audit) => audit.run(node, json).unwrap_or_else(|code| code),
-            Self::Store(command) => command.run(json),
-            Self::Cluster(cluster) => run_offline(cluster, json),
+            Self::Audit(audit) => audit.run(node, json),
+            Self::Store(command) => Ok(command.run(json)),
+            Self::Cluster(cluster) => Ok(run_offline(cluster, json)),
             Self::Import(import) => import.run(node, json),
             Self::Export(export) => export.run(node, json),
             Self::Backup(backup) => backup.run(node, json),
@@ -74,7 +74,7 @@ impl Admin {
         let (node, json) = (self.options.node()?, self.options.json);
         let request = match self.noun {
             AdminCommand::Defined(request) => request,
-            AdminCommand::Special(command) => return Ok(command.run(node, json)),
+            AdminCommand::Special(command) => return command.run(node, json),
         };
         let search_order =
             request.verb.strip_prefix("search.").filter(|verb| *verb != "status").map(str::to_owned);

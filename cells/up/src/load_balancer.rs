@@ -6,6 +6,7 @@ mod proxy;
 use super::plan::host_and_port;
 use backends::{Backend, BalancePolicy, ConnectionGuard};
 use cells_http::tls::Tls;
+use cells_operator::socket_path::SocketPath;
 use cells_telemetry::ready::NodeReady;
 use cluster::host::Host;
 use futures::future::{BoxFuture, FutureExt, join_all};
@@ -216,7 +217,8 @@ impl LoadBalancer {
             }
         }
         for place in candidates {
-            if let Ok(node) = UnixStream::connect(&place.operator).await {
+            let Ok(path) = SocketPath::of(&place.operator) else { continue };
+            if let Ok(node) = UnixStream::connect(&path).await {
                 return Some((place, node));
             }
         }

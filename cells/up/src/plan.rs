@@ -308,7 +308,8 @@ impl ClusterPlan {
             ("bootstrap", text(bootstrap)),
         ];
         node.extend(self.cell(name).map(|cell| ("cell", text(&cell))));
-        let mut gateway = vec![("listen", text(listen))];
+        // The load balancer connects from loopback.
+        let mut gateway = vec![("listen", text(listen)), ("trusted", list(vec!["127.0.0.1".to_owned()]))];
         gateway.extend(self.metrics_listen(name).map(|address| ("metrics_listen", text(&address))));
         let sections = [
             ("node", node),

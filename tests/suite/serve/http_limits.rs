@@ -35,7 +35,7 @@ impl RawTcp {
 async fn a_request_that_is_too_large_in_any_way_is_answered_and_counted() -> Result<()> {
     let node = Node::demo(&["gateway.body_bytes_max=4096"]).await?;
     let mut raw = RawTcp::connect(&node).await?;
-    raw.send(format!("GET / HTTP/1.1\r\nhost: x\r\nx: {}\r\n\r\n", "y".repeat(8192)).as_bytes()).await?;
+    raw.send(format!("GET / HTTP/1.1\r\nhost: x\r\nx: {}\r\n\r\n", "y".repeat(32 * 1024)).as_bytes()).await?;
     assert!(raw.read_to_end().await?.starts_with("HTTP/1.1 431 "));
     assert_eq!(node.metric("waggle_http_errors_total{kind=\"header_bytes_max\"}").await?, 1.0);
 

@@ -86,7 +86,7 @@ pub(crate) async fn answer(context: &Context, request: &Request<'_>) -> Reply {
         false => Box::pin(enrol(context, person, &hash, &code, PutCondition::Absent)).await?,
     };
     let rest = async {
-        let key = Box::new(sessions::start(context, person, &method, request.user_agent).await?);
+        let key = Box::new(sessions::start(context, person, &method, request).await?);
         if !of(context, person).remove(&hash).await? {
             sessions::discard(context, person, &key).await;
             return Err(invalid());

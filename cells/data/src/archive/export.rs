@@ -57,6 +57,23 @@ pub fn export_with(
     run(file, &client, options, progress)
 }
 
+/// Like [`export_with`], to a stream. The archive is first written to the temporary folder, because a file that is
+/// deleted during the export must be taken out again. A failed export therefore writes nothing.
+pub fn export_to_stream(
+    output: &mut dyn Write,
+    client: AdminClient<'_>,
+    options: ExportOptions,
+    progress: &mut dyn FnMut(String),
+) -> Result<ArchiveSummary, ArchiveError> {
+    let path = std::env::temp_dir().join(format!("waggle-export-{}", std::process::id()));
+    let mut archive = day::unlinked_file(&path)?;
+    let summary = write(archive.try_clone()?, Day::create(&path)?, &client, options, progress)?;
+    archive.rewind()?;
+    std::io::copy(&mut archive, output)?;
+    output.flush()?;
+    Ok(summary)
+}
+
 pub(super) fn run(
     file: &Path,
     client: &dyn Node,

@@ -1,14 +1,16 @@
-//! Receives a backup from a node and writes it to a ZIP file.
+//! Receives a backup from a node and writes it as a ZIP archive, to a file or a stream.
 
 use super::{FILES_PREFIX, FRAME_BYTES_MAX, LAYOUT, MANIFEST_ENTRY, Manifest, STALL_TIMEOUT, Summary, frame};
 use anyhow::{Context, Result, bail, ensure};
 use indicatif::ProgressBar;
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, BufReader, BufWriter, Read, Write};
+use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
 use std::os::unix::{fs::OpenOptionsExt, net::UnixStream};
 use std::path::{Path, PathBuf};
-use zip::{CompressionMethod, ZipWriter, write::SimpleFileOptions};
+use zip::{CompressionMethod, ZipWriter, result::ZipResult, write::SimpleFileOptions};
+
+const UNWRITTEN: &str = "cannot write the archive; check the free space, or the program that reads it";
 
 /// Saves the backup that a node sends. The file appears only when it is complete and synced, and never replaces one.
 pub fn save(
@@ -28,7 +30,7 @@ pub fn save(
     let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&partial);
     let file =
         file.with_context(|| format!("cannot create {shown}; choose a folder that you can write to"))?;
-    let saved = connect().and_then(|node| receive(node, file, progress)).and_then(|mut summary| {
+    let saved = connect().and_then(|node| write_file(node, file, progress)).and_then(|mut summary| {
         is_free()?;
         fs::rename(&partial, path)?;
         let sync = || File::open(std::path::absolute(path)?.parent().unwrap_or(Path::new("/")))?.sync_all();
@@ -45,12 +47,43 @@ pub fn save(
     saved
 }
 
-fn receive(node: UnixStream, file: File, progress: &ProgressBar) -> Result<Summary> {
+fn write_file(node: UnixStream, file: File, progress: &ProgressBar) -> Result<Summary> {
+    let mut zip = ZipWriter::new(BufWriter::new(file));
+    let summary = receive(node, &mut zip, ZipWriter::abort_file, progress)?;
+    let finished = (|| {
+        let mut file = zip.finish()?.into_inner().map_err(io::IntoInnerError::into_error)?;
+        // An abandoned entry may have reached beyond the end of the archive.
+        let end = file.stream_position()?;
+        file.set_len(end)?;
+        anyhow::Ok(file.sync_all()?)
+    })();
+    finished.context(UNWRITTEN)?;
+    Ok(summary)
+}
+
+/// Writes the backup that a node sends to a stream. After a failure the archive lacks its manifest, so it cannot be
+/// taken for a backup.
+pub fn stream(node: UnixStream, output: impl Write, progress: &ProgressBar) -> Result<Summary> {
+    let mut output = BufWriter::new(output);
+    let mut zip = ZipWriter::new_stream(&mut output);
+    // A stream cannot take an entry back. A restore ignores it, because the manifest does not list it.
+    let summary = receive(node, &mut zip, |_| Ok(()), progress)?;
+    zip.finish().context(UNWRITTEN)?;
+    output.flush().context(UNWRITTEN)?;
+    Ok(summary)
+}
+
+/// Writes all entries, and the manifest last.
+fn receive<W: Write + Seek>(
+    node: UnixStream,
+    zip: &mut ZipWriter<W>,
+    abandon_entry: fn(&mut ZipWriter<W>) -> ZipResult<()>,
+    progress: &ProgressBar,
+) -> Result<Summary> {
     node.set_read_timeout(Some(STALL_TIMEOUT))?;
-    let (mut node, mut zip) = (BufReader::new(node), ZipWriter::new(BufWriter::new(file)));
+    let mut node = BufReader::new(node);
     let (mut blobs, mut current) = (BTreeSet::new(), String::new());
     let options = SimpleFileOptions::default().large_file(true).unix_permissions(0o600);
-    let unwritten = "cannot write the file; check the free space";
     let summary: Summary = loop {
         let (tag, payload) =
             read_frame(&mut node).context("the node stopped sending; check it and try again")?;
@@ -66,14 +99,14 @@ fn receive(node: UnixStream, file: File, progress: &ProgressBar) -> Result<Summa
                     }
                     None => options.compression_level(Some(1)),
                 };
-                zip.start_file(&current, options).context(unwritten)?;
+                zip.start_file(&current, options).context(UNWRITTEN)?;
             }
             frame::DATA => {
-                zip.write_all(&payload).context(unwritten)?;
+                zip.write_all(&payload).context(UNWRITTEN)?;
                 progress.inc(payload.len() as u64);
             }
             frame::ABANDON => {
-                zip.abort_file().context(unwritten)?;
+                abandon_entry(zip).context(UNWRITTEN)?;
                 blobs.remove(current.trim_start_matches(FILES_PREFIX));
             }
             frame::OBSOLETE => _ = blobs.remove(text().trim_start_matches(FILES_PREFIX)),
@@ -84,16 +117,8 @@ fn receive(node: UnixStream, file: File, progress: &ProgressBar) -> Result<Summa
         }
     };
     let manifest = Manifest { layout: LAYOUT, summary, blobs };
-    let finished = (|| {
-        zip.start_file(MANIFEST_ENTRY, options)?;
-        zip.write_all(&serde_json::to_vec_pretty(&manifest)?)?;
-        let mut file = zip.finish()?.into_inner().map_err(io::IntoInnerError::into_error)?;
-        // An abandoned entry may have reached beyond the end of the archive.
-        let end = io::Seek::stream_position(&mut file)?;
-        file.set_len(end)?;
-        anyhow::Ok(file.sync_all()?)
-    })();
-    finished.context(unwritten)?;
+    zip.start_file(MANIFEST_ENTRY, options).context(UNWRITTEN)?;
+    zip.write_all(&serde_json::to_vec_pretty(&manifest)?).context(UNWRITTEN)?;
     Ok(manifest.summary)
 }
 

@@ -6,7 +6,7 @@ use rustls::{
     ServerConfig,
     pki_types::{CertificateDer, PrivateKeyDer, UnixTime, pem::PemObject},
 };
-use std::{fmt::Display, fs::File, io::Read, sync::Arc, time::Duration};
+use std::{fmt::Display, fs::File, io::Read, ops::Range, sync::Arc, time::Duration};
 use webpki::{EndEntityCert, KeyUsage};
 
 /// Maximum size of each file, in bytes.
@@ -59,15 +59,28 @@ impl PemPair {
     /// Exports the expiry time of a certificate that is now in use.
     pub(super) fn report_expiry(&self) {
         let Ok(der) = CertificateDer::from_pem_slice(&self.chain) else { return };
-        let Ok(certificate) = EndEntityCert::try_from(&der) else { return };
-        // webpki exposes the expiry time only in its error, so verify at a time when every certificate has expired.
-        let (never, usage) = (UnixTime::since_unix_epoch(Duration::MAX), KeyUsage::server_auth());
-        if let Some(webpki::Error::CertExpired { not_after, .. }) =
-            certificate.verify_for_usage(&[], &[], &[], never, usage, None, None).err()
-        {
+        if let Some(valid_s) = validity_s(&der) {
             metrics::gauge!("waggle_certificate_expiry_timestamp_seconds", "certificate" => "gateway")
-                .set(not_after.as_secs() as f64);
+                .set(valid_s.end as f64);
         }
+    }
+}
+
+/// Returns the period in which a certificate is valid, in seconds since 1970.
+pub fn validity_s(der: &CertificateDer<'_>) -> Option<Range<u64>> {
+    let certificate = EndEntityCert::try_from(der).ok()?;
+    // webpki exposes the dates only in its errors, so verify at times when no certificate is valid.
+    let error_at = |time| {
+        let time = UnixTime::since_unix_epoch(time);
+        certificate.verify_for_usage(&[], &[], &[], time, KeyUsage::server_auth(), None, None).err()
+    };
+    let start = match error_at(Duration::ZERO) {
+        Some(webpki::Error::CertNotValidYet { not_before, .. }) => not_before.as_secs(),
+        _ => 0,
+    };
+    match error_at(Duration::MAX) {
+        Some(webpki::Error::CertExpired { not_after, .. }) => Some(start..not_after.as_secs()),
+        _ => None,
     }
 }
 

@@ -50,20 +50,9 @@ pub(super) struct GuardedConnector {
 }
 
 impl GuardedConnector {
-    /// Creates a connector that trusts the system's root certificates and the network's.
     pub(super) fn new(host: Host, config: Config, network: Network) -> Self {
-        let mut roots = RootCertStore::empty();
-        let found = rustls_native_certs::load_native_certs();
-        for error in &found.errors {
-            tracing::warn!(%error, "cannot load a system root certificate; skipping it");
-        }
-        roots.add_parsable_certificates(found.certs);
-        roots.add_parsable_certificates(network.certificates().iter().cloned());
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let client = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-        let client = client.expect("the provider supports the default TLS versions");
-        let client = client.with_root_certificates(roots).with_no_client_auth();
-        Self { host, config, network, tls: Arc::new(client).into() }
+        let tls = tls_connector(&network);
+        Self { host, config, network, tls }
     }
 
     async fn open(&self, url: &Uri) -> Result<RoutedStream, DeliveryError> {
@@ -157,6 +146,21 @@ impl tower_service::Service<Uri> for GuardedConnector {
         }
         .boxed()
     }
+}
+
+/// Returns a TLS client that trusts the system's root certificates and the network's.
+pub fn tls_connector(network: &Network) -> TlsConnector {
+    let mut roots = RootCertStore::empty();
+    let found = rustls_native_certs::load_native_certs();
+    for error in &found.errors {
+        tracing::warn!(%error, "cannot load a system root certificate; skipping it");
+    }
+    roots.add_parsable_certificates(found.certs);
+    roots.add_parsable_certificates(network.certificates().iter().cloned());
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let client = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+    let client = client.expect("the provider supports the default TLS versions");
+    Arc::new(client.with_root_certificates(roots).with_no_client_auth()).into()
 }
 
 fn tcp_attempts(addresses: Vec<SocketAddr>) -> Vec<BoxFuture<'static, io::Result<TcpStream>>> {

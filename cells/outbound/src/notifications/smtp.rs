@@ -84,6 +84,25 @@ impl SmtpMailer {
         })
     }
 
+    /// Returns a transport with the current login.
+    async fn transport(&self) -> Result<AsyncSmtpTransport<Tokio1Executor>, SendError> {
+        let mut builder = self.builder.clone();
+        if let Some(tokens) = &self.tokens {
+            let login = Credentials::new(self.username.clone(), Box::pin(tokens.get()).await?);
+            builder = builder.credentials(login).authentication(vec![Mechanism::Xoauth2]);
+        }
+        Ok(builder.build())
+    }
+
+    pub(super) async fn check_login(&self) -> Result<(), String> {
+        let transport = self.transport().await.map_err(|error| error.to_string())?;
+        match transport.test_connection().await {
+            Ok(true) => Ok(()),
+            Ok(false) => Err("the server closed the connection".to_owned()),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
     fn message(&self, mail: Mail) -> Result<Message, SendError> {
         let invalid =
             |error: &dyn std::fmt::Display| SendError::Gone(format!("invalid email address: {error}"));
@@ -124,13 +143,9 @@ impl Mailer for SmtpMailer {
         async move {
             let is_ascii = mail.address.is_ascii();
             let message = self.message(mail)?;
-            let mut builder = self.builder.clone();
-            if let Some(tokens) = &self.tokens {
-                let login = Credentials::new(self.username.clone(), Box::pin(tokens.get()).await?);
-                builder = builder.credentials(login).authentication(vec![Mechanism::Xoauth2]);
-            }
+            let transport = self.transport().await?;
             let sent = async {
-                let Err(error) = builder.build::<Tokio1Executor>().send(message).await else { return Ok(()) };
+                let Err(error) = transport.send(message).await else { return Ok(()) };
                 let Some((tokens, reply)) = self.tokens.as_ref().zip(token_refusal(&error)) else {
                     return Err(classify(&error, is_ascii, &self.from.email));
                 };

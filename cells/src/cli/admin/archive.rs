@@ -1,7 +1,7 @@
 //! `waggle admin import` and `waggle admin export`: read and write Slack export ZIP files.
 
 use super::super::terminal::{escape, escape_lines};
-use super::super::{exit, request};
+use super::super::{exit, output, request};
 use cells_data::archive;
 use cells_data::archive::{AdminClient, ArchiveError, ArchiveSummary};
 use cells_operator::client::OperatorClientError;
@@ -25,7 +25,7 @@ pub(super) struct Import {
 
 #[derive(Debug, Args)]
 pub(super) struct Export {
-    /// The ZIP file to write. An existing file is replaced.
+    /// The ZIP file to write, or - for standard output. An existing file is replaced.
     file: PathBuf,
     /// Workspace name or id.
     #[arg(long)]
@@ -42,27 +42,33 @@ pub(super) struct Export {
 }
 
 impl Import {
-    pub(super) fn run(self, node: Option<PathBuf>, json: bool) -> ExitCode {
+    pub(super) fn run(self, node: Option<PathBuf>, json: bool) -> Result<ExitCode, ExitCode> {
+        output::refuse_stdin(&self.file)?;
         let operator = node.unwrap_or_else(request::default_operator);
         let desk = AdminClient { operator: &operator, workspace: &self.workspace };
-        if self.fetch_files {
-            return report(
-                archive::import_with_files(&self.file, desk, self.dry_run, &mut print_progress),
-                json,
-            );
-        }
-        let run = if self.dry_run { archive::check_import } else { archive::import };
-        report(run(&self.file, desk, &mut print_progress), json)
+        let imported = match (self.fetch_files, self.dry_run) {
+            (true, dry_run) => archive::import_with_files(&self.file, desk, dry_run, &mut print_progress),
+            (false, true) => archive::check_import(&self.file, desk, &mut print_progress),
+            (false, false) => archive::import(&self.file, desk, &mut print_progress),
+        };
+        Ok(report(imported, json, false))
     }
 }
 
 impl Export {
-    pub(super) fn run(self, node: Option<PathBuf>, json: bool) -> ExitCode {
+    pub(super) fn run(self, node: Option<PathBuf>, json: bool) -> Result<ExitCode, ExitCode> {
+        let is_stdout = output::is_stdout(&self.file)?;
         let operator = node.unwrap_or_else(request::default_operator);
         let desk = AdminClient { operator: &operator, workspace: &self.workspace };
         let mut options = archive::ExportOptions::default();
         (options.all, options.files, options.user) = (self.all, self.files, self.user);
-        report(archive::export_with(&self.file, desk, options, &mut print_progress), json)
+        let exported = match is_stdout {
+            true => {
+                archive::export_to_stream(&mut std::io::stdout().lock(), desk, options, &mut print_progress)
+            }
+            false => archive::export_with(&self.file, desk, options, &mut print_progress),
+        };
+        Ok(report(exported, json, is_stdout))
     }
 }
 
@@ -70,14 +76,12 @@ fn print_progress(line: String) {
     eprintln!("{}", escape(&line));
 }
 
-fn report(result: Result<ArchiveSummary, ArchiveError>, json: bool) -> ExitCode {
+fn report(result: Result<ArchiveSummary, ArchiveError>, json: bool, is_on_stdout: bool) -> ExitCode {
     match result {
         Ok(summary) => {
-            if json {
-                println!("{}", escape(&summary.json().to_string()))
-            } else {
-                println!("{}", escape_lines(&summary.to_string()))
-            }
+            let text =
+                if json { escape(&summary.json().to_string()) } else { escape_lines(&summary.to_string()) };
+            output::print_summary(&text, is_on_stdout);
             ExitCode::SUCCESS
         }
         Err(error) => {

@@ -1,5 +1,7 @@
 //! `waggle admin backup` and `waggle admin restore`.
 
+mod rotation;
+
 use super::super::terminal::escape_lines;
 use super::super::{exit, output, request};
 use anyhow::{Context, Result, anyhow, ensure};
@@ -8,6 +10,7 @@ use cells_data::backup;
 use cells_data::backup::{Destination, SOCKET_FILE, Summary, up_store_folder};
 use cells_data::store_copy::Location;
 use cells_machine::{Machine, Threads};
+use cells_operator::socket_path;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use std::os::unix::net::UnixStream;
@@ -16,8 +19,11 @@ use std::process::ExitCode;
 
 #[derive(Debug, Args)]
 pub(super) struct Backup {
-    /// The ZIP file to write. It must not exist.
+    /// The ZIP file to write, which must not exist, or - for standard output. With --keep, a folder.
     file: PathBuf,
+    /// Write a file named by its time into the folder, verify it, and then remove all but the N newest such files.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
+    keep: Option<u16>,
 }
 
 #[derive(Debug, Args)]
@@ -45,18 +51,26 @@ pub(super) struct Restore {
 }
 
 impl Backup {
-    pub(super) fn run(self, node: Option<PathBuf>, json: bool) -> ExitCode {
+    pub(super) fn run(self, node: Option<PathBuf>, json: bool) -> Result<ExitCode, ExitCode> {
+        let is_stdout = output::is_stdout(&self.file)?;
+        if self.keep.is_some() && (is_stdout || !self.file.is_dir()) {
+            eprintln!(
+                "waggle: --keep needs an existing folder, but {:?} is none; no backup was saved",
+                self.file
+            );
+            return Err(ExitCode::from(exit::USAGE));
+        }
         let operator = node.unwrap_or_else(request::default_operator);
         if cells_operator::address::is_remote(&operator) {
             eprintln!("waggle: a backup cannot be taken remotely; run it on the machine that has the store");
-            return ExitCode::from(exit::USAGE);
+            return Err(ExitCode::from(exit::USAGE));
         }
         let data = if operator.is_dir() { operator } else { operator.with_file_name("") };
         let mut is_absent = false;
         let connect = || {
             let socket = data.join(SOCKET_FILE);
             let of_up = |error| connect_within_up(&data).ok_or(error);
-            UnixStream::connect(&socket).or_else(of_up).map_err(|error| {
+            socket_path::connect(&socket).or_else(of_up).map_err(|error| {
                 is_absent = true;
                 anyhow!(
                     "cannot connect to a node that serves backups at {}: {error}. Start the node, or pass the \
@@ -65,18 +79,50 @@ impl Backup {
                 )
             })
         };
-        let saved = backup::save(connect, &self.file, &progress("saving"));
-        let code = report(saved.context("no backup was saved"), "saved", json);
-        if is_absent { ExitCode::from(exit::NO_NODE) } else { code }
+        let saved = self.save(connect, is_stdout).map(|mut summary| {
+            if let Err(error) = backup::last::record(&data, summary.created_us) {
+                summary.warnings.push(format!(
+                    "the backup is complete, but `waggle doctor` will not know of it: {error}"
+                ));
+            }
+            summary
+        });
+        let code = report(saved, "saved", json, is_stdout);
+        Ok(if is_absent { ExitCode::from(exit::NO_NODE) } else { code })
+    }
+
+    fn save(&self, connect: impl FnOnce() -> Result<UnixStream>, is_stdout: bool) -> Result<Summary> {
+        let saving = progress("saving");
+        if is_stdout {
+            let streamed = connect().and_then(|node| backup::stream(node, std::io::stdout().lock(), &saving));
+            return streamed.context("no complete backup was written");
+        }
+        let file = if self.keep.is_some() { rotation::new_path(&self.file)? } else { self.file.clone() };
+        let mut summary = backup::save(connect, &file, &saving).context("no backup was saved")?;
+        drop(saving);
+        let Some(keep) = self.keep else { return Ok(summary) };
+        // An older backup is removed only when the new one is known to have everything.
+        backup::verify(&file, &progress("verifying"))
+            .context("the new backup is unusable; no other was removed")?;
+        if summary.warnings.is_empty() {
+            rotation::remove_surplus(&file, keep.into())
+                .context("the backup was saved, but older ones remain")?;
+        } else {
+            summary
+                .warnings
+                .push("no older backup was removed, because it may have what this one lacks".to_owned());
+        }
+        Ok(summary)
     }
 }
 
 impl Restore {
-    pub(super) fn run(self, json: bool) -> ExitCode {
-        match self.dry_run {
-            true => report(self.verify(), "verified", json),
-            false => report(self.restore().context("the backup was not restored"), "restored", json),
-        }
+    pub(super) fn run(self, json: bool) -> Result<ExitCode, ExitCode> {
+        output::refuse_stdin(&self.file)?;
+        Ok(match self.dry_run {
+            true => report(self.verify(), "verified", json, false),
+            false => report(self.restore().context("the backup was not restored"), "restored", json, false),
+        })
     }
 
     fn verify(&self) -> Result<Summary> {
@@ -117,7 +163,7 @@ impl Restore {
 
 /// Connects to the store node of `waggle up`, or to any of its gateways if it runs on a database.
 fn connect_within_up(data: &Path) -> Option<UnixStream> {
-    let connect = |folder: PathBuf| UnixStream::connect(folder.join(SOCKET_FILE)).ok();
+    let connect = |folder: PathBuf| socket_path::connect(&folder.join(SOCKET_FILE)).ok();
     connect(up_store_folder(data)).or_else(|| {
         // The folders of any other directory may belong to different installations.
         data.join(cells_operator::SOCKET_FILE).symlink_metadata().ok()?;
@@ -140,15 +186,16 @@ fn progress(activity: &'static str) -> ProgressBar {
     ProgressBar::no_length().with_style(style).with_message(activity).with_finish(ProgressFinish::AndClear)
 }
 
-fn report(result: Result<Summary>, done: &str, json: bool) -> ExitCode {
+fn report(result: Result<Summary>, done: &str, json: bool, is_on_stdout: bool) -> ExitCode {
     let summary = match result {
         Ok(summary) => summary,
         Err(error) => return output::fail(&error),
     };
     summary.warnings.iter().for_each(|warning| eprintln!("waggle: warning: {}", escape_lines(warning)));
-    match json {
-        true => println!("{}", serde_json::json!(summary)),
-        false => println!("{done} {} rows and {} stored files", summary.rows, summary.files),
-    }
+    let text = match json {
+        true => serde_json::json!(summary).to_string(),
+        false => format!("{done} {} rows and {} stored files", summary.rows, summary.files),
+    };
+    output::print_summary(&text, is_on_stdout);
     ExitCode::SUCCESS
 }

@@ -12,6 +12,7 @@ use cells_http::route::Route;
 use cells_http::timer::HeaderTimer;
 use cells_http::write_timeout::WriteTimeout;
 use hyper::body::{Body, Incoming};
+use hyper::header::HeaderValue;
 use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper::{Method, Request, StatusCode, http::request::Parts, server, service::service_fn};
 use hyper_util::rt::TokioIo;
@@ -26,8 +27,9 @@ const BUFFERED_REQUEST_BYTES_MAX: u32 = 1024 * 1024;
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 /// A call that cannot be retried fails after its node has been paused for this long.
 const PAUSED_NODE_TIMEOUT: Duration = Duration::from_secs(60);
-/// Maximum size of a request line and its headers, in bytes.
-const HEAD_BYTES_MAX: usize = 16 * 1024;
+/// Maximum size of a request line and its headers, in bytes. It exceeds every node's limit, so that the node explains
+/// the refusal.
+const HEAD_BYTES_MAX: usize = 128 * 1024;
 /// Timeout for the headers of a connection's first request.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Extra time allowed for the headers of later requests.
@@ -51,6 +53,8 @@ struct BackendConnection<'a> {
 /// A client's connection. It has one request in flight at a time.
 struct ClientConnection<'a> {
     balancer: &'a LoadBalancer,
+    /// The client's address, as an entry of `X-Forwarded-For`.
+    address: HeaderValue,
     backend: Mutex<Option<BackendConnection<'a>>>,
     answered: Arc<AtomicBool>,
     /// The node's side of the connection, after a protocol upgrade.
@@ -59,6 +63,8 @@ struct ClientConnection<'a> {
 
 /// Serves a client's connection until it closes. A WebSocket is also closed when its node stops responding.
 pub(super) async fn serve(balancer: Arc<LoadBalancer>, stream: TcpStream) {
+    let Ok(peer) = stream.peer_addr() else { return tracing::debug!("connection lost during setup") };
+    let address = HeaderValue::try_from(peer.ip().to_string()).expect("an address is visible ASCII");
     let stream: Box<dyn Duplex> = match &balancer.tls {
         Some(tls) => match balancer.host.timeout(HEADER_TIMEOUT, tls.accept(stream)).await {
             Ok(Ok(stream)) => stream,
@@ -68,6 +74,7 @@ pub(super) async fn serve(balancer: Arc<LoadBalancer>, stream: TcpStream) {
     };
     let client = ClientConnection {
         balancer: &balancer,
+        address,
         backend: Mutex::default(),
         answered: Arc::default(),
         upgraded: Mutex::default(),
@@ -103,7 +110,8 @@ pub(super) async fn serve(balancer: Arc<LoadBalancer>, stream: TcpStream) {
 
 impl ClientConnection<'_> {
     async fn handle(&self, request: Request<Incoming>) -> HttpResponse {
-        let (head, body) = request.into_parts();
+        let (mut head, body) = request.into_parts();
+        head.headers.append(cells_http::FORWARDED_FOR, self.address.clone());
         if self.balancer.hides_metrics && matches!(Route::of(head.uri.path()), Route::Metrics) {
             return refusal(StatusCode::NOT_FOUND, "not_found", Some(1));
         }

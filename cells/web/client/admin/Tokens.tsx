@@ -11,7 +11,7 @@ import { reporting } from "../ui/overlay";
 import { CurrentToken } from "./Apps";
 import { readChannels } from "./Channels";
 import { admin, readList, useList } from "./commands";
-import { ask, Emblem, Named, Section, SelectField, showSecrets } from "./parts";
+import { ask, Emblem, Named, Section, SelectField, showSecrets, Toggle } from "./parts";
 import { type Actions, Table } from "./Table";
 
 const NEW_BOT = "new";
@@ -22,7 +22,7 @@ interface Issued {
   user: string;
   created: number;
 }
-type Hook = Issued & { channel_name: string };
+type Hook = Issued & { channel_name: string; any_channel?: boolean };
 type Token = Issued & { kind: keyof typeof KINDS; scopes: string };
 
 /** Returns the bots as options, and a function that gives the id of the user whom a form names. */
@@ -63,12 +63,20 @@ async function createWebhook(reload: () => void): Promise<void> {
         options={Object.fromEntries(channels.rows.map(({ id, name }) => [id, name]))}
       />
       <UserFields label={t("Posts as")} options={options} />
+      <SelectField label={t("Message format")} name="dialect" options={{ slack: "Slack", mattermost: "Mattermost" }} />
+      <Toggle
+        name="any_channel"
+        label={t("Let each message choose its channel")}
+        hint={t("It can name a public channel, a private one that the bot is in, or a person as @name.")}
+      />
     </>
   );
   ask({ title: t("Create a webhook"), body, submit: t("Create") }, async (values) => {
     const { url } = await admin<{ url: string }>("webhook.create", {
       channel: values.channel,
       user: await chosen(values),
+      dialect: values.dialect,
+      any_channel: Boolean(values.any_channel),
     });
     showSecrets(t("Webhook created"), { [t("Webhook URL")]: url });
     reload();
@@ -113,7 +121,10 @@ const newestFirst = <Row extends Issued>(rows: Row[]) => [...rows].sort((a, b) =
 const Created = ({ created }: Issued) => dateAndTime(created * 1e6);
 const HOOK_COLUMNS = {
   [t("Posts as")]: (hook: Hook) => <Named name={holder(hook)} picture={<Emblem of={Webhook} />} />,
-  [t("Channel")]: (hook: Hook) => (hook.channel_name ? `#${hook.channel_name}` : t("A private conversation")),
+  [t("Channel")]: (hook: Hook) => {
+    const channel = hook.channel_name ? `#${hook.channel_name}` : t("A private conversation");
+    return hook.any_channel ? t("{channel}, or any other", { channel }) : channel;
+  },
   Created,
 };
 const TOKEN_COLUMNS = {

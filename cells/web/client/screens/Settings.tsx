@@ -185,12 +185,19 @@ function deviceName(agent: string): string {
 }
 
 function Sessions() {
-  type Listed = { id: string; current: boolean; created_us: number; method: string; user_agent: string };
+  type Listed = {
+    id: string;
+    current: boolean;
+    created_us: number;
+    method: string;
+    user_agent: string;
+    address?: string;
+  };
   const { value, placeholder, reload } = useLoaded(() => web<{ sessions: Listed[] }>("sessions/list"), []);
   if (!value) return placeholder;
   return (
     <ul class="list" aria-label={t("Sessions")}>
-      {value.sessions.map(({ id, current, created_us, method, user_agent }) => (
+      {value.sessions.map(({ id, current, created_us, method, user_agent, address }) => (
         <li key={id}>
           <span class="emblem">
             <Icon of={user_agent.includes("Mobile") ? Smartphone : Monitor} />
@@ -201,6 +208,7 @@ function Sessions() {
             </strong>
             <small>
               {t("Signed in by {method}, {time}", { method: METHODS[method] ?? method, time: dateAndTime(created_us) })}
+              {address && ` · ${address}`}
             </small>
           </span>
           <Button

@@ -19,6 +19,7 @@ import { load } from "../state/storage";
 import { t } from "../ui/i18n";
 import { Overlays } from "../ui/overlay";
 import { useAdministration } from "./administration";
+import { ConnectionNotices } from "./ConnectionNotices";
 import { ConversationPage } from "./Conversation";
 import { IncomingCall } from "./calls";
 import { SharePage } from "./SharePage";
@@ -63,19 +64,17 @@ function Status() {
   return (
     <>
       <div role="status">
-        {notice.value === "reconnecting" && (
-          <p class="notice">{t("Reconnecting… Your messages will be sent when you are back.")}</p>
-        )}
-        {!notice.value && hasNewRelease.value && (
-          <p class="notice">
-            {t("A new version of Waggle is ready.")}{" "}
-            <button type="button" class="text-button" onClick={() => location.reload()}>
-              {t("Reload the page")}
-            </button>
-          </p>
-        )}
-        <UnsentNotice />
-        {notice.value === "closed" && <p class="notice">{t("The connection has ended. Reload the page.")}</p>}
+        <ConnectionNotices>
+          {!notice.value && hasNewRelease.value && (
+            <p class="notice">
+              {t("A new version of Waggle is ready.")}{" "}
+              <button type="button" class="text-button" onClick={() => location.reload()}>
+                {t("Reload the page")}
+              </button>
+            </p>
+          )}
+          <UnsentNotice />
+        </ConnectionNotices>
       </div>
       <div class="visually-hidden" role="log" aria-label={t("New messages")}>
         {announcement}

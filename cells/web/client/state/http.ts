@@ -10,6 +10,8 @@ import type { SlackUser } from "./users";
 const ATTEMPTS_MAX = 5;
 const REQUEST_TIMEOUT_MS = 30_000;
 const TOKEN_MARGIN_S = 60;
+/** The server logs a wrong clock from the same difference. */
+const CLOCK_OFFSET_MAX_MS = 300_000;
 
 export interface Session {
   token: string;
@@ -27,6 +29,8 @@ export interface Session {
 export const session = signal<Session | undefined>(undefined);
 /** The socket closes before a sign-out is answered. The page must stay until it has removed its drafts. */
 export const isSigningOut = signal(false);
+/** The server's time at the last request, in ms, if this device's clock differed from it. */
+export const serverTimeIfOff = signal<number | undefined>(undefined);
 let tokenUntilMs = 0;
 /** False while the page shows only its offline copy. */
 export const hasBooted = signal(false);
@@ -97,6 +101,17 @@ export function web<Result>(route: string, body: object = {}, team?: string): Pr
   });
 }
 
+/** Calls a route that describes the session, and compares the two clocks. */
+export async function webSession<Result>(route: "boot" | "token"): Promise<Result> {
+  const sentMs = Date.now();
+  const answer = await web<Result & { clock_ms?: number }>(route, { clock_ms: sentMs });
+  // The device may have slept during the request, so any time between its start and its end is right.
+  const serverMs = answer.clock_ms ?? sentMs;
+  const isOff = serverMs < sentMs - CLOCK_OFFSET_MAX_MS || serverMs > Date.now() + CLOCK_OFFSET_MAX_MS;
+  serverTimeIfOff.value = isOff ? serverMs : undefined;
+  return answer;
+}
+
 export function adoptSession(answer: Session): void {
   const { token, expires_in, has_password, needs_current_password, should_set_password, has_mail, team, user } = answer;
   if (!session.peek()) chooseWorkspace(team.id);
@@ -125,7 +140,7 @@ export async function token(renew = false): Promise<string> {
     await booting;
   }
   if (renew || Date.now() > tokenUntilMs) {
-    const renewed = await web<Session>("token").catch((error) => {
+    const renewed = await webSession<Session>("token").catch((error) => {
       if (!["not_signed_in", "two_factor_required"].includes(error.code)) throw error;
     });
     if (!renewed || renewed.user.id !== myId() || renewed.team.id !== session.peek()?.team.id) {

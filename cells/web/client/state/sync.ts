@@ -20,7 +20,7 @@ import {
 import { forgetCopy } from "./copies";
 import { applyToDrafts, startDrafts } from "./drafts";
 import { refreshCustomEmoji } from "./emoji";
-import { bootWith, hasBooted, isSigningOut, myId, RequestError, retrying, session, token, web } from "./http";
+import { bootWith, hasBooted, isSigningOut, myId, RequestError, retrying, session, token, webSession } from "./http";
 import { applyToBadges, startInbox } from "./inbox";
 import { startLater } from "./later";
 import { marked } from "./marks";
@@ -161,7 +161,7 @@ function resume(client: Client, boot: Boot, copied?: Boot): void {
 
 /** If the copy's session has ended or is now another user's, the page starts again without the copy. */
 async function replaceCopy(copied: Boot): Promise<void> {
-  const boot = await web<Boot>("boot").catch((error) => {
+  const boot = await webSession<Boot>("boot").catch((error) => {
     if (isPassing(error)) throw error;
   });
   if (!boot || boot.team.id !== copied.team.id || boot.user.id !== copied.user.id) {
@@ -183,7 +183,7 @@ export async function start(): Promise<void> {
     listen(connect());
     return;
   }
-  const boot = await retrying(() => web<Boot>("boot"));
+  const boot = await retrying(() => webSession<Boot>("boot"));
   adoptBoot(boot);
   resume(connect(), boot);
   listen(client());

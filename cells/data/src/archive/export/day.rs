@@ -14,12 +14,16 @@ pub(super) struct Day {
     places: BTreeMap<u64, (u64, usize)>,
 }
 
+/// Creates a file and unlinks it at once, so that no exit leaves it behind.
+pub(super) fn unlinked_file(path: &Path) -> io::Result<File> {
+    let file = File::options().read(true).write(true).create_new(true).mode(0o600).open(path)?;
+    std::fs::remove_file(path)?;
+    Ok(file)
+}
+
 impl Day {
-    /// Creates the file and unlinks it at once, so that no exit leaves it behind.
     pub(super) fn create(path: &Path) -> io::Result<Self> {
-        let file = File::options().read(true).write(true).create_new(true).mode(0o600).open(path)?;
-        std::fs::remove_file(path)?;
-        Ok(Self { file, end: 0, places: BTreeMap::new() })
+        Ok(Self { file: unlinked_file(path)?, end: 0, places: BTreeMap::new() })
     }
 
     /// Adds a message, or replaces the one with this time.

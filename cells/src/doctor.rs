@@ -1,0 +1,80 @@
+//! The checks of `waggle doctor` that need the node's machine or its network. They run in the node, which has the
+//! limits, the certificates and the logins that matter.
+
+mod client;
+mod machine;
+mod proxy;
+mod tls;
+
+use actors::node::Node;
+use actors::node::doctor::{Examiner, Finding};
+use cells_config::Settings;
+use futures::future::{BoxFuture, join3};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Maximum time for the login at the mail server.
+const MAIL_TIMEOUT: Duration = Duration::from_secs(20);
+
+struct Surroundings {
+    config: Settings,
+    data: PathBuf,
+    /// The URL of the address on which the node listens.
+    own_url: String,
+}
+
+/// Gives a node the checks.
+pub(crate) fn attach(node: &Node, config: &Settings, data: &Path, own_url: &str) {
+    let surroundings =
+        Surroundings { config: config.clone(), data: data.to_owned(), own_url: own_url.to_owned() };
+    node.set_examiner(Arc::new(surroundings));
+}
+
+impl Examiner for Surroundings {
+    fn examine<'a>(&'a self, node: &'a Node) -> BoxFuture<'a, Vec<Finding>> {
+        Box::pin(async move {
+            let of_url = Box::pin(proxy::check(node, &self.config, &self.own_url));
+            let of_machine = Box::pin(machine::check(&node.context.host, &self.config, &self.data));
+            let (mut findings, of_machine, mail) =
+                join3(of_url, of_machine, Box::pin(self.check_mail(node))).await;
+            findings.extend(of_machine);
+            findings.push(mail);
+            findings
+        })
+    }
+}
+
+impl Surroundings {
+    async fn check_mail(&self, node: &Node) -> Finding {
+        const CHECK: &str = "mail";
+        let config = &self.config.notifications;
+        if config.smtp_url.is_empty() {
+            return Finding::warning(
+                CHECK,
+                "no mail server is set, so invitations, password resets and notifications are not mailed",
+                "Set notifications.smtp_url and notifications.from",
+            );
+        }
+        let login =
+            cells_outbound::notifications::check_mail_login(node, config, &self.config.added.notifications);
+        let result = node.context.host.timeout(MAIL_TIMEOUT, login).await;
+        match result.unwrap_or_else(|_| Err(format!("no response within {MAIL_TIMEOUT:?}"))) {
+            Ok(()) if config.smtp_username.is_empty() => {
+                Finding::ok(CHECK, "the mail server responds; no login is set")
+            }
+            Ok(()) => Finding::ok(CHECK, "the mail server accepts the login"),
+            Err(why) => Finding::problem(
+                CHECK,
+                format!("cannot use the mail server: {why}"),
+                "Check notifications.smtp_url, the user and the password, and that this machine may connect to that \
+                 port. Port 465 needs smtps://, and port 587 smtp:// with ?tls=required. Then restart the node",
+            ),
+        }
+    }
+}
+
+/// Formats a size for a finding.
+fn size(bytes: u64) -> String {
+    indicatif::HumanBytes(bytes).to_string()
+}
