@@ -292,7 +292,7 @@ nightly_semver() {
     return 0
   fi
   check semver-self-test tests/nightly/semver --self-test
-  check semver tests/nightly/semver "${RELEASES[3]}"
+  check semver tests/nightly/semver "${RELEASES[-1]}"
 }
 
 nightly_parsers() {
@@ -325,6 +325,11 @@ nightly_install() {
   have_python install || return 0
   CARGO_INCREMENTAL=0 CARGO_TARGET_DIR=$build/install WAGGLE_INSTALL_PROFILE=quick counted install python_counts \
     python3 tests/package.py -v CargoInstall
+}
+
+# CI runs the same tests, but not with this profile.
+nightly_quick() {
+  run_quick
 }
 
 nightly_copies() {

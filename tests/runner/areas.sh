@@ -21,6 +21,12 @@ external_linters() {
   else
     skip lint-shell 'needs ShellCheck (Debian: shellcheck)'
   fi
+  # This follows ShellCheck, which actionlint calls.
+  if step install-actionlint tests/lint/workflows fetch; then
+    check lint-workflows tests/lint/workflows check
+  else
+    skip lint-workflows "needs micromamba, which installs conda-forge's actionlint"
+  fi
 }
 
 linters() {
@@ -88,6 +94,16 @@ sdk_tests() {
   fi
 }
 
+proxy_tests() {
+  have_python proxies || return 0
+  if have proxies nginx caddy fail2ban openssl; then
+    required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
+    counted proxies python_counts "$venv/bin/python" tests/sdk/proxies.py -v
+  else
+    skip proxies 'needs nginx, Caddy, fail2ban and openssl (Debian: nginx caddy fail2ban openssl)'
+  fi
+}
+
 web_tests() {
   have_node web || return 0
   required web-packages npm ci --no-audit --no-fund --prefix cells/web
@@ -144,6 +160,7 @@ build_packages() {
 
 package_tests() {
   have_python package || return 0
+  counted release-scripts python_counts python3 tests/release.py -v
   local -x WAGGLE_PACKAGES=$logs/packages
   build_packages "$WAGGLE_PACKAGES"
   counted package python_counts python3 tests/package.py -v Packages
@@ -157,11 +174,12 @@ run_area() {
   case $1 in
     lint) external_linters && linters && check_rustdoc ;;
     sim | released | node) build_binaries --bins --test suite ;;
-    sdk | web | docs | package) build_binaries --bin waggle ;;
+    sdk | proxies | web | docs | package) build_binaries --bin waggle ;;
     *) build_binaries --bin waggle --test suite ;;
   esac
   case $1 in
     sdk) sdk_tests ;;
+    proxies) proxy_tests ;;
     web) web_tests && engine_tests && javascript_linter ;;
     postgres) area_tests postgres && postgres_tests ;;
     cassandra) area_tests cassandra && cassandra_tests ;;

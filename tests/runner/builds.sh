@@ -15,7 +15,13 @@ build_binaries() {
   compile binaries build --workspace --examples "$@"
 }
 
+# Succeeds in CI's run of the tiers, which is the only build in its checkout.
+shares_core() {
+  [ -n "${CI:-}" ] && [ ${#targets[@]} = 0 ]
+}
+
 cache_dependencies() {
+  ! shares_core || tests/cache save core "$build" "$logs/clippy.jsonl" "$logs/build.jsonl"
   tests/cache save workspace "$build" "$logs/clippy.jsonl" "$logs/build.jsonl"
 }
 

@@ -38,6 +38,7 @@ works_clamd() { command -v clamd >/dev/null; }
 works_converters() { { command -v heif-dec || command -v heif-convert; } && command -v avifdec; } >/dev/null
 works_shellcheck() { command -v shellcheck >/dev/null; }
 works_balancers() { command -v nginx && command -v haproxy; } >/dev/null
+works_proxies() { hash nginx caddy fail2ban-regex openssl 2>/dev/null; }
 works_prometheus() { command -v prometheus && command -v promtool && command -v prometheus-alertmanager; } >/dev/null
 works_systemd() { command -v systemd-analyze >/dev/null; }
 works_namespaces() { unshare --user --map-root-user --net ip link add switch type bridge; } 2>/dev/null
@@ -52,12 +53,15 @@ have_node() {
   have node nodejs npm || { skip "$1" 'needs Node.js 20 with npm (Debian: nodejs npm)' && false; }
 }
 
+# require_build_tools [quick]: the quick tier builds no Kafka client.
 require_build_tools() {
   local missing=()
   have linker gcc libc6-dev || missing+=('a C compiler for linking (Debian: gcc libc6-dev)')
-  have make make || missing+=('make, which builds the Kafka client (Debian: make)')
-  have libssl libssl-dev pkg-config || missing+=('OpenSSL, for the Kafka client (Debian: libssl-dev pkg-config)')
-  have kill procps || missing+=('kill (Debian: procps)')
+  if [ "${1:-}" != quick ]; then
+    have make make || missing+=('make, which builds the Kafka client (Debian: make)')
+    have libssl libssl-dev pkg-config || missing+=('OpenSSL, for the Kafka client (Debian: libssl-dev pkg-config)')
+    have kill procps || missing+=('kill (Debian: procps)')
+  fi
   works_rust || missing+=("Rust $(sed -n 's/^channel = //p' rust-toolchain.toml) with clippy and rustfmt (rustup)")
   if [ ${#missing[@]} != 0 ]; then
     printf 'missing: %s\n' "${missing[@]}"

@@ -174,7 +174,7 @@ class Readme(unittest.TestCase):
         self.addCleanup(shutil.rmtree, folder, ignore_errors=True)
         shell = Shell({"PATH": f"{pathlib.Path(binary()).parent}:{os.environ['PATH']}"}, folder)
         self.addCleanup(shell.close)
-        start, drain = blocks("README.md")
+        start, drain = (block.replace("target/quick/", "") for block in blocks("README.md"))
         shell.type(f"{start.strip()} --listen 127.0.0.1:0 2> log &\n")
         ready = json.loads(shell.until(r"\{.*")[0])
         shell.type("waggle admin token create --workspace demo --user admin --node zones\n")
