@@ -356,9 +356,10 @@ async fn start_and_bootstrap(
     Ok((node, seeded))
 }
 
-/// Gives the node its clients for previews, and for apps, single sign-on and imports.
+/// Gives the node its clients for previews, for directories, and for apps, single sign-on and imports.
 fn attach_http_clients(node: &Node, config: &Settings) {
     cells_outbound::previews::attach(&node.context, &config.previews);
+    cells_outbound::ldap::attach(&node.context, &config.courier);
     node.context.courier.set(Arc::new(HyperHttpClient::for_node(&node.context, config.courier.clone())));
 }
 

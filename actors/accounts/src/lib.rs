@@ -10,6 +10,8 @@ pub mod allowance;
 mod args;
 mod attempts;
 pub mod credentials;
+#[doc(hidden)]
+pub mod directory;
 mod drafts;
 mod email;
 mod everyone;

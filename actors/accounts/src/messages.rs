@@ -12,6 +12,9 @@ fn of_recovery(code: &str) -> Option<&'static str> {
         "sso_required" => {
             "This workspace requires single sign-on, so passwords, links and invitations do not work."
         }
+        "password_in_directory" => {
+            "Your account uses the password of your organisation's directory. Change it there."
+        }
         "mail_disabled" => "This server sends no email. Its operator can set notifications.smtp_url.",
         "mail_failed" => "The mail server did not accept the email. Check the address, or try again later.",
         "no_address" => {

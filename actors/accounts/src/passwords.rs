@@ -4,7 +4,7 @@ use crate::admission::Admission;
 use crate::credentials::Credentials;
 use crate::hasher::Hash;
 use crate::sessions::{self, Person};
-use crate::{Accounts, Reply, Request, after_change, args, audit, email, is_active_person, links};
+use crate::{Accounts, Reply, Request, after_change, args, audit, directory, email, is_active_person, links};
 use actors_api::{ApiResult, Call};
 use actors_context::{Context, workspaces};
 use actors_edge::edge_cache;
@@ -23,7 +23,7 @@ const PASSWORD_CHARS_MIN: usize = 8;
 const PASSWORD_CHARS_MAX: usize = 256;
 
 /// A user has one password, whose name is empty.
-fn password<'a>(context: &'a Context, (workspace, user): Person<'_>) -> Credentials<'a> {
+pub(crate) fn password<'a>(context: &'a Context, (workspace, user): Person<'_>) -> Credentials<'a> {
     Credentials { context, log: Context::user(workspace, user), prefix: "password" }
 }
 
@@ -81,7 +81,19 @@ pub(crate) async fn sign_in(accounts: &Accounts, context: &Context, request: &Re
         };
     }
     let is_right = permit.verify(&context.host, &request.text("password"), hash.clone()).await?;
-    let (workspace, user) = workspace.zip(user).filter(|_| is_right).ok_or_else(invalid)?;
+    let workspace = workspace.ok_or_else(invalid)?;
+    // The account's own password comes first. It is then never sent to a directory, and works while that is down.
+    let user = match user {
+        Some(user) if is_right && !directory::has_password_of(context, (&workspace, &user)).await? => user,
+        named => {
+            let user = Box::pin(directory::check(accounts, context, request, &workspace)).await?;
+            // A namesake in the directory must not clear the count of guesses at another account's password.
+            if named.is_none_or(|named| named == user) {
+                accounts.attempts.count_success(context, &counted, request.address);
+            }
+            return Box::pin(crate::admit(context, request, (&workspace, &user), directory::METHOD)).await;
+        }
+    };
     accounts.attempts.count_success(context, &counted, request.address);
     let person = (&workspace, &user);
     let admission = Admission::begin(context, request, person, "password").await?;
@@ -150,6 +162,9 @@ pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
     let args = args::Passwords::parse(&call.args);
     let (context, person) = (&call.context, sessions::caller(call));
     let new = args.password;
+    if directory::has_password_of(context, person).await? {
+        return Err(Failure::named("password_in_directory"));
+    }
     check_length(&new)?;
     // A load balancer may repeat a change that has taken effect. The new password is then the current one.
     confirm(accounts, call, &[args.current, new.clone()]).await?;

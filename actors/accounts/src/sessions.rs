@@ -5,7 +5,7 @@ use crate::credentials::{Credentials, Stored, expiry, with_data};
 use crate::first_use::FirstUse;
 use crate::links::first::BY_FIRST_LINK;
 use crate::two_factor::{challenges, policy};
-use crate::{Request, admission, args, everyone, passwords, team_json};
+use crate::{Request, admission, args, directory, everyone, passwords, team_json};
 use actors_access::auth;
 use actors_access::auth::Identity;
 use actors_access::session_key::{SessionKey, TOKEN_TTL};
@@ -227,14 +227,15 @@ pub(crate) async fn describe(call: &Call, key: &SessionKey) -> ApiResult {
     let (team, has_password, session) = try_join3(team, has_password, current(call)).await?;
     let call_url = actors_api::calls::room_url::pattern(&call.context, call.workspace()).await?;
     let may_reset = session.as_ref().is_some_and(|session| is_recent_link(&call.context, session));
-    let is_by_sso = session.is_some_and(|session| session.credential.method == admission::SSO);
+    let method = session.map(|session| session.credential.method).unwrap_or_default();
+    let needs_no_password = method == admission::SSO || directory::replaces_password(&method, &call.me.user);
     Ok(json::object(json!({
         "token": key.token(call.context.host.now_us()),
         "expires_in": TOKEN_TTL.as_secs(),
         "session": call.me.login.token_hash,
         "has_password": has_password,
         "needs_current_password": has_password && !may_reset,
-        "should_set_password": !has_password && !is_by_sso,
+        "should_set_password": !has_password && !needs_no_password,
         "has_mail": actors_notifications::account::has_mail(&call.context),
         "has_calls": call_url.is_some(),
         "team": team,

@@ -15,6 +15,7 @@ mod deletion;
 mod emoji;
 mod find;
 mod invitations;
+mod ldap;
 mod limits;
 mod manager;
 mod moderation;
@@ -76,6 +77,7 @@ static TABLES: &[&[Definition<Context>]] = &[
     accounts::COMMANDS,
     invitations::COMMANDS,
     sso::COMMANDS,
+    ldap::COMMANDS,
     tokens::COMMANDS,
     channels::COMMANDS,
     channels::changes::COMMANDS,

@@ -233,7 +233,7 @@ impl Remove {
 }
 
 #[derive(Serialize)]
-struct Person {
+pub(crate) struct Person {
     id: String,
     name: String,
     real_name: String,
@@ -243,16 +243,26 @@ struct Person {
 impl People {
     async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Page<Person>, AdminError> {
         let issuer = settings::read(context, &workspace).await?.unwrap_or_default().issuer;
-        let mut all = identities::list(context, &workspace, &issuer).await?;
-        all.retain(|(id, ..)| Some(id.as_str()) > self.after.as_deref());
-        let people = all.into_iter().map(|(id, row, linked)| Person {
-            id: id.to_string(),
-            name: row.name,
-            real_name: row.real_name,
-            linked,
-        });
-        Ok(Page::first_of("people", people.collect(), |person| person.id.clone()))
+        list_people(context, &workspace, &issuer, self.after.as_deref()).await
     }
+}
+
+/// Returns a page of the active people, and whether each is linked to this issuer.
+pub(crate) async fn list_people(
+    context: &Context,
+    workspace: &WorkspaceId,
+    issuer: &str,
+    after: Option<&str>,
+) -> Result<Page<Person>, AdminError> {
+    let mut all = identities::list(context, workspace, issuer).await?;
+    all.retain(|(id, ..)| Some(id.as_str()) > after);
+    let people = all.into_iter().map(|(id, row, linked)| Person {
+        id: id.to_string(),
+        name: row.name,
+        real_name: row.real_name,
+        linked,
+    });
+    Ok(Page::first_of("people", people.collect(), |person| person.id.clone()))
 }
 
 impl Duplicates {

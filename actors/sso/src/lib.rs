@@ -1,4 +1,4 @@
-//! Single sign-on by OpenID Connect, and provisioning by SCIM.
+//! Single sign-on by OpenID Connect, provisioning by SCIM, and LDAP directories.
 //!
 //! All state is in `Credential` items, so every node serves every step. Neither the provider nor the holder of the SCIM
 //! token can attach an identity to an account that has been used: only that account's own person can.
@@ -9,6 +9,9 @@ mod decision;
 pub mod duplicates;
 mod flow;
 pub mod identities;
+#[doc(hidden)]
+pub mod ldap;
+mod lock;
 mod people;
 mod provider;
 mod records;

@@ -4,7 +4,7 @@
 
 mod error;
 mod filter;
-mod groups;
+pub(crate) mod groups;
 mod patch;
 mod query;
 mod schema;

@@ -8,7 +8,7 @@ use crate::people::{self, Person};
 use crate::provider::{self, Answer};
 use crate::scim::Tenant;
 use crate::settings::{self, Settings};
-use crate::{aliases, failure, tickets, trial};
+use crate::{aliases, failure, ldap, tickets, trial};
 use actors_accounts::{Accounts, CookieChange, Request, signed_in};
 use actors_context::Context;
 use actors_notifications::account;
@@ -23,6 +23,8 @@ use tokio::sync::Semaphore;
 pub const ACTIONS: &[&str] = &[
     "sso/finish",
     "sso/info",
+    "sso/ldap/link",
+    "sso/ldap/status",
     "sso/link",
     "sso/start",
     "sso/status",
@@ -69,6 +71,8 @@ pub async fn call(
         }
         "sso/test/start" => Box::pin(trial::start(context, request)).await?,
         "sso/test/finish" => Box::pin(trial::finish(context, request)).await?,
+        "sso/ldap/link" => Box::pin(ldap::sign_in::link(accounts, context, request)).await?,
+        "sso/ldap/status" => Box::pin(ldap::sign_in::status(context, request)).await?,
         "sso/status" => Box::pin(status(context, request)).await?,
         "sso/link" => Box::pin(start_linking(accounts, context, request)).await?,
         "sso/unlink" => Box::pin(unlink(context, request)).await?,
@@ -100,7 +104,7 @@ fn provider_failed(why: &str) -> Failure {
     failure("sso_failed", message).with(CAUSE, why)
 }
 
-fn inactive() -> Failure {
+pub(crate) fn inactive() -> Failure {
     failure("account_inactive", "Your account in this workspace is deactivated.")
 }
 
@@ -287,14 +291,26 @@ async fn account_for(
                 .with("user", denial.user().map(UserId::as_str)));
         }
     };
+    Box::pin(create_account(context, (workspace, &user), identity, claims, "sso.account.created")).await?;
+    Ok(user)
+}
+
+/// Creates the account of an identity, and audits that under `verb`.
+pub(crate) async fn create_account(
+    context: &Context,
+    person: Person<'_>,
+    identity: &Identity,
+    claims: &Claims,
+    verb: &str,
+) -> Result<(), Failure> {
     let email = claims.verified_email();
     // The link comes first and chooses the id, so that a repeated sign-in creates no second account.
-    Box::pin(identities::link(context, (workspace, &user), identity, "sso.account.created")).await?;
-    Box::pin(people::add(context, (workspace, &user), &claims.user_name, &claims.name, email)).await?;
+    Box::pin(identities::link(context, person, identity, verb)).await?;
+    Box::pin(people::add(context, person, &claims.user_name, &claims.name, email)).await?;
     if !email.is_empty() {
-        account::mark_verified(context, (workspace, &user), email).await?;
+        account::mark_verified(context, person, email).await?;
     }
-    Ok(user)
+    Ok(())
 }
 
 /// The sentence is the same whether or not an account has the identity's address.

@@ -621,3 +621,18 @@ tests:
               summary: Email is failing, and none has been sent for over an hour.
               runbook_url: docs/operating/alerts.md#wagglemailfailing
       - { eval_time: 155m, alertname: WaggleMailFailing, exp_alerts: [] }
+
+  - name: An LDAP sync fails once, then for half an hour.
+    interval: 1m
+    input_series:
+      - { series: waggle_ldap_syncs_failing, values: 1x4 0x14 1x29 0x10 }
+    alert_rule_test:
+      - { eval_time: 18m, alertname: WaggleLdapSyncFailing, exp_alerts: [] }
+      - eval_time: 40m
+        alertname: WaggleLdapSyncFailing
+        exp_alerts:
+          - exp_labels: { severity: ticket }
+            exp_annotations:
+              summary: A sync with an LDAP directory is failing, so leavers stay active.
+              runbook_url: docs/operating/alerts.md#waggleldapsyncfailing
+      - { eval_time: 55m, alertname: WaggleLdapSyncFailing, exp_alerts: [] }

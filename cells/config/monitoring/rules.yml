@@ -352,6 +352,15 @@ groups:
           summary: "Email is failing, and none has been sent for over an hour."
           runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglemailfailing"
 
+      - alert: WaggleLdapSyncFailing
+        # A failed sync is retried every 5 minutes.
+        expr: sum(waggle_ldap_syncs_failing) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "A sync with an LDAP directory is failing, so leavers stay active."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#waggleldapsyncfailing"
+
       - alert: WaggleNodeDown
         expr: up{job="waggle"} == 0
         for: 2m

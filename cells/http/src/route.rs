@@ -21,6 +21,7 @@ const WEB_READS: &[&str] = &[
     "previews/list",
     "sessions/list",
     "sso/info",
+    "sso/ldap/status",
     "sso/status",
     "token",
     "unread",

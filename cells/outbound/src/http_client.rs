@@ -3,7 +3,7 @@
 //! It refuses private addresses unless configured otherwise. This prevents server-side request forgery: a user who can
 //! set an app's URL must not reach services that only this machine can reach.
 
-mod connector;
+pub(crate) mod connector;
 mod download;
 mod proxy;
 
@@ -249,6 +249,15 @@ fn host_header(url: &Uri) -> String {
 /// bypass the check.
 async fn resolve(config: &Config, name: &str, port: u16) -> Result<Vec<SocketAddr>, DeliveryError> {
     check_port(config, port)?;
+    resolve_any_port(config, name, port).await
+}
+
+/// Like [`resolve`], for a caller that has checked the port against those of its own protocol.
+pub(crate) async fn resolve_any_port(
+    config: &Config,
+    name: &str,
+    port: u16,
+) -> Result<Vec<SocketAddr>, DeliveryError> {
     let found = lookup_host((name, port))
         .await
         .map_err(|error| DeliveryError::Unreached(format!("cannot resolve the host: {error}")))?;

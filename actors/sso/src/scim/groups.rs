@@ -4,6 +4,7 @@ use super::error::Error;
 use super::query::Page;
 use super::schema::Kind;
 use super::{Change, Tenant, items, text};
+use crate::lock::Lock;
 use crate::people;
 use crate::records::Records;
 use actors_api::items::ITEMS_MAX;
@@ -12,9 +13,9 @@ use actors_context::Context;
 use actors_edge::edge_cache;
 use actors_model::item_table::{ITEM_ID_BYTES_MAX, PutCondition};
 use actors_model::names;
+use actors_store::StoreError;
 use futures::future::BoxFuture;
 use proto::id::UserId;
-use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, ItemRow, Usergroup};
@@ -28,13 +29,11 @@ const PAGE_ROWS: usize = 100;
 const LOCK_TTL: Duration = Duration::from_secs(30);
 /// A request waits for a lock for this long, and then gets status 429.
 const LOCK_WAIT: Duration = Duration::from_secs(5);
-/// The pause between attempts to take a lock.
-const LOCK_RETRY: Duration = Duration::from_millis(25);
 
 #[derive(Default)]
-struct Group {
-    id: String,
-    group: Usergroup,
+pub(crate) struct Group {
+    pub(crate) id: String,
+    pub(crate) group: Usergroup,
     created_us: Micros,
     updated_us: Micros,
 }
@@ -45,11 +44,18 @@ impl Group {
         Some(Self { id, group, created_us: row.created_us, updated_us: row.updated_us })
     }
 
-    fn is_enabled(&self) -> bool {
+    /// Returns a new group, whose handle none of `all` has.
+    pub(crate) fn new(context: &Context, name: &str, all: &[Self]) -> Self {
+        let handle = people::handle(name, |handle| all.iter().all(|other| other.group.handle != handle));
+        let group = Usergroup { name: name.to_owned(), handle, ..Usergroup::default() };
+        Self { id: context.mint('S'), group, ..Self::default() }
+    }
+
+    pub(crate) fn is_enabled(&self) -> bool {
         self.group.disabled_us == 0
     }
 
-    fn is_named(&self, name: &str) -> bool {
+    pub(crate) fn is_named(&self, name: &str) -> bool {
         names::fold(&self.group.name) == names::fold(name)
     }
 
@@ -69,7 +75,7 @@ fn external_ids(tenant: Tenant<'_>) -> Records<'_, String> {
 }
 
 /// Returns all groups, disabled ones included.
-async fn all(tenant: Tenant<'_>) -> Result<Vec<Group>, Error> {
+pub(crate) async fn all(tenant: Tenant<'_>) -> Result<Vec<Group>, StoreError> {
     let log = Context::workspace(tenant.workspace);
     let rows =
         load::all_pages(|after| tenant.context.store.items(&log, ItemKind::Usergroup, after, PAGE_ROWS))
@@ -115,12 +121,7 @@ pub(super) async fn create(tenant: Tenant<'_>, body: &Value) -> Result<Value, Er
             None if all.len() >= ITEMS_MAX => {
                 return Err(Error::value(format!("A workspace may have at most {ITEMS_MAX} groups.")));
             }
-            None => {
-                let handle =
-                    people::handle(name, |handle| all.iter().all(|other| other.group.handle != handle));
-                let group = Usergroup { handle, ..Usergroup::default() };
-                Group { id: tenant.context.mint('S'), group, ..Group::default() }
-            }
+            None => Group::new(tenant.context, name, &all),
         };
         save(tenant, "scim.group.create", group, &wanted, Vec::new()).await
     };
@@ -206,23 +207,12 @@ async fn store(tenant: Tenant<'_>, id: &str, group: Usergroup) -> Result<(), Err
     Ok(tenant.context.put_item(&log, id, What::Usergroup(group), PutCondition::Either).await?)
 }
 
-/// Runs one change of the workspace's groups at a time, on all nodes. A group is stored as a whole, and directories
-/// add members in parallel requests, which would otherwise undo each other.
+/// Returns the lock that allows one change of the workspace's groups at a time, on all nodes. A group is stored as a
+/// whole, and directories add members in parallel requests, which would otherwise undo each other.
+pub(crate) fn lock(tenant: Tenant<'_>) -> Lock<'_> {
+    Lock { tenant, id: "scim-lock", ttl: LOCK_TTL, wait: LOCK_WAIT }
+}
+
 async fn locked<T>(tenant: Tenant<'_>, work: BoxFuture<'_, Result<T, Error>>) -> Result<T, Error> {
-    let lock = Records::<Micros>::of_workspace(tenant.context, tenant.workspace, "scim-lock");
-    let host = &tenant.context.host;
-    let deadline = host.monotonic() + LOCK_WAIT;
-    loop {
-        match lock.get("").await? {
-            None if lock.add("", &(host.now_us() + LOCK_TTL.as_micros() as u64)).await? => break,
-            _ if host.monotonic() > deadline => return Err(Refusal::Busy { retry_after_ms: 0 }.into()),
-            Some(until_us) if until_us < host.now_us() => lock.remove("").await.map(drop)?,
-            _ => host.sleep(LOCK_RETRY).await,
-        }
-    }
-    let result = work.await;
-    if let Err(refusal) = lock.remove("").await {
-        tracing::warn!(%refusal, "cannot release the lock on SCIM groups; it will expire");
-    }
-    result
+    lock(tenant).hold(work).await?
 }

@@ -35,8 +35,8 @@ impl<F: Future<Output = ()> + Send + 'static> Executor<F> for HostExecutor {
     }
 }
 
-/// A connection to an app, with or without TLS.
-pub(super) trait AppStream: AsyncRead + AsyncWrite + Unpin + Send {}
+/// A connection to another server, with or without TLS.
+pub(crate) trait AppStream: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> AppStream for S {}
 
@@ -157,18 +157,26 @@ pub fn tls_connector(network: &Network) -> TlsConnector {
     }
     roots.add_parsable_certificates(found.certs);
     roots.add_parsable_certificates(network.certificates().iter().cloned());
+    tls_connector_for(roots)
+}
+
+/// Returns a TLS client that trusts only these certificates.
+pub(crate) fn tls_connector_for(roots: RootCertStore) -> TlsConnector {
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let client = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let client = client.expect("the provider supports the default TLS versions");
     Arc::new(client.with_root_certificates(roots).with_no_client_auth()).into()
 }
 
-fn tcp_attempts(addresses: Vec<SocketAddr>) -> Vec<BoxFuture<'static, io::Result<TcpStream>>> {
+pub(crate) fn tcp_attempts(addresses: Vec<SocketAddr>) -> Vec<BoxFuture<'static, io::Result<TcpStream>>> {
     addresses.into_iter().map(|address| TcpStream::connect(address).boxed()).collect()
 }
 
 /// Returns the first connection that succeeds, or the last error. The attempts start in order.
-async fn connect_any<S>(host: &Host, attempts: Vec<BoxFuture<'_, io::Result<S>>>) -> io::Result<S> {
+pub(crate) async fn connect_any<S>(
+    host: &Host,
+    attempts: Vec<BoxFuture<'_, io::Result<S>>>,
+) -> io::Result<S> {
     let (mut untried, mut attempts) = (attempts.into_iter(), FuturesUnordered::new());
     let mut last_error = io::Error::from(io::ErrorKind::AddrNotAvailable);
     loop {

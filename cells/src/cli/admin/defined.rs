@@ -7,6 +7,9 @@ use cells_operator::Request;
 use clap::{Arg, ArgMatches, Command, Error, FromArgMatches, Subcommand};
 use std::io::Read;
 
+/// Maximum size of a file of certificates that is read, in bytes.
+const CERTIFICATES_BYTES_MAX: u64 = 64 * 1024;
+
 /// The help for the first word of the commands, in the order shown.
 const GROUPS: &[(&str, &str)] = &[
     ("workspace", "Manage workspaces"),
@@ -14,6 +17,7 @@ const GROUPS: &[(&str, &str)] = &[
     ("token", "Manage tokens. Each token is shown only once"),
     ("sso", "Manage single sign-on by OpenID Connect"),
     ("scim", "Manage the token with which a directory provisions users and groups"),
+    ("ldap", "Manage sign-in with an LDAP directory, and its sync"),
     ("channel", "Manage channels"),
     ("usergroup", "Manage user groups"),
     ("app", "Manage Slack apps and their bots"),
@@ -91,6 +95,7 @@ fn read_files(arg: Arg) -> Arg {
         "manifest" => arg.value_parser(app::read_manifest),
         "revoked" => arg.value_parser(cluster::read_certificate_id),
         "image" => arg.value_parser(read_image),
+        "ca_certificates" => arg.value_parser(read_certificates),
         _ => arg,
     }
 }
@@ -100,6 +105,15 @@ fn read_image(path: &str) -> std::io::Result<serde_json::Value> {
     let mut image = Vec::new();
     std::fs::File::open(path)?.take(emoji::BYTES_MAX as u64 + 1).read_to_end(&mut image)?;
     Ok(emoji::encode(&image).into())
+}
+
+/// Reads a PEM file. An empty path stands for no certificates. The node refuses a text that has reached the limit.
+fn read_certificates(path: &str) -> std::io::Result<serde_json::Value> {
+    let mut text = String::new();
+    if !path.is_empty() {
+        std::fs::File::open(path)?.take(CERTIFICATES_BYTES_MAX).read_to_string(&mut text)?;
+    }
+    Ok(text.into())
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use actors_access::auth;
 use actors_files::archives::{Job, Runner, SharedRunner};
 use actors_files::upload::FileUpload;
 use actors_notifications::{Notifier, Settings};
+use actors_sso::ldap::client as ldap;
 use proto::v1::Credential;
 
 /// A word in the names and texts of the workspace.
@@ -30,7 +31,29 @@ pub(super) fn start_services(context: &Context) {
     let settings = Settings { mailer: Some(outbox), mail_delay: delay, pusher: None, push_delay: delay };
     Notifier::start(context, settings, false);
     context.router.extensions().insert::<SharedRunner>(Arc::new(Sink));
+    context.router.extensions().insert::<Arc<dyn ldap::Client>>(Arc::new(EmptyDirectory));
     actors_deletion::attach_file_storage(context);
+}
+
+/// An LDAP directory without entries, at any URL.
+struct EmptyDirectory;
+
+type LdapAnswer<'a, T> = futures::future::BoxFuture<'a, std::result::Result<T, ldap::ClientError>>;
+
+impl ldap::Client for EmptyDirectory {
+    fn connect<'a>(&'a self, _: ldap::Server<'a>) -> LdapAnswer<'a, Box<dyn ldap::Connection>> {
+        let connection: Box<dyn ldap::Connection> = Box::new(Self);
+        Box::pin(std::future::ready(Ok(connection)))
+    }
+}
+
+impl ldap::Connection for EmptyDirectory {
+    fn bind<'a>(&'a mut self, _: &'a str, _: &'a str) -> LdapAnswer<'a, ()> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+    fn search<'a>(&'a mut self, _: ldap::Search<'a>) -> LdapAnswer<'a, ldap::Found> {
+        Box::pin(std::future::ready(Ok(ldap::Found::default())))
+    }
 }
 
 pub(super) struct Scene<'a> {

@@ -1,0 +1,217 @@
+//! Checks a name and a password with the directory: for the sign-in form, and for a person who links their account.
+
+use super::person::Person;
+use super::reader::{Reader, SIGN_IN_BYTES_MAX};
+use super::settings::{self, Settings};
+use super::{linking, sync};
+use crate::decision::{Decision, Denial};
+use crate::scim::Tenant;
+use crate::sign_in::{create_account, inactive};
+use crate::{failure, identities, people, tickets};
+use actors_accounts::directory::{self, Directories};
+use actors_accounts::{Accounts, Request, signed_in};
+use actors_context::Context;
+use actors_notifications::account;
+use actors_slack::failure::Failure;
+use futures::future::BoxFuture;
+use proto::id::{UserId, WorkspaceId};
+use proto::refusal::Refusal;
+use serde::Serialize;
+use serde_json::{Value, json};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Semaphore;
+
+/// Maximum number of sign-ins on a node that wait for directories.
+const WAITING_MAX: usize = 64;
+/// Maximum duration of a check, including the attempts at servers that are down.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(25);
+/// Maximum size of a name or a password, in bytes.
+const TEXT_BYTES_MAX: usize = 1024;
+const LINKED: &str = "ldap.linked";
+
+#[derive(Clone)]
+struct Waiting(Arc<Semaphore>);
+
+impl Default for Waiting {
+    fn default() -> Self {
+        Self(Arc::new(Semaphore::new(WAITING_MAX)))
+    }
+}
+
+/// A person whose password the directory has accepted.
+struct Confirmed {
+    person: Person,
+    is_address_unique: bool,
+}
+
+async fn ask(
+    context: &Context,
+    settings: &Settings,
+    name: &str,
+    password: &str,
+) -> Result<Option<Confirmed>, String> {
+    let mut reader = Reader::open(context, settings, SIGN_IN_BYTES_MAX).await?;
+    let found = reader.find(name).await?.filter(|person| !person.is_disabled);
+    let Some(person) = found else { return Ok(None) };
+    let is_address_unique = reader.is_address_unique(&person).await?;
+    let is_right = reader.check_password(&person, password).await?;
+    Ok(is_right.then_some(Confirmed { person, is_address_unique }))
+}
+
+/// Checks the request's `name` and `password`, within the limits on guesses.
+async fn confirm(
+    accounts: &Accounts,
+    tenant: Tenant<'_>,
+    settings: &Settings,
+    request: &Request<'_>,
+) -> Result<Option<Confirmed>, Failure> {
+    let Tenant { context, workspace } = tenant;
+    let name = request.text("name");
+    let name = name.trim().trim_start_matches('@');
+    let password = request.text("password");
+    // A server may end a text at its first NUL, and take an empty password for an anonymous bind.
+    let is_usable = |text: &str| (1..=TEXT_BYTES_MAX).contains(&text.len()) && !text.contains('\0');
+    if !is_usable(name) || !is_usable(&password) {
+        return Ok(None);
+    }
+    directory::count_attempt(accounts, context, workspace, name)?;
+    let waiting: Waiting = context.router.extensions().get_or_default();
+    let _place = waiting.0.try_acquire().map_err(|_| Refusal::Busy { retry_after_ms: 1000 })?;
+    let answer = context.host.timeout(CHECK_TIMEOUT, Box::pin(ask(context, settings, name, &password))).await;
+    let confirmed =
+        answer.unwrap_or_else(|_| Err("it did not answer in time".to_owned())).map_err(|cause| {
+            tracing::warn!(%workspace, cause, "cannot check a password with the LDAP directory");
+            failure(
+                "directory_unavailable",
+                "The directory cannot check your password now. Try again, or tell an owner.",
+            )
+        })?;
+    if confirmed.is_some() {
+        directory::count_success(accounts, context, workspace, name);
+    }
+    Ok(confirmed)
+}
+
+/// Returns the linked account, or links an unused one, or creates one.
+async fn account_for(
+    tenant: Tenant<'_>,
+    settings: &Settings,
+    confirmed: &Confirmed,
+) -> Result<UserId, Failure> {
+    let Tenant { context, workspace } = tenant;
+    let Confirmed { person, is_address_unique } = confirmed;
+    let identity = person.identity(&settings.issuer);
+    let needs_sso = crate::settings::read(context, workspace).await?.is_some_and(|sso| sso.required);
+    match Box::pin(linking::decide(tenant, settings, person, *is_address_unique)).await? {
+        Decision::SignIn(user) => Ok(user),
+        _ if needs_sso => Err(Failure::named("sso_required")),
+        Decision::Link(user) => {
+            Box::pin(identities::link(context, (workspace, &user), &identity, LINKED)).await?;
+            Ok(user)
+        }
+        Decision::Create(user) => {
+            let user = user.unwrap_or_else(|| people::new_id(context));
+            let claims = person.claims(*is_address_unique);
+            Box::pin(create_account(context, (workspace, &user), &identity, &claims, "ldap.account.created"))
+                .await?;
+            sync::remember_profile(tenant, &user, &claims.name, claims.verified_email()).await?;
+            Ok(user)
+        }
+        Decision::Refuse(denial) => {
+            let user = denial.user().map(UserId::as_str);
+            tracing::warn!(%workspace, user, cause = %denial, "refused a sign-in by LDAP");
+            // The sentence is the same whether or not an account has the entry's address.
+            let advice = "No account is linked to your entry in the directory. If you have one, sign in with its \
+                          password or a sign-in link, and link it in Settings. Otherwise, ask an owner.";
+            Err(if matches!(denial, Denial::Inactive(_)) {
+                inactive()
+            } else {
+                failure("directory_not_linked", advice)
+            })
+        }
+    }
+}
+
+/// Connects the sign-in form to the directories.
+pub(super) struct SignIn;
+
+impl Directories for SignIn {
+    fn check<'a>(
+        &'a self,
+        accounts: &'a Accounts,
+        context: &'a Context,
+        request: &'a Request<'a>,
+        workspace: &'a WorkspaceId,
+    ) -> BoxFuture<'a, Result<Option<UserId>, Failure>> {
+        Box::pin(async move {
+            let tenant = Tenant { context, workspace };
+            let Some(settings) = settings::read(context, workspace).await? else { return Ok(None) };
+            let confirmed = Box::pin(confirm(accounts, tenant, &settings, request)).await?;
+            let Some(confirmed) = confirmed else { return Ok(None) };
+            Box::pin(account_for(tenant, &settings, &confirmed)).await.map(Some)
+        })
+    }
+
+    fn is_linked<'a>(
+        &'a self,
+        context: &'a Context,
+        person: people::Person<'a>,
+    ) -> BoxFuture<'a, Result<bool, Failure>> {
+        Box::pin(async move {
+            // The link is read first, so that damaged settings keep out nobody who does not depend on them.
+            let Some(issuer) = identities::ldap_issuer(context, person).await? else { return Ok(false) };
+            let is_current = settings::read(context, person.0).await?.is_some_and(|now| now.issuer == issuer);
+            Ok(is_current && identities::is_linked(context, person, &issuer).await?)
+        })
+    }
+}
+
+#[derive(Serialize)]
+struct Status {
+    has_directory: bool,
+    linked: bool,
+    /// Whether the account cannot have a password of its own.
+    password_in_directory: bool,
+}
+
+/// Handles `sso/ldap/status`.
+pub(crate) async fn status(context: &Context, request: &Request<'_>) -> Result<Value, Failure> {
+    let call = Box::pin(signed_in(context, request)).await?;
+    let me = (call.workspace(), call.user());
+    let has_directory = settings::read(context, me.0).await?.is_some();
+    let linked = has_directory && SignIn.is_linked(context, me).await?;
+    let password_in_directory = linked && directory::has_password_of(context, me).await?;
+    Ok(json!(Status { has_directory, linked, password_in_directory }))
+}
+
+/// Handles `sso/ldap/link`. A link outlasts the session, so it needs the account's password too.
+pub(crate) async fn link(
+    accounts: &Accounts,
+    context: &Context,
+    request: &Request<'_>,
+) -> Result<Value, Failure> {
+    let call = Box::pin(signed_in(context, request)).await?;
+    let workspace = call.workspace();
+    let me = (workspace, call.user());
+    let missing = || failure("directory_not_configured", "This workspace does not use a directory.");
+    let settings = settings::read(context, workspace).await?.ok_or_else(missing)?;
+    // Otherwise a leaver could move the link to an entry that stays.
+    if identities::is_linked(context, me, &settings.issuer).await? {
+        return Err(failure(
+            "directory_linked",
+            "Your account is already linked. Only an owner can unlink it.",
+        ));
+    }
+    Box::pin(accounts.confirm_password(&call)).await?;
+    accounts.count_attempt(context, &format!("ldap-link/{workspace}/{}", me.1), request.address)?;
+    let confirmed = Box::pin(confirm(accounts, Tenant { context, workspace }, &settings, request)).await?;
+    let person = confirmed.ok_or_else(|| Failure::named("invalid_credentials"))?.person;
+    let to = tickets::address(context, me).await?;
+    Box::pin(identities::link(context, me, &person.identity(&settings.issuer), LINKED)).await?;
+    let text = "Your account is now linked to your organisation's directory. If you did not do this, ask an owner of \
+                the workspace to unlink it and to end your sessions.\n";
+    account::notify(context, workspace, &to, "Your account is linked to the directory", text);
+    directory::remove_own_password(context, me).await.map_err(|_| Refusal::Unknown)?;
+    Ok(json!({}))
+}

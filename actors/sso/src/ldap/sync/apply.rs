@@ -1,0 +1,207 @@
+//! Makes and audits a sync's changes. In a dry run, it only adds them to the report.
+
+use super::plan::{Account, Plan};
+use super::snapshot::Snapshot;
+use super::{Action, Report, Synced, synced};
+use crate::ldap::settings::Settings;
+use crate::ldap::{AUDITED_AS, Error, audit};
+use crate::scim::Tenant;
+use crate::scim::groups::{self, Group};
+use crate::{identities, people};
+use actors_access::{deactivation, roles};
+use actors_api::items::ITEMS_MAX;
+use actors_context::Context;
+use actors_model::access::Role;
+use actors_model::command::{Command, Operation};
+use actors_model::item_table::PutCondition;
+use actors_notifications::account;
+use actors_slack::failure::Failure;
+use proto::v1::Usergroup;
+use proto::v1::item_row::What;
+use serde_json::json;
+use std::collections::BTreeSet;
+
+/// Maximum number of members of a user group. It fits the size of an item.
+const MEMBERS_MAX: usize = 4000;
+
+pub(super) async fn all(
+    tenant: Tenant<'_>,
+    settings: &Settings,
+    snapshot: &Snapshot,
+    report: &mut Report,
+) -> Result<(), Error> {
+    let mut owners = people::owners(tenant.context, tenant.workspace).await?.len();
+    let mut members = vec![BTreeSet::new(); snapshot.groups.len()];
+    for account in &snapshot.accounts {
+        let name = &account.row.name;
+        let plan = account.plan();
+        if people::is_owner(&account.row) && plan.actions.contains(&Action::Deactivate) {
+            // The workspace's log has the last word. This check keeps a refused change out of the audit log.
+            if owners <= 1 {
+                report.warn(format!("{name} has left the directory, but stays active as the last owner"));
+                continue;
+            }
+            owners -= 1;
+        }
+        for group in account.groups.iter().filter(|_| plan.joins_groups) {
+            members[*group].insert(account.id.as_str());
+        }
+        let changed = match report.dry_run {
+            true => Ok(()),
+            false => Box::pin(change_account(tenant, settings, account, &plan)).await,
+        };
+        if skip_refusal(changed, name, report)?.is_some() {
+            plan.actions.iter().for_each(|action| report.add(*action, name));
+        }
+    }
+    let managed: BTreeSet<&str> = snapshot.accounts.iter().map(|account| account.id.as_str()).collect();
+    for (name, members) in snapshot.groups.iter().zip(&members) {
+        let work = Box::pin(change_group(tenant, name, members, &managed, report.dry_run));
+        let changed = if report.dry_run { work.await } else { groups::lock(tenant).hold(work).await? };
+        if let Some(Some(action)) = skip_refusal(changed, name, report)? {
+            report.add(action, name);
+        }
+    }
+    Ok(())
+}
+
+/// Turns the refusal of one change into a warning, so that it does not keep the next leaver active.
+fn skip_refusal<T>(result: Result<T, Failure>, name: &str, report: &mut Report) -> Result<Option<T>, Error> {
+    match result {
+        Ok(value) => Ok(Some(value)),
+        Err(failure) if failure.is_retryable() || failure.code == "internal_error" => Err(failure.into()),
+        Err(failure) => {
+            report.warn(format!(
+                "the workspace refused a change of {name}: {}",
+                crate::sign_in::cause(&failure)
+            ));
+            Ok(None)
+        }
+    }
+}
+
+async fn change_account(
+    tenant: Tenant<'_>,
+    settings: &Settings,
+    account: &Account,
+    plan: &Plan,
+) -> Result<(), Failure> {
+    let user = &account.id;
+    let records = synced(tenant).about(user);
+    // The marks of a deactivation and a promotion are stored first, so that a later sync can undo an interrupted one.
+    let marked = Synced {
+        is_admin: account.synced.is_admin || plan.synced.is_admin,
+        deactivated_since_us: plan.synced.deactivated_since_us.or(account.synced.deactivated_since_us),
+        ..account.synced.clone()
+    };
+    if plan.actions.is_empty() && plan.synced == account.synced {
+        return Ok(());
+    }
+    // Reading the directory takes time, in which the person may have become an owner, or have been erased.
+    let row = tenant.context.store.user(tenant.workspace, user).await?.filter(people::is_person);
+    if row.is_none_or(|row| {
+        Role::of(&row) != Role::of(&account.row) || row.deactivated != account.row.deactivated
+    }) {
+        return Err(Failure::named("account_changed").with("message", "it changed during the sync"));
+    }
+    records.put(user.as_str(), &marked).await?;
+    for action in &plan.actions {
+        Box::pin(act(tenant, settings, account, plan, *action)).await?;
+    }
+    Ok(records.put(user.as_str(), &plan.synced).await?)
+}
+
+async fn act(
+    tenant: Tenant<'_>,
+    settings: &Settings,
+    account: &Account,
+    plan: &Plan,
+    action: Action,
+) -> Result<(), Failure> {
+    let Tenant { context, workspace } = tenant;
+    let user = &account.id;
+    let subject = json!({ "user": user.as_str() });
+    match (action, &account.person) {
+        (Action::Link, Some(person)) => {
+            let identity = person.identity(&settings.issuer);
+            Box::pin(identities::link_as(
+                context,
+                (workspace, user),
+                &identity,
+                AUDITED_AS,
+                "ldap.user.link",
+            ))
+            .await?;
+        }
+        (Action::Deactivate, _) => {
+            audit(tenant, "ldap.user.deactivate", subject).await?;
+            deactivation::deactivate(context, workspace, user).await?;
+        }
+        (Action::Reactivate, _) => {
+            audit(tenant, "ldap.user.reactivate", subject).await?;
+            deactivation::reactivate(context, workspace, user).await?;
+        }
+        (Action::Update, _) => {
+            audit(tenant, "ldap.user.update", subject).await?;
+            Box::pin(update_profile(tenant, account, plan)).await?;
+        }
+        (Action::Promote | Action::Demote, _) => {
+            let role = if action == Action::Promote { Role::Admin } else { Role::Member };
+            audit(tenant, "ldap.user.role", json!({ "user": user.as_str(), "role": role.name() })).await?;
+            roles::assign(context, workspace, None, user, role).await?;
+        }
+        (Action::Link | Action::CreateGroup | Action::UpdateGroup, _) => {}
+    }
+    Ok(())
+}
+
+/// As with SCIM, a new address changes only the profile. Links go to the previous one until the person verifies it.
+async fn update_profile(tenant: Tenant<'_>, account: &Account, plan: &Plan) -> Result<(), Failure> {
+    let context = tenant.context;
+    let person = (tenant.workspace, &account.id);
+    if plan.email.is_some() {
+        account::pin(context, person, &account.row).await?;
+    }
+    let fields = [("real_name", &plan.name), ("email", &plan.email)].into_iter();
+    let fields = fields.filter_map(|(field, value)| Some((field.to_owned(), value.clone()?))).collect();
+    let change = Command::system("", Operation::ChangeUser { user: account.id.clone(), fields });
+    context.execute(Context::workspace(tenant.workspace), change).await?;
+    if let Some(address) = &plan.email {
+        Box::pin(account::announce_change(context, person, &account.row, address)).await;
+    }
+    Ok(())
+}
+
+/// Gives the user group of this name exactly these of the `managed` accounts. Its other members stay.
+async fn change_group(
+    tenant: Tenant<'_>,
+    name: &str,
+    members: &BTreeSet<&str>,
+    managed: &BTreeSet<&str>,
+    is_dry_run: bool,
+) -> Result<Option<Action>, Failure> {
+    let refuse = |why: String| Err(Failure::named("invalid_arguments").with("message", why));
+    let mut all = groups::all(tenant).await?;
+    let (action, before) = match all.iter().position(|group| group.is_named(name)) {
+        Some(at) if all[at].is_enabled() => (Action::UpdateGroup, all.swap_remove(at)),
+        Some(_) => return refuse("the user group is disabled".to_owned()),
+        None if all.len() >= ITEMS_MAX => return refuse(format!("it has {ITEMS_MAX} user groups already")),
+        None => (Action::CreateGroup, Group::new(tenant.context, name, &all)),
+    };
+    let old: BTreeSet<&str> = before.group.users.iter().map(String::as_str).collect();
+    let new: BTreeSet<&str> = old.difference(managed).chain(members).copied().collect();
+    if action == Action::UpdateGroup && new == old {
+        return Ok(None);
+    }
+    if new.len() > MEMBERS_MAX {
+        return refuse(format!("a user group may have at most {MEMBERS_MAX} members"));
+    }
+    if !is_dry_run {
+        let verb = if action == Action::CreateGroup { "ldap.group.create" } else { "ldap.group.update" };
+        audit(tenant, verb, json!({ "usergroup": before.id })).await?;
+        let group = Usergroup { users: new.into_iter().map(str::to_owned).collect(), ..before.group.clone() };
+        let log = Context::workspace(tenant.workspace);
+        tenant.context.put_item(&log, &before.id, What::Usergroup(group), PutCondition::Either).await?;
+    }
+    Ok(Some(action))
+}

@@ -1,0 +1,129 @@
+//! Decides whether a directory's answer can be believed, and what it means for each account. Pure.
+
+use super::{Action, Size, Synced};
+use crate::ldap::person::Person;
+use actors_model::access::Role;
+use proto::id::UserId;
+use proto::v1::UserRow;
+use std::collections::BTreeSet;
+
+/// A loss is a sharp drop if it exceeds this percentage, and has at least [`DROP_PEOPLE_MIN`] people.
+const DROP_PERCENT: usize = 25;
+const DROP_PEOPLE_MIN: usize = 3;
+
+/// An account, and what the directory says about it.
+pub(super) struct Account {
+    pub(super) id: UserId,
+    pub(super) row: UserRow,
+    /// False if this sync links it.
+    pub(super) is_linked: bool,
+    pub(super) synced: Synced,
+    /// `None` if the entry is gone, or no longer matches the filter.
+    pub(super) person: Option<Person>,
+    /// Whether no other account or entry has the entry's address.
+    pub(super) may_have_address: bool,
+    /// `None` if there is no such group.
+    pub(super) is_in_admin_group: Option<bool>,
+    pub(super) groups: BTreeSet<usize>,
+}
+
+/// The changes to one account.
+#[derive(Default)]
+pub(super) struct Plan {
+    pub(super) actions: Vec<Action>,
+    /// The profile's new fields.
+    pub(super) name: Option<String>,
+    pub(super) email: Option<String>,
+    /// The record after the actions.
+    pub(super) synced: Synced,
+    /// Whether the account is in the user groups of its entry.
+    pub(super) joins_groups: bool,
+}
+
+fn is_sharp_drop(before: usize, lost: usize) -> bool {
+    (lost >= DROP_PEOPLE_MIN && lost * 100 > before * DROP_PERCENT) || (lost > 1 && lost == before)
+}
+
+/// Returns the reason why an answer may be incomplete although the server has reported success.
+pub(super) fn doubt(accounts: &[Account], before: Size, now: Size) -> Option<String> {
+    let active = || accounts.iter().filter(|account| !account.row.deactivated);
+    let linked = active().count();
+    let leavers = active().filter(|account| account.present().is_none()).count();
+    if now.people == 0 && leavers > 0 {
+        Some("the directory returned nobody".to_owned())
+    } else if is_sharp_drop(before.people, before.people.saturating_sub(now.people)) {
+        Some(format!("the directory returned {} people, after {} the last time", now.people, before.people))
+    } else if is_sharp_drop(linked, leavers) {
+        Some(format!("{leavers} of {linked} linked accounts would be deactivated"))
+    } else if now.referrals > before.referrals && active().any(|account| account.person.is_none()) {
+        Some("people are missing, and the directory has a new referral to another server".to_owned())
+    } else {
+        None
+    }
+}
+
+impl Account {
+    fn present(&self) -> Option<&Person> {
+        self.person.as_ref().filter(|person| !person.is_disabled)
+    }
+
+    pub(super) fn plan(&self) -> Plan {
+        let row = &self.row;
+        let role = Role::of(row);
+        let mut plan = Plan { synced: self.synced.clone(), ..Plan::default() };
+        plan.actions.extend((!self.is_linked).then_some(Action::Link));
+        let Some(person) = self.present() else {
+            if !row.deactivated {
+                plan.actions.push(Action::Deactivate);
+                plan.synced.deactivated_since_us = Some(row.credentials_since_us);
+            }
+            return plan;
+        };
+        if row.deactivated {
+            // A deactivation removes the second factor, so the directory alone must not bring an owner back.
+            if self.synced.deactivated_since_us != Some(row.credentials_since_us) || role == Role::Owner {
+                return plan;
+            }
+            plan.actions.push(Action::Reactivate);
+        }
+        plan.synced.deactivated_since_us = None;
+        plan.joins_groups = role != Role::Guest;
+        if !person.name.is_empty() && person.name != self.synced.name {
+            plan.synced.name.clone_from(&person.name);
+            plan.name = Some(person.name.clone()).filter(|name| *name != row.real_name);
+        }
+        if self.may_have_address && person.email != self.synced.email {
+            plan.synced.email.clone_from(&person.email);
+            plan.email = Some(person.email.clone()).filter(|email| !email.eq_ignore_ascii_case(&row.email));
+        }
+        plan.actions.extend((plan.name.is_some() || plan.email.is_some()).then_some(Action::Update));
+        plan.synced.is_admin =
+            self.is_in_admin_group == Some(true) && matches!(role, Role::Member | Role::Admin);
+        match (role, self.is_in_admin_group) {
+            (Role::Member, Some(true)) => plan.actions.push(Action::Promote),
+            (Role::Admin, Some(false)) if self.synced.is_admin => plan.actions.push(Action::Demote),
+            _ => {}
+        }
+        plan
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_sharp_drop;
+
+    #[test]
+    fn a_drop_is_sharp_if_it_takes_everyone_or_over_a_quarter() {
+        for (before, lost, expected) in [
+            (0, 0, false),
+            (1, 1, false),
+            (2, 2, true),
+            (4, 2, false),
+            (4, 3, true),
+            (100, 25, false),
+            (100, 26, true),
+        ] {
+            assert_eq!(is_sharp_drop(before, lost), expected, "{lost} of {before}");
+        }
+    }
+}
