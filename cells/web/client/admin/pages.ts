@@ -7,6 +7,7 @@ import { t } from "../ui/i18n";
 import { Apps } from "./Apps";
 import { Audit } from "./Audit";
 import { Channels } from "./Channels";
+import { DirectoryPage } from "./Directory";
 import { EmojiPage } from "./Emoji";
 import { Groups } from "./Groups";
 import { InvitationsPage } from "./Invitations";
@@ -47,6 +48,7 @@ export const PAGES: Page[] = [
     View: Permissions,
   },
   { path: "sso", title: t("Single sign-on"), group: t("Access"), icon: icons.KeyRound, View: SingleSignOnPage },
+  { path: "directory", title: t("Directory"), group: t("Access"), icon: icons.BookUser, View: DirectoryPage },
   { path: "channels", title: t("Channels"), group: t("Content"), icon: icons.Hash, View: Channels },
   { path: "moderation", title: t("Moderation"), group: t("Content"), icon: icons.Flag, View: Moderation },
   { path: "emoji", title: t("Emoji"), group: t("Content"), icon: icons.Smile, View: EmojiPage, openTo: "edit_emoji" },

@@ -56,6 +56,20 @@ const ACTIONS: Record<string, string> = {
   "invitation.accept": t("accept an invitation"),
   "invitation.create": t("create an invitation"),
   "invitation.revoke": t("revoke an invitation"),
+  "ldap.account.created": t("join through the directory"),
+  "ldap.group.create": t("create {usergroup}"),
+  "ldap.group.update": t("update {usergroup}"),
+  "ldap.linked": t("link their account to the directory"),
+  "ldap.remove": t("turn off the directory"),
+  "ldap.set": t("configure the directory"),
+  "ldap.sync": t("sync with the directory"),
+  "ldap.sync.failed": t("report a failed sync"),
+  "ldap.unlink": t("unlink {user} from the directory"),
+  "ldap.user.deactivate": t("deactivate {user}"),
+  "ldap.user.link": t("link {user} to the directory"),
+  "ldap.user.reactivate": t("reactivate {user}"),
+  "ldap.user.role": t("make {user} {role}"),
+  "ldap.user.update": t("update {user}"),
   "limits.set": t("change the workspace’s limits"),
   "message.delete": t("delete a message in {channel}"),
   "message.report": t("report a message"),
@@ -128,6 +142,7 @@ const SIGN_IN_METHODS: Record<string, string> = {
   link: t("a link"),
   "first-link": t("a first sign-in link"),
   invitation: t("an invitation"),
+  ldap: t("the directory’s password"),
   sso: t("single sign-on"),
 };
 const ROLES: Record<string, string> = {
@@ -161,6 +176,7 @@ const WORDINGS: Record<string, (text: string, names: Names) => string | undefine
 
 export function actorOf({ who, via }: Entry): string {
   if (via === "user") return displayName(who);
+  if (via === "ldap") return t("The directory");
   return via === "scim" ? t("The identity provider") : t("An operator");
 }
 

@@ -25,6 +25,7 @@ import { useLoaded } from "../ui/states";
 import { setTheme, THEME_LABELS, THEMES, theme } from "../ui/theme";
 import { CurrentPassword, NewPassword } from "./accountFields";
 import { PersonalExport } from "./archives";
+import { DirectorySettings } from "./DirectorySettings";
 import { EmailSettings } from "./EmailSettings";
 import { NotificationSettings } from "./NotificationSettings";
 import { SsoSettings } from "./SingleSignOn";
@@ -251,7 +252,13 @@ export function SettingsDialog({ initial = "Profile" }: { initial?: Name }) {
   return (
     <Dialog label={t("Settings")} look="tall settings-dialog">
       <Tabs names={Object.keys(PAGES) as Name[]} labels={LABELS} current={name} onSelect={setName} />
-      <Page />
+      {name === "Password" ? (
+        <DirectorySettings>
+          <Page />
+        </DirectorySettings>
+      ) : (
+        <Page />
+      )}
       {name === "Password" && <SsoSettings />}
     </Dialog>
   );
