@@ -160,6 +160,15 @@ nightly_keycloak() {
   fi
 }
 
+nightly_samba() {
+  have_python samba || return 0
+  if [ "$(id -u)" = 0 ] && have samba samba-ad-dc samba-ad-provision ldap-utils openssl; then
+    counted samba python_counts python3 tests/sdk/directory_samba.py -v
+  else
+    skip samba "needs root and Samba's domain controller (Debian: samba-ad-dc samba-ad-provision ldap-utils openssl)"
+  fi
+}
+
 nightly_visits() {
   have_node visits || return 0
   if have browsers chromium chromium-headless-shell fonts-inter fonts-noto-color-emoji; then

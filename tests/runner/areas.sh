@@ -104,6 +104,15 @@ proxy_tests() {
   fi
 }
 
+ldap_tests() {
+  have_python ldap || return 0
+  if have slapd slapd ldap-utils openssl; then
+    counted ldap python_counts python3 tests/sdk/directory.py -v
+  else
+    skip ldap 'needs OpenLDAP and openssl (Debian: slapd ldap-utils openssl)'
+  fi
+}
+
 web_tests() {
   have_node web || return 0
   required web-packages npm ci --no-audit --no-fund --prefix cells/web
@@ -174,12 +183,13 @@ run_area() {
   case $1 in
     lint) external_linters && linters && check_rustdoc ;;
     sim | released | node) build_binaries --bins --test suite ;;
-    sdk | proxies | web | docs | package) build_binaries --bin waggle ;;
+    sdk | proxies | ldap | web | docs | package) build_binaries --bin waggle ;;
     *) build_binaries --bin waggle --test suite ;;
   esac
   case $1 in
     sdk) sdk_tests ;;
     proxies) proxy_tests ;;
+    ldap) ldap_tests ;;
     web) web_tests && engine_tests && javascript_linter ;;
     postgres) area_tests postgres && postgres_tests ;;
     cassandra) area_tests cassandra && cassandra_tests ;;

@@ -46,6 +46,6 @@ run_tiers() {
   rust_tests rust "$filter"
   wait_for_background 1
   in_tier basic sdk_tests docs_tests web_tests
-  in_tier servers proxy_tests engine_tests postgres_tests cassandra_tests package_tests
+  in_tier servers proxy_tests ldap_tests engine_tests postgres_tests cassandra_tests package_tests
   wait_for_background
 }

@@ -39,6 +39,8 @@ works_converters() { { command -v heif-dec || command -v heif-convert; } && comm
 works_shellcheck() { command -v shellcheck >/dev/null; }
 works_balancers() { command -v nginx && command -v haproxy; } >/dev/null
 works_proxies() { hash nginx caddy fail2ban-regex openssl 2>/dev/null; }
+works_slapd() { PATH=$PATH:/usr/sbin hash slapd ldapmodify openssl 2>/dev/null; }
+works_samba() { PATH=$PATH:/usr/sbin hash samba ldapmodify openssl 2>/dev/null && [ -d /usr/share/samba/setup ]; }
 works_prometheus() { command -v prometheus && command -v promtool && command -v prometheus-alertmanager; } >/dev/null
 works_systemd() { command -v systemd-analyze >/dev/null; }
 works_namespaces() { unshare --user --map-root-user --net ip link add switch type bridge; } 2>/dev/null
