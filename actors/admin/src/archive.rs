@@ -10,10 +10,14 @@ mod conversations;
 mod destinations;
 mod export;
 mod files;
+#[doc(hidden)]
+pub mod images;
 pub(crate) mod jobs;
 mod local_changes;
 mod message;
 mod messages;
+#[doc(hidden)]
+pub mod placement;
 #[doc(hidden)]
 pub mod results;
 pub mod unrecovered;

@@ -233,7 +233,7 @@ fn image_error(failure: &Failure) -> AdminError {
 }
 
 /// Returns the emoji's name as reactions use it: lower case, without colons.
-fn stored_name(name: &str) -> Result<String, AdminError> {
+pub(crate) fn stored_name(name: &str) -> Result<String, AdminError> {
     let name = names::compose(name.trim_matches(':'));
     match (1..=ITEM_ID_BYTES_MAX).contains(&name.chars().count()) && names::is_plain(&name, "_+-'") {
         true => Ok(name),

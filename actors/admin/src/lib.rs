@@ -39,12 +39,12 @@ mod users;
 mod workspaces;
 mod write_behind;
 
-#[doc(hidden)]
-pub use archive::results as archive_results;
 pub use archive::{
     commands as archive_commands, confined as archive_confined, contents as archive_contents,
     convert_archive_message, unrecovered as archive_unrecovered,
 };
+#[doc(hidden)]
+pub use archive::{images as archive_images, placement as archive_placement, results as archive_results};
 pub use bootstrap::{Bootstrap, bootstrap};
 pub use find::{log, workspace};
 
@@ -89,7 +89,10 @@ static TABLES: &[&[Definition<Context>]] = &[
     archive::commands::COMMANDS,
     archive::commands::CHECKS,
     archive::contents::COMMANDS,
+    archive::images::COMMANDS,
+    archive::images::CHECKS,
     archive::jobs::COMMANDS,
+    archive::placement::COMMANDS,
     archive::unrecovered::COMMANDS,
     storage::COMMANDS,
 ];

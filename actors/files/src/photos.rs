@@ -2,7 +2,7 @@
 //! them without a token, so their URLs contain a hash that only the workspace's members learn.
 
 use super::blobs::BlobError;
-use super::upload::FileUploadError;
+use super::upload::{FileUpload, FileUploadError, UploadMetadata};
 use super::{BlobNames, FILES_FOLDER, FileStore, heif, thumbs};
 use crate::pipeline::Pipeline;
 use actors_context::Context;
@@ -41,12 +41,36 @@ pub struct Crop {
 /// the same path. Errors: `bad_image`, `too_large`.
 #[cluster::boxed]
 pub async fn add(context: &Context, login: &Login, upload: &FileId, crop: Crop) -> Result<String, Failure> {
+    from_upload(context, (&login.workspace, &login.user), upload, crop).await
+}
+
+/// Like [`add`], for an image from an archive.
+#[cluster::boxed]
+pub async fn import(
+    context: &Context,
+    workspace: &WorkspaceId,
+    user: &UserId,
+    image: Vec<u8>,
+) -> Result<String, Failure> {
+    let upload = FileUpload::for_owner(context, workspace, user, UploadMetadata::default()).await;
+    let mut upload = upload.map_err(FileUploadError::failure)?;
+    upload.write(image.into()).await.map_err(FileUploadError::failure)?;
+    let (id, _) = upload.finish().await.map_err(FileUploadError::failure)?;
+    Box::pin(from_upload(context, (workspace, user), &id, Crop::default())).await
+}
+
+async fn from_upload(
+    context: &Context,
+    (workspace, user): (&WorkspaceId, &UserId),
+    upload: &FileId,
+    crop: Crop,
+) -> Result<String, Failure> {
     let store = context.files.store().ok_or_else(|| FileUploadError::Off.failure())?;
     let bad_image = || Failure::named("bad_image");
-    let names = BlobNames::new(&login.workspace, upload);
+    let names = BlobNames::new(workspace, upload);
     let arrived = store.read_record(&names.arrival_record()).await?;
     let Upload { bytes: blob, .. } =
-        arrived.filter(|_| upload.owner().as_ref() == Some(&login.user)).ok_or_else(bad_image)?;
+        arrived.filter(|_| upload.owner().as_ref() == Some(user)).ok_or_else(bad_image)?;
     let reading = store.blobs.read(&blob, None).await?.ok_or_else(bad_image)?;
     if reading.size > UPLOAD_BYTES_MAX {
         return Err(Failure::named("too_large"));
@@ -62,17 +86,14 @@ pub async fn add(context: &Context, login: &Login, upload: &FileId, crop: Crop) 
         context.host.blocking(move || render(&bytes, orientation, crop)).await
     };
     let images = images.ok_or_else(bad_image)??;
-    let digest = Sha256::new().chain_update(format!("{}/{}", login.workspace, login.user));
+    let digest = Sha256::new().chain_update(format!("{workspace}/{user}"));
     let digest = images.iter().fold(digest, |digest, (_, image)| digest.chain_update(image));
     let hash = hex::encode(&digest.finalize()[..HASH_BYTES]);
     for (side, image) in images {
-        store
-            .blobs
-            .keep(&format!("{}/{side}", folder(&login.workspace, &login.user, &hash)), image.into())
-            .await?;
+        store.blobs.keep(&format!("{}/{side}", folder(workspace, user, &hash)), image.into()).await?;
     }
     // The sweep removes the upload itself, so a retry still finds it.
-    Ok(format!("{PATH_PREFIX}{}/{}/{hash}", login.workspace, login.user))
+    Ok(format!("{PATH_PREFIX}{workspace}/{user}/{hash}"))
 }
 
 /// Removes the images of one of the user's photos.

@@ -1,7 +1,7 @@
 //! The requests of an import and of an export, which `waggle admin import` and `export` send. Their results are in
 //! Slack's formats.
 
-use super::{Mode, conversations, export, files, messages, users};
+use super::{Mode, conversations, destinations, export, files, messages, users};
 use crate::command::{Arguments, Command, Definition, Effect, Right, define};
 use crate::{AdminError, arguments, define_commands};
 use actors_context::Context;
@@ -173,6 +173,9 @@ arguments! {
         /// Whether it must not be merged with a channel of the same name.
         #[arg(skip)]
         separate: bool,
+        /// A second id under which later imports find the channel.
+        #[arg(skip)]
+        alias: Option<String>,
         /// The users that a dry run would have created.
         #[arg(skip)]
         pending_users: Value,
@@ -314,7 +317,9 @@ impl Step for Users {
 
 impl Conversation {
     async fn apply(self, context: &Context) -> Result<Value, AdminError> {
-        conversations::import_conversation(context, &self, Mode::Write).await
+        let local = conversations::import_conversation(context, &self, Mode::Write).await?;
+        destinations::remember_alias(context, &self, &local).await?;
+        Ok(local)
     }
 }
 

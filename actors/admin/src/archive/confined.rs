@@ -8,7 +8,9 @@ use super::commands::{
     Messages, Reactions, Settle, Step, Users,
 };
 use super::contents::{ListReadable, Person, PersonalItems, ReadFile};
+use super::images::{self, Image};
 use super::local_changes::LocalChanges;
+use super::placement::{DERIVED_ID_CHARS, Place};
 use super::unrecovered::Unrecovered;
 use super::{export, files, items};
 use crate::command::Command;
@@ -102,6 +104,7 @@ impl Confined<'_> {
             | Messages::CHECK_VERB
             | Reactions::VERB
             | Reactions::CHECK_VERB
+            | Place::VERB
             | Settle::VERB => {
                 let channel = channel_id(&args["channel"])?;
                 let log = Context::conversation(&self.job.workspace, &channel);
@@ -114,6 +117,10 @@ impl Confined<'_> {
                 self.run(&args).await
             }
             Files::VERB | FileContent::VERB => self.files(args).await,
+            Image::VERB | Image::CHECK_VERB => match images::refusal(self.context, self.job, &args).await? {
+                Some(why) => Ok(json!({ "skipped": { why: 1 } })),
+                None => self.run(&args).await,
+            },
             other => Err(AdminError::UnknownVerb(other.to_owned())),
         }
     }
@@ -176,6 +183,10 @@ impl Confined<'_> {
         let is_private = args["list"] != "channels" || args["conversation"]["is_private"] == true;
         if is_private {
             args["separate"] = true.into();
+        }
+        // An alias redirects later imports, so it must not be an id that Slack or Waggle could have given.
+        if !args["alias"].as_str().is_some_and(|alias| alias.len() == DERIVED_ID_CHARS) {
+            args["alias"] = Value::Null;
         }
         // The id of a direct conversation derives from its members, so a channel could occupy it in advance.
         if let Ok(id) = channel_id(&args["conversation"]["id"])

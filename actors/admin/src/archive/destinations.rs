@@ -5,17 +5,18 @@
 //! history in a new channel. The workspace's log therefore records such a match. It does the same for a user, whom
 //! the next import would otherwise create again after an erasure or a change of address.
 
-use super::execute_with_retry;
-use crate::AdminError;
+use super::{commands, execute_with_retry};
+use crate::{AdminError, find};
 use actors_channel::channel::load::all_pages;
 use actors_context::{Context, items};
 use actors_model::archive::{DESTINATION_PREFIX, DIRECT_DESTINATION_PREFIX};
 use actors_model::privacy;
-use actors_store::READ_ROWS_MAX;
+use actors_store::{READ_ROWS_MAX, live::with_deleted};
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::{ConversationRow, ItemKind};
+use serde_json::Value;
 use std::fmt::Display;
 
 fn item_id(source: &impl Display) -> String {
@@ -34,6 +35,27 @@ pub(super) async fn remember<Id: Display>(
     }
     let command = items::set_value(item_id(source), local.to_string());
     execute_with_retry(context, &Context::workspace(workspace), command).await.map(drop)
+}
+
+/// Records that a request's `alias` stands for the channel in its result. An export without ids needs two ways to find
+/// a channel again, because either can change. An alias never hides a channel's own id.
+pub(super) async fn remember_alias(
+    context: &Context,
+    args: &commands::Conversation,
+    result: &Value,
+) -> Result<(), AdminError> {
+    let Some(alias) = args.alias.as_deref().and_then(|alias| ConversationId::parse(alias).ok()) else {
+        return Ok(());
+    };
+    let Ok(local) = ConversationId::parse(result["id"].as_str().unwrap_or_default()) else { return Ok(()) };
+    let workspace = find::workspace(context, &args.workspace).await?;
+    let recorded = context.value(&Context::workspace(&workspace), &item_id(&alias)).await?;
+    if recorded.as_deref() != Some(local.as_str())
+        && with_deleted(&*context.store).conversation(&workspace, &alias).await?.is_none()
+    {
+        remember(context, &workspace, &alias, &local).await?;
+    }
+    Ok(())
 }
 
 /// Records the id that a direct conversation has here, so that links to it can be followed. An earlier record stays.

@@ -26,6 +26,7 @@ const ACTIONS: Record<string, string> = {
   "archive.conversation": t("import conversations"),
   "archive.file_content": t("import the contents of files"),
   "archive.files": t("import files"),
+  "archive.image": t("import photos and emoji"),
   "archive.messages": t("import messages"),
   "archive.reactions": t("import reactions"),
   "archive.settle": t("finish importing conversations"),
