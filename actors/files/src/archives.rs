@@ -78,6 +78,14 @@ pub struct Status {
     pub files: bool,
     /// Whether an import only predicts its result.
     pub dry_run: bool,
+    /// The one team to import from a Mattermost export.
+    pub team: Option<String>,
+    /// Whether to import all of its teams.
+    pub merge_teams: bool,
+    /// Whether they may be merged although that lets people read the public channels of other teams.
+    pub widen_access: bool,
+    /// The teams to choose from, if the export has several.
+    pub teams: Vec<String>,
     /// How far it has come.
     pub state: State,
     /// The finished share of the work.
@@ -222,8 +230,20 @@ impl Job {
     /// Stores the job as queued on this node. An earlier attempt stops at its next heartbeat.
     #[cluster::boxed]
     pub async fn begin(&mut self, context: &Context) -> Result<(), Refusal> {
-        let Status { kind, all, files, dry_run, bytes, .. } = self.status;
-        self.status = Status { kind, all, files, dry_run, bytes, ..Status::default() };
+        let Status { kind, all, files, dry_run, team, merge_teams, widen_access, teams, bytes, .. } =
+            std::mem::take(&mut self.status);
+        self.status = Status {
+            kind,
+            all,
+            files,
+            dry_run,
+            team,
+            merge_teams,
+            widen_access,
+            teams,
+            bytes,
+            ..Status::default()
+        };
         self.attempt.number = context.host.entropy().next_u64();
         self.attempt.node = context.router.me().as_str().to_owned();
         let standing = context.router.home_standing(&self.workspace).await;

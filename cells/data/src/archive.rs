@@ -1,4 +1,5 @@
-//! Imports and exports Slack export ZIP files through a node's operator socket, or as a job of a gateway.
+//! Imports and exports Slack export ZIP files, and imports Mattermost bulk exports, through a node's operator socket or
+//! as a job of a gateway.
 //!
 //! This module reads, orders and writes the data, one day of one conversation at a time. The node interprets it.
 
@@ -6,15 +7,17 @@ mod encoding;
 pub(crate) mod export;
 pub(crate) mod import;
 mod layout;
+mod mattermost;
 mod reader;
 pub mod runner;
 mod scan;
+mod sort;
 pub mod worker;
 
 #[doc(hidden)]
 pub use export::export_to_stream;
 pub use export::{ExportOptions, export, export_with};
-pub use import::{check_import, import, import_with_files};
+pub use import::{ImportOptions, check_import, import, import_with, import_with_files};
 pub use scan::scan;
 
 use actors_admin::archive_results::ImportCounts;
@@ -34,8 +37,11 @@ pub enum ArchiveError {
     /// The file is not a ZIP archive, or it is damaged.
     #[error("invalid ZIP archive: {0}")]
     Zip(#[from] zip::result::ZipError),
-    /// The ZIP archive does not contain a Slack export.
-    #[error("the archive is not a Slack export: it contains neither users.json nor channels.json")]
+    /// The ZIP archive contains no export of Slack or Mattermost.
+    #[error(
+        "the archive is not a Slack export: it contains neither users.json nor channels.json. Nor does it contain the \
+         JSONL file of a Mattermost bulk export"
+    )]
     NoArchive,
     /// The node is unreachable or did not respond.
     #[error(transparent)]
@@ -80,6 +86,8 @@ trait Node {
     fn request(&self, verb: &str, args: Value) -> Result<Value, ArchiveError>;
     /// Reports how many steps of the work are done.
     fn advance(&self, _done: u64, _total: u64) {}
+    /// Reports the teams of an export that has several.
+    fn offer_teams(&self, _teams: &[&str]) {}
 }
 
 impl dyn Node + '_ {

@@ -41,7 +41,7 @@ enum SpecialCommand {
     /// Inspect the stored data, and maintain the database.
     #[command(subcommand)]
     Store(DatabaseCommand),
-    /// Import a Slack export. Existing data is left unchanged.
+    /// Import an export of Slack or Mattermost. Existing data is left unchanged.
     Import(Import),
     /// Export a workspace in Slack's export format.
     Export(Export),

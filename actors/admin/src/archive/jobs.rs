@@ -170,6 +170,15 @@ arguments! {
         /// Whether to store the messages' files.
         #[arg(skip)]
         files: bool,
+        /// The one team to import from a Mattermost export.
+        #[arg(skip)]
+        team: Option<String>,
+        /// Whether to import all of its teams.
+        #[arg(skip)]
+        merge_teams: bool,
+        /// Whether they may be merged although that lets people read the public channels of other teams.
+        #[arg(skip)]
+        widen_access: bool,
     }
 
     /// List the exports and imports that people have started in the browser in the last 24 hours.
@@ -238,6 +247,9 @@ impl Import {
             None => Box::pin(take_upload(context, me, id)).await?,
         };
         (job.status.dry_run, job.status.files) = (self.dry_run, self.files);
+        job.status.team = self.team;
+        job.status.merge_teams = self.merge_teams;
+        job.status.widen_access = self.widen_access;
         start(context, job).await
     }
 }
@@ -278,7 +290,7 @@ enum Listed {
         created_us: u64,
         expires_us: u64,
         #[serde(flatten)]
-        status: Status,
+        status: Box<Status>,
     },
 }
 
@@ -292,7 +304,13 @@ impl List {
             };
             // A job's progress names private conversations, so users see only their own jobs.
             let (url, created_us, expires_us) = (job.download_path(), job.id.created_us(), job.expires_us());
-            (job.user == *me).then_some(Listed::Own { id, url, created_us, expires_us, status: job.status })
+            (job.user == *me).then_some(Listed::Own {
+                id,
+                url,
+                created_us,
+                expires_us,
+                status: Box::new(job.status),
+            })
         };
         Ok(Page::whole("archives", jobs.into_iter().filter_map(row).collect()))
     }

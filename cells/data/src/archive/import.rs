@@ -1,12 +1,20 @@
 //! `waggle admin import`: imports the users, then each conversation in turn, with messages before reactions.
 
+mod channel_ids;
 mod files;
+mod images;
+mod mattermost;
 mod plan;
+mod start;
 mod users;
+
+pub(super) use mattermost::LINES_READ;
+pub(super) use start::{Caller, run};
+pub use start::{ImportOptions, check_import, import, import_with, import_with_files};
 
 use super::layout::Layout;
 use super::reader::ArchiveReader;
-use super::{AdminClient, ArchiveError, ArchiveSummary, Node};
+use super::{ArchiveError, ArchiveSummary, Node};
 use actors_admin::archive_commands::{self as commands, Step};
 use actors_admin::archive_results::LocalConversation;
 use actors_admin::command::Command;
@@ -19,7 +27,6 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::path::Path;
 
 /// Maximum number of objects per request.
 const BATCH_ROWS_MAX: usize = 500;
@@ -37,53 +44,6 @@ const REDUNDANT_FIELDS: [&str; 3] = ["replies", "reply_users", "reactions"];
 const INCOMPLETE: &str = "the import is incomplete, because of the error below. What it has imported so far is kept; \
                           run the same command again to finish it";
 
-/// Imports a ZIP archive or an unpacked one into a workspace. Reports progress through the callback. Those lines quote
-/// the archive, so the caller must escape them for a terminal.
-pub fn import(
-    file: &Path,
-    client: AdminClient<'_>,
-    progress: &mut dyn FnMut(String),
-) -> Result<ArchiveSummary, ArchiveError> {
-    run(file, &client, false, false, progress)
-}
-
-/// Predicts the summary of [`import`] without changing the workspace.
-pub fn check_import(
-    file: &Path,
-    client: AdminClient<'_>,
-    progress: &mut dyn FnMut(String),
-) -> Result<ArchiveSummary, ArchiveError> {
-    let summary = run(file, &client, true, false, progress)?;
-    progress("this was a dry run: nothing was changed".to_owned());
-    Ok(summary)
-}
-
-/// Like [`import`], and also stores the files of the messages. They come from the archive if it contains them, and
-/// otherwise the node downloads them. A dry run only counts them.
-pub fn import_with_files(
-    file: &Path,
-    client: AdminClient<'_>,
-    dry_run: bool,
-    progress: &mut dyn FnMut(String),
-) -> Result<ArchiveSummary, ArchiveError> {
-    let summary = run(file, &client, dry_run, true, progress)?;
-    if dry_run {
-        progress("this was a dry run: nothing was changed".to_owned());
-    }
-    Ok(summary)
-}
-
-pub(super) fn run(
-    file: &Path,
-    client: &dyn Node,
-    dry_run: bool,
-    has_files: bool,
-    progress: &mut dyn FnMut(String),
-) -> Result<ArchiveSummary, ArchiveError> {
-    Import { files: has_files.then(files::AttachedFiles::default), ..Import::new(client, dry_run, progress) }
-        .run(file)
-}
-
 struct Import<'a> {
     client: &'a dyn Node,
     /// The number of day files that have been read, and of all.
@@ -91,6 +51,8 @@ struct Import<'a> {
     dry_run: bool,
     /// Set if the contents of files are imported.
     files: Option<files::AttachedFiles>,
+    /// Whether the photos, the emoji and the Mattermost attachments that the archive contains are stored.
+    stores_contents: bool,
     ids: IdMap,
     /// The ids of the archive's users, and of the existing users that they were matched to.
     taken_users: BTreeSet<String>,
@@ -132,6 +94,8 @@ impl Batch {
 struct ConversationImport {
     list: ConversationList,
     team: String,
+    /// A second id under which later imports find the channel.
+    alias: Option<String>,
     /// The conversation's name in progress reports.
     label: String,
     metadata: Value,
@@ -147,6 +111,25 @@ struct ConversationImport {
     displaced: BTreeSet<u64>,
 }
 
+impl ConversationImport {
+    fn new(list: ConversationList, label: String, metadata: Value, members: Vec<Value>) -> Self {
+        Self {
+            list,
+            team: String::new(),
+            alias: None,
+            label,
+            metadata,
+            members,
+            order: ReorderBuffer::default(),
+            batch: Batch::default(),
+            local_id: None,
+            messages: 0,
+            has_reactions: false,
+            displaced: BTreeSet::new(),
+        }
+    }
+}
+
 impl<'a> Import<'a> {
     fn new(client: &'a dyn Node, dry_run: bool, progress: &'a mut dyn FnMut(String)) -> Self {
         let (ids, summary, [taken_users, taken_channels, pending_users]) = Default::default();
@@ -155,6 +138,7 @@ impl<'a> Import<'a> {
             dry_run,
             days: (0, 0),
             files: None,
+            stores_contents: false,
             ids,
             taken_users,
             taken_channels,
@@ -164,13 +148,13 @@ impl<'a> Import<'a> {
         }
     }
 
-    fn run(mut self, file: &Path) -> Result<ArchiveSummary, ArchiveError> {
-        let mut source = ArchiveReader::open(file)?;
+    fn run_slack(mut self, mut source: ArchiveReader) -> Result<ArchiveSummary, ArchiveError> {
         let mut layout = Layout::new(&source.paths)?;
         let listed = users::listed_ids(&mut source, &layout.user_lists)?;
         // An empty check fails early if the node or the workspace is missing.
         self.client.request(commands::Users::CHECK_VERB, json!({}))?;
         self.find_files(&source, &mut layout)?;
+        let images = images::find_in_slack_export(&mut source, &mut layout, &listed)?;
         let planned = self.plan(&mut source, &layout)?;
         self.days.1 = planned.iter().map(|conversation| conversation.days.len() as u64).sum();
         if layout.user_lists.is_empty() {
@@ -179,6 +163,12 @@ impl<'a> Import<'a> {
         let written = self.users(&mut source, &layout.user_lists, listed).and_then(|()| {
             planned.iter().try_for_each(|conversation| self.conversation(&mut source, conversation))
         });
+        let written = written.and_then(|()| self.images(&mut source, images));
+        self.finish(written)
+    }
+
+    /// Returns the summary, or says that the import is incomplete.
+    fn finish(self, written: Result<(), ArchiveError>) -> Result<ArchiveSummary, ArchiveError> {
         if written.is_err() && !self.dry_run {
             (self.progress)(INCOMPLETE.to_owned());
         }
@@ -218,15 +208,7 @@ impl<'a> Import<'a> {
             self.days.0 += 1;
             self.client.advance(self.days.0, self.days.1);
         }
-        self.send(&mut state, true)?;
-        let local_id = match self.begin(&mut state, None)? {
-            Ok(local_id) => local_id,
-            Err(why) => {
-                (self.progress)(format!("{}: left out: {}", state.label, reason(&why)));
-                self.summary.skip(format!("conversations: {why}"), 1);
-                return Ok(());
-            }
-        };
+        let Some(local_id) = self.end_messages(&mut state)? else { return Ok(()) };
         if state.has_reactions {
             for day in days {
                 source.each(day.entry, |message| self.reactions(&mut state, &local_id, message))?;
@@ -239,6 +221,17 @@ impl<'a> Import<'a> {
         self.import_files(source, days, &local_id)?;
         (self.progress)(format!("{}: {} messages", state.label, state.messages));
         Ok(())
+    }
+
+    /// Sends the remaining messages. Returns the conversation's local id, or reports that it is left out.
+    fn end_messages(&mut self, state: &mut ConversationImport) -> Result<Option<String>, ArchiveError> {
+        self.send(state, true)?;
+        let local_id = self.begin(state, None)?;
+        if let Err(why) = &local_id {
+            (self.progress)(format!("{}: left out: {}", state.label, reason(why)));
+            self.summary.skip(format!("conversations: {why}"), 1);
+        }
+        Ok(local_id.ok())
     }
 
     fn finalize(&mut self, state: &mut ConversationImport, local_id: &str) -> Result<(), ArchiveError> {
@@ -264,17 +257,8 @@ impl<'a> Import<'a> {
             (self.progress)(format!("{label}: {unlisted} members are not in the archive's user list"));
         }
         ConversationImport {
-            list: planned.list,
             team: planned.team.clone(),
-            label,
-            metadata,
-            members,
-            order: ReorderBuffer::default(),
-            batch: Batch::default(),
-            local_id: None,
-            messages: 0,
-            has_reactions: false,
-            displaced: BTreeSet::new(),
+            ..ConversationImport::new(planned.list, label, metadata, members)
         }
     }
 
@@ -355,7 +339,7 @@ impl<'a> Import<'a> {
         }
         let mut metadata = state.metadata.clone();
         metadata["members"] = state.members.iter().take(MEMBERS_MAX).cloned().collect();
-        let args = json!({ "list": state.list.name(), "conversation": metadata, "first": first });
+        let args = json!({ "list": state.list.name(), "conversation": metadata, "first": first, "alias": state.alias });
         let local_id = match self.create(state, args) {
             Ok(answer) => {
                 let is_new = u64::from(answer.new);

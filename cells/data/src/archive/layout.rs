@@ -133,6 +133,15 @@ impl Layout {
     }
 }
 
+/// Returns the number of folders around a file, and whether it is one of Slack's lists. Returns `None` for a directory
+/// and for a file that an operating system added.
+pub(super) fn depth(path: &[u8]) -> Option<(usize, bool)> {
+    let path = EntryPath::new(0, path);
+    let depth = path.directory.iter().filter(|byte| **byte == b'/').count();
+    let is_list = path.is_user_list() || path.list().is_some();
+    (!path.file.is_empty() && !path.is_system_file()).then_some((depth, is_list))
+}
+
 /// Returns the directories of the export's scopes, the root first.
 fn scopes<'a>(files: &'a [EntryPath<'_>]) -> Result<Vec<&'a [u8]>, ArchiveError> {
     let lists = files.iter().filter(|path| path.is_user_list() || path.list().is_some());

@@ -9,7 +9,7 @@ use std::{
     ffi::OsStr,
     fmt,
     fs::{self, File},
-    io::{self, BufReader, Read},
+    io::{self, BufRead, BufReader, Read},
     os::unix::ffi::OsStrExt,
     path::{Path, PathBuf},
 };
@@ -24,6 +24,10 @@ const RATIO_MAX: u64 = 200;
 const RATIO_FROM_BYTES: u64 = 16 << 20;
 /// Maximum size of one object: a message, or a channel with its members.
 const OBJECT_BYTES_MAX: u64 = 16 << 20;
+
+/// Maximum size of a file with one object per line, and of such a line: a post with all its replies.
+const LINES_BYTES_MAX: u64 = 64 << 30;
+const LINE_BYTES_MAX: usize = 64 << 20;
 
 /// An open archive.
 pub(super) struct ArchiveReader {
@@ -46,6 +50,79 @@ impl ArchiveReader {
             ZipArchive::new(BufReader::new(File::open(path).map_err(|error| unreadable(path, &error))?))?;
         let paths = zip.file_names_raw().map(<[u8]>::to_vec).collect();
         Ok(Self { container: Container::Zip(zip), paths })
+    }
+    /// Opens a single file as an archive with one entry.
+    pub(super) fn open_single(path: &Path) -> Result<Self, ArchiveError> {
+        let path = fs::canonicalize(path).map_err(|error| unreadable(path, &error))?;
+        let name = path.file_name().unwrap_or_default().as_bytes().to_vec();
+        Ok(Self {
+            container: Container::Folder(path.parent().unwrap_or(&path).to_owned()),
+            paths: vec![name],
+        })
+    }
+    /// Adds the files in a folder beside a single file, if that folder exists and is no symbolic link.
+    pub(super) fn add_folder(&mut self, name: &str) -> Result<(), ArchiveError> {
+        if let Container::Folder(root) = &self.container
+            && fs::symlink_metadata(root.join(name)).is_ok_and(|metadata| metadata.is_dir())
+        {
+            let paths = list_folder(&root.join(name))?;
+            self.paths.extend(paths.iter().map(|path| [name.as_bytes(), b"/", path].concat()));
+        }
+        Ok(())
+    }
+    /// Returns an entry's uncompressed size as the archive states it, or 0 if it is unreadable.
+    pub(super) fn size(&mut self, entry: usize) -> u64 {
+        match &mut self.container {
+            Container::Zip(zip) => zip.by_index_raw(entry).map_or(0, |file| file.size()),
+            Container::Folder(root) => fs::symlink_metadata(root.join(OsStr::from_bytes(&self.paths[entry])))
+                .map_or(0, |metadata| metadata.len()),
+        }
+    }
+    /// Returns the start of a text, as UTF-8.
+    pub(super) fn text_start(&mut self, entry: usize, bytes_max: u64) -> io::Result<Vec<u8>> {
+        let mut start = Vec::new();
+        encoding::utf8_reader(self.open_entry(entry)?.0)?.take(bytes_max).read_to_end(&mut start)?;
+        Ok(start)
+    }
+    /// Calls `take` for each line of a text, until it returns an error. A line that is too long is passed as `None`.
+    /// Returns a description of the problem if the entry cannot be read to its end.
+    pub(super) fn each_line(
+        &mut self,
+        entry: usize,
+        mut take: impl FnMut(Option<&[u8]>) -> Result<(), ArchiveError>,
+    ) -> Result<Option<String>, ArchiveError> {
+        let opened =
+            self.open_entry(entry).and_then(|(file, packed)| Ok((encoding::utf8_reader(file)?, packed)));
+        let (inner, packed) = match opened {
+            Ok(opened) => opened,
+            Err(error) => return Ok(Some(error.to_string())),
+        };
+        let object = Cell::new(0);
+        let limited =
+            LimitedReader { inner, object: &object, packed, unpacked: 0, bytes_max: LINES_BYTES_MAX };
+        let mut reader = BufReader::new(limited);
+        let mut line = Vec::new();
+        loop {
+            // Lines have a limit of their own, and one that exceeds it does not end the file.
+            object.set(0);
+            let mut available = match reader.fill_buf() {
+                Ok(available) => available,
+                Err(error) => return Ok(Some(error.to_string())),
+            };
+            let is_end = available.is_empty();
+            let before = line.len();
+            let count = available.read_until(b'\n', &mut line)?;
+            let is_complete = is_end || line[before..].ends_with(b"\n");
+            reader.consume(count);
+            line.truncate(LINE_BYTES_MAX + 1);
+            if is_complete && !line.is_empty() {
+                take((line.len() <= LINE_BYTES_MAX).then_some(line.as_slice()))?;
+                line.clear();
+            }
+            if is_end {
+                return Ok(None);
+            }
+        }
     }
     /// Returns an entry's path, for messages.
     pub(super) fn name(&self, entry: usize) -> String {
@@ -87,7 +164,8 @@ impl ArchiveReader {
             Err(error) => return Ok(Some(error.to_string())),
         };
         let (object, mut piece) = (Cell::new(0), Vec::new());
-        let mut reader = LimitedReader { inner, object: &object, packed, unpacked: 0 };
+        let mut reader =
+            LimitedReader { inner, object: &object, packed, unpacked: 0, bytes_max: ENTRY_BYTES_MAX };
         loop {
             object.set(0);
             piece.clear();
@@ -129,6 +207,7 @@ impl ArchiveReader {
             object: &object,
             packed,
             unpacked: 0,
+            bytes_max: ENTRY_BYTES_MAX,
         });
         let read = objects.deserialize(&mut json).and_then(|()| json.end());
         let describe = |error: serde_json::Error| match error.is_io() {
@@ -174,6 +253,7 @@ struct LimitedReader<'a, R> {
     object: &'a Cell<u64>,
     packed: u64,
     unpacked: u64,
+    bytes_max: u64,
 }
 
 impl<R: Read> Read for LimitedReader<'_, R> {
@@ -182,7 +262,7 @@ impl<R: Read> Read for LimitedReader<'_, R> {
         self.unpacked += count as u64;
         self.object.set(self.object.get() + count as u64);
         let is_bomb = self.unpacked > RATIO_FROM_BYTES && self.unpacked / RATIO_MAX > self.packed;
-        if is_bomb || self.unpacked > ENTRY_BYTES_MAX {
+        if is_bomb || self.unpacked > self.bytes_max {
             return Err(io::Error::other(
                 "the entry exceeds the limit on uncompressed size or compression ratio",
             ));

@@ -2,6 +2,7 @@
 //! local disk, serves the requests of the [`worker`](super::worker), and reports the progress.
 
 use super::export::ExportOptions;
+use super::import::ImportOptions;
 use super::worker::{Report, Task};
 use actors_admin::archive_confined as confined;
 use actors_context::Context;
@@ -160,7 +161,10 @@ impl Run {
         self.check_disk(bytes).await?;
         if kind == Kind::Import {
             self.fetch(file.clone()).await?;
-            return self.serve(Task::Import { file, dry_run, files }).await;
+            let Status { merge_teams, widen_access, .. } = self.job.status;
+            let team = self.job.status.team.clone();
+            let options = ImportOptions { dry_run, files, team, merge_teams, widen_access };
+            return self.serve(Task::Import { file, options }).await;
         }
         let options =
             ExportOptions { all, files, user: (kind == Kind::Personal).then(|| self.job.user.to_string()) };
@@ -260,6 +264,7 @@ impl Run {
                 }
                 Report::Line(line) => self.add_line(line),
                 Report::Percent(percent) => self.status.lock().percent = percent,
+                Report::Teams(teams) => self.status.lock().teams = teams,
                 Report::Finished(result) => return result.map_err(anyhow::Error::msg),
             }
         }

@@ -3,7 +3,7 @@
 //! input, so it ends with its node.
 
 use super::export::{self, ExportOptions};
-use super::{ArchiveError, ArchiveSummary, Node, import};
+use super::{ArchiveError, ArchiveSummary, ImportOptions, Node, import};
 use actors_model::archive::reason;
 use rlimit::Resource;
 use serde::{Deserialize, Serialize};
@@ -18,12 +18,15 @@ const CPU_SECONDS_MAX: u64 = 3600;
 /// Maximum size of a line for people, and maximum number of reasons in a summary. A job's row must fit in an item.
 const TEXT_BYTES_MAX: usize = 300;
 const REASONS_MAX: usize = 30;
+/// Maximum number of teams that a job offers, and Mattermost's limit on the size of their names.
+const TEAMS_MAX: usize = 200;
+const TEAM_BYTES_MAX: usize = 64;
 
 /// The first line that the child reads.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Task {
     Export { file: PathBuf, options: ExportOptions },
-    Import { file: PathBuf, dry_run: bool, files: bool },
+    Import { file: PathBuf, options: ImportOptions },
 }
 
 /// A line from the child.
@@ -33,6 +36,7 @@ pub(super) enum Report {
     Request(String),
     Line(String),
     Percent(u64),
+    Teams(Vec<String>),
     Finished(Result<Value, String>),
 }
 
@@ -58,6 +62,11 @@ impl Node for Parent {
     fn advance(&self, done: u64, total: u64) {
         let _ = send(&Report::Percent(100 * done / total.max(done + 1))); // the next request reports a closed pipe
     }
+
+    fn offer_teams(&self, teams: &[&str]) {
+        let offered = teams.iter().filter(|team| team.len() <= TEAM_BYTES_MAX).take(TEAMS_MAX);
+        let _ = send(&Report::Teams(offered.map(|team| (*team).to_owned()).collect()));
+    }
 }
 
 /// Runs the task on standard input.
@@ -71,7 +80,7 @@ pub fn run() -> anyhow::Result<ExitCode> {
     let progress = &mut |line: String| _ = send(&Report::Line(short(&line)));
     let result = match receive()? {
         Task::Export { file, options } => export::run(&file, &Parent, options, progress),
-        Task::Import { file, dry_run, files } => import::run(&file, &Parent, dry_run, files, progress),
+        Task::Import { file, options } => import::run(&file, &Parent, import::Caller::Job, options, progress),
     };
     send(&Report::Finished(result.map(|summary| describe(&summary)).map_err(|error| explain(&error))))?;
     Ok(ExitCode::SUCCESS)
@@ -92,8 +101,9 @@ fn short(text: &str) -> String {
 
 /// Returns the counts, and the most frequent reasons for leaving something out.
 fn describe(summary: &ArchiveSummary) -> Value {
-    let counts =
-        summary.counts.iter().map(|(what, (new, known))| json!({ "what": what, "new": new, "known": known }));
+    // The page lists the counts as what was added. The job's notes have the number of lines.
+    let counts = summary.counts.iter().filter(|(what, _)| **what != import::LINES_READ);
+    let counts = counts.map(|(what, (new, known))| json!({ "what": what, "new": new, "known": known }));
     let mut all: Vec<(&str, u64)> =
         summary.skipped.iter().map(|(why, count)| (why.as_str(), *count)).collect();
     all.sort_by_key(|(_, count)| std::cmp::Reverse(*count));

@@ -1,4 +1,4 @@
-//! `waggle admin import` and `waggle admin export`: read and write Slack export ZIP files.
+//! `waggle admin import` and `waggle admin export`: read the exports of Slack and Mattermost, and write Slack's.
 
 use super::super::terminal::{escape, escape_lines};
 use super::super::{exit, output, request};
@@ -10,7 +10,7 @@ use std::{path::PathBuf, process::ExitCode};
 
 #[derive(Debug, Args)]
 pub(super) struct Import {
-    /// The Slack export to import: a ZIP file, or the folder that it was unpacked to.
+    /// The export of Slack or Mattermost: a ZIP file, the folder that it was unpacked to, or Mattermost's JSONL file.
     file: PathBuf,
     /// Name or id of the workspace to import into.
     #[arg(long)]
@@ -21,6 +21,15 @@ pub(super) struct Import {
     /// Also store the messages' files: from the archive if it contains them, and otherwise from their links.
     #[arg(long)]
     fetch_files: bool,
+    /// Import only this team of a Mattermost export.
+    #[arg(long, conflicts_with = "merge_teams")]
+    team: Option<String>,
+    /// Import all teams of a Mattermost export into the one workspace.
+    #[arg(long)]
+    merge_teams: bool,
+    /// Merge the teams although that lets people read the public channels of teams that they are not in.
+    #[arg(long, requires = "merge_teams")]
+    widen_access: bool,
 }
 
 #[derive(Debug, Args)]
@@ -46,12 +55,13 @@ impl Import {
         output::refuse_stdin(&self.file)?;
         let operator = node.unwrap_or_else(request::default_operator);
         let desk = AdminClient { operator: &operator, workspace: &self.workspace };
-        let imported = match (self.fetch_files, self.dry_run) {
-            (true, dry_run) => archive::import_with_files(&self.file, desk, dry_run, &mut print_progress),
-            (false, true) => archive::check_import(&self.file, desk, &mut print_progress),
-            (false, false) => archive::import(&self.file, desk, &mut print_progress),
-        };
-        Ok(report(imported, json, false))
+        let mut options = archive::ImportOptions::default();
+        options.dry_run = self.dry_run;
+        options.files = self.fetch_files;
+        options.team = self.team;
+        options.merge_teams = self.merge_teams;
+        options.widen_access = self.widen_access;
+        Ok(report(archive::import_with(&self.file, desk, options, &mut print_progress), json, false))
     }
 }
 

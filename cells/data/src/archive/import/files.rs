@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The kind of object in the summary.
-const KIND: &str = "attached files";
+pub(super) const KIND: &str = "attached files";
 /// Number of files that the node downloads concurrently.
 const BATCH_FILES_MAX: usize = 8;
 /// Size of the content in one request, before base64.
@@ -30,11 +30,18 @@ pub(super) struct AttachedFiles {
 }
 
 /// A file of a message.
-struct Attachment {
+pub(super) struct Attachment {
     id: String,
     /// The form in which requests name it.
     request: Value,
     entry: Option<usize>,
+}
+
+impl Attachment {
+    pub(super) fn new(ts: Value, id: String, entry: Option<usize>) -> Self {
+        let request = json!({ "ts": ts, "id": id, "in_archive": entry.is_some() });
+        Self { id, request, entry }
+    }
 }
 
 /// Returns the file id in a path of the form `…/ID/NAME`, `…/ID-NAME` or `…/ID.EXTENSION`.
@@ -100,16 +107,27 @@ impl Import<'_> {
             }
             let mut batch: Vec<Attachment> = Vec::new();
             for (id, name, ts) in files {
-                // A file is transferred once, so its second message waits for the first.
-                if batch.len() == BATCH_FILES_MAX || batch.iter().any(|other| other.id == id) {
-                    self.send_files(source, channel, std::mem::take(&mut batch))?;
-                }
                 let entry = self.entry_of(source, &id, &name);
-                let request = json!({ "ts": ts, "id": id, "in_archive": entry.is_some() });
-                batch.push(Attachment { id, request, entry });
+                self.queue_file(source, channel, &mut batch, Attachment::new(ts, id, entry))?;
             }
             self.send_files(source, channel, batch)?;
         }
+        Ok(())
+    }
+
+    /// Adds a file to a batch, which is sent first if it cannot take the file.
+    pub(super) fn queue_file(
+        &mut self,
+        source: &mut ArchiveReader,
+        channel: &str,
+        batch: &mut Vec<Attachment>,
+        file: Attachment,
+    ) -> Result<(), ArchiveError> {
+        // A file is transferred once, so its second message waits for the first.
+        if batch.len() == BATCH_FILES_MAX || batch.iter().any(|other| other.id == file.id) {
+            self.send_files(source, channel, std::mem::take(batch))?;
+        }
+        batch.push(file);
         Ok(())
     }
 
@@ -120,7 +138,7 @@ impl Import<'_> {
     }
 
     /// Repeats the request until the node has stored or given up each file.
-    fn send_files(
+    pub(super) fn send_files(
         &mut self,
         source: &mut ArchiveReader,
         channel: &str,

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 const PRIORITIES: u8 = 3;
 
 /// Decides which of several users gets an email address or an existing account that they all match. Lower is first.
-fn priority(user: &Value) -> u8 {
+pub(super) fn priority(user: &Value) -> u8 {
     let has_email = user["profile"]["email"].as_str().is_some_and(|email| !email.is_empty());
     if user["deleted"] == true { 2 } else { u8::from(!has_email) }
 }
@@ -94,11 +94,11 @@ impl Import<'_> {
         batch.take(true).map_or(Ok(()), |users| self.send_users(&users))
     }
 
-    fn check_users(&self, users: &[Value]) -> Result<ImportedUsers, ArchiveError> {
+    pub(super) fn check_users(&self, users: &[Value]) -> Result<ImportedUsers, ArchiveError> {
         self.client.ask(commands::Users::CHECK_VERB, json!({ "users": users }))
     }
 
-    fn send_users(&mut self, users: &[Value]) -> Result<(), ArchiveError> {
+    pub(super) fn send_users(&mut self, users: &[Value]) -> Result<(), ArchiveError> {
         let matches = self.check_users(users)?;
         let mut separate = Vec::new();
         for id in users.iter().filter_map(|user| user["id"].as_str()) {
