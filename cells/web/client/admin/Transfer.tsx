@@ -1,4 +1,4 @@
-// Exports the workspace, and imports an export from Slack or Waggle.
+// Exports the workspace, and imports an export from Slack, Mattermost or Waggle.
 
 import { useSignal } from "@preact/signals";
 import { Download, Upload } from "lucide";
@@ -12,7 +12,7 @@ import { t } from "../ui/i18n";
 import { reporting } from "../ui/overlay";
 import { admin } from "./commands";
 import { FirstLinks } from "./FirstLinks";
-import { ask, Progress, Section, Toggle } from "./parts";
+import { ask, Progress, Section, SelectField, Toggle } from "./parts";
 
 interface Props {
   jobs: Job[];
@@ -63,9 +63,47 @@ function Exports({ jobs, reload }: Props) {
   );
 }
 
+/** The choice of all teams. No team has such a name. */
+const ALL_TEAMS = "*";
+
+function TeamChoice({ job }: { job: Job }) {
+  const initial = job.merge_teams ? ALL_TEAMS : (job.team ?? job.teams?.[0]);
+  const [picked, setPicked] = useState(initial);
+  const teams = Object.fromEntries((job.teams ?? []).map((team) => [team, team]));
+  return (
+    <>
+      <SelectField
+        name="team"
+        label={t("Team to import")}
+        options={{ ...teams, [ALL_TEAMS]: t("All teams, merged") }}
+        initial={initial}
+        onPick={setPicked}
+      />
+      {picked === ALL_TEAMS && (
+        <Toggle
+          name="widen"
+          label={t("Let people read the public channels of other teams")}
+          hint={t("Every member of a workspace can read all of its public channels.")}
+          defaultChecked={job.widen_access}
+        />
+      )}
+    </>
+  );
+}
+
+/** Asks which teams of a Mattermost export to import, and previews that choice. */
+function chooseTeams(job: Job, reload: () => void) {
+  const request = { title: t("Choose teams"), body: <TeamChoice job={job} />, submit: t("Show preview") };
+  ask(request, ({ team, widen }) => {
+    const choice = team === ALL_TEAMS ? { merge_teams: true, widen_access: !!widen } : { team };
+    return admin("import.start", { id: job.id, dry_run: true, files: true, ...choice }).finally(reload);
+  });
+}
+
 function ImportCard({ job, reload }: { job: Job; reload(): void }) {
+  const { id, team, merge_teams, widen_access } = job;
   const start = (dry_run: boolean, files: boolean) =>
-    admin("import.start", { id: job.id, dry_run, files }).finally(reload);
+    admin("import.start", { id, dry_run, files, team, merge_teams, widen_access }).finally(reload);
   const body = (
     <>
       <p>
@@ -85,6 +123,11 @@ function ImportCard({ job, reload }: { job: Job; reload(): void }) {
     ask({ title: t("Import this archive?"), body, submit: t("Start import") }, ({ files }) => start(false, !!files));
   return (
     <JobCard job={job} title={job.dry_run ? t("Preview of an import") : t("Import")} reload={reload}>
+      {!!job.teams?.length && (hasStopped(job) || job.state === "done") && (
+        <Button look={team || merge_teams ? "small" : "small primary"} onClick={() => chooseTeams(job, reload)}>
+          {t("Choose teams")}
+        </Button>
+      )}
       {hasStopped(job) && (
         <Button look="small" onClick={() => reporting(start(job.dry_run, job.files))}>
           {t("Run again")}
@@ -132,10 +175,10 @@ function Imports({ jobs, reload }: Props) {
   return (
     <Section
       title={t("Import")}
-      hint={t("Upload the ZIP file of an export from Slack or Waggle. You see a preview before anything changes.")}
+      hint={t("Upload an export from Slack, Mattermost or Waggle. You see a preview before anything changes.")}
       actions={action}
     >
-      <input ref={picker} type="file" accept=".zip,application/zip" hidden onChange={picked} />
+      <input ref={picker} type="file" accept=".zip,.jsonl,.json,application/zip" hidden onChange={picked} />
       {sending && (
         <Progress
           label={t("Uploading {name}. Stay on this page.", { name: sending.name })}

@@ -28,6 +28,11 @@ export interface Job {
   all: boolean;
   files: boolean;
   dry_run: boolean;
+  team: string | null;
+  merge_teams: boolean;
+  widen_access: boolean;
+  /** The teams of a Mattermost export that has several. An older server does not send them. */
+  teams?: string[];
   percent: number;
   step: string;
   notes: string[];
