@@ -38,6 +38,7 @@ NGINX_MISTAKES = [
     ("location / {", r"location ~ \.png$ { return 404; } location / {", "file_caching", "static files"),
     ("location / {", "location /api/ { return 302 /login; } location / {", "public_url", "302"),
     ("location / {", "location /api/ { return 502; } location / {", "public_url", "gateway.listen"),
+    ("proxy_read_timeout", 'proxy_set_header Authorization ""; proxy_read_timeout', "public_url", "Authorization"),
     ("443 ssl;", "443;", "tls", "plain http"),
     ("/live/chat.example.com/", "/live/other.localhost/", "tls", "for the host"),
     ("/live/chat.example.com/", "/live/unknown/", "tls", "network.ca_file"),

@@ -321,7 +321,11 @@ class Alerts(HostingTest):
     def test_mattermosts_dialect_becomes_markup(self) -> None:
         hook = self.hook("--dialect", "mattermost")
         text = "#### Disk **full**\n@Ada, see [the graph](https://example.org/a_b) in ~ops or ~board. `@all`"
-        attachment = {"text": "**bold** @here", "fields": [{"title": "Host", "value": "[db](https://example.org/)"}]}
+        attachment = {
+            "text": "**bold** @here",
+            "actions": [{"integration": {"context": {"secret": "S3"}}}],
+            "fields": [{"title": "Host", "value": "[db](https://example.org/)"}],
+        }
         table = "| Host | Owner |\n|---|---|\n| db | @ada |"
         for body in ({"text": text, "attachments": [attachment], "icon_emoji": "fire"}, {"text": table}):
             self.assertEqual(hook.send_dict(body).status_code, 200)
@@ -329,6 +333,7 @@ class Alerts(HostingTest):
         links = f"<https://example.org/a_b|the graph> in <#{self.ids['ops']}> or ~board"
         self.assertEqual(first["text"], f"*Disk full*\n\n<@{self.ada}>, see {links}. `@all`")
         (attached,) = first["attachments"]
+        self.assertNotIn("actions", attached)
         self.assertEqual((attached["text"], first["icons"]["emoji"]), ("*bold* <!here>", ":fire:"))
         self.assertEqual(attached["fields"][0]["value"], "<https://example.org/|db>")
         self.assertEqual(with_table["blocks"][0]["text"], table.replace("@ada", f"<@{self.ada}>"))
@@ -357,12 +362,12 @@ class Alerts(HostingTest):
         hook = self.hook("--any-channel")
         statuses = {
             channel: hook.send_dict({"text": f"to {channel}", "channel": channel}).status_code
-            for channel in ("", "#ops", "@ada", "#board", self.ids["board"], "#missing")
+            for channel in ("", "#Ops", "@ada", "#board", self.ids["board"], "#missing")
         }
         self.assertEqual(list(statuses.values()), [200, 200, 200, 404, 404, 404])
         direct = self.web.conversations_open(users=self.bot)["channel"]["id"]
         found = [self.texts(channel) for channel in ("own", "ops", direct, "board")]
-        self.assertEqual(found, [["to "], ["to #ops"], ["to @ada"], []])
+        self.assertEqual(found, [["to "], ["to #Ops"], ["to @ada"], []])
         self.server.until_logged("a webhook's message was not posted", 3)
         self.web.conversations_invite(channel=self.ids["board"], users=self.bot)
         self.assertEqual(hook.send_dict({"text": "invited", "channel": "board"}).status_code, 200)

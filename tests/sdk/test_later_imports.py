@@ -70,6 +70,10 @@ class LaterImports(unittest.TestCase):
         until(lambda: not eve.conversations_info(channel=OLD)["channel"]["topic"]["value"], "the erasure")
         self.load([*first, message(3700, "more by dee"), message(3600, "newest", EVE)], "--fetch-files")
         self.assertEqual(self.texts(eve), ["by eve", "newest"])
+        shared = message(60, "dee's file", EVE, files=[{"id": "F0NEW00001", "name": "private.txt", "user": DEE}])
+        self.load([*first, shared])
+        self.assertEqual(self.texts(eve)[-1], "dee's file")
+        self.assertNotIn("private.txt", json.dumps(eve.conversations_history(channel=OLD).data))
         self.assertEqual(eve.conversations_members(channel=OLD)["members"], [EVE])
         self.assertEqual(eve.conversations_info(channel=OLD)["channel"]["topic"]["value"], "")
 

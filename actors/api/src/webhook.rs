@@ -10,7 +10,7 @@ use actors_context::Context;
 use actors_edge::edge_cache;
 use actors_model::idempotency::Args;
 use actors_slack::failure::Failure;
-use proto::id::ConversationId;
+use proto::id::{ConversationId, UserId};
 
 /// The scope of a webhook token. The token also has this scope suffixed with `:` and the target conversation's id.
 pub const SCOPE: &str = "incoming-webhook";
@@ -85,7 +85,9 @@ async fn deliver(context: &Context, me: Identity, own: &str, mut args: Args) -> 
     let channel = match named {
         // A name that is not found is refused. The message may be meant for fewer people than `own` has.
         Some(named) if me.login.scopes.has(ANY_CHANNEL_SCOPE) => {
-            access::destination(&bot, &named).await?.to_string()
+            let is_id =
+                ConversationId::parse(&named).is_ok() || UserId::parse(named.trim_start_matches('@')).is_ok();
+            access::destination(&bot, &if is_id { named } else { named.to_lowercase() }).await?.to_string()
         }
         Some(named) => {
             report_ignored_channel(context, &me, own, &named).await;
@@ -132,11 +134,14 @@ async fn report_ignored_channel(context: &Context, me: &Identity, own: &str, nam
     }
 }
 
-/// Returns the start of a text that is too long, with a mark at its end. A code block that was open there is closed.
+/// Returns the start of a text that is too long, with a mark at its end. It ends in no link and no code block.
 fn cut(text: &str, chars_max: usize) -> Option<String> {
     text.chars().nth(chars_max)?;
     let room = chars_max.saturating_sub(CUT_MARK.chars().count() + FENCE.len());
-    let start: String = text.chars().take(room).collect();
+    let mut start: String = text.chars().take(room).collect();
+    if let Some(link) = start.rfind("<http").filter(|at| !start[*at..].contains(['>', '\n'])) {
+        start.truncate(link);
+    }
     let end = if start.matches(FENCE).count() % 2 == 1 { FENCE } else { "" };
     Some(format!("{start}{CUT_MARK}{end}"))
 }
@@ -149,6 +154,11 @@ mod tests {
     fn only_a_text_over_the_limit_is_cut() {
         assert_eq!(cut("ääääääääää", 10), None);
         assert_eq!(cut("äääääääääää", 10).as_deref(), Some("ääääää…"));
+    }
+
+    #[test]
+    fn a_link_is_not_cut_in_two() {
+        assert_eq!(cut("a <https://a.example|label>", 20).as_deref(), Some("a …"));
     }
 
     #[test]

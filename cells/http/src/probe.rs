@@ -9,7 +9,7 @@ use crate::route::Route;
 use crate::{Gateway, HttpResponse, ResponseExt, downloads, page};
 use actors::node::Node;
 use http_body_util::{BodyExt, Limited};
-use hyper::header::{HeaderMap, HeaderName};
+use hyper::header::{AUTHORIZATION, COOKIE, HeaderMap, HeaderName};
 use hyper::{Request, StatusCode};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -33,6 +33,8 @@ pub struct Arrival {
     pub is_trusted: bool,
     /// The last entry of `X-Forwarded-For`.
     pub last_forwarded: Option<IpAddr>,
+    /// Whether it has both `Authorization` and `Cookie`.
+    pub has_credentials: bool,
 }
 
 /// Returns the key that all nodes of one store share.
@@ -56,6 +58,7 @@ pub(crate) async fn answer(
         peer,
         is_trusted: gateway.0.admission.trusted().contains(peer),
         last_forwarded: forwarded_from_right(request.headers()).next().flatten(),
+        has_credentials: [AUTHORIZATION, COOKIE].iter().all(|name| request.headers().contains_key(name)),
     };
     let mut body = Limited::new(request.into_body(), BODY_BYTES_MAX);
     let discard = async {

@@ -101,8 +101,8 @@ pub(super) async fn call(
     answer.unwrap_or_else(|why| why.finish(failure(&Failure::named(why.error().to_owned()))))
 }
 
-/// Writes the record that the fail2ban filter in `docs/operating/one-server.md` matches. It has no text from the client,
-/// who could otherwise forge a record, or may have typed a password as the name.
+/// Writes the record that the fail2ban filter in `docs/operating/one-server.md` matches. It has no text from the
+/// client, who could otherwise forge a record, or may have typed a password as the name.
 fn log_failed_sign_in(action: &str, failure: &Failure, client: Client) {
     let error: &str = &failure.code;
     if SIGN_INS.contains(&action) && WRONG_SECRETS.contains(&error) {

@@ -14,6 +14,7 @@ mod store;
 mod store_copy;
 mod store_postgres;
 
+use super::output;
 use super::remote::NodeOptions;
 use super::request::parse;
 use super::table;
@@ -86,7 +87,8 @@ impl Admin {
         let text =
             recovery::format(&request.verb, &result).or_else(|| regions::format(&request.verb, &result));
         let text = text.filter(|_| !json);
-        println!("{}", super::terminal::escape_lines(&text.unwrap_or_else(|| format_result(&result, json))));
+        let text = super::terminal::escape_lines(&text.unwrap_or_else(|| format_result(&result, json)));
+        output::print(format!("{text}\n").as_bytes()).map_err(|error| output::fail(&error))?;
         if regions::is_incomplete(&request.verb, &result) {
             return Err(ExitCode::FAILURE);
         }

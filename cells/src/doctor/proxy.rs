@@ -11,6 +11,7 @@ use cells_http::probe::{self, Arrival};
 use futures::future::join_all;
 use futures::{FutureExt, StreamExt, stream};
 use hyper::body::Frame;
+use hyper::header::HeaderName;
 use hyper::{Method, StatusCode, header};
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -32,6 +33,9 @@ const UPLOAD_TIMEOUT: Duration = Duration::from_secs(20);
 const REFUSAL_WAIT: Duration = Duration::from_secs(1);
 /// The proxy's clock may differ from the node's by this much, in seconds.
 const CLOCK_OFFSET_S_MAX: u64 = 60;
+/// The credentials that probes carry, as a bot's and a browser's requests do. They are valid nowhere.
+const TOKEN: (HeaderName, &str) = (header::AUTHORIZATION, "Bearer doctor");
+const COOKIE: (HeaderName, &str) = (header::COOKIE, "waggle_doctor=1");
 static CHUNK: [u8; 64 * 1024] = [0; 64 * 1024];
 
 struct Prober {
@@ -84,6 +88,11 @@ async fn check_until_obstacle(
         && own_port == prober.client.url.port_or_known_default();
     let is_private = is_direct && tls::is_local(&prober.client.url);
     findings.push(match is_private {
+        _ if !arrival.has_credentials => Finding::problem(
+            REACHED,
+            "the proxy removes the header Authorization or Cookie, so bots or people cannot sign in",
+            "Make the proxy pass both on unchanged",
+        ),
         true => Finding::warning(
             REACHED,
             "the public URL is the node's own, on this machine, so no proxy was checked",
@@ -116,7 +125,7 @@ impl Prober {
     async fn arrival(&self) -> Result<(Arrival, Response), Finding> {
         let claimed = CLAIMED.to_string();
         let path = format!("/api/api.test?{}", self.unique_name());
-        let headers = [(probe::HEADER, self.key.as_str()), (FORWARDED_FOR, &claimed)];
+        let headers = [(probe::HEADER, self.key.as_str()), (FORWARDED_FOR, &claimed), TOKEN, COOKIE];
         let response = self.client.get(&path, &headers).await.map_err(|error| unreachable(&error))?;
         if let Ok(arrival) = serde_json::from_slice(&response.body) {
             return Ok((arrival, response));
@@ -128,6 +137,11 @@ impl Prober {
                 "it leads to a Waggle with another store or an older version, or the proxy removes unknown headers",
                 "Check the DNS record and the proxy's upstream. With storing regions, ask a node of the region that \
                  the URL leads to",
+            ),
+            301 | 308 | 400 if self.client.url.scheme() == "http" => Finding::problem(
+                REACHED,
+                format!("a request over plain http gets {status}"),
+                "If that address serves TLS or redirects to it, start actors.public_url with https://",
             ),
             502..=504 => Finding::problem(
                 REACHED,
@@ -227,11 +241,7 @@ impl Prober {
 
     /// Fetches a private image with credentials, and then without. The node refuses the second request.
     async fn check_caching(&self) -> Finding {
-        let logins = [
-            ("files-pri", (header::AUTHORIZATION, "Bearer doctor")),
-            ("web/files", (header::COOKIE, "waggle_doctor=1")),
-        ];
-        for (folder, login) in logins {
+        for (folder, login) in [("files-pri", TOKEN), ("web/files", COOKIE)] {
             let path = format!("/{folder}/{}/image.png", self.unique_name());
             let is_served = |response: std::io::Result<Response>| {
                 response.is_ok_and(|response| serde_json::from_slice::<Arrival>(&response.body).is_ok())

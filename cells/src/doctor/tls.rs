@@ -48,9 +48,7 @@ pub(super) fn of_connection(url: &Url, valid_s: Option<Range<u64>>, now_s: u64) 
 
 /// Explains a handshake that has failed.
 pub(super) fn of_failure(error: &io::Error) -> Finding {
-    use rustls::CertificateError::{
-        BadSignature, ExpiredContext, NotValidForNameContext, NotValidYetContext, UnknownIssuer,
-    };
+    use rustls::CertificateError::{ExpiredContext, NotValidForNameContext, NotValidYetContext};
     use rustls::Error::{InvalidCertificate, InvalidMessage};
     let remedy = match error.get_ref().and_then(|inner| inner.downcast_ref()) {
         Some(InvalidCertificate(ExpiredContext { .. } | NotValidYetContext { .. })) => {
@@ -59,13 +57,14 @@ pub(super) fn of_failure(error: &io::Error) -> Finding {
         Some(InvalidCertificate(NotValidForNameContext { .. })) => {
             "Use a certificate for the host of actors.public_url, or correct that setting"
         }
-        Some(InvalidCertificate(UnknownIssuer | BadSignature)) => {
-            "Serve the whole chain, such as fullchain.pem. For a private authority, set network.ca_file"
+        Some(InvalidCertificate(_)) => {
+            "Serve the whole chain, such as fullchain.pem. For a private authority or a \
+             self-signed certificate, set network.ca_file"
         }
         Some(InvalidMessage(_)) => {
             "That port serves plain http; turn on TLS there, or correct actors.public_url"
         }
-        _ => "Check the proxy's certificate for this host, and that it offers TLS 1.2 or 1.3",
+        _ => "Check the server's certificate for this host, and that it offers TLS 1.2 or 1.3",
     };
     Finding::problem(CHECK, format!("the TLS handshake failed: {error}"), remedy)
 }

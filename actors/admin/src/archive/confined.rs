@@ -185,7 +185,7 @@ impl Confined<'_> {
             args["separate"] = true.into();
         }
         // An alias redirects later imports, so it must not be an id that Slack or Waggle could have given.
-        if !args["alias"].as_str().is_some_and(|alias| alias.len() == DERIVED_ID_CHARS) {
+        if args["alias"].as_str().is_none_or(|alias| alias.len() != DERIVED_ID_CHARS) {
             args["alias"] = Value::Null;
         }
         // The id of a direct conversation derives from its members, so a channel could occupy it in advance.

@@ -57,7 +57,7 @@ pub(super) async fn import_messages(
         let posted = message::posted(message, by.is_some(), &context.config);
         match posted.and_then(|posted| without_erased(posted, message, erasure)) {
             Ok(mut posted) => {
-                Box::pin(remove_deleted_files(context, &workspace, &mut posted)).await?;
+                Box::pin(remove_deleted_files(context, &workspace, &mut user_lookup, &mut posted)).await?;
                 let dropped = message::files(message).iter().skip(message::FILES_MAX);
                 dropped.for_each(|_| counts.skip("attached files: too_many_files"));
                 pending.push(ImportedMessage { us, by, posted });
@@ -95,16 +95,19 @@ fn without_erased(mut posted: Posted, source: &Value, erasure: Erasure) -> Resul
     Ok(posted)
 }
 
-/// Shows a file as deleted if an earlier import has stored it and somebody has deleted it since.
+/// Shows a file as deleted if an earlier import has stored it and it has been deleted since, or if its
+/// uploader has been erased with their files.
 async fn remove_deleted_files(
     context: &Context,
     workspace: &WorkspaceId,
+    users: &mut UserLookup<'_>,
     posted: &mut Posted,
 ) -> Result<(), AdminError> {
     for file in posted.content.iter_mut().flat_map(|content| &mut content.files) {
-        if !file.deleted
-            && !file.id.is_empty()
-            && actors_files::import::was_deleted(context, workspace, &file.id).await?
+        let uploader = users.find(&file.user).await?;
+        if users.erasure(uploader.as_ref()).is_some_and(|erasure| erasure.files)
+            || (!file.id.is_empty()
+                && actors_files::import::was_deleted(context, workspace, &file.id).await?)
         {
             *file = File { id: std::mem::take(&mut file.id), deleted: true, ..File::default() };
         }

@@ -29,6 +29,8 @@ pub(super) async fn translate(call: &Call, args: &mut Args) -> Result<(), Failur
         args.insert("blocks".into(), json!([{ "type": "markdown", "text": table }]));
     }
     for attachment in attachments(args).filter_map(Value::as_object_mut) {
+        // Mattermost keeps a button's callback and its secrets from readers.
+        attachment.remove("actions");
         attachment.insert("mrkdwn_in".into(), json!(["text", "pretext", "fields"]));
     }
     if let Some(emoji) = args::text(args, "icon_emoji").filter(|emoji| !emoji.is_empty()) {

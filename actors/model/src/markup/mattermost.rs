@@ -22,8 +22,9 @@ pub fn has_table(markdown: &str) -> bool {
     parser(markdown).any(|event| matches!(event, Event::Start(Tag::Table(_))))
 }
 
-/// Returns the same Markdown, with a reference for each known name outside code and links.
+/// Returns standard Markdown, with a reference for each known name outside code and links.
 pub fn with_references(text: &str, resolve: Resolve<'_>) -> String {
+    let text = &with_markdown_links(text);
     let mut out = String::with_capacity(text.len());
     let mut copied = 0;
     for prose in prose_of(text) {
@@ -45,6 +46,33 @@ pub fn with_references(text: &str, resolve: Resolve<'_>) -> String {
                     copied = place + 1 + length;
                 }
             }
+        }
+    }
+    out + &text[copied..]
+}
+
+/// Rewrites Slack's `<url|label>`, which Mattermost also takes from integrations. Markdown would end it at a space.
+fn with_markdown_links(text: &str) -> String {
+    if !text.contains("<http") {
+        return text.to_owned();
+    }
+    let is_code =
+        |(event, _): &(Event<'_>, _)| matches!(event, Event::Code(_) | Event::Start(Tag::CodeBlock(_)));
+    let mut code = Parser::new(text).into_offset_iter().filter(is_code).map(|(_, range)| range).peekable();
+    let mut out = String::with_capacity(text.len());
+    let mut copied = 0;
+    for (at, _) in text.match_indices("<http") {
+        while code.next_if(|range| range.end <= at).is_some() {}
+        let rest = &text[at + 1..];
+        let inside =
+            rest.find(['<', '>', '\n']).filter(|end| rest[*end..].starts_with('>')).map(|end| &rest[..end]);
+        if let Some((url, label)) = inside.and_then(|inside| inside.split_once('|'))
+            && !code.peek().is_some_and(|range| range.contains(&at))
+            && !url.contains(' ')
+        {
+            let shown = label.replace('\\', "\\\\").replace('[', "\\[").replace(']', "\\]");
+            out.extend([&text[copied..at], "[", &shown, "](<", url, ">)"]);
+            copied = at + url.len() + label.len() + "<|>".len();
         }
     }
     out + &text[copied..]
@@ -81,9 +109,11 @@ fn prose_of(markdown: &str) -> Vec<Range<usize>> {
 fn reference(sigil: char, text: &str, resolve: Resolve<'_>) -> Option<(String, usize)> {
     let end = text.find(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c)).unwrap_or(text.len());
     let whole = text[..end].to_ascii_lowercase();
+    // This is the name of a package, such as `@all/core`.
+    let is_scope = text[end..].starts_with('/');
     let mut name = &whole[..end.min(NAME_BYTES_MAX.max(whole.trim_end_matches(['.', '_', '-']).len()))];
     while (1..=NAME_BYTES_MAX).contains(&name.len()) {
-        let broadcast = BROADCASTS.iter().find(|(word, _)| sigil == '@' && *word == name);
+        let broadcast = BROADCASTS.iter().find(|(word, _)| sigil == '@' && !is_scope && *word == name);
         let found = match broadcast {
             Some((_, reference)) => Some((*reference).to_owned()),
             None => resolve(sigil, name).map(|id| format!("<{}{id}>", if sigil == '@' { '@' } else { '#' })),
@@ -119,6 +149,8 @@ mod tests {
             ("# Hi @ada\n**@ada** _@ada_ ~~@ada~~", "*Hi <@U1>*\n\n*<@U1>* _<@U1>_ ~<@U1>~"),
             ("こんにちは@adaさん", "こんにちは<@U1>さん"),
             ("| who |\n|---|\n| @ada |", "who\n<@U1>"),
+            ("<https://a.example/1|Ping @all [now]>", "<https://a.example/1|Ping @all [now]>"),
+            ("| a |\n|---|\n| <https://a.example|b> |", "a\n<https://a.example|b>"),
             ("<!channel> @ada", "<!channel> <@U1>"),
         ] {
             assert_eq!(convert(text), markup, "{text}");
@@ -134,6 +166,8 @@ mod tests {
             "[@ada](https://a.example/@ada)",
             "https://a.example/?to=@ada,~town-square",
             "me@ada",
+            "npm i @all/core",
+            "`<https://a.example|a b>`",
             "\\@all",
             "@adam @allison",
         ] {

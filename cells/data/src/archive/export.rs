@@ -66,7 +66,13 @@ pub fn export_to_stream(
     progress: &mut dyn FnMut(String),
 ) -> Result<ArchiveSummary, ArchiveError> {
     let path = std::env::temp_dir().join(format!("waggle-export-{}", std::process::id()));
-    let mut archive = day::unlinked_file(&path)?;
+    let unusable = |error: std::io::Error| {
+        std::io::Error::other(format!(
+            "cannot create {}: {error}; set TMPDIR to another folder",
+            path.display()
+        ))
+    };
+    let mut archive = day::unlinked_file(&path).map_err(unusable)?;
     let summary = write(archive.try_clone()?, Day::create(&path)?, &client, options, progress)?;
     archive.rewind()?;
     std::io::copy(&mut archive, output)?;

@@ -6,6 +6,7 @@ use indicatif::ProgressBar;
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
+use std::mem::ManuallyDrop;
 use std::os::unix::{fs::OpenOptionsExt, net::UnixStream};
 use std::path::{Path, PathBuf};
 use zip::{CompressionMethod, ZipWriter, result::ZipResult, write::SimpleFileOptions};
@@ -23,6 +24,7 @@ pub fn save(
         ensure!(path.symlink_metadata().is_err(), "{shown} already exists; choose another name");
         Ok(())
     };
+    ensure!(!path.is_dir(), "{shown} already exists, as a folder; name a file, or add --keep");
     is_free()?;
     let mut partial = path.as_os_str().to_owned();
     partial.push(format!(".{}.partial", std::process::id()));
@@ -65,10 +67,11 @@ fn write_file(node: UnixStream, file: File, progress: &ProgressBar) -> Result<Su
 /// taken for a backup.
 pub fn stream(node: UnixStream, output: impl Write, progress: &ProgressBar) -> Result<Summary> {
     let mut output = BufWriter::new(output);
-    let mut zip = ZipWriter::new_stream(&mut output);
+    // Dropping the writer after a failure would complete the ZIP format, and make the archive look whole.
+    let mut zip = ManuallyDrop::new(ZipWriter::new_stream(&mut output));
     // A stream cannot take an entry back. A restore ignores it, because the manifest does not list it.
-    let summary = receive(node, &mut zip, |_| Ok(()), progress)?;
-    zip.finish().context(UNWRITTEN)?;
+    let summary = receive(node, &mut *zip, |_| Ok(()), progress)?;
+    ManuallyDrop::into_inner(zip).finish().context(UNWRITTEN)?;
     output.flush().context(UNWRITTEN)?;
     Ok(summary)
 }

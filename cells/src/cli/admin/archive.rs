@@ -68,6 +68,13 @@ impl Import {
 impl Export {
     pub(super) fn run(self, node: Option<PathBuf>, json: bool) -> Result<ExitCode, ExitCode> {
         let is_stdout = output::is_stdout(&self.file)?;
+        if self.file.is_dir() && !is_stdout {
+            eprintln!(
+                "waggle: {:?} is a folder; name the ZIP file to write. Nothing was exported",
+                self.file
+            );
+            return Err(ExitCode::FAILURE);
+        }
         let operator = node.unwrap_or_else(request::default_operator);
         let desk = AdminClient { operator: &operator, workspace: &self.workspace };
         let mut options = archive::ExportOptions::default();

@@ -80,7 +80,11 @@ impl Backup {
             })
         };
         let saved = self.save(connect, is_stdout).map(|mut summary| {
-            if let Err(error) = backup::last::record(&data, summary.created_us) {
+            if is_stdout && is_discarded() {
+                summary
+                    .warnings
+                    .push("standard output is closed or /dev/null, so no backup was kept".to_owned());
+            } else if let Err(error) = backup::last::record(&data, summary.created_us) {
                 summary.warnings.push(format!(
                     "the backup is complete, but `waggle doctor` will not know of it: {error}"
                 ));
@@ -159,6 +163,11 @@ impl Restore {
         }
         Ok(verified.summary().clone())
     }
+}
+
+/// Returns whether standard output keeps nothing.
+fn is_discarded() -> bool {
+    std::fs::read_link("/proc/self/fd/1").is_ok_and(|target| target == Path::new("/dev/null"))
 }
 
 /// Connects to the store node of `waggle up`, or to any of its gateways if it runs on a database.

@@ -57,7 +57,7 @@ fn a_removal_follows_the_history_until_somebody_writes() {
     let live = fixture.run_as("UANN", post("hello")).unwrap();
     assert!(!fixture.rows[&live].imported);
     fixture.system(removal(delete(300))).unwrap();
-    assert!(fixture.ends_with_live_event, "a later import must still see that the channel is in use");
+    assert!(fixture.conversation.ends_with_live_event, "a later import must see that the channel is in use");
 }
 
 #[test]
