@@ -194,8 +194,9 @@ class Connections(WithDirectory):
         for change in [{"url": [other.url]}, {"start_tls": "never"}, {"bind_dn": dn("ann")}]:
             self.assertIn("Enter the bind password", olga.call("admin/ldap.set", **change)["message"])
         moved = {"url": [other.url], "bind_password": READER_PASSWORD}
-        for change in [moved, {"id_attribute": "sn"}]:
-            self.assertIn("only an operator", olga.call("admin/ldap.set", **change)["message"])
+        self.assertIn("only an operator", olga.call("admin/ldap.set", **moved)["message"])
+        with self.assertRaisesRegex(AssertionError, "count as a leaver"):
+            self.company.admin("ldap", "set", "--id-attribute", "sn")
         self.assertNotIn(f'BIND dn="{READER}"', (other.root / "log").read_text())
         olga.call("admin/ldap.remove")
         again = moved | {"base_dn": BASE, "bind_dn": READER}
@@ -268,6 +269,35 @@ class Sync(WithDirectory):
         self.assertEqual([self.company.sign_in("bob"), self.company.sign_in("dee")], ["bob", "account_inactive"])
         self.company.admin("ldap", "set", "--filter", "(!(uid=cy))")
         self.assertEqual((self.company.sign_in("cy"), self.company.sync()), (WRONG, ["deactivate cy"]))
+
+    def test_an_administrators_deactivation_outlasts_that_of_the_sync(self) -> None:
+        self.link("ann", "bob")
+        self.slapd.replace(dn("ann"), "pwdAccountLockedTime", "000001010000Z")
+        self.assertEqual(self.company.sync(), ["deactivate ann"])
+        self.company.admin("user", "deactivate", "ann")
+        self.slapd.replace(dn("ann"), "pwdAccountLockedTime")
+        self.assertEqual((self.company.sync(), self.company.deactivated()), ([], ["ann"]))
+
+    def test_email_does_not_follow_an_address_to_its_next_holder(self) -> None:
+        self.link("ann", "bob")
+        self.slapd.replace(dn("ann"), "mail", "lee@example.org")
+        self.assertEqual(self.company.sync(), ["update ann"])
+        self.slapd.change(person("next", mail="ann@example.org"))
+        self.company.sync()
+        self.assertEqual(self.company.browser("ann").call("account")["mail_to"], "lee@example.org")
+
+    def test_accounts_that_are_not_linked_are_reported_and_not_doubled(self) -> None:
+        self.company.create("ann")
+        self.company.browser("ann", OWN_PASSWORD)
+        self.company.request("user.create", name="robert", email="robert@example.org")
+        self.company.admin("user", "deactivate", "robert")
+        self.slapd.change(f"dn: {dn('bob')}\nchangetype: modify\nadd: mail\nmail: robert@example.org")
+        self.slapd.replace(dn("ann"), "pwdAccountLockedTime", "000001010000Z")
+        self.company.connect(self.slapd.url)
+        self.assertEqual(self.company.sign_in("bob"), "directory_not_linked")
+        self.assertIn("ann is disabled in the directory", self.company.admin("ldap", "sync")["warnings"][0])
+        self.company.admin("ldap", "set", "--email-attribute", "postalCode")
+        self.assertIn("check the email attribute", self.company.admin("ldap", "test")["warnings"][0])
 
     def test_nested_groups_give_user_groups_and_administrators(self) -> None:
         self.link("ann", "bob", "cy", "gus", "olga", "adam")

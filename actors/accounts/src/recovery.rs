@@ -3,7 +3,7 @@
 
 use crate::allowance::{self, Allowance, HOUR};
 use crate::sessions::Person;
-use crate::{Accounts, Request, active_person, admission, email, links, passwords};
+use crate::{Accounts, Request, active_person, admission, directory, email, links, passwords};
 use actors_api::ApiResult;
 use actors_context::Context;
 use actors_notifications::account as mail;
@@ -76,12 +76,27 @@ pub(crate) fn request_reset(accounts: &Accounts, context: &Context, request: &Re
 async fn reset(context: &Context, workspace: &str, name: &str) -> Result<(), Failure> {
     let Some(workspace) = passwords::find_workspace(context, workspace).await? else { return Ok(()) };
     let Some(user) = passwords::find_user(context, &workspace, name).await? else { return Ok(()) };
-    let MailedLink { name, address, url } = prepare(context, (&workspace, &user), RESETS, RESET_TTL).await?;
+    let person = (&workspace, &user);
+    // The directory may have given this address to someone else, and the account has no password to reset.
+    if directory::has_password_of(context, person).await? {
+        return Box::pin(refer_to_directory(context, person)).await;
+    }
+    let MailedLink { name, address, url } = prepare(context, person, RESETS, RESET_TTL).await?;
     let text = format!(
         "To choose a new password for your account {name}, open this link within an hour. It works once.\n\n{url}\n\n\
          If you did not ask for this, ignore this email. Your password has not changed."
     );
     mail::notify(context, &workspace, &address, "Reset your password", &text);
+    Ok(())
+}
+
+async fn refer_to_directory(context: &Context, person: Person<'_>) -> Result<(), Failure> {
+    let Some(row) = active_person(context, person.0, person.1).await? else { return Ok(()) };
+    let address = mail::address(context, person, &row).await?.text;
+    allowance::take(context, person, RESETS).await?;
+    let text = "You sign in with the password of your organisation's directory. To reset it, ask the people who run \
+                the directory.\n\nIf you did not ask for this, ignore this email.";
+    mail::notify(context, person.0, &address, "Reset your password", text);
     Ok(())
 }
 

@@ -16,6 +16,7 @@ use actors_model::workspace_log::profile::{GUEST, HANDLE};
 use actors_store::{READ_ROWS_MAX, StoreError};
 use futures::future::try_join_all;
 use proto::id::{ConversationId, UserId, WorkspaceId};
+use proto::refusal::Refusal;
 use proto::v1::UserRow;
 use serde::Serialize;
 
@@ -202,6 +203,7 @@ impl Deactivate {
             Some(me) => deactivation::deactivate_as(context, workspace, me, &user).await?,
             None => deactivation::deactivate_for_operator(context, workspace, &user).await?,
         }
+        actors_sso::ldap::keep_deactivated(context, workspace, &user).await.map_err(|_| Refusal::Unknown)?;
         Ok(Standing { id: user.to_string(), deactivated: true })
     }
 }

@@ -16,6 +16,7 @@ pub mod sync;
 pub mod trial;
 
 pub use linking::unlink;
+pub use sync::keep_deactivated;
 
 use crate::scim::Tenant;
 use actors_context::Context;

@@ -6,6 +6,7 @@ use super::settings::Settings;
 use super::sync;
 use crate::decision::{self, Decision, Denial};
 use crate::identities::{self, LDAP_ISSUER_PREFIX};
+use crate::people;
 use crate::scim::Tenant;
 use actors_context::Context;
 use actors_model::access::Role;
@@ -34,8 +35,22 @@ pub(super) async fn decide(
                 false => Decision::Refuse(Denial::NeedsTicket(user)),
             }
         }
+        Decision::Create(None) => match Box::pin(holder_of_any_address(tenant, person)).await? {
+            Some(user) => Decision::Refuse(Denial::NeedsTicket(user)),
+            None => Decision::Create(None),
+        },
         decision => decision,
     })
+}
+
+/// An entry's further addresses link nothing, but they do prevent a second account.
+async fn holder_of_any_address(tenant: Tenant<'_>, person: &Person) -> Result<Option<UserId>, Failure> {
+    for address in &person.addresses {
+        if let Some(user) = people::by_address(tenant.context, tenant.workspace, address).await? {
+            return Ok(Some(user));
+        }
+    }
+    Ok(None)
 }
 
 /// Returns whether an entry gets an account that has its address, without the consent of the account's person.

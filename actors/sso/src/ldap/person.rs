@@ -12,12 +12,21 @@ use base64::engine::general_purpose::STANDARD;
 use proto::ts::Micros;
 
 /// The attributes that are read beside those of the [`Schema`]. A server ignores the ones that it does not know.
-pub(super) const FURTHER_ATTRIBUTES: [&str; 6] =
-    ["cn", "userAccountControl", "accountExpires", "pwdAccountLockedTime", "nsAccountLock", "primaryGroupID"];
+pub(super) const FURTHER_ATTRIBUTES: [&str; 7] = [
+    "cn",
+    "userAccountControl",
+    "accountExpires",
+    "pwdAccountLockedTime",
+    "nsAccountLock",
+    "shadowExpire",
+    "primaryGroupID",
+];
 /// The flag of a disabled account in Active Directory's `userAccountControl`.
 const ACCOUNT_DISABLED: i64 = 2;
 /// The time from 1601, at which Active Directory's times start, to 1970.
 const WINDOWS_EPOCH_US: u64 = 11_644_473_600_000_000;
+/// The unit of `shadowExpire`, which counts from 1970.
+const DAY_US: u64 = 86_400_000_000;
 /// The value of `pwdAccountLockedTime` with which an administrator locks an account. Wrong passwords set other values.
 const LOCKED_FOR_GOOD: &str = "000001010000Z";
 
@@ -82,7 +91,9 @@ fn is_disabled(entry: &Entry, now_us: Micros) -> bool {
     let flags: i64 = entry.text("userAccountControl").parse().unwrap_or_default();
     // The unit is 100 ns. Both 0 and the largest value mean never.
     let expires: u64 = entry.text("accountExpires").parse().unwrap_or_default();
+    let expiry_day: u64 = entry.text("shadowExpire").parse().unwrap_or_default();
     flags & ACCOUNT_DISABLED != 0
+        || (1..=now_us / DAY_US).contains(&expiry_day)
         || (expires != 0 && expires / 10 <= now_us + WINDOWS_EPOCH_US)
         || entry.text("pwdAccountLockedTime") == LOCKED_FOR_GOOD
         || entry.text("nsAccountLock").eq_ignore_ascii_case("true")
@@ -103,6 +114,9 @@ mod tests {
             ("pwdaccountlockedtime", "000001010000Z", true),
             ("pwdaccountlockedtime", "20260101000000Z", false),
             ("nsaccountlock", "TRUE", true),
+            ("shadowexpire", "1", true),
+            ("shadowexpire", "-1", false),
+            ("shadowexpire", "99999", false),
         ] {
             let entry =
                 Entry { dn: String::new(), attributes: [(attribute.into(), vec![value.into()])].into() };

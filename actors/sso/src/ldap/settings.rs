@@ -271,15 +271,22 @@ async fn issuer(tenant: Tenant<'_>, source: &Source, saving: &Saving<'_>) -> Res
     let new = format!("{LDAP_ISSUER_PREFIX}{}", auth::secret::<ISSUER_BYTES>(tenant.context));
     let trust = stored_trust(tenant).get("").await?.filter(|_| !saving.is_new_directory);
     let Some(trust) = trust else { return Ok(new) };
-    let is_same = source.has_servers_of(&trust.source) && source.id_attribute == trust.source.id_attribute;
-    if is_same || saving.is_operator {
+    let has_same_ids = source.id_attribute == trust.source.id_attribute
+        || source.schema().id.eq_ignore_ascii_case(&trust.source.schema().id);
+    if has_same_ids && (saving.is_operator || source.has_servers_of(&trust.source)) {
         return Ok(trust.issuer);
     }
     if identities::hashes(tenant, &trust.issuer).await?.is_empty() {
         return Ok(new);
     }
+    if !has_same_ids {
+        return Err(unchanged(
+            "With another id attribute, every linked person would count as a leaver. Keep it, or set this up as a \
+             new directory, which ends all links",
+        ));
+    }
     Err(unchanged(
-        "Accounts are linked to this directory, so only an operator can add a server or change the TLS settings or \
-         the id attribute. Ask one, or set it up as a new directory, which ends all links",
+        "Accounts are linked to this directory, so only an operator can add a server or change the TLS settings. Ask \
+         one, or set it up as a new directory, which ends all links",
     ))
 }

@@ -90,6 +90,20 @@ pub(super) struct Synced {
     /// Set if the sync has deactivated the account. It is the account's `credentials_since_us` at that time, which a
     /// reactivation changes. The sync therefore never undoes a later deactivation by an administrator.
     deactivated_since_us: Option<Micros>,
+    /// The profile's address before the sync first changed it. Email may still go there.
+    first_email: String,
+}
+
+/// Keeps later syncs from reactivating an account that an administrator has deactivated too.
+#[cluster::boxed]
+pub async fn keep_deactivated(
+    context: &Context,
+    workspace: &WorkspaceId,
+    user: &UserId,
+) -> Result<(), Refusal> {
+    let records = synced(Tenant { context, workspace }).about(user);
+    let Some(record) = records.get(user.as_str()).await? else { return Ok(()) };
+    records.put(user.as_str(), &Synced { deactivated_since_us: None, ..record }).await
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]

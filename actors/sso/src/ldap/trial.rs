@@ -1,6 +1,7 @@
 //! Tries a directory's settings, and changes nothing.
 
 use super::groups;
+use super::person::Person;
 use super::reader::{Reader, SIGN_IN_BYTES_MAX, SYNC_BYTES_MAX};
 use super::settings::{self, Settings};
 use super::{Error, linking};
@@ -112,10 +113,26 @@ async fn report(tenant: Tenant<'_>, name: Option<&str>) -> Result<Report, Error>
     }
     report.warnings.extend(probe_groups(&mut reader, &settings).await.err());
     match reader.list().await {
-        Ok(listing) => report.people = Some(listing.people.len()),
+        Ok(listing) => {
+            report.people = Some(listing.people.len());
+            report.warnings.extend(likely_mistake(&listing.people).map(str::to_owned));
+        }
         Err(why) => report.warnings.push(format!("a sync would fail: {why}")),
     }
     Ok(report)
+}
+
+/// A server accepts the name of an attribute that it does not know, and returns nothing for it.
+fn likely_mistake(people: &[Person]) -> Option<&'static str> {
+    if people.is_empty() {
+        Some("nobody matches; check the base DN and the filter")
+    } else if people.iter().all(|person| person.login.is_empty()) {
+        Some("no entry has the login attribute; check its name")
+    } else if people.iter().all(|person| person.email.is_empty()) {
+        Some("no entry has an address, so no existing account can be linked; check the email attribute")
+    } else {
+        None
+    }
 }
 
 async fn find(

@@ -14,6 +14,7 @@ use actors_context::Context;
 use actors_model::access::Role;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
+use actors_model::names::fold;
 use actors_notifications::account;
 use actors_slack::failure::Failure;
 use proto::v1::Usergroup;
@@ -32,6 +33,10 @@ pub(super) async fn all(
 ) -> Result<(), Error> {
     let mut owners = people::owners(tenant.context, tenant.workspace).await?.len();
     let mut members = vec![BTreeSet::new(); snapshot.groups.len()];
+    for name in &snapshot.unlinked_leavers {
+        report
+            .warn(format!("{name} is disabled in the directory, but is not linked; deactivate the account"));
+    }
     for account in &snapshot.accounts {
         let name = &account.row.name;
         let plan = account.plan();
@@ -52,6 +57,14 @@ pub(super) async fn all(
         };
         if skip_refusal(changed, name, report)?.is_some() {
             plan.actions.iter().for_each(|action| report.add(*action, name));
+        }
+        if !account.lost_addresses.is_empty() && !report.dry_run {
+            let redirected = Box::pin(redirect_mail(tenant, account)).await;
+            if skip_refusal(redirected, name, report)? == Some(true) {
+                report.warn(format!(
+                    "email for {name} no longer goes to an address that another entry has now"
+                ));
+            }
         }
     }
     let managed: BTreeSet<&str> = snapshot.accounts.iter().map(|account| account.id.as_str()).collect();
@@ -170,6 +183,21 @@ async fn update_profile(tenant: Tenant<'_>, account: &Account, plan: &Plan) -> R
         Box::pin(account::announce_change(context, person, &account.row, address)).await;
     }
     Ok(())
+}
+
+/// Keeps a person's links and messages from the new holder of their address. Returns whether their email went there.
+async fn redirect_mail(tenant: Tenant<'_>, account: &Account) -> Result<bool, Failure> {
+    let context = tenant.context;
+    let person = (tenant.workspace, &account.id);
+    let current = account::address_if_intact(context, person, &account.row).await?.unwrap_or_default();
+    if !account.lost_addresses.contains(&fold(&current.text)) {
+        return Ok(false);
+    }
+    audit(tenant, "ldap.user.update", json!({ "user": account.id.as_str() })).await?;
+    // Without an address of their own, the person gets no email.
+    let entry = account.person.as_ref().filter(|_| account.may_have_address);
+    account::mark_verified(context, person, entry.map_or("", |entry| &entry.email)).await?;
+    Ok(true)
 }
 
 /// Gives the user group of this name exactly these of the `managed` accounts. Its other members stay.

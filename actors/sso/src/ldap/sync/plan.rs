@@ -22,6 +22,8 @@ pub(super) struct Account {
     pub(super) person: Option<Person>,
     /// Whether no other account or entry has the entry's address.
     pub(super) may_have_address: bool,
+    /// The addresses that the account has or had, and that now belong to another entry alone. They are folded.
+    pub(super) lost_addresses: Vec<String>,
     /// `None` if there is no such group.
     pub(super) is_in_admin_group: Option<bool>,
     pub(super) groups: BTreeSet<usize>,
@@ -95,6 +97,9 @@ impl Account {
         if self.may_have_address && person.email != self.synced.email {
             plan.synced.email.clone_from(&person.email);
             plan.email = Some(person.email.clone()).filter(|email| !email.eq_ignore_ascii_case(&row.email));
+        }
+        if plan.email.is_some() && plan.synced.first_email.is_empty() {
+            plan.synced.first_email.clone_from(&row.email);
         }
         plan.actions.extend((plan.name.is_some() || plan.email.is_some()).then_some(Action::Update));
         plan.synced.is_admin =

@@ -19,6 +19,8 @@ pub(super) struct Snapshot {
     /// The names of the user groups. [`Account::groups`] has positions in this list.
     pub(super) groups: Vec<String>,
     pub(super) size: Size,
+    /// The handles of the active accounts that are not linked, and have the address of a disabled entry.
+    pub(super) unlinked_leavers: Vec<String>,
 }
 
 struct Directory {
@@ -96,6 +98,7 @@ pub(super) async fn read(tenant: Tenant<'_>, settings: &Settings) -> Result<Snap
     let people = &directory.listing.people;
     let addresses = by_unique_address(people);
     let mut accounts = Vec::new();
+    let mut unlinked_leavers = Vec::new();
     for (id, row) in rows {
         let link = links.get(id.as_str());
         let at = match link {
@@ -106,6 +109,7 @@ pub(super) async fn read(tenant: Tenant<'_>, settings: &Settings) -> Result<Snap
                 };
                 let decision = Box::pin(linking::decide(tenant, settings, &people[at], true)).await?;
                 if !matches!(decision, Decision::Link(user) if user == id) {
+                    unlinked_leavers.extend(people[at].is_disabled.then_some(row.name));
                     continue;
                 }
                 Some(at)
@@ -114,9 +118,15 @@ pub(super) async fn read(tenant: Tenant<'_>, settings: &Settings) -> Result<Snap
         let has = |group: &Group| at.is_some_and(|at| group.people.contains(&at));
         let person = at.map(|at| people[at].clone());
         let address = person.as_ref().map(|person| fold(&person.email)).unwrap_or_default();
+        let synced = records.remove(id.as_str()).filter(|_| link.is_some()).unwrap_or_default();
+        let is_lost = |address: &String| addresses.get(address).is_some_and(|holder| Some(*holder) != at);
         accounts.push(Account {
             is_linked: link.is_some(),
-            synced: records.remove(id.as_str()).filter(|_| link.is_some()).unwrap_or_default(),
+            lost_addresses: [fold(&synced.first_email), fold(&row.email)]
+                .into_iter()
+                .filter(is_lost)
+                .collect(),
+            synced,
             may_have_address: addresses.contains_key(&address)
                 && (address == fold(&row.email) || !taken.contains(&address)),
             is_in_admin_group: directory.admins.as_ref().map(has),
@@ -127,5 +137,6 @@ pub(super) async fn read(tenant: Tenant<'_>, settings: &Settings) -> Result<Snap
         });
     }
     let size = Size { people: people.len(), referrals: directory.listing.referrals };
-    Ok(Snapshot { accounts, groups: directory.groups.into_iter().map(|group| group.name).collect(), size })
+    let groups = directory.groups.into_iter().map(|group| group.name).collect();
+    Ok(Snapshot { accounts, groups, size, unlinked_leavers })
 }
