@@ -340,6 +340,34 @@ class Imports(unittest.TestCase):
         moved = [*BASE[:3], user("bob-old", email="bob@example.org"), user("bob", email="other@example.org")]
         self.assertEqual(self.run_import(moved)["users"], {"new": 1, "known": 2})
 
+    def test_a_name_does_not_match_another_kind_of_account(self) -> None:
+        self.admin("user", "create", "ann", "--bot")
+        self.admin("user", "create", "bob", "--guest")
+        self.admin("user", "create", "cy")
+        self.assertEqual(self.run_import([*BASE, user("cy")])["users"], {"new": 2, "known": 1})
+        self.assertIn("keeps their role", str(self.run_import([*BASE, user("cy", roles="system_guest")])["skipped"]))
+
+    def test_private_channels_with_the_same_first_post_stay_apart(self) -> None:
+        def export(name: str, after_ms: int, *members: str) -> list[dict]:
+            posts = [post("ann", "Welcome", 0, name), post("ann", f"in {name}", after_ms, name)]
+            return [channel(name, "P"), *(user(member, name) for member in members), *posts]
+
+        self.run_import(export("board", 1000, "ann"))
+        self.run_import(export("staff", 2000, "ann", "bob"))
+        self.assertEqual([self.texts(name, "bob") for name in self.conversations("bob")], [["Welcome", "in staff"]])
+        self.assertIn("into a new workspace", str(self.run_import(export("staff", 2000, "ann"))["skipped"]))
+
+    def test_an_erased_person_does_not_return_with_another_address(self) -> None:
+        self.run_import([*BASE, post("bob", "erase this", 0)])
+        self.admin("user", "erase", "bob", "--messages", "--confirm", "bob")
+        summary = self.run_import([*BASE[:3], user("bob", email="new@example.org"), post("bob", "erase this", 0)])
+        self.assertEqual((summary["users"]["new"], summary["messages"]["new"]), (0, 0))
+
+    def test_the_longest_posts_arrive(self) -> None:
+        posts = [post("ann", "```\n" + "<&>" * 5400 + "\n```", 0), post("ann", "@bob " * 3200, 1)]
+        summary = self.run_import(BASE + posts)
+        self.assertEqual((summary["messages"]["new"], summary["skipped"]), (2, {}))
+
     def test_several_teams_need_a_choice(self) -> None:
         self.assertIn("2 teams: north, south", self.refusal(TEAMS))
         self.assertIn("no team", self.refusal(TEAMS, "--team", "west"))

@@ -3,6 +3,7 @@
 use super::{items, multiline_text, number, seconds, text, time, users};
 use actors_channel::config::Config;
 use actors_model::archive::is_change_notice;
+use actors_model::markup;
 use actors_slack::json::Object;
 use proto::id::UserId;
 use proto::ts::Micros;
@@ -119,7 +120,7 @@ fn parse_content(message: &Value, config: &Config) -> Result<Content, &'static s
     let text = message["text"].as_str().filter(|text| !text.is_empty());
     let text = text.or(message["comment"]["comment"].as_str()).unwrap_or_default();
     let posted_us = time(&message["ts"]).unwrap_or_default();
-    if text.len() > config.text_chars_max && text.chars().count() > config.text_chars_max {
+    if text.len() > config.text_chars_max && markup::unescaped(text).chars().count() > config.text_chars_max {
         return Err("msg_too_long");
     }
     let part = |name: &str| match &message[name] {

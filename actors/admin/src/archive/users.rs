@@ -3,6 +3,7 @@
 //! Two users of one archive are never merged. The caller first asks for the matches, and lists as `separate` the users
 //! whose match belongs to another user of the archive.
 
+use super::placement::DERIVED_ID_CHARS;
 use super::results::ImportedUsers;
 use super::{ImportCounts, Mode, execute_with_retry, import_command, items, number, text};
 use super::{commands, destinations};
@@ -16,7 +17,7 @@ use actors_store::system_logs::SystemLog;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::event::Body;
-use proto::v1::{UserChanged, UserProfile};
+use proto::v1::{UserChanged, UserProfile, UserRow};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,6 +37,10 @@ struct ExistingUsers {
     names: BTreeMap<String, (UserId, String)>,
     /// Users without a profile, as left by an interrupted import.
     without_profile: BTreeSet<UserId>,
+    /// The ids in the archive of users who must not be matched with their namesake.
+    unlike_namesake: BTreeSet<String>,
+    /// Erased users whom an earlier import knew under the same name, by the id in the archive.
+    erased_namesakes: BTreeMap<String, UserId>,
 }
 
 impl ExistingUsers {
@@ -46,6 +51,9 @@ impl ExistingUsers {
             for wanted in batch {
                 for (user, row) in directory.users_by_handle(&name(wanted)) {
                     known.names.insert(row.name.to_lowercase(), (user.clone(), row.email.to_lowercase()));
+                    if is_unlike(wanted, user, row) {
+                        known.unlike_namesake.insert(text(&wanted["id"], FIELD_CHARS_MAX));
+                    }
                 }
                 for (user, row) in directory.users_by_email(&email(wanted)) {
                     known.emails.insert(row.email.to_lowercase(), user.clone());
@@ -63,6 +71,12 @@ impl ExistingUsers {
             {
                 known.matched.insert(id.to_string(), local);
             }
+            if let Some(alias) = alias(wanted)
+                && let Some(local) = destinations::find_user(context, workspace, &alias).await?
+                && context.store.user(workspace, &local).await?.is_some_and(|row| row.erased)
+            {
+                known.erased_namesakes.insert(text(&wanted["id"], FIELD_CHARS_MAX), local);
+            }
         }
         Ok(known)
     }
@@ -71,11 +85,66 @@ impl ExistingUsers {
         let by_id = self.ids.get(id).or_else(|| self.matched.get(id));
         let address = email(user);
         let by_name = || {
-            let (id, other) = self.names.get(&name(user)).filter(|_| user["is_stranger"] != true)?;
-            (address.is_empty() || other.is_empty()).then_some(id)
+            let may_match = user["is_stranger"] != true && !self.unlike_namesake.contains(id);
+            let (local, other) = self.names.get(&name(user)).filter(|_| may_match)?;
+            (address.is_empty() || other.is_empty()).then_some(local)
         };
-        by_id.or_else(|| self.emails.get(&address)).or_else(by_name)
+        by_id.or_else(|| self.emails.get(&address)).or_else(|| self.erased_namesakes.get(id)).or_else(by_name)
     }
+}
+
+/// Returns whether a user comes from an export without ids, such as Mattermost's.
+fn has_derived_id(user: &Value) -> bool {
+    user["id"].as_str().is_some_and(|id| id.len() == DERIVED_ID_CHARS)
+}
+
+/// Returns the second id of a user without an id of their own. It derives from their name, which an erasure removes.
+fn alias(user: &Value) -> Option<UserId> {
+    UserId::parse(user["alias"].as_str().filter(|alias| alias.len() == DERIVED_ID_CHARS)?).ok()
+}
+
+/// Returns whether a namesake is another kind of account. A match would give one the other's private conversations.
+fn is_unlike(user: &Value, local: &UserId, row: &UserRow) -> bool {
+    let differs = |flag: &str, is_set: bool| user[flag].as_bool().is_some_and(|wanted| wanted != is_set);
+    // An earlier import has made a guest of anyone whom its export did not describe.
+    let was_imported = local.as_str().len() == DERIVED_ID_CHARS;
+    has_derived_id(user)
+        && (differs("is_bot", !row.bot_id.is_empty())
+            || (!was_imported && differs("is_restricted", Role::of(row) == Role::Guest)))
+}
+
+/// Reports the standing that an archive gives an existing user, and that an import does not apply.
+fn report_standing(user: &Value, row: &UserRow, counts: &mut ImportCounts) {
+    let is_active = user["deleted"] != true && user["is_stranger"] != true;
+    if user["deleted"] == true && !row.deactivated {
+        counts.skip("deactivations: the user is deactivated in the archive, but stays active here");
+    }
+    if !has_derived_id(user) || !is_active || row.erased {
+        return;
+    }
+    if row.deactivated {
+        counts.skip("reactivations: the user is active in the archive, but stays deactivated here");
+    } else if user["is_restricted"] == true && Role::of(row) != Role::Guest {
+        counts.skip("roles: the user is a guest in the archive, but keeps their role here");
+    }
+}
+
+/// Records the local user for each alias in a batch.
+async fn remember_aliases(
+    context: &Context,
+    workspace: &WorkspaceId,
+    batch: &[Value],
+    ids: &BTreeMap<String, String>,
+) -> Result<(), AdminError> {
+    for user in batch {
+        let local = ids.get(user["id"].as_str().unwrap_or_default()).and_then(|id| UserId::parse(id).ok());
+        if let Some((alias, local)) = alias(user).zip(local)
+            && destinations::find_user(context, workspace, &alias).await?.as_ref() != Some(&local)
+        {
+            destinations::remember(context, workspace, &alias, &local).await?;
+        }
+    }
+    Ok(())
 }
 
 fn email(user: &Value) -> String {
@@ -117,10 +186,10 @@ pub(super) async fn import_users(
                 let row = context.store.user(&workspace, local_id).await?.unwrap_or_default();
                 import_profile(context, &workspace, local_id, user, row.email).await?;
             }
-            if user["deleted"] == true
-                && context.store.user(&workspace, local_id).await?.is_some_and(|row| !row.deactivated)
+            if (user["deleted"] == true || has_derived_id(user))
+                && let Some(row) = context.store.user(&workspace, local_id).await?
             {
-                counts.skip("deactivations: the user is deactivated in the archive, but stays active here");
+                report_standing(user, &row, &mut counts);
             }
             ids.insert(archive_id.to_owned(), local_id.as_str().into());
             continue;
@@ -141,6 +210,9 @@ pub(super) async fn import_users(
             Err(Refusal::Named(why)) => counts.skip(why),
             Err(refusal) => return Err(refusal.into()),
         }
+    }
+    if mode == Mode::Write {
+        remember_aliases(context, &workspace, batch, &ids).await?;
     }
     Ok(json!(ImportedUsers { counts, ids }))
 }

@@ -351,7 +351,9 @@ impl<'a> Import<'a> {
                 self.taken_channels.insert(answer.id.clone());
                 Ok(answer.id)
             }
-            Err(ArchiveError::Refused(why)) => Err(explain(why.trim_start_matches("refused: ")).to_owned()),
+            Err(ArchiveError::Refused(why)) => {
+                Err(explain(why.trim_start_matches("refused: "), state.alias.is_none()).to_owned())
+            }
             Err(error) => return Err(error),
         };
         state.local_id = Some(local_id.clone());
@@ -414,8 +416,12 @@ impl<'a> Import<'a> {
 }
 
 /// Explains a refusal of a conversation that needs the operator's decision.
-fn explain(why: &str) -> &str {
+fn explain(why: &str, has_ids: bool) -> &str {
     match why {
+        "member_not_listed" if !has_ids => {
+            "the private channel has a member here who has left it in the export; import this export into a new \
+             workspace. After a removal of the member here, the channel would take none of the new messages"
+        }
         "member_not_listed" => {
             "the private channel has a member here whom the archive does not list; give it another id in the \
              archive to import it separately"

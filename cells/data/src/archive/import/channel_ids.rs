@@ -55,7 +55,16 @@ impl Import<'_> {
                 .first
                 .map_or_else(|| derive_id('C', &["empty", &channel.team, &channel.mention]), by_start);
             let mut ids = ChannelIds { local: id.clone(), id, alias };
-            match self.look_up(channel, &ids.id, names)? {
+            let mut found = self.look_up(channel, &ids.id, names)?;
+            // Two private channels can begin with the same announcement, so the time of the second message counts too.
+            if let (Lookup::Unknown, ConversationList::Groups, Some(second_ms)) =
+                (&found, channel.list, channel.second_ms)
+            {
+                ids.id = derive_id('C', &["second", &ids.id, &second_ms.to_string()]);
+                ids.local.clone_from(&ids.id);
+                found = self.look_up(channel, &ids.id, names)?;
+            }
+            match found {
                 Lookup::Found(local) => ids.local = local,
                 Lookup::Unknown => unknown.push(channel),
                 Lookup::Refused => {}

@@ -198,6 +198,9 @@ impl Import<'_> {
         batch.take(true).map_or(Ok(()), |users| self.send_users(&users))?;
         let local = |user: &SelectedUser| (user.name.clone(), self.ids.local_id(&user.id).to_owned());
         export.names.users = selection.users.iter().map(local).collect();
+        for (name, local) in export.names.users.iter().filter(|(_, local)| !is_derived(local)) {
+            (self.progress)(format!("{name:?} was matched with the existing account {local}"));
+        }
         // A message can mention any channel, so all of them need their ids first.
         let channels = self.channel_ids(&selection.conversations, &export.names)?;
         for channel in

@@ -34,6 +34,8 @@ pub(in crate::archive) struct Conversation {
     pub(super) people: BTreeSet<String>,
     /// The time of its first message, and a hash of its text.
     pub(super) first: Option<(u64, u64)>,
+    /// The next millisecond that has a message.
+    pub(super) second_ms: Option<u64>,
     pub(super) messages: u64,
 }
 
@@ -198,8 +200,14 @@ impl CatalogReader<'_> {
         *self.numbers.entry(place).or_insert_with_key(|place| {
             self.entries += if let Place::Direct(members) = place { 1 + members.len() } else { 1 };
             let place = place.clone();
-            let conversation =
-                Conversation { place, line: None, people: BTreeSet::new(), first: None, messages: 0 };
+            let conversation = Conversation {
+                place,
+                line: None,
+                people: BTreeSet::new(),
+                first: None,
+                second_ms: None,
+                messages: 0,
+            };
             self.catalog.conversations.push(conversation);
             self.catalog.conversations.len() - 1
         })
@@ -259,6 +267,10 @@ impl CatalogReader<'_> {
                     conversation.people.insert(name.clone());
                     self.entries += 1;
                 }
+            }
+            if let Some((first_ms, _)) = conversation.first.filter(|(first_ms, _)| first_ms != create_at) {
+                let later_ms = first_ms.max(*create_at);
+                conversation.second_ms = Some(conversation.second_ms.map_or(later_ms, |ms| ms.min(later_ms)));
             }
             if conversation.first.is_none_or(|(first_ms, _)| *create_at <= first_ms) {
                 let own = (*create_at, record.text_hash());

@@ -9,6 +9,8 @@ use proto::ts;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Maximum length of a message's text in a node with the default settings, in characters.
+const TEXT_CHARS_MAX: usize = 40_000;
 /// The fields of an integration's attachment that hold Markdown, plain text and links. Its buttons are left out,
 /// because they call the integration with secrets.
 const MARKDOWN_FIELDS: [&str; 2] = ["pretext", "text"];
@@ -65,7 +67,11 @@ impl Names {
             '@' => self.users.get(name).cloned(),
             _ => self.channel(team, name).cloned(),
         };
-        markup::from_mattermost(text, &resolve)
+        let converted = markup::from_mattermost(text, &resolve);
+        // A mention's id is longer than its name. The message matters more than its formatting.
+        let is_long = converted.len() > TEXT_CHARS_MAX
+            && markup::unescaped(&converted).chars().count() > TEXT_CHARS_MAX;
+        if is_long { markup::literal(text) } else { converted }
     }
 
     pub(in crate::archive) fn convert(&self, team: &str, record: &Record) -> Converted {

@@ -44,6 +44,8 @@ pub(in crate::archive) struct SelectedConversation {
     pub(in crate::archive) members: BTreeSet<String>,
     /// The time of its first message, and a hash of its text.
     pub(in crate::archive) first: Option<(u64, u64)>,
+    /// The next millisecond that has a message.
+    pub(in crate::archive) second_ms: Option<u64>,
     pub(in crate::archive) messages: u64,
 }
 
@@ -252,15 +254,15 @@ impl Choice<'_> {
             users.push(selected);
         }
         let notes = [
-            (teamless, "users are in no team, and become guests"),
+            (teamless, "users in no team, who become guests"),
             (
                 outsiders,
-                "users outside the team took part in its conversations, and become deactivated guests",
+                "users outside the team who took part in its conversations, and become deactivated guests",
             ),
-            (needed.len(), "users have no line in the export, and become deactivated guests"),
+            (needed.len(), "users without a line in the export, who become deactivated guests"),
         ];
         let notes =
-            notes.iter().filter(|(count, _)| *count > 0).map(|(count, note)| format!("{count} {note}"));
+            notes.iter().filter(|(count, _)| *count > 0).map(|(count, note)| format!("{note}: {count}"));
         (users, notes.collect())
     }
 
@@ -279,6 +281,7 @@ impl Choice<'_> {
         let real_name = if full_name.trim().is_empty() { &user.display_name } else { &full_name };
         let entry = json!({
             "id": id,
+            "alias": derive_id('U', &["alias", &user.username]),
             "name": user.username,
             "real_name": real_name.trim(),
             "deleted": user.delete_at != 0,
@@ -327,6 +330,7 @@ fn describe(number: usize, conversation: &Conversation, members: BTreeSet<String
         is_archived: line.deleted_at != 0,
         members,
         first: conversation.first,
+        second_ms: conversation.second_ms,
         messages: conversation.messages,
     }
 }
