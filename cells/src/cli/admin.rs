@@ -4,6 +4,7 @@ mod app;
 mod archive;
 mod audit;
 mod backup;
+mod backup_rotation;
 mod cluster;
 mod defined;
 mod list;

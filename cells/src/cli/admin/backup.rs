@@ -1,9 +1,8 @@
 //! `waggle admin backup` and `waggle admin restore`.
 
-mod rotation;
-
 use super::super::terminal::escape_lines;
 use super::super::{exit, output, request};
+use super::backup_rotation;
 use anyhow::{Context, Result, anyhow, ensure};
 use cells_config::Sources;
 use cells_data::backup;
@@ -101,7 +100,8 @@ impl Backup {
             let streamed = connect().and_then(|node| backup::stream(node, std::io::stdout().lock(), &saving));
             return streamed.context("no complete backup was written");
         }
-        let file = if self.keep.is_some() { rotation::new_path(&self.file)? } else { self.file.clone() };
+        let file =
+            if self.keep.is_some() { backup_rotation::new_path(&self.file)? } else { self.file.clone() };
         let mut summary = backup::save(connect, &file, &saving).context("no backup was saved")?;
         drop(saving);
         let Some(keep) = self.keep else { return Ok(summary) };
@@ -109,7 +109,7 @@ impl Backup {
         backup::verify(&file, &progress("verifying"))
             .context("the new backup is unusable; no other was removed")?;
         if summary.warnings.is_empty() {
-            rotation::remove_surplus(&file, keep.into())
+            backup_rotation::remove_surplus(&file, keep.into())
                 .context("the backup was saved, but older ones remain")?;
         } else {
             summary
