@@ -381,7 +381,7 @@ mod tests {
         assert_eq!(
             verbs(is_hidden),
             "channel.delete cluster.drain cluster.move cluster.rebalance cluster.release cluster.spread \
-             cluster.undrain region.failover user.erase workspace.delete workspace.move"
+             cluster.undrain ldap.sync region.failover user.erase workspace.delete workspace.move"
         );
     }
 
