@@ -61,6 +61,8 @@ pub fn failures(node: CountedNode, token: &str, [old, young]: [&str; 2]) -> Resu
         let before = heap_bytes(&node);
         let reply = client::post_with(young, String::new(), parent_us);
         (0..REPLIES_PER_SAMPLE).try_for_each(|_| post(&mut sender, &reply))?;
+        // Consumers and follow-ups hold a reply until they have processed it, which takes long on a busy machine.
+        node.until_quiet();
         reply_bytes.push((heap_bytes(&node) - before) / REPLIES_PER_SAMPLE as f64);
     }
     let failures = [
