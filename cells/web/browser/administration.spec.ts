@@ -246,7 +246,7 @@ test("user groups, apps, webhooks and tokens", async ({ visit }) => {
 
   await openPage(a, "Webhooks and tokens");
   await button(a, "Create webhook").click();
-  await dialog(a).getByLabel("Channel").selectOption(channel);
+  await dialog(a).getByLabel("Channel", { exact: true }).selectOption(channel);
   await submit(a, "Create", { "Name of the bot": "alerts" });
   const url = await secret("Webhook URL");
   const posts = async () => (await fetch(url, { method: "POST", body: '{"text":"disk full"}' })).ok;
