@@ -61,6 +61,9 @@ fn every_surface_succeeds_and_is_refused_in_a_batch_of_generated_calls() {
     /// These need a dead node or region.
     const NEEDS_A_LOSS: [&str; 3] =
         ["command:cluster.forget", "command:region.failover", "command:region.override"];
+    /// These need an LDAP server, which the simulator lacks. `tests/sdk/directory.py` runs them with a real one.
+    const NEEDS_A_DIRECTORY: [&str; 4] =
+        ["command:ldap.set", "command:ldap.sync", "command:ldap.test", "web:sso/ldap/link"];
     let mut runs = run_twice("surfaces", "", "1..1");
     runs.extend(simulate("surfaces", "", &format!("2..{}", surfaces::BATCH_SEEDS)));
     // A move, a `sync` and an `async` failover, and a move with crashes on Cassandra.
@@ -70,7 +73,9 @@ fn every_surface_succeeds_and_is_refused_in_a_batch_of_generated_calls() {
         surfaces::all().into_iter().filter(|surface| lacks(format!("{outcome}.{surface}"))).collect()
     };
     let never_done = without("done");
-    assert!(never_done.iter().all(|surface| NEEDS_A_LOSS.contains(&surface.as_str())), "{never_done:?}");
+    let cannot_succeed =
+        |surface: &str| NEEDS_A_LOSS.contains(&surface) || NEEDS_A_DIRECTORY.contains(&surface);
+    assert!(never_done.iter().all(|surface| cannot_succeed(surface)), "{never_done:?}");
     assert_eq!(without("refused"), [""; 0]);
     assert_counted(&runs, "surfaces", &["app_requests", "mails", "markers_erased", "unknown_outcomes"], 1);
     assert_counted(&runs, "surfaces", &["acknowledged_writes"], 1000);
