@@ -3,7 +3,7 @@
 use super::client::{self, Client};
 use super::node::CountedNode;
 use super::replies::Api;
-use super::{check, heap_bytes, quartile};
+use super::{check, heap_bytes};
 use actors_store::BUCKET_ROWS;
 use anyhow::{Context, Result};
 use dhat::HeapStats;
@@ -65,11 +65,13 @@ pub fn failures(node: CountedNode, token: &str, [old, young]: [&str; 2]) -> Resu
         node.until_quiet();
         reply_bytes.push((heap_bytes(&node) - before) / REPLIES_PER_SAMPLE as f64);
     }
+    // What each reply keeps is in every sample. Growing tables and periodic work add to most of them.
+    let kept_per_reply = reply_bytes.into_iter().fold(f64::INFINITY, f64::min);
     let failures = [
         check("buckets of keys read to load an old log", load_reads, 0.0),
         check("bytes allocated to load an old log", load_bytes, LOAD_BYTES_MAX),
         check("bytes kept per old key", key_bytes, BYTES_KEPT_PER_OLD_KEY_MAX),
-        check("bytes kept per reply", quartile(reply_bytes, 1), BYTES_KEPT_PER_REPLY_MAX),
+        check("bytes kept per reply", kept_per_reply, BYTES_KEPT_PER_REPLY_MAX),
     ];
     Ok(failures.into_iter().flatten().collect())
 }
