@@ -245,7 +245,7 @@ async fn serve_admitted(
         if let Some(refusal) = surroundings::refuse_large_headers(gateway, http_conn.peer, route, &request) {
             return refusal;
         }
-        // A probe claims an address on purpose, so it must not be taken for a proxy's request.
+        // A probe claims an address on purpose, so it must not be treated as a proxy's request.
         if probe::is_probe(gateway, request.headers()) {
             return Box::pin(probe::answer(gateway, http_conn.peer, route, request)).await;
         }

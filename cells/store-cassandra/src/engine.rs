@@ -153,7 +153,8 @@ impl Store for CassandraStore {
         Box::pin(async move { store.read_activation(&log, true).await })
     }
     fn activation_state(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
-        let (store, log) = (self.clone(), log.clone());
+        let store = self.clone();
+        let log = log.clone();
         Box::pin(async move { store.read_activation(&log, false).await })
     }
     fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {

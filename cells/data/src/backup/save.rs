@@ -63,8 +63,8 @@ fn write_file(node: UnixStream, file: File, progress: &ProgressBar) -> Result<Su
     Ok(summary)
 }
 
-/// Writes the backup that a node sends to a stream. After a failure the archive lacks its manifest, so it cannot be
-/// taken for a backup.
+/// Writes the backup that a node sends to a stream. After a failure the archive lacks its manifest, so a restore
+/// rejects it.
 pub fn stream(node: UnixStream, output: impl Write, progress: &ProgressBar) -> Result<Summary> {
     let mut output = BufWriter::new(output);
     // Dropping the writer after a failure would complete the ZIP format, and make the archive look whole.

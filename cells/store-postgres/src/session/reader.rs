@@ -2,7 +2,7 @@
 //!
 //! The reads that arrive during one call share the next, so a call always starts after each of its reads has begun. A
 //! read is sent at once if no call is running, and waits at most `SLOW_CALL` for a running one. Each caller gets its
-//! rows or an error, or is told that the result is too large for a shared call.
+//! rows, an error, or the answer that the result is too large for a shared call.
 
 use super::read_call::{Found, ReadCall, Source};
 use super::{Filter, Range, Shared};

@@ -15,7 +15,8 @@ fn bucket(from_us: Micros) -> Vec<KeyRecord> {
     (0..10).map(seen).collect()
 }
 fn row(number: u64) -> (u32, BucketRow) {
-    let (first_us, last_us) = (number * 1000 * SECOND, (number * 1000 + 9) * SECOND);
+    let first_us = number * 1000 * SECOND;
+    let last_us = first_us + 9 * SECOND;
     (number as u32, BucketRow { first_us, last_us, ..BucketRow::default() })
 }
 fn window() -> DedupWindow {
@@ -25,7 +26,8 @@ fn window() -> DedupWindow {
 
 #[test]
 fn old_key_is_searched_from_its_timestamp_and_buckets_are_read_once() {
-    let (mut window, now) = (window(), 4500 * SECOND);
+    let mut window = window();
+    let now = 4500 * SECOND;
     let old = key(1003 * SECOND, 3);
     assert_eq!(window.look_up("U1", &old, 7, now), KeyLookup::Unread(2));
     window.insert_bucket_keys(2, bucket(2000 * SECOND));
@@ -42,7 +44,8 @@ fn old_key_is_searched_from_its_timestamp_and_buckets_are_read_once() {
 
 #[test]
 fn current_and_untimed_keys_need_no_read() {
-    let (window, now) = (window(), 4500 * SECOND);
+    let window = window();
+    let now = 4500 * SECOND;
     assert_eq!(window.look_up("U1", &key(now, 1), 7, now), KeyLookup::New);
     assert_eq!(window.look_up("U1", "no time in it", 7, now), KeyLookup::New);
     let ahead = key(now + SKEW_US + 2 * SECOND, 1);
@@ -61,7 +64,8 @@ fn key_in_a_dropped_bucket_is_too_old_rather_than_new() {
 
 #[test]
 fn bucket_that_left_the_window_is_read_on_demand() {
-    let (mut window, now) = (window(), 5000 * SECOND);
+    let mut window = window();
+    let now = 5000 * SECOND;
     window.roll(now);
     let old = key(3002 * SECOND, 2);
     assert_eq!(window.look_up("U1", &old, 7, now), KeyLookup::Unread(3));
@@ -71,7 +75,8 @@ fn bucket_that_left_the_window_is_read_on_demand() {
 
 #[test]
 fn key_timestamp_is_trusted_up_to_the_allowed_skew() {
-    let (window, end) = (window(), 2009 * SECOND);
+    let window = window();
+    let end = 2009 * SECOND;
     let at = |time| window.look_up("U1", &key(time, 99), 7, end);
     assert_eq!(
         at(end + SKEW_US),
@@ -102,7 +107,8 @@ fn resumed() -> DedupWindow {
 
 #[test]
 fn a_key_later_than_all_earlier_ones_needs_no_read() {
-    let (window, now) = (resumed(), 4500 * SECOND);
+    let window = resumed();
+    let now = 4500 * SECOND;
     assert_eq!(window.look_up("U1", &key(4010 * SECOND, 1), 7, now), KeyLookup::New);
     assert_eq!(window.look_up("U1", &proto::key::mint_for_server(now, 1), 7, now), KeyLookup::New);
     for key in [key(4009 * SECOND, 9), key(now + 2 * SKEW_US, 1), "no time in it".to_owned()] {
@@ -112,7 +118,8 @@ fn a_key_later_than_all_earlier_ones_needs_no_read() {
 
 #[test]
 fn a_key_from_a_fast_clock_is_found_once_its_time_has_passed() {
-    let (mut first, us) = (resumed(), 4500 * SECOND);
+    let mut first = resumed();
+    let us = 4500 * SECOND;
     let ahead = key(us + 600 * SECOND, 1);
     first.insert("U1", &ahead, 1, us, 7);
     let head = Head { last_us: us, key_lead_ms: first.key_lead_ms(us), ..Head::default() };
@@ -134,7 +141,8 @@ fn the_keys_of_an_earlier_release_are_read_for_as_long_as_a_retry_may_come() {
 
 #[test]
 fn hashes_rule_out_new_keys_and_a_retry_needs_its_record() {
-    let (mut window, now) = (resumed(), 4500 * SECOND);
+    let mut window = resumed();
+    let now = 4500 * SECOND;
     window.insert_hashes(4, &bucket(4000 * SECOND));
     window.insert_hashes(3, &bucket(3000 * SECOND));
     assert_eq!(window.look_up("U1", "no time in it", 7, now), KeyLookup::New);
@@ -148,7 +156,8 @@ fn hashes_rule_out_new_keys_and_a_retry_needs_its_record() {
 
 #[test]
 fn an_old_key_reads_the_directory_and_then_the_buckets_from_its_time() {
-    let (mut window, now) = (resumed(), 4500 * SECOND);
+    let mut window = resumed();
+    let now = 4500 * SECOND;
     [4, 3].into_iter().for_each(|number| window.insert_hashes(number, &[]));
     let look_up = |window: &DedupWindow, seconds| window.look_up("U1", &key(seconds * SECOND, 99), 7, now);
     assert!(look_up(&window, 3500) == KeyLookup::Unread(2) && window.needs_directory(2));
