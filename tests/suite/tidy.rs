@@ -1,7 +1,8 @@
-//! Enforces the style guide: sizes, layout, headers, banned words, the crate graph, old names, and paths in documents.
+//! Enforces the style guide: sizes, bindings, layout, headers, banned words, the crate graph, old names and documents.
 //!
 //! A rule is a function from the file tree to its violations. Each rule has a test on sample files that violate it.
 
+mod bindings;
 mod crates;
 mod documents;
 mod headers;
@@ -31,6 +32,7 @@ fn rules() -> impl Iterator<Item = &'static Rule> {
     [
         layout::RULES,
         sizes::RULES,
+        bindings::RULES,
         headers::RULES,
         words::RULES,
         crates::RULES,

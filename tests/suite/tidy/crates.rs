@@ -122,7 +122,8 @@ const REASONS: Rule = Rule {
 const USED: Rule = Rule {
     description: "Remove workspace dependencies that no crate uses",
     check: |tree| {
-        let (uses, members) = (uses(tree), members(tree));
+        let uses = uses(tree);
+        let members = members(tree);
         let named = |text: &str| text.split_once(" = ").map(|(name, _)| name.to_owned());
         let lines = table(tree).filter(|(_, _, text)| !text.starts_with('#'));
         let unused = lines.filter_map(|(file, line, text)| {

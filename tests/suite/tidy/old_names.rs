@@ -24,7 +24,8 @@ fn find_old_names(tree: &Tree) -> Vec<RuleViolation> {
         |file: &File| file.path.ends_with("/src/compat.rs") || file.path.starts_with(RELEASED_TESTS);
     let mut found = Vec::new();
     for file in tree.ending(".rs").filter(|file| !is_exempt(file)) {
-        let (code, module) = (rust::code(&file.text), module_of(&members, file));
+        let code = rust::code(&file.text);
+        let module = module_of(&members, file);
         // A module publishes its old names with `pub use crate::compat::MODULE::*`.
         let publishes = |path: &CodePath| path.name == "*" && path.segments.contains(&"compat");
         for path in paths(&code).iter().filter(|path| !publishes(path)) {

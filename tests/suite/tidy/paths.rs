@@ -27,7 +27,9 @@ enum Block<'a> {
 pub fn paths(code: &str) -> Vec<CodePath<'_>> {
     let tokens = tokens(code);
     let token = |index: usize| tokens.get(index).map_or("", |(_, text)| *text);
-    let (mut found, mut blocks, mut segments) = (Vec::new(), Vec::new(), Vec::new());
+    let mut found = Vec::new();
+    let mut blocks = Vec::new();
+    let mut segments = Vec::new();
     let mut is_import = false;
     for (index, &(at, text)) in tokens.iter().enumerate() {
         let before = |distance: usize| index.checked_sub(distance).map_or("", token);

@@ -45,8 +45,14 @@ fn block_end(chars: &[char], from: usize) -> usize {
     let mut at = from;
     while at + 1 < chars.len() {
         match (chars[at], chars[at + 1]) {
-            ('/', '*') => (depth, at) = (depth + 1, at + 2),
-            ('*', '/') => (depth, at) = (depth - 1, at + 2),
+            ('/', '*') => {
+                depth += 1;
+                at += 2;
+            }
+            ('*', '/') => {
+                depth -= 1;
+                at += 2;
+            }
             _ => at += 1,
         }
         if depth == 0 {
@@ -86,7 +92,8 @@ fn raw_end(chars: &[char], from: usize) -> Option<usize> {
 pub fn words<'a>(code: &'a str, word: &'a str) -> impl Iterator<Item = usize> + 'a {
     let part = |c: char| c.is_alphanumeric() || c == '_';
     code.match_indices(word).map(|(at, _)| at).filter(move |at| {
-        let (before, after) = (&code[..*at], &code[at + word.len()..]);
+        let before = &code[..*at];
+        let after = &code[at + word.len()..];
         !before.chars().next_back().is_some_and(part) && !after.chars().next().is_some_and(part)
     })
 }
@@ -98,7 +105,8 @@ pub fn line_of(code: &str, at: usize) -> usize {
 
 /// Returns the end of the item that starts at `from`: its `;`, or the brace that closes its first block.
 pub fn item_end(code: &str, from: usize) -> usize {
-    let (mut inside, mut braces) = (0, 0);
+    let mut inside = 0;
+    let mut braces = 0;
     for (at, byte) in code.bytes().enumerate().skip(from) {
         match byte {
             b'(' | b'[' => inside += 1,

@@ -1,11 +1,11 @@
-//! Size rules: file length, function length and line width.
+//! Size rules: file length, function length and line width. Comments and blank lines do not count towards a length.
 
-use super::tree::{RuleViolation, Tree};
+use super::tree::{File, RuleViolation, Tree};
 use super::{Rule, rust};
 
-/// The maximum number of lines in a Rust file. Most have 150 to 300.
+/// The maximum number of lines of code in a Rust file. Most have 150 to 300.
 const FILE_LINES_MAX: usize = 500;
-/// The maximum number of lines in a function, from `fn` to the closing brace.
+/// The maximum number of lines of code in a function, from `fn` to the closing brace.
 const FUNCTION_LINES_MAX: usize = 70;
 /// The maximum line width. rustfmt wraps code at 110 columns; comments and strings, which it does not wrap, may be
 /// slightly wider.
@@ -14,33 +14,38 @@ const LINE_COLUMNS_MAX: usize = 120;
 /// The size rules.
 pub const RULES: &[Rule] = &[FILES, FUNCTIONS, LINES];
 
+/// Returns the number of lines that are neither blank nor only a comment.
+fn lines_of_code<'a>(lines: impl Iterator<Item = &'a str>) -> usize {
+    lines.map(str::trim_start).filter(|line| !line.is_empty() && !line.starts_with("//")).count()
+}
+
 const FILES: Rule = Rule {
-    description: "A file may have at most 500 lines; split it into modules by topic",
+    description: "A file may have at most 500 lines of code; split it into modules by topic",
     check: |tree| {
         // A compat module is a list of old names, so it has no topics to split by.
-        let long = |file: &&super::tree::File| {
-            file.name() != "compat.rs" && file.text.lines().count() > FILE_LINES_MAX
+        let files = tree.ending(".rs").filter(|file| file.name() != "compat.rs");
+        let too_long = |file: &File| {
+            let lines = lines_of_code(file.text.lines());
+            (lines > FILE_LINES_MAX).then(|| file.violation(1, format!("{lines} lines of code")))
         };
-        let found = |file: &super::tree::File| {
-            file.violation(FILE_LINES_MAX + 1, format!("{} lines", file.text.lines().count()))
-        };
-        tree.ending(".rs").filter(long).map(found).collect()
+        files.filter_map(too_long).collect()
     },
 };
 
 const FUNCTIONS: Rule =
-    Rule { description: "A function may have at most 70 lines; extract helpers", check: functions };
+    Rule { description: "A function may have at most 70 lines of code; extract helpers", check: functions };
 
 fn functions(tree: &Tree) -> Vec<RuleViolation> {
     let mut found = Vec::new();
     for file in tree.ending(".rs") {
         let code = rust::code(&file.text);
         for (name, at) in rust::functions(&code) {
-            let lines = code[at.clone()].lines().count();
+            let first = rust::line_of(&code, at.start);
+            let length = code[at].lines().count();
+            // The lines of a long string are code, so this counts in the text, where they are not blanked.
+            let lines = lines_of_code(file.text.lines().skip(first - 1).take(length));
             if lines > FUNCTION_LINES_MAX {
-                found.push(
-                    file.violation(rust::line_of(&code, at.start), format!("{name} has {lines} lines")),
-                );
+                found.push(file.violation(first, format!("{name} has {lines} lines of code")));
             }
         }
     }
@@ -52,7 +57,7 @@ const LINES: Rule = Rule {
     check: |tree| {
         let files =
             tree.files.iter().filter(|file| [".rs", ".proto"].iter().any(|end| file.path.ends_with(end)));
-        let wide = |file: &super::tree::File| -> Vec<RuleViolation> {
+        let wide = |file: &File| -> Vec<RuleViolation> {
             let columns = file.lines().map(|(line, text)| (line, text.chars().count()));
             let wide = columns.filter(|(_, columns)| *columns > LINE_COLUMNS_MAX);
             wide.map(|(line, columns)| file.violation(line, format!("{columns} columns"))).collect()
@@ -63,17 +68,18 @@ const LINES: Rule = Rule {
 
 #[test]
 fn a_file_of_501_lines_is_too_long_and_one_of_500_is_not() {
-    let (fits, long) = ("\n".repeat(500), "\n".repeat(501));
+    let fits = "// A comment.\n\nuse a;\n".repeat(500);
+    let long = "use a;\n".repeat(501);
     let files =
         [("cells/src/a.rs", fits.as_str()), ("cells/src/b.rs", long.as_str()), ("b.md", long.as_str())];
-    assert_eq!(super::violations(&FILES, &files), ["cells/src/b.rs:501"]);
+    assert_eq!(super::violations(&FILES, &files), ["cells/src/b.rs:1"]);
 }
 
 #[test]
 fn a_compat_module_may_have_any_length() {
-    let long = "\n".repeat(501);
+    let long = "use a;\n".repeat(501);
     let files = [("cells/src/compat.rs", long.as_str()), ("cells/src/old_compat.rs", long.as_str())];
-    assert_eq!(super::violations(&FILES, &files), ["cells/src/old_compat.rs:501"]);
+    assert_eq!(super::violations(&FILES, &files), ["cells/src/old_compat.rs:1"]);
 }
 
 #[test]
@@ -81,6 +87,12 @@ fn a_function_of_71_lines_is_too_long_and_one_of_70_is_not() {
     let function = |name: &str, inside: usize| format!("fn {name}() {{\n{}}}\n", "    {}\n".repeat(inside));
     let text = function("fits", 68) + &function("long", 69);
     assert_eq!(super::violations(&FUNCTIONS, &[("cells/src/a.rs", &text)]), ["cells/src/a.rs:71"]);
+}
+
+#[test]
+fn comments_and_blank_lines_do_not_lengthen_a_function() {
+    let text = format!("fn fits() {{\n{}}}\n", "    // Why.\n    step();\n\n".repeat(68));
+    assert!(super::violations(&FUNCTIONS, &[("cells/src/a.rs", &text)]).is_empty());
 }
 
 #[test]

@@ -126,7 +126,8 @@ fn occurrences(file: &File, text: &str, words: &[&str]) -> Vec<RuleViolation> {
     for word in words {
         let part = |c: char| c.is_alphanumeric() || c == '_';
         for (at, _) in text.match_indices(word) {
-            let (before, after) = (text[..at].chars().next_back(), text[at + word.len()..].chars().next());
+            let before = text[..at].chars().next_back();
+            let after = text[at + word.len()..].chars().next();
             let begins_inside = word.starts_with(part) && before.is_some_and(part);
             let ends_inside = word.ends_with(part) && after.is_some_and(part) && !word.ends_with("Tcp");
             if !begins_inside && !ends_inside {
