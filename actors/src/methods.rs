@@ -76,9 +76,11 @@ const fn open<A: Arguments>(name: &'static str, run: OpenHandler) -> Row {
 
 /// All methods, sorted by name.
 pub static METHODS: &[Method] = &{
-    let (mut methods, mut at) = ([TABLE[0].0; TABLE.len()], 0);
+    let mut methods = [TABLE[0].0; TABLE.len()];
+    let mut at = 0;
     while at < TABLE.len() {
-        (methods[at], at) = (TABLE[at].0, at + 1);
+        methods[at] = TABLE[at].0;
+        at += 1;
     }
     methods
 };

@@ -186,7 +186,8 @@ impl Node {
         let (cell, layout) = clustered::initial_cell_view(handles.as_mut(), &*claims, &me, &host).await;
         let trusted_us = clock::check::at_start(&host, &store, handles.is_none()).await;
         let claimed = takeover::claim_at_start(&*claims, &me, cell, handles.is_none(), &host).await?;
-        let (me, table) = (Arc::new(me), Arc::new(Table::new()));
+        let me = Arc::new(me);
+        let table = Arc::new(Table::new());
         table.apply(&claimed.rows);
         host.fault(FaultPoint::SlotsClaimed);
         let root = Actor::spawn(None, Root, ()).await.map_err(|error| StartError::Root(error.to_string()))?;
@@ -221,7 +222,8 @@ impl Node {
         start_background_work(&gateway, others.as_ref(), &endpoint, appender.claims.is_exclusive());
         let recovery = recover_lost_slots(context.clone(), root.clone(), lost, (relay.mailbox, peers));
         host.spawn_critical("lost slots", recovery);
-        let ((replaced_sender, replaced), claimed) = (watch::channel(false), claimed.claimed);
+        let (replaced_sender, replaced) = watch::channel(false);
+        let claimed = claimed.claimed;
         let node = Self {
             context,
             gateway,
@@ -421,7 +423,8 @@ fn new_context(
 
 /// Registers the RPC services for node statistics, trace spans, and the Socket Mode connections of apps.
 fn register_services(handles: &ClusterHandles, stats: &NodeStats, gateway: &Gateway) {
-    let (rpc, router) = (&handles.board, gateway.context().router.clone());
+    let rpc = &handles.board;
+    let router = gateway.context().router.clone();
     rpc.traffic().classify(&[APP_CONNECTION_SERVICE], "apps");
     rpc.register(NODE_STATS_SERVICE, Roles::ALL, Arc::new(stats.clone()));
     activity::register(rpc, &router);
@@ -437,7 +440,8 @@ type Shards = Vec<mpsc::Sender<actors_session::shard::ShardMessage>>;
 
 /// Starts the relay and the shards, and returns their handles.
 fn start_relay(context: &Context, name: &str) -> (Shards, RelayHandle) {
-    let (host, config) = (&context.host, &context.config);
+    let host = &context.host;
+    let config = &context.config;
     let (relay_sender, relay_mailbox) = mpsc::channel(config.relay_mailbox_max);
     let ping = Duration::from_millis(config.ping_interval_ms);
     let shards: Vec<_> = (0..host.shards())
@@ -460,7 +464,8 @@ fn start_relay(context: &Context, name: &str) -> (Shards, RelayHandle) {
     let handle = relay.handle();
     let every = Duration::from_millis(config.beacon_interval_ms);
     host.spawn_critical("relay", relay.run(relay_mailbox));
-    let (beat, sink) = (host.clone(), handle.sink.clone());
+    let beat = host.clone();
+    let sink = handle.sink.clone();
     host.spawn_critical("tail beacons", async move {
         loop {
             beat.tick(every).await;

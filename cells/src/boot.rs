@@ -116,7 +116,8 @@ impl RunningNode {
         let mut ready =
             ReadyInfo::of(&config, own_url.clone(), handles.as_ref().map(|handles| &handles.address));
         let drain_window = Duration::from_millis(config.node.drain_window_ms);
-        let (mut node, mut sign_in) = (None, None);
+        let mut node = None;
+        let mut sign_in = None;
         if has("gateway") || has("channels") {
             let starting =
                 start_and_bootstrap(&host, &config, &me, own, facts, handles.as_ref(), &gateway, network);
@@ -220,7 +221,8 @@ impl RunningNode {
 }
 
 fn this_node(host: &Host, config: &Config) -> Result<Me, BootError> {
-    let (id, cell) = (NodeId::parse(&config.node.name)?, CellId::parse(&config.node.cell)?);
+    let id = NodeId::parse(&config.node.name)?;
+    let cell = CellId::parse(&config.node.cell)?;
     Ok(Me { id, boot: BootId(host.entropy().next_u64()), cell })
 }
 
@@ -270,7 +272,9 @@ async fn start_node(
             members: members.clone(),
             shares_url: handles.shares_url,
         });
-        let (data_store, claims, actors) = (data_store.clone(), claims.clone(), config.actors.clone());
+        let data_store = data_store.clone();
+        let claims = claims.clone();
+        let actors = config.actors.clone();
         match Node::start_peered(host.clone(), data_store, claims, actors, me.clone(), peers, peering.clone())
             .await
         {
@@ -344,8 +348,10 @@ async fn start_and_bootstrap(
     };
     cells_outbound::traces::start(&node, &config.traces).map_err(BootError::Traces)?;
     journal::open(&node, &config.node.data).await?;
-    let (url, owns_channels) = (&config.actors.public_url, config.node.has_role("channels"));
-    let (base, added) = (&config.notifications, &config.added.notifications);
+    let url = &config.actors.public_url;
+    let owns_channels = config.node.has_role("channels");
+    let base = &config.notifications;
+    let added = &config.added.notifications;
     cells_outbound::notifications::start_with(&node, base, added, &config.courier, url, owns_channels)
         .map_err(BootError::Notifications)?;
     if config.bus.is_enabled() {

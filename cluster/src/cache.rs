@@ -79,7 +79,9 @@ impl<K: Hash + Eq + Clone, V, S: BuildHasher + Default> Cache<K, V, S> {
     /// Changes a value if it is cached.
     pub fn update<T>(&mut self, key: &K, change: impl FnOnce(&mut V) -> T) -> Option<T> {
         let value = self.entries.to_back(key)?;
-        let (before, result, after) = ((self.weigh)(value), change(value), (self.weigh)(value));
+        let before = (self.weigh)(value);
+        let result = change(value);
+        let after = (self.weigh)(value);
         self.resize_newest(before, after);
         Some(result)
     }
@@ -200,7 +202,8 @@ mod tests {
 
     #[test]
     fn a_use_does_not_delay_expiry() {
-        let (mut cache, at) = (Cache::<char, Expiring<u64>>::new(3), Duration::from_secs);
+        let mut cache = Cache::<char, Expiring<u64>>::new(3);
+        let at = Duration::from_secs;
         "abc".chars().zip(1..).for_each(|(key, second)| cache.insert_until(key, second, at(second)));
         assert_eq!([0, 1].map(|now| cache.get_fresh(&'a', at(now)).copied()), [Some(1), None]);
         cache.retain_fresh(at(2), |_| true);

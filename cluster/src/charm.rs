@@ -184,11 +184,15 @@ impl Charm {
     /// Creates a manager. Peer reports arrive through the service that [`Self::report_service`] returns.
     pub fn new(args: CharmArgs) -> Self {
         let CharmArgs { host, me, members, claims, routes, gossip, board, door } = args;
-        let (report_service, started) = (PeerReportService::new(routes.clone()), host.monotonic());
-        let (last_report, store_health, (departs, asked)) =
-            (LastReport::default(), StoreHealth::default(), mpsc::channel(1));
-        let (departure, is_leaving) = (DrainHandle(departs), false);
-        let (nodes, cells) = (CellView::starting(members.clone()), [(me.id.clone(), me.cell.clone())]);
+        let report_service = PeerReportService::new(routes.clone());
+        let started = host.monotonic();
+        let last_report = LastReport::default();
+        let store_health = StoreHealth::default();
+        let (departs, asked) = mpsc::channel(1);
+        let departure = DrainHandle(departs);
+        let is_leaving = false;
+        let nodes = CellView::starting(members.clone());
+        let cells = [(me.id.clone(), me.cell.clone())];
         let view = ClusterView::new(Arc::new(nodes), Arc::default(), cells.into());
         let view = view.with_regions(board.regions().map());
         let layout =
@@ -258,8 +262,10 @@ impl Charm {
     /// Observes, decides and acts on every tick. Never returns.
     #[crate::boxed]
     pub async fn run(mut self) {
-        let (host, claims, routes, store_health) =
-            (self.host.clone(), self.claims.clone(), self.routes.clone(), self.store_health.clone());
+        let host = self.host.clone();
+        let claims = self.claims.clone();
+        let routes = self.routes.clone();
+        let store_health = self.store_health.clone();
         let rows = TablePoller { host, claims, routes, store_health, members: self.stored_members.clone() };
         self.host.spawn_critical("slot rows", rows.run(self.rpc.evidence().clone()));
         self.host
@@ -315,7 +321,8 @@ impl Charm {
     /// Sends the layout to all peers if it has changed or a link has come up. Peers thus act on an order before their
     /// next poll, and even if they cannot reach the store.
     fn send_layout(&mut self, view: &ClusterView) {
-        let (version, last) = (view.layout().version(), &self.last_report);
+        let version = view.layout().version();
+        let last = &self.last_report;
         if version > 0 && (version, self.rpc.link_up_count()) != (last.layout_version, last.link_ups) {
             self.broadcast(peer_report::encode_layout(view.layout()));
             self.last_report.layout_version = version;
@@ -384,7 +391,8 @@ impl Charm {
     /// Hands a batch of this node's slots to their owners on the ring, if rebalancing is due.
     async fn rebalance(&mut self, view: &ClusterView) {
         self.refresh_plan_cache();
-        let (me, now) = (self.me.clone(), self.host.monotonic());
+        let me = self.me.clone();
+        let now = self.host.monotonic();
         let mut moves = self.balance.moves(&me, view, now);
         injected_bugs::slots_never_rest(self, view.nodes(), &mut moves);
         if !moves.is_empty() {

@@ -85,7 +85,8 @@ impl Job {
     /// Runs the job in the caller's task, until it stops.
     pub async fn run(self, host: Host, mut work: impl Work) {
         let reporter = Reporter::register(&host, self.name, self.interval);
-        let (mut pause, mut backoff) = (self.first_delay, None::<Backoff>);
+        let mut pause = self.first_delay;
+        let mut backoff = None::<Backoff>;
         loop {
             if !pause.is_zero() {
                 host.sleep(pause).await;

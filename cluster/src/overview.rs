@@ -125,7 +125,8 @@ impl Overview {
     }
 
     fn state(&self, node: &NodeId) -> NodeState {
-        let (member, has_link) = (self.seats.get(node), self.cell.lives.contains_key(node));
+        let member = self.seats.get(node);
+        let has_link = self.cell.lives.contains_key(node);
         match member {
             _ if self.cell.leaving.contains(node) => NodeState::Leaving,
             _ if self.cell.gray.contains_key(node) => NodeState::Gray,
@@ -155,7 +156,8 @@ impl Overview {
     fn shares(&self, ring: &Ring) -> Vec<RingShare> {
         let mut lines: BTreeMap<NodeId, (usize, usize, usize)> = BTreeMap::new();
         for slot in Slot::all() {
-            let (owner, ring_owner) = (self.table.owner(slot).map(|owner| &owner.node.id), ring.owner(slot));
+            let owner = self.table.owner(slot).map(|owner| &owner.node.id);
+            let ring_owner = ring.owner(slot);
             if let Some(ring_owner) = ring_owner {
                 lines.entry(ring_owner.clone()).or_default().1 += 1;
             }
@@ -171,7 +173,8 @@ impl Overview {
 
     /// Returns a slot's owner and explains the placement, ignoring cells and drains.
     pub fn slot(&self, slot: Slot) -> SlotSummary {
-        let (ring, seen) = (self.cell.ring(), (&self.cell, self.cell.members_linked(&self.me.id)));
+        let ring = self.cell.ring();
+        let seen = (&self.cell, self.cell.members_linked(&self.me.id));
         let claim = plan_slot(slot, self.table.owner(slot), &self.me, seen, ring.owner(slot));
         self.explain(slot, &ring, claim, false)
     }
@@ -184,7 +187,8 @@ impl Overview {
         claim: Result<Claim, ClaimDenied>,
         is_drained: bool,
     ) -> SlotSummary {
-        let (owner, ring_owner) = (self.table.owner(slot), ring.owner(slot));
+        let owner = self.table.owner(slot);
+        let ring_owner = ring.owner(slot);
         SlotSummary {
             slot: slot.number(),
             block: slot.block(),
@@ -204,12 +208,15 @@ impl Overview {
         claim: Result<Claim, ClaimDenied>,
         is_drained: bool,
     ) -> Vec<String> {
-        let (me, owner, ring_owner) = (&self.me.id, self.table.owner(slot), ring.owner(slot));
+        let me = &self.me.id;
+        let owner = self.table.owner(slot);
+        let ring_owner = ring.owner(slot);
         let mut why = Vec::new();
         match owner {
             None => why.push("it has no known owner".to_owned()),
             Some(owner) => {
-                let (node, epoch) = (&owner.node.id, owner.epoch);
+                let node = &owner.node.id;
+                let epoch = owner.epoch;
                 let state = self.state(node);
                 why.push(match node == me {
                     true => format!("{node}, the queried node, has owned it since epoch {epoch}"),

@@ -41,7 +41,8 @@ pub fn available_gateways(cluster: &ClusterView, slot: Slot) -> impl Iterator<It
 
 /// Returns the region whose gateways serve the clients that ask `me`: its own, unless drains leave no gateway there.
 pub fn serving_region<'a>(cluster: &'a ClusterView, me: &NodeId, slot: Slot) -> &'a RegionId {
-    let (regions, settings) = (cluster.regions(), cluster.regions().settings());
+    let regions = cluster.regions();
+    let settings = cluster.regions().settings();
     let is_drained = cluster.is_drained_for(me, slot) || cluster.refuses_clients(me);
     let has_gateway =
         || available_gateways(cluster, slot).any(|node| *regions.region_of(node) == settings.region);
@@ -155,7 +156,8 @@ mod tests {
     #[test]
     fn adding_or_removing_a_gateway_moves_about_its_share() {
         for count in [3, 4, 10, 30] {
-            let (with, without) = (assignments(&gateways(count)), assignments(&gateways(count - 1)));
+            let with = assignments(&gateways(count));
+            let without = assignments(&gateways(count - 1));
             let share = 1.0 / count as f64;
             let moved = moved(&with, &without);
             let most = if count <= SUBSET { 1.15 } else { 2.0 };
@@ -169,7 +171,8 @@ mod tests {
     #[test]
     fn endpoint_opens_once_and_closes_permanently() {
         let endpoint = AdvertisedEndpoint::new("http://a/");
-        let (another, url) = (endpoint.clone(), |endpoint: &AdvertisedEndpoint| endpoint.url().to_string());
+        let another = endpoint.clone();
+        let url = |endpoint: &AdvertisedEndpoint| endpoint.url().to_string();
         assert_eq!(url(&endpoint), "");
         another.open();
         assert_eq!(url(&endpoint), "http://a/");
@@ -184,7 +187,8 @@ mod tests {
 
     #[test]
     fn handles_no_gateways_and_ignores_their_order() {
-        let (mut all, who) = (gateways(5), (b"T1".as_slice(), b"U1".as_slice()));
+        let mut all = gateways(5);
+        let who = (b"T1".as_slice(), b"U1".as_slice());
         assert_eq!(preferred_gateway([].iter(), who, SUBSET), None);
         let named = preferred_gateway(all.iter(), who, SUBSET).cloned();
         all.reverse();

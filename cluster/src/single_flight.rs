@@ -23,7 +23,8 @@ impl<K, V> Default for SingleFlight<K, V> {
 impl<K: Ord + Clone, V> SingleFlight<K, V> {
     /// Returns the result of the key's next run. A caller that also gets the runner must start a task for it.
     pub fn join(&self, key: &K) -> (Receiver<V>, Option<Runner<K, V>>) {
-        let ((waiter, result), mut waiting) = (oneshot::channel(), self.0.lock());
+        let (waiter, result) = oneshot::channel();
+        let mut waiting = self.0.lock();
         let is_first = !waiting.contains_key(key);
         waiting.entry(key.clone()).or_default().push(waiter);
         (result, is_first.then(|| Runner { waiting: self.0.clone(), key: Some(key.clone()) }))

@@ -106,8 +106,11 @@ pub enum RetryDecision {
 pub(crate) fn new_key(host: &Host) -> String {
     let ms = host.now_us() / 1000;
     let random = [(); 2].map(|()| host.entropy().next_u64());
-    let (a, b, c) = (ms >> 16, ms & 0xffff, random[0] & 0xfff);
-    let (d, e) = (0x8000 | (random[0] >> 50), random[1] & 0xffff_ffff_ffff);
+    let a = ms >> 16;
+    let b = ms & 0xffff;
+    let c = random[0] & 0xfff;
+    let d = 0x8000 | (random[0] >> 50);
+    let e = random[1] & 0xffff_ffff_ffff;
     format!("{a:08x}-{b:04x}-7{c:03x}-{d:04x}-{e:012x}")
 }
 

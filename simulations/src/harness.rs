@@ -184,9 +184,11 @@ impl Harness {
         let skew = Skew { offset_us: rng.below(4_000_000) as i64 - 2_000_000, drift_ppm: 0 };
         let me = self.world.machine(format!("client-{number}"), Hardware { skew, ..Hardware::default() });
         let host = self.world.boot(me);
-        let (deaf_until, revoked) = (Arc::new(AtomicU64::new(0)), Arc::new(Mutex::new(None)));
+        let deaf_until = Arc::new(AtomicU64::new(0));
+        let revoked = Arc::new(Mutex::new(None));
         let token = Arc::new(Mutex::new(token));
-        let (ops, busy) = (Arc::new(Mutex::new(self.ops_of(number))), Arc::new(AtomicUsize::new(0)));
+        let ops = Arc::new(Mutex::new(self.ops_of(number)));
+        let busy = Arc::new(AtomicUsize::new(0));
         let person = SimClient {
             world: self.world.clone(),
             me,

@@ -51,7 +51,8 @@ impl Oracle {
             Some((first, _)) if !first.is_no_op() => idempotency::same_position(key, first, &position)?,
             _ => command.acked = Some((position, now)),
         }
-        let (deleted, channel) = (command.deletes, command.channel.clone());
+        let deleted = command.deletes;
+        let channel = command.channel.clone();
         if let Some(us) = deleted {
             history.deleted.entry(channel).or_default().entry(us).or_insert(now);
         }

@@ -144,7 +144,8 @@ impl Shrinker<'_> {
         }
         let mut young = self.plan.clone();
         young.workspaces.iter_mut().flat_map(|workspace| &mut workspace.channels).for_each(|channel| {
-            (channel.aged, channel.silent_members) = (0, 0);
+            channel.aged = 0;
+            channel.silent_members = 0;
         });
         self.try_candidate(young);
         let roomy = Plan { tight: false, ..self.plan.clone() };
@@ -196,7 +197,8 @@ mod tests {
         let plan =
             (1..).map(|seed| generate::plan(&Entropy::from_u64(seed), generate::PlanOptions::default()));
         let plan = plan.into_iter().find(|plan| plan.faults.len() > 3).expect("some seed has faults");
-        let (op, fault) = (plan.deeds[plan.deeds.len() / 2].clone(), plan.faults[1].clone());
+        let op = plan.deeds[plan.deeds.len() / 2].clone();
+        let fault = plan.faults[1].clone();
         let shrunk =
             shrink(plan, 60_000, 1000, &mut |plan| plan.deeds.contains(&op) && plan.faults.contains(&fault));
         assert_eq!((shrunk.plan.deeds, shrunk.plan.faults), (vec![op], vec![fault]));

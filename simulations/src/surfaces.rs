@@ -148,7 +148,8 @@ impl Client {
     /// Requires that the rows which only this installation can run, and optionally the seed's share of all others,
     /// succeed for a rightful caller and are refused for another.
     pub(crate) async fn sweep(&mut self, has_share: bool) -> Checked {
-        let (table, operator) = (self.table.clone(), self.transport.installation.operator());
+        let table = self.table.clone();
+        let operator = self.transport.installation.operator();
         for (number, row) in (0..).zip(&table.rows) {
             let is_due = match row.allowed.ends_with("_operator") {
                 true => row.allowed == operator,
@@ -186,7 +187,8 @@ impl Client {
 
     /// Makes one random case.
     pub(crate) async fn draw(&mut self) -> Checked {
-        let (table, deletes) = (self.table.clone(), self.rng.chance(1, DELETION_ONE_IN));
+        let table = self.table.clone();
+        let deletes = self.rng.chance(1, DELETION_ONE_IN);
         // An import that a failover cuts leaves logs that disagree, until it is run again.
         let may_fail_over = self.transport.installation.sites().len() > 1;
         let fits = |row: &&Row| {

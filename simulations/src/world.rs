@@ -144,10 +144,9 @@ impl World {
             let scenario = scenario(world.clone());
             let finish = world.clone();
             #[allow(clippy::disallowed_methods, reason = "the scenario runs outside all machines")]
-            let (driver, _scenario) = (
-                tokio::spawn(world.clone().drive()),
-                tokio::spawn(async move { finish.finish(scenario.await) }),
-            );
+            let driver = tokio::spawn(world.clone().drive());
+            #[allow(clippy::disallowed_methods, reason = "the scenario runs outside all machines")]
+            let _scenario = tokio::spawn(async move { finish.finish(scenario.await) });
             driver.await.expect("the driver does not panic");
             world.report()
         })

@@ -40,8 +40,8 @@ fn log_id(channel: &str) -> Result<LogId> {
 
 /// Returns an append of `rows` posts of 128 characters.
 fn posts(log: &LogId, tail: u64, rows: u64) -> Append {
-    let (bucket, content) =
-        (bucket_of(tail + 1), Some(Content { text: "x".repeat(128), ..Content::default() }));
+    let bucket = bucket_of(tail + 1);
+    let content = Some(Content { text: "x".repeat(128), ..Content::default() });
     let event = |seq| Event {
         seq,
         us: START_US + seq,
@@ -93,7 +93,8 @@ struct Recording {
 
 impl Recording {
     fn respond<T: Send + 'static>(&self, result: T) -> StatementFuture<T> {
-        let (round_trips, before) = (self.round_trips.clone(), self.round_trips.load(SeqCst));
+        let round_trips = self.round_trips.clone();
+        let before = self.round_trips.load(SeqCst);
         Box::pin(async move {
             tokio::task::yield_now().await;
             round_trips.fetch_max(before + 1, SeqCst);
@@ -172,7 +173,8 @@ impl Bench {
             let logs = |kind: &str| -> Result<Vec<LogId>> {
                 (0..channels).map(|number| log_id(&format!("C{kind}{repeat}X{channels}X{number}"))).collect()
             };
-            let (own, mut recorded) = (logs("E")?, Vec::new());
+            let own = logs("E")?;
+            let mut recorded = Vec::new();
             for log in logs("B")? {
                 let (statements, round_trips) = self.record(&log, appends).await?;
                 recorded.push(statements);
@@ -297,7 +299,9 @@ async fn run(host: Host, url: String, repeats: usize, scale: f64, pid: Option<St
 fn main() -> Result<()> {
     let mut words = std::env::args().skip(1);
     let mut next = || words.next().context("usage: URL REPEATS SCALE [DATABASE_PID]");
-    let (url, repeats, scale) = (next()?, next()?.parse()?, next()?.parse()?);
+    let url = next()?;
+    let repeats = next()?.parse()?;
+    let scale = next()?.parse()?;
     let machine = Machine::start(Threads::default())?;
     machine.block_on(Box::pin(run(machine.host(), url, repeats, scale, words.next())))
 }

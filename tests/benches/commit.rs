@@ -82,7 +82,9 @@ async fn appends(host: &Host, store: &RedbStore) -> Result<Run, Failure> {
     let (report, mut reports) = mpsc::channel(SENDERS);
     let began = host.monotonic();
     for number in 0..SENDERS {
-        let (clock, store, report) = (host.clone(), store.clone(), report.clone());
+        let clock = host.clone();
+        let store = store.clone();
+        let report = report.clone();
         host.spawn("sender", async move {
             let sent = send(&clock, &store, number).await;
             drop(report.send(sent).await); // The receiver waits for all senders.
@@ -144,8 +146,10 @@ fn append(log: &LogId, tail: u64, us: u64) -> Append {
 
 fn print(repeat: usize, bare: &[Duration], run: &Run, store: &RedbStore) {
     let ms = |times: &[Duration], percent: usize| times[times.len() * percent / 100].as_secs_f64() * 1e3;
-    let (commits, appends) = (store.counts().commits.load(Relaxed), store.counts().appends.load(Relaxed));
-    let (sync, p99) = (ms(bare, 50), ms(&run.times, 99));
+    let commits = store.counts().commits.load(Relaxed);
+    let appends = store.counts().appends.load(Relaxed);
+    let sync = ms(bare, 50);
+    let p99 = ms(&run.times, 99);
     println!(
         "{{\"repeat\":{repeat},\"sync_p50_ms\":{sync:.3},\"sync_p99_ms\":{:.3},\"ack_p50_ms\":{:.3},\
          \"ack_p99_ms\":{p99:.3},\"ack_p99_in_syncs\":{:.2},\"appends_per_s\":{:.0},\"appends\":{appends},\

@@ -45,7 +45,8 @@ fn main() -> Result<()> {
         let me = Me { id: NodeId::parse("n1")?, boot: BootId(1), cell: CellId::parse("a")? };
         let node = Node::start(host, store.clone(), store, Config::default(), me).await?;
         let (relay, _mailbox) = tokio::sync::mpsc::channel(1);
-        let (sink, before) = (GatewaySink::new("gateway", relay), resident_bytes()?);
+        let sink = GatewaySink::new("gateway", relay);
+        let before = resident_bytes()?;
         let subscriptions = stream::iter(0..channels).map(|number| subscribe(&node, &sink, number));
         subscriptions.buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
         let bytes = resident_bytes()?.saturating_sub(before) / channels.max(1);

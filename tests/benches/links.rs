@@ -101,7 +101,8 @@ fn main() -> Result<(), Failure> {
             );
         }
         let (taken, grown) = within(&host, unread(&host, &from, &peer)).await?;
-        let (ours, theirs) = (within(&host, calls(&host)).await?, within(&host, remote.calls(&host)).await?);
+        let ours = within(&host, calls(&host)).await?;
+        let theirs = within(&host, remote.calls(&host)).await?;
         let (casts, swollen) = remote.frozen()?;
         println!(
             "{{\"row\":\"lanes\",\"link_call_p50_us\":{},\"link_call_p99_us\":{},\"actors_call_p50_us\":{},\
@@ -121,12 +122,16 @@ async fn within<T>(host: &Host, part: impl Future<Output = Result<T, Failure>>) 
 /// Sends to a peer that does not read, until the link refuses everything. Returns the number of accepted envelopes and
 /// the memory growth in bytes.
 async fn unread(host: &Host, from: &TlsLinks, peer: &NodeId) -> Result<(u64, u64), Failure> {
-    let (before, mut taken) = (resident()?, 0);
+    let before = resident()?;
+    let mut taken = 0;
     // A full queue may drain a moment later, so stop only after many consecutive refusals.
     let mut full = 0;
     while full < 1000 && taken < UNREAD_MAX {
         match from.send(peer, Priority::Normal, Bytes::from(vec![7; BYTES])) {
-            Ok(()) => (taken, full) = (taken + 1, 0),
+            Ok(()) => {
+                taken += 1;
+                full = 0;
+            }
             Err(LinkError::Full) => {
                 full += 1;
                 host.sleep(FULL_QUEUE_BACKOFF).await;
@@ -150,7 +155,8 @@ impl Service for Echo {
 /// Measures the round-trip time of calls over a link.
 async fn calls(host: &Host) -> Result<Latencies, Failure> {
     let (from, to, peer) = pair(host).await?;
-    let (asks, answers) = (Rpc::start(host, from), Rpc::start(host, to));
+    let asks = Rpc::start(host, from);
+    let answers = Rpc::start(host, to);
     answers.register(ECHO, Roles::ALL, Arc::new(Echo));
     while !asks.peers().contains_key(&peer) || answers.peers().is_empty() {
         host.sleep(FULL_QUEUE_BACKOFF).await;
@@ -195,8 +201,11 @@ async fn pair(host: &Host) -> Result<(TlsLinks, TlsLinks, NodeId), Failure> {
 
 /// Returns the time until all envelopes have arrived over a link.
 async fn link(host: &Host, from: &TlsLinks, to: &TlsLinks, peer: &NodeId) -> Result<Duration, Failure> {
-    let (began, payload) = (host.monotonic(), Bytes::from(vec![7; BYTES]));
-    let (sender, peer, resting) = (from.clone(), peer.clone(), host.clone());
+    let began = host.monotonic();
+    let payload = Bytes::from(vec![7; BYTES]);
+    let sender = from.clone();
+    let peer = peer.clone();
+    let resting = host.clone();
     host.spawn("sender", async move {
         let mut sent = 0;
         while sent < ENVELOPES {
@@ -235,7 +244,8 @@ async fn bare(host: &Host) -> Result<Duration, Failure> {
             }
         }
     });
-    let (mut buffer, mut left) = (vec![0; 64 * 1024], ENVELOPES as usize * (BYTES + 4));
+    let mut buffer = vec![0; 64 * 1024];
+    let mut left = ENVELOPES as usize * (BYTES + 4);
     while left > 0 {
         let read = reading.read(&mut buffer).await?;
         left = left.saturating_sub(read.max(1));

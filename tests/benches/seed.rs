@@ -79,25 +79,32 @@ async fn record_template(host: &Host) -> Result<Vec<Append>> {
 async fn write_copy(host: &Host, store: &dyn Store, template: &[Append], number: u64) -> Result<()> {
     let random = host.entropy().next_u64();
     let workspace = WorkspaceId::new(random, Spread::Blocks(0));
-    let (name, age_us) = (format!("seed{number}"), number * MINUTE_US);
+    let name = format!("seed{number}");
+    let age_us = number * MINUTE_US;
     for mut append in template.iter().cloned() {
         append.log = match append.log.channel {
             ChannelId::Workspace(_) => LogId::of_workspace(&workspace),
             channel => LogId::new(workspace.clone(), channel),
         };
-        (append.slot, append.followed) = (Router::slot(&append.log), append.events.len() as u64);
+        append.slot = Router::slot(&append.log);
+        append.followed = append.events.len() as u64;
         for event in &mut append.events {
             event.us -= age_us;
             if let Some(Body::WorkspaceCreated(created)) = &mut event.body {
-                (created.name, created.domain) = (name.clone(), name.clone());
+                created.name = name.clone();
+                created.domain = name.clone();
             }
         }
         for view in &mut append.views {
             match view {
-                ViewWrite::Workspace(row) => (row.name, row.domain) = (name.clone(), name.clone()),
+                ViewWrite::Workspace(row) => {
+                    row.name = name.clone();
+                    row.domain = name.clone();
+                }
                 ViewWrite::Message(row) => row.us -= age_us,
                 ViewWrite::Token { hash, row } => {
-                    (*hash, row.workspace) = (format!("{random:016x}").repeat(4), workspace.to_string());
+                    *hash = format!("{random:016x}").repeat(4);
+                    row.workspace = workspace.to_string();
                 }
                 _ => {}
             }
@@ -118,7 +125,8 @@ fn main() -> Result<()> {
     let arguments: Vec<String> = std::env::args().collect();
     let [_, target, count] = &arguments[..] else { bail!("usage: seed FILE_OR_CASSANDRA_URL COUNT") };
     let machine = Machine::start(Threads::default())?;
-    let (host, count) = (machine.host(), count.parse::<u64>()?);
+    let host = machine.host();
+    let count = count.parse::<u64>()?;
     machine.block_on(async {
         if target.starts_with("cassandra://") {
             let config = cells_store_cassandra::Config {

@@ -98,9 +98,11 @@ impl Client {
 
     /// Reads a frame, which must be one of these kinds, and returns its kind.
     fn receive(&mut self, fields: &[u8]) -> Result<u8> {
-        let (mut header, mut payload) = ([0; 2], [0; FRAME_BYTES_MAX]);
+        let mut header = [0; 2];
+        let mut payload = [0; FRAME_BYTES_MAX];
         self.0.read_exact(&mut header)?;
-        let (opcode, mut len) = (header[0], usize::from(header[1]));
+        let opcode = header[0];
+        let mut len = usize::from(header[1]);
         if len == 126 {
             self.0.read_exact(&mut header)?;
             len = u16::from_be_bytes(header).into();

@@ -106,7 +106,8 @@ fn posts_deliveries_idle_sessions_and_replies_stay_within_their_costs() -> Resul
     let (first, others) = tokens.split_at(FIRST_SESSIONS);
     (0..FIRST_ROUNDS).try_for_each(|_| connect(first).map(drop))?;
     let mut clients = connect(first)?;
-    let (mut idle, mut session_bytes) = (Vec::new(), Vec::new());
+    let mut idle = Vec::new();
+    let mut session_bytes = Vec::new();
     for group in others.chunks(GROUP) {
         let before = heap_bytes(&node);
         idle.extend(connect(group)?);

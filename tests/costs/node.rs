@@ -101,7 +101,8 @@ impl CountedNode {
 
     fn start_with(setup: (Config, Telemetry, TempDir)) -> Result<Self> {
         let machine = Machine::start(Threads { shards: 1, workers: 1, ..Threads::default() })?;
-        let (inner, polls) = (machine.host(), Arc::<AtomicU64>::default());
+        let inner = machine.host();
+        let polls = Arc::<AtomicU64>::default();
         let entropy = inner.entropy().clone();
         let blocking_calls = Arc::<AtomicU64>::default();
         let counting =
@@ -214,7 +215,8 @@ impl CountedNode {
     /// Returns how often tasks are woken while nothing happens.
     pub fn polls_per_s(&self, time: Duration) -> f64 {
         let host = self.machine.host();
-        let (polls, began) = (self.polls.load(Relaxed), host.monotonic());
+        let polls = self.polls.load(Relaxed);
+        let began = host.monotonic();
         self.sleep(time);
         (self.polls.load(Relaxed) - polls) as f64 / (host.monotonic() - began).as_secs_f64()
     }

@@ -24,7 +24,8 @@ pub struct Api<'a> {
 
 impl Api<'_> {
     fn send(&self, method: &str, args: &Value) -> Result<TcpStream> {
-        let (body, token) = (args.to_string(), self.token);
+        let body = args.to_string();
+        let token = self.token;
         let request = format!(
             "POST /api/{method} HTTP/1.1\r\nhost: a\r\nconnection: close\r\nauthorization: Bearer {token}\r\n\
              content-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
@@ -61,8 +62,8 @@ impl Api<'_> {
 pub fn failures(port: u16, token: &str, [dense, short]: [&str; 2]) -> Result<Vec<String>> {
     let api = Api { port, token };
     let attachments = json!([{ "rows": vec![json!({ "a": 1 }); DENSE_OBJECTS] }]).to_string();
-    let (mut post, mut ts) =
-        (json!({ "channel": dense, "text": "dense", "attachments": attachments }), Value::Null);
+    let mut post = json!({ "channel": dense, "text": "dense", "attachments": attachments });
+    let mut ts = Value::Null;
     for _ in 0..DENSE_MESSAGES {
         ts = api.call("chat.postMessage", &post)?;
         for method in ["pins.add", "stars.add", "reactions.add"] {

@@ -207,7 +207,9 @@ impl StartingNode {
             text.ok_or_else(|| anyhow!("the ready line has no {name:?}: {line}"))
         };
         let pid = child.id().context("a running process has a pid")?;
-        let (base_url, api_url, operator) = (of("base_url")?, of("api_url")?, of("operator")?);
+        let base_url = of("base_url")?;
+        let api_url = of("api_url")?;
+        let operator = of("operator")?;
         let (frozen, restarted) = Default::default();
         Ok(Node { frozen, child, restarted, started_with, pid, base_url, api_url, operator, ready, data })
     }

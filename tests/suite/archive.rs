@@ -120,7 +120,8 @@ async fn export_survives_an_import_round_trip() -> Result<()> {
     let there = import(&node, &first, "two").await?;
     assert_eq!((counts(&there, "messages"), &there["skipped"]), ((14, 0), &json!({})));
     export(&node, &second, "two").await?;
-    let (first, second) = (ArchiveFiles::read(&first)?, ArchiveFiles::read(&second)?);
+    let first = ArchiveFiles::read(&first)?;
+    let second = ArchiveFiles::read(&second)?;
     assert_eq!(first.0.len(), 11);
     for (one, two) in first.normalized().iter().zip(&second.normalized()) {
         assert_eq!(one, two);

@@ -59,7 +59,8 @@ async fn plans_and_refusals_match_the_golden_file() -> Result<()> {
 async fn the_manual_shows_current_plans_that_are_supported() -> Result<()> {
     let path = repository_path("docs/operating/capacity.md");
     let mut parts: Vec<String> = std::fs::read_to_string(&path)?.split("```").map(str::to_owned).collect();
-    let (mut sizes, mut costs) = (Vec::new(), String::new());
+    let mut sizes = Vec::new();
+    let mut costs = String::new();
     let mut blocks = parts.iter_mut().skip(1).step_by(2);
     while let Some(block) = blocks.next() {
         let Some(flags) = block.trim_end().strip_prefix("text\nwaggle cluster plan ") else { continue };
@@ -91,7 +92,8 @@ async fn the_remaining_cells_carry_the_load_within_the_limits() -> Result<()> {
         let plan = json(&flags).await?;
         for role in ["gateways", "channel_nodes", "store_nodes", "search_nodes"] {
             let number = |key: &str| plan[role][key].as_f64().with_context(|| format!("no {key} in {plan}"));
-            let (per_cell, cores_each) = (number("nodes")? / f64::from(cells), number("cores_each")?);
+            let per_cell = number("nodes")? / f64::from(cells);
+            let cores_each = number("cores_each")?;
             let survivors = per_cell * f64::from(cells - 1);
             ensure!(per_cell.fract() == 0.0 && cores_each <= 8.0, "{role} of {plan}");
             ensure!(number("disk_gib_each")? <= 8192.0, "{role} of {plan}");

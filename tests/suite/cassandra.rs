@@ -162,7 +162,8 @@ async fn exceed_the_guardrail(node: &Node) -> Result<()> {
 #[tokio::test]
 async fn tls_passwords_a_periodic_commit_log_a_guardrail_and_an_outage() -> Result<()> {
     let files = ScratchDir::new()?;
-    let (trusted, other) = (certificate(&files, "trusted.pem")?, certificate(&files, "other.pem")?);
+    let trusted = certificate(&files, "trusted.pem")?;
+    let other = certificate(&files, "other.pem")?;
     let settings = format!(
         "authenticator: PasswordAuthenticator\nclient_encryption_options: {{enabled: true, optional: false, \
          require_client_auth: true, keystore: {trusted}, truststore: {trusted}, \
@@ -171,7 +172,8 @@ async fn tls_passwords_a_periodic_commit_log_a_guardrail_and_an_outage() -> Resu
     );
     let cassandra =
         Cassandra::start(1, &[("CASSANDRA_SETTINGS", &settings), ("CASSANDRA_COMMITLOG_SYNC", "periodic")])?;
-    let (url, password) = (new_url(&cassandra.contact), files.file("password"));
+    let url = new_url(&cassandra.contact);
+    let password = files.file("password");
     let mut env = vec![
         ("WAGGLE_CASSANDRA__CA_FILE", &*other),
         ("WAGGLE_CASSANDRA__CERTIFICATE_FILE", &*trusted),

@@ -32,7 +32,8 @@ fn the_gateway_passes_autobahn() {
         false => Config::default(),
     };
     let address = machine.block_on(async {
-        let (host, store) = (machine.host(), Arc::new(MemoryStore::new()));
+        let host = machine.host();
+        let store = Arc::new(MemoryStore::new());
         let node = Node::start(host.clone(), store.clone(), store, Default::default(), me()).await.unwrap();
         let gateway = Gateway::new(host.clone(), config, Arc::new(String::new));
         gateway.open_in_echo_mode(node);

@@ -176,7 +176,9 @@ fn edits_reactions_threads_and_deletions_follow_the_rules() {
         let (channel, mut ann, mut bob) = connected_pair(node).await;
         let parent = acked(&mut ann, post(&channel, "p", "parent")).await;
         let reply = |key: &str| {
-            let (channel, key, content) = (channel.clone(), key.into(), Some(text_content("reply")));
+            let channel = channel.clone();
+            let key = key.into();
+            let content = Some(text_content("reply"));
             Ask::Post(v1::Post { channel, key, content, thread_us: parent.us, reply_broadcast: false })
         };
         let first = acked(&mut bob, reply("r1")).await;
@@ -188,7 +190,8 @@ fn edits_reactions_threads_and_deletions_follow_the_rules() {
         assert_eq!(refused(&mut bob, edit(parent.us)).await, "cant_update_message");
         acked(&mut ann, edit(parent.us)).await;
         let react = || {
-            let (channel, name) = (channel.clone(), "tada".to_owned());
+            let channel = channel.clone();
+            let name = "tada".to_owned();
             Ask::React(v1::React { channel, key: String::new(), target_us: parent.us, name })
         };
         acked(&mut bob, react()).await;
@@ -239,9 +242,11 @@ fn another_workspaces_conversation_does_not_exist() {
 fn subscription_of_a_closed_gateway_is_refused_and_does_not_replace_a_newer_one() {
     LocalNode::run(async |node| {
         let channel = node.channel_of("team", &["ann"]).await;
-        let (log, router) = (node.log(&channel), &node.context.router);
+        let log = node.log(&channel);
+        let router = &node.context.router;
         let (relay, mut received) = mpsc::channel(16);
-        let (gone, back) = (GatewaySink::new("g", relay.clone()), GatewaySink::new("g", relay));
+        let gone = GatewaySink::new("g", relay.clone());
+        let back = GatewaySink::new("g", relay);
         gone.close();
         assert!(router.subscribe(&log, &gone).await.is_err());
         node.post_as("ann", &channel, "one").await;

@@ -45,13 +45,15 @@ async fn texts(node: &Node, person: &TestUser, channel: &str) -> Result<Vec<Stri
 async fn full_disk_refuses_posts_but_serves_reads_until_space_is_freed() -> Result<()> {
     let node = Node::acme(&[]).await?;
     let (ada, bob, channel) = node.pair_in(["ada", "bob"], "general").await?;
-    let (patient, mut keys) = (node.client(&ada).await?, KeyGenerator::default());
+    let patient = node.client(&ada).await?;
+    let mut keys = KeyGenerator::default();
     let mut raw = RawSocket::at(&node.base_url, &bob.token).await?;
     let mut stored = Vec::new();
     limit_files(node.pid, Some(fs::metadata(store(&node.data))?.len()))?;
     let (text, key, refused) = loop {
         ensure!(stored.len() < POSTS_MAX, "the disk did not become full");
-        let (text, key) = (format!("{} {}", stored.len(), "x".repeat(TEXT_BYTES)), keys.make());
+        let text = format!("{} {}", stored.len(), "x".repeat(TEXT_BYTES));
+        let key = keys.make();
         let answer = post(&mut raw, &channel, &text, &key).await?;
         if answer["ack"].is_null() {
             break (text, key, answer["refused"].clone());
@@ -88,12 +90,15 @@ async fn full_disk_refuses_posts_but_serves_reads_until_space_is_freed() -> Resu
 #[tokio::test]
 async fn cluster_health_reports_a_full_store_disk_until_space_is_freed() -> Result<()> {
     let node = Node::up(2, &[]).await?;
-    let (ada, store_pid) = (node.person("ada").await?, node.pid_of("store")?);
-    let (channel, mut keys) = (node.channel("general", &[&ada]).await?, KeyGenerator::default());
+    let ada = node.person("ada").await?;
+    let store_pid = node.pid_of("store")?;
+    let channel = node.channel("general", &[&ada]).await?;
+    let mut keys = KeyGenerator::default();
     let mut raw = RawSocket::at(&node.base_url, &ada.token).await?;
     node.until_healthy().await?;
     limit_files(store_pid, Some(fs::metadata(node.data.path().join("store/store.redb"))?.len()))?;
-    let (text, mut posts) = ("x".repeat(TEXT_BYTES), 0..POSTS_MAX);
+    let text = "x".repeat(TEXT_BYTES);
+    let mut posts = 0..POSTS_MAX;
     while post(&mut raw, &channel, &text, &keys.make()).await?["refused"]["code"] != "service_unavailable" {
         posts.next().context("the disk did not become full")?;
     }

@@ -63,7 +63,8 @@ impl RegionLink for Link {
         service: &str,
         request: Bytes,
     ) -> BoxFuture<'static, Result<Bytes, String>> {
-        let (Self { from, host, network }, service) = (self.clone(), service.to_owned());
+        let Self { from, host, network } = self.clone();
+        let service = service.to_owned();
         let ends = (from.clone(), to.clone());
         network.lock().calls.push((from.clone(), service.clone(), request.clone()));
         Box::pin(async move {
@@ -144,7 +145,8 @@ impl World {
     /// Starts a region's node on its store, and kills the running one first.
     async fn restart(&self, name: &str) {
         self.kill(name);
-        let ((switch, power), boot) = (watch::channel(()), self.boots.fetch_add(1, Ordering::Relaxed) + 1);
+        let (switch, power) = watch::channel(());
+        let boot = self.boots.fetch_add(1, Ordering::Relaxed) + 1;
         let host =
             PausedMachine { started: self.started, power: Some(power), ..PausedMachine::now() }.host(boot);
         let link = Link { from: region(name), host: host.clone(), network: self.network.clone() };
@@ -152,7 +154,8 @@ impl World {
         let mut config = Box::new(LocalNode::unthrottled_config());
         (self.configure)(&mut config, &mut peering);
         self.network.lock().listeners.insert(region(name), (host.clone(), peering.services.clone()));
-        let (me, store) = (node_named(name, boot), Arc::new(self.store(name)));
+        let me = node_named(name, boot);
+        let store = Arc::new(self.store(name));
         let node =
             Box::pin(Node::start_peered(host, store.clone(), store, *config, me, None, Some(peering))).await;
         self.running.lock().insert(region(name), (node.unwrap(), switch));
@@ -271,7 +274,9 @@ impl World {
         self.operate(home, "channel.join", json!({ "workspace": id, "channel": "talk", "user": "ann" }))
             .await;
         let token = create("token.create", json!({ "workspace": id, "user": "ann" }), "token").await;
-        let (id, user, channel) = (id.parse().unwrap(), user.parse().unwrap(), channel.parse().unwrap());
+        let id = id.parse().unwrap();
+        let user = user.parse().unwrap();
+        let channel = channel.parse().unwrap();
         Team { id, user, token, channel }
     }
 
@@ -306,11 +311,15 @@ impl World {
 
     /// Returns a workspace's rows in a region. It finds the logs in the store's feed, independently of a copy's list.
     async fn rows(&self, name: &str, workspace: &WorkspaceId) -> BTreeMap<LogId, Vec<Row>> {
-        let (store, from) = (self.store(name), Slot::all().map(|slot| (slot, 0)).collect());
-        let (mut logs, mut after, mut more) = (BTreeMap::<LogId, Vec<Row>>::new(), None, true);
+        let store = self.store(name);
+        let from = Slot::all().map(|slot| (slot, 0)).collect();
+        let mut logs = BTreeMap::<LogId, Vec<Row>>::new();
+        let mut after = None;
+        let mut more = true;
         while more {
             let page = store.changed_logs(&from, after, 1000).await.unwrap();
-            (after, more) = (page.rows.last().cloned(), page.more);
+            after = page.rows.last().cloned();
+            more = page.more;
             logs.extend(page.rows.into_iter().map(|(_, log)| (log, Vec::new())));
         }
         logs.retain(|log, _| actors_replication::workspace_of(log).as_ref() == Some(workspace));
@@ -330,7 +339,8 @@ impl World {
     async fn assert_same(&self, one: &str, other: &str, workspace: &WorkspaceId) {
         let mut difference = None;
         let are_same = async || {
-            let (mut own, mut theirs) = (self.rows(one, workspace).await, self.rows(other, workspace).await);
+            let mut own = self.rows(one, workspace).await;
+            let mut theirs = self.rows(other, workspace).await;
             let log = own.keys().chain(theirs.keys()).find(|log| own.get(*log) != theirs.get(*log)).cloned();
             difference = log.map(|log| (own.remove(&log), theirs.remove(&log), log));
             Ok(difference.is_none())

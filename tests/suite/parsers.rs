@@ -83,7 +83,8 @@ fn run(samples: fn(&Path) -> Vec<Vec<u8>>, check: fn(&[u8]) -> bool) {
     let samples = samples(&Path::new(env!("CARGO_MANIFEST_DIR")).join(".."));
     let valid = samples.iter().filter(|sample| check(sample)).count();
     assert!(2 * valid >= samples.len(), "only {valid} of {} samples are accepted", samples.len());
-    let (seed, cases) = (setting("WAGGLE_PARSER_SEED", SEED), setting("WAGGLE_PARSER_CASES", CASES));
+    let seed = setting("WAGGLE_PARSER_SEED", SEED);
+    let cases = setting("WAGGLE_PARSER_CASES", CASES);
     let config = ProptestConfig {
         cases: u32::try_from(cases).expect("WAGGLE_PARSER_CASES fits in 32 bits"),
         rng_seed: RngSeed::Fixed(seed),

@@ -103,7 +103,8 @@ fn measure(quiet_workspaces: usize) -> Costs {
 
 #[test]
 fn store_calls_and_rows_do_not_grow_with_the_installation() {
-    let (small, large) = (measure(QUIET_WORKSPACES), measure(10 * QUIET_WORKSPACES));
+    let small = measure(QUIET_WORKSPACES);
+    let large = measure(10 * QUIET_WORKSPACES);
     assert_eq!(small.len(), large.len());
     let mut differences = Vec::new();
     for ((step, small), (_, large)) in small.iter().zip(&large) {

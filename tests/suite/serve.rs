@@ -36,7 +36,8 @@ async fn ready_line_lists_all_endpoints() -> Result<()> {
 #[tokio::test]
 async fn logs_are_json_lines_and_hold_the_sign_in_link_of_a_new_directory() -> Result<()> {
     let node = Node::start().await?;
-    let (data, base) = (node.data.clone(), node.base_url.clone());
+    let data = node.data.clone();
+    let base = node.base_url.clone();
     assert_eq!(node.stop().await?, 0);
     let records: Vec<Value> =
         data.log_tail(1 << 20).lines().map(serde_json::from_str).collect::<Result<_, _>>()?;
@@ -105,7 +106,8 @@ async fn both_signals_exit_with_0_and_a_drain_timeout_with_5() -> Result<()> {
 async fn invalid_settings_are_named_and_rejected_before_startup() -> Result<()> {
     let scratch = ScratchDir::new()?;
     let file = &scratch.write("waggle.toml", "[gateway]\nlistn = \"127.0.0.1:0\"\n")?;
-    let (data, missing) = (&scratch.file("never-made"), "/nowhere/waggle.toml");
+    let data = &scratch.file("never-made");
+    let missing = "/nowhere/waggle.toml";
     type Case<'a> = (&'a [&'a str], &'a [(&'a str, &'a str)], &'a str);
     let cases: [Case; 6] = [
         (&["--config", file], &[], "unknown field `listn`"),
@@ -144,7 +146,8 @@ async fn config_explain_prints_a_valid_config_file() -> Result<()> {
 async fn the_public_url_is_in_every_url_that_is_handed_out() -> Result<()> {
     let env = [("WAGGLE_ACTORS__PUBLIC_URL", "https://chat.example.com/")];
     let node = Node::serve(ServeOptions::default().env(&env)).await?;
-    let (ready, data) = (&node.ready, &node.data);
+    let ready = &node.ready;
+    let data = &node.data;
     assert_eq!(ready["base_url"], "https://chat.example.com/");
     assert_eq!(ready["api_url"], "https://chat.example.com/api/");
     assert!(data.log_tail(1 << 16).contains("https://chat.example.com/signin/"));

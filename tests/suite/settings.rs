@@ -76,7 +76,8 @@ const MISTAKES: &[(&str, &str, &str)] = &[
 /// Loads one setting of a cluster node from a file, a variable, a quoted variable and a flag.
 fn from_each_source(name: &str, text: &str) -> Result<[Result<Table, String>; 4]> {
     let scratch = ScratchDir::new()?;
-    let (file, typed) = (scratch.root().join("a.toml"), scratch.root().join("b.toml"));
+    let file = scratch.root().join("a.toml");
+    let typed = scratch.root().join("b.toml");
     let cluster = "cluster.credentials = 'c'\r\n".to_owned()
         + if name == "cluster.listen" { "" } else { "cluster.listen = '127.0.0.1:7000'\r\n" };
     fs::write(&file, &cluster)?;

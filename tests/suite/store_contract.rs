@@ -45,7 +45,8 @@ fn config() -> StorageConfig {
 
 /// Opens the embedded engine, without a write-ahead log, on a new runtime and an empty disk.
 fn new_redb(config: StorageConfig) -> (InlineRuntime, SimDisk, RedbStore) {
-    let (machine, disk) = (InlineRuntime::new(), SimDisk::new());
+    let machine = InlineRuntime::new();
+    let disk = SimDisk::new();
     let store = RedbStore::open(machine.host(), disk.clone(), config).expect("an empty disk");
     (machine, disk, store)
 }

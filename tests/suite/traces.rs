@@ -56,7 +56,8 @@ impl Span {
 
 impl Sink {
     async fn start(port: u16) -> Result<Self> {
-        let (folder, url) = (ScratchDir::new()?, format!("http://127.0.0.1:{port}"));
+        let folder = ScratchDir::new()?;
+        let url = format!("http://127.0.0.1:{port}");
         let args = ["run", &port.to_string(), &arg(&folder.root().join("traces"))];
         let mut process = server_command("otlp", &folder)?.args(args).spawn()?;
         eventually("the OTLP receiver", async || {
@@ -95,8 +96,8 @@ impl Sink {
 /// Posts through the Web API and returns the message's `ts`.
 async fn post(url: &str, author: &TestUser, channel: &str, traceparent: Option<&str>) -> Result<String> {
     let headers = traceparent.map(|value| ("traceparent", value));
-    let (url, body) =
-        (format!("{url}api/chat.postMessage"), json!({ "channel": channel, "text": "confidential" }));
+    let url = format!("{url}api/chat.postMessage");
+    let body = json!({ "channel": channel, "text": "confidential" });
     let reply = http::post_as(&author.token, &url, headers.as_slice(), &body).await?.json()?;
     Ok(reply["ts"].as_str().with_context(|| format!("the post returned {reply}"))?.to_owned())
 }
@@ -115,7 +116,8 @@ async fn sink_gets_one_tree_from_the_callers_span_through_the_append_to_each_gat
     let _listeners = [subscribers(&gateways, &ann).await?, subscribers(&gateways, &ann).await?];
     let owner = node.owner("tea").await?;
     let Process { name: entry, url, .. } = &node.members_except(&owner)[0];
-    let (unsampled, invalid) = (format!("00-{TRACE}-{CALLER}-00"), format!("00-{TRACE}-01"));
+    let unsampled = format!("00-{TRACE}-{CALLER}-00");
+    let invalid = format!("00-{TRACE}-01");
     for traceparent in [None, Some(unsampled.as_str()), Some(invalid.as_str())] {
         post(url, &ann, &channel, traceparent).await?;
     }
@@ -152,11 +154,13 @@ async fn sink_gets_a_share_of_native_posts_once_it_has_started() -> Result<()> {
     let port = stable_port()?;
     let url = format!("http://127.0.0.1:{port}");
     let (node, ann, channel) = Node::with_channel(serve_options(&[(ENDPOINT, &url), (ONE_IN, "5")])).await?;
-    let (base, sampled) = (&node.base_url, format!("00-{TRACE}-{CALLER}-01"));
+    let base = &node.base_url;
+    let sampled = format!("00-{TRACE}-{CALLER}-01");
     post(base, &ann, &channel, Some(&sampled)).await?;
     eventually("the export to fail", async || Ok(counted(&node, "failed").await? == 1)).await?;
 
-    let (sink, client) = (Sink::start(port).await?, node.client(&ann).await?);
+    let sink = Sink::start(port).await?;
+    let client = node.client(&ann).await?;
     for _ in 0..200 {
         acked(&client, &channel, "tea?").await?;
     }
@@ -193,8 +197,10 @@ async fn a_collector_that_never_responds_delays_no_post_and_the_queues_stay_boun
 
 #[tokio::test]
 async fn headers_are_sent_and_an_overloaded_collector_is_tried_three_times() -> Result<()> {
-    let (collector, folder) = (MockServer::start(|_| MockServer::status(503)).await?, ScratchDir::new()?);
-    let (file, url) = (folder.file("headers"), format!("{}otlp", collector.url));
+    let collector = MockServer::start(|_| MockServer::status(503)).await?;
+    let folder = ScratchDir::new()?;
+    let file = folder.file("headers");
+    let url = format!("{}otlp", collector.url);
     std::fs::write(&file, "X-Api-Key: open sesame\r\n\n")?;
     let env = [(ENDPOINT, url.as_str()), (ONE_IN, "1"), ("WAGGLE_TRACES__HEADERS_FILE", file.as_str())];
     let (node, ann, channel) = Node::with_channel(serve_options(&env)).await?;

@@ -68,7 +68,8 @@ async fn messages_cross_nodes_and_survive_a_full_restart() -> Result<()> {
     let node = Node::up(NODES, &[]).await?;
     let (ann, bob, channel) = node.pair_in(["ann", "bob"], "tea").await?;
     let urls = node.member_urls();
-    let (sender, subscriber) = (subscriber_at(&urls[0], &ann).await?, subscriber_at(&urls[1], &bob).await?);
+    let sender = subscriber_at(&urls[0], &ann).await?;
+    let subscriber = subscriber_at(&urls[1], &bob).await?;
     for text in ["one", "two", "three"] {
         let ack = acked(&sender, &channel, text).await?;
         step("the other node to show it", subscriber.applied(&channel, ack.seq)).await??;
@@ -229,7 +230,8 @@ async fn a_node_without_its_certificate_says_which_file_is_missing() -> Result<(
 #[tokio::test]
 async fn node_reports_a_certificate_that_lacks_its_role() -> Result<()> {
     let node = Node::serve(serve_options(&[]).up(NODES)).await?;
-    let (credentials, again) = (node.credentials(), node.again("node-2"));
+    let credentials = node.credentials();
+    let again = node.again("node-2");
     assert_eq!(node.stop().await?, 0);
     for file in ["node-2.pem", "node-2.key"] {
         std::fs::remove_file(credentials.join(file))?;

@@ -88,12 +88,14 @@ pub async fn identify_session(context: &Context, key: &SessionKey) -> Result<Ide
 }
 
 async fn identify_by_hash(context: &Context, hash: String) -> Result<Identity, Refusal> {
-    let (cache, mut read_at) = (IdentityCache::of(&context.router), context.host.monotonic());
+    let cache = IdentityCache::of(&context.router);
+    let mut read_at = context.host.monotonic();
     if let Some((row, user)) = cache.as_ref().and_then(|cache| cache.find(&hash)) {
         return identity(hash, row, Some(user))
             .inspect(|me| Dormancy::of(context).record_use(&me.login.workspace));
     }
-    let (mut row, mut found) = (None, None);
+    let mut row = None;
+    let mut found = None;
     if let Some((workspace, user)) = cache.as_ref().and_then(|cache| cache.bearer(&hash)) {
         (row, found) = Box::pin(context.views().identity(&workspace, &user, &hash)).await.map_err(refusal)?;
     }
@@ -150,11 +152,15 @@ fn bearer(row: &TokenRow) -> Result<(WorkspaceId, UserId), Refusal> {
 
 /// Builds an identity from the rows of a token and its user.
 fn identity(hash: String, row: TokenRow, found: Option<UserRow>) -> Result<Identity, Refusal> {
-    let ((workspace, user), found) = (bearer(&row)?, found.ok_or(INVALID_AUTH)?);
+    let (workspace, user) = bearer(&row)?;
+    let found = found.ok_or(INVALID_AUTH)?;
     access::may_use_credential(&found, row.created_us)?;
     let kind = row.kind();
-    let (bot_id, app_id) = (found.bot_id.clone(), app_id(&found));
-    let (scopes, batches_presence, is_guest) = (Scopes::of(kind, row.scopes), false, found.guest);
+    let bot_id = found.bot_id.clone();
+    let app_id = app_id(&found);
+    let scopes = Scopes::of(kind, row.scopes);
+    let batches_presence = false;
+    let is_guest = found.guest;
     let login =
         Login { workspace, user, token_hash: hash, scopes, bot_id, app_id, batches_presence, is_guest };
     Ok(Identity { login, kind, user: found })
@@ -218,8 +224,8 @@ pub async fn revalidate(context: &Context, login: &Login) -> Result<bool, Refusa
     if login.token_hash.is_empty() {
         return Ok(login.is_guest);
     }
-    let (token, user) =
-        (context.store.token(&login.token_hash), context.store.user(&login.workspace, &login.user));
+    let token = context.store.token(&login.token_hash);
+    let user = context.store.user(&login.workspace, &login.user);
     let (token, user) = futures::future::try_join(token, user).await.map_err(refusal)?;
     check_rows(token, user)
 }

@@ -137,7 +137,8 @@ fn verify_with(verified: &Swept<Verified>, token: &str, now_us: Micros) -> Resul
         verified.lock().0.insert(digest, ());
     }
     let time = |at: usize| Micros::from_be_bytes(std::array::from_fn(|index| claim[at + index]));
-    let (session_until, token_until) = (time(KEY_BYTES), time(SESSION_BYTES));
+    let session_until = time(KEY_BYTES);
+    let token_until = time(SESSION_BYTES);
     if token_until > now_us + (TOKEN_TTL + CLOCK_SKEW_MAX).as_micros() as u64 {
         return Err(auth::INVALID_AUTH);
     }

@@ -104,7 +104,8 @@ impl Attempts {
 
     /// Forgets the attempts for a name, and the last one from its address, because that had the right password.
     fn succeeded(&self, name: &str, address: Option<IpAddr>) {
-        let (key, mut buckets) = (Key::Name(auth::hash(name)), self.0.lock());
+        let key = Key::Name(auth::hash(name));
+        let mut buckets = self.0.lock();
         buckets.remove(&key);
         if let Some(address) = address {
             let token = Rate::per_minute(PER_ADDRESS_PER_MINUTE).interval();
@@ -135,7 +136,8 @@ mod tests {
 
     #[test]
     fn neither_guesses_at_one_name_nor_right_passwords_lock_out_an_address() {
-        let (attempts, office) = (Attempts::default(), Some([192, 0, 2, 1].into()));
+        let attempts = Attempts::default();
+        let office = Some([192, 0, 2, 1].into());
         assert_eq!((0..200).filter(|_| attempts.take("ann", office, Duration::ZERO).is_ok()).count(), 5);
         for name in (0..200).map(|name| name.to_string()) {
             assert_eq!(attempts.take(&name, office, Duration::ZERO), Ok(()));

@@ -72,7 +72,8 @@ pub(crate) fn without_name(recipient: &str) -> &str {
 /// Mails a verification link. Only its holder learns whether another account has the address.
 pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
     let args = args::Email::parse(&call.args);
-    let (context, person) = (&call.context, sessions::caller(call));
+    let context = &call.context;
+    let person = sessions::caller(call);
     require_mail(context)?;
     let address = checked(&args.email)?;
     accounts.confirm_password(call).await?;
@@ -99,7 +100,8 @@ pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
 /// Makes the pending address the caller's own, and tells the old one.
 pub(crate) async fn confirm(call: &Call) -> ApiResult {
     let args = args::Code::parse(&call.args);
-    let (context, person) = (&call.context, sessions::caller(call));
+    let context = &call.context;
+    let person = sessions::caller(call);
     let code = args.code;
     let hash = auth::hash(code.rsplit('-').next().unwrap_or_default());
     let wanted = pending(context, person).read::<Pending>("").await?.filter(|wanted| wanted.hash == hash);

@@ -24,7 +24,9 @@ pub(crate) async fn apply(
     task: &'static str,
     step: Step,
 ) -> Result<usize, Failure> {
-    let ((sender, done), own, workspace) = (oneshot::channel(), context.clone(), workspace.clone());
+    let (sender, done) = oneshot::channel();
+    let own = context.clone();
+    let workspace = workspace.clone();
     context.host.spawn(task, async move {
         if let Err(Err(failure)) = sender.send(Box::pin(run(&own, &workspace, step)).await) {
             tracing::warn!(%workspace, task, %failure, "cannot end all sessions that break a rule; repeat the command");

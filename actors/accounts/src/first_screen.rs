@@ -91,7 +91,8 @@ pub(crate) fn user(call: &Call, id: &UserId, row: &UserRow) -> Object {
 
 /// Returns the caller's `starred` conversations, and their `saved` messages as `CHANNEL:MICROSECONDS`.
 async fn stars(call: &Call) -> Result<Object, Failure> {
-    let (mut starred, mut saved) = (Vec::new(), Vec::new());
+    let mut starred = Vec::new();
+    let mut saved = Vec::new();
     for (id, row) in items::all(call, &Context::user(call.workspace(), call.user()), ItemKind::Star).await? {
         match row.what {
             Some(What::Star(star)) if star.target_us == 0 => starred.push(star.channel),
@@ -103,7 +104,8 @@ async fn stars(call: &Call) -> Result<Object, Failure> {
 
 /// Returns the newest modals that fit in [`MODALS_BYTES_MAX`], oldest first. Apps' abandoned modals add up.
 async fn open_modals(call: &Call) -> Result<Vec<Object>, Failure> {
-    let (mut modals, mut bytes) = (BTreeMap::new(), 0);
+    let mut modals = BTreeMap::new();
+    let mut bytes = 0;
     let keep = |id: String, row: ItemRow| {
         let Some(What::View(view)) = row.what.filter(|_| id.starts_with('V')) else { return };
         let shown = json::view_as(call.stored_json(), call.workspace(), &id, &view);

@@ -42,7 +42,8 @@ impl FirstUse {
     }
 
     pub(crate) async fn read(context: &Context, (workspace, user): Person<'_>) -> Result<Self, StoreError> {
-        let (log, mut after) = (Context::user(workspace, user), 0);
+        let log = Context::user(workspace, user);
+        let mut after = 0;
         for _ in 0..READS_MAX {
             let limit = if after == 0 { FIRST_READ_EVENTS } else { READ_ROWS_MAX };
             let page = context.store.log(&log, after, limit).await?;

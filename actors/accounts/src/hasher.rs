@@ -65,7 +65,8 @@ impl Hasher {
 impl HashPermit {
     /// Returns the password's hash. Passwords are composed (NFC), because keyboards differ in that.
     pub(crate) async fn hash(self, host: &Host, password: &str) -> Result<Hash, Failure> {
-        let (password, mut salt) = (names::compose(password), [0; SALT_BYTES]);
+        let password = names::compose(password);
+        let mut salt = [0; SALT_BYTES];
         host.entropy().fill(&mut salt);
         let hash = move || Argon2::default().hash_password_with_salt(password.as_bytes(), &salt).ok();
         Ok(Hash(Box::new(self.run(host, hash).await.flatten().ok_or_else(not_computed)?)))

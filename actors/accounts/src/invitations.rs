@@ -185,7 +185,8 @@ async fn deliver(
     opening: &str,
 ) -> Result<Issued, Failure> {
     let secret = auth::secret::<SECRET_BYTES>(context);
-    let (id, expires_us) = (auth::hash(&secret), invitation.until_us);
+    let id = auth::hash(&secret);
+    let expires_us = invitation.until_us;
     invitation.data = json!(details).to_string();
     if !details.reusable {
         invitation.invitee = context.mint('U');
@@ -214,7 +215,8 @@ pub async fn issue(
     note: String,
     days: Option<u64>,
 ) -> Result<Issued, Failure> {
-    let (mut details, days) = (details.checked(context)?, days.unwrap_or(DAYS_DEFAULT));
+    let mut details = details.checked(context)?;
+    let days = days.unwrap_or(DAYS_DEFAULT);
     if note.chars().count() > NOTE_CHARS_MAX {
         return Err(Failure::named("note_too_long"));
     }
@@ -291,7 +293,8 @@ pub async fn lead_to(
     workspace: &WorkspaceId,
     channel: &ConversationId,
 ) -> Result<bool, StoreError> {
-    let (all, id) = (invitations(context, workspace).all().await?, channel.to_string());
+    let all = invitations(context, workspace).all().await?;
+    let id = channel.to_string();
     Ok(all.iter().any(|one| !one.is_expired(context) && Details::of(&one.credential).channels.contains(&id)))
 }
 
@@ -302,7 +305,8 @@ pub async fn listed(
     workspace: &WorkspaceId,
     user: Option<&Identity>,
 ) -> Result<Vec<Listed>, Failure> {
-    let (all, mut visible) = (managed_by(context, workspace, user).await?, BTreeSet::new());
+    let all = managed_by(context, workspace, user).await?;
+    let mut visible = BTreeSet::new();
     let named: BTreeSet<String> = all.iter().flat_map(|one| Details::of(&one.credential).channels).collect();
     for id in named {
         if first_channels::find(context, workspace, user.map(|me| &me.login.user), &id).await?.is_some() {
@@ -344,7 +348,9 @@ pub async fn revoke(
 
 /// Handles `invitations/ACTION`, with which members invite one person at a time.
 pub(crate) async fn call(call: &Call, action: &str) -> ApiResult {
-    let (context, workspace, me) = (&call.context, call.workspace(), Some(&call.me));
+    let context = &call.context;
+    let workspace = call.workspace();
+    let me = Some(&call.me);
     match action {
         "invitations/create" => {
             let args = args::Invite::parse(&call.args);

@@ -15,7 +15,8 @@ pub(crate) const PREFIX: &str = "notifications/";
 /// Handles one call.
 pub(crate) async fn call(call: &Call, action: &str) -> ApiResult {
     let args = args::Subscription::parse(&call.args);
-    let (context, login) = (&call.context, &call.me.login);
+    let context = &call.context;
+    let login = &call.me.login;
     match action.trim_start_matches(PREFIX) {
         "info" => return Box::pin(info(call)).await,
         "thread" => return Box::pin(thread(call)).await,

@@ -50,7 +50,8 @@ pub async fn account(context: &Context, person: Person<'_>) -> ApiResult {
 
 /// Returns the same for the caller, and what only the caller may know.
 pub(crate) async fn own_account(call: &Call) -> ApiResult {
-    let (context, person) = (&call.context, sessions::caller(call));
+    let context = &call.context;
+    let person = sessions::caller(call);
     let mut answer = account(context, person).await?;
     let pending = email::pending(context, person).read::<email::Pending>("").await?.map(|one| one.email);
     let left = two_factor::recovery_codes_left(context, person).await?;
@@ -75,8 +76,8 @@ pub async fn workspaces(context: &Context, keys: &[SessionKey], channel: &str) -
             Some(id) => call.visible(id).await?.is_some(),
             None => false,
         };
-        let (team, user) =
-            (team_json(context, call.workspace()).await?, person_json(call.user(), &call.me.user));
+        let team = team_json(context, call.workspace()).await?;
+        let user = person_json(call.user(), &call.me.user);
         listed.push(json!({ "team": team, "user": user, "has_channel": has_channel }));
     }
     Ok(json::object(json!({ "workspaces": listed })))

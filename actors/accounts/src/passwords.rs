@@ -66,7 +66,8 @@ pub(crate) async fn sign_in(accounts: &Accounts, context: &Context, request: &Re
     let workspace = find_workspace(context, request.text("workspace").trim()).await?;
     let counted = format!("{}/{name}", workspace.as_ref().map_or("", WorkspaceId::as_str));
     accounts.attempts.count(context, &counted, request.address)?;
-    let (mut user, mut hash) = (None, None);
+    let mut user = None;
+    let mut hash = None;
     if let Some(workspace) = &workspace {
         user = find_user(context, workspace, &name).await?;
         // An unknown name costs the same read as a known one.
@@ -160,7 +161,8 @@ pub(crate) async fn confirm(accounts: &Accounts, call: &Call, candidates: &[Stri
 /// Sets or changes the caller's password, and ends the caller's links and other sessions.
 pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
     let args = args::Passwords::parse(&call.args);
-    let (context, person) = (&call.context, sessions::caller(call));
+    let context = &call.context;
+    let person = sessions::caller(call);
     let new = args.password;
     if directory::has_password_of(context, person).await? {
         return Err(Failure::named("password_in_directory"));

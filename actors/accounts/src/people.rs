@@ -34,7 +34,8 @@ pub(crate) async fn list(call: &Call) -> ApiResult {
 
 /// Returns a page, and the handle after which the next one starts. Handles that differ only in case share a page.
 fn page<'a>(directory: &'a Directory, after: &str) -> (Vec<User<'a>>, Option<&'a str>) {
-    let (mut users, mut last) = (Vec::new(), "");
+    let mut users = Vec::new();
+    let mut last = "";
     for (examined, (handle, user)) in
         directory.users_from(after).skip_while(|(handle, _)| *handle == after).enumerate()
     {

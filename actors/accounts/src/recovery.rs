@@ -60,10 +60,12 @@ async fn prepare(
 /// Answers before it looks for the account, so neither the answer nor its timing shows whether there is one.
 pub(crate) fn request_reset(accounts: &Accounts, context: &Context, request: &Request<'_>) -> ApiResult {
     email::require_mail(context)?;
-    let (workspace, name) = (request.text("workspace").trim().to_owned(), passwords::typed_name(request));
+    let workspace = request.text("workspace").trim().to_owned();
+    let name = passwords::typed_name(request);
     accounts.count_attempt(context, &format!("reset/{workspace}/{name}"), request.address)?;
     let place = Arc::clone(&accounts.resets.0).try_acquire_owned();
-    let (place, own) = (place.map_err(|_| Refusal::Busy { retry_after_ms: 1000 })?, context.clone());
+    let place = place.map_err(|_| Refusal::Busy { retry_after_ms: 1000 })?;
+    let own = context.clone();
     context.host.spawn("password-reset", async move {
         if let Err(failure) = Box::pin(reset(&own, &workspace, &name)).await {
             tracing::info!(%failure, "no email was sent for a forgotten password");

@@ -95,7 +95,8 @@ pub(crate) async fn start(
     let data = with_data(&SessionData { address: request.address }, until_us);
     let session = Credential { method: method.to_owned(), user_agent, ..data };
     sessions.put(&key.hash(), session, PutCondition::Absent).await?;
-    let (kind, scopes) = (TokenKind::User, Scopes::default_for(TokenKind::User).to_vec());
+    let kind = TokenKind::User;
+    let scopes = Scopes::default_for(TokenKind::User).to_vec();
     let issue = Operation::IssueToken { hash: key.hash(), kind, scopes };
     context.execute(sessions.log.clone(), Command::system("", issue)).await?;
     // A session that was ended between the two steps had no token row to revoke yet.
@@ -142,7 +143,8 @@ pub async fn holder(context: &Context, key: &SessionKey) -> Result<Option<(Works
 pub async fn sign_out(context: &Context, key: Option<&SessionKey>) -> Result<(), Failure> {
     let Some(key) = key else { return Ok(()) };
     let Some((workspace, user)) = holder(context, key).await? else { return Ok(()) };
-    let (person, hash) = ((&workspace, &user), key.hash());
+    let person = (&workspace, &user);
+    let hash = key.hash();
     if challenges::of(context, person).get(&hash).await?.is_some() {
         challenges::of(context, person).remove(&hash).await?;
     }

@@ -104,7 +104,8 @@ async fn offer(context: &Context, person: Person<'_>, row: &UserRow, holder: &st
     let mut bytes = [0; 20];
     context.host.entropy().fill(&mut bytes);
     let secret = Secret::new_stack(bytes);
-    let (key, team) = (secret.to_base32(), account::workspace_of(context, person.0).await?.name);
+    let key = secret.to_base32();
+    let team = account::workspace_of(context, person.0).await?.name;
     let data = Offer { key: key.clone(), holder: holder.to_owned() };
     offered(context, person).put("", with_data(&data, expiry(context, HOUR)), PutCondition::Either).await?;
     // A colon separates the issuer from the account's name.
@@ -160,7 +161,9 @@ pub(crate) async fn recovery_codes_left(
 /// Handles `two-factor/ACTION` for a person who is signed in.
 pub(crate) async fn call(accounts: &Accounts, call: &Call, action: &str) -> ApiResult {
     let args = args::Code::parse(&call.args);
-    let (context, person, session) = (&call.context, sessions::caller(call), &call.me.login.token_hash);
+    let context = &call.context;
+    let person = sessions::caller(call);
+    let session = &call.me.login.token_hash;
     let code = args.code;
     match action {
         "two-factor/setup" => {

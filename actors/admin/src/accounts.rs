@@ -114,7 +114,8 @@ impl Show {
 
 impl SendLink {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
-        let (context, user) = (manager.context, manager.user(&self.user).await?);
+        let context = manager.context;
+        let user = manager.user(&self.user).await?;
         recovery::send_link(context, (&manager.workspace, &user)).await.map_err(explained)?;
         Ok(Changed { id: user.to_string() })
     }
@@ -128,7 +129,8 @@ struct Ended {
 
 impl EndSessions {
     async fn apply(self, manager: &Manager<'_>) -> Result<Ended, AdminError> {
-        let (context, user) = (manager.context, manager.user(&self.user).await?);
+        let context = manager.context;
+        let user = manager.user(&self.user).await?;
         let ended = sessions::end_all(context, (&manager.workspace, &user)).await.map_err(explained)?;
         Ok(Ended { id: user.to_string(), ended })
     }
@@ -136,7 +138,8 @@ impl EndSessions {
 
 impl ResetTwoFactor {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
-        let (context, user) = (manager.context, manager.user(&self.user).await?);
+        let context = manager.context;
+        let user = manager.user(&self.user).await?;
         // A stolen session must not be enough to remove the factor.
         if manager.sender() == Some(&user) {
             return usage("Change your own second factor in Settings, with a code.");
@@ -160,7 +163,8 @@ impl ShowPolicy {
 
 impl SetPolicy {
     async fn apply(self, manager: &Manager<'_>) -> Result<Policy, AdminError> {
-        let (context, workspace) = (manager.context, &manager.workspace);
+        let context = manager.context;
+        let workspace = &manager.workspace;
         let required = match self.mode.as_str() {
             "required" => true,
             "optional" => false,

@@ -22,7 +22,8 @@ pub async fn run(context: &Context, me: &Identity, verb: &str, args: Value) -> R
     let open = command.and_then(|command| Some((command, command.description.administrators?)));
     let (command, action) = open.ok_or_else(|| Failure::named("not_found"))?;
     actors_access::settings::require(context, &me.login.workspace, me.actor(), action).await?;
-    let (description, workspace) = (&command.description, &me.login.workspace);
+    let description = &command.description;
+    let workspace = &me.login.workspace;
     let mut args = if args.is_object() { args } else { Value::Null };
     args["workspace"] = workspace.as_str().into();
     if description.recording(&args) == Recording::Never {

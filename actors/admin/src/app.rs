@@ -116,9 +116,11 @@ impl Create {
         plan.name = free_handle(context, &workspace, &plan.name).await?;
         let bot = UserId::parse(&context.mint('U')).map_err(|error| AdminError::Usage(error.to_string()))?;
         let [signing_secret, client_secret] = [(); 2].map(|()| auth::secret::<SECRET_BYTES>(context));
-        let (name, scopes, uses_oauth) =
-            (plan.name.clone(), plan.scopes.clone(), !plan.redirect_urls.is_empty());
-        let (bot_id, real_name) = (context.mint('B'), plan.real_name.clone());
+        let name = plan.name.clone();
+        let scopes = plan.scopes.clone();
+        let uses_oauth = !plan.redirect_urls.is_empty();
+        let bot_id = context.mint('B');
+        let real_name = plan.real_name.clone();
         let (app, commands) =
             settings_and_commands(plan, &bot, signing_secret.clone(), client_secret.clone());
         warnings.extend(event_scopes::all_warnings(&app, &options));
@@ -154,7 +156,8 @@ impl Create {
 
 impl Change {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
-        let (context, workspace) = (manager.context, manager.workspace.clone());
+        let context = manager.context;
+        let workspace = manager.workspace.clone();
         let Planned { plan, agent, options, mut warnings } = plan(self.manifest)?;
         let (bot, existing) = find_app(manager, &self.user).await?;
         guard::check(manager, &bot, &plan.scopes, self.current_token.as_ref()).await?;

@@ -138,7 +138,8 @@ impl Create {
 
 impl List {
     async fn apply(self, manager: &Manager<'_>) -> Result<Page<Listed>, AdminError> {
-        let (wanted_kind, state) = (self.kind.as_deref(), self.state.as_deref());
+        let wanted_kind = self.kind.as_deref();
+        let state = self.state.as_deref();
         one_of("kind", wanted_kind, &KINDS)?;
         one_of("state", state, &STATES)?;
         let query = names::fold(self.query.unwrap_or_default().trim().trim_start_matches('#'));
@@ -158,8 +159,10 @@ impl List {
         }
         let next = next.and(found.last().map(|(id, _)| id.clone()));
         let rows = found.into_iter().map(|(id, row)| {
-            let (private, created) = (row.kind() == ConversationKind::Private, row.created_us / 1_000_000);
-            let (general, announcement) = (!private && row.name == GENERAL, row.posting.is_some());
+            let private = row.kind() == ConversationKind::Private;
+            let created = row.created_us / 1_000_000;
+            let general = !private && row.name == GENERAL;
+            let announcement = row.posting.is_some();
             let ConversationRow { name, archived, members, purpose, creator, .. } = row;
             let details = manager.admin.map(|_| Details { purpose, creator, created, general, announcement });
             Listed { id: id.to_string(), name, private, archived, members, details }
@@ -191,7 +194,9 @@ struct Details {
 
 /// Returns the conversations of which an administrator is a member.
 async fn memberships(manager: &Manager<'_>) -> Result<BTreeSet<ConversationId>, AdminError> {
-    let (store, workspace, mut own) = (&manager.context.store, &manager.workspace, BTreeSet::new());
+    let store = &manager.context.store;
+    let workspace = &manager.workspace;
+    let mut own = BTreeSet::new();
     let Some(user) = manager.sender() else { return Ok(own) };
     let joined = load::all_pages(|after| store.joined(workspace, user, after, READ_ROWS_MAX)).await?;
     let ids: Vec<ConversationId> =
@@ -206,7 +211,8 @@ async fn memberships(manager: &Manager<'_>) -> Result<BTreeSet<ConversationId>, 
 
 impl Members {
     async fn apply(self, manager: &Manager<'_>) -> Result<Page<users::Listed>, AdminError> {
-        let (store, workspace) = (&manager.context.store, &manager.workspace);
+        let store = &manager.context.store;
+        let workspace = &manager.workspace;
         let log = Context::conversation(workspace, &manager.channel(&self.channel).await?);
         let page = store.members(&log, page::after(self.after)?, PAGE_ROWS).await?;
         let mut rows = Vec::new();
@@ -244,7 +250,8 @@ struct Joined {
 impl Show {
     async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Shown, AdminError> {
         let channel = find::channel(context, &workspace, &self.channel).await?;
-        let (store, log) = (&context.store, Context::conversation(&workspace, &channel));
+        let store = &context.store;
+        let log = Context::conversation(&workspace, &channel);
         let row = store.conversation(&workspace, &channel).await?.unwrap_or_default();
         let head = store.head(&log).await?.map(|(_, head)| head).unwrap_or_default();
         let page = store.members(&log, None, MEMBERS_MAX).await?;

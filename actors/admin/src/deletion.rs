@@ -202,7 +202,8 @@ impl Plan {
 
 impl DeleteChannel {
     async fn apply(self, manager: &Manager<'_>) -> Result<Planned, AdminError> {
-        let (context, workspace) = (manager.context, manager.workspace.clone());
+        let context = manager.context;
+        let workspace = manager.workspace.clone();
         let id = manager.channel(self.channel.expose()).await?;
         let row =
             context.store.conversation(&workspace, &id).await?.ok_or(Refusal::Named("channel_not_found"))?;

@@ -105,8 +105,10 @@ arguments! {
 
 impl Add {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
-        let (context, id) = (manager.context, stored_name(&self.name)?);
-        let (mut url, mut alias_for) = (String::new(), String::new());
+        let context = manager.context;
+        let id = stored_name(&self.name)?;
+        let mut url = String::new();
+        let mut alias_for = String::new();
         if manager.admin.is_some() && all(manager).await?.len() >= ITEMS_MAX {
             return usage(format!("the workspace has {ITEMS_MAX} emoji; remove one first"));
         }
@@ -143,7 +145,9 @@ impl Add {
 impl Rename {
     /// The old name is removed last, so an interrupted command can be repeated.
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
-        let (old, id, known) = (stored_name(&self.name)?, stored_name(&self.new_name)?, all(manager).await?);
+        let old = stored_name(&self.name)?;
+        let id = stored_name(&self.new_name)?;
+        let known = all(manager).await?;
         if let Some(emoji) = known.get(&old) {
             if old == id || known.get(&id) != Some(emoji) {
                 insert(manager, &id, emoji.clone()).await?;
@@ -162,7 +166,8 @@ impl Rename {
 
 impl Remove {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
-        let (id, mut known) = (stored_name(&self.name)?, all(manager).await?);
+        let id = stored_name(&self.name)?;
+        let mut known = all(manager).await?;
         remove(manager, &id).await?;
         let url = known.remove(&id).unwrap_or_default().url;
         let blob = images::blob(&manager.workspace, &url);

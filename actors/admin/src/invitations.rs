@@ -81,11 +81,16 @@ arguments! {
 
 impl Create {
     async fn apply(self, manager: &Manager<'_>) -> Result<Issued, AdminError> {
-        let (context, workspace, inviter) = (manager.context, &manager.workspace, manager.admin);
+        let context = manager.context;
+        let workspace = &manager.workspace;
+        let inviter = manager.admin;
         let text = |secret: Option<Secret>| secret.unwrap_or_default().expose().to_owned();
         let mut details = Details::default();
-        (details.email, details.domains) = (text(self.email), self.domain);
-        (details.reusable, details.guest, details.channels) = (self.reusable, self.guest, self.channel);
+        details.email = text(self.email);
+        details.domains = self.domain;
+        details.reusable = self.reusable;
+        details.guest = self.guest;
+        details.channels = self.channel;
         let created = invitations::issue(context, workspace, inviter, details, text(self.note), self.days);
         Box::pin(created).await.map_err(explained)
     }

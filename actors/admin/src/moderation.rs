@@ -124,7 +124,8 @@ fn file_id(name: &str) -> Result<FileId, AdminError> {
 
 impl DeleteFile {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
-        let (context, workspace) = (manager.context, &manager.workspace);
+        let context = manager.context;
+        let workspace = &manager.workspace;
         let id = file_id(&self.file)?;
         if let Some(me) = manager.admin {
             access::find(context, &me.login, &id).await?.ok_or_else(|| no_file(&self.file))?;
@@ -170,7 +171,8 @@ impl Links {
         let after = page::after((!completed.is_empty()).then(|| completed.to_owned()))?;
         let users = context.store.users(workspace, after, LINK_USERS).await?;
         let resumed = FileId::parse(last_file).ok().and_then(|file| file.owner());
-        let (mut links, mut files_read) = (Vec::new(), 0);
+        let mut links = Vec::new();
+        let mut files_read = 0;
         for (user, _) in &users.rows {
             if files_read >= LINK_FILES {
                 return Ok((links, Some(format!("{completed}:"))));
@@ -184,7 +186,8 @@ impl Links {
             if let Some((last, _)) = files.rows.last().filter(|_| files.more) {
                 return Ok((links, Some(format!("{completed}:{last}"))));
             }
-            (completed, files_read) = (user.as_str(), files_read + files.rows.len());
+            completed = user.as_str();
+            files_read += files.rows.len();
         }
         Ok((links, users.more.then(|| format!("{completed}:"))))
     }

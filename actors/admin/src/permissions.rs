@@ -65,7 +65,8 @@ impl Show {
 
 impl Set {
     async fn apply(self, manager: &Manager<'_>) -> Result<Shown, AdminError> {
-        let (context, workspace) = (manager.context, &manager.workspace);
+        let context = manager.context;
+        let workspace = &manager.workspace;
         if self.setting == LANGUAGE {
             let invalid =
                 || AdminError::Usage(format!("{LANGUAGE} must be one of: {}", languages().join(", ")));
@@ -144,7 +145,8 @@ struct Row {
 }
 
 async fn show(manager: &Manager<'_>) -> Result<Shown, AdminError> {
-    let (context, workspace) = (manager.context, &manager.workspace);
+    let context = manager.context;
+    let workspace = &manager.workspace;
     let caller = manager.admin.map(Identity::actor);
     let stored = actors_access::settings::read(context, workspace).await?;
     let row = |permission: &Permission| Row {

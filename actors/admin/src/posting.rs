@@ -87,7 +87,8 @@ impl Set {
     }
 
     async fn apply(self, manager: &Manager<'_>) -> Result<Rule, AdminError> {
-        let (context, workspace) = (manager.context, &manager.workspace);
+        let context = manager.context;
+        let workspace = &manager.workspace;
         let channel = &manager.channel(&self.channel).await?;
         let mode = permissions::audience("mode", posting::MODES, &String::read("mode", &self.mode.write())?)?;
         let kind = context.store.conversation(workspace, channel).await?.unwrap_or_default().kind();

@@ -91,7 +91,8 @@ impl Report {
         let read = || {
             let Some(What::Credential(credential)) = &row.what else { return None };
             let stored: Stored = serde_json::from_str(&credential.data).ok()?;
-            let (reporter, channel) = (stored.reporter.parse().ok()?, stored.channel.parse().ok()?);
+            let reporter = stored.reporter.parse().ok()?;
+            let channel = stored.channel.parse().ok()?;
             Some(Self { reporter, channel, created_us: row.created_us, stored })
         };
         read().ok_or_else(|| {
@@ -166,11 +167,14 @@ impl Create {
         if !KINDS.contains(&self.kind.as_str()) {
             return usage(format!("kind must be one of: {}", KINDS.join(", ")));
         }
-        let (workspace, reporter, us) = (&me.login.workspace, &me.login.user, message_time(&self.ts)?);
+        let workspace = &me.login.workspace;
+        let reporter = &me.login.user;
+        let us = message_time(&self.ts)?;
         let channel = find::channel_for(context, me, &self.channel).await?;
         let reported = message(context, &Context::conversation(workspace, &channel), us).await?;
         let author = reported.ok_or(Refusal::Named("message_not_found"))?.sender;
-        let (log, own) = (Context::workspace(workspace), format!("{PREFIX}{reporter}"));
+        let log = Context::workspace(workspace);
+        let own = format!("{PREFIX}{reporter}");
         let open = context.store.items(&log, ItemKind::Credential, Some(own.clone()), OPEN_MAX).await?;
         if open.rows.iter().filter(|(id, _)| id.starts_with(&own)).count() == OPEN_MAX {
             return Err(Refusal::Named("too_many_reports").into());
@@ -228,7 +232,8 @@ struct Listed {
 }
 
 async fn describe(manager: &Manager<'_>, id: &str, report: &Report) -> Result<Listed, StoreError> {
-    let (context, workspace) = (manager.context, &manager.workspace);
+    let context = manager.context;
+    let workspace = &manager.workspace;
     let note = get(context, &Context::user(workspace, &report.reporter), id).await?;
     let note = note.map(|row| Report::of(id, &row)).transpose()?;
     let mut listed = Listed {
@@ -247,7 +252,8 @@ async fn describe(manager: &Manager<'_>, id: &str, report: &Report) -> Result<Li
     if !report.is_readable(context, manager.admin).await? {
         return Ok(Listed { state: "hidden", ..listed });
     }
-    (listed.channel, listed.channel_name) = (report.channel.to_string(), conversation.name);
+    listed.channel = report.channel.to_string();
+    listed.channel_name = conversation.name;
     listed.ts = ts::format(report.stored.us);
     if let Some(row) =
         message(context, &Context::conversation(workspace, &report.channel), report.stored.us).await?
@@ -262,7 +268,8 @@ async fn describe(manager: &Manager<'_>, id: &str, report: &Report) -> Result<Li
 
 impl Resolve {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
-        let (context, workspace) = (manager.context, &manager.workspace);
+        let context = manager.context;
+        let workspace = &manager.workspace;
         let not_found = || AdminError::NotFound { kind: "report", name: self.id.clone() };
         let row = get(context, &manager.log(), &self.id).await?.ok_or_else(not_found)?;
         // The reporter is taken from the id, so that a damaged report can be closed too.

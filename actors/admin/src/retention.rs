@@ -77,7 +77,8 @@ struct Setting {
 }
 
 fn describe(context: &Context, workspace: &WorkspaceId, period: Period) -> Setting {
-    let (retention, in_force) = (period.to_string(), in_force(context, period));
+    let retention = period.to_string();
+    let in_force = in_force(context, period);
     Setting { workspace: workspace.to_string(), retention, in_force, warnings: None }
 }
 

@@ -61,7 +61,8 @@ arguments! {
 
 impl Assign {
     async fn apply(self, manager: &Manager<'_>) -> Result<Assigned, AdminError> {
-        let (context, workspace) = (manager.context, &manager.workspace);
+        let context = manager.context;
+        let workspace = &manager.workspace;
         let invalid = || AdminError::Usage("role must be owner, admin, member or guest".to_owned());
         let role = Role::parse(&self.role).ok_or_else(invalid)?;
         let user = find::user(context, workspace, &self.user).await?;
@@ -73,7 +74,9 @@ impl Assign {
 impl Transfer {
     /// Promotes first, so an interrupted transfer leaves two owners and can be repeated.
     async fn apply(self, manager: &Manager<'_>) -> Result<Assigned, AdminError> {
-        let (context, workspace, by) = (manager.context, &manager.workspace, manager.sender());
+        let context = manager.context;
+        let workspace = &manager.workspace;
+        let by = manager.sender();
         let from = &match by {
             Some(me) => me.clone(),
             None => self.named_owner(context, workspace).await?,

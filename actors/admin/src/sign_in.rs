@@ -61,21 +61,24 @@ arguments! {
 impl Create {
     async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Link, AdminError> {
         let user = find::user(context, &workspace, &self.user).await?;
-        let (row, name) = (context.store.user(&workspace, &user).await?.unwrap_or_default(), self.user);
+        let row = context.store.user(&workspace, &user).await?.unwrap_or_default();
+        let name = self.user;
         if row.bot {
             return usage(format!("{name:?} is a bot and cannot sign in; use `token create`"));
         }
         if row.deactivated {
             return usage(format!("{name:?} is deactivated; run `user reactivate` first"));
         }
-        let (url, expires_in) = (links::create(context, &workspace, &user).await?, links::LINK_TTL.as_secs());
+        let url = links::create(context, &workspace, &user).await?;
+        let expires_in = links::LINK_TTL.as_secs();
         Ok(Link { url, user: user.to_string(), workspace: workspace.to_string(), expires_in })
     }
 }
 
 impl CreateFirst {
     async fn apply(self, manager: &Manager<'_>) -> Result<Link, AdminError> {
-        let (workspace, user) = (&manager.workspace, manager.user(&self.user).await?);
+        let workspace = &manager.workspace;
+        let user = manager.user(&self.user).await?;
         let url = links::first::create(manager.context, (workspace, &user), manager.sender())
             .await
             .map_err(explained)?;
@@ -86,7 +89,8 @@ impl CreateFirst {
 
 impl ListUnused {
     async fn apply(self, manager: &Manager<'_>) -> Result<Page<Listed>, AdminError> {
-        let (context, workspace) = (manager.context, &manager.workspace);
+        let context = manager.context;
+        let workspace = &manager.workspace;
         let read = |after| context.store.users(workspace, after, PAGE_ROWS);
         let is_wanted = |_: &UserId, row: &UserRow| links::first::is_candidate(row);
         let (found, next) = page::scan(read, page::after(self.after)?, Some(EXAMINED_MAX), is_wanted).await?;

@@ -133,7 +133,8 @@ impl SetQuota {
 
 impl SetUserQuota {
     async fn apply(self, manager: &Manager<'_>) -> Result<NewQuota, AdminError> {
-        let (context, workspace) = (manager.context, &manager.workspace);
+        let context = manager.context;
+        let workspace = &manager.workspace;
         let Some(user) = &self.user else {
             return set(context, workspace, Quota::EachUser, &self.bytes).await;
         };

@@ -132,7 +132,8 @@ arguments! {
 
 impl Create {
     async fn apply(self, manager: &Manager<'_>) -> Result<Created, AdminError> {
-        let (context, workspace) = (manager.context, manager.workspace.clone());
+        let context = manager.context;
+        let workspace = manager.workspace.clone();
         let user = manager.user(&self.user).await?;
         let row = context.store.user(&workspace, &user).await?.unwrap_or_default();
         if row.deactivated {
@@ -216,7 +217,9 @@ struct Revoked {
 impl List {
     /// An administrator's list leaves out revoked tokens, webhooks and browser sessions.
     async fn apply(self, manager: &Manager<'_>) -> Result<Page<Listed>, AdminError> {
-        let (context, workspace, lists_all) = (manager.context, &manager.workspace, manager.admin.is_none());
+        let context = manager.context;
+        let workspace = &manager.workspace;
+        let lists_all = manager.admin.is_none();
         let only = match &self.user {
             Some(name) => Some(find::user(context, workspace, name).await?),
             None => None,
@@ -225,7 +228,8 @@ impl List {
             only.as_ref().is_none_or(|only| only.as_str() == row.user)
                 && (lists_all || (!row.revoked && webhook_channel(row).is_none()))
         };
-        let ((found, next), mut rows) = (scan(manager, self.after, is_wanted).await?, Vec::new());
+        let (found, next) = scan(manager, self.after, is_wanted).await?;
+        let mut rows = Vec::new();
         for (hash, row) in found {
             let Ok(user) = UserId::parse(&row.user) else { continue };
             if !lists_all && is_session(manager, &user, &hash).await? {
@@ -273,7 +277,9 @@ impl Listed {
             _ => "user",
         };
         let revoked = row.revoked || may_use_credential(&owner, row.created_us).is_err();
-        let (id, user, created) = (token_id(hash), user.to_string(), row.created_us / 1_000_000);
+        let id = token_id(hash);
+        let user = user.to_string();
+        let created = row.created_us / 1_000_000;
         Ok(Self { id, name: owner.name, user, kind, scopes, created, revoked })
     }
 }
@@ -291,7 +297,8 @@ struct Listed {
 
 impl CreateWebhook {
     async fn apply(mut self, manager: &Manager<'_>) -> Result<Webhook, AdminError> {
-        let (context, workspace) = (manager.context, &manager.workspace);
+        let context = manager.context;
+        let workspace = &manager.workspace;
         if manager.admin.is_some() {
             // A webhook's token reads nothing, so the bot's other conversations do not matter.
             self.channel = changes::allowing(manager, &self.channel, InConversation::Join).await?.to_string();
@@ -337,7 +344,8 @@ struct Webhook {
 impl ListWebhooks {
     async fn apply(self, manager: &Manager<'_>) -> Result<Page<ListedWebhook>, AdminError> {
         let is_wanted = |row: &TokenRow| !row.revoked && webhook_channel(row).is_some();
-        let ((found, next), mut rows) = (scan(manager, self.after, is_wanted).await?, Vec::new());
+        let (found, next) = scan(manager, self.after, is_wanted).await?;
+        let mut rows = Vec::new();
         for (hash, row) in found {
             let (Ok(bot), Some(target)) = (UserId::parse(&row.user), webhook_channel(&row)) else { continue };
             let Listed { id, name, user, created, revoked, .. } =

@@ -170,7 +170,8 @@ impl Create {
         let [handle, description] =
             [self.handle, self.description].map(|text| text.map_or_else(String::new, |text| text.0));
         let group = Usergroup { name: self.name, handle, description, ..Usergroup::default() };
-        let (id, others) = (manager.context.mint('S'), all(manager).await?);
+        let id = manager.context.mint('S');
+        let others = all(manager).await?;
         if others.len() >= ITEMS_MAX {
             return usage(format!("a workspace can have at most {ITEMS_MAX} user groups"));
         }
@@ -190,7 +191,10 @@ impl Change {
                 group.disabled_us = manager.context.host.now_us();
                 group.disabled_by = manager.sender().map(ToString::to_string).unwrap_or_default();
             }
-            Some(false) => (group.disabled_us, group.disabled_by) = (0, String::new()),
+            Some(false) => {
+                group.disabled_us = 0;
+                group.disabled_by = String::new();
+            }
             _ => {}
         }
         check_names(&id, &group, &all(manager).await?)?;

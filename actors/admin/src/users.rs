@@ -151,7 +151,8 @@ arguments! {
 
 impl Create {
     async fn apply(self, manager: &Manager<'_>) -> Result<Created, AdminError> {
-        let (context, workspace) = (manager.context, &manager.workspace);
+        let context = manager.context;
+        let workspace = &manager.workspace;
         let is_plain_bot = self.bot && !self.guest && self.email.is_none() && self.admin != Some(true);
         if manager.admin.is_some() && !is_plain_bot {
             let why =
@@ -194,7 +195,8 @@ impl Rename {
 
 impl Deactivate {
     async fn apply(self, manager: &Manager<'_>) -> Result<Standing, AdminError> {
-        let (context, workspace) = (manager.context, &manager.workspace);
+        let context = manager.context;
+        let workspace = &manager.workspace;
         let user = manager.user(&self.user).await?;
         match manager.sender() {
             Some(me) if *me == user => {
@@ -210,7 +212,8 @@ impl Deactivate {
 
 impl Reactivate {
     async fn apply(self, manager: &Manager<'_>) -> Result<Standing, AdminError> {
-        let (context, workspace) = (manager.context, &manager.workspace);
+        let context = manager.context;
+        let workspace = &manager.workspace;
         let user = manager.user(&self.user).await?;
         match manager.sender() {
             Some(me) => deactivation::reactivate_as(context, workspace, me, &user).await?,
@@ -228,7 +231,8 @@ struct Standing {
 
 impl List {
     async fn apply(self, manager: &Manager<'_>) -> Result<Page<Listed>, AdminError> {
-        let (wanted_role, state) = (self.role.as_deref(), self.state.as_deref());
+        let wanted_role = self.role.as_deref();
+        let state = self.state.as_deref();
         one_of("role", wanted_role, &ROLES)?;
         one_of("state", state, &STATES)?;
         let query = names::fold(self.query.unwrap_or_default().trim().trim_start_matches('@'));

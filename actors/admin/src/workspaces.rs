@@ -211,7 +211,8 @@ struct Shown {
 
 impl Count {
     async fn apply(self, context: &Context) -> Result<Page<Counted>, AdminError> {
-        let (store, mut workspaces) = (&context.store, Vec::new());
+        let store = &context.store;
+        let mut workspaces = Vec::new();
         let (rows, next) = read_page(context, self.after, self.limit).await?;
         for (id, row) in rows {
             let users = load::all_pages(|after| store.users(&id, after, READ_ROWS_MAX)).await?.len();

@@ -24,7 +24,8 @@ pub async fn home_view(call: &Call, conversation: &VisibleConversation) -> Resul
 
 /// Returns the Home tab that a bot's app has published for the caller, if any.
 pub async fn published_view(call: &Call, bot: &UserId, profile: &UserRow) -> Result<Option<Value>, Failure> {
-    let (log, id) = (Context::user(call.workspace(), call.user()), view_id(bot.as_str(), call.user()));
+    let log = Context::user(call.workspace(), call.user());
+    let id = view_id(bot.as_str(), call.user());
     let Some(What::View(view)) = call.context.item(&log, ItemKind::View, &id).await? else { return Ok(None) };
     Ok(Some(view_payload(call, &id, &view, profile, json!({ "values": {} })).into()))
 }

@@ -55,7 +55,8 @@ impl Notice {
 
     /// Returns the command that appends the notice to a bot's log.
     pub fn command(&self, context: &Context, key: String) -> Command {
-        let (payload, secret) = (serde_json::json!(self).to_string(), auth::secret::<SECRET_BYTES>(context));
+        let payload = serde_json::json!(self).to_string();
+        let secret = auth::secret::<SECRET_BYTES>(context);
         let asked = Asked { kind: AskedKind::Home.into(), payload, secret, ..Asked::default() };
         Command::system(key, Operation::Ask(asked))
     }

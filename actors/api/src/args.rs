@@ -131,7 +131,8 @@ fn object(text: &str) -> Result<Args, &'static str> {
         let is_other = !text.trim_start().starts_with('{') && serde_json::from_str::<&RawValue>(text).is_ok();
         return Err(if is_other { "json_not_object" } else { "invalid_json" });
     };
-    let (mut args, mut budget) = (Args::new(), TREE_BYTES_MAX);
+    let mut args = Args::new();
+    let mut budget = TREE_BYTES_MAX;
     for (name, raw) in fields {
         let tree_bytes = if raw.get().starts_with(['[', '{']) { raw.get().len() } else { 0 };
         let value = match budget.checked_sub(tree_bytes) {

@@ -128,7 +128,8 @@ pub async fn threads(call: &Call) -> ApiResult {
     }
     let conversation = access::channel_with_scope(call, args.channel.get()?, "history").await?;
     access::require_readable(call, &conversation)?;
-    let (log, mut threads) = (call.log(&conversation.id), Object::new());
+    let log = call.log(&conversation.id);
+    let mut threads = Object::new();
     for name in wanted {
         let us = ts::parse(&name).ok_or_else(|| Failure::named(INVALID_THREAD))?;
         let thread = AgentThread { channel: conversation.id.clone(), us };

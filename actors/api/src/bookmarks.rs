@@ -77,10 +77,8 @@ pub async fn add(call: &Call) -> ApiResult {
 /// `bookmarks.edit`: omitted fields keep their values.
 pub async fn edit(call: &Call) -> ApiResult {
     let args = Edit::parse(&call.args);
-    let (conversation, id) = (
-        access::channel(call, args.target.channel_id.get()?).await?,
-        args.target.bookmark_id.get()?.to_owned(),
-    );
+    let conversation = access::channel(call, args.target.channel_id.get()?).await?;
+    let id = args.target.bookmark_id.get()?.to_owned();
     let row = ITEM_ERRORS.get(call, &call.log(&conversation.id), ItemKind::Bookmark, &id).await?;
     let Some(What::Bookmark(mut bookmark)) = row.what else {
         return Err(Failure::named(ITEM_ERRORS.missing));
@@ -95,8 +93,8 @@ pub async fn edit(call: &Call) -> ApiResult {
 /// `bookmarks.remove`.
 pub async fn remove(call: &Call) -> ApiResult {
     let args = Target::parse(&call.args);
-    let (conversation, id) =
-        (access::channel(call, args.channel_id.get()?).await?, args.bookmark_id.get()?.to_owned());
+    let conversation = access::channel(call, args.channel_id.get()?).await?;
+    let id = args.bookmark_id.get()?.to_owned();
     ITEM_ERRORS.remove(call, call.log(&conversation.id), ItemKind::Bookmark, id).await?;
     Ok(Object::new())
 }
@@ -106,7 +104,8 @@ pub async fn list(call: &Call) -> ApiResult {
     let args = List::parse(&call.args);
     let conversation = access::channel(call, args.channel_id.get()?).await?;
     access::require_readable(call, &conversation)?;
-    let (log, created) = (call.log(&conversation.id), |row: &ItemRow| Some(row.created_us));
+    let log = call.log(&conversation.id);
+    let created = |row: &ItemRow| Some(row.created_us);
     let cursor = args.cursor.as_deref();
     let page =
         ItemPage::read(call, cursor, (&log, ItemKind::Bookmark), ("bookmark", usize::MAX), created).await?;

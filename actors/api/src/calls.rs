@@ -97,8 +97,8 @@ pub async fn start(call: &Call) -> ApiResult {
     let pattern = room_url::pattern(&call.context, call.workspace()).await?.ok_or_else(|| {
         Failure::validation("calls_not_configured", &["an administrator must set call_url first".to_owned()])
     })?;
-    let (join_url, active) =
-        (room_url::generate(&call.context, &pattern), vec![Participant::of(call.user())]);
+    let join_url = room_url::generate(&call.context, &pattern);
+    let active = vec![Participant::of(call.user())];
     let record = Record { join_url, active, ..Record::new(call) }.create(call).await?;
     let us = match record.messages.first() {
         Some((_, us)) => *us,
@@ -167,7 +167,8 @@ pub async fn update(call: &Call) -> ApiResult {
 /// `calls.end`: succeeds even if the call has ended.
 pub async fn end(call: &Call) -> ApiResult {
     let args = End::parse(&call.args);
-    let (duration, now) = (args.duration.get(SECONDS)?.map(u64::from), call.context.called_us() / 1_000_000);
+    let duration = args.duration.get(SECONDS)?.map(u64::from);
+    let now = call.context.called_us() / 1_000_000;
     let end = |record: &mut Record| {
         record.date_end.get_or_insert(duration.map_or(now, |seconds| record.date_start + seconds));
         record.left.append(&mut record.active);

@@ -197,7 +197,8 @@ pub async fn has_message(call: &Call) -> Result<bool, Failure> {
 /// Edits a message. The `cleared` parts of its content become empty unless the arguments replace them.
 async fn edit(call: &Call, args: &Update<'_>, cleared: u32) -> ApiResult {
     let draft = Draft::read(call, &args.parts).await?;
-    let (file_ids, broadcast_by_edit) = (args.file_ids.read()?, args.reply_broadcast.get()?);
+    let file_ids = args.file_ids.read()?;
+    let broadcast_by_edit = args.reply_broadcast.get()?;
     if draft.is_empty() && file_ids.is_empty() && !broadcast_by_edit {
         return Err(Failure::named("no_text"));
     }
@@ -232,7 +233,8 @@ async fn edit(call: &Call, args: &Update<'_>, cleared: u32) -> ApiResult {
 pub async fn delete(call: &Call) -> ApiResult {
     let args = args::Message::parse(&call.args);
     let (channel, us) = target_message(&args)?;
-    let (context, log) = (&call.context, call.log(&channel));
+    let context = &call.context;
+    let log = call.log(&channel);
     let mut command =
         Command { reach: call.reach, ..Command::by(call.user(), Operation::Delete { target_us: us }) };
     // Both attempts have one key, so that a retry of the call finds either.

@@ -118,14 +118,16 @@ pub async fn list(call: &Call) -> ApiResult {
     let page = ListQuery::read(call, &args)?;
     let mut walk = PageMerger::new(page.limit);
     if page.kinds.has(ConversationKind::Public) {
-        let (workspace, after) = (call.workspace(), page.after.clone());
+        let workspace = call.workspace();
+        let after = page.after.clone();
         let mut listed = call.context.store.conversations(workspace, after, page.rows()).await?;
         // Direct conversations sort after all channels, so no public channel follows the first of them.
         listed.more &= listed.rows.last().is_some_and(|(id, _)| id.as_str() < "D");
         walk.take(&listed, |_, row| row.kind() == ConversationKind::Public && page.matches(row));
     }
     if page.kinds.includes_private() {
-        let (workspace, after) = (call.workspace(), page.after.clone());
+        let workspace = call.workspace();
+        let after = page.after.clone();
         let listed = call.context.store.joined(workspace, call.user(), after, page.rows()).await?;
         walk.take(&listed, |_, row| !row.left);
     }
@@ -143,7 +145,8 @@ pub async fn of_user(call: &Call) -> ApiResult {
         return Err(Failure::named("user_not_found"));
     }
     // The cursor names a conversation, so the page must end at one that the caller can see.
-    let (mut wanted, mut after) = (Vec::new(), page.after.clone());
+    let mut wanted = Vec::new();
+    let mut after = page.after.clone();
     loop {
         let listed = call.context.store.joined(call.workspace(), &user, after, page.rows()).await?;
         after = listed.rows.last().filter(|_| listed.more).map(|(id, _)| id.clone());

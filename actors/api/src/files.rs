@@ -79,7 +79,8 @@ pub async fn get_upload_url_external(call: &Call) -> ApiResult {
 pub async fn info(call: &Call) -> ApiResult {
     let args = Id::parse(&call.args);
     let (id, found) = requested_file(call, args.file.get()?).await?;
-    let (mut shape, mut answer) = (file_json(call, &found), json::object(json!({ "comments": [] })));
+    let mut shape = file_json(call, &found);
+    let mut answer = json::object(json!({ "comments": [] }));
     if found.file.snippet && scan::check(&found.file).is_ok() {
         let names = BlobNames::new(call.workspace(), &id);
         if let Some(content) = text::preview(&call.context, store(call)?, &names, &found.file).await? {
@@ -180,8 +181,11 @@ pub fn file_json(call: &Call, found: &AccessibleFile) -> Object {
             format!("{}files-pub/{}/{}", account::base_url(&call.context), names.as_str(), found.public);
         shape.extend(json::object(json!({ "public_url_shared": true, "permalink_public": url })));
     }
-    let (mut channels, mut groups, mut ims) = (Vec::new(), Vec::new(), Vec::new());
-    let (mut public, mut private) = (Object::new(), Object::new());
+    let mut channels = Vec::new();
+    let mut groups = Vec::new();
+    let mut ims = Vec::new();
+    let mut public = Object::new();
+    let mut private = Object::new();
     for FileShare { seen, place: share } in &found.shares {
         let (list, shares) = match seen.row.kind() {
             ConversationKind::Public => (&mut channels, &mut public),

@@ -75,7 +75,8 @@ struct TimeBounds {
 
 impl TimeBounds {
     fn read(args: &Bounds<'_>) -> Result<Self, Failure> {
-        let (oldest, latest) = (args.oldest.get("invalid_ts_oldest")?, args.latest.get("invalid_ts_latest")?);
+        let oldest = args.oldest.get("invalid_ts_oldest")?;
+        let latest = args.latest.get("invalid_ts_latest")?;
         Ok(Self::new(oldest, latest, args.inclusive.get()?))
     }
     /// `oldest` and `latest` are exclusive unless `inclusive` is set. An `oldest` of 0 means no bound.
@@ -114,7 +115,8 @@ pub async fn history(call: &Call) -> ApiResult {
     let bounds = TimeBounds::read(&args.page.bounds)?;
     let cursor = args.page.cursor.map(|token| MessageCursor::read(&token)).transpose()?;
     let limit = args.limit.get()?;
-    let (context, log) = (&call.context, call.log(&access::id(args.page.channel.get()?)?));
+    let context = &call.context;
+    let log = call.log(&access::id(args.page.channel.get()?)?);
     let bounds = bounds.after(cursor);
     let range = bounds.range(!bounds.from_oldest, limit);
     let tail = context.router.history_tail(&*context.store, &log, range).await?;
@@ -181,7 +183,8 @@ pub async fn replies(call: &Call) -> ApiResult {
         ConversationKind::Im => crate::assistant::thread_state(call, &conversation.id, &parent).await?,
         _ => None,
     };
-    let (parent_us, parent_user) = (parent.us, parent.sender.clone());
+    let parent_us = parent.us;
+    let parent_user = parent.sender.clone();
     rows.insert(0, parent);
     let renderer =
         Renderer::load(call, &args.page.rendering, &conversation, &rows, StoredJson::Verbatim).await?;

@@ -107,7 +107,8 @@ impl Page {
     fn take(&mut self) -> Option<Reference> {
         let has_room = self.entries_left > 0 && self.checks_left > 0 && !page::is_full(&self.entries);
         let next = self.rest.pop_if(|_| has_room)?;
-        (self.position, self.checks_left) = (position(&next), self.checks_left - 1);
+        self.position = position(&next);
+        self.checks_left -= 1;
         Some(next)
     }
 
@@ -126,9 +127,11 @@ impl Page {
 pub async fn counts(call: &Call) -> ApiResult {
     let args = Counts::parse(&call.args);
     let named = |one: &Reference| json!({ "channel": one.channel, "ts": ts::format(one.target_us) });
-    let (mut inbox, mut threads, mut items) =
-        (Inbox::open_cached(&call.context, &call.me.login).await?, Vec::new(), Vec::new());
-    let (channel, mut candidates) = (args.channel, inbox.threads_with_news());
+    let mut inbox = Inbox::open_cached(&call.context, &call.me.login).await?;
+    let mut threads = Vec::new();
+    let mut items = Vec::new();
+    let channel = args.channel;
+    let mut candidates = inbox.threads_with_news();
     candidates.retain(|one| channel.as_ref().is_none_or(|channel| one.channel == *channel));
     let threads_max = if channel.is_some() { CHANNEL_COUNT_MAX } else { COUNT_MAX };
     for one in candidates {
@@ -177,7 +180,8 @@ pub async fn threads(call: &Call) -> ApiResult {
         }
         let read = ts::format(thread.read_us);
         let mut entry = json!({ "channel": one.channel, "unread_count": thread.unread, "last_read": read });
-        (entry["root"], entry["latest_replies"]) = (root, replies.into());
+        entry["root"] = root;
+        entry["latest_replies"] = replies.into();
         page.push(entry);
     }
     Ok(page.finish(call, "threads"))

@@ -147,7 +147,9 @@ impl ItemPage {
         time: impl Fn(&ItemRow) -> Option<Micros>,
     ) -> Result<Self, Failure> {
         let after: Option<String> = page::after(name, cursor)?;
-        let (mut rows, mut bytes, mut first_omitted) = (BTreeMap::new(), 0, None::<String>);
+        let mut rows = BTreeMap::new();
+        let mut bytes = 0;
+        let mut first_omitted = None::<String>;
         let keep = |id: String, row: ItemRow| {
             let Some(position) = time(&row).map(|us| format!("{us:020}:{id}")) else { return };
             let is_earlier = after.as_ref().is_some_and(|after| position <= *after);

@@ -220,7 +220,8 @@ pub async fn join(call: &Call) -> ApiResult {
 pub async fn invite(call: &Call) -> ApiResult {
     let args = Invite::parse(&call.args);
     call.require(InWorkspace::ManageChannels)?;
-    let (names, force) = (args.users.read()?, args.force.get()?);
+    let names = args.users.read()?;
+    let force = args.force.get()?;
     if names.is_empty() {
         return Err(Failure::named("no_user"));
     }
@@ -231,7 +232,8 @@ pub async fn invite(call: &Call) -> ApiResult {
         return Err(Failure::named("cant_invite_self"));
     }
     let channel = access::channel_for_change(call, args.channel.get()?, ChangeKind::Invites).await?.id;
-    let (mut users, mut refused) = (Vec::new(), Vec::new());
+    let mut users = Vec::new();
+    let mut refused = Vec::new();
     for name in names {
         match invitee(call, &name).await {
             Ok(user) => users.push(user),
@@ -249,7 +251,8 @@ pub async fn invite(call: &Call) -> ApiResult {
         new |= call.execute_in(&channel, Operation::Invite { user }).await?.seq != 0;
     }
     // Record the membership in the users' logs now, so that they can use it immediately.
-    let (workspace, kind) = (call.workspace(), ConversationKind::Unknown);
+    let workspace = call.workspace();
+    let kind = ConversationKind::Unknown;
     let note = |user| create_conversation::record_membership(&call.context, workspace, user, &channel, kind);
     try_join_all(users.iter().map(note)).await?;
     let mut detail = json::Object::new();
@@ -288,7 +291,8 @@ pub async fn leave(call: &Call) -> ApiResult {
 pub async fn mark(call: &Call) -> ApiResult {
     let args = Mark::parse(&call.args);
     let us = args.ts.get("invalid_timestamp")?.unwrap_or(0);
-    let (id, login) = (access::id(args.channel.get()?)?, &call.me.login);
+    let id = access::id(args.channel.get()?)?;
+    let login = &call.me.login;
     let us = read_state::limit_position(call, &id, us).await?;
     let target = read_marks::Target::read(&call.context, login, &id, us).await?;
     let conversation =

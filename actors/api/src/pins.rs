@@ -69,12 +69,14 @@ pub async fn list(call: &Call) -> ApiResult {
     let args = List::parse(&call.args);
     let conversation = access::channel(call, args.channel.get()?).await?;
     access::require_readable(call, &conversation)?;
-    let (log, newest_first) =
-        (call.log(&conversation.id), |row: &ItemRow| Some(Micros::MAX - row.created_us));
+    let log = call.log(&conversation.id);
+    let newest_first = |row: &ItemRow| Some(Micros::MAX - row.created_us);
     let cursor = args.cursor.as_deref();
     let pins =
         ItemPage::read(call, cursor, (&log, ItemKind::Pin), (CURSOR_KIND, usize::MAX), newest_first).await?;
-    let (mut items, mut pins, mut next) = (JsonList::default(), pins.rows.into_iter(), None);
+    let mut items = JsonList::default();
+    let mut pins = pins.rows.into_iter();
+    let mut next = None;
     while next.is_none()
         && let Some((position, (_, row))) = pins.next()
     {

@@ -86,7 +86,9 @@ pub async fn set(call: &Call) -> ApiResult {
 
 /// Fails if these changes add a setting to too many, or make them grow beyond [`PREFS_BYTES_MAX`].
 async fn check_capacity(call: &Call, log: &LogId, changes: &BTreeMap<String, String>) -> Result<(), Failure> {
-    let (mut count, mut before, mut after) = (0, 0, changes.values().map(String::len).sum::<usize>());
+    let mut count = 0;
+    let mut before = 0;
+    let mut after = changes.values().map(String::len).sum::<usize>();
     let mut added = changes.len();
     let measure = |name: String, row: ItemRow| {
         let Some(What::Preference(set)) = row.what else { return };

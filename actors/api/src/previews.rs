@@ -96,7 +96,8 @@ pub async fn list(call: &Call) -> ApiResult {
     }
     let host = &call.context.host;
     let deadline = host.monotonic() + WAIT_MAX;
-    let (mut previews, mut is_pending) = (Vec::new(), false);
+    let mut previews = Vec::new();
+    let mut is_pending = false;
     for (link, outcome) in outcomes {
         let Some(outcome) = outcome else {
             is_pending = true;

@@ -32,7 +32,9 @@ crate::api_args! {
 pub async fn set(call: &Call) -> ApiResult {
     let args = Set::parse(&call.args);
     let (id, before) = users::requested(call, args.user.as_deref()).await?;
-    let (context, person, mut fields) = (&call.context, (call.workspace(), &id), fields(&args)?);
+    let context = &call.context;
+    let person = (call.workspace(), &id);
+    let mut fields = fields(&args)?;
     fields.retain(|(name, value)| name != "email" || value.trim() != before.email);
     complete_status(&mut fields, &before, context.host.now_us());
     let zone = fields.iter().find(|(name, _)| name == actors_model::time_zone::FIELD);

@@ -74,9 +74,11 @@ pub async fn get(call: &Call) -> ApiResult {
 pub async fn list(call: &Call) -> ApiResult {
     let args = List::parse(&call.args);
     let user = users::requested_id(call, args.user.as_deref())?;
-    let (mut found, mut scan) = (BTreeMap::new(), MessageScan::start(call).await?);
+    let mut found = BTreeMap::new();
+    let mut scan = MessageScan::start(call).await?;
     while let Some((conversation, rows)) = scan.next(call, |_| true).await? {
-        let (log, us) = (call.log(&conversation.id), |row: Option<&MessageRow>| row.map_or(0, |row| row.us));
+        let log = call.log(&conversation.id);
+        let us = |row: Option<&MessageRow>| row.map_or(0, |row| row.us);
         let reactions = call.context.store.reactions(&log, us(rows.last()), us(rows.first())).await?;
         for reaction in reactions {
             let named = reaction.users.contains(&user);

@@ -85,7 +85,8 @@ pub async fn counts(call: &Call) -> ApiResult {
 /// `conversations.markAll`: marks the messages up to `ts` as read.
 pub async fn mark_all(call: &Call) -> ApiResult {
     let args = MarkAll::parse(&call.args);
-    let (to_us, mut marks) = (inbox::up_to_us(call, args.ts)?, Vec::new());
+    let to_us = inbox::up_to_us(call, args.ts)?;
+    let mut marks = Vec::new();
     for entry in entries(call, args.channels).await? {
         let may_mark = access::may_change(call, entry.conversation.row.kind(), ChangeKind::Whole).is_ok();
         if may_mark && entry.unread() > 0 && entry.read.us < to_us {
@@ -97,10 +98,8 @@ pub async fn mark_all(call: &Call) -> ApiResult {
 }
 
 async fn mark_up_to(call: &Call, entry: Entry, to_us: Micros) -> Result<(), Failure> {
-    let (id, range) = (
-        &entry.conversation.id,
-        MessageRange { from_us: entry.read.us + 1, to_us, newest_first: true, limit: 1 },
-    );
+    let id = &entry.conversation.id;
+    let range = MessageRange { from_us: entry.read.us + 1, to_us, newest_first: true, limit: 1 };
     let Some(last) = call.context.store.messages(&call.log(id), range).await?.pop() else { return Ok(()) };
     match read_marks::mark(&call.context, &call.me.login, id, String::new(), last.us).await {
         Err(Refusal::Named("not_in_channel" | "message_not_found")) => return Ok(()),
@@ -116,7 +115,8 @@ pub async fn mark_unread(call: &Call) -> ApiResult {
     let us = args.ts.get("invalid_timestamp")?.unwrap_or(0);
     let conversation = access::channel_for_change(call, args.channel.get()?, ChangeKind::Whole).await?;
     call.require_in(&conversation, InConversation::Attend)?;
-    let (context, log) = (&call.context, call.log(&conversation.id));
+    let context = &call.context;
+    let log = call.log(&conversation.id);
     let row = context.store.message(&log, us).await?.filter(|row| row.thread_us == 0 || row.reply_broadcast);
     let row = row.ok_or_else(|| Failure::named("message_not_found"))?;
     keep_unread(call, &conversation.id).await?;

@@ -87,7 +87,8 @@ pub async fn add(call: &Call) -> ApiResult {
 
 /// Reads a new reminder's text and times from the arguments.
 fn requested(call: &Call, args: &Add<'_>) -> Result<Reminder, Failure> {
-    let (text, time) = (markup::escaped(args.text.get()?), args.time.get()?);
+    let text = markup::escaped(args.text.get()?);
+    let time = args.time.get()?;
     if text.chars().count() > call.context.config.text_chars_max / 2 {
         return Err(Failure::named("msg_too_long"));
     }
@@ -104,7 +105,9 @@ fn requested(call: &Call, args: &Add<'_>) -> Result<Reminder, Failure> {
 /// Announces a new reminder in its conversation.
 async fn announce(call: &Call, target: &ConversationId, id: &str, text: String) -> Result<(), Failure> {
     let content = Content { text, reminder: true, ..rtm::author(&call.me.login) };
-    let (thread_us, reply_broadcast, client_msg_id) = (0, false, String::new());
+    let thread_us = 0;
+    let reply_broadcast = false;
+    let client_msg_id = String::new();
     let verb = Operation::Post { content, thread_us, reply_broadcast, client_msg_id };
     call.execute(call.log(target), Command::by(call.user(), verb).keyed(id)).await?;
     Ok(())
@@ -147,7 +150,8 @@ pub async fn info(call: &Call) -> ApiResult {
 /// `reminders.list`: returns the reminders in creation order.
 pub async fn list(call: &Call) -> ApiResult {
     let args = args::Cursor::parse(&call.args);
-    let (log, created) = (user_log(call), |row: &ItemRow| Some(row.created_us));
+    let log = user_log(call);
+    let created = |row: &ItemRow| Some(row.created_us);
     let cursor = args.cursor.as_deref();
     let page =
         ItemPage::read(call, cursor, (&log, ItemKind::Reminder), ("reminder", usize::MAX), created).await?;

@@ -34,7 +34,9 @@ impl Call {
         handler: impl Fn() -> F,
     ) -> ApiResult {
         let host = &self.context.host;
-        let (deadline, mut backoff, mut unknown) = (host.monotonic() + DEADLINE, BACKOFF_FIRST, None);
+        let deadline = host.monotonic() + DEADLINE;
+        let mut backoff = BACKOFF_FIRST;
+        let mut unknown = None;
         loop {
             let failure = match changes::track(handler()).await {
                 (Ok(response), _) => return Ok(response),
@@ -53,7 +55,8 @@ impl Call {
                 return Err(failure);
             }
             host.sleep(backoff).await;
-            (backoff, unknown) = ((2 * backoff).min(BACKOFF_MAX), Some(failure));
+            backoff = (2 * backoff).min(BACKOFF_MAX);
+            unknown = Some(failure);
             metrics::counter!("waggle_api_calls_repeated_total").increment(1);
             self.context.once.iter().for_each(|scope| scope.restart());
             self.warnings.lock().clear();

@@ -46,7 +46,8 @@ struct ConversationLists {
 pub async fn start(call: &Call) -> ApiResult {
     let args = Start::parse(&call.args);
     let mut answer = account::connect(call, &args.connect).await?;
-    let (store, now_us) = (&call.context.store, call.context.host.now_us());
+    let store = &call.context.store;
+    let now_us = call.context.host.now_us();
     let user_rows = load::all_pages(|after| store.users(call.workspace(), after, READ_ROWS_MAX)).await?;
     let users: JsonList = user_rows.iter().map(|(id, row)| call.user_json(id, row)).collect();
     let bots = user_rows.iter().filter(|(_, row)| row.bot);
@@ -126,7 +127,8 @@ struct DetailOptions {
 
 impl DetailOptions {
     fn read(args: &Start<'_>, marks: BTreeMap<ConversationId, MarkRow>) -> Result<Self, Failure> {
-        let (unreads, latest) = (!args.no_unreads.get()?, !args.no_latest.get()?);
+        let unreads = !args.no_unreads.get()?;
+        let latest = !args.no_latest.get()?;
         Ok(Self { marks, unreads, latest, simple: args.simple_latest.get()? })
     }
 
@@ -136,7 +138,8 @@ impl DetailOptions {
         call: &Call,
         conversation: &VisibleConversation,
     ) -> Result<Object, Failure> {
-        let (log, store) = (call.log(&conversation.id), &call.context.store);
+        let log = call.log(&conversation.id);
+        let store = &call.context.store;
         let mark = self.marks.get(&conversation.id);
         let mut inside = json::object(json!({ "last_read": ts::format(mark.map_or(0, |mark| mark.us)) }));
         if conversation.row.kind() != ConversationKind::Im {
@@ -161,7 +164,8 @@ impl DetailOptions {
 
 /// Returns all enabled user groups, and the ids of those that the caller is in.
 async fn subteams(call: &Call) -> Result<Value, Failure> {
-    let (mut all, mut own) = (JsonList::default(), Vec::new());
+    let mut all = JsonList::default();
+    let mut own = Vec::new();
     for (id, row) in usergroups::visible(call).await? {
         let Some(What::Usergroup(group)) = &row.what else { continue };
         if group.disabled_us != 0 {

@@ -68,7 +68,8 @@ impl MessageScan {
         conversation: &VisibleConversation,
         rows: &[MessageRow],
     ) -> Result<Vec<MessageRow>, Failure> {
-        let (log, mut found) = (call.log(&conversation.id), Vec::new());
+        let log = call.log(&conversation.id);
+        let mut found = Vec::new();
         for parent in rows.iter().filter(|row| row.reply_count > 0) {
             let limit = self.remaining.min(READ_ROWS_MAX);
             if limit == 0 {

@@ -116,7 +116,8 @@ async fn messages_of(call: &Call, args: &Messages<'_>, query: &Resolved) -> ApiR
     let found =
         Search::of(&call.context).find(&scope, &query.condition, order, wanted.end.min(HITS_MAX)).await?;
     let is_highlighted = args.highlight.get()?;
-    let (mut rest, mut total) = (wanted.start..found.hits.hits.len(), found.hits.total);
+    let mut rest = wanted.start..found.hits.hits.len();
+    let mut total = found.hits.total;
     let mut shapes = matches::read(call, found.hits.hits.into_iter().skip(wanted.start).collect());
     let mut matches = JsonList::default();
     while !page::is_full(&matches) && rest.next().is_some() {

@@ -66,7 +66,8 @@ pub async fn list(call: &Call) -> ApiResult {
     let mut rows = items::all(call, &log, ItemKind::Star).await?;
     rows.sort_by_key(|(_, row)| std::cmp::Reverse(row.created_us));
     let paging = page::NumberedPage::of(&args.page, rows.len())?;
-    let (mut items, mut rest) = (JsonList::default(), paging.rest(&args.page)?);
+    let mut items = JsonList::default();
+    let mut rest = paging.rest(&args.page)?;
     while !page::is_full(&items)
         && let Some(at) = rest.next()
     {

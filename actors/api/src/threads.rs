@@ -70,7 +70,8 @@ async fn record_step(call: &Call, args: &Parent<'_>, step: ThreadStep, read: Tim
     call.mark_applied();
     let record =
         actors_notifications::threads::record(&call.context, &log, &parent, call.user(), step, read_us);
-    let (own, channel) = (Context::user(call.workspace(), call.user()), conversation.id.to_string());
+    let own = Context::user(call.workspace(), call.user());
+    let channel = conversation.id.to_string();
     let about = Thread { channel, thread_us, step: step.into(), read_us, ..Thread::default() };
     let announce = ITEM_ERRORS.put(call, own, (THREAD.to_owned(), What::Thread(about)), PutCondition::Either);
     if step == ThreadStep::Read {

@@ -35,7 +35,8 @@ pub(crate) async fn set(call: &Call, name: String) -> Result<(), Failure> {
 #[cluster::boxed]
 pub async fn follow(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<(), Refusal> {
     let row = context.store.user(workspace, user).await?.unwrap_or_default();
-    let (log, tz) = (Context::user(workspace, user), time_zone::name_of(&row));
+    let log = Context::user(workspace, user);
+    let tz = time_zone::name_of(&row);
     let mut changes = vec![Operation::Drop { kind: ItemKind::Preference, id: DND_OFFSET.to_owned() }];
     for (id, item) in context.all_items(&log, ItemKind::Reminder).await? {
         if let Some(What::Reminder(reminder)) = item.what

@@ -47,7 +47,8 @@ pub(crate) async fn direct_fields(
     let mut fields = count_fields(call, &log, mark).await?;
     if call.has("im:history") {
         let latest = latest_message(call, &log).await?;
-        let (form, channel) = (call.stored_json(), conversation.id.as_str());
+        let form = call.stored_json();
+        let channel = conversation.id.as_str();
         let latest = latest.map(|row| call.message_json(form, channel, &row));
         fields.insert("latest".into(), latest.into());
     }

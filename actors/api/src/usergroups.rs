@@ -119,7 +119,8 @@ pub async fn disable(call: &Call) -> ApiResult {
     let args = Switch::parse(&call.args);
     let (id, mut group) = requested_group(call, args.usergroup.get()?).await?;
     if group.disabled_us == 0 {
-        (group.disabled_us, group.disabled_by) = (call.context.host.now_us(), call.user().to_string());
+        group.disabled_us = call.context.host.now_us();
+        group.disabled_by = call.user().to_string();
     }
     store_group(call, &args.shown, id, group, PutCondition::Present).await
 }

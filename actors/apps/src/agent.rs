@@ -161,7 +161,8 @@ impl OpenView {
 
     /// Stores the context for the user's next messages, and tells the app if it has changed.
     async fn store_context(&self, call: &Call) -> Result<(), Failure> {
-        let (log, id) = (call.log(&self.channel), self.context.as_ref().map(ConversationId::as_str));
+        let log = call.log(&self.channel);
+        let id = self.context.as_ref().map(ConversationId::as_str);
         if stored_context(&call.context, &log).await?.as_deref() == id {
             return Ok(());
         }

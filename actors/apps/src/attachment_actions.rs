@@ -58,7 +58,8 @@ pub async fn act(call: &Call) -> ApiResult {
     if let Some(message) = container.payload_fields.get("message") {
         payload.insert("original_message".into(), message.clone());
     }
-    let (channel, payload) = (container.channel.clone(), Value::Object(payload).to_string());
+    let channel = container.channel.clone();
+    let payload = Value::Object(payload).to_string();
     let asked = Asked { kind: AskedKind::Action.into(), channel, payload, ..Asked::default() };
     interaction::submit(call, &container.bot, asked).await?;
     Ok(Object::new())
@@ -78,7 +79,8 @@ impl Input {
     async fn read(call: &Call, args: &Act<'_>) -> Result<Self, Failure> {
         let number = args.attachment_id.get()?.parse().ok().filter(|number| *number > 0);
         let number = number.ok_or_else(|| Failure::argument("attachment_id", "must be a position from 1"))?;
-        let (name, value) = (args.name.get()?.to_owned(), args.value.clone());
+        let name = args.name.get()?.to_owned();
+        let value = args.value.clone();
         if value.chars().count() > VALUE_CHARS_MAX {
             return Err(Failure::argument(
                 "value",

@@ -53,7 +53,8 @@ pub async fn actions(call: &Call) -> ApiResult {
     let mut payload = interaction::base_payload(call, "block_actions", &profile).await?;
     payload.extend(fields);
     payload.insert("actions".into(), given.into());
-    let (kind, payload) = (kind.into(), Value::Object(payload).to_string());
+    let kind = kind.into();
+    let payload = Value::Object(payload).to_string();
     interaction::submit(call, &bot, Asked { kind, channel, payload, ..Asked::default() }).await?;
     Ok(Object::new())
 }
@@ -135,7 +136,9 @@ impl ActionContainer {
         let (bot, profile) = app_home::active_bot(call, &view.bot).await?;
         let shown: Value = app_home::view_payload(call, &id, &view, &profile, state).into();
         let fields = json!({ "container": { "type": "view", "view_id": id }, "view": shown });
-        let (channel, kind, fields) = (String::new(), AskedKind::View, json::object(fields));
+        let channel = String::new();
+        let kind = AskedKind::View;
+        let fields = json::object(fields);
         Ok(Self { content: shown, bot, profile, channel, kind, payload_fields: fields })
     }
 }

@@ -261,7 +261,8 @@ impl AppDispatcher {
 
     /// Applies the app's response to an interaction in a background task.
     fn spawn_response(&self, envelope: Envelope, payload: Object) {
-        let (context, args) = (self.context.clone(), Args::from_iter(payload));
+        let context = self.context.clone();
+        let args = Args::from_iter(payload);
         self.context.host.spawn("app answer", async move {
             if let Err(failure) = response::respond(&context, &envelope.answer_at, args, false).await {
                 tracing::info!(error = %failure, "failed to apply an app's response to an interaction");
@@ -326,7 +327,8 @@ impl AppDispatcher {
         let hello = Hello { generation, knows_generation: true, ..hello };
         let hello = ClientFrame { id: 1, frame: Some(Ask::Hello(hello)) };
         let (socket, tap) = socket_pair(frame::encode_client(&hello, WireForm::Proto));
-        let (shard, login) = (permit.shard(), Some(self.login.clone()));
+        let shard = permit.shard();
+        let login = Some(self.login.clone());
         let session = session::run(permit, socket, WireForm::Proto, login);
         self.context.host.spawn_on(shard, "app session", session);
         Ok(tap)
@@ -464,8 +466,11 @@ impl AppDispatcher {
     fn save(&mut self) {
         let now = self.context.host.monotonic();
         if self.is_dirty && !self.is_saving && now >= self.saves_at {
-            (self.is_dirty, self.is_saving, self.saves_at) = (false, true, now + SAVE_INTERVAL);
-            let (note, myself) = (self.checkpoint(), self.myself.clone());
+            self.is_dirty = false;
+            self.is_saving = true;
+            self.saves_at = now + SAVE_INTERVAL;
+            let note = self.checkpoint();
+            let myself = self.myself.clone();
             self.context.host.spawn("app progress", async move {
                 let is_done = note.write().await;
                 if let Some(feed) = myself.upgrade() {

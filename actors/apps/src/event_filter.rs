@@ -82,8 +82,8 @@ impl EventFilter {
 
     /// Reads the app's current settings. A bot that an operator created without a manifest has the default scopes.
     async fn read_settings(&mut self) -> Result<(), StoreError> {
-        let (log, now_us) =
-            (Context::user(&self.login.workspace, &self.login.user), self.context.host.now_us());
+        let log = Context::user(&self.login.workspace, &self.login.user);
+        let now_us = self.context.host.now_us();
         let default = || App { scopes: Scopes::default_for(TokenKind::Bot).to_vec(), ..App::default() };
         self.app = app_settings(&self.context, &log).await?.unwrap_or_else(default);
         self.app_read_us = now_us;
@@ -402,7 +402,9 @@ impl EventFilter {
             "is_ext_shared_channel": false,
             "event_context": event_id,
         });
-        let (id, answer_at, url) = (envelope_id(workspace, &named), String::new(), String::new());
+        let id = envelope_id(workspace, &named);
+        let answer_at = String::new();
+        let url = String::new();
         Envelope { id, kind: "events_api", payload, answer_at, url }
     }
 }

@@ -82,8 +82,10 @@ impl HttpDelivery {
         dispatcher: &impl Fn() -> mpsc::Sender<ToAppDispatcher>,
         stop: &CancellationToken,
     ) {
-        let (bot, url) = (&self.login.user, &app.request_url);
-        let (mut backoff, failure_rate) = (BACKOFF, Arc::new(Mutex::new(FailureRate::default())));
+        let bot = &self.login.user;
+        let url = &app.request_url;
+        let mut backoff = BACKOFF;
+        let failure_rate = Arc::new(Mutex::new(FailureRate::default()));
         while self.should_continue(log, stop) {
             if let Err(why) = self.verify(app).await {
                 tracing::info!(%bot, url, %why, "failed to verify an app's request URL; will retry");
@@ -196,8 +198,11 @@ impl HttpDelivery {
             };
             let Ok(permit) = permits.clone().acquire_owned().await else { break };
             let letter = self.envelope_request(app, &envelope, retry);
-            let (http_client, feed, lost) = (self.http_client.clone(), feed.clone(), lost.clone());
-            let (host, failure_rate) = (self.context.host.clone(), failure_rate.cloned());
+            let http_client = self.http_client.clone();
+            let feed = feed.clone();
+            let lost = lost.clone();
+            let host = self.context.host.clone();
+            let failure_rate = failure_rate.cloned();
             self.context.host.spawn("app post", async move {
                 let reply = http_client.post(letter).await;
                 match outcome(&envelope, &reply) {
@@ -335,7 +340,9 @@ mod tests {
     }
 
     fn envelope(kind: &'static str, answer_at: &str) -> Envelope {
-        let (id, answer_at, url) = ("e1".to_owned(), answer_at.to_owned(), String::new());
+        let id = "e1".to_owned();
+        let answer_at = answer_at.to_owned();
+        let url = String::new();
         Envelope { id, kind, payload: Value::Null, answer_at, url }
     }
 
@@ -364,7 +371,8 @@ mod tests {
         };
         let status =
             |status, is_final| Ok(WebhookResponse { status, is_final, ..WebhookResponse::default() });
-        let (event, interaction) = (envelope("events_api", ""), envelope("slash_commands", "x"));
+        let event = envelope("events_api", "");
+        let interaction = envelope("slash_commands", "x");
         let unreached = || Err(DeliveryError::Unreached(String::new()));
         for (reply, expected) in [
             (status(204, false), "taken"),

@@ -26,7 +26,8 @@ actors_api::api_args! {
 /// app is notified so that it can show something there. An assistant's Messages tab starts the thread `thread_ts`.
 pub async fn open(call: &Call) -> ApiResult {
     let args = Open::parse(&call.args);
-    let (context, start_thread) = (args.context_channel_id, args.start_thread.get()?);
+    let context = args.context_channel_id;
+    let start_thread = args.start_thread.get()?;
     let id = access::id(args.id.get()?)?;
     let conversation = call.visible(id).await?.ok_or_else(Failure::channel_not_found)?;
     let (bot, profile) =
@@ -41,7 +42,8 @@ pub async fn open(call: &Call) -> ApiResult {
     if let Some(view) = published_view(call, &bot, &profile).await? {
         event.insert("view".into(), view);
     }
-    let (kind, payload) = (AskedKind::Home.into(), Value::Object(event).to_string());
+    let kind = AskedKind::Home.into();
+    let payload = Value::Object(event).to_string();
     interaction::submit(call, &bot, Asked { kind, payload, ..Asked::default() }).await?;
     if tab == "messages"
         && conversation.row.kind() == ConversationKind::Im

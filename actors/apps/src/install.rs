@@ -51,7 +51,8 @@ impl Installation {
         let Self { bot, bot_id, name, real_name, app, commands } = self;
         let workspace_log = Context::workspace(workspace);
         check_commands(context, workspace, &bot, &commands).await?;
-        let (email, user) = (String::new(), bot.clone());
+        let email = String::new();
+        let user = bot.clone();
         let verb = Operation::AddUser { user, name, real_name, email, bot_id, admin: false };
         context.execute(workspace_log.clone(), Command::system("", verb)).await?;
         let log = Context::user(workspace, &bot);
@@ -77,7 +78,8 @@ pub async fn change(
     app: App,
     commands: Vec<(String, SlashCommand)>,
 ) -> Result<(), Refusal> {
-    let (workspace_log, kind) = (Context::workspace(workspace), ItemKind::Command);
+    let workspace_log = Context::workspace(workspace);
+    let kind = ItemKind::Command;
     check_commands(context, workspace, bot, &commands).await?;
     for (id, row) in context.all_items(&workspace_log, kind).await.map_err(actors_model::login::refusal)? {
         let is_own = matches!(row.what, Some(What::Command(known)) if known.bot == bot.as_str());

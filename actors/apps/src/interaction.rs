@@ -55,7 +55,8 @@ actors_api::api_args! {
 /// conversation.
 pub async fn command(call: &Call) -> ApiResult {
     let args = Slash::parse(&call.args);
-    let (word, text) = (names::compose(args.command.get()?), args.text);
+    let word = names::compose(args.command.get()?);
+    let text = args.text;
     let conversation = access::channel(call, args.channel.get()?).await?;
     call.require_in(&conversation, InConversation::Attend)?;
     let item = call.context.item(&Context::workspace(call.workspace()), ItemKind::Command, &word).await?;
@@ -65,7 +66,8 @@ pub async fn command(call: &Call) -> ApiResult {
     };
     let team = account::workspace(call).await?;
     let bot = active_bot(call, &known.bot).await?;
-    let (mut text, log) = (text.unwrap_or_default(), Context::user(call.workspace(), &bot.0));
+    let mut text = text.unwrap_or_default();
+    let log = Context::user(call.workspace(), &bot.0);
     if !text.is_empty() && AppOptions::read(&call.context, &log).await?.escaped_commands.contains(&word) {
         text = chat::escape_command(call, &Login::of_bot(call.workspace(), &bot.0, &bot.1), &text).await?;
     }
@@ -82,7 +84,8 @@ pub async fn command(call: &Call) -> ApiResult {
         "api_app_id": login::app_id(&bot.1),
         "is_enterprise_install": "false",
     });
-    let (kind, channel) = (AskedKind::Command.into(), conversation.id.to_string());
+    let kind = AskedKind::Command.into();
+    let channel = conversation.id.to_string();
     let asked = Asked { kind, channel, payload: payload.to_string(), url: known.url, ..Asked::default() };
     let done = submit(call, &bot.0, asked).await?;
     if let Some(Body::Asked(asked)) = done.event.as_deref().and_then(|event| event.body.clone()) {
@@ -102,7 +105,8 @@ fn interaction_ttl(context: &Context) -> Duration {
 async fn notify_if_expired(context: Context, bot: LogId, seq: u64, word: String, path: String) {
     // Allow time for the acknowledgement of a last-moment delivery.
     context.host.sleep(interaction_ttl(&context) + 2 * ACK_TIMEOUT).await;
-    let (kind, id) = (ItemKind::Answered, response::handled_item_id(seq));
+    let kind = ItemKind::Answered;
+    let id = response::handled_item_id(seq);
     let taken = context.store.item(&bot, kind, &id).await;
     if let Ok(Some(_)) = taken {
         // No other task reads this marker.
@@ -142,7 +146,8 @@ pub async fn base_payload(call: &Call, kind: &str, bot: &UserRow) -> Result<json
 
 /// Appends the caller's interaction to the bot's log. The result holds its position there.
 pub async fn submit(call: &Call, bot: &UserId, asked: Asked) -> Result<CommandResult, Failure> {
-    let (user, secret) = (call.user().to_string(), auth::secret::<SECRET_BYTES>(&call.context));
+    let user = call.user().to_string();
+    let secret = auth::secret::<SECRET_BYTES>(&call.context);
     let asked = Asked { user, secret, ..asked };
     call.execute(Context::user(call.workspace(), bot), Command::system("", Operation::Ask(asked))).await
 }

@@ -115,7 +115,8 @@ impl AppDispatchers {
         number: u64,
         line: mpsc::Sender<ToAppConnection>,
     ) -> Result<(DispatcherHandle, usize), RegistrationError> {
-        let (router, slot) = (&gateway.context().router, slot(login));
+        let router = &gateway.context().router;
+        let slot = slot(login);
         let owner = router.table().now().owner(slot).map(|owner| owner.node.id.clone());
         match (&self.remotes, owner) {
             (Some(remotes), Some(owner)) if !router.is_local(slot) => {
@@ -200,7 +201,8 @@ impl AppDispatchers {
 
     /// Removes a stopped dispatcher, unless another has already replaced it.
     fn remove(&self, login: &Login, ended: &mpsc::Sender<ToAppDispatcher>) {
-        let (mut feeds, bot) = (self.running.lock(), (login.workspace.clone(), login.user.clone()));
+        let mut feeds = self.running.lock();
+        let bot = (login.workspace.clone(), login.user.clone());
         if feeds.get(&bot).is_some_and(|feed| feed.same_channel(ended)) {
             feeds.remove(&bot);
         }
@@ -229,7 +231,8 @@ impl AppDispatchers {
             login: login.clone(),
             http_client: http_client.clone(),
         };
-        let (feeds, gateway) = (self.clone(), gateway.clone());
+        let feeds = self.clone();
+        let gateway = gateway.clone();
         context.host.spawn("app address", async move {
             post.run(|| feeds.get_or_start(&gateway, &login)).await;
             feeds.http_apps.lock().remove(&bot);

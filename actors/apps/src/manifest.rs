@@ -328,7 +328,8 @@ mod tests {
             },
             "settings": { "event_subscriptions": { "bot_events": ["app_mention"] }, "socket_mode_enabled": true },
         }));
-        let (command, description) = ("/deploy".into(), "Ships it".into());
+        let command = "/deploy".into();
+        let description = "Ships it".into();
         let command = ManifestCommand { command, description, ..ManifestCommand::default() };
         let expected = AppPlan {
             name: "deployer".into(),

@@ -202,7 +202,8 @@ impl AuthorizationRequest {
         let redirect_url = args.redirect_uri.or_else(|| known.first().cloned());
         let redirect_url = redirect_url.filter(|url| known.iter().any(|known| is_at_or_below(url, known)));
         let redirect_url = redirect_url.ok_or_else(|| Failure::named("bad_redirect_uri"))?;
-        let (scopes, user_scopes) = (scope_list(&args.scope.read()?), scope_list(&args.user_scope.read()?));
+        let scopes = scope_list(&args.scope.read()?);
+        let user_scopes = scope_list(&args.user_scope.read()?);
         let among =
             |requested: &[String], known: &[String]| requested.iter().all(|scope| known.contains(scope));
         let is_known = among(&scopes, &client.app.scopes) && among(&user_scopes, &client.app.user_scopes);
@@ -327,7 +328,8 @@ pub async fn redeem(context: &Context, code: &str, client: &str) -> Result<Optio
     else {
         return Ok(None);
     };
-    let (log, id) = (Context::user(&workspace, &user), auth::hash(secret));
+    let log = Context::user(&workspace, &user);
+    let id = auth::hash(secret);
     let Some(What::Grant(grant)) = context.item(&log, ItemKind::Grant, &id).await? else { return Ok(None) };
     if grant.client != client || grant.until_us <= context.host.now_us() {
         return Ok(None);

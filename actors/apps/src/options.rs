@@ -62,7 +62,8 @@ pub async fn suggest(call: &Call) -> ApiResult {
 pub(super) async fn request(call: &Call, bot: &UserId, channel: String, payload: Object) -> ApiResult {
     let log = Context::user(call.workspace(), bot);
     let url = app_settings(&call.context, &log).await?.unwrap_or_default().options_url;
-    let (kind, payload) = (AskedKind::Options.into(), Value::Object(payload).to_string());
+    let kind = AskedKind::Options.into();
+    let payload = Value::Object(payload).to_string();
     let submitted =
         interaction::submit(call, bot, Asked { kind, channel, payload, url, ..Asked::default() }).await?;
     let answer =

@@ -99,7 +99,8 @@ impl OtherWorkspaces {
                 continue;
             }
             let (acks, ack_receiver) = mpsc::channel(ACKS_MAX);
-            let (gateway, login) = (gateway.clone(), Login::of_bot(&other, user, &row));
+            let gateway = gateway.clone();
+            let login = Login::of_bot(&other, user, &row);
             let registration = ConnectionRegistration {
                 gateway,
                 login,

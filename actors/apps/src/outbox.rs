@@ -195,7 +195,8 @@ impl Outbox {
             self.ready.insert(self.next);
             let log = self.logs.entry(channel.clone()).or_default();
             *log.open.entry(seq).or_default() += 1;
-            let (from, bytes) = ((channel.clone(), seq), stored::to_bytes(&envelope.payload).len());
+            let from = (channel.clone(), seq);
+            let bytes = stored::to_bytes(&envelope.payload).len();
             self.pending_bytes += bytes;
             self.pending.insert(
                 self.next,
@@ -302,7 +303,8 @@ impl Outbox {
         let delay =
             RETRY_DELAYS.get(waiting.attempts as usize - 1).filter(|_| !waiting.envelope.is_interaction());
         let Some(delay) = delay else { return self.take(number) };
-        (waiting.assignment, waiting.last_failure) = (None, why);
+        waiting.assignment = None;
+        waiting.last_failure = why;
         match *delay {
             Duration::ZERO => _ = self.ready.insert(number),
             delay => _ = self.backing_off.insert(number, now + delay),

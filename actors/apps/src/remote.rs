@@ -133,7 +133,8 @@ impl RemoteConnections {
         (bot, line): &ConnectionKey,
         what: line_notice::What,
     ) -> Result<(), LinkError> {
-        let (workspace, user) = (bot.0.to_string(), bot.1.to_string());
+        let workspace = bot.0.to_string();
+        let user = bot.1.to_string();
         let notice = LineNotice { workspace, user, line: *line, what: Some(what) };
         self.0.rpc.notify(to, Priority::Normal, APP_CONNECTION_SERVICE, notice.encode_to_vec().into())
     }
@@ -178,7 +179,8 @@ impl RemoteDispatcher {
     /// Sends a call before returning. The future yields `None` if the outcome is unknown.
     fn call(&self, what: line_call::What) -> impl Future<Output = Option<Bytes>> + Send + use<> {
         let ((workspace, user), line) = &self.key;
-        let (workspace, user) = (workspace.to_string(), user.to_string());
+        let workspace = workspace.to_string();
+        let user = user.to_string();
         let call = LineCall { workspace, user, line: *line, what: Some(what) }.encode_to_vec().into();
         let rpc = &self.remotes.0.rpc;
         rpc.call(&self.owner, Priority::Normal, APP_CONNECTION_SERVICE, call, CALL_TIMEOUT).map(Result::ok)
@@ -246,7 +248,8 @@ async fn handle_call(
 
 impl Service for AppConnectionService {
     fn call(&self, from: &NodeId, body: Bytes) -> BoxFuture<'static, Bytes> {
-        let (us, from) = ((self.gateway.clone(), self.feeds.clone(), self.remotes.clone()), from.clone());
+        let us = (self.gateway.clone(), self.feeds.clone(), self.remotes.clone());
+        let from = from.clone();
         async move {
             let answer = match LineCall::decode(body) {
                 Ok(call) => handle_call(us, from, call).await,

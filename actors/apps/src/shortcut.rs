@@ -34,7 +34,8 @@ pub async fn list(call: &Call) -> ApiResult {
         let Some(What::Command(known)) = row.what else { continue };
         by_bot.entry(known.bot.clone()).or_default().push((id, known));
     }
-    let (mut commands, mut shortcuts) = (Vec::new(), Vec::new());
+    let mut commands = Vec::new();
+    let mut shortcuts = Vec::new();
     for (bot, known) in by_bot {
         // Skip apps whose bot is deactivated.
         let Ok((_, bot)) = app_home::active_bot(call, &bot).await else { continue };

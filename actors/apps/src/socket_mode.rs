@@ -74,12 +74,14 @@ struct SocketModeConnection<S> {
 
 /// Runs until the connection ends.
 pub async fn run<S: FrameSocket>(mut permit: SessionPermit, mut socket: S, login: Login) {
-    let (host, node) = (permit.context().host.clone(), permit.node().to_owned());
+    let host = permit.context().host.clone();
+    let node = permit.node().to_owned();
     let moved = permit.watch_home(&login.workspace);
     let (line, mut mailbox) = mpsc::channel(FRAMES_MAX);
     let (acks, ack_receiver) = mpsc::channel(ACKS_MAX);
     let gateway = permit.gateway().clone();
-    let (to, own) = (line.clone(), login.clone());
+    let to = line.clone();
+    let own = login.clone();
     let registration = ConnectionRegistration {
         gateway: gateway.clone(),
         login: own,
@@ -104,9 +106,11 @@ pub async fn run<S: FrameSocket>(mut permit: SessionPermit, mut socket: S, login
         "connection_info": { "app_id": login.app_id },
     });
     let (others, ack_receiver) = mpsc::channel(ACKS_MAX);
-    let (workspace, to) = (login.workspace.clone(), line.clone());
+    let workspace = login.workspace.clone();
+    let to = line.clone();
     host.spawn("app elsewhere", OtherWorkspaces { gateway, login, sender: to, acks: ack_receiver }.run());
-    let (pings, until) = (PingState::default(), None);
+    let pings = PingState::default();
+    let until = None;
     let mut line = SocketModeConnection {
         permit,
         socket,
@@ -133,13 +137,15 @@ impl<S: FrameSocket> SocketModeConnection<S> {
         mut mailbox: mpsc::Receiver<ToAppConnection>,
         moved: &Notify,
     ) -> Option<CloseCode> {
-        let (host, gateway) = (self.permit.context().host.clone(), self.permit.gateway().clone());
+        let host = self.permit.context().host.clone();
+        let gateway = self.permit.gateway().clone();
         let every = Duration::from_millis(self.permit.context().config.ping_interval_ms);
         let mut tick = host.sleep(every);
         let mut leaving = pin!(gateway.wait_for_drain());
         let lasts = Duration::from_millis(self.permit.context().config.app_connection_ms);
         let warned_before = WARNING_LEAD_TIME.min(lasts / 2);
-        let (mut refresh_timer, mut is_warned) = (host.sleep(lasts - warned_before), false);
+        let mut refresh_timer = host.sleep(lasts - warned_before);
+        let mut is_warned = false;
         loop {
             let reason = tokio::select! {
                 biased;

@@ -41,7 +41,8 @@ pub(super) fn app_scope(bot: &UserId) -> String {
 /// `apps.uninstall`. The caller's token is revoked last, so that it can repeat an interrupted call.
 pub async fn uninstall(call: &Call) -> ApiResult {
     let args = Client::parse(&call.args);
-    let (context, workspace) = (&call.context, call.workspace());
+    let context = &call.context;
+    let workspace = call.workspace();
     let client = OauthClient::find(context, args.client_id.get()?).await?;
     let secret = args.client_secret.get()?;
     if !bool::from(client.app.client_secret.as_bytes().ct_eq(secret.as_bytes())) {
@@ -121,7 +122,8 @@ async fn revoke_other_tokens(
     bot: &UserId,
     spared: &str,
 ) -> Result<Option<&'static str>, Refusal> {
-    let (scope, mut unattributed) = (app_scope(bot), 0_usize);
+    let scope = app_scope(bot);
+    let mut unattributed = 0_usize;
     let mut pages = Pages::new(|after| context.store.workspace_tokens(workspace, after, READ_ROWS_MAX));
     while let Some(rows) = pages.next_rows().await.map_err(refusal)? {
         for (hash, row) in rows {

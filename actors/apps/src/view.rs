@@ -171,7 +171,8 @@ async fn notify_app(call: &Call, kind: &str, id: &str, view: &View, mut state: V
     if kind == "view_closed" {
         payload.insert("is_cleared".into(), false.into());
     }
-    let (kind, payload) = (AskedKind::View.into(), Value::Object(payload).to_string());
+    let kind = AskedKind::View.into();
+    let payload = Value::Object(payload).to_string();
     interaction::submit(call, &bot, Asked { kind, payload, ..Asked::default() }).await?;
     Ok(Object::new())
 }
@@ -273,7 +274,8 @@ async fn store_view(
 ) -> ApiResult {
     let view = View { hash: hash(&view), ..view };
     let answer = json::object(json!({ "view": view_json(call, id, &view) }));
-    let (log, mut replaced_us) = (Context::user(call.workspace(), user), 0);
+    let log = Context::user(call.workspace(), user);
+    let mut replaced_us = 0;
     if let Some(known_hash) = known_hash
         && let Some(ItemRow { what: Some(What::View(stored)), updated_us, .. }) =
             call.context.store.item(&log, ItemKind::View, id).await?

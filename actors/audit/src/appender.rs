@@ -215,11 +215,15 @@ impl Appender {
     fn build(&self, head: &Head, batch: &[Waiting]) -> (Append, Vec<MessageRow>) {
         let mut id = BatchId([0; 16]);
         self.host.entropy().fill(&mut id.0);
-        let (bucket, room) = ((head.tail / BUCKET_ROWS) as u32, BUCKET_ROWS - head.tail % BUCKET_ROWS);
+        let bucket = (head.tail / BUCKET_ROWS) as u32;
+        let room = BUCKET_ROWS - head.tail % BUCKET_ROWS;
         let first_us = self.host.now_us().max(head.last_us + 1);
-        let (mut events, mut rows, mut views) = (Vec::new(), Vec::new(), Vec::new());
+        let mut events = Vec::new();
+        let mut rows = Vec::new();
+        let mut views = Vec::new();
         for (offset, (write, _)) in (0..room).zip(batch) {
-            let (seq, us) = (head.tail + 1 + offset, first_us + offset);
+            let seq = head.tail + 1 + offset;
+            let us = first_us + offset;
             let (body, row) = write.apply(seq, us, &mut views);
             let key = format!("{:032x}-{offset}", u128::from_be_bytes(id.0));
             events.push(Event { seq, us, epoch: head.epoch, key, body: Some(body), ..Event::default() });

@@ -87,7 +87,8 @@ impl Service for BridgeService {
         match BridgeNotice::decode(body).map(|notice| notice.what) {
             Ok(Some(What::Forward(forward))) => self.forward(from, forward),
             Ok(Some(What::Unreached(BridgeUnreached { gateways }))) => {
-                let (unreached, sinks) = (nodes(&gateways), self.peers.sinks());
+                let unreached = nodes(&gateways);
+                let sinks = self.peers.sinks();
                 let is_named = |name: &str| unreached.iter().any(|node| node.as_str() == name);
                 sinks.iter().filter(|sink| is_named(sink.name())).for_each(|sink| sink.bypass_bridge());
             }

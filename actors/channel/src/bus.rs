@@ -90,7 +90,8 @@ impl Bus {
     /// Starts using `server` for the conversations to which at least `gateways_min` other nodes of this cell subscribe.
     /// It does not wait for the server. Panics unless the node's relay exists.
     pub fn start(router: &Router, rpc: &Rpc, server: impl BusServer, gateways_min: usize) -> Arc<Self> {
-        let (host, extensions) = (router.host(), router.extensions());
+        let host = router.host();
+        let extensions = router.extensions();
         let bus = Arc::new(Self {
             host: host.clone(),
             rpc: rpc.clone(),

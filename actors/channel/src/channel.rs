@@ -280,8 +280,12 @@ impl ActiveChannel {
     /// Loads the log in the background. Commands wait until it is loaded.
     pub(crate) fn load(&mut self) {
         let args = &self.args;
-        let (store, host, router) = (args.store().clone(), args.host().clone(), args.router.clone());
-        let (id, slot, epoch) = (args.id.clone(), args.slot, args.epoch);
+        let store = args.store().clone();
+        let host = args.host().clone();
+        let router = args.router.clone();
+        let id = args.id.clone();
+        let slot = args.slot;
+        let epoch = args.epoch;
         let limits = actors_model::conversation::ConversationLimits {
             text_chars_max: args.config.text_chars_max,
             json_bytes_max: args.config.json_bytes_max,
@@ -362,7 +366,8 @@ impl ActiveChannel {
     /// Drops log rows older than the resume window. Runs when the channel is activated and when a bucket is full.
     pub(crate) fn apply_retention(&self) {
         let config = &self.args.config;
-        let (id, store) = (self.args.id.clone(), self.args.store().clone());
+        let id = self.args.id.clone();
+        let store = self.args.store().clone();
         let now = self.args.router.clock().trusted_us();
         let log_before = now.saturating_sub(config.resume_window_hours * 3_600_000_000);
         self.args.host().spawn("channel retention", async move {

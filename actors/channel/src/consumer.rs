@@ -233,7 +233,8 @@ impl Consumer {
         store: Arc<dyn Store>,
         sink: Arc<dyn Sink>,
     ) -> Self {
-        let (host, backlog) = (router.host().clone(), router.changes().subscribe(scope));
+        let host = router.host().clone();
+        let backlog = router.changes().subscribe(scope);
         let (is_paused, broker, undelivered_since_us, round, error) = Default::default();
         let this = Self(Arc::new(Shared {
             purpose,
@@ -350,7 +351,8 @@ impl Consumer {
         let (logs_max, interval) =
             if sink.prefers_large_deliveries() { LARGE_ROUND } else { (ROUND_LOGS_MAX, ROUND_INTERVAL) };
         let logs = backlog.begin(logs_max);
-        let (is_full, mut has_more) = (logs.len() == logs_max, false);
+        let is_full = logs.len() == logs_max;
+        let mut has_more = false;
         let mut ignored = sink.ignored(logs.iter().map(|log| log.workspace.clone()).collect()).await?;
         ignored.extend(self.left_out(&logs).await?);
         let is_needed = |log: &LogId| {
@@ -359,7 +361,8 @@ impl Consumer {
         };
         let (logs, skipped): (Vec<_>, Vec<_>) = logs.into_iter().partition(is_needed);
         skipped.iter().for_each(|log| backlog.finish(log, false));
-        let (cursors, pages) = (sink.cursors(logs.clone()).await?, (ROUND_PAGES / logs.len().max(1)).max(1));
+        let cursors = sink.cursors(logs.clone()).await?;
+        let pages = (ROUND_PAGES / logs.len().max(1)).max(1);
         let asks_owners = &AtomicBool::new(true);
         let read = |(log, after): (LogId, u64)| async move {
             let fresh = fresh::read(self, &log, after, asks_owners).await;
@@ -369,7 +372,9 @@ impl Consumer {
             }
         };
         let mut reads = stream::iter(logs.into_iter().zip(cursors)).map(read).buffered(READS_MAX);
-        let (mut batches, mut bytes, mut events) = (Vec::new(), 0, [0, 0]);
+        let mut batches = Vec::new();
+        let mut bytes = 0;
+        let mut events = [0, 0];
         while let Some((batch, log, is_fresh)) = reads.next().await {
             match batch {
                 Ok(batch) if batch.has_gap || !batch.events.is_empty() => {
@@ -408,7 +413,8 @@ impl Consumer {
     }
 
     fn publish_gauges(&self) {
-        let (Status { logs_behind: logs, lag, .. }, purpose) = (self.own_status(), self.0.purpose);
+        let Status { logs_behind: logs, lag, .. } = self.own_status();
+        let purpose = self.0.purpose;
         metrics::gauge!("waggle_consumer_lag_seconds", "consumer" => purpose).set(lag.as_secs_f64());
         metrics::gauge!("waggle_consumer_logs_behind", "consumer" => purpose).set(logs as f64);
     }

@@ -234,7 +234,8 @@ impl Router {
         store: &dyn Store,
         query: &Query,
     ) -> Result<Option<Vec<MessageRow>>, StoreError> {
-        let (slot, cache) = (Self::slot(&query.log), self.history());
+        let slot = Self::slot(&query.log);
+        let cache = self.history();
         let epoch = self.table().now().owner(slot).map(|owner| owner.epoch);
         let Some(epoch) = epoch.filter(|_| self.is_local(slot)) else { return Ok(None) };
         match cache.look_up(self.host(), query, epoch) {
@@ -264,7 +265,8 @@ struct HistoryService {
 
 impl Service for HistoryService {
     fn call(&self, _: &NodeId, body: Bytes) -> BoxFuture<'static, Bytes> {
-        let (router, store) = (self.router.clone(), self.store.clone());
+        let router = self.router.clone();
+        let store = self.store.clone();
         async move {
             // After an error the caller reads the store itself, and reports its own result.
             let rows = match Query::decode(body) {

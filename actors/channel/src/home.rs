@@ -173,12 +173,17 @@ pub async fn cut(store: &dyn Store, log: &LogId, through: u32) -> Result<u64, St
     if generation(head.epoch) <= through {
         return Ok(head.tail);
     }
-    let (mut low, mut later, mut is_known) = (0u64, head.tail, true);
+    let mut low = 0u64;
+    let mut later = head.tail;
+    let mut is_known = true;
     while low + 1 < later {
         let middle = low.midpoint(later);
         match store.log(log, middle - 1, 1).await?.events.first().filter(|event| event.seq == middle) {
             Some(event) if generation(event.epoch) > through => later = middle,
-            found => (low, is_known) = (middle, found.is_some()),
+            found => {
+                low = middle;
+                is_known = found.is_some();
+            }
         }
     }
     Ok(if is_known { low } else { 0 })

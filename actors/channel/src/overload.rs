@@ -111,7 +111,8 @@ impl Overload {
             metrics::counter!("waggle_shed_total", "step" => step.name()).increment(0);
         }
         let (level, is_adjusting, measured) = Default::default();
-        let (limit, peak) = (Duration::from_millis(delay_ms), HighWaterMark::of("backlog"));
+        let limit = Duration::from_millis(delay_ms);
+        let peak = HighWaterMark::of("backlog");
         let held = Arc::new(Semaphore::new(HELD_MAX));
         Self(Arc::new(Shared { host, limit, level, is_adjusting, measured, peak, held }))
     }
@@ -212,11 +213,13 @@ impl Overload {
     /// Adjusts the level until it is back at 0.
     async fn adjust(self) {
         let Shared { host, limit, measured, .. } = &*self.0;
-        let (mut ladder, mut average_per_s) = (Ladder::default(), None);
+        let mut ladder = Ladder::default();
+        let mut average_per_s = None;
         loop {
             let began = host.monotonic();
             host.sleep(INTERVAL).await;
-            let (now, answered) = (host.monotonic(), measured.answered.swap(0, Relaxed));
+            let now = host.monotonic();
+            let answered = measured.answered.swap(0, Relaxed);
             let per_s = answered as f64 / now.saturating_sub(began).max(INTERVAL).as_secs_f64();
             let per_s: f64 = average_per_s.map_or(per_s, |average: f64| (3.0 * average + per_s) / 4.0);
             average_per_s = Some(per_s);

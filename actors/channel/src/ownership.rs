@@ -174,7 +174,8 @@ impl OwnershipCheck {
     /// Returns since when the slot's owner, which may be any node, has had no response from the store, by its own
     /// clock.
     pub fn store_unreachable_since(&self, slot: Slot) -> Option<Micros> {
-        let (cell, table) = (self.0.cell.get()?.now(), self.0.routes.table().now());
+        let cell = self.0.cell.get()?.now();
+        let table = self.0.routes.table().now();
         cell.storeless.get(&table.owner(slot)?.node.id).copied()
     }
 

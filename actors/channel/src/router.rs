@@ -111,7 +111,8 @@ impl Router {
         peers: Option<Peers>,
     ) -> Self {
         let slots = (0..SLOTS).map(|_| Mutex::new(None)).collect();
-        let (peaks, parked) = (QueueHighWater::default(), Arc::new(Semaphore::new(config.parked_max)));
+        let peaks = QueueHighWater::default();
+        let parked = Arc::new(Semaphore::new(config.parked_max));
         let trace_buffer = TraceBuffer::new(config.trace_hops_max);
         Self(Arc::new(Shared {
             changes: ChangeFeed::new(appender.host.clone()),
@@ -282,7 +283,8 @@ impl Router {
         if cluster::planted!(FreshKeyOnResend) && command.attempt > 0 {
             command = self.keyed(Command { key: String::new(), ..command });
         }
-        let (mut reply, is_resent) = (Some(reply), command.attempt > 0);
+        let mut reply = Some(reply);
+        let is_resent = command.attempt > 0;
         let sent = self.send(log, |permit| {
             let reply = reply.take().unwrap_or_else(|| Box::new(oneshot::channel().0));
             SlotMsg::Execute(log.clone(), command, reply, permit)
@@ -305,7 +307,8 @@ impl Router {
 
     /// Runs a command until it is durable or refused. If the reply is lost, resends it under the same key.
     pub async fn execute(&self, log: LogId, command: Command) -> Result<CommandResult, Refusal> {
-        let (mut command, received_us) = (self.keyed(command), self.host().now_us());
+        let mut command = self.keyed(command);
+        let received_us = self.host().now_us();
         for tries in 0..RESENDS_MAX {
             let (reply, answer) = oneshot::channel();
             self.submit(&log, command.clone(), Box::new(reply));

@@ -378,7 +378,9 @@ impl OwnedSlot {
     }
 
     fn read_tail(&self, log: LogId, reply: TailReply, permit: Permit) {
-        let (heads, myself, generation) = (self.args.heads.clone(), self.myself.clone(), self.generation);
+        let heads = self.args.heads.clone();
+        let myself = self.myself.clone();
+        let generation = self.generation;
         self.args.host().spawn("slot tail", async move {
             match heads.look_up(log.clone()).await.map(Option::unwrap_or_default) {
                 Ok(head) if load::is_settled(&log, &head) => {
@@ -485,7 +487,8 @@ impl OwnedSlot {
         metrics::gauge!("channel_server_channels_per_host").decrement(1.0);
         let Some(entry) = self.channels.get_mut(&log) else { return };
         if entry.hot.as_ref().is_some_and(|hot| hot.actor.get_id() == *actor) {
-            (entry.hot, entry.tail) = (None, None);
+            entry.hot = None;
+            entry.tail = None;
         }
         let Some(error) = error else { return self.evict_if_idle(&log) };
         metrics::counter!("waggle_channel_panics_total").increment(1);

@@ -182,7 +182,9 @@ mod tests {
 
     #[test]
     fn records_spans_and_evicts_the_oldest() {
-        let (buffer, one, other) = (TraceBuffer::new(4 * STRIPES), log("C1"), log("C2"));
+        let buffer = TraceBuffer::new(4 * STRIPES);
+        let one = log("C1");
+        let other = log("C2");
         let note = |log, us, stage, at_us| {
             buffer.record(log, [TraceSpan { us, seq: us, hop: stage, at_us, count: 3 }])
         };
@@ -200,7 +202,8 @@ mod tests {
 
     #[test]
     fn write_span_applies_to_exactly_the_events_in_the_write() {
-        let (buffer, log) = (TraceBuffer::new(9 * STRIPES), log("C1"));
+        let buffer = TraceBuffer::new(9 * STRIPES);
+        let log = log("C1");
         let span = |seq, stage, count| TraceSpan { us: seq * 10, seq, hop: stage, at_us: 99, count };
         buffer.record(&log, (1..=4).map(|seq| span(seq, TraceStage::Handed, 1)));
         buffer.record(&log, [span(3, TraceStage::Pushed, 2)]);
@@ -210,7 +213,8 @@ mod tests {
 
     #[test]
     fn zero_capacity_keeps_only_the_counters() {
-        let (buffer, log) = (TraceBuffer::new(0), log("C1"));
+        let buffer = TraceBuffer::new(0);
+        let log = log("C1");
         buffer.record(&log, [TraceSpan { us: 1, seq: 1, hop: TraceStage::Ordered, at_us: 1, count: 0 }]);
         assert_eq!((buffer.spans_of(&log, 1), buffer.sequenced_total()), (vec![], 1));
     }

@@ -85,7 +85,8 @@ impl<'a> Views<'a> {
     /// Takes one call to the owner, and concurrent store reads for the queries that it does not serve.
     async fn read<const N: usize>(self, log: &LogId, queries: [Query; N]) -> Found<[Vec<Row>; N]> {
         let reads = queries.each_ref().map(|query| (log, query));
-        let (mut served, mut loads) = (self.ask(&reads).await?, Vec::new());
+        let mut served = self.ask(&reads).await?;
+        let mut loads = Vec::new();
         for (query, _) in queries.iter().zip(&served).filter(|(_, rows)| rows.is_none()) {
             if self.router.is_some() {
                 metrics::counter!("waggle_view_reads_total", "source" => "store").increment(1);
@@ -107,13 +108,16 @@ impl<'a> Views<'a> {
 
     /// Like [`Store::heads`], but a head may lack its batch and its follow-up position. Takes one call to each owner.
     pub async fn heads(self, logs: Vec<LogId>) -> Found<Vec<Option<Head>>> {
-        let (query, mut by_owner) = (Query::row(View::Head, Key::default()), BTreeMap::<_, Vec<_>>::new());
+        let query = Query::row(View::Head, Key::default());
+        let mut by_owner = BTreeMap::<_, Vec<_>>::new();
         for log in &logs {
             let owner = self.router.and_then(|router| remote::other_owner(router, log));
             by_owner.entry(owner).or_default().push((log, &query));
         }
         let calls: Vec<_> = by_owner.values().map(|reads| self.ask(reads)).collect();
-        let (served, mut heads, mut missing) = (try_join_all(calls).await?, BTreeMap::new(), Vec::new());
+        let served = try_join_all(calls).await?;
+        let mut heads = BTreeMap::new();
+        let mut missing = Vec::new();
         for (&(log, _), rows) in by_owner.values().flatten().zip(served.into_iter().flatten()) {
             match rows {
                 Some(rows) => drop(heads.insert(log, first::<Head>(&rows)?.filter(|head| head.tail > 0))),
@@ -150,8 +154,8 @@ impl<'a> Views<'a> {
         user: &UserId,
         us: Micros,
     ) -> Found<(Membership, Option<MarkRow>)> {
-        let ([conversation, member], position) =
-            (membership_queries(user), Query::row(View::Positions, Key::at(us)));
+        let [conversation, member] = membership_queries(user);
+        let position = Query::row(View::Positions, Key::at(us));
         let [conversation, member, position] = self.read(log, [conversation, member, position]).await?;
         Ok((Membership::new(&conversation, &member)?, first::<Position>(&position)?.map(|found| found.mark)))
     }
@@ -207,7 +211,8 @@ impl<'a> Views<'a> {
         user: &UserId,
         hash: &str,
     ) -> Found<(Option<TokenRow>, Option<UserRow>)> {
-        let (own, shared) = (LogId::of_user(workspace, user), LogId::of_workspace(workspace));
+        let own = LogId::of_user(workspace, user);
+        let shared = LogId::of_workspace(workspace);
         let token = self.at_owner(&own, Query::row(View::Tokens, Key::of(hash)));
         let (token, user) =
             try_join(token, self.at_owner(&shared, Query::row(View::Users, Key::of(user)))).await?;

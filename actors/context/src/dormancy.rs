@@ -94,11 +94,13 @@ impl Dormancy {
     }
 
     fn start(context: &Context) -> Self {
-        let (host, after) = (context.host.clone(), Duration::from_millis(context.config.dormant_after_ms));
+        let host = context.host.clone();
+        let after = Duration::from_millis(context.config.dormant_after_ms);
         let (awake, changed, listeners, moved) = Default::default();
         let this = Self(Arc::new(Shared { host, after, awake, changed, listeners, moved }));
-        let (returns, rates, tickets) =
-            (context.returns.clone(), context.rates.clone(), context.tickets.clone());
+        let returns = context.returns.clone();
+        let rates = context.rates.clone();
+        let tickets = context.tickets.clone();
         let limiter = context.router.fairness().limiter.clone();
         this.on_dormant(move |dormant| {
             limiter.forget(dormant);
@@ -169,7 +171,9 @@ impl Dormancy {
 
     /// Makes the workspaces that are due dormant. Returns the time until the next one is due.
     fn sweep(&self) -> Option<Duration> {
-        let (now, mut dormant, mut next) = (self.0.host.monotonic(), BTreeSet::new(), None::<Duration>);
+        let now = self.0.host.monotonic();
+        let mut dormant = BTreeSet::new();
+        let mut next = None::<Duration>;
         let mut awake = self.0.awake.write();
         awake.retain(|workspace, activity| {
             let Some(unconnected) = Arc::get_mut(activity) else { return true };

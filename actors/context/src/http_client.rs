@@ -64,7 +64,8 @@ pub trait OutboundHttpClient: Send + Sync + 'static {
         &self,
         url: &str,
     ) -> BoxFuture<'static, Result<(String, RemoteFile), DeliveryError>> {
-        let (download, url) = (self.download(url), url.to_owned());
+        let download = self.download(url);
+        let url = url.to_owned();
         Box::pin(async move { Ok((url, download.await?)) })
     }
 }

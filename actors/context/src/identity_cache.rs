@@ -230,7 +230,8 @@ impl IdentityCache {
 
     /// Lists a node as caching a user. Refuses after a recent change, which the node's read may have missed.
     fn register(&self, node: NodeId, log: LogId) -> bool {
-        let (mut tables, now) = (self.tables_to_extend(), self.now());
+        let mut tables = self.tables_to_extend();
+        let now = self.now();
         if tables.holders.len() >= ENTRIES_MAX || tables.changed_at(&log).is_some_and(|at| is_recent(at, now))
         {
             return false;

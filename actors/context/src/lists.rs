@@ -29,7 +29,8 @@ where
             return Ok(None);
         }
         let page = (self.read)(self.after.take()).await?;
-        (self.after, self.more) = (page.rows.last().map(|(key, _)| key.clone()), page.more);
+        self.after = page.rows.last().map(|(key, _)| key.clone());
+        self.more = page.more;
         Ok(Some(page.rows))
     }
 }

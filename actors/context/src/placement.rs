@@ -109,8 +109,10 @@ impl Placement {
         user: &UserId,
         path: &str,
     ) -> Option<String> {
-        let (cluster, slot) = (self.cell.as_ref()?.cluster(), Self::slot_of(workspace));
-        let (regions, routes) = (cluster.regions(), self.routes.as_ref());
+        let cluster = self.cell.as_ref()?.cluster();
+        let slot = Self::slot_of(workspace);
+        let regions = cluster.regions();
+        let routes = self.routes.as_ref();
         let region = routes.map_or(regions.home(), |routes| serving_region(&cluster, &routes.me().id, slot));
         let in_region =
             || available_gateways(&cluster, slot).filter(|node| regions.region_of(node) == region);
@@ -162,7 +164,8 @@ mod tests {
     fn falls_back_to_the_cluster_url() {
         let of = |public_url: &str| {
             let config = Config { public_url: public_url.to_owned(), ..Config::default() };
-            let (workspace, user) = (WorkspaceId::parse("T0000000001"), UserId::parse("U0000000001"));
+            let workspace = WorkspaceId::parse("T0000000001");
+            let user = UserId::parse("U0000000001");
             Placement::new(Arc::new(config), None, true).socket_url(
                 &workspace.unwrap(),
                 &user.unwrap(),

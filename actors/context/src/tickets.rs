@@ -81,7 +81,8 @@ impl Tickets {
         if issuer == self.me.as_str() {
             return self.redeem_local(ticket);
         }
-        let (rpc, issuer) = (self.rpc.as_ref()?, NodeId::parse(issuer).ok()?);
+        let rpc = self.rpc.as_ref()?;
+        let issuer = NodeId::parse(issuer).ok()?;
         remote::redeem(rpc, &issuer, ticket).await
     }
     /// Removes the tickets that have expired.

@@ -29,7 +29,8 @@ pub async fn with_id(context: &Context, text: &str) -> Result<Option<WorkspaceId
 
 /// Returns the installation's workspace, if it has exactly one.
 pub async fn only(context: &Context) -> Result<Option<(WorkspaceId, WorkspaceRow)>, StoreError> {
-    let (extensions, now) = (context.router.extensions(), context.host.monotonic());
+    let extensions = context.router.extensions();
+    let now = context.host.monotonic();
     if extensions.get::<ManyUntil>().is_some_and(|until| now < until.0) {
         return Ok(None);
     }

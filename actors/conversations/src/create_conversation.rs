@@ -97,7 +97,8 @@ pub async fn open_direct(
     login: &Login,
     others: &[UserId],
 ) -> Result<OpenedConversation, Refusal> {
-    let (workspace, me) = (&login.workspace, &login.user);
+    let workspace = &login.workspace;
+    let me = &login.user;
     let mut members: Vec<UserId> = others.iter().chain([me]).cloned().collect();
     members.sort_unstable();
     members.dedup();
@@ -145,7 +146,8 @@ async fn check_shared_conversations(
     guest: &Login,
     others: &[UserId],
 ) -> Result<(), Refusal> {
-    let (store, workspace) = (&context.store, &guest.workspace);
+    let store = &context.store;
+    let workspace = &guest.workspace;
     let joined = context.all_joined(workspace, &guest.user).await.map_err(refusal)?;
     let conversations: Vec<ConversationId> =
         joined.into_iter().filter(|(_, row)| !row.left).map(|(id, _)| id).collect();

@@ -63,7 +63,8 @@ impl Target {
         channel: &ConversationId,
         us: Micros,
     ) -> Result<Self, StoreError> {
-        let (views, log) = (context.views(), Context::conversation(&login.workspace, channel));
+        let views = context.views();
+        let log = Context::conversation(&login.workspace, channel);
         let (mut membership, mark) = views.membership_and_mark(&log, &login.user, us).await?;
         if !membership.is_member {
             membership = views.uncached().membership(&log, &login.user).await?;

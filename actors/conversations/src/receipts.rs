@@ -85,7 +85,8 @@ impl<'a> Receipts<'a> {
     /// Returns the time up to which each of the other people has read.
     #[cluster::boxed]
     pub async fn list(&self) -> Result<Vec<(UserId, Micros)>, StoreError> {
-        let (workspace, mut receipts) = (&self.login.workspace, Vec::new());
+        let workspace = &self.login.workspace;
+        let mut receipts = Vec::new();
         for user in &self.others {
             if takes_part(self.context, workspace, user).await? {
                 receipts.push((user.clone(), read_us(self.context, workspace, user, self.channel).await?));
@@ -110,7 +111,8 @@ impl<'a> Receipts<'a> {
 
     /// Tells these users' clients that the mark has moved. A client that misses it is right again at its next read.
     pub(crate) async fn announce(&self, authors: Vec<UserId>, us: Micros) {
-        let (context, workspace) = (self.context, &self.login.workspace);
+        let context = self.context;
+        let workspace = &self.login.workspace;
         let moved = &Reference::new(Role::Receipt, self.channel, context.host.now_us(), us);
         let tell = |author: UserId| async move {
             if takes_part(context, workspace, &author).await? {

@@ -62,7 +62,9 @@ impl Unread {
         }
         newest.retain(counts_in_conversation);
         if let Some(own) = position.advance(&newest) {
-            (mark.us, mark.seq, is_partial) = (own.us, own.seq, false);
+            mark.us = own.us;
+            mark.seq = own.seq;
+            is_partial = false;
             newest.retain(|row| row.us > mark.us);
         }
         let may_have_gaps =

@@ -132,8 +132,8 @@ async fn marked_frame(
         return Ok(None);
     };
     let v1::Marked { target_us: us, seq, countable, broadcast, .. } = *marked;
-    let (log, mark) =
-        (Context::conversation(&login.workspace, &id), v1::MarkRow { us, seq, countable, broadcast });
+    let log = Context::conversation(&login.workspace, &id);
+    let mark = v1::MarkRow { us, seq, countable, broadcast };
     let unread = crate::unread::count_for(&*context.store, &log, &login.user, mark).await?;
     Ok(Some(object(json!({
         "type": format!("{}_marked", kind_name(row.kind())),

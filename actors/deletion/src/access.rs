@@ -54,7 +54,8 @@ impl Task<'_> {
     }
 
     async fn close_account(&self, user: &UserId) -> StepResult {
-        let (context, log) = (self.context, Context::user(self.workspace, user));
+        let context = self.context;
+        let log = Context::user(self.workspace, user);
         logs::execute(context, &Context::workspace(self.workspace), erase_user(user)).await?;
         logs::execute(context, &log, Command::system("", Operation::RevokeToken { hash: String::new() }))
             .await?;
@@ -62,7 +63,8 @@ impl Task<'_> {
     }
 
     async fn close_workspace(&self) -> StepResult {
-        let (context, log) = (self.context, Context::workspace(self.workspace));
+        let context = self.context;
+        let log = Context::workspace(self.workspace);
         logs::close(context, &log).await?;
         let mut pages = Pages::new(|after| context.store.users(self.workspace, after, READ_ROWS_MAX));
         while let Some(rows) = pages.next_rows().await? {

@@ -24,7 +24,8 @@ impl Task<'_> {
         channel: &ConversationId,
         row: &ConversationRow,
     ) -> StepResult {
-        let (context, log) = (self.context, Context::conversation(self.workspace, channel));
+        let context = self.context;
+        let log = Context::conversation(self.workspace, channel);
         match self.subject {
             // Nobody else can read a person's conversation with themselves, and it has their reminders.
             Subject::User { user, messages, .. }
@@ -51,7 +52,8 @@ impl Task<'_> {
 
     /// Removes the content of a closed conversation. Nothing is added to it any more, so its rows can go in bulk.
     pub(crate) async fn empty_conversation(&self, channel: &ConversationId) -> StepResult {
-        let (store, log) = (&self.context.store, Context::conversation(self.workspace, channel));
+        let store = &self.context.store;
+        let log = Context::conversation(self.workspace, channel);
         let last_us = store.head(&log).await?.map_or(0, |(_, head)| head.last_us);
         store.retain_views(&log, last_us + 1).await?;
         // Later events may have unfinished follow-ups.

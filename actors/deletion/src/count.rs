@@ -33,7 +33,8 @@ pub async fn count(
     workspace: &WorkspaceId,
     subject: &Subject,
 ) -> Result<Vec<Count>, StoreError> {
-    let (store, counter) = (&context.store, Counter { context, workspace });
+    let store = &context.store;
+    let counter = Counter { context, workspace };
     if let Subject::Channel(channel) = subject {
         let members = store.conversation(workspace, channel).await?.unwrap_or_default().members;
         return Ok(vec![
@@ -43,7 +44,8 @@ pub async fn count(
         ]);
     }
     let page = store.conversations(workspace, None, READ_ROWS_MAX).await?;
-    let (channels, mut counts) = (Vec::from_iter(page.rows.into_iter().map(|(id, _)| id)), Vec::new());
+    let channels = Vec::from_iter(page.rows.into_iter().map(|(id, _)| id));
+    let mut counts = Vec::new();
     if let Subject::User { user, messages, files } = subject {
         if *messages {
             counts.push(counter.messages(&channels, Some(user), page.more).await?);
@@ -79,9 +81,11 @@ impl Counter<'_> {
         let is_counted = |row: &MessageRow| {
             row.kind() == MessageKind::Plain && by.is_none_or(|user| row.sender == user.as_str())
         };
-        let (mut total, mut reads) = (Count { what: "messages", count: 0, at_least }, 0);
+        let mut total = Count { what: "messages", count: 0, at_least };
+        let mut reads = 0;
         for channel in channels {
-            let (log, mut messages) = (Context::conversation(self.workspace, channel), Messages::default());
+            let log = Context::conversation(self.workspace, channel);
+            let mut messages = Messages::default();
             while let Some(rows) = messages.next(&*self.context.store, &log).await? {
                 total.count += rows.iter().filter(|row| is_counted(row)).count();
                 reads += 1;

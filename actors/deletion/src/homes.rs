@@ -63,7 +63,8 @@ pub async fn repeat_in_new_home(
     workspace: &WorkspaceId,
     former: &[Deletion],
 ) -> Result<(), Refusal> {
-    let (store, own) = (with_deleted(&*context.store), records::list(context, Some(workspace)).await?);
+    let store = with_deleted(&*context.store);
+    let own = records::list(context, Some(workspace)).await?;
     for record in former {
         let Some(subject) = Subject::of(record) else { continue };
         let is_closed = match &subject {
@@ -110,7 +111,8 @@ pub(crate) async fn forget_lost_members(context: &Context, conversation: &LogId)
 }
 
 async fn running(context: &Context, log: &LogId, prefix: &str) -> Result<Vec<Deletion>, Refusal> {
-    let (schedule, mut found) = (context.store.due(log).await?, Vec::new());
+    let schedule = context.store.due(log).await?;
+    let mut found = Vec::new();
     let ids: Vec<&str> = unfinished(&schedule).filter(|id| id.starts_with(prefix)).collect();
     for id in ids {
         let record = records::get(context, log, id).await?;

@@ -91,11 +91,15 @@ pub(crate) async fn drop_items(
 
 /// Redacts the selected events up to the log's present tail, and the removals of the items that they store.
 pub(crate) async fn redact(context: &Context, log: &LogId, filter: EventFilter<'_>) -> StepResult {
-    let (mut after, mut end, mut seqs, mut items) = (0, u64::MAX, Vec::new(), BTreeSet::new());
+    let mut after = 0;
+    let mut end = u64::MAX;
+    let mut seqs = Vec::new();
+    let mut items = BTreeSet::new();
     while after < end {
         let page = context.store.log(log, after, READ_ROWS_MAX).await?;
         let Some(last) = page.events.last() else { break };
-        (after, end) = (last.seq, end.min(page.tail));
+        after = last.seq;
+        end = end.min(page.tail);
         for event in &page.events {
             let mut is_selected = filter(event);
             match &event.body {

@@ -57,7 +57,8 @@ impl Erasure {
     pub async fn of(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<Self, StoreError> {
         let mut found = None::<Self>;
         for (messages, files) in [(false, false), (false, true), (true, false), (true, true)] {
-            let (workspace, subject) = (workspace.to_string(), user.to_string());
+            let workspace = workspace.to_string();
+            let subject = user.to_string();
             let id = id_of(&Deletion { workspace, subject, messages, files, ..Deletion::default() });
             if get(context, &log(), &id).await?.is_some() {
                 let all = found.get_or_insert_default();
@@ -103,7 +104,8 @@ pub(crate) async fn list(
 ) -> Result<Vec<Deletion>, StoreError> {
     let prefix = workspace.map(|workspace| format!("{workspace}:"));
     let is_wanted = |id: &str| prefix.as_ref().is_none_or(|prefix| id.starts_with(prefix));
-    let (mut after, mut all) = (prefix.clone(), Vec::new());
+    let mut after = prefix.clone();
+    let mut all = Vec::new();
     loop {
         let page = context.store.items(&log(), ItemKind::Deletion, after, READ_ROWS_MAX).await?;
         after = page.rows.last().map(|(id, _)| id.clone()).filter(|id| page.more && is_wanted(id));

@@ -44,8 +44,8 @@ impl Task<'_> {
 
     pub(crate) async fn erase_shared_logs(&self) -> StepResult {
         let Self { context, workspace, .. } = *self;
-        let (own, notifications) =
-            (Context::workspace(workspace), actors_notifications::shared_logs(workspace));
+        let own = Context::workspace(workspace);
+        let notifications = actors_notifications::shared_logs(workspace);
         if *self.subject == Subject::Workspace {
             for log in &notifications {
                 logs::empty(context, log, NOTIFICATION_KINDS).await?;
@@ -89,7 +89,8 @@ impl Task<'_> {
     }
 
     async fn leave_usergroups(&self, log: &LogId) -> StepResult {
-        let (store, subject) = (&self.context.store, &self.record.subject);
+        let store = &self.context.store;
+        let subject = &self.record.subject;
         for (id, mut item) in
             all_pages(|after| store.items(log, ItemKind::Usergroup, after, logs::PAGE_ITEMS)).await?
         {
@@ -151,8 +152,8 @@ impl Task<'_> {
 
     /// Recognises invitations, reports, and the records of single sign-on and provisioning.
     fn is_in_credential(&self, id: &str, credential: &Credential) -> bool {
-        let (subject, data) =
-            (&self.record.subject, serde_json::from_str::<Value>(&credential.data).unwrap_or_default());
+        let subject = &self.record.subject;
+        let data = serde_json::from_str::<Value>(&credential.data).unwrap_or_default();
         let is_own = |address: &str| {
             self.record.names.iter().any(|name| name.to_lowercase() == address.to_lowercase())
         };

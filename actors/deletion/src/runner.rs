@@ -107,7 +107,8 @@ impl Work for Runner {
     }
 
     async fn run(&mut self) -> StepResult<Next> {
-        let (mut failures, mut has_advanced) = (BTreeMap::new(), true);
+        let mut failures = BTreeMap::new();
+        let mut has_advanced = true;
         while std::mem::take(&mut has_advanced) {
             let schedule = self.context.store.due(&records::log()).await?;
             let mut ids: Vec<String> = unfinished(&schedule).map(str::to_owned).collect();

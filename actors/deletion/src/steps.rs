@@ -58,8 +58,8 @@ pub(crate) fn run_next<'a>(
     async move {
         let workspace = &WorkspaceId::parse(&record.workspace)?;
         let subject = &Subject::of(record).ok_or("the record of a deletion has an invalid subject")?;
-        let (task, Deletion { subject: id, step, .. }) =
-            (Task { context, workspace, subject, record }, record);
+        let task = Task { context, workspace, subject, record };
+        let Deletion { subject: id, step, .. } = record;
         let next = task.run_part().await;
         next.map_err(|error| {
             format!("cannot finish the step `{step}` of deleting {id}, and will retry: {error}").into()
@@ -71,7 +71,8 @@ pub(crate) fn run_next<'a>(
 impl Task<'_> {
     async fn run_part(&self) -> StepResult<Deletion> {
         let Self { context, workspace, subject, record } = *self;
-        let (step, mut next) = (Step::of(record)?, record.clone());
+        let step = Step::of(record)?;
+        let mut next = record.clone();
         let has_more_parts = match step {
             Step::Conversations => self.visit_conversations(&mut next).boxed().await?,
             Step::Files | Step::Logs => self.visit_users(&mut next).boxed().await?,
@@ -119,7 +120,8 @@ impl Task<'_> {
 
     /// One step visits the conversations, and two visit the users.
     async fn expected_visits(&self) -> StepResult<u64> {
-        let (store, workspace) = (with_deleted(&*self.context.store), self.workspace);
+        let store = with_deleted(&*self.context.store);
+        let workspace = self.workspace;
         let users = all_pages(|after| store.users(workspace, after, READ_ROWS_MAX)).await?.len();
         let conversations = match self.subject {
             Subject::Channel(_) => 1,
@@ -140,7 +142,8 @@ impl Task<'_> {
         let page = with_deleted(&*self.context.store).conversations(self.workspace, after, PART_LOGS).await?;
         for (channel, row) in &page.rows {
             self.erase_in_conversation(channel, row).boxed().await?;
-            (next.after, next.visited) = (channel.to_string(), next.visited + 1);
+            next.after = channel.to_string();
+            next.visited += 1;
         }
         Ok(page.more)
     }
@@ -155,7 +158,8 @@ impl Task<'_> {
                 true => self.delete_files_of(user).boxed().await?,
                 false => self.erase_in_logs_of(user).boxed().await?,
             }
-            (next.after, next.visited) = (user.to_string(), next.visited + 1);
+            next.after = user.to_string();
+            next.visited += 1;
         }
         Ok(page.more)
     }

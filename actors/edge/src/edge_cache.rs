@@ -66,7 +66,8 @@ impl EdgeCache {
     fn start(context: &Context) -> Self {
         let entries = FastCache::weighted(context.config.edge_cache_bytes_max, |(_, bytes)| *bytes);
         let table = Arc::new(Mutex::new(Table { entries, hits: 0, lookups: 0 }));
-        let (dormancy, swept) = (Dormancy::of(context), table.clone());
+        let dormancy = Dormancy::of(context);
+        let swept = table.clone();
         let memory = context.host.memory().clone();
         dormancy.on_dormant(move |dormant| {
             let entries = &mut swept.lock().entries;
@@ -136,13 +137,15 @@ impl EdgeCache {
         counter.increment(1);
         let mut table = self.0.table.lock();
         let divisor = if table.lookups >= HIT_RATE_LOOKUPS { 2 } else { 1 };
-        (table.hits, table.lookups) = (table.hits / divisor + u32::from(is_hit), table.lookups / divisor + 1);
+        table.hits = table.hits / divisor + u32::from(is_hit);
+        table.lookups = table.lookups / divisor + 1;
         self.0.hit_rate.set(f64::from(table.hits) / f64::from(table.lookups));
     }
 
     /// Records a directory's new size, and evicts others if the cache is too large.
     fn record_size(&self, snapshot: &Snapshot) {
-        let (workspace, bytes) = (snapshot.workspace(), snapshot.read(Directory::bytes));
+        let workspace = snapshot.workspace();
+        let bytes = snapshot.read(Directory::bytes);
         let entries = &mut self.0.table.lock().entries;
         if entries.peek(workspace).is_some_and(|(cached, size)| cached.is(snapshot) && *size != bytes) {
             let before = entries.len();

@@ -93,7 +93,8 @@ pub async fn people(
 ) -> Result<Vec<(UserId, UserRow)>, StoreError> {
     let mut recent: Vec<&Entry> = entries.iter().collect();
     recent.sort_by_key(|entry| std::cmp::Reverse(entry.head.last_us));
-    let (mut seen, mut ids) = (BTreeSet::from([&login.user]), vec![login.user.clone()]);
+    let mut seen = BTreeSet::from([&login.user]);
+    let mut ids = vec![login.user.clone()];
     let partners = recent.into_iter().flat_map(|entry| &entry.members);
     ids.extend(partners.filter(|id| seen.insert(*id)).take(PARTNERS_MAX).cloned());
     let reads: Vec<_> = ids.iter().map(|id| context.store.user(&login.workspace, id)).collect();
@@ -182,7 +183,8 @@ async fn entry(
     joined_seq: u64,
     mark: Option<MarkRow>,
 ) -> Result<Option<Entry>, StoreError> {
-    let (store, log) = (&context.store, Context::conversation(&login.workspace, &id));
+    let store = &context.store;
+    let log = Context::conversation(&login.workspace, &id);
     // The head is read before the conversation's row, so a client that resumes from it misses no change.
     let head = store.head(&log).await?.map(|(_, head)| head).unwrap_or_default();
     let Some(conversation) = visibility::allowing(context, login, id, InConversation::Attend).await? else {
@@ -201,8 +203,9 @@ async fn entry(
     if entry.unread() == 0 {
         return Ok(Some(entry));
     }
-    let (id, head, (references, mentions)) =
-        (&entry.conversation.id, &entry.head, own.read(context, login).await?);
+    let id = &entry.conversation.id;
+    let head = &entry.head;
+    let (references, mentions) = own.read(context, login).await?;
     let position = references.in_conversation(&login.user, id, read.us);
     let unread = Unread::read_from(&**store, &log, head, read, position).await?;
     let counter = mentions::Counter { context, login, channel: id, log: &log, unread: &unread };

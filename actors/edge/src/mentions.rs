@@ -30,7 +30,8 @@ pub(crate) async fn recent(
     tail: u64,
     references: &References,
 ) -> Result<Mentions, StoreError> {
-    let (mut mentions, mut after) = (Mentions::new(), tail.saturating_sub(EVENTS_MAX));
+    let mut mentions = Mentions::new();
+    let mut after = tail.saturating_sub(EVENTS_MAX);
     for mention in references.newest(Role::Mention) {
         mentions.entry(mention.channel).or_default().insert(mention.target_us);
     }
@@ -58,7 +59,8 @@ pub(crate) struct Counter<'a> {
 impl Counter<'_> {
     /// Returns those of the mentions by name, group or keyword that count, oldest first.
     pub(crate) async fn personal(&self, all: &BTreeSet<Micros>) -> Result<Vec<Micros>, StoreError> {
-        let (mut kept, mut lookups) = (Vec::new(), 0..LOOKUPS_MAX);
+        let mut kept = Vec::new();
+        let mut lookups = 0..LOOKUPS_MAX;
         for &us in all.range(self.unread.mark.us + 1..).rev() {
             let counts = match (self.listed(us), self.unread.shows(us)) {
                 (Some(row), _) => self.is_personal(row).await?,
@@ -82,7 +84,8 @@ impl Counter<'_> {
         let counts =
             |row: &MessageRow| self.is_news(row) && mentions_everyone(row) && !personal.contains(&row.us);
         if !is_partial {
-            let (mut read, mut lookups) = (head.broadcast, 0..LOOKUPS_MAX);
+            let mut read = head.broadcast;
+            let mut lookups = 0..LOOKUPS_MAX;
             for row in newest {
                 if counts(row)
                     && (row.edited_us == 0 || lookups.next().is_none() || self.was_broadcast(row).await?)

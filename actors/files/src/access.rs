@@ -174,7 +174,8 @@ pub async fn all_sharing_messages(
     channel: &ConversationId,
     id: &FileId,
 ) -> Result<Vec<MessagePosition>, StoreError> {
-    let (log, mut all) = (Context::conversation(workspace, channel), Vec::<MessagePosition>::new());
+    let log = Context::conversation(workspace, channel);
+    let mut all = Vec::<MessagePosition>::new();
     loop {
         let after = all.last().map_or_else(|| format!("{id}:"), |last| share_id(id.as_str(), last.us));
         let page = shares_after(context, &log, id, after).await?;

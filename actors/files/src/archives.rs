@@ -143,7 +143,8 @@ pub type SharedRunner = Arc<dyn Runner>;
 impl Job {
     /// Describes a new job of a user.
     pub fn new(context: &Context, me: &Identity, kind: Kind) -> Self {
-        let (workspace, user) = (me.login.workspace.clone(), me.login.user.clone());
+        let workspace = me.login.workspace.clone();
+        let user = me.login.user.clone();
         let id = FileId::new(context.host.now_us(), context.host.entropy().next_u64(), &user);
         let status = Status { kind, ..Status::default() };
         Self { workspace, id, user, sha256: String::new(), status, attempt: Attempt::default() }
@@ -151,7 +152,8 @@ impl Job {
 
     fn decode(record: FileRecord) -> Result<Self, StoreError> {
         let read = || {
-            let (workspace, id) = (record.workspace.parse().ok()?, FileId::parse(&record.file).ok()?);
+            let workspace = record.workspace.parse().ok()?;
+            let id = FileId::parse(&record.file).ok()?;
             let (status, attempt) = serde_json::from_str(&record.text).ok()?;
             Some(Self { workspace, user: id.owner()?, id, sha256: record.sha256, status, attempt })
         };
@@ -161,7 +163,8 @@ impl Job {
     /// Reads a row, unless its job has expired or is of another generation of its workspace.
     fn of(context: &Context, record: FileRecord, generation: u32) -> Result<Option<Self>, StoreError> {
         let mut job = Self::decode(record)?;
-        let (now_us, written_us) = (context.host.now_us(), job.attempt.written_us);
+        let now_us = context.host.now_us();
+        let written_us = job.attempt.written_us;
         let runner = context.router.extensions().get::<SharedRunner>();
         let has_restarted = job.attempt.node == context.router.me().as_str()
             && runner.is_some_and(|runner| written_us < runner.started_us());
@@ -339,7 +342,8 @@ pub async fn forget(context: &Context, workspace: &WorkspaceId) -> Result<(), Fa
 
 /// Removes expired jobs, and the ZIP files that belong to no job.
 pub async fn sweep(context: &Context, store: &FileStore) -> Result<(), Failure> {
-    let (rows, mut after) = (Rows::archives(None), String::new());
+    let rows = Rows::archives(None);
+    let mut after = String::new();
     loop {
         let page = rows.list(&*context.store, &after, READ_ROWS_MAX).await?;
         if page.is_empty() {

@@ -97,7 +97,8 @@ pub(super) async fn restore_references(
     file: &File,
 ) -> Result<(), Failure> {
     let Ok(holder) = &FileId::parse(&file.stored_under) else { return Ok(()) };
-    let (holders, references) = (Table::Holders, Table::References);
+    let holders = Table::Holders;
+    let references = Table::References;
     // Each row is needed while the last file of its entry exists.
     for (table, of, to, user) in [
         (holders, id, holder, id),
@@ -105,7 +106,8 @@ pub(super) async fn restore_references(
         (references, holder, holder, holder),
         (holders, holder, holder, id),
     ] {
-        let (rows, key) = (table.rows(workspace, of.as_str()), key(to.as_str()));
+        let rows = table.rows(workspace, of.as_str());
+        let key = key(to.as_str());
         if rows.get(&*context.store, &key).await?.is_none()
             && super::access::stored_metadata(context, workspace, user).await?.is_some()
         {
@@ -174,7 +176,8 @@ impl Contents<'_> {
 
     /// Removes a reference, and the content if that was its last one.
     async fn remove_reference(&self, id: &FileId, holder: &FileId) -> Result<(), Failure> {
-        let (context, references) = (self.context, Table::References.rows(self.workspace, holder.as_str()));
+        let context = self.context;
+        let references = Table::References.rows(self.workspace, holder.as_str());
         references.remove(context, &key(id.as_str())).await?;
         let Some(sha256) = self.offered_hash(holder).await? else { return Ok(()) };
         if !references.list(&*context.store, "", 1).await?.is_empty() {

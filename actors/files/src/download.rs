@@ -70,7 +70,8 @@ impl Download {
             return Ok(Self::new(source, job.file_name(), "application/zip", job.status.bytes));
         }
         let found = access::find(context, &me.login, &id).await?.ok_or_else(not_found)?;
-        let (names, file) = (BlobNames::new(&workspace, &id), found.file);
+        let names = BlobNames::new(&workspace, &id);
+        let file = found.file;
         let rest = address.split_once('/').map_or("", |(_, rest)| rest);
         if rest.starts_with("text/") && text::TextFormat::of(&file) == Some(text::TextFormat::Plain) {
             scan::check(&file)?;
@@ -96,7 +97,8 @@ impl Download {
             Some(side) => {
                 let there = store.blobs.read(&names.thumb(side), Some(0..MAGIC_BYTES)).await?;
                 let there = there.ok_or_else(|| Failure::named("file_not_found"))?;
-                let (size, kind) = (there.size, file_type::detect("", "", &there.read_to_end().await?));
+                let size = there.size;
+                let kind = file_type::detect("", "", &there.read_to_end().await?);
                 let is_converted = kind.filetype != file.filetype;
                 let name = if is_converted { format!("{}.{}", file.name, kind.filetype) } else { file.name };
                 Self::new(source(names.thumb(side)), name, kind.mimetype, size)

@@ -60,8 +60,8 @@ fn inspect(bytes: Vec<u8>, is_avif: bool) -> (HeifImage, Orientation) {
     let find = |bytes: &[u8], part: &[u8]| bytes.windows(part.len()).position(|window| window == part);
     let metadata = metadata_box(&bytes).unwrap_or_default();
     let has = |part: &str| find(metadata, part.as_bytes()).is_some();
-    let (is_turned, has_alpha) =
-        (has("irot") || has("imir"), has("auxiliary:alpha") || has("hevc:2015:auxid:1"));
+    let is_turned = has("irot") || has("imir");
+    let has_alpha = has("auxiliary:alpha") || has("hevc:2015:auxid:1");
     // Some encoders state the orientation only in EXIF. Browsers ignore that in AVIF, so its thumbnails do too.
     let headers = [b"MM\0*\0\0\0\x08", b"II*\0\x08\0\0\0"];
     let uses_exif = !is_turned && !is_avif && has("Exif");

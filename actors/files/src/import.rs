@@ -81,7 +81,8 @@ impl Transfers {
     }
     /// Adds a transfer. Returns false if the link has one, or if the list is full of downloads.
     fn add(&self, link: &Link, transfer: Transfer) -> bool {
-        let (mut all, key) = (self.0.lock(), (link.workspace.clone(), link.id.clone()));
+        let mut all = self.0.lock();
+        let key = (link.workspace.clone(), link.id.clone());
         if all.iter().any(|(other, _)| *other == key) {
             return false;
         }

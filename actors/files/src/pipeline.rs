@@ -95,7 +95,8 @@ pub async fn prepare(
     id: &FileId,
     arrived: Upload,
 ) -> Result<File, Failure> {
-    let (names, options) = (BlobNames::new(workspace, id), store.options());
+    let names = BlobNames::new(workspace, id);
+    let options = store.options();
     let mut file = arrived.file.unwrap_or_default();
     if let Some(owner) = id.owner()
         && let Err(failure) = Box::pin(quota::check(context, workspace, &owner, file.size, Some(id))).await
@@ -199,7 +200,8 @@ enum Origin {
 
 /// Runs a job in the background, unless it is running.
 fn submit(context: &Context, store: &FileStore, file: (WorkspaceId, FileId), origin: Origin) {
-    let (is_shared, is_unsharded) = (origin == Origin::Upload, origin == Origin::UnshardedLog);
+    let is_shared = origin == Origin::Upload;
+    let is_unsharded = origin == Origin::UnshardedLog;
     {
         let mut jobs = Pipeline::of(store).jobs.lock();
         if let Some(is_newly_shared) = jobs.running.get_mut(&file) {
@@ -213,7 +215,9 @@ fn submit(context: &Context, store: &FileStore, file: (WorkspaceId, FileId), ori
         jobs.running.insert(file.clone(), false);
     }
     metrics::gauge!("waggle_file_jobs").increment(1.0);
-    let (host, context, (workspace, id)) = (&context.host, Context { once: None, ..context.clone() }, file);
+    let host = &context.host;
+    let context = Context { once: None, ..context.clone() };
+    let (workspace, id) = file;
     let job = Job { context, store: store.clone(), workspace, id, is_shared, is_unsharded, is_slow: false };
     host.spawn("file job", run(job));
 }

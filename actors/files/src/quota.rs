@@ -62,7 +62,8 @@ pub(super) async fn check(
         Quota::User(owner).read(context, workspace),
     )
     .await?;
-    let (total, own) = (total.unwrap_or(UNLIMITED), own.or(each).unwrap_or(UNLIMITED));
+    let total = total.unwrap_or(UNLIMITED);
+    let own = own.or(each).unwrap_or(UNLIMITED);
     if (total, own) == (UNLIMITED, UNLIMITED) {
         return Ok(());
     }

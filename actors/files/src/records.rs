@@ -168,7 +168,8 @@ pub(super) fn execute<'a>(
     log: &LogId,
     verb: Operation,
 ) -> futures::future::BoxFuture<'a, Result<bool, Refusal>> {
-    let (log, command) = (log.clone(), Command::system("", verb));
+    let log = log.clone();
+    let command = Command::system("", verb);
     Box::pin(async move {
         match context.router.execute(log, command).await {
             Ok(_) => Ok(true),

@@ -47,7 +47,9 @@ struct Sweep {
 impl Sweep {
     /// Claims the current interval, and removes the earlier claims. Returns false if another gateway has it.
     async fn claim(&self) -> Result<bool, Refusal> {
-        let (context, rows, now_us) = (&self.context, Rows::sweeps(), self.context.host.now_us());
+        let context = &self.context;
+        let rows = Rows::sweeps();
+        let now_us = self.context.host.now_us();
         let start = format!("{:020}", now_us - now_us % self.interval.as_micros() as u64);
         if !rows.put(context, &start, FileRecord::default(), PutCondition::Absent).await? {
             return Ok(false);

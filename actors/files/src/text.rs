@@ -34,7 +34,8 @@ pub async fn preview(
     names: &BlobNames,
     file: &File,
 ) -> Result<Option<String>, Failure> {
-    let (end, is_cut) = (file.size.min(PREVIEW_BYTES_MAX), file.size > PREVIEW_BYTES_MAX);
+    let end = file.size.min(PREVIEW_BYTES_MAX);
+    let is_cut = file.size > PREVIEW_BYTES_MAX;
     let Some(reading) = store.blobs.read(&names.content(file), Some(0..end)).await? else { return Ok(None) };
     let bytes = reading.read_to_end().await?;
     Ok(context.host.blocking(move || decode(&bytes, is_cut)).await)
@@ -51,8 +52,8 @@ pub(super) async fn add(
     let (Some(extractor), Some(format)) = (&store.options().extractor, TextFormat::of(file)) else {
         return Ok(false);
     };
-    let (rows, _worker) =
-        (Table::Texts.rows(workspace, id.as_str()), Pipeline::of(store).texts.worker().await);
+    let rows = Table::Texts.rows(workspace, id.as_str());
+    let _worker = Pipeline::of(store).texts.worker().await;
     if rows.get(&*context.store, "0").await?.is_some() {
         return Ok(true);
     }
@@ -84,7 +85,8 @@ pub(super) async fn add(
 fn split(text: &str) -> Vec<String> {
     let words = text.split(|c: char| c.is_whitespace() || c.is_control()).filter(|word| !word.is_empty());
     let text = words.collect::<Vec<_>>().join(" ");
-    let (mut rest, mut parts) = (text.as_str(), Vec::new());
+    let mut rest = text.as_str();
+    let mut parts = Vec::new();
     while !rest.is_empty() && parts.len() < PARTS_MAX {
         let (part, after) = rest.split_at(rest.floor_char_boundary(PART_BYTES_MAX));
         parts.push(part.to_owned());
@@ -116,7 +118,8 @@ pub(super) async fn remove(context: &Context, workspace: &WorkspaceId, id: &File
 /// Returns a file's text, without an access check. It is empty if the file has none.
 #[cluster::boxed]
 pub async fn of_file(store: &dyn Store, workspace: &WorkspaceId, id: &str) -> Result<String, StoreError> {
-    let (rows, mut text) = (Table::Texts.rows(workspace, id), String::new());
+    let rows = Table::Texts.rows(workspace, id);
+    let mut text = String::new();
     for number in 0..PARTS_MAX {
         let Some(part) = rows.get(store, &number.to_string()).await? else { break };
         text.push_str(&part.text);
@@ -141,7 +144,8 @@ pub async fn of_share(
 
 /// Returns the texts of a message's files. A message without files costs no read.
 pub async fn of_message(store: &dyn Store, log: &LogId, row: &MessageRow) -> Result<Vec<String>, StoreError> {
-    let (mut texts, mut bytes) = (Vec::new(), 0);
+    let mut texts = Vec::new();
+    let mut bytes = 0;
     for file in row.content.as_ref().map_or(&[][..], |content| &content.files) {
         if bytes < 2 * TEXT_BYTES_MAX
             && let Some(text) = of_share(store, log, file, row.us).await?

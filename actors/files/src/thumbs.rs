@@ -72,7 +72,8 @@ pub(super) async fn add_on(
     file: &mut File,
 ) -> Result<(), BlobError> {
     let Some(reading) = store.blobs.read(&names.content(file), None).await? else { return Ok(()) };
-    let (bytes, filetype) = (reading.read_to_end().await?, file.filetype.clone());
+    let bytes = reading.read_to_end().await?;
+    let filetype = file.filetype.clone();
     let generated = async {
         let (bytes, orientation) = heif::decodable(context, bytes).await?;
         // The worker stays taken until the decoder returns, even if the caller is cancelled.
@@ -102,7 +103,8 @@ pub(super) async fn add_on(
         store.blobs.keep(&names.thumb(side), copy.into()).await?;
         file.thumbs.push(side);
     }
-    (file.width, file.height) = (thumbnails.width, thumbnails.height);
+    file.width = thumbnails.width;
+    file.height = thumbnails.height;
     Ok(())
 }
 
@@ -149,7 +151,8 @@ fn generate(
         _ if image.has_alpha() => ImageFormat::Png,
         _ => ImageFormat::Jpeg,
     };
-    let (mut copies, large) = (Vec::new(), matches!(filetype, "heic" | "tiff").then_some(LARGE_SIDE));
+    let mut copies = Vec::new();
+    let large = matches!(filetype, "heic" | "tiff").then_some(LARGE_SIDE);
     for side in UNCROPPED_SIDES.into_iter().chain(large) {
         let (width, height) = fit(width, height, side);
         copies.push((side, encode(&image.thumbnail_exact(width, height), format)?));

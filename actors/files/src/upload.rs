@@ -77,7 +77,8 @@ impl UploadMetadata {
         let name = sanitize_name(self.name.rsplit(['/', '\\']).next().unwrap_or_default());
         let name = if name.is_empty() { "untitled".to_owned() } else { name };
         let title = if self.title.is_empty() { name.clone() } else { sanitize_name(&self.title) };
-        let (alt_text, filetype) = (sanitize_name(&self.alt_text), sanitize_name(&self.filetype));
+        let alt_text = sanitize_name(&self.alt_text);
+        let filetype = sanitize_name(&self.filetype);
         File { id: id.to_string(), name, title, filetype, alt_text, ..File::default() }
     }
 }
@@ -128,7 +129,8 @@ pub async fn reserve_without_quota(
     let id = new_id(context, &me.login.user);
     let names = BlobNames::new(&me.login.workspace, &id);
     let secret = auth::secret::<SECRET_BYTES>(context);
-    let (file, secret_hash) = (Some(metadata.file(&id)), auth::hash(&secret));
+    let file = Some(metadata.file(&id));
+    let secret_hash = auth::hash(&secret);
     let upload = Upload { file, secret_hash, length, ..Upload::default() };
     store.write_record(&names.request_record(), &upload).await?;
     Ok((id, format!("{}/{secret}", names.as_str())))
@@ -212,7 +214,8 @@ impl FileUpload {
     ) -> Result<Self, FileUploadError> {
         let store = context.files.store().ok_or(FileUploadError::Off)?;
         let id = new_id(context, owner);
-        let (names, file) = (BlobNames::new(workspace, &id), metadata.file(&id));
+        let names = BlobNames::new(workspace, &id);
+        let file = metadata.file(&id);
         Self::begin(context, store, (id, names), file).await
     }
     async fn begin(
@@ -223,7 +226,9 @@ impl FileUpload {
     ) -> Result<Self, FileUploadError> {
         let bytes = names.attempt_content(context.host.entropy().next_u64());
         let writing = store.blobs.write(&bytes).await?;
-        let (context, store, head) = (context.clone(), store.clone(), Vec::new());
+        let context = context.clone();
+        let store = store.clone();
+        let head = Vec::new();
         let digest = Sha256::new();
         Ok(Self { context, store, id, names, file, length: 0, bytes, writing, head, lines: 0, digest })
     }
@@ -265,7 +270,8 @@ impl FileUpload {
             return Err(wrong_length(TOO_SHORT, &format!("has {} bytes and is shorter", file.size), length));
         }
         writing.finish().await?;
-        let (kind, size) = (file_type::detect(&file.name, &file.filetype, &head), file.size);
+        let kind = file_type::detect(&file.name, &file.filetype, &head);
+        let size = file.size;
         file.sha256 = hex::encode(digest.finalize());
         file.filetype = kind.filetype.to_owned();
         file.mimetype = kind.mimetype.to_owned();

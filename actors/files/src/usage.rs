@@ -130,7 +130,8 @@ impl Counts {
         let admitted: BTreeSet<String> = self.admitted.keys().cloned().collect();
         let mut reads = Vec::new();
         for (user, head) in users.into_iter().zip(heads) {
-            let (count, head) = (*self.users.entry(user.clone()).or_default(), head.unwrap_or_default());
+            let count = *self.users.entry(user.clone()).or_default();
+            let head = head.unwrap_or_default();
             if count.tail != head.tail {
                 let reader = Reader { user, count, admitted: &admitted, seen: Vec::new() };
                 reads.push(reader.advance(context, workspace, head));

@@ -194,7 +194,8 @@ impl Actor {
     pub fn may_under(self, settings: &Settings, action: InWorkspace) -> Verdict {
         use InWorkspace::*;
         require(self.is_active, if action == BeAdded { "user_disabled" } else { "account_inactive" })?;
-        let (is_full, is_admin) = (self.role >= Role::Member, self.role >= Role::Admin);
+        let is_full = self.role >= Role::Member;
+        let is_admin = self.role >= Role::Admin;
         let is_permitted = || settings.audience(action).is_some_and(|audience| audience.includes(self.role));
         let permitted = || require(is_permitted(), "restricted_action");
         match action {

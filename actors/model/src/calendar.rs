@@ -35,7 +35,8 @@ pub fn year(year: u64) -> Option<Range<Micros>> {
 /// Formats the day that contains this time as `YYYY-MM-DD`.
 pub fn format_day(us: Micros) -> String {
     // `Date` ends with the year 9999 and timestamps do not, so whole cycles are counted separately.
-    let (cycles, days) = (us / DAY_US / CYCLE_DAYS, us / DAY_US % CYCLE_DAYS);
+    let cycles = us / DAY_US / CYCLE_DAYS;
+    let days = us / DAY_US % CYCLE_DAYS;
     let date = EPOCH.saturating_add((days as i64).days());
     format!("{:04}-{:02}-{:02}", date.year() as u64 + cycles * CYCLE_YEARS, date.month(), date.day())
 }

@@ -85,8 +85,8 @@ impl Conversation {
         members: BTreeSet<UserId>,
         limits: ConversationLimits,
     ) -> Self {
-        let (rows, items) =
-            (MessageCache::new(limits.rows_max), ItemTable::new(item_table::CONVERSATION_KINDS));
+        let rows = MessageCache::new(limits.rows_max);
+        let items = ItemTable::new(item_table::CONVERSATION_KINDS);
         Self {
             limits,
             created,
@@ -186,7 +186,9 @@ impl Conversation {
             }),
             Operation::Rename { name, .. } if row.name == *name => Decision::Nothing(None),
             Operation::Rename { name, by } => {
-                let (name, by, old_name) = (name.clone(), by.clone(), row.name.clone());
+                let name = name.clone();
+                let by = by.clone();
+                let old_name = row.name.clone();
                 append_silent(Body::Renamed(v1::Renamed { name, old_name, by }))
             }
             Operation::Archive if row.archived => Decision::refuse("already_archived"),

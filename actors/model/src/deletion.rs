@@ -54,7 +54,8 @@ pub(crate) fn erased_row(user: &str, row: &UserRow) -> UserRow {
 pub fn renamed_workspace(item: &ItemRow, created_us: u64) -> Option<WorkspaceRow> {
     let Some(What::Preference(preference)) = &item.what else { return None };
     let value: serde_json::Value = serde_json::from_str(&preference.value).ok()?;
-    let (name, domain) = (value["name"].as_str()?.to_owned(), value["domain"].as_str()?.to_owned());
+    let name = value["name"].as_str()?.to_owned();
+    let domain = value["domain"].as_str()?.to_owned();
     Some(WorkspaceRow { name, domain, created_us, deleted: false })
 }
 

@@ -97,7 +97,8 @@ pub fn settle_command(
         && let Operation::Post { content, .. } = &**verb
     {
         what.refused = refusal.code().to_owned();
-        (what.channel, what.content) = (to.channel.to_string(), Some(content.clone()));
+        what.channel = to.channel.to_string();
+        what.content = Some(content.clone());
     }
     Some(Command::system("", Operation::Settle { what }))
 }
@@ -258,7 +259,9 @@ fn mentions(
 /// however far it has advanced. Joins and leaves do not need one, because they are deduplicated by seq.
 fn timestamped_key(name: &str, event: &Event) -> String {
     let name = xxhash_rust::xxh3::xxh3_128(name.as_bytes());
-    let (ms, high, low) = (event.us / 1000, (name >> 64) as u64, name as u64);
+    let ms = event.us / 1000;
+    let high = (name >> 64) as u64;
+    let low = name as u64;
     format!(
         "{:08x}-{:04x}-7{:03x}-{:04x}-{:012x}",
         (ms >> 16) & 0xffff_ffff,

@@ -72,9 +72,11 @@ pub enum PutCondition {
 pub fn stored_item(event: &Event, kept: &ItemKept) -> ItemRow {
     let mut item = kept.item.clone().unwrap_or_default();
     if item.created_us == 0 {
-        (item.creator, item.created_us) = (event.sender.clone(), event.us);
+        item.creator = event.sender.clone();
+        item.created_us = event.us;
     }
-    (item.updater, item.updated_us) = (event.sender.clone(), event.us);
+    item.updater = event.sender.clone();
+    item.updated_us = event.us;
     if let Some(What::FileRecord(record)) = &mut item.what {
         record.text_seq = if record.text.is_empty() { 0 } else { event.seq };
     }

@@ -19,7 +19,9 @@ struct Bracket {
 }
 
 fn brackets(json: &str) -> impl Iterator<Item = Bracket> {
-    let (mut level, mut in_string, mut after_backslash) = (0_usize, false, false);
+    let mut level = 0_usize;
+    let mut in_string = false;
+    let mut after_backslash = false;
     json.bytes().enumerate().filter_map(move |(at, byte)| {
         match byte {
             _ if after_backslash => after_backslash = false,
@@ -46,7 +48,8 @@ pub fn is_too_deep(json: &str) -> bool {
 
 /// Replaces each array or object below `depth_max` levels with a string that holds its JSON text, so nothing is lost.
 pub fn flattened(json: &str, depth_max: usize) -> Cow<'_, str> {
-    let (mut flat, mut copied) = (String::new(), 0);
+    let mut flat = String::new();
+    let mut copied = 0;
     for Bracket { at, opens, .. } in brackets(json).filter(|bracket| bracket.level == depth_max + 1) {
         if opens {
             flat.push_str(&json[copied..at]);

@@ -52,7 +52,9 @@ fn encode(verb: Operation) -> Wire {
             Wire::AddUser(VerbAddUser { user, name, real_name, email, bot_id, admin })
         }
         Operation::AddConversation { channel, name, kind, members } => {
-            let (channel, kind, members) = (channel.to_string(), kind.into(), texts(&members));
+            let channel = channel.to_string();
+            let kind = kind.into();
+            let members = texts(&members);
             Wire::AddConversation(VerbAddConversation { channel, name, kind, members })
         }
         Operation::RenameConversation { channel, name } => {
@@ -80,7 +82,9 @@ fn encode(verb: Operation) -> Wire {
         }
         Operation::RevokeToken { hash } => Wire::RevokeToken(VerbRevokeToken { hash }),
         Operation::Whisper { channel, sender, content, thread_us } => {
-            let (channel, sender, content) = (channel.to_string(), sender.to_string(), Some(content));
+            let channel = channel.to_string();
+            let sender = sender.to_string();
+            let content = Some(content);
             Wire::Whisper(VerbWhisper { channel, sender, content, thread_us })
         }
         Operation::Ask(asked) => Wire::Ask(asked),
@@ -144,7 +148,8 @@ fn decode(verb: Wire) -> Result<Operation, PeerError> {
             Operation::AddUser { user: decode_user(&id)?, name, real_name, email, bot_id, admin }
         }
         Wire::AddConversation(VerbAddConversation { channel, name, kind, members }) => {
-            let (channel, kind) = (conversation(&channel)?, conversation_kind(kind)?);
+            let channel = conversation(&channel)?;
+            let kind = conversation_kind(kind)?;
             Operation::AddConversation { channel, name, kind, members: users(&members)? }
         }
         Wire::RenameConversation(VerbRenameConversation { channel, name }) => {
@@ -183,7 +188,8 @@ fn decode(verb: Wire) -> Result<Operation, PeerError> {
 fn decode_ephemeral(
     VerbWhisper { channel, sender, content, thread_us }: VerbWhisper,
 ) -> Result<Operation, PeerError> {
-    let (channel, sender) = (conversation(&channel)?, decode_user(&sender)?);
+    let channel = conversation(&channel)?;
+    let sender = decode_user(&sender)?;
     Ok(Operation::Whisper { channel, sender, content: required(content, "content")?, thread_us })
 }
 

@@ -41,7 +41,9 @@ impl<K: Ord + Clone, V> RowCache<K, V> {
     }
     /// Like [`Self::new`], and also evicts rows while the sizes of the values add up to more than `bytes_max`.
     pub(crate) fn with_bytes_max(max: usize, bytes_max: usize, size: fn(&V) -> usize) -> Self {
-        let (entries, order, unsaved) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
+        let entries = BTreeMap::new();
+        let order = BTreeMap::new();
+        let unsaved = BTreeSet::new();
         Self { max, bytes: 0, bytes_max, size, entries, order, unsaved, clock: 0, durable: 0 }
     }
     /// Returns an estimate of the memory that the cache takes. Tree nodes are about half full.

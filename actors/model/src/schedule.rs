@@ -214,7 +214,8 @@ mod tests {
         let again = |weekdays, now| {
             time_of(&remaining_after_due(&reminder(weekdays), now).expect("the reminder remains"))
         };
-        let (monday, friday) = (1, 1 << 4);
+        let monday = 1;
+        let friday = 1 << 4;
         assert_eq!(again(friday, FRIDAY), Some(FRIDAY + 7 * DAY_US));
         assert_eq!(again(monday, FRIDAY + HOUR_US), Some(FRIDAY + 3 * DAY_US));
         assert_eq!(again(0b1111111, FRIDAY + HOUR_US), Some(FRIDAY + DAY_US));

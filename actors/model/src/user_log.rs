@@ -43,7 +43,8 @@ impl UserLog {
         joined: BTreeMap<ConversationId, JoinedRow>,
         marks: BTreeMap<ConversationId, MarkRow>,
     ) -> Self {
-        let (tokens, items) = (BTreeMap::new(), ItemTable::new(item_table::USER_KINDS));
+        let tokens = BTreeMap::new();
+        let items = ItemTable::new(item_table::USER_KINDS);
         Self { workspace, user, joined, marks, tokens, items, schedule: None }
     }
 
@@ -226,7 +227,8 @@ mod tests {
     use proto::v1::{ConversationKind, TokenKind};
 
     fn new_user_log() -> UserLog {
-        let (workspace, user) = (WorkspaceId::parse("T1").unwrap(), UserId::parse("UANN").unwrap());
+        let workspace = WorkspaceId::parse("T1").unwrap();
+        let user = UserId::parse("UANN").unwrap();
         UserLog::new(workspace, user, BTreeMap::new(), BTreeMap::new())
     }
     fn channel() -> ConversationId {
@@ -325,7 +327,8 @@ mod tests {
 
     #[test]
     fn token_from_earlier_activation_is_loaded_before_revocation() {
-        let (mut user_log, old) = (new_user_log(), "of another life");
+        let mut user_log = new_user_log();
+        let old = "of another life";
         let row = TokenRow {
             workspace: "T1".into(),
             user: "UANN".into(),

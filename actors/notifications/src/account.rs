@@ -130,7 +130,8 @@ fn draft(context: &Context, to: &str, subject: &str, text: &str) -> Mail {
 }
 
 async fn attempt(notifier: &Notifier, workspace: &WorkspaceId, mut mail: Mail) -> Result<(), SendError> {
-    let (context, mailer) = (&notifier.0.context, notifier.0.settings.mailer.as_ref());
+    let context = &notifier.0.context;
+    let mailer = notifier.0.settings.mailer.as_ref();
     let mailer = mailer.ok_or_else(|| SendError::Gone("the node has no mail server".to_owned()))?;
     let sent = async {
         if let Ok(Some(team)) = workspaces::row(context, workspace).await {
@@ -182,7 +183,8 @@ pub async fn send(
 /// secret, so it is not stored, and it is lost if the node stops.
 pub fn notify(context: &Context, workspace: &WorkspaceId, to: &str, subject: &str, text: &str) {
     let Some(notifier) = Notifier::of(context).filter(|one| one.has_mail() && !to.is_empty()) else { return };
-    let (workspace, mail) = (workspace.clone(), draft(context, to, subject, text));
+    let workspace = workspace.clone();
+    let mail = draft(context, to, subject, text);
     context.host.spawn("account-mail", async move {
         let Ok(_place) = notifier.0.waiting.try_acquire() else {
             tracing::warn!(%workspace, "dropped an email about an account: too many are waiting");

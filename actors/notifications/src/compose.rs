@@ -158,7 +158,9 @@ pub(super) async fn mail(
     let context = &notifier.0.context;
     let base = context.config.public_url.trim_end_matches('/');
     let omitted = unread.len().saturating_sub(QUOTED_MAX);
-    let (mut names, mut parts, mut heading) = (BTreeMap::new(), Vec::new(), String::new());
+    let mut names = BTreeMap::new();
+    let mut parts = Vec::new();
+    let mut heading = String::new();
     if omitted > 0 {
         parts.push(format!("{omitted} earlier messages are not shown here: {base}/"));
     }

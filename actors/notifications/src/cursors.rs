@@ -72,7 +72,8 @@ pub(super) struct Cursors {
 
 impl Cursors {
     pub(super) fn new(context: &Context) -> Self {
-        let (cursors, directories) = (BTreeMap::new(), FastCache::new(ENTRIES_MAX));
+        let cursors = BTreeMap::new();
+        let directories = FastCache::new(ENTRIES_MAX);
         let state = Arc::new(Mutex::new(State { cursors, directories, is_saver_running: false }));
         let this = Self { context: context.clone(), state: state.clone() };
         context.router.on_home_change(move |workspace, standing| {
@@ -120,7 +121,8 @@ impl Cursors {
         cursor.seq = if batch.has_gap { batch.end() } else { cursor.seq.max(batch.end()) };
         cursor.unsaved_events += batch.events.len();
         cursor.is_direct = is_direct.or(cursor.is_direct);
-        (cursor.generation, cursor.idle_intervals) = (generation, 0);
+        cursor.generation = generation;
+        cursor.idle_intervals = 0;
         self.start_saver(&mut state);
     }
 
@@ -148,7 +150,8 @@ impl Cursors {
             .map(|(id, _)| logs::listeners(id))
             .collect();
         let heads = if unknown.is_empty() { Vec::new() } else { self.context.store.heads(unknown).await? };
-        let (mut heads, mut directories) = (heads.into_iter(), BTreeMap::new());
+        let mut heads = heads.into_iter();
+        let mut directories = BTreeMap::new();
         for (workspace, tail) in workspaces.into_iter().zip(tails) {
             let tail = tail.unwrap_or_else(|| heads.next().flatten().map_or(0, |head| head.tail));
             let cached =
@@ -227,7 +230,8 @@ impl Cursors {
         }
         for (log, position) in moved {
             if let Some(cursor) = self.state.lock().cursors.get_mut(&log) {
-                (cursor.saved, cursor.unsaved_events) = (position.seq, 0);
+                cursor.saved = position.seq;
+                cursor.unsaved_events = 0;
             }
         }
         Ok(())

@@ -29,12 +29,15 @@ pub async fn subscribe(
     let pusher = Notifier::of(context).and_then(|notifier| notifier.0.settings.pusher.clone());
     let pusher = pusher.ok_or(Refusal::Named("push_disabled"))?;
     let decode = |text: &str| BASE64.decode(text.trim_end_matches('=')).map_err(|_| INVALID);
-    let (public_key, auth, session) = (decode(public_key)?, decode(auth)?, login.token_hash.clone());
+    let public_key = decode(public_key)?;
+    let auth = decode(auth)?;
+    let session = login.token_hash.clone();
     let device = PushDevice { endpoint: endpoint.to_owned(), public_key, auth, session };
     if endpoint.len() > ENDPOINT_BYTES_MAX || !pusher.is_valid(&device) {
         return Err(INVALID);
     }
-    let (log, id) = (logs::of_user(&login.workspace, &login.user), logs::short_hash(endpoint));
+    let log = logs::of_user(&login.workspace, &login.user);
+    let id = logs::short_hash(endpoint);
     logs::put(context, &log, &id, What::PushDevice(device), PutCondition::Either).await?;
     let mut devices = list(context, &login.workspace, &login.user).await?;
     devices.sort_by_key(|(_, item)| item.updated_us);
@@ -87,7 +90,8 @@ pub(super) async fn find(
     let item = context.item(&logs::of_user(workspace, user), ItemKind::PushDevice, id).await?;
     if let Some(What::PushDevice(device)) = item {
         let is_issued = context.store.token(&device.session).await?.is_some_and(|token| !token.revoked);
-        let (log, name) = (Context::user(workspace, user), format!("session:{}", device.session));
+        let log = Context::user(workspace, user);
+        let name = format!("session:{}", device.session);
         let session = context.store.item(&log, ItemKind::Credential, &name).await?.and_then(|item| item.what);
         let now_us = context.router.clock().trusted_us();
         if is_issued && matches!(session, Some(What::Credential(own)) if own.until_us > now_us) {

@@ -215,7 +215,8 @@ impl QuietHours {
             let (hours, minutes) = text.split_once(':')?;
             Time::new(hours.parse().ok()?, minutes.parse().ok()?, 0, 0).ok()
         };
-        let (start, end) = (time(DND_START, "22:00")?, time(DND_END, "08:00")?);
+        let start = time(DND_START, "22:00")?;
+        let end = time(DND_END, "08:00")?;
         let zone = match unquoted(&values[DND_OFFSET]) {
             Value::Null => None,
             offset => Some(Zone::fixed(

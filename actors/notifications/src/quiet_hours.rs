@@ -24,8 +24,8 @@ impl QuietHours {
         let mut days = zone.local(now_us).date().yesterday().ok()?.series(1.day()).take(4);
         days.find_map(|first| {
             let last = if self.end > self.start { first } else { first.tomorrow().ok()? };
-            let (start, end) =
-                (zone.instant(first.to_datetime(self.start)), zone.instant(last.to_datetime(self.end)));
+            let start = zone.instant(first.to_datetime(self.start));
+            let end = zone.instant(last.to_datetime(self.end));
             (end > now_us.max(start) && end != self.ended_us).then_some((start, end))
         })
     }
@@ -45,7 +45,8 @@ mod tests {
             ("2026-03-29T00:00", "02:30", "03:00", "Mon 30 Mar, 02:30 CEST", 30),
             ("2026-10-25T00:00", "02:30", "03:00", "Sun 25 Oct, 02:30 CEST", 90),
         ] {
-            let (start, end) = (start.parse().unwrap(), end.parse().unwrap());
+            let start = start.parse().unwrap();
+            let end = end.parse().unwrap();
             let hours = QuietHours { start, end, zone: Some(zone.clone()), ended_us: 0 };
             let (from, to) = hours.period(zone.instant(now.parse().unwrap())).unwrap();
             assert_eq!((zone.format(from).as_str(), (to - from) / 60_000_000), (begins, minutes));

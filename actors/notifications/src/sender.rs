@@ -68,7 +68,8 @@ struct Attempt<'a> {
 
 /// Makes the attempt for a queue that a timer has just leased.
 pub(super) async fn run(notifier: Notifier, log: LogId, id: String, queue: NotificationQueue) {
-    let (shared, medium) = (&*notifier.0, medium(&id));
+    let shared = &*notifier.0;
+    let medium = medium(&id);
     let Ok(user) = UserId::parse(&queue.user) else { return };
     let attempts = if id == MAIL_QUEUE { &shared.mail_attempts } else { &shared.push_attempts };
     let Ok(_waiting) = shared.waiting.try_acquire() else { return count_failure(medium, "busy") };
@@ -93,7 +94,8 @@ pub(super) async fn run(notifier: Notifier, log: LogId, id: String, queue: Notif
     let result = Box::pin(attempt.make()).await;
     drop(permit);
     if let Err(Failed(cause, error)) = &result {
-        let (workspace, user) = (&log.workspace, &queue.user);
+        let workspace = &log.workspace;
+        let user = &queue.user;
         tracing::warn!(%workspace, %user, medium, %error, "failed to send a notification; it stays queued");
         if *cause == "store" {
             attempt.next_us = Some(now_us(&shared.context) + STORE_RETRY_US);
@@ -133,7 +135,10 @@ fn count_dropped(medium: &'static str, cause: &'static str, count: u64) {
 impl Attempt<'_> {
     /// Returns the metric label of the reason if the queue was postponed.
     async fn make(&mut self) -> Result<Option<&'static str>, Failed> {
-        let (context, workspace, queue, user) = (self.context, self.workspace, self.queue, self.user.clone());
+        let context = self.context;
+        let workspace = self.workspace;
+        let queue = self.queue;
+        let user = self.user.clone();
         let row = context.store.user(workspace, &user).await?;
         let Some(mut row) = row.filter(|row| Actor::of(row).may(InWorkspace::BeNotified).is_ok()) else {
             return Ok(self.drop_rest("no_access"));
@@ -153,7 +158,8 @@ impl Attempt<'_> {
         let Some(destination) = destination else { return Ok(self.drop_rest("no_destination")) };
         // This comes first, because a user may read a message just before they resume or disconnect.
         let reason_to_wait = self.reason_to_wait(&prefs).await?;
-        let (mut checker, mut unread) = (Checker::new(context, workspace, &user, &prefs).await?, Vec::new());
+        let mut checker = Checker::new(context, workspace, &user, &prefs).await?;
+        let mut unread = Vec::new();
         for message in &queue.messages {
             let is_expired = message.us + EXPIRY_US < now_us(context);
             let verdict = if is_expired { Err("expired") } else { Box::pin(checker.check(message)).await? };
@@ -223,8 +229,10 @@ impl Attempt<'_> {
         row: &UserRow,
         unread: &[Unread],
     ) -> Result<(), Failed> {
-        let (notifier, context, workspace, user) =
-            (self.notifier, self.context, self.workspace, self.user.clone());
+        let notifier = self.notifier;
+        let context = self.context;
+        let workspace = self.workspace;
+        let user = self.user.clone();
         let settings = &notifier.0.settings;
         let exchange: BoxFuture<'_, Result<(), SendError>> =
             match (destination, &settings.mailer, &settings.pusher) {
@@ -273,7 +281,8 @@ impl Attempt<'_> {
     /// Ends the lease and removes the finished messages. It retries while the lease lasts, because they would
     /// otherwise be sent again. The interval between attempts is the age of the newest message, so it doubles.
     async fn record(&self, log: &LogId) {
-        let (host, queue) = (&self.context.host, self.queue);
+        let host = &self.context.host;
+        let queue = self.queue;
         let ended_us = now_us(self.context);
         let newest_us = queue.messages.last().map_or(0, |message| message.us);
         let age_us =

@@ -190,7 +190,9 @@ impl NotificationSink {
         directory: &Directory,
         mail_since_us: Option<Micros>,
     ) -> Result<(), Refusal> {
-        let (context, log, floor_us) = (self.context(), &batch.log, self.floor_us(directory, mail_since_us));
+        let context = self.context();
+        let log = &batch.log;
+        let floor_us = self.floor_us(directory, mail_since_us);
         let inbox_floor_us = self.inbox_floor_us();
         let generation = context.router.require_home(&log.workspace).await?;
         let is_recent = |event: &&Event| !event.past && event.us >= inbox_floor_us;
@@ -232,7 +234,8 @@ impl NotificationSink {
 
     /// Returns the members whom any of the messages may notify.
     async fn candidates(&self, round: &Round<'_>, views: Views<'_>) -> Result<BTreeSet<UserId>, StoreError> {
-        let (store, log) = (&self.context().store, round.log);
+        let store = &self.context().store;
+        let log = round.log;
         let mut users = round.directory.candidates(&round.messages);
         for facts in &round.messages {
             users.extend(facts.mentioned.iter().chain(facts.followers.iter()).cloned());
@@ -262,7 +265,8 @@ impl NotificationSink {
 
     /// Adds the messages that a member wants to each of their queues.
     async fn notify(&self, round: &Round<'_>, user: UserId) -> Result<(), Refusal> {
-        let (context, workspace) = (self.context(), &round.log.workspace);
+        let context = self.context();
+        let workspace = &round.log.workspace;
         let row = context.store.user(workspace, &user).await?;
         let Some(row) = row.filter(|row| Actor::of(row).may(InWorkspace::BeNotified).is_ok()) else {
             return Ok(());
@@ -323,7 +327,8 @@ impl NotificationSink {
 fn edited_message(event: &Event) -> Option<MessageRow> {
     let Some(Body::Edited(edited)) = &event.body else { return None };
     let content = edited.content.as_ref().filter(|content| !content.redacted && !event.sender.is_empty())?;
-    let (us, sender) = (edited.target_us, event.sender.clone());
+    let us = edited.target_us;
+    let sender = event.sender.clone();
     Some(MessageRow { us, sender, content: Some(content.clone()), ..MessageRow::default() })
 }
 

@@ -53,7 +53,8 @@ pub async fn record(
     step: ThreadStep,
     read_us: Micros,
 ) -> Result<(), Refusal> {
-    let (workspace, own) = (&log.workspace, Context::user(&log.workspace, user));
+    let workspace = &log.workspace;
+    let own = Context::user(&log.workspace, user);
     let listed = Reference::new(Role::Reply, &log.channel, parent.us, parent.latest_reply_us.max(parent.us));
     let read = |us| Reference::new(Role::Read, &log.channel, parent.us, us);
     if step == ThreadStep::Read || read_us > parent.us {
@@ -202,7 +203,8 @@ pub(super) async fn followers_in(
     let parent = views.outline(log, thread_us).await?.unwrap_or_default();
     let mut users = participants(&parent);
     users.extend(parent.reply_users.iter().filter_map(|replier| UserId::parse(&replier.user).ok()));
-    let (threads, prefix) = (logs::threads(&log.workspace), prefix("follow", log, thread_us));
+    let threads = logs::threads(&log.workspace);
+    let prefix = prefix("follow", log, thread_us);
     let mut after = prefix.clone();
     loop {
         let page = context.store.items(&threads, ItemKind::Preference, Some(after.clone()), PAGE).await?;

@@ -60,7 +60,8 @@ impl<'a> Checker<'a> {
 
     pub(super) async fn check(&mut self, queued: &QueuedMessage) -> Result<Verdict, StoreError> {
         let Ok(channel) = ConversationId::parse(&queued.channel) else { return Ok(Err("deleted")) };
-        let (context, log) = (self.context, Context::conversation(self.workspace, &channel));
+        let context = self.context;
+        let log = Context::conversation(self.workspace, &channel);
         let row = context.store.message(&log, queued.us).await?;
         let Some(row) = row.filter(|row| row.kind() != MessageKind::Tombstone) else {
             return Ok(Err("deleted"));

@@ -219,11 +219,14 @@ impl RegionStandby {
             .set_default_protection(wanted.clone(), default.overridden.filter(|_| !wish.is_explicit()))
             .await?;
         actors_context::changes::record();
-        let (mut after, mut more, mut changed) = (None, true, 0);
+        let mut after = None;
+        let mut more = true;
+        let mut changed = 0;
         while more {
             let page = region.replication.store().workspace_page(after, PAGE_WORKSPACES).await?;
             let ids: Vec<_> = page.rows.iter().map(|(id, _)| id.clone()).collect();
-            (after, more) = (ids.last().cloned(), page.more);
+            after = ids.last().cloned();
+            more = page.more;
             let mut records = region.records_of(ids).await?;
             // A deleted workspace needs no first standby, but must not keep an old one.
             records.retain(|(id, record)| {

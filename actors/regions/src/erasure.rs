@@ -57,7 +57,9 @@ impl Work for Sender {
             self.applied.clear();
             return Ok(Next::AsScheduled);
         }
-        let (mut after, mut unreachable, mut result) = (None, BTreeSet::new(), Ok(Next::AsScheduled));
+        let mut after = None;
+        let mut unreachable = BTreeSet::new();
+        let mut result = Ok(Next::AsScheduled);
         loop {
             let page = notices::list(context, after).await?;
             let Some((last, _)) = page.last() else { return result };

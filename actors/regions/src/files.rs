@@ -51,7 +51,8 @@ impl Storage {
     /// that has been emptied counts as a change of the region's store.
     async fn check_exclusive(&self) -> Result<()> {
         let was_marked = self.replication.note(MARKED_NOTE).await?.is_some();
-        let (users, own) = (self.blobs.list(USERS_FOLDER).await?, self.replication.region());
+        let users = self.blobs.list(USERS_FOLDER).await?;
+        let own = self.replication.region();
         if !users.contains(&own.to_string()) {
             if was_marked {
                 self.replication.renew_store_id("the file storage is empty or new").boxed().await?;
@@ -75,7 +76,8 @@ impl Storage {
 /// on to the standbys. Without peers, it returns `blobs`.
 pub fn attach(context: &Context, blobs: Arc<dyn BlobStore>) -> Arc<dyn BlobStore> {
     let Some(replication) = Replication::of(context) else { return blobs };
-    let (host, sending) = (context.host.clone(), Arc::new(Semaphore::new(TRANSFERS_MAX)));
+    let host = context.host.clone();
+    let sending = Arc::new(Semaphore::new(TRANSFERS_MAX));
     let storage = Storage { host, replication, blobs, sending, receiving: Arc::default() };
     context.router.extensions().insert(storage.clone());
     storage.serve();

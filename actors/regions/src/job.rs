@@ -107,7 +107,8 @@ impl Runner {
 
     fn start_tasks(&mut self) {
         let host = &self.region.context.host;
-        let (now, mut due) = (host.monotonic(), Vec::new());
+        let now = host.monotonic();
+        let mut due = Vec::new();
         for (id, wait) in &self.queue {
             let retry_at = self.failures.get(id).map_or(Duration::ZERO, |(_, at)| *at);
             let is_blocked = matches!(wait, Wait::Region(peer) if self.unreachable.contains(peer));

@@ -19,7 +19,9 @@ pub async fn page(
     workspace: &WorkspaceId,
     cursor: &str,
 ) -> Result<(Vec<LogId>, Option<String>), StoreError> {
-    let (store, last, mut logs) = (with_deleted(store), system_logs(workspace), Vec::new());
+    let store = with_deleted(store);
+    let last = system_logs(workspace);
+    let mut logs = Vec::new();
     // A page has room for this many conversations, and as many users with two logs each.
     let limit = (PAGE_LOGS - last.len()) / 3;
     let after_user = cursor.strip_prefix(USERS).and_then(|user| UserId::parse(user).ok());

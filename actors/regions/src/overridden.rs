@@ -39,7 +39,8 @@ impl Region {
     }
 
     async fn describe_overridden(&self) -> Result<Vec<String>, StoreError> {
-        let (mut marked, mut issues) = (Vec::new(), Vec::new());
+        let mut marked = Vec::new();
+        let mut issues = Vec::new();
         self.scan(&mut |id, home| marked.extend(home.plan.overridden.map(|mode| (id, home, mode)))).await?;
         for (id, home, mode) in &marked {
             if self.is_overridden(id, home).await? {

@@ -81,13 +81,17 @@ impl Home {
 
     /// Returns the record to store. Names the next standby if there is none, and drops an order that is fulfilled.
     pub(crate) fn into_record(mut self) -> HomeRecord {
-        let (home, peer) = (self.record.home.clone(), self.peer().cloned());
+        let home = self.record.home.clone();
+        let peer = self.peer().cloned();
         self.record.stores.retain(|region, _| *region == home || Some(region) == peer.as_ref());
         if self.record.standby.is_none() && self.plan.remove_from.is_none() {
-            (self.record.standby, self.record.mode) = (self.next_standby(), self.wanted().mode);
+            let mode = self.wanted().mode;
+            self.record.standby = self.next_standby();
+            self.record.mode = mode;
         }
         if self.plan.moving_to.is_none() && self.wanted() == self.current() {
-            (self.plan.wanted, self.plan.is_sync_temporary) = (None, false);
+            self.plan.wanted = None;
+            self.plan.is_sync_temporary = false;
         }
         self.plan.overridden = self.plan.overridden.filter(|mode| !self.wanted().covers(*mode));
         self.record.plan =
@@ -139,7 +143,8 @@ impl Home {
     /// Stops waiting for the standby, and keeps the wanted mode for its return.
     pub(crate) fn suspend(&mut self) {
         self.complete(Step::Resume);
-        (self.record.mode, self.plan.is_suspended) = (Mode::Async, true);
+        self.record.mode = Mode::Async;
+        self.plan.is_suspended = true;
         if self.record.is_ready() {
             self.record.stage = Stage::Following;
         }
@@ -147,12 +152,14 @@ impl Home {
 
     /// Returns to the wanted mode. The standby becomes ready once it has confirmed every log.
     pub(crate) fn end_suspension(&mut self) {
-        (self.record.mode, self.plan.is_suspended) = (self.wanted().mode, false);
+        self.record.mode = self.wanted().mode;
+        self.plan.is_suspended = false;
     }
 
     /// In the home: takes back the steps that relied on a store which has changed. Returns whether there were any.
     pub(crate) fn check_stores(&mut self, ids: &StoreIds) -> bool {
-        let (before, home) = (self.clone(), self.record.home.clone());
+        let before = self.clone();
+        let home = self.record.home.clone();
         let is_peer_changed = self.peer().is_some_and(|peer| {
             let is_named = self.record.is_ready() || self.record.stores.contains_key(peer);
             is_named && ids.peers.get(peer).is_some_and(|id| self.record.stores.get(peer) != Some(id))
@@ -194,7 +201,8 @@ impl Home {
     /// Orders a move, or cancels it.
     pub(crate) fn move_to(&mut self, target: Option<RegionId>) {
         let is_new = self.plan.moving_to != target;
-        (self.plan.wanted, self.plan.moving_to) = (Some(self.wanted()), target);
+        self.plan.wanted = Some(self.wanted());
+        self.plan.moving_to = target;
         if is_new {
             self.confirm_before_handover();
         }
@@ -215,7 +223,8 @@ impl Home {
             && record.is_ready()
             && record.mode == Mode::Sync
             && record.divergence == Divergence::None;
-        let (mode, is_discarded) = (self.wanted().mode, record.divergence == Divergence::Discarded);
+        let mode = self.wanted().mode;
+        let is_discarded = record.divergence == Divergence::Discarded;
         Some(match record.stage {
             _ if record.paused && can_hand_over => Step::HandOver,
             _ if record.paused || plan.moving_to.as_ref() == Some(&record.home) => Step::Resume,
@@ -254,13 +263,20 @@ impl Home {
             Step::Demote | Step::Copy => self.record.stage = Stage::Following,
             Step::Detach => {
                 self.plan.remove_from = self.record.standby.take();
-                (self.plan.term, self.plan.is_term_unshared, self.plan.is_suspended) = (None, false, false);
-                (self.record.stage, self.record.mode) = (Stage::Copying, Mode::Async);
+                self.plan.term = None;
+                self.plan.is_term_unshared = false;
+                self.plan.is_suspended = false;
+                self.record.stage = Stage::Copying;
+                self.record.mode = Mode::Async;
             }
-            Step::RemoveCopy => (self.plan.remove_from, self.record.divergence) = (None, Divergence::None),
+            Step::RemoveCopy => {
+                self.plan.remove_from = None;
+                self.record.divergence = Divergence::None;
+            }
             Step::Confirm => self.record.stage = Stage::Ready,
             Step::SetMode(mode) => {
-                (self.record.mode, self.plan.is_sync_temporary) = (mode, mode != self.wanted().mode);
+                self.plan.is_sync_temporary = mode != self.wanted().mode;
+                self.record.mode = mode;
                 // The mode says nothing about earlier appends, so they are confirmed again.
                 if mode == Mode::Sync && self.record.is_ready() {
                     self.record.stage = Stage::Following;
@@ -269,7 +285,8 @@ impl Home {
             Step::Pause => self.record.paused = true,
             Step::HandOver => self.swap_roles(false),
             Step::Resume => {
-                (self.record.paused, self.plan.moving_to) = (false, self.target().cloned());
+                self.plan.moving_to = self.target().cloned();
+                self.record.paused = false;
                 if std::mem::take(&mut self.plan.is_sync_temporary) {
                     self.record.mode = Mode::Async;
                 }
@@ -279,13 +296,17 @@ impl Home {
     }
 
     fn swap_roles(&mut self, failed_over: bool) {
-        let (mut wanted, record) = (self.wanted(), &mut self.record);
+        let mut wanted = self.wanted();
+        let record = &mut self.record;
         if wanted.standby == record.standby {
             wanted.standby = Some(record.home.clone());
         }
         std::mem::swap(&mut record.home, record.standby.as_mut().expect("the workspace has a standby"));
-        (record.generation, record.failed_over, record.paused) = (record.generation + 1, failed_over, false);
-        (self.plan.wanted, self.plan.is_new_home) = (Some(wanted), true);
+        record.generation += 1;
+        record.failed_over = failed_over;
+        record.paused = false;
+        self.plan.wanted = Some(wanted);
+        self.plan.is_new_home = true;
     }
 
     /// Makes the standby the home, on its store with this id. A move ends here.
@@ -293,7 +314,8 @@ impl Home {
         self.swap_roles(true);
         self.record.stores.insert(self.record.home.clone(), store);
         self.record.divergence = Divergence::None;
-        (self.record.stage, self.record.mode) = (Stage::Returning, self.wanted().mode);
+        self.record.mode = self.wanted().mode;
+        self.record.stage = Stage::Returning;
         let Plan { wanted, term, is_term_unshared, overridden, .. } = std::mem::take(&mut self.plan);
         self.plan = Plan { wanted, term, is_term_unshared, overridden, is_new_home: true, ..Plan::default() };
         if term.is_some() {

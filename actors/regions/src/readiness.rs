@@ -16,7 +16,9 @@ const PAGES: [usize; 3] = [4, 124, 896];
 #[cluster::boxed]
 pub async fn blocked_writes(context: &Context) -> Result<Option<String>, StoreError> {
     let Some(region) = Region::of(context) else { return Ok(None) };
-    let (mut after, mut unreachable, mut awaited) = (None, BTreeSet::<RegionId>::new(), None);
+    let mut after = None;
+    let mut unreachable = BTreeSet::<RegionId>::new();
+    let mut awaited = None;
     for limit in PAGES {
         let page = context.store.workspace_page(after, limit).await?;
         for (id, _) in &page.rows {

@@ -61,8 +61,8 @@ impl Region {
     pub(crate) fn peer(&self, name: &str) -> Result<RegionId, AdminError> {
         let peers = self.replication.peers();
         peers.iter().find(|peer| peer.as_str() == name).cloned().ok_or_else(|| {
-            let (own, others) =
-                (self.id(), peers.iter().map(RegionId::as_str).collect::<Vec<_>>().join(", "));
+            let own = self.id();
+            let others = peers.iter().map(RegionId::as_str).collect::<Vec<_>>().join(", ");
             AdminError::Usage(format!(
                 "{name:?} is not another storing region: this is {own}, with the peers {others}"
             ))
@@ -93,10 +93,12 @@ impl Region {
         &self,
         visit: &mut (dyn FnMut(WorkspaceId, Home) + Send),
     ) -> Result<(), StoreError> {
-        let (mut after, mut more) = (None, true);
+        let mut after = None;
+        let mut more = true;
         while more {
             let page = self.replication.records(after, READ_ROWS_MAX).await?;
-            (after, more) = (page.rows.last().map(|(id, _)| id.clone()), page.more);
+            after = page.rows.last().map(|(id, _)| id.clone());
+            more = page.more;
             page.rows.into_iter().for_each(|(id, record)| visit(id, Home::of(record)));
         }
         Ok(())
@@ -125,7 +127,8 @@ impl Region {
             if writes.is_empty() {
                 return Ok(changed);
             }
-            let (results, mut lost) = (self.replication.replace(writes.clone()).await?, Vec::new());
+            let results = self.replication.replace(writes.clone()).await?;
+            let mut lost = Vec::new();
             for ((id, before, _), result) in writes.into_iter().zip(results) {
                 match result {
                     Some(_) => changed.push((id, self.decode(before))),

@@ -155,7 +155,8 @@ impl Driver {
 
     /// Updates a record whose stores have changed. Returns whether they have.
     async fn check_stores(&self, home: &Home) -> Result<bool, StoreError> {
-        let (replication, mut next) = (&self.region.replication, home.clone());
+        let replication = &self.region.replication;
+        let mut next = home.clone();
         if !home.clone().check_stores(&replication.store_ids().await?) {
             return Ok(false);
         }
@@ -173,7 +174,8 @@ impl Driver {
     }
 
     async fn advance(&self, home: &Home, step: Step) -> Result<(), JobError> {
-        let (Self { region, id, .. }, mut next) = (self, home.clone());
+        let Self { region, id, .. } = self;
+        let mut next = home.clone();
         if step == Step::Compare {
             next.record.stores.insert(region.id().clone(), region.replication.store_id().await?);
         }
@@ -213,7 +215,8 @@ impl Driver {
     }
 
     async fn work(&self, home: &Home, step: Step) -> Result<Done, JobError> {
-        let (Region { context, replication }, id) = (&self.region, &self.id);
+        let Region { context, replication } = &self.region;
+        let id = &self.id;
         let lost = home.record.generation.saturating_sub(1);
         match (step, home.peer()) {
             (Step::Settle, _) => {
@@ -276,7 +279,8 @@ impl Driver {
 
     /// Runs passes from the stored position, once all nodes of both regions act on the record.
     async fn walk(&self, home: &Home, peer: &RegionId, passes: &[Pass]) -> Result<Done, JobError> {
-        let (Region { context, replication }, id) = (&self.region, &self.id);
+        let Region { context, replication } = &self.region;
+        let id = &self.id;
         self.agree(peer).await?;
         replication.wait_out_lease().await;
         let mut progress = Progress::read(&self.region, id, &home.record).await?;
@@ -315,7 +319,8 @@ impl Driver {
         pass: Pass,
         progress: &mut Progress,
     ) -> Result<bool, JobError> {
-        let (Self { region, id, .. }, cursor) = (self, progress.cursor.clone());
+        let Self { region, id, .. } = self;
+        let cursor = progress.cursor.clone();
         let (page, next) = match pass {
             Pass::Check | Pass::Replace => region.logs_in(peer, id, &cursor).await?,
             Pass::Copy | Pass::Confirm => logs::page(&**region.replication.store(), id, &cursor).await?,
@@ -324,8 +329,8 @@ impl Driver {
             }
         };
         progress.logs += page.len();
-        (progress.pass, progress.cursor) =
-            (progress.pass + usize::from(next.is_none()), next.unwrap_or_default());
+        progress.pass = progress.pass + usize::from(next.is_none());
+        progress.cursor = next.unwrap_or_default();
         Ok(match pass {
             _ if page.is_empty() => true,
             Pass::Check => region.replication.check_standby(id, page).await.map(|_| true)?,

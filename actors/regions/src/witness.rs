@@ -142,7 +142,8 @@ impl Watch {
                 Err(_) => self.changes = None,
             }
         }
-        let (region, changes) = (self.region.clone(), self.region.replication.changes());
+        let region = self.region.clone();
+        let changes = self.region.replication.changes();
         region.scan(&mut |id, home| self.note(id, home)).await?;
         self.changes = Some(changes);
         Ok(())
@@ -162,7 +163,8 @@ impl Watch {
 
     /// Records a decision before it takes effect, so that a crash cannot hide it.
     async fn announce(&self, decision: Decision, workspaces: usize) {
-        let (name, peer) = (decision.name(), &self.peer);
+        let name = decision.name();
+        let peer = &self.peer;
         tracing::warn!(decision = name, %peer, workspaces, "changing home records without an operator");
         decision.counter().increment(1);
         self.region
@@ -201,7 +203,8 @@ impl Watch {
     }
 
     async fn continue_alone(&self) -> Result<(), JobError> {
-        let (Region { context, replication }, own) = (&self.region, self.region.id());
+        let Region { context, replication } = &self.region;
+        let own = self.region.id();
         if !replication.has_heard(&self.peer) {
             let why = "since it started, so its store may be a snapshot; an operator must decide";
             return Err(format!("{own} has not heard from {} {why}", self.peer).into());
@@ -244,7 +247,8 @@ impl Watch {
         };
         let write = |home: &mut Home| {
             if is_due(home) {
-                (home.plan.term, home.plan.is_term_unshared) = (wanted(home), true);
+                home.plan.term = wanted(home);
+                home.plan.is_term_unshared = true;
             }
         };
         let records = self.select(self.region.id(), UPKEEP_RECORDS_MAX, &is_due);
@@ -271,7 +275,8 @@ impl Watch {
 
     /// Ends the suspensions. While there is an open term, a workspace gets it first.
     async fn resume(&self, open: Option<Term>) -> Result<(), JobError> {
-        let (Region { context, replication }, own) = (&self.region, self.region.id());
+        let Region { context, replication } = &self.region;
+        let own = self.region.id();
         let is_due = |home: &Home| {
             let has_term = open.is_none() || !self.region.wants_term(home) || home.plan.term == open;
             home.plan.is_suspended

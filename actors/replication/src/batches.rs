@@ -42,7 +42,8 @@ impl Batches {
 impl Queue {
     /// Returns the next batch, and whether more is waiting.
     fn take(&mut self) -> (Vec<Waiting>, bool) {
-        let (mut batch, mut bytes) = (Vec::new(), 0usize);
+        let mut batch = Vec::new();
+        let mut bytes = 0usize;
         while batch.len() < BATCH_SHIPMENTS
             && let Some(next) =
                 self.waiting.pop_front_if(|next| bytes == 0 || bytes + next.0.encoded_len() <= BATCH_BYTES)

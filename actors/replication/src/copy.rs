@@ -101,7 +101,8 @@ impl Replication {
         let generation = record.generation;
         let Comparison { mut ticket, has_settled_past, logs, .. } =
             self.compare(&standby, workspace, &record, logs).await?;
-        let (mut exports, mut copied) = (Exports::new(), 0);
+        let mut exports = Exports::new();
+        let mut copied = 0;
         for (log, own, theirs) in logs {
             let needs_copy = match theirs.tail {
                 // An interrupted reset of a log that only a former home had leaves rows without a head.
@@ -163,7 +164,8 @@ impl Replication {
 
     /// Fails unless the home has given up this region's copy of a workspace, on the store that it has now.
     pub async fn check_removable(&self, workspace: &WorkspaceId) -> Result<()> {
-        let (record, own) = (self.fresh_record(workspace).await?, self.region());
+        let record = self.fresh_record(workspace).await?;
+        let own = self.region();
         let record = record.filter(|record| !record.is_stored_in(own));
         let record = record.ok_or_else(|| self.wrong_stage(workspace))?;
         self.pull_once(&record.home).await?;
@@ -255,7 +257,9 @@ impl Replication {
 
     /// Exports the next page of the first few logs.
     async fn export_pages(&self, exports: &mut Exports) -> Result<Vec<Page>> {
-        let (mut pages, mut unfinished, mut bytes) = (Vec::new(), Exports::new(), 0);
+        let mut pages = Vec::new();
+        let mut unfinished = Exports::new();
+        let mut bytes = 0;
         // The workspace's log shares rows with the conversations' logs, so it is not imported beside them.
         while pages.len() < REQUEST_LOGS
             && bytes < REQUEST_BYTES
@@ -296,7 +300,8 @@ impl Replication {
         // not get a snapshot's heads under the id of the store that it has confirmed before.
         self.pull_once(&from).await?;
         let (workspace, logs, stage) = self.admit(&from, &request).await?;
-        let (ticket, now_us) = (self.0.host.entropy().next_u64(), self.0.host.now_us());
+        let ticket = self.0.host.entropy().next_u64();
+        let now_us = self.0.host.now_us();
         if stage == Stage::Copying {
             let issue = Write::new(workspace.as_str(), Some(ticket.to_string())).when(move |stored| {
                 let since = stored.and_then(|stored| stored.strip_prefix(RUNNING)?.parse::<Micros>().ok());
@@ -304,7 +309,8 @@ impl Replication {
             });
             self.write_ticket(&workspace, issue).await?;
         }
-        let (positions, store) = (self.positions(&logs).await?, Some(self.store_id().await?));
+        let positions = self.positions(&logs).await?;
+        let store = Some(self.store_id().await?);
         Ok(Response { ticket, positions, store }.encode_to_vec().into())
     }
 

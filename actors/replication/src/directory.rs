@@ -170,7 +170,9 @@ impl Replication {
         &self,
         changes: Vec<(WorkspaceId, Option<HomeRecord>, HomeRecord)>,
     ) -> Result<Vec<Option<HomeRecord>>> {
-        let (mut writes, mut records, store) = (Vec::new(), Vec::new(), self.store_id().await?);
+        let mut writes = Vec::new();
+        let mut records = Vec::new();
+        let store = self.store_id().await?;
         for (workspace, expected, mut record) in changes {
             let before = expected.clone().unwrap_or_else(|| HomeRecord::new(record.home.clone()));
             record.succeed(&before, self.0.host.now_us());
@@ -194,7 +196,9 @@ impl Replication {
     /// Stores those of another region's records that are newer than this region's.
     pub(crate) async fn adopt(&self, records: BTreeMap<String, HomeRecord>) -> Result<()> {
         let stored = self.current(records.keys().cloned().collect()).await?;
-        let (mut writes, mut lost, own) = (Vec::new(), None, self.region());
+        let mut writes = Vec::new();
+        let mut lost = None;
+        let own = self.region();
         for (workspace, mut record) in records {
             let stored = stored.get(&workspace);
             if stored.is_none_or(|stored| record.is_newer_than(stored)) && !record.can_follow(stored, own) {
@@ -230,7 +234,8 @@ impl Replication {
     }
 
     pub(crate) fn start_polling(&self, router: &Router) {
-        let (this, router) = (self.clone(), Arc::new(router.clone()));
+        let this = self.clone();
+        let router = Arc::new(router.clone());
         assert!(self.0.directory.router.set(Arc::downgrade(&router)).is_ok(), "replication starts once");
         self.0.host.spawn_critical("home records", async move {
             let _kept = router;
@@ -261,7 +266,8 @@ impl Replication {
     }
 
     async fn poll_records(&self) -> Result<()> {
-        let (directory, started) = (&self.0.directory, self.0.host.monotonic());
+        let directory = &self.0.directory;
+        let started = self.0.host.monotonic();
         let end = self.0.store.head(&directory.table.log).await?.map_or(0, |(_, head)| head.tail);
         let mut tail = *directory.cache.lock().tail.get_or_insert(end);
         while tail < end {
@@ -347,7 +353,8 @@ impl Homes for Replication {
     }
 
     fn standing(&self, workspace: &WorkspaceId) -> StoreFuture<Standing> {
-        let (this, workspace) = (self.clone(), workspace.clone());
+        let this = self.clone();
+        let workspace = workspace.clone();
         Box::pin(async move { Ok(this.standing_by(this.record(&workspace).await?.as_deref())) })
     }
 
@@ -361,7 +368,8 @@ impl Homes for Replication {
     }
 
     fn discards(&self, workspace: &WorkspaceId) -> StoreFuture<u32> {
-        let (this, workspace) = (self.clone(), workspace.clone());
+        let this = self.clone();
+        let workspace = workspace.clone();
         Box::pin(async move {
             let record = this.record(&workspace).await?;
             Ok(record.and_then(|record| record.discards.get(this.region()).copied()).unwrap_or(0))

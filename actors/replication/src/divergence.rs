@@ -56,11 +56,14 @@ impl Replication {
 
     /// Returns what to do about the workspaces whose copies differ, or whose stores have changed. Reads all records.
     pub async fn health_issues(&self) -> Result<Vec<String>> {
-        let (ids, mut found) = (self.store_ids().await?, BTreeMap::<Issue, (String, usize)>::new());
-        let (mut after, mut more) = (None, true);
+        let ids = self.store_ids().await?;
+        let mut found = BTreeMap::<Issue, (String, usize)>::new();
+        let mut after = None;
+        let mut more = true;
         while more {
             let page = self.records(after, READ_ROWS_MAX).await?;
-            (after, more) = (page.rows.last().map(|(id, _)| id.clone()), page.more);
+            after = page.rows.last().map(|(id, _)| id.clone());
+            more = page.more;
             for (id, record) in &page.rows {
                 if let Some(issue) = Issue::of(record, self.region(), &ids) {
                     found.entry(issue).or_insert_with(|| (issue.describe(id, record), 0)).1 += 1;
@@ -94,7 +97,8 @@ impl Issue {
     }
 
     fn describe(self, id: &WorkspaceId, record: &HomeRecord) -> String {
-        let (home, standby) = (&record.home, record.standby.as_ref().map_or("", RegionId::as_str));
+        let home = &record.home;
+        let standby = record.standby.as_ref().map_or("", RegionId::as_str);
         match self {
             Self::Diverged => format!(
                 "the standby of {id} has events that its home lacks, as after a restore, so both copies are kept. To \

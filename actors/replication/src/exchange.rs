@@ -77,7 +77,8 @@ impl Replication {
     }
 
     async fn answer_pull(self, from: RegionId, request: Bytes) -> Result<Bytes> {
-        let (log, cursor) = (records_log(), from_json::<Position>(&request)?);
+        let log = records_log();
+        let cursor = from_json::<Position>(&request)?;
         // A cursor into another history, as after a restore, starts again.
         let is_valid = self.position_at(&log, cursor.tail).await? == Some(cursor);
         let after = if is_valid { cursor } else { Position::default() };

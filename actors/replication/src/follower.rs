@@ -75,7 +75,8 @@ impl Replication {
         let mut position = self.position(&log).await?;
         if previous == Some(position) {
             for append in decode(&log, appends)? {
-                let (end, events) = (Position::after(&append), append.events.len() as u64);
+                let end = Position::after(&append);
+                let events = append.events.len() as u64;
                 if let Appended::Refused(_) =
                     self.apply(&workspace, from, generation, Arc::new(append)).await?
                 {
@@ -147,7 +148,8 @@ impl Replication {
 /// Decodes appends, and joins those that only store messages. A standby that needed as many appends as the home could
 /// never catch up with a busy log.
 fn decode(log: &LogId, encoded: Vec<Vec<u8>>) -> Result<Vec<Append>> {
-    let (mut appends, mut room) = (Vec::<Append>::new(), 0);
+    let mut appends = Vec::<Append>::new();
+    let mut room = 0;
     for bytes in encoded {
         let next = replica::without_outbox(replica::decode_append(&bytes)?);
         let follows = |last: &Event| last.seq == next.tail && last.us < next.events[0].us;
@@ -162,7 +164,8 @@ fn decode(log: &LogId, encoded: Vec<Vec<u8>>) -> Result<Vec<Append>> {
             is_alike && size <= room && last.events.len() + next.events.len() <= APPEND_ROWS_MAX
         });
         if let Some(last) = joined {
-            (last.batch, last.followed) = (next.batch, next.followed);
+            last.batch = next.batch;
+            last.followed = next.followed;
             last.events.extend(next.events);
             last.views.extend(next.views);
             room -= size;

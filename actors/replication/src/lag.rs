@@ -70,7 +70,8 @@ impl Replication {
             metrics::gauge!("waggle_replication_lag_seconds", "standby" => peer.to_string())
                 .set(lag.as_secs_f64());
         }
-        let (mut state, mut behind) = (self.0.shipper.state.lock(), BTreeMap::new());
+        let mut state = self.0.shipper.state.lock();
+        let mut behind = BTreeMap::new();
         // A standby that is working off the backlog of its copy must not stop the workspace.
         for progress in
             state.logs.values().filter(|progress| progress.record.is_ready() || progress.is_failing)
@@ -100,7 +101,8 @@ impl Replication {
     async fn report(self, peer: RegionId) -> Result<()> {
         // A node that cannot read the store may have lost its slots unnoticed.
         self.refresh().await?;
-        let (now_us, slots) = (self.0.host.now_us(), self.swept_slots());
+        let now_us = self.0.host.now_us();
+        let slots = self.swept_slots();
         if slots.iter().all(|bits| *bits == 0) {
             return Ok(());
         }
@@ -125,7 +127,8 @@ impl Replication {
     /// workspaces. Returns `None` if a slot has no report. It calls no other region.
     #[cluster::boxed]
     pub async fn complete_until(&self, home: &RegionId) -> Result<Option<Micros>> {
-        let (prefix, mut reports) = (format!("{home}/"), Vec::<Report>::new());
+        let prefix = format!("{home}/");
+        let mut reports = Vec::<Report>::new();
         for table in &self.0.reports.0 {
             for (key, value) in all_pages(|after| table.page(after, READ_ROWS_MAX)).await? {
                 if key.starts_with(&prefix) {

@@ -82,7 +82,8 @@ impl Replication {
         let standby = self.ships_to(record).ok_or_else(home::elsewhere)?;
         // An earlier append that arrived afterwards would bring rows back.
         self.confirm(log, record, Cause::Asked).await?;
-        let (generation, pruning) = (record.generation, Some(pruning));
+        let generation = record.generation;
+        let pruning = Some(pruning);
         self.send(standby, Shipment { log: log.into(), generation, pruning, ..Shipment::default() })
             .await
             .map(drop)
@@ -94,11 +95,14 @@ impl Replication {
 
     /// Resends the stored requests of one workspace, or of all.
     pub(crate) async fn resend_prunings_of(&self, only: Option<&WorkspaceId>) -> Result<()> {
-        let (mut after, mut more) = (only.map(ToString::to_string), true);
-        let (mut result, mut failed) = (Ok(()), BTreeSet::new());
+        let mut after = only.map(ToString::to_string);
+        let mut more = true;
+        let mut result = Ok(());
+        let mut failed = BTreeSet::new();
         while more {
             let page = self.0.prunings.page(after, PAGE).await?;
-            (after, more) = (page.rows.last().map(|(key, _)| key.clone()), page.more);
+            after = page.rows.last().map(|(key, _)| key.clone());
+            more = page.more;
             for (key, value) in page.rows {
                 let (workspace, log) = parse_key(&key).ok_or_else(|| malformed(&key))?;
                 if only.is_some_and(|only| *only != workspace) {

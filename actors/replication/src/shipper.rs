@@ -215,7 +215,8 @@ impl Replication {
     }
 
     async fn run_rounds(self, log: LogId) {
-        let (shipper, mut backoff) = (&self.0.shipper, BACKOFF);
+        let shipper = &self.0.shipper;
+        let mut backoff = BACKOFF;
         let (workspace, wake) =
             shipper.with(&log, |progress| (progress.workspace.clone(), progress.wake.clone()));
         loop {
@@ -258,7 +259,8 @@ impl Replication {
             }
             since
         });
-        let (mut state, now) = (self.0.shipper.state.lock(), self.0.host.monotonic());
+        let mut state = self.0.shipper.state.lock();
+        let now = self.0.host.monotonic();
         if is_done && state.behind_since.get(workspace) == since.as_ref() {
             state.behind_since.remove(workspace);
         }
@@ -291,22 +293,27 @@ impl Replication {
         log: &LogId,
         round: Round,
     ) -> Result<Outcome> {
-        let (shipper, generation) = (&self.0.shipper, record.generation);
+        let shipper = &self.0.shipper;
+        let generation = record.generation;
         // What this node remembers of another generation may have been orphaned since.
         let span = round.span.filter(|(_, end)| end.generation == generation);
         let goal = match span {
             Some((_, end)) if !round.reads_head => end,
             _ => self.position(log).await?,
         };
-        let (mut previous, mut appends, mut end) = (None, Vec::new(), goal);
+        let mut previous = None;
+        let mut appends = Vec::new();
+        let mut end = goal;
         if let Some((start, last)) = span {
             previous = match shipper.with(log, |progress| progress.confirmed) {
                 Some(known) if (known.tail, known.generation) == (start, generation) => Some(known),
                 _ => self.position_at(log, start).await?,
             };
-            (appends, end) = (round.appends, last);
+            appends = round.appends;
+            end = last;
         }
-        let (mut replayed_from, mut turn) = (None, None);
+        let mut replayed_from = None;
+        let mut turn = None;
         loop {
             metrics::counter!("waggle_replication_appends_total").increment(appends.len() as u64);
             let theirs = self
@@ -330,7 +337,8 @@ impl Replication {
             let stored = self.outbox_from(log, theirs.tail).await?;
             let since = stored.first().and_then(written_us);
             shipper.with(log, |progress| progress.running_since = earliest(progress.running_since, since));
-            (previous, replayed_from) = (Some(theirs), Some(theirs));
+            previous = Some(theirs);
+            replayed_from = Some(theirs);
             end = stored.last().map_or(theirs, Position::after);
             appends = stored.iter().map(replica::encode_append).collect();
         }

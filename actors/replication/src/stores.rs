@@ -98,7 +98,8 @@ impl Replication {
 
     /// Notes a peer's store, and renews this region's id if the peer has seen a later state of it.
     pub(crate) async fn note_greeting(&self, peer: &RegionId, greeting: Greeting) -> Result<()> {
-        let (key, seen) = (contact_note(peer), greeting.contact.peer_count);
+        let key = contact_note(peer);
+        let seen = greeting.contact.peer_count;
         let note = self.note(&key).await?;
         let own = parse_contact(note.as_ref())?;
         if seen > own.count {

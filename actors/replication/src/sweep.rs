@@ -46,7 +46,8 @@ impl Sweep {
 impl Replication {
     /// Returns the epoch of this node's claim on each slot, or 0.
     fn claims(&self) -> Vec<u64> {
-        let (table, me) = (self.0.routes.table().now(), self.0.routes.me());
+        let table = self.0.routes.table().now();
+        let me = self.0.routes.me();
         Slot::all()
             .map(|slot| if let Route::Local { epoch } = route(&table, me, slot) { epoch } else { 0 })
             .collect()
@@ -54,8 +55,10 @@ impl Replication {
 
     /// Returns a bit for each slot, which is set if the shipper knows all of the slot's unconfirmed appends.
     pub(crate) fn swept_slots(&self) -> Vec<u64> {
-        let (claims, overflows) = (self.claims(), self.0.shipper.state.lock().overflows);
-        let (last, mut bits) = (self.0.sweep.last.lock(), vec![0; claims.len() / 64]);
+        let claims = self.claims();
+        let overflows = self.0.shipper.state.lock().overflows;
+        let last = self.0.sweep.last.lock();
+        let mut bits = vec![0; claims.len() / 64];
         for (slot, (now, then)) in claims.iter().zip(&last.claims).enumerate() {
             bits[slot / 64] |=
                 u64::from(*now != 0 && now == then && overflows == last.overflows) << (slot % 64);
@@ -64,7 +67,8 @@ impl Replication {
     }
 
     pub(crate) async fn sweep(self) -> Result<()> {
-        let (claims, overflows) = (self.claims(), self.0.shipper.state.lock().overflows);
+        let claims = self.claims();
+        let overflows = self.0.shipper.state.lock().overflows;
         let mut settled = {
             let last = self.0.sweep.last.lock();
             if last.claims == claims && self.0.host.monotonic() < last.next_at {
@@ -96,15 +100,18 @@ impl Replication {
         let watermarks = &self.0.sweep.watermarks;
         let reads: Vec<_> = slots.iter().map(|(slot, _)| watermarks.get(&slot.to_string())).collect();
         let stored = try_join_all(reads).await?;
-        let (mut from, mut held) = (BTreeMap::new(), BTreeMap::<Slot, u64>::new());
+        let mut from = BTreeMap::new();
+        let mut held = BTreeMap::<Slot, u64>::new();
         for (&(slot, newest), stored) in slots.iter().zip(stored) {
             let watermark = stored.and_then(|text| text.parse::<u64>().ok()).unwrap_or(0);
             from.insert(slot, watermark.min(newest).saturating_sub(OVERLAP_MINUTES));
         }
-        let (mut after, mut more) = (None, true);
+        let mut after = None;
+        let mut more = true;
         while more {
             let page = self.0.store.changed_logs(&from, after, PAGE).await?;
-            (after, more) = (page.rows.last().cloned(), page.more);
+            after = page.rows.last().cloned();
+            more = page.more;
             // Each log keeps its first minute in the page.
             let logs: BTreeMap<LogId, (Slot, u64)> =
                 page.rows.into_iter().rev().map(|(at, log)| (log, at)).collect();

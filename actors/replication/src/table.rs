@@ -77,7 +77,8 @@ pub(crate) fn change_of(event: Event) -> Option<(String, String)> {
 
 impl Table {
     pub(crate) fn new(host: &Host, store: &Arc<dyn Store>, name: &str) -> Self {
-        let (host, store) = (host.clone(), store.clone());
+        let host = host.clone();
+        let store = store.clone();
         Self { host, store, log: log_named(name), has_history: false, turn: tokio::sync::Mutex::new(()) }
     }
 
@@ -118,7 +119,8 @@ impl Table {
             let room = APPEND_ROWS_MAX.min((BUCKET_ROWS - head.tail % BUCKET_ROWS) as usize);
             let reads: Vec<_> = writes.iter().take(room).map(|write| self.get(&write.key)).collect();
             let stored = try_join_all(reads).await?;
-            let (mut holds, mut changes) = (Vec::new(), Vec::new());
+            let mut holds = Vec::new();
+            let mut changes = Vec::new();
             for (write, stored) in writes.iter().zip(stored) {
                 let is_met = (write.condition)(stored.as_deref());
                 changes.extend((is_met && write.value != stored).then_some(write));
@@ -139,11 +141,13 @@ impl Table {
         let mut batch = BatchId([0; 16]);
         self.host.entropy().fill(&mut batch.0);
         let first_us = self.host.now_us().max(head.last_us + 1);
-        let (mut events, mut views) = (Vec::new(), Vec::new());
+        let mut events = Vec::new();
+        let mut views = Vec::new();
         for (offset, write) in (0u64..).zip(writes) {
             let row =
                 |value| ItemRow { what: Some(What::Preference(Preference { value })), ..ItemRow::default() };
-            let (id, row) = (write.key.clone(), write.value.clone().map(row));
+            let id = write.key.clone();
+            let row = write.value.clone().map(row);
             let item = row.as_ref().filter(|_| self.has_history).cloned();
             events.push(Event {
                 seq: head.tail + 1 + offset,
@@ -157,7 +161,8 @@ impl Table {
                 None => ViewWrite::ItemGone { kind: ItemKind::Preference, id },
             });
         }
-        let (log, tail) = (self.log.clone(), head.tail);
+        let log = self.log.clone();
+        let tail = head.tail;
         // The events have no follow-ups, so the slot's owner leaves the log alone.
         let followed = tail + events.len() as u64;
         Append {
@@ -175,7 +180,8 @@ impl Table {
 
     /// Sends an append until its outcome is known. Returns whether it is in the log.
     async fn send(&self, append: Append) -> Result<bool> {
-        let (append, mut resends) = (Arc::new(append), 0);
+        let append = Arc::new(append);
+        let mut resends = 0;
         loop {
             match self.store.append_shared(append.clone()).await {
                 Ok(Appended::Applied | Appended::Already) => return Ok(true),

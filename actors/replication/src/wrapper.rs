@@ -131,7 +131,8 @@ impl Wrapper for ReplicatedStore {
         start: impl FnOnce() -> ScanFuture<'a, T>,
     ) -> ScanFuture<'a, T> {
         let Some(workspace) = call.home_only.as_ref().and_then(workspace_of) else { return start() };
-        let (replication, read) = (self.0.clone(), start());
+        let replication = self.0.clone();
+        let read = start();
         Box::pin(async move {
             replication.check_home(replication.record(&workspace).await?.as_deref())?;
             read.await

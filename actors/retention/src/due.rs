@@ -83,7 +83,8 @@ pub(crate) async fn request(context: &Context, workspace: &WorkspaceId) -> Resul
 
 /// Returns the ids of the entries that a visit settles if it begins now.
 pub(crate) async fn entries(context: &Context, workspace: &WorkspaceId) -> Result<Vec<String>, StoreError> {
-    let (row, now_us) = (context.store.due(&log(workspace)).await?, context.host.now_us());
+    let row = context.store.due(&log(workspace)).await?;
+    let now_us = context.host.now_us();
     let is_settled = |due: &&Due| due.at_us <= now_us || !due.reason.ends_with(FALLBACK);
     Ok(row
         .dues

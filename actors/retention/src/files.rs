@@ -53,7 +53,8 @@ pub(crate) async fn expire(
     before_us: Micros,
     failure: &mut LastFailure,
 ) -> PassResult<Micros> {
-    let (before_us, mut oldest_us) = (cutoff(context, workspace).await?.min(before_us), Micros::MAX);
+    let before_us = cutoff(context, workspace).await?.min(before_us);
+    let mut oldest_us = Micros::MAX;
     for (user, _) in context.all_users(workspace).await? {
         let left = expire_in(context, &Context::user(workspace, &user), before_us).boxed().await;
         oldest_us = oldest_us.min(failure.check(&user, left).unwrap_or(Micros::MAX));

@@ -96,17 +96,21 @@ impl Retention {
     }
 
     async fn visit_due(&mut self) -> PassResult {
-        let (context, mut imported) = (&self.context, std::mem::take(&mut self.imported));
+        let context = &self.context;
+        let mut imported = std::mem::take(&mut self.imported);
         let slots: BTreeSet<Slot> = Slot::all().filter(|slot| context.router.is_local(*slot)).collect();
         let now_us = context.router.clock().trusted_us();
         let mut visits = Vec::new();
-        let (mut after, mut more) = (None, !slots.is_empty());
+        let mut after = None;
+        let mut more = !slots.is_empty();
         while more {
             let page = context.store.due_in(&slots, now_us, after, READ_ROWS_MAX).await?;
-            (after, more) = (page.rows.last().map(|(log, _)| log.clone()), page.more);
+            after = page.rows.last().map(|(log, _)| log.clone());
+            more = page.more;
             for (log, _) in page.rows.into_iter().filter(|(log, _)| is_retention_log(log)) {
                 let imported = imported.remove(&log.workspace).unwrap_or_default();
-                let (context, failure) = (context.clone(), LastFailure::default());
+                let context = context.clone();
+                let failure = LastFailure::default();
                 visits.push(Visit { context, workspace: log.workspace, imported, failure });
             }
         }

@@ -31,7 +31,8 @@ pub(crate) async fn expire(
     before_us: Micros,
     imported: &mut ImportedTails,
 ) -> PassResult<Micros> {
-    let (first_us, imported_tail) = (first_from(context, log, 0, 0).await?, imported.remove(log));
+    let first_us = first_from(context, log, 0, 0).await?;
+    let imported_tail = imported.remove(log);
     if first_us >= before_us {
         return Ok(first_us);
     }

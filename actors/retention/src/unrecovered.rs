@@ -165,7 +165,8 @@ pub async fn keep(
         return Ok(None);
     }
     let json = serde_json::to_string(&Content { files: Vec::new(), ..content })?;
-    let (mut rest, mut chunks) = (json.as_str(), Vec::new());
+    let mut rest = json.as_str();
+    let mut chunks = Vec::new();
     while !rest.is_empty() {
         let (chunk, later) = rest.split_at(rest.floor_char_boundary(CHUNK_BYTES_MAX));
         chunks.push(chunk);
@@ -197,7 +198,8 @@ pub async fn get(
     workspace: &WorkspaceId,
     source: &Source,
 ) -> Result<Option<Text>, StoreError> {
-    let (log, prefix) = (log(workspace), source.prefix());
+    let log = log(workspace);
+    let prefix = source.prefix();
     let read = |number: usize| context.store.item(&log, ItemKind::FileRecord, &format!("{prefix}{number}"));
     let Some(first) = read(0).await? else { return Ok(None) };
     let Some(until_us) = source.until_us(context, workspace, first.created_us).await? else {
@@ -228,7 +230,8 @@ pub async fn next(
 /// Removes the texts that have expired, or whose author, conversation or message is gone. Returns when to do so again.
 #[cluster::boxed]
 pub async fn purge(context: &Context, workspace: &WorkspaceId) -> PassResult<Option<Micros>> {
-    let (log, mut next_us) = (log(workspace), None::<Micros>);
+    let log = log(workspace);
+    let mut next_us = None::<Micros>;
     let mut pages = Pages::new(|after| context.store.items(&log, ItemKind::FileRecord, after, PAGE_PARTS));
     while let Some(rows) = pages.next_rows().await? {
         for (id, item) in rows {

@@ -30,8 +30,8 @@ impl Visit {
         let seen = due::entries(&self.context, &self.workspace).await?;
         let mut next_us = None;
         if self.context.store.workspace(&self.workspace).await?.is_some() {
-            let (content, audit) =
-                (self.expire_content().boxed().await, self.expire_audit_log().boxed().await);
+            let content = self.expire_content().boxed().await;
+            let audit = self.expire_audit_log().boxed().await;
             let texts = unrecovered::purge(&self.context, &self.workspace).await;
             next_us = content?.into_iter().chain(audit?).chain(texts?).min();
         }
@@ -45,14 +45,16 @@ impl Visit {
 
     /// Deletes the expired messages and files. Returns when the next one expires.
     async fn expire_content(&mut self) -> PassResult<Option<Micros>> {
-        let (context, workspace) = (&self.context, &self.workspace);
+        let context = &self.context;
+        let workspace = &self.workspace;
         let period = Period::of(context, workspace).await?;
         let now_us = context.router.clock().trusted_us();
         // Until the nodes agree on the default, a due time could be too late for the final one.
         let undecided = (period == Period::Default && scan::has_other_default(context).await?).then_some(0);
         let Some(period_us) = period.micros(context.config.retention_hours) else { return Ok(undecided) };
         // Data that arrives later is younger than `now_us`, unless it is imported.
-        let (before_us, mut oldest_us) = (now_us.saturating_sub(period_us), now_us);
+        let before_us = now_us.saturating_sub(period_us);
+        let mut oldest_us = now_us;
         for (channel, _) in
             all_pages(|after| context.store.conversations(workspace, after, READ_ROWS_MAX)).await?
         {

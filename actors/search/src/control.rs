@@ -114,7 +114,8 @@ impl Control {
             }
             _ => {}
         }
-        let (messages, status) = (index.count().await, consumer.status());
+        let messages = index.count().await;
+        let status = consumer.status();
         let error = messages.clone().err().or(status.error);
         let state = match &error {
             _ if status.is_paused => "paused",

@@ -172,7 +172,8 @@ mod tests {
                 { "type": "button", "text": { "type": "plain_text", "text": "Approve" }, "value": "hidden" }] },
         ]);
         let attachments = json!([{ "color": "hidden", "fields": [{ "title": "Region", "value": "west" }] }]);
-        let (blocks, attachments) = (blocks.to_string(), attachments.to_string());
+        let blocks = blocks.to_string();
+        let attachments = attachments.to_string();
         let found = document(Content { text: "R &amp; D".into(), blocks, attachments, ..Content::default() })
             .unwrap();
         assert_eq!(found.words.join(" "), "r d | unbroken ubob | approve | region | west |");

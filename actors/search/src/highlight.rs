@@ -14,7 +14,8 @@ pub fn highlight(text: &str, condition: &Condition) -> String {
     let mut matches = Vec::new();
     find(condition, text, &words::split(&without_markup(text)), &mut matches);
     matches.sort_by_key(|span| (span.start, Reverse(span.end)));
-    let (mut marked, mut done) = (String::new(), 0);
+    let mut marked = String::new();
+    let mut done = 0;
     for span in matches {
         if span.start >= done {
             marked.extend([
@@ -31,7 +32,8 @@ pub fn highlight(text: &str, condition: &Condition) -> String {
 
 /// Replaces each byte of `<…>` and `&…;` by a space, which keeps all positions.
 fn without_markup(text: &str) -> String {
-    let (mut plain, mut end) = (String::with_capacity(text.len()), None);
+    let mut plain = String::with_capacity(text.len());
+    let mut end = None;
     for char in text.chars() {
         end = end.or(match char {
             '<' => Some('>'),

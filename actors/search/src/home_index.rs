@@ -44,7 +44,9 @@ impl HomeIndex {
     }
 
     fn home_gateway(&self) -> Option<NodeId> {
-        let (peers, regions, key) = (self.rpc.peers(), self.rpc.regions().map(), self.me.as_str().as_bytes());
+        let peers = self.rpc.peers();
+        let regions = self.rpc.regions().map();
+        let key = self.me.as_str().as_bytes();
         let has_index = |peer: &&NodeId| !regions.is_remote(peer) && self.rpc.roles(peer).has(Role::Gateway);
         preferred_gateway(peers.keys().filter(has_index), (key, key), 1).cloned()
     }

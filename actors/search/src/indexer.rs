@@ -58,7 +58,9 @@ impl Sink for Indexer {
             if batches.iter().any(|batch| batch.tail < batch.after) {
                 self.index.invalidate().await?;
             }
-            let (mut all, mut words, mut cursors) = (Vec::new(), 0, Vec::new());
+            let mut all = Vec::new();
+            let mut words = 0;
+            let mut cursors = Vec::new();
             let mut damaged = Vec::new();
             'batches: for batch in &batches {
                 if let Some(channel) = deleted_conversation(batch) {
@@ -146,7 +148,8 @@ pub(crate) fn changes<'a>(
     };
     let mut sources = BTreeMap::new();
     for (at, event) in batch.events.iter().enumerate() {
-        let (seq, us) = (event.seq, event.us);
+        let seq = event.seq;
+        let us = event.us;
         match &event.body {
             Some(Body::Posted(posted)) => {
                 sources.insert(us, (seq, Source::Post(at)));
@@ -172,7 +175,8 @@ pub(crate) fn changes<'a>(
 fn row_of(event: &Event) -> Option<MessageRow> {
     let Some(Body::Posted(posted)) = &event.body else { return None };
     let kind = if posted.kind() == MessageKind::Unknown { MessageKind::Plain } else { posted.kind() };
-    let (sender, content) = (event.sender.clone(), posted.content.clone());
+    let sender = event.sender.clone();
+    let content = posted.content.clone();
     Some(MessageRow {
         us: event.us,
         sender,
@@ -263,12 +267,15 @@ impl<'a> History<'a> {
         if self.is_finished() {
             return Ok(None);
         }
-        let (store, log, mut all) = (self.store, &self.log, Vec::new());
+        let store = self.store;
+        let log = &self.log;
+        let mut all = Vec::new();
         if self.pins.is_none() {
             let pins = load::all_pages(|after| store.items(log, ItemKind::Pin, after, READ_ROWS_MAX)).await?;
             self.pins = Some(pins.iter().filter_map(|(id, _)| id.parse().ok()).collect());
         }
-        let (mut count, mut words) = (0, 0);
+        let mut count = 0;
+        let mut words = 0;
         while words < HELD_WORDS_MAX {
             if let Some(row) = self.rows.pop_front() {
                 let found = documents(store, log, &[row], self.pins.get_or_insert_default()).await?;

@@ -77,7 +77,8 @@ impl Query {
             return Err(QueryError::TooLong);
         }
         let text = text::with_plain_quotes(text);
-        let (mut query, tokens) = (Self::default(), tokens(&text));
+        let mut query = Self::default();
+        let tokens = tokens(&text);
         if tokens.len() > TERMS_MAX {
             return Err(QueryError::TooLong);
         }
@@ -98,7 +99,8 @@ impl Query {
 
 /// Splits at whitespace outside quotes and `<…>`. A quote that is not closed extends to the end.
 fn tokens(text: &str) -> Vec<&str> {
-    let (mut in_quotes, mut bracket_end) = (false, 0);
+    let mut in_quotes = false;
+    let mut bracket_end = 0;
     let mut positions = text.char_indices().map(|(at, _)| at);
     let is_boundary = |char: char| {
         let at = positions.next().unwrap_or_default();
@@ -117,7 +119,8 @@ fn term(token: &str, now_us: Micros, zone: &Zone, language: Language) -> Result<
         !value.is_empty() && (!value.starts_with(':') || name.eq_ignore_ascii_case("has"))
     };
     let (name, value) = token.split_once(':').filter(is_modifier).unwrap_or_default();
-    let (name, value) = (name.to_ascii_lowercase(), value.trim_matches('"').trim());
+    let name = name.to_ascii_lowercase();
+    let value = value.trim_matches('"').trim();
     let unsupported = |expected| QueryError::Modifier { term: token.to_owned(), expected };
     let tagged = |tag: &str| Term::Condition(Condition::tag(tag));
     Ok(Some(match (name.as_str(), value.to_lowercase().as_str()) {

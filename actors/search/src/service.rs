@@ -115,7 +115,8 @@ impl Search {
         order: Order,
         limit: usize,
     ) -> Result<Found, StoreError> {
-        let (mut indexed, mut unindexed) = (Hits::default(), Vec::new());
+        let mut indexed = Hits::default();
+        let mut unindexed = Vec::new();
         let mut to_scan: Vec<_> = scope.conversations.iter().cloned().collect();
         let generation = Generation::read(&*scope.context.store, scope.workspace).await?;
         let generation = generation.after_discards(scope.context.router.discards(scope.workspace).await?);
@@ -125,7 +126,9 @@ impl Search {
             let timed_out = |_| Err(ConsumerError("it did not respond in time".into()));
             match scope.context.host.timeout(INDEX_TIMEOUT, search).await.unwrap_or_else(timed_out) {
                 Ok((hits, plan)) => {
-                    (indexed, unindexed, to_scan) = (hits, plan.recent, plan.to_scan);
+                    indexed = hits;
+                    unindexed = plan.recent;
+                    to_scan = plan.to_scan;
                 }
                 Err(error) => {
                     tracing::warn!(%error, "the search index failed; searching the store instead");
@@ -174,7 +177,8 @@ impl Indexing {
         generation: Generation,
         condition: &Condition,
     ) -> Result<Plan, ConsumerError> {
-        let (store, backlog) = (&*context.store, self.consumer.backlog());
+        let store = &*context.store;
+        let backlog = self.consumer.backlog();
         backlog.note_demand(workspace);
         let logs: Vec<LogId> = conversations.iter().map(|id| LogId::of_conversation(workspace, id)).collect();
         let cursors = self.index.cursors(logs.clone()).await?;
@@ -189,7 +193,8 @@ impl Indexing {
             context.router.require_home(workspace).await?;
             self.index.invalidate().await?;
         }
-        let (mut plan, mut budget) = (Plan::default(), UNINDEXED_MAX);
+        let mut plan = Plan::default();
+        let mut budget = UNINDEXED_MAX;
         for (((id, log), cursor), head) in conversations.iter().zip(logs).zip(cursors).zip(heads) {
             let head = head.unwrap_or_default();
             if head.tail == cursor {
@@ -233,7 +238,8 @@ async fn scan(
     let logs: Vec<LogId> =
         conversations.iter().map(|id| LogId::of_conversation(scope.workspace, id)).collect();
     let heads = scope.context.store.heads(logs.clone()).await?;
-    let (mut remaining, mut is_partial) = (scope.context.config.search_scan_max, false);
+    let mut remaining = scope.context.config.search_scan_max;
+    let mut is_partial = false;
     for (position, (log, head)) in logs.into_iter().zip(heads).enumerate() {
         // Divide the budget so that a long conversation does not starve the others.
         let budget = remaining.div_ceil(conversations.len() - position);

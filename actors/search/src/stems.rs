@@ -60,8 +60,8 @@ impl Stems {
         if self.0.values().map(FastMap::len).sum::<usize>() >= CACHED_WORDS_MAX {
             self.0.clear();
         }
-        let (cache, mut tags) =
-            (self.0.entry(language).or_default(), Vec::with_capacity(document.words.len()));
+        let cache = self.0.entry(language).or_default();
+        let mut tags = Vec::with_capacity(document.words.len());
         for word in forms(document).filter(|word| language.applies_to(word)) {
             let at = cache.get_index_of(word).unwrap_or_else(|| {
                 cache.insert_full(word.into(), language.stem(word).map(|stem| tag(language, &stem))).0

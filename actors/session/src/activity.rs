@@ -150,14 +150,16 @@ impl ActivityTracker {
         }
         let activity = user.activity(now);
         if user.sent != activity && !user.is_sending {
-            (user.sent, user.is_sending) = (activity, true);
+            user.sent = activity;
+            user.is_sending = true;
             self.0.router.host().spawn("user activity", self.clone().send(log.clone(), activity));
         }
     }
 
     /// Evaluates the user again at this time, unless the returned sender is dropped first.
     fn check_at(&self, log: LogId, at: Duration) -> oneshot::Sender<()> {
-        let (tracker, (timer, cancelled)) = (self.clone(), oneshot::channel());
+        let tracker = self.clone();
+        let (timer, cancelled) = oneshot::channel();
         self.0.router.host().spawn("idle check", async move {
             let grains = at.as_nanos().div_ceil(CHECK_GRAIN.as_nanos());
             let wait =
@@ -218,10 +220,12 @@ impl ConnectionActivity {
     }
 
     fn set(&mut self, idle_at: Option<Duration>, is_moving: bool) {
-        let (tracker, log) = (self.tracker.clone(), self.log.clone());
+        let tracker = self.tracker.clone();
+        let log = self.log.clone();
         tracker.update(&log, |user| {
             user.remove(self);
-            (self.idle_at, self.is_moving) = (idle_at, is_moving);
+            self.idle_at = idle_at;
+            self.is_moving = is_moving;
             user.add(self);
         });
     }

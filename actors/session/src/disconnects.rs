@@ -24,8 +24,8 @@ impl Disconnects {
         }
         metrics::counter!("waggle_disconnects_total", "cause" => "unplanned").increment(1);
         if context.config.gateway_auto_drain {
-            let (second, limit) =
-                (context.host.monotonic().as_secs(), context.config.gateway_auto_drain_disconnects);
+            let second = context.host.monotonic().as_secs();
+            let limit = context.config.gateway_auto_drain_disconnects;
             if self.window.lock().add(second, limit) {
                 self.exceeded.notify_one();
             }

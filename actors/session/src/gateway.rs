@@ -175,7 +175,8 @@ impl Gateway {
         boot: u64,
     ) -> Self {
         let limiter = MailboxLimiter::new(context.config.sessions_max);
-        let (region, gateway) = ("0", node.to_owned());
+        let region = "0";
+        let gateway = node.to_owned();
         let active = metrics::gauge!("ws_connections_active", "region" => region, "gateway_id" => gateway);
         let (next, closed, suspended) = Default::default();
         let node = node.into();

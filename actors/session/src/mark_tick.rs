@@ -54,7 +54,8 @@ impl MarkTick {
     }
 
     fn start_all(&self) {
-        let (host, marks) = (self.host.clone(), std::mem::take(&mut self.waiting.lock().marks));
+        let host = self.host.clone();
+        let marks = std::mem::take(&mut self.waiting.lock().marks);
         // A shard would wake a worker thread for each task that it starts.
         self.host.spawn("waiting marks", async move {
             marks.into_iter().for_each(|mark| host.spawn("session mark", mark));

@@ -44,7 +44,8 @@ impl PeerService {
         let router = self.router.clone();
         if !router.is_local(slot) {
             let owner = move |router: &Router| router.table().now().owner(slot).cloned();
-            let (known, epoch) = (owner(&router), call.epoch());
+            let known = owner(&router);
+            let epoch = call.epoch();
             return async move {
                 // The caller knows a newer claim than this node does. That claim may even name this node.
                 if known.is_none_or(|known| known.epoch < epoch) {
@@ -150,7 +151,8 @@ impl Service for PeerService {
     fn call(&self, from: &NodeId, body: Bytes) -> BoxFuture<'static, Bytes> {
         let answer = match PeerCall::decode_with_activity(body) {
             Ok((call @ PeerCall::Do { .. }, activity)) => {
-                let (router, workspace) = (self.router.clone(), call.log().workspace.clone());
+                let router = self.router.clone();
+                let workspace = call.log().workspace.clone();
                 let encode =
                     move |answer: PeerAnswer| answer.encode_throttled(router.is_throttled(&workspace));
                 return self.handle_call(from, call, activity).map(encode).boxed();

@@ -169,7 +169,9 @@ impl Relay {
         }
         if let Some(after) = arrived.missing_after {
             metrics::counter!("waggle_relay_gaps_total").increment(1);
-            let (router, myself, log) = (self.router.clone(), self.myself.clone(), log.clone());
+            let router = self.router.clone();
+            let myself = self.myself.clone();
+            let log = log.clone();
             let host = self.host.clone();
             self.host.spawn("relay repair", async move {
                 let permit = router.catch_up_permit(&log, CatchUp::Repair).await;
@@ -218,7 +220,9 @@ impl Relay {
         }
         upstream.waiting.push(answer);
         if first {
-            let (router, myself, watches) = (self.router.clone(), self.myself.clone(), self.watches.clone());
+            let router = self.router.clone();
+            let myself = self.myself.clone();
+            let watches = self.watches.clone();
             let generation = upstream.generation;
             self.host.spawn("relay subscribe", async move {
                 let owner_tail = watches.activity().subscribe(&log).await.ok();
@@ -254,7 +258,9 @@ impl Relay {
     }
 
     fn renew(&self, log: LogId, generation: u64) {
-        let (router, myself, watches) = (self.router.clone(), self.myself.clone(), self.watches.clone());
+        let router = self.router.clone();
+        let myself = self.myself.clone();
+        let watches = self.watches.clone();
         let host = self.host.clone();
         self.host.spawn("relay renewal", async move {
             let _permit = router.catch_up_permit(&log, CatchUp::Subscription).await;

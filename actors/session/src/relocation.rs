@@ -71,7 +71,8 @@ struct Index {
 impl Index {
     /// Records the current homes, and removes and returns the connections that must leave.
     fn take_departures(&mut self, home_of: impl Fn(Slot) -> Option<Home>) -> Vec<Connection> {
-        let (is_drained, mut departures) = (self.drained_since.is_some(), BTreeMap::new());
+        let is_drained = self.drained_since.is_some();
+        let mut departures = BTreeMap::new();
         self.groups.retain(|slot, group| {
             let home = home_of(*slot);
             if is_drained || group.must_follow(home.as_ref()) {
@@ -142,7 +143,8 @@ impl Relocations {
     /// Creates the state of a gateway, which sends away the connections of each workspace that leaves the region.
     pub(crate) fn following_homes(context: &Context) -> Self {
         let this = Self::default();
-        let (relocations, host) = (this.clone(), context.host.clone());
+        let relocations = this.clone();
+        let host = context.host.clone();
         context.router.on_home_change(move |workspace, standing| {
             if standing.is_elsewhere() {
                 relocations.send_workspace_away(&host, workspace);
@@ -196,7 +198,8 @@ impl Relocations {
 
     /// Compares the connections with the current placement, and asks those to leave that belong elsewhere.
     pub fn review(&self, context: &Context) {
-        let (placement, now) = (&context.placement, context.host.monotonic());
+        let placement = &context.placement;
+        let now = context.host.monotonic();
         let departures = {
             let mut index = self.0.lock();
             index.layout_version = placement.layout_version();
@@ -212,7 +215,9 @@ impl Relocations {
 
     /// Returns the number of open connections that were asked to leave, or that the next review will ask.
     pub fn pending(&self, placement: &Placement) -> usize {
-        let (home_of, is_drained, index) = (placement.homes(), placement.is_drained(), self.0.lock());
+        let home_of = placement.homes();
+        let is_drained = placement.is_drained();
+        let index = self.0.lock();
         let leaves =
             |(slot, group): &(&Slot, &Group)| is_drained || group.must_follow(home_of(**slot).as_ref());
         let waiting: usize =

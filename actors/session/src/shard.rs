@@ -188,8 +188,8 @@ impl Shard {
         let slice = (self.sessions.len() / TICK_GROUPS as usize).div_ceil(slices).max(TICK_SLICE_MIN);
         let mut group = self.sessions.iter().filter(|(number, _)| *number % TICK_GROUPS == self.tick);
         group.by_ref().take(slice).for_each(|(_, session)| session.send(ToSession::Tick));
-        let (rest, host): (Vec<_>, _) =
-            (group.map(|(_, session)| session.clone()).collect(), self.host.clone());
+        let rest: Vec<_> = group.map(|(_, session)| session.clone()).collect();
+        let host = self.host.clone();
         if !rest.is_empty() {
             self.host.spawn_on(self.number, "session ticks", async move {
                 for sessions in rest.chunks(slice) {
@@ -307,7 +307,9 @@ impl Shard {
     }
 
     fn subscribe_at_relay(&self, log: LogId) {
-        let (relay, myself, shard) = (self.relay.clone(), self.myself.clone(), self.number);
+        let relay = self.relay.clone();
+        let myself = self.myself.clone();
+        let shard = self.number;
         self.host.spawn_on(shard, "shard follows", async move {
             let (answer, rx) = oneshot::channel();
             let _ = relay.send(RelayMessage::Follow(log.clone(), shard, answer)).await;
@@ -360,7 +362,9 @@ impl Shard {
         if let Some(entry) = self.logs.get_mut(log) {
             entry.state = SubscriptionState::Unsubscribing;
         }
-        let (relay, log, shard) = (self.relay.clone(), log.clone(), self.number);
+        let relay = self.relay.clone();
+        let log = log.clone();
+        let shard = self.number;
         let myself = self.myself.clone();
         self.host.spawn_on(shard, "shard unfollows", async move {
             let _ = relay.send(RelayMessage::Unfollow(log.clone(), shard)).await;
@@ -377,7 +381,8 @@ impl Shard {
         if self.sessions.len() == known {
             return;
         }
-        let (sessions, mut unused) = (&self.sessions, Vec::new());
+        let sessions = &self.sessions;
+        let mut unused = Vec::new();
         for (log, entry) in &mut self.logs {
             entry.subscribers.retain(|listener| sessions.contains_key(listener));
             if entry.subscribers.is_empty() && entry.state == SubscriptionState::Ready {
@@ -410,7 +415,8 @@ impl Shard {
             schedule.push((delay, session.clone(), ToSession::Leave));
         }
         schedule.sort_by_key(|(at, ..)| *at);
-        let (host, begun) = (self.host.clone(), self.host.monotonic());
+        let host = self.host.clone();
+        let begun = self.host.monotonic();
         self.host.spawn("turns to leave", async move {
             for (delay, session, rx) in schedule {
                 host.sleep((begun + delay).saturating_sub(host.monotonic())).await;

@@ -138,7 +138,8 @@ impl PresenceWatches {
 
     fn add_watcher(&self, log: LogId, user: &UserId, pending: &Arc<PendingPresence>) {
         let mut users = self.0.users.lock();
-        let (number, pending) = (pending.number, pending.clone());
+        let number = pending.number;
+        let pending = pending.clone();
         match users.entry(log) {
             Entry::Occupied(mut entry) => {
                 let entry = entry.get_mut();
@@ -210,7 +211,8 @@ impl SessionWatches {
         if self.pending.is_querying.swap(true, Relaxed) {
             return false;
         }
-        let (router, pending) = (self.watches.0.router.clone(), self.pending.clone());
+        let router = self.watches.0.router.clone();
+        let pending = self.pending.clone();
         let logs: Vec<_> = users.into_iter().map(|user| (self.log(&user), user)).collect();
         self.watches.0.router.host().spawn("presence query", async move {
             let count = logs.len();
@@ -259,7 +261,8 @@ mod tests {
     /// Answers a query. Returns whether it was running at each wake-up of the session, and whether it still is.
     fn answer(answers: &[Option<Presence>]) -> (Vec<bool>, bool) {
         let mut mailbox = Mailbox::new(8);
-        let (listener, updates) = (mailbox.sender(), Mutex::default());
+        let listener = mailbox.sender();
+        let updates = Mutex::default();
         let pending = Arc::new(PendingPresence { number: 0, listener, updates, is_querying: true.into() });
         let recorder = Arc::new(WakeRecorder(pending.clone(), Mutex::default()));
         let waker = Waker::from(recorder.clone());

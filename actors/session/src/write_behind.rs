@@ -167,7 +167,8 @@ impl WriteBehind {
             count("full");
             return false;
         }
-        let (queue, number) = ((log.clone(), sender.clone()), state.next_number);
+        let queue = (log.clone(), sender.clone());
+        let number = state.next_number;
         self.enqueue(&mut state, queue.clone(), number, &row, Some(observer));
         state.unwritten.0.add.push((number, row));
         state.unwritten.1.push((queue, number));
@@ -205,7 +206,8 @@ impl WriteBehind {
         let mut state = self.lock();
         state.without_workspace.remove(queue);
         let Some(posts) = state.queues.get_mut(queue) else { return false };
-        let (post, has_more) = (posts.pop_front(), !posts.is_empty());
+        let post = posts.pop_front();
+        let has_more = !posts.is_empty();
         if !has_more {
             state.queues.remove(queue);
         }
@@ -307,7 +309,8 @@ fn row_of(log: &LogId, command: &Command) -> Option<JournalRow> {
 }
 
 fn queue_of(row: &JournalRow) -> Option<QueueId> {
-    let (workspace, channel) = (WorkspaceId::parse(&row.workspace), ConversationId::parse(&row.channel));
+    let workspace = WorkspaceId::parse(&row.workspace);
+    let channel = ConversationId::parse(&row.channel);
     Some((LogId::of_conversation(&workspace.ok()?, &channel.ok()?), UserId::parse(&row.sender).ok()?))
 }
 

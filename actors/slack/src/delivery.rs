@@ -179,10 +179,13 @@ mod tests {
     fn redaction_is_idempotent() {
         let workspace = WorkspaceId::parse("T1").expect("a workspace");
         let log = LogId::new(workspace.clone(), proto::id::ChannelId::Workspace(workspace));
-        let (channel, name) = ("C1".to_owned(), "general".to_owned());
+        let channel = "C1".to_owned();
+        let name = "general".to_owned();
         let added = |kind| {
-            let (creator, members) = ("U1".into(), vec!["U1".into()]);
-            let (channel, name) = (channel.clone(), name.clone());
+            let creator = "U1".into();
+            let members = vec!["U1".into()];
+            let channel = channel.clone();
+            let name = name.clone();
             Body::ConversationAdded(v1::ConversationAdded {
                 channel,
                 name,
@@ -193,7 +196,8 @@ mod tests {
             })
         };
         let renamed = |kind| {
-            let (channel, name) = (channel.clone(), name.clone());
+            let channel = channel.clone();
+            let name = name.clone();
             Body::ConversationRenamed(v1::ConversationRenamed {
                 channel,
                 name,

@@ -63,7 +63,8 @@ pub fn user(workspace: &WorkspaceId, id: &UserId, row: &UserRow, viewer: Viewer)
         return base;
     }
     let mut user = base;
-    let (zone, name) = (Zone::of(row), time_zone::name_of(row));
+    let zone = Zone::of(row);
+    let name = time_zone::name_of(row);
     let offset_s = zone.offset_s(viewer.now_us);
     // An archive's label applies in the season of its offset.
     let imported =
@@ -87,7 +88,8 @@ pub fn user(workspace: &WorkspaceId, id: &UserId, row: &UserRow, viewer: Viewer)
 
 /// Renders a user's profile.
 pub fn profile(workspace: &WorkspaceId, row: &UserRow, viewer: Viewer) -> Object {
-    let (display, mut details) = (row.display_name.as_str(), row.profile.clone().unwrap_or_default());
+    let display = row.display_name.as_str();
+    let mut details = row.profile.clone().unwrap_or_default();
     if details.status_until_us != 0 && details.status_until_us <= viewer.now_us {
         details = UserProfile {
             status_text: String::new(),

@@ -114,7 +114,8 @@ impl ClusterHandles {
     ) -> (LeaveHandle, ClusterAccess) {
         let Self { board: rpc, gossip, .. } = self;
         let host = &context.host;
-        let (view, claims) = (charm.view_handle(), claims.clone());
+        let view = charm.view_handle();
+        let claims = claims.clone();
         let others = ClusterAccess { rpc: rpc.clone(), gossip: gossip.clone(), view, claims };
         let leave = LeaveHandle { departure: charm.drain_handle(), gossip };
         let channels = PeerService::new(peers.clone(), context.router.clone(), relay.clone());
@@ -131,7 +132,8 @@ impl ClusterHandles {
             "unheard owners",
             track_unreachable_owners(context.clone(), me, rpc.clone(), relay.mailbox),
         );
-        let (beat, every) = (host.clone(), Duration::from_millis(context.config.beacon_interval_ms));
+        let beat = host.clone();
+        let every = Duration::from_millis(context.config.beacon_interval_ms);
         host.spawn_critical("tail beacons of peers", async move {
             loop {
                 beat.tick(every).await;
@@ -155,7 +157,8 @@ impl LeaveHandle {
         let begun = host.monotonic();
         loop {
             let left = self.departure.drain().await;
-            let (slots, took) = (left.slots, host.monotonic() - begun);
+            let slots = left.slots;
+            let took = host.monotonic() - begun;
             if slots == 0 {
                 return tracing::info!(?took, "all slots handed over");
             }
@@ -205,7 +208,8 @@ pub(super) fn review_placement(gateway: &Gateway, endpoint: &AdvertisedEndpoint)
 /// Returns whether this node's whole cell has lost the store and all other cells. It then cannot learn of a drain, and
 /// its peers, who are affected equally, do not mark it as degraded.
 fn is_cell_isolated(cluster: &ClusterView, context: &Context) -> bool {
-    let (me, nodes) = (context.router.me(), cluster.nodes());
+    let me = context.router.me();
+    let nodes = cluster.nodes();
     let lasted = |since: &u64| context.host.now_us().saturating_sub(*since) >= ISOLATED_AFTER_US;
     if !nodes.storeless.get(me).is_some_and(lasted) {
         return false;

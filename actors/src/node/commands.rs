@@ -147,8 +147,12 @@ impl Node {
 
     /// Returns a result about the cluster: the body, beside this node's name and its view of the cells and regions.
     pub(super) fn answer(&self, body: impl Serialize) -> Value {
-        let (overview, asked, cell) = (self.overview(), self.me.id.to_string(), self.me.cell.to_string());
-        let (region, cells, regions) = (overview.region().to_string(), overview.cells(), overview.regions());
+        let overview = self.overview();
+        let asked = self.me.id.to_string();
+        let cell = self.me.cell.to_string();
+        let region = overview.region().to_string();
+        let cells = overview.cells();
+        let regions = overview.regions();
         let envelope = Envelope { v: 1, asked, cell, region, cells, regions, hot_spots: None };
         json!(Answer { envelope, body })
     }
@@ -279,7 +283,8 @@ impl Placement {
     async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         let (workspace, log) =
             actors_admin::log(&node.context, self.workspace.as_deref(), &self.channel).await?;
-        let (placement, channel) = (node.overview().slot(Router::slot(&log)), log.channel.to_string());
+        let placement = node.overview().slot(Router::slot(&log));
+        let channel = log.channel.to_string();
         Ok(node.answer(Placed { workspace: workspace.to_string(), channel, placement }))
     }
 }
@@ -319,7 +324,8 @@ impl Forget {
 
 impl Drain {
     async fn apply(self, node: &Node) -> Result<Value, AdminError> {
-        let (target, origin) = (node.drain_target(&self.target)?, DrainOrigin::Operator);
+        let target = node.drain_target(&self.target)?;
+        let origin = DrainOrigin::Operator;
         let percent = u32::try_from(self.percent.unwrap_or(100)).unwrap_or(u32::MAX);
         let order =
             Order::Drain { target, percent, origin, by: format!("an operator, through {}", node.me.id) };

@@ -22,7 +22,8 @@ impl Node {
     /// Waits until a starting node has read the stored drains and knows the cells of the other nodes. A drained node
     /// then does not report itself ready, and a ready one plans with the right ring.
     pub async fn learn_drains(&self) {
-        let (host, placement) = (&self.context.host, &self.context.placement);
+        let host = &self.context.host;
+        let placement = &self.context.placement;
         let deadline = host.monotonic() + LAYOUT_TIMEOUT;
         let is_unknown = |view: &CellViewHandle| !view.has_ticked() || placement.layout_version() == 0;
         while self.view().is_ok_and(is_unknown) && host.monotonic() < deadline {
@@ -122,7 +123,8 @@ impl Node {
 
     /// Returns the work that still has to move: away from the drained `target`, or else to its place on the ring.
     pub(super) async fn moves_left(&self, target: Option<&str>) -> Result<WorkLeft, AdminError> {
-        let (cluster, table) = (self.view()?.cluster(), self.context.router.table().now().clone());
+        let cluster = self.view()?.cluster();
+        let table = self.context.router.table().now().clone();
         let target = target.map(|name| cluster.target(name)).transpose().map_err(rejected)?;
         let slots = match &target {
             Some(target) => cluster.slots_left(target, &table),
@@ -135,7 +137,8 @@ impl Node {
             return Ok(answer);
         }
         // Only now ask the gateways, so that a node that does not respond cannot delay the count of slots.
-        let (linked, stats) = (&cluster.nodes().lives, self.collect_stats().await);
+        let linked = &cluster.nodes().lives;
+        let stats = self.collect_stats().await;
         let nodes = cluster.cells().into_values().flatten();
         let (reachable, unreachable): (Vec<&NodeId>, Vec<&NodeId>) =
             nodes.partition(|node| linked.contains_key(*node) || **node == self.me.id);

@@ -72,7 +72,8 @@ impl GatewayDrain {
 
     /// Asks members in turn, starting with this node if it is one, until one confirms the drain.
     async fn request(&self) -> Result<(), String> {
-        let (view, me) = (self.access.view.cluster(), self.context.router.me());
+        let view = self.access.view.cluster();
+        let me = self.context.router.me();
         let mut members: Vec<NodeId> = view.nodes().members.iter().cloned().collect();
         members.retain(|member| is_healthy(&view, me, member));
         members.sort_by_key(|member| member != me);
@@ -100,7 +101,9 @@ impl GatewayDrain {
 
     /// Stores the drain of a gateway, unless too few others would remain.
     async fn drain(&self, gateway: NodeId) -> Result<(), String> {
-        let (view, me, rpc) = (self.access.view.cluster(), self.context.router.me(), &self.access.rpc);
+        let view = self.access.view.cluster();
+        let me = self.context.router.me();
+        let rpc = &self.access.rpc;
         if view.is_drained(&gateway) {
             return Ok(());
         }
@@ -130,7 +133,8 @@ impl GatewayDrain {
 
 impl Service for GatewayDrain {
     fn call(&self, from: &NodeId, _: Bytes) -> BoxFuture<'static, Bytes> {
-        let (this, gateway) = (self.clone(), from.clone());
+        let this = self.clone();
+        let gateway = from.clone();
         async move { Bytes::from(this.drain(gateway).await.err().unwrap_or_default()) }.boxed()
     }
     fn notice(&self, from: &NodeId, _: Bytes) {

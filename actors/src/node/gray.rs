@@ -39,7 +39,8 @@ pub(super) async fn gray_cells(context: &Context, access: Option<&ClusterAccess>
 
 /// Records the node's work, which distinguishes a busy cell from a gray one. Never returns.
 async fn record_work(context: Context, access: ClusterAccess) {
-    let (trace_buffer, mut before) = (context.router.trace_buffer(), 0);
+    let trace_buffer = context.router.trace_buffer();
+    let mut before = 0;
     loop {
         context.host.tick(INTERVAL).await;
         let work = trace_buffer.sequenced_total()
@@ -149,7 +150,8 @@ pub(super) async fn audit_order(
     args: &Value,
     outcome: Outcome,
 ) {
-    let (caller, node) = (Caller::system(by), context.router.me().as_str());
+    let caller = Caller::system(by);
+    let node = context.router.me().as_str();
     let action = audit::Action::new(caller, node, &format!("cluster.{name}"), args);
     if let Err(error) =
         AuditLog::new(context.host.clone(), context.store.clone()).record(action, outcome).await
@@ -161,7 +163,8 @@ pub(super) async fn audit_order(
 
 /// Drains a gray cell, and undrains it when it has recovered. Never returns.
 async fn drain_automatically(context: Context, access: ClusterAccess) {
-    let (host, config) = (&context.host, &context.config);
+    let host = &context.host;
+    let config = &context.config;
     let [drain_after, undrain_after] =
         [config.auto_drain_after_ms, config.auto_undrain_after_ms].map(Duration::from_millis);
     let mut state = None;
@@ -173,8 +176,10 @@ async fn drain_automatically(context: Context, access: ClusterAccess) {
         let reports = collect(&context, &access).await;
         let Some(own) = reports.get(context.router.me()) else { continue };
         let state = state.get_or_insert_with(|| AutoDrain::new(own.cell.clone(), drain_after, undrain_after));
-        let (view, gray) = (access.view.cluster(), judge(&reports.values().cloned().collect::<Vec<_>>()));
-        let (verdicts, orders) = (verdicts(&view, &reports, &gray), stored_orders(view.layout()));
+        let view = access.view.cluster();
+        let gray = judge(&reports.values().cloned().collect::<Vec<_>>());
+        let verdicts = verdicts(&view, &reports, &gray);
+        let orders = stored_orders(view.layout());
         if let Some(action) = state.round(host.monotonic(), &verdicts, &orders) {
             Box::pin(give_order(&context, &access, action, &gray)).await;
         }

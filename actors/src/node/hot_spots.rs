@@ -87,7 +87,8 @@ impl Node {
         &self,
         nodes: Vec<NodeId>,
     ) -> (NodeRates, BTreeMap<NodeId, Vec<(Slot, f64)>>) {
-        let (mut totals, mut slots) = (NodeRates::new(), BTreeMap::new());
+        let mut totals = NodeRates::new();
+        let mut slots = BTreeMap::new();
         for (node, load) in self.loads_of(nodes).await {
             let Some(rates) = load.slots else { continue };
             let parse = |(key, per_s): (String, f64)| Some((Slot::new(key.parse().ok()?)?, per_s));
@@ -105,8 +106,8 @@ impl Node {
         let store = &self.context.store;
         let channel = async |key: String| {
             let (workspace, channel) = key.split_once('/')?;
-            let (workspace, channel) =
-                (WorkspaceId::parse(workspace).ok()?, ConversationId::parse(channel).ok()?);
+            let workspace = WorkspaceId::parse(workspace).ok()?;
+            let channel = ConversationId::parse(channel).ok()?;
             let name = store.conversation(&workspace, &channel).await.ok()??.name;
             (!name.is_empty()).then_some((key, name))
         };

@@ -154,8 +154,8 @@ impl NodeStats {
 /// Describes a background job. `now_us` is its node's time.
 fn job_row(job: &JobStatus, now_us: u64) -> JobRow {
     let JobStatus { name, interval_ms, is_running, runs, failures, finished_us, error } = job.clone();
-    let (interval_ms, error) =
-        ((interval_ms > 0).then_some(interval_ms), (!error.is_empty()).then_some(error));
+    let interval_ms = (interval_ms > 0).then_some(interval_ms);
+    let error = (!error.is_empty()).then_some(error);
     let finished_ms_ago = (runs > 0).then(|| now_us.saturating_sub(finished_us) / 1000);
     JobRow { name, interval_ms, is_running, runs, failures, error, finished_ms_ago }
 }

@@ -72,7 +72,8 @@ impl Node {
     /// Plans an even share of a workspace's slots for each node of their home cells.
     async fn plan_spread(&self, workspace: &WorkspaceId) -> Result<Changes, AdminError> {
         self.check_overrides_known().await?;
-        let (cluster, mut slots) = (self.view()?.cluster(), slots_of(workspace));
+        let cluster = self.view()?.cluster();
+        let mut slots = slots_of(workspace);
         // Slots that were moved on purpose are the last to move again.
         slots.sort_by_key(|slot| !cluster.layout().overrides().contains_key(slot));
         let homes: BTreeSet<_> = slots.iter().map(|slot| cluster.home_of(*slot)).collect();
@@ -113,7 +114,8 @@ impl Node {
 
     /// Lists the overrides, and whether automatic moves are on.
     fn list_overrides(&self) -> Result<Value, AdminError> {
-        let (cluster, table) = (self.view()?.cluster(), self.context.router.table().now().clone());
+        let cluster = self.view()?.cluster();
+        let table = self.context.router.table().now().clone();
         let row = |(slot, target): (&Slot, &Override)| {
             let is_active = cluster.ring().owner(*slot) == Some(&target.node);
             OverrideRow {

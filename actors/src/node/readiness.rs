@@ -124,7 +124,8 @@ impl Node {
 
     /// Returns the obstacle for which a load balancer should avoid this node, if there is one.
     pub fn unready(&self) -> Option<Obstacle> {
-        let (obstacle, now) = (self.obstacle()?, self.context.host.monotonic());
+        let obstacle = self.obstacle()?;
+        let now = self.context.host.monotonic();
         let since = self.checks().lock().obstructed_since.unwrap_or(now);
         // The journal shares the disk with a store on this node.
         let is_journaling = self.gateway.write_behind().is_some_and(WriteBehind::is_accepting)
@@ -210,7 +211,8 @@ impl Node {
 
     /// Returns the most fundamental obstacle at this moment.
     fn obstacle(&self) -> Option<Obstacle> {
-        let (me, checks) = (&self.me.id, self.checks());
+        let me = &self.me.id;
+        let checks = self.checks();
         let (is_database_silent, full_store) = {
             let checked = checks.lock();
             (checked.is_database_silent, checked.full_store.clone())
@@ -257,7 +259,9 @@ impl Node {
     }
 
     fn home_region_down(&self) -> Option<Obstacle> {
-        let (access, regions, me) = (self.cluster.as_ref()?, self.regions(), &self.me.id);
+        let access = self.cluster.as_ref()?;
+        let regions = self.regions();
+        let me = &self.me.id;
         let is_down = regions.is_remote(me) && access.rpc.peers().keys().all(|peer| regions.is_remote(peer));
         is_down.then(|| Obstacle {
             kind: Kind::HomeRegionDown,
@@ -280,8 +284,8 @@ impl Node {
     }
 
     fn slots_without_owner(&self) -> Option<Obstacle> {
-        let (table, cell) =
-            (self.context.router.table().now().clone(), self.cell_view().map(|view| view.now()));
+        let table = self.context.router.table().now().clone();
+        let cell = self.cell_view().map(|view| view.now());
         let is_working = |node: &cluster::node::Node| {
             *node == *self.me
                 || cell.as_ref().is_some_and(|cell| {

@@ -52,7 +52,8 @@ impl Node {
     /// Starts indexing, and notifies other nodes of this node's new events. Call it at most once. A node without an
     /// index searches the store.
     pub fn start_search(&self, index: Option<Arc<dyn Index>>) {
-        let (router, rpc) = (&self.context.router, self.cluster.as_ref().map(|access| access.rpc.clone()));
+        let router = &self.context.router;
+        let rpc = self.cluster.as_ref().map(|access| access.rpc.clone());
         let shared = index.clone().filter(|index| index.is_shared() && !index.is_forwarded());
         // With a shared index, no gateway follows other nodes' logs.
         rpc.iter().filter(|_| shared.is_none()).for_each(|rpc| router.changes().share(rpc));

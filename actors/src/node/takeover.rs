@@ -173,7 +173,8 @@ async fn recover_workspace(
     workspace: WorkspaceId,
     standing: home::Standing,
 ) -> Result<(), JobError> {
-    let (Context { router, store, .. }, mut slots) = (&context, home::slots(&workspace));
+    let Context { router, store, .. } = &context;
+    let mut slots = home::slots(&workspace);
     slots.retain(|slot| router.is_local(*slot));
     if slots.is_empty() || !standing.is_served() {
         return Ok(());

@@ -35,7 +35,8 @@ const LOAD_BACKOFF: (Duration, Duration) = (Duration::from_millis(10), Duration:
 
 /// Fires timers when they are due, for the lifetime of the node.
 pub async fn run(gateway: Gateway) {
-    let (context, permits) = (gateway.context().clone(), Arc::new(Semaphore::new(CONCURRENCY_MAX)));
+    let context = gateway.context().clone();
+    let permits = Arc::new(Semaphore::new(CONCURRENCY_MAX));
     let loader = Job::on_demand("timer loader").backoff(LOAD_BACKOFF.0, LOAD_BACKOFF.1);
     let until_us = context.router.clock().trusted_us() + HORIZON_US;
     loader.spawn(
@@ -54,7 +55,8 @@ struct Firing {
 
 impl Work for Firing {
     async fn wait_for_work(&mut self) {
-        let (host, timers) = (&self.gateway.context().host, self.gateway.context().router.timers());
+        let host = &self.gateway.context().host;
+        let timers = self.gateway.context().router.timers();
         let clock = self.gateway.context().router.clock();
         // The semaphore is never closed.
         let permit = self.permits.clone().acquire_owned().await.ok();

@@ -122,7 +122,8 @@ impl NodeTrace {
     fn rows(&self) -> impl Iterator<Item = HopRow> + '_ {
         self.answer.hops.iter().map(|span| {
             let at_us = i64::try_from(span.at_us).unwrap_or(i64::MAX).saturating_sub(self.clock.shift_us());
-            let (hop, node) = (name(span.hop()).to_owned(), self.node.to_string());
+            let hop = name(span.hop()).to_owned();
+            let node = self.node.to_string();
             HopRow { hop, node, at_us, clock_us: span.at_us, seq: span.seq, count: span.count }
         })
     }
@@ -152,7 +153,9 @@ impl Node {
         };
         let spans = spans::build(&collected.iter().flat_map(NodeTrace::hops).collect::<Vec<_>>());
         let others = collected.iter().filter(|collected| collected.node != self.me.id);
-        let (workspace, channel, ts) = (workspace.to_string(), log.channel.to_string(), ts::format(us));
+        let workspace = workspace.to_string();
+        let channel = log.channel.to_string();
+        let ts = ts::format(us);
         Ok(MessageTrace { workspace, channel, ts, hops, clocks: others.map(clock).collect(), silent, spans })
     }
 

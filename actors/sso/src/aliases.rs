@@ -49,7 +49,8 @@ pub(crate) async fn remember(
         object_id: (!claims.object_id.is_empty()).then(|| Identity::new(issuer, &claims.object_id).hash),
         names: names.into_iter().filter(|name| !name.is_empty()).map(|name| name_hash(name)).collect(),
     };
-    let (records, index) = (by_user(tenant).about(user), by_object_id(tenant).about(user));
+    let records = by_user(tenant).about(user);
+    let index = by_object_id(tenant).about(user);
     // The index is checked each time, because an earlier account of the person may have taken the entry.
     if let Some(hash) = &aliases.object_id
         && index.user(hash).await?.as_ref() != Some(user)

@@ -83,7 +83,8 @@ mod tests {
 
     #[test]
     fn only_its_own_source_verifies_an_address() {
-        let (a, b) = ("a@example.org", "b@example.org");
+        let a = "a@example.org";
+        let b = "b@example.org";
         for (token, user_info, expected) in [
             (json!({ "email": a, "email_verified": "true" }), json!(null), a),
             (json!({ "email": a, "xms_edov": true }), json!({ "email": b }), a),

@@ -50,7 +50,8 @@ pub async fn list(context: &Context, workspace: &WorkspaceId) -> Result<Vec<Dupl
     let issuer = settings::read(context, workspace).await?.unwrap_or_default().issuer;
     let mut links = identities::by_user(context, workspace).all().await?;
     links.retain(|_, identity| identity.issuer == issuer);
-    let (known, aliases) = (users::known(tenant).await?, aliases::by_user(tenant).all().await?);
+    let known = users::known(tenant).await?;
+    let aliases = aliases::by_user(tenant).all().await?;
     let rows = context.all_users(workspace).await;
     let mut rows = rows.map_err(refusal)?;
     rows.retain(|(_, row)| people::is_person(row));

@@ -48,7 +48,8 @@ impl Flow {
     /// Parses the text of an attempt that has not expired.
     pub(crate) fn parse(text: &str, now_us: Micros) -> Option<Self> {
         let mut parts = text.splitn(4, '.');
-        let (workspace, until_us) = (WorkspaceId::parse(parts.next()?).ok()?, parts.next()?.parse().ok()?);
+        let workspace = WorkspaceId::parse(parts.next()?).ok()?;
+        let until_us = parts.next()?.parse().ok()?;
         let flow = Self { workspace, until_us, secret: parts.next()?.into(), ticket: parts.next()?.into() };
         (now_us..now_us + FLOW_TTL_US + CLOCK_SKEW_MAX_US).contains(&until_us).then_some(flow)
     }

@@ -102,7 +102,8 @@ pub(crate) async fn add(
         let snapshot = edge_cache::current(context, workspace).await?;
         let name =
             snapshot.read(|directory| handle(user_name, |name| directory.users_by_handle(name).is_empty()));
-        let (real_name, email) = (real_name.unwrap_or(&name).to_owned(), email.to_owned());
+        let real_name = real_name.unwrap_or(&name).to_owned();
+        let email = email.to_owned();
         let add = Operation::AddUser {
             user: user.clone(),
             name,

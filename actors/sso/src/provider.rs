@@ -144,9 +144,10 @@ async fn exchange(
     flow: &Flow,
     code: &str,
 ) -> Result<Value, String> {
-    let (verifier, page) =
-        (flow.derive("verifier", settings), settings::redirect_url(context, &flow.workspace));
-    let (id, secret) = (settings.client_id.as_str(), settings.client_secret.as_str());
+    let verifier = flow.derive("verifier", settings);
+    let page = settings::redirect_url(context, &flow.workspace);
+    let id = settings.client_id.as_str();
+    let secret = settings.client_secret.as_str();
     let mut fields = vec![
         ("grant_type", "authorization_code"),
         ("code", code),

@@ -63,7 +63,8 @@ impl<'a, T: Serialize + DeserializeOwned> Records<'a, T> {
 
     /// Returns all records by name.
     pub(crate) async fn all(&self) -> Result<BTreeMap<String, T>, Refusal> {
-        let (mut all, mut after) = (BTreeMap::new(), self.prefix.to_owned());
+        let mut all = BTreeMap::new();
+        let mut after = self.prefix.to_owned();
         loop {
             let page =
                 self.context.store.items(&self.log, ItemKind::Credential, Some(after.clone()), PAGE_ROWS);

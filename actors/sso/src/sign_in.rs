@@ -156,8 +156,8 @@ pub(crate) async fn begin(
     workspace: WorkspaceId,
     ticket: String,
 ) -> Result<Value, Failure> {
-    let (settings, flow) =
-        (configured(context, &workspace).await?, Flow::new(context, workspace.clone(), ticket));
+    let settings = configured(context, &workspace).await?;
+    let flow = Flow::new(context, workspace.clone(), ticket);
     let url = provider::authorization_url(context, &settings, &flow).map_err(|why| provider_failed(&why))?;
     let mut answer =
         json!({ "url": url, "flow": flow.text(), "page": settings::redirect_url(context, &workspace) });
@@ -170,7 +170,8 @@ pub(crate) async fn begin(
 
 async fn unlink(context: &Context, request: &Request<'_>) -> Result<Value, Failure> {
     let call = Box::pin(signed_in(context, request)).await?;
-    let (workspace, user) = (call.workspace(), call.user());
+    let workspace = call.workspace();
+    let user = call.user();
     if configured(context, workspace).await?.required {
         return Err(failure("sso_required", "This workspace requires single sign-on, so the link stays."));
     }
@@ -209,7 +210,8 @@ pub(crate) async fn redeem(
     settings: &Settings,
     flow: &Flow,
 ) -> Result<Answer, Failure> {
-    let (error, description) = (request.text("error"), request.text("error_description"));
+    let error = request.text("error");
+    let description = request.text("error_description");
     if !error.is_empty() {
         return Err(provider_failed(format!("it answered {error} {description}").trim_end()));
     }

@@ -111,7 +111,8 @@ impl<K: Clone + Send + 'static, V: Clone + Send + 'static> Batcher<K, V> {
     }
 
     fn take(&self) -> (Vec<K>, Vec<Waiter<V>>) {
-        let (mut queue, now) = (self.queue.lock(), self.host.monotonic());
+        let mut queue = self.queue.lock();
+        let now = self.host.monotonic();
         // Full reads that started early do not lengthen later delays.
         queue.due = queue.due.clamp(now, now + READ_INTERVAL * BURST) + READ_INTERVAL;
         let count = queue.waiting.len().min(self.query.keys_max);

@@ -333,7 +333,8 @@ mod tests {
             Append { events: vec![first, event(11, "k".repeat(bytes - around))], ..append(0, 9, 1, 1) }
         };
         let bytes = |append: &Append| append.events.iter().map(event_bytes).sum::<usize>();
-        let (most, more) = (of(APPEND_BYTES_MAX), of(APPEND_BYTES_MAX + 1));
+        let most = of(APPEND_BYTES_MAX);
+        let more = of(APPEND_BYTES_MAX + 1);
         assert_eq!((bytes(&most), bytes(&more)), (APPEND_BYTES_MAX, APPEND_BYTES_MAX + 1));
         assert!(!panics(&most) && panics(&more));
     }

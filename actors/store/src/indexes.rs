@@ -103,7 +103,8 @@ pub async fn scan_due(
     after: Option<LogId>,
     limit: usize,
 ) -> Result<ListPage<LogId, Micros>, StoreError> {
-    let (mut found, mut next) = (Vec::new(), None);
+    let mut found = Vec::new();
+    let mut next = None;
     loop {
         let ListPage { rows, more } = store.all_due(next, READ_ROWS_MAX).await?;
         next = rows.last().filter(|_| more).map(|(log, _)| log.clone());

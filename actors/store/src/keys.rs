@@ -172,7 +172,8 @@ impl<'a> KeyReader<'a> {
     /// Reads a log id.
     pub fn log(&mut self) -> Option<LogId> {
         let workspace = self.workspace()?;
-        let (region, generation) = (self.u16()?, self.u32()?);
+        let region = self.u16()?;
+        let generation = self.u32()?;
         let channel = ChannelId::parse(self.id()?).ok()?;
         Some(LogId { workspace, region, generation, channel })
     }
@@ -232,7 +233,8 @@ mod tests {
 
         #[test]
         fn the_end_of_a_prefix_is_above_its_keys_and_below_the_next(a in tuple(), b in tuple()) {
-            let (prefix, other) = (encode(&a), encode(&b));
+            let prefix = encode(&a);
+            let other = encode(&b);
             let inside = other.bytes().starts_with(prefix.bytes());
             let between = other >= prefix && other.bytes() < prefix.end().as_slice();
             prop_assert_eq!(inside, between);

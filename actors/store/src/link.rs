@@ -120,11 +120,13 @@ mod tests {
         let service = StoreService::new(store.clone(), store);
         let server = Arc::new(StoreServer { service, writers: Mutex::default() });
         let peer = |name: &str, role| {
-            let (id, roles) = (NodeId::parse(name).unwrap(), Roles::of(&[role]));
+            let id = NodeId::parse(name).unwrap();
+            let roles = Roles::of(&[role]);
             server.peer(&id, Some(LinkedPeer { boot: BootId(1), roles }));
             (RemoteStore::new(Arc::new(DirectTransport(server.clone(), id.clone()))), id)
         };
-        let ((owner, id), (gateway, _)) = (peer("owner", Role::Channels), peer("gateway", Role::Gateway));
+        let (owner, id) = peer("owner", Role::Channels);
+        let (gateway, _) = peer("gateway", Role::Gateway);
         let append = samples::append("C1", 0, 0, Vec::new());
         let log = append.log.clone();
         let why = "writing to the store requires the channels role";

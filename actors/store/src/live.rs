@@ -28,7 +28,8 @@ fn live_page<K: Clone + Send + 'static, V: Rows>(
     after: Option<K>,
     limit: usize,
 ) -> StoreFuture<ListPage<K, V>> {
-    let (mut read, limit) = (list(after, limit), limit.min(READ_ROWS_MAX));
+    let mut read = list(after, limit);
+    let limit = limit.min(READ_ROWS_MAX);
     Box::pin(async move {
         let mut rows = Vec::new();
         loop {
@@ -89,7 +90,8 @@ impl Wrapper for LiveStore {
         after: Option<ConversationId>,
         limit: usize,
     ) -> StoreFuture<ListPage<ConversationId, ConversationRow>> {
-        let (store, workspace) = (self.0.clone(), workspace.clone());
+        let store = self.0.clone();
+        let workspace = workspace.clone();
         live_page(move |after, limit| store.conversations(&workspace, after, limit), after, limit)
     }
 

@@ -69,7 +69,8 @@ impl State {
         ActivationSnapshot::without_keys(head, unfollowed, self.aggregate_rows(log))
     }
     fn aggregate_rows(&self, log: &LogId) -> AggregateRows {
-        let (views, workspace) = (&self.views, &log.workspace);
+        let views = &self.views;
+        let workspace = &log.workspace;
         match &log.channel {
             ChannelId::Conversation(channel) => AggregateRows::Conversation {
                 row: views.conversation(workspace, channel),

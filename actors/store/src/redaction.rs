@@ -34,11 +34,13 @@ pub fn redact(event: &mut Event) {
             (renamed.name, renamed.topic, renamed.purpose) = Default::default()
         }
         Body::UserAdded(added) => {
-            (added.name, added.real_name) = (erased_handle(&added.user), ERASED_NAME.to_owned());
+            added.name = erased_handle(&added.user);
+            added.real_name = ERASED_NAME.to_owned();
             added.email.clear();
         }
         Body::UserChanged(changed) => {
-            (changed.real_name, changed.profile) = (ERASED_NAME.to_owned(), Some(UserProfile::default()));
+            changed.real_name = ERASED_NAME.to_owned();
+            changed.profile = Some(UserProfile::default());
             (changed.name, changed.display_name, changed.email) = Default::default();
         }
         Body::ItemKept(kept) => match &mut kept.item {

@@ -105,7 +105,8 @@ impl RemoteStore {
             // On the wire, an empty list would mean all slots.
             return Box::pin(std::future::ready(Ok(Answer::Logs(Default::default()))));
         }
-        let (store, first) = (self.clone(), self.send(call.clone()));
+        let store = self.clone();
+        let first = self.send(call.clone());
         Box::pin(async move {
             let mut found = first.await;
             if let Err(CallFailure::Transport(_)) = &found
@@ -142,7 +143,8 @@ impl RemoteStore {
                 answer(indexes::scan_tokens(self, of.workspace.parse()?, Wire::from_wire(of.after)?, limit))
             }
             Lookup::DueIn(of) => {
-                let (slots, after) = (Wire::from_wire(of.slots)?, Wire::from_wire(of.after)?);
+                let slots = Wire::from_wire(of.slots)?;
+                let after = Wire::from_wire(of.after)?;
                 answer(indexes::scan_due(self, slots, of.until_us, after, limit))
             }
             Lookup::NewestChanges(_) => answer(std::future::ready(Ok(None::<BTreeMap<Slot, u64>>))),
@@ -229,7 +231,8 @@ impl Claims for RemoteStore {
         outcome.map(|outcome| Ok(outcome.map_err(claims_error)?.is_replaced)).boxed()
     }
     fn enrol(&self, change: MembershipChange) -> BoxFuture<'static, Result<BTreeSet<NodeId>, ClaimsError>> {
-        let (joins, leaves) = (change.joins.into_wire(), change.leaves.into_wire());
+        let joins = change.joins.into_wire();
+        let leaves = change.leaves.into_wire();
         self.call(Call::Enrol(v1::StoreEnrol { joins, leaves })).map_err(claims_error).boxed()
     }
 }

@@ -54,7 +54,8 @@ impl StoreService {
 
     /// Validates a call's arguments and passes it to the store.
     fn execute(&self, call: Call) -> Result<ResponseFuture, MalformedMessage> {
-        let (store, claims) = (&self.store, &self.claims);
+        let store = &self.store;
+        let claims = &self.claims;
         Ok(match call {
             Call::Append(append) => respond(store.append(append.try_into()?)),
             Call::RetainLog(of) => {
@@ -63,7 +64,8 @@ impl StoreService {
             Call::RetainViews(of) => respond(store.retain_views(&log(of.log)?, of.before_us)),
             Call::Claim(of) => respond_to_claims(claims.claim(each(of.claims, claim)?)),
             Call::Enrol(of) => {
-                let (joins, leaves) = (Wire::from_wire(of.joins)?, Wire::from_wire(of.leaves)?);
+                let joins = Wire::from_wire(of.joins)?;
+                let leaves = Wire::from_wire(of.leaves)?;
                 respond_to_claims(claims.enrol(MembershipChange { joins, leaves }))
             }
             Call::ReplaceLayout(row) => {

@@ -50,7 +50,8 @@ pub async fn read(
 ) -> Result<Vec<(String, ItemRow)>, StoreError> {
     let prefixes: BTreeSet<String> = threads.iter().map(|us| format!("{us}:")).collect();
     let is_wanted = |id: &str| thread_of(ItemKind::Preference, id).is_some_and(|us| threads.contains(&us));
-    let (mut after, mut items) = (prefixes.first().cloned(), Vec::new());
+    let mut after = prefixes.first().cloned();
+    let mut items = Vec::new();
     while after.is_some() {
         let page = store.items(log, ItemKind::Preference, after, PAGE_ITEMS).await?;
         after = match page.rows.last() {

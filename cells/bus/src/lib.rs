@@ -44,8 +44,8 @@ impl Config {
     /// Validates the settings. The error does not repeat the URL, which may contain a password.
     pub fn check(&self) -> Result<(), String> {
         let scheme = self.url.split("://").next();
-        let (is_plain, is_tls) =
-            (matches!(scheme, Some("redis" | "valkey")), matches!(scheme, Some("rediss" | "valkeys")));
+        let is_plain = matches!(scheme, Some("redis" | "valkey"));
+        let is_tls = matches!(scheme, Some("rediss" | "valkeys"));
         let problem = if !self.is_enabled() {
             return Ok(());
         } else if self.url.contains(['@', '?', '#']) {

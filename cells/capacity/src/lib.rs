@@ -179,7 +179,8 @@ fn people_mib(request: &Request) -> f64 {
 }
 
 fn gateway_demand(request: &Request) -> Demand {
-    let (connections, limits) = (request.connections as f64, actors_channel::config::Config::default());
+    let connections = request.connections as f64;
+    let limits = actors_channel::config::Config::default();
     let posts = request.messages_per_second as f64;
     let connection_us =
         if request.mix.readers > 0 { measured::PRESENCE_US_PER_S } else { measured::CONNECTION_US_PER_S };
@@ -205,7 +206,8 @@ fn gateway_demand(request: &Request) -> Demand {
 }
 
 fn channel_demand(request: &Request) -> Demand {
-    let (posts, limits) = (request.messages_per_second as f64, actors_channel::config::Config::default());
+    let posts = request.messages_per_second as f64;
+    let limits = actors_channel::config::Config::default();
     // Without a number of channels, memory holds the messages of the time after which a channel is unloaded.
     let full_caches = posts * limits.channel_idle_ms as f64 / 1000.0 / limits.channel_recent_max as f64;
     let memory_mib = request.active_channels.map_or(full_caches, |count| count as f64)
@@ -267,7 +269,8 @@ fn store_nodes(request: &Request) -> Result<Tier, Impossible> {
         let post_us = measured::CASSANDRA_APPEND_US + request.mix.scale(measured::CASSANDRA_DAY_US);
         let copy_gib =
             request.history_gib(measured::CASSANDRA_BYTES) + request.day_gib(measured::CASSANDRA_DAY_BYTES);
-        let (cores, disk_gib) = (cores(posts * CASSANDRA_REPLICAS, post_us), copy_gib * CASSANDRA_REPLICAS);
+        let cores = cores(posts * CASSANDRA_REPLICAS, post_us);
+        let disk_gib = copy_gib * CASSANDRA_REPLICAS;
         return Ok(Demand { cores, disk_gib, ..Demand::default() }.spread_without_memory(request));
     }
     one_machine(request, &embedded_store_demand(request)?)
@@ -292,7 +295,8 @@ fn embedded_store_demand(request: &Request) -> Result<Demand, Impossible> {
 
 fn one_machine(request: &Request, demand: &Demand) -> Result<Tier, Impossible> {
     let tier = demand.on(1, 1);
-    let (cores, memory_gib) = (tier.cores_each, tier.memory_gib_each.unwrap_or_default());
+    let cores = tier.cores_each;
+    let memory_gib = tier.memory_gib_each.unwrap_or_default();
     match cores > request.node_cores || memory_gib > request.node_memory_gib {
         true => Err(Impossible::MachineTooSmall { cores, memory_gib }),
         false => Ok(tier),

@@ -116,8 +116,8 @@ impl Request {
     pub(crate) fn day_gib(&self, measured_bytes: f64) -> f64 {
         let window_seconds = actors_channel::config::Config::default().resume_window_hours as f64 * 3600.0;
         let newest = self.connections as f64 * EVENTS_KEPT / self.mix.writes().max(1.0);
-        let (posts, bytes_each) =
-            (newest.max(self.average_per_second() * window_seconds), self.mix.scale(measured_bytes));
+        let posts = newest.max(self.average_per_second() * window_seconds);
+        let bytes_each = self.mix.scale(measured_bytes);
         (posts * bytes_each / GIB).min(self.history_gib(bytes_each))
     }
 }

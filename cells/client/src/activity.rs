@@ -86,14 +86,16 @@ mod tests {
 
     /// Sends the next report when it is due, and returns the seconds since the previous one.
     fn beat(state: &mut ActivityState) -> u64 {
-        let (previous, due) = (state.sent.unwrap().at, state.due().unwrap());
+        let previous = state.sent.unwrap().at;
+        let due = state.due().unwrap();
         state.report_at(due);
         (due - previous).as_secs()
     }
 
     #[test]
     fn the_heartbeat_slows_down_without_input_and_input_speeds_it_up() {
-        let (mut state, start) = (ActivityState::default(), Instant::now());
+        let mut state = ActivityState::default();
+        let start = Instant::now();
         assert_eq!((state.report(), state.due()), (None, None), "the program reports no activity");
         let input =
             |seconds| TimedReport { report: Activity::default(), at: start + Duration::from_secs(seconds) };

@@ -19,7 +19,9 @@ impl Client {
         text: &str,
         key: &str,
     ) -> Result<v1::Ack, ClientError> {
-        let (channel, key, content) = (channel.to_owned(), key.to_owned(), content(text));
+        let channel = channel.to_owned();
+        let key = key.to_owned();
+        let content = content(text);
         self.ack(Command::Post(v1::Post { channel, key, content, thread_us, reply_broadcast: false })).await
     }
     /// Replaces the text of the user's own message.
@@ -30,12 +32,15 @@ impl Client {
         text: &str,
         key: &str,
     ) -> Result<v1::Ack, ClientError> {
-        let (channel, key, content) = (channel.to_owned(), key.to_owned(), content(text));
+        let channel = channel.to_owned();
+        let key = key.to_owned();
+        let content = content(text);
         self.ack(Command::Edit(v1::Edit { channel, key, target_us, content })).await
     }
     /// Deletes a message.
     pub async fn delete(&self, channel: &str, target_us: u64, key: &str) -> Result<v1::Ack, ClientError> {
-        let (channel, key) = (channel.to_owned(), key.to_owned());
+        let channel = channel.to_owned();
+        let key = key.to_owned();
         self.ack(Command::Delete(v1::Delete { channel, key, target_us })).await
     }
     /// Adds a reaction.
@@ -46,7 +51,9 @@ impl Client {
         name: &str,
         key: &str,
     ) -> Result<v1::Ack, ClientError> {
-        let (channel, key, name) = (channel.to_owned(), key.to_owned(), name.to_owned());
+        let channel = channel.to_owned();
+        let key = key.to_owned();
+        let name = name.to_owned();
         self.ack(Command::React(v1::React { channel, key, target_us, name })).await
     }
     /// Removes a reaction.
@@ -57,7 +64,9 @@ impl Client {
         name: &str,
         key: &str,
     ) -> Result<v1::Ack, ClientError> {
-        let (channel, key, name) = (channel.to_owned(), key.to_owned(), name.to_owned());
+        let channel = channel.to_owned();
+        let key = key.to_owned();
+        let name = name.to_owned();
         self.ack(Command::Unreact(v1::Unreact { channel, key, target_us, name })).await
     }
     /// Joins a public conversation.
@@ -70,7 +79,8 @@ impl Client {
     }
     /// Moves the read position to a message.
     pub async fn mark(&self, channel: &str, target_us: u64, key: &str) -> Result<v1::Ack, ClientError> {
-        let (channel, key) = (channel.to_owned(), key.to_owned());
+        let channel = channel.to_owned();
+        let key = key.to_owned();
         self.ack(Command::Mark(v1::Mark { channel, key, target_us })).await
     }
     /// Opens the direct conversation with these users. The ack contains its id.

@@ -46,7 +46,8 @@ struct ConnectionEnd {
 /// Runs until the client is closed or the server forbids reconnecting.
 #[allow(clippy::disallowed_methods, reason = "a client runs outside the server and has no Host")]
 pub(super) async fn run(shared: Arc<Shared>) {
-    let (mut attempt, jitter_seed) = (0, RandomState::new().hash_one(0));
+    let mut attempt = 0;
+    let jitter_seed = RandomState::new().hash_one(0);
     while shared.state().ended.is_none() {
         let Some(outcome) = watchdog::unless_frozen(&shared, Box::pin(connect_and_run(&shared))).await else {
             // The watchdog's time limits already space these attempts, so there is no backoff.
@@ -57,7 +58,8 @@ pub(super) async fn run(shared: Arc<Shared>) {
             attempt = 0;
             continue;
         };
-        let (mut named, is_other_region) = (0, shared.state().regions.current.is_some());
+        let mut named = 0;
+        let is_other_region = shared.state().regions.current.is_some();
         let (ending, failure) = match outcome {
             Ok(ending) => (ending, "the server sent no welcome".to_owned()),
             // A wrong entry in the list of regions must not end the client.
@@ -321,7 +323,8 @@ fn unpark_later(shared: &Arc<Shared>, id: u64, delay_ms: u32) {
 /// Reconnects to the address in a go-away frame after its delay. The current connection stays in use until then.
 #[allow(clippy::disallowed_methods, reason = "a client runs outside the server and has no Host")]
 fn reconnect_at_drain_time(shared: &Arc<Shared>, away: &v1::GoAway) {
-    let (shared, delay) = (shared.clone(), Duration::from_millis(u64::from(away.delay_ms)));
+    let shared = shared.clone();
+    let delay = Duration::from_millis(u64::from(away.delay_ms));
     redirect(&shared, &away.address);
     let welcomes = shared.state().stats.welcomes;
     tokio::spawn(async move {

@@ -44,7 +44,8 @@ impl Users {
         };
         user.real_name.clone_from(&changed.real_name);
         user.display_name.clone_from(&changed.display_name);
-        (user.deactivated, user.guest) = (changed.deactivated, changed.guest);
+        user.deactivated = changed.deactivated;
+        user.guest = changed.guest;
         if changed.role() != v1::WorkspaceRole::Unknown {
             user.owner = changed.role() == v1::WorkspaceRole::Owner;
             user.admin = user.owner || changed.role() == v1::WorkspaceRole::Admin;
@@ -78,7 +79,8 @@ impl Client {
             page.users.retain(|user| screen.users.iter().all(|known| known.id != user.id));
             screen.users.extend(page.users);
             screen.conversations.extend(page.conversations);
-            (screen.workspace_name, screen.next) = (page.workspace_name, page.next);
+            screen.workspace_name = page.workspace_name;
+            screen.next = page.next;
             if screen.next.is_empty() {
                 return Ok(screen);
             }

@@ -46,7 +46,8 @@ mod tests {
 
     #[test]
     fn keys_are_unique_within_a_millisecond_and_across_generators() {
-        let (mut a, mut b) = (KeyGenerator::default(), KeyGenerator::default());
+        let mut a = KeyGenerator::default();
+        let mut b = KeyGenerator::default();
         let keys: std::collections::BTreeSet<String> = (0..4000).flat_map(|_| [a.at(7), b.at(7)]).collect();
         assert_eq!(keys.len(), 8000);
     }

@@ -279,7 +279,9 @@ impl Client {
     /// Uses another URL for future connections, for example because a restarted server has a new port.
     pub fn move_to(&self, url: impl Into<String>) {
         let mut state = self.shared.state();
-        (state.url, state.redirect, state.regions.current) = (url.into(), None, None);
+        state.url = url.into();
+        state.redirect = None;
+        state.regions.current = None;
     }
     /// Ends the client. The outcome of pending commands stays unknown.
     pub fn close(&self) {

@@ -24,7 +24,8 @@ struct ScriptedServer {
 impl ScriptedServer {
     async fn accept(listener: &TcpListener) -> Self {
         let (stream, _) = listener.accept().await.expect("a connection");
-        let (mut form, mut bearer) = (WireForm::Proto, None);
+        let mut form = WireForm::Proto;
+        let mut bearer = None;
         #[allow(clippy::result_large_err, reason = "the signature is tungstenite's")]
         let negotiate = |request: &Request, mut response: Response| -> Result<Response, ErrorResponse> {
             let header = |name: &str| request.headers().get(name).and_then(|value| value.to_str().ok());
@@ -207,7 +208,8 @@ async fn a_refusal_with_a_delay_is_tried_again_and_one_without_is_final() {
     let mut peer = ScriptedServer::accept(&listener).await;
     peer.welcome(&[]).await;
     let refused = |code: &str, retry_after_ms, state: &str| {
-        let (code, state) = (code.to_owned(), state.to_owned());
+        let code = code.to_owned();
+        let state = state.to_owned();
         Answer::Refused(v1::Refused { code, retry_after_ms, state, ..Default::default() })
     };
     let serve = async {
@@ -289,7 +291,8 @@ async fn the_client_ends_with_its_last_handle() {
 async fn a_rewind_drops_queued_events_and_the_next_hello_has_the_new_generation() {
     let (listener, options) = setup().await;
     let mut state = ClientState::new(&options);
-    (state.queue, state.generation) = (Some(Default::default()), Some(3));
+    state.queue = Some(Default::default());
+    state.generation = Some(3);
     let client = Client::spawn(state, options, None);
     let cut = v1::Cursor { channel: CHANNEL.to_owned(), seq: 1 };
     for (sent, generation, rewound, seqs) in
@@ -308,7 +311,8 @@ async fn a_rewind_drops_queued_events_and_the_next_hello_has_the_new_generation(
 
 #[tokio::test]
 async fn a_region_that_writes_nothing_is_left_and_is_tried_first_after_a_disconnection() {
-    let ((own, options), (other, ClientOptions { url, .. })) = (setup().await, setup().await);
+    let (own, options) = setup().await;
+    let (other, ClientOptions { url, .. }) = setup().await;
     let client = Client::start(options);
     let mut peer = ScriptedServer::accept(&own).await;
     peer.next().await;
@@ -330,7 +334,8 @@ async fn a_region_that_writes_nothing_is_left_and_is_tried_first_after_a_disconn
 
 #[tokio::test]
 async fn a_program_starts_in_a_region_that_it_names_while_its_own_is_lost() {
-    let ((own, options), (other, ClientOptions { url, .. })) = (setup().await, setup().await);
+    let (own, options) = setup().await;
+    let (other, ClientOptions { url, .. }) = setup().await;
     let serve = async {
         drop(own.accept().await);
         let mut peer = ScriptedServer::accept(&other).await;

@@ -66,7 +66,8 @@ impl Watchdog {
     }
 
     fn enter(&mut self, stage: Stage) {
-        (self.stage, self.silence) = (stage, Duration::ZERO);
+        self.stage = stage;
+        self.silence = Duration::ZERO;
     }
 
     fn limit(&self) -> Duration {

@@ -49,7 +49,8 @@ impl Added {
 
     /// Returns the section, key and value of each setting that differs from its default.
     pub fn changed(&self) -> Vec<(String, String, Value)> {
-        let (defaults, mut changed) = (Self::default().to_table(), Vec::new());
+        let defaults = Self::default().to_table();
+        let mut changed = Vec::new();
         for (section, keys) in self.to_table() {
             for (key, value) in keys.as_table().into_iter().flatten() {
                 if defaults[&section].get(key) != Some(value) {

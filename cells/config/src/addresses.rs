@@ -11,7 +11,9 @@ const CLAMD_PORT: u16 = 3310;
 impl Config {
     /// Adds missing hosts and ports. The error names the setting.
     pub(super) fn complete_addresses(&mut self) -> Result<(), String> {
-        let (gateway, cluster, scanner) = (&mut self.gateway, &mut self.cluster, &mut self.files.scanner);
+        let gateway = &mut self.gateway;
+        let cluster = &mut self.cluster;
+        let scanner = &mut self.files.scanner;
         gateway.listen = complete("gateway.listen", &gateway.listen, LOOPBACK, Some(GATEWAY_PORT))?;
         if !gateway.metrics_listen.is_empty() {
             gateway.metrics_listen = resolve("gateway.metrics_listen", &gateway.metrics_listen)?.to_string();
@@ -26,7 +28,8 @@ impl Config {
         }
         let own = resolve("cluster.listen", &cluster.listen)?;
         cluster.listen = own.to_string();
-        let (host, port) = (own.ip().to_string(), Some(own.port()).filter(|port| *port != 0));
+        let host = own.ip().to_string();
+        let port = Some(own.port()).filter(|port| *port != 0);
         let advertised = [
             ("cluster.advertise", &mut cluster.advertise),
             ("cluster.advertise_remote", &mut cluster.advertise_remote),

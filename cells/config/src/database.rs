@@ -33,7 +33,8 @@ impl DatabaseConfig {
 impl Settings {
     /// Returns the configured database, or `None` for the embedded store.
     pub fn database(&self) -> Option<DatabaseConfig> {
-        let (cassandra, postgres) = (&self.cassandra, &self.added.postgres);
+        let cassandra = &self.cassandra;
+        let postgres = &self.added.postgres;
         let cassandra = cassandra.is_enabled().then(|| DatabaseConfig::Cassandra(cassandra.clone()));
         cassandra.or_else(|| postgres.is_enabled().then(|| DatabaseConfig::Postgres(postgres.clone())))
     }

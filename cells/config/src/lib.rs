@@ -334,7 +334,8 @@ fn check_section(section: &str, keys: Table) -> Result<(), String> {
 
 /// Sets one value in `table`, parsing it as the type of the setting's default.
 fn set_value(table: &mut Table, name: &str, section: &str, key: &str, text: &str) -> Result<(), ConfigError> {
-    let ((section, key), defaults) = (aliases::current_name(section, key), defaults());
+    let (section, key) = aliases::current_name(section, key);
+    let defaults = defaults();
     let default = default_of(&defaults, section, key).ok_or_else(|| ConfigError::Unknown(name.to_owned()))?;
     let value = checked(&defaults, section, key, &spelling::from_text(text, default))
         .map_err(|why| ConfigError::Value(name.to_owned(), text.to_owned(), why))?;

@@ -18,7 +18,8 @@ pub(super) fn parse(setting: &str, name: &str) -> Result<RegionId, String> {
 impl Config {
     /// Returns the node's region, the home region and the next regions. The error names the invalid setting.
     pub fn regions(&self) -> Result<RegionSettings, String> {
-        let (node, cluster) = (&self.node, &self.cluster);
+        let node = &self.node;
+        let cluster = &self.cluster;
         let region = parse("node.region", &node.region)?;
         let home = match cluster.home_region.as_str() {
             "" => region.clone(),

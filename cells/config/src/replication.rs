@@ -63,7 +63,9 @@ impl Config {
     /// Returns each witness, with its address unless it is a storing region. The error names the setting.
     pub fn witnesses(&self) -> Result<Vec<(RegionId, Option<String>)>, String> {
         const KEY: &str = "replication.witnesses";
-        let (own, peers, mut all) = (self.regions()?.home, self.peer_regions()?, Vec::new());
+        let own = self.regions()?.home;
+        let peers = self.peer_regions()?;
+        let mut all = Vec::new();
         for entry in &self.replication.witnesses {
             let (name, address) =
                 entry.split_once('=').map_or((entry.as_str(), None), |(name, at)| (name, Some(at)));
@@ -89,7 +91,9 @@ impl Config {
 
     fn check_witnesses(&self) -> Result<(), String> {
         let Replication { witness_period_s: period, async_failover_loss_s: loss, .. } = self.replication;
-        let (own, peers, witnesses) = (self.regions()?.home, self.peer_regions()?, self.witnesses()?);
+        let own = self.regions()?.home;
+        let peers = self.peer_regions()?;
+        let witnesses = self.witnesses()?;
         let has_third = peers.iter().any(|(peer, _)| *peer != peers[0].0)
             || witnesses.iter().any(|(_, address)| address.is_some());
         if !(1..=PERIOD_S_MAX).contains(&period) {
@@ -129,7 +133,8 @@ impl Config {
 
     /// Returns the region and address of each listed node of another storing region. The error names the setting.
     pub fn peer_regions(&self) -> Result<Vec<(RegionId, String)>, String> {
-        let (own, mut peers) = (self.regions()?.home, Vec::new());
+        let own = self.regions()?.home;
+        let mut peers = Vec::new();
         for entry in &self.replication.peers {
             let (region, address) = entry
                 .split_once('=')
@@ -149,7 +154,8 @@ impl Config {
 
     /// Validates the addresses at which clients find the storing regions. The error names the setting.
     pub(super) fn check_region_urls(&self) -> Result<(), String> {
-        let (public, urls) = (&self.actors.public_url, &self.actors.region_urls);
+        let public = &self.actors.public_url;
+        let urls = &self.actors.region_urls;
         if urls.len() > REGION_URLS_MAX {
             return Err(format!("actors.region_urls: at most {REGION_URLS_MAX} URLs may be listed"));
         }
@@ -226,8 +232,8 @@ mod tests {
         let check = |url: &str, count: usize, domain: &str| {
             let mut config = Config::default();
             "https://chat.example/".clone_into(&mut config.actors.public_url);
-            (config.actors.region_urls, config.gateway.cookie_domain) =
-                (vec![url.into(); count], domain.into());
+            config.actors.region_urls = vec![url.into(); count];
+            config.gateway.cookie_domain = domain.into();
             config.check_region_urls()
         };
         assert_eq!(check("https://a.chat.example/", 8, "chat.example"), Ok(()));

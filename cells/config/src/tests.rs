@@ -29,7 +29,8 @@ const SECTIONS: &[(&str, &str, &str)] = &[
 /// Extracts the name and doc comment of each field of a struct from source code.
 fn fields(source: &str, name: &str) -> Vec<(String, Vec<String>)> {
     let start = source.find(&format!("pub struct {name} {{")).unwrap();
-    let (mut fields, mut docs) = (Vec::new(), Vec::new());
+    let mut fields = Vec::new();
+    let mut docs = Vec::new();
     for line in source[start..].lines().skip(1).map(str::trim).take_while(|line| *line != "}") {
         if let Some(doc) = line.strip_prefix("/// ") {
             docs.push(doc.replace('`', ""));

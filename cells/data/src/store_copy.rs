@@ -90,7 +90,8 @@ pub(crate) async fn copy_after(
     let source = Box::pin(Source::open(host, request)).await?;
     let heads = source.store().all_heads().await?;
     ensure!(!heads.is_empty(), "{} holds no data; check --from", request.from);
-    let (before, logs) = (fingerprint(&heads), heads.len());
+    let before = fingerprint(&heads);
+    let logs = heads.len();
     let ordinary_logs = heads.iter().filter(|(log, _)| is_ordinary(log)).count();
     let parts: Vec<Part> = heads.into_iter().map(|(log, _)| Part::Log(log)).chain([Part::Shared]).collect();
 

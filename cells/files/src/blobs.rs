@@ -157,7 +157,8 @@ fn blob_error(error: &Error) -> BlobError {
 
 impl BlobStore for FolderBlobs {
     fn keep(&self, name: &str, bytes: Bytes) -> BlobFuture<bool> {
-        let (store, name) = (self.store.clone(), Name::from(name));
+        let store = self.store.clone();
+        let name = Name::from(name);
         async move {
             match store.put_opts(&name, bytes.into(), PutMode::Create.into()).await {
                 Ok(_) => Ok(true),
@@ -168,7 +169,8 @@ impl BlobStore for FolderBlobs {
         .boxed()
     }
     fn write(&self, name: &str) -> BlobFuture<Box<dyn BlobWriter>> {
-        let (store, name) = (self.store.clone(), Name::from(name));
+        let store = self.store.clone();
+        let name = Name::from(name);
         async move {
             let upload = store.put_multipart(&name).await.map_err(|error| blob_error(&error))?;
             Ok(Box::new(FolderUpload { upload, part: Vec::new(), bytes: 0 }) as Box<dyn BlobWriter>)
@@ -176,14 +178,17 @@ impl BlobStore for FolderBlobs {
         .boxed()
     }
     fn read(&self, name: &str, range: Option<Range<u64>>) -> BlobFuture<Option<BlobReader>> {
-        let (store, name) = (self.store.clone(), Name::from(name));
+        let store = self.store.clone();
+        let name = Name::from(name);
         async move {
             let Some(there) = none_if_missing(store.head(&name).await)? else { return Ok(None) };
             let range = range.unwrap_or(0..there.size);
             let piece = move |start| start..range.end.min(start + READ_CHUNK_BYTES);
             let starts = stream::iter((range.start..range.end).step_by(READ_CHUNK_BYTES as usize));
             let pieces = starts.then(move |start| {
-                let (store, name, piece) = (store.clone(), name.clone(), piece(start));
+                let store = store.clone();
+                let name = name.clone();
+                let piece = piece(start);
                 async move { store.get_range(&name, piece).await.map_err(|error| blob_error(&error)) }
             });
             Ok(Some(BlobReader { size: there.size, pieces: pieces.boxed() }))
@@ -191,13 +196,16 @@ impl BlobStore for FolderBlobs {
         .boxed()
     }
     fn rename(&self, from: &str, to: &str) -> BlobFuture<bool> {
-        let (store, from, to) = (self.store.clone(), Name::from(from), Name::from(to));
+        let store = self.store.clone();
+        let from = Name::from(from);
+        let to = Name::from(to);
         async move { Ok(none_if_missing(store.rename(&from, &to).await)?.is_some()) }.boxed()
     }
     // `remove` and `list` use the file system directly, because the object store hides the remains of incomplete
     // writes.
     fn remove(&self, name: &str) -> BlobFuture<()> {
-        let (path, is_in_file_folder) = (self.root.join(name), name.matches('/').count() > 1);
+        let path = self.root.join(name);
+        let is_in_file_folder = name.matches('/').count() > 1;
         self.blocking(move || match fs::metadata(&path) {
             Ok(there) if there.is_dir() => fs::remove_dir_all(&path),
             Ok(_) => fs::remove_file(&path).inspect(|()| {
@@ -211,7 +219,8 @@ impl BlobStore for FolderBlobs {
         self.list_prefixed(folder, "")
     }
     fn list_prefixed(&self, folder: &str, prefix: &str) -> BlobFuture<Vec<String>> {
-        let (path, prefix) = (self.root.join(folder), prefix.to_owned());
+        let path = self.root.join(folder);
+        let prefix = prefix.to_owned();
         self.blocking(move || {
             let name = |entry: fs::DirEntry| entry.file_name().to_string_lossy().into_owned();
             let names = fs::read_dir(path)?.map(|entry| entry.map(name));

@@ -73,7 +73,8 @@ pub(super) async fn call(
     request: Request<RequestBody>,
     id: &str,
 ) -> HttpResponse {
-    let (method, bearer) = (method.to_owned(), bearer(&request).map(str::to_owned));
+    let method = method.to_owned();
+    let bearer = bearer(&request).map(str::to_owned);
     let takes_files = ["files.upload", "users.setPhoto"].contains(&method.as_str());
     let expected = if takes_files { BodyKind::ArgumentsAndFile } else { BodyKind::Arguments };
     let client = basic_credentials(&request).filter(|_| method.starts_with("oauth."));

@@ -105,7 +105,8 @@ impl Gateway {
     /// Forwards requests for the workspaces of these regions. A second call is ignored.
     pub fn forward_to(&self, regions: Vec<RegionId>, transport: Arc<dyn PeerRegions>) {
         let connections = Connections::new(&self.0.host, &self.0.config, transport);
-        let (places, awaiting) = (PlaceCache::default(), Semaphore::new(self.0.config.calls_max));
+        let places = PlaceCache::default();
+        let awaiting = Semaphore::new(self.0.config.calls_max);
         if self.0.forwarding.set(Forwarding { regions, connections, places, awaiting }).is_ok() {
             self.0.host.spawn("new homes", self.clone().follow_new_homes());
         }
@@ -153,8 +154,9 @@ impl Forwarder<'_> {
         address: Option<IpAddr>,
         local: &LocalRoutes<'_>,
     ) -> HttpResponse {
-        let ((mut head, mut body), host, config) =
-            (request.into_parts(), &self.context.host, &self.gateway.0.config);
+        let (mut head, mut body) = request.into_parts();
+        let host = &self.context.host;
+        let config = &self.gateway.0.config;
         if !routing_key::may_have_key(head.uri.path()) {
             return local(Request::from_parts(head, body)).await;
         }
@@ -215,8 +217,9 @@ impl Forwarder<'_> {
         body: &mut RequestBody,
         local: &LocalRoutes<'_>,
     ) -> SendResult {
-        let (mut head, workspace, connections) =
-            (head.clone(), place.workspace.as_ref(), &self.state.connections);
+        let mut head = head.clone();
+        let workspace = place.workspace.as_ref();
+        let connections = &self.state.connections;
         let region = match &place.home {
             Home::Changing => return Ok(misdirected()),
             Home::Here => return Ok(Box::pin(self.serve_here(workspace, head, body, local)).await),

@@ -116,7 +116,8 @@ pub(super) async fn serve<S: MovableStream>(
     permit: admission::HandshakePermit,
     is_forwarded: bool,
 ) {
-    let (host, config) = (gateway.0.host.clone(), &gateway.0.config);
+    let host = gateway.0.host.clone();
+    let config = &gateway.0.config;
     let head = Duration::from_millis(config.handshake_timeout_ms);
     let answered = Arc::new(AtomicBool::new(false));
     let extra_idle = Duration::from_millis(config.keep_alive_ms).saturating_sub(head);

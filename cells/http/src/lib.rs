@@ -157,8 +157,10 @@ impl Gateway {
         let admission = Admission::behind(&config, TrustedProxies::new(&config.trusted, ranges));
         let calls = Semaphore::new(config.calls_max.min(Semaphore::MAX_PERMITS));
         let transfers = Arc::new(Semaphore::new(config.transfers_max.min(Semaphore::MAX_PERMITS)));
-        let (phase, node) = (AtomicU8::new(0), OnceLock::new());
-        let (draining, closed) = (CancellationToken::new(), CancellationToken::new());
+        let phase = AtomicU8::new(0);
+        let node = OnceLock::new();
+        let draining = CancellationToken::new();
+        let closed = CancellationToken::new();
         let ids = host.entropy().fork("request ids");
         for limit in LIMITS {
             metrics::counter!("waggle_gateway_refusals_total", "limit" => limit).increment(0);

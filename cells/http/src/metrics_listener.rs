@@ -23,8 +23,8 @@ pub async fn serve(host: Host, listener: TcpListener, metrics: Metrics) {
     while let Ok(permit) = permits.clone().acquire_owned().await {
         match listener.accept().await {
             Ok((stream, _)) => {
-                let (clock, connection) =
-                    (host.clone(), serve_connection(host.clone(), stream, metrics.clone()));
+                let clock = host.clone();
+                let connection = serve_connection(host.clone(), stream, metrics.clone());
                 host.spawn("metrics", async move {
                     if !matches!(clock.timeout(CONNECTION_TIMEOUT, connection).await, Ok(Ok(()))) {
                         tracing::debug!("a connection for metrics failed or timed out");

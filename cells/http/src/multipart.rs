@@ -52,7 +52,8 @@ pub(super) async fn text_fields(
             return Err(RequestRefusal::limit("invalid_arguments", "args_max", message));
         }
         let name = part.name().unwrap_or_default().to_owned();
-        let (is_file, part_type) = (part.file_name().is_some(), content_type(part.headers()));
+        let is_file = part.file_name().is_some();
+        let part_type = content_type(part.headers());
         let bytes = part.bytes().await.map_err(malformed)?;
         if !is_file {
             let text = args::part_text(kind, part_type.as_deref(), &bytes).map_err(RequestRefusal::named)?;

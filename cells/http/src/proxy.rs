@@ -74,7 +74,8 @@ pub trait Policy {
 
 /// Makes attempts until one has a response. Fails with `NotApplied` only if none of them can have taken effect.
 pub async fn deliver(host: &Host, policy: &mut impl Policy, mut body: RequestBody) -> SendResult {
-    let (is_streamed, mut may_have_applied) = (body.rest.is_some(), false);
+    let is_streamed = body.rest.is_some();
+    let mut may_have_applied = false;
     while let Some(sent) = policy.attempt(&mut body).await {
         match sent {
             Ok(refusal)

@@ -35,7 +35,8 @@ pub(super) async fn serve(gateway: &Gateway, request: Request<RequestBody>) -> H
             return why.finish(to_http(&Response::error(413, "The body is too large. Nothing was changed.")));
         }
     };
-    let (path, query) = (path(head.uri.path()).unwrap_or_default(), head.uri.query().unwrap_or_default());
+    let path = path(head.uri.path()).unwrap_or_default();
+    let query = head.uri.query().unwrap_or_default();
     let call = scim::call(&node.context, &token, head.method.as_str(), path, query, &body);
     let response =
         gateway.0.host.timeout(Duration::from_millis(gateway.0.config.call_timeout_ms), call).await;

@@ -64,7 +64,8 @@ pub struct Socket<S> {
 impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Socket<S> {
     /// Wraps a stream after the handshake. `already_read` holds the bytes that were read past the handshake.
     pub fn new(stream: S, already_read: &[u8], limits: Arc<SocketLimits>) -> Self {
-        let (context, controls) = (None, ControlFrameCounter::default());
+        let context = None;
+        let controls = ControlFrameCounter::default();
         let line = BufferedStream::new(stream, already_read);
         Self {
             transport: line,
@@ -118,7 +119,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Socket<S> {
             && context.can_write()
             && context.flush(&mut self.transport.adapter(cx)).is_ok()
         {
-            (self.context, self.control_pending) = (None, false);
+            self.context = None;
+            self.control_pending = false;
         }
     }
 

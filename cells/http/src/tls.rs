@@ -57,7 +57,8 @@ impl Tls {
     }
 
     async fn reload(self, host: Host, files: PemFiles, first: PemPair) {
-        let (mut loaded, mut previous) = (first.clone(), Ok(first));
+        let mut loaded = first.clone();
+        let mut previous = Ok(first);
         let mut reported = None;
         loop {
             host.sleep(POLL_INTERVAL).await;

@@ -54,7 +54,8 @@ pub(super) async fn upgrade<B>(
                 && conn.gateway.forwarder().is_some()
             {
                 let (mut head, ()) = Request::new(()).into_parts();
-                (head.uri, head.headers) = (request.uri().clone(), request.headers().clone());
+                head.uri = request.uri().clone();
+                head.headers = request.headers().clone();
                 pending.destination =
                     Destination::HomeRegion(ForwardedSocket::Unidentified(form, Box::new(head)));
             }
@@ -192,7 +193,8 @@ impl PendingUpgrade {
         let kind = match destination {
             Destination::Shard(kind) => kind,
             Destination::HomeRegion(socket) => {
-                let (host, gateway) = (&gateway.0.host, gateway.clone());
+                let host = &gateway.0.host;
+                let gateway = gateway.clone();
                 return host.spawn("forwarded socket", async move {
                     let Some(forwarder) = gateway.forwarder() else { return };
                     let own = Box::pin(forwarder.pass_on(socket, &mut stream, already_read.into())).await;
@@ -208,7 +210,8 @@ impl PendingUpgrade {
             Err(error) => return tracing::warn!(%error, "cannot move the connection to its shard"),
         };
         let limits = Arc::clone(&gateway.0.socket_limits);
-        let (host, shard) = (gateway.0.host.clone(), permit.shard());
+        let host = gateway.0.host.clone();
+        let shard = permit.shard();
         // Use separate tasks for the move and the session. Otherwise the move's state would live as long as the
         // session.
         gateway.0.host.spawn_on(shard, "move", async move {

@@ -192,7 +192,8 @@ pub(super) async fn fields(
     let invalid = |_| RequestRefusal::named("invalid_form_data");
     let boundary = multer::parse_boundary(kind).map_err(invalid)?;
     let mut parts = multipart::open(BodyChunks { body, should_yield: false }, boundary);
-    let (mut fields, mut bytes) = (Vec::new(), 0);
+    let mut fields = Vec::new();
+    let mut bytes = 0;
     while let Some(mut part) =
         with_idle_timeout(gateway, parts.next_field()).await.map_err(call_refusal)?.map_err(invalid)?
     {
@@ -216,7 +217,8 @@ pub(super) async fn fields(
             fields.push(("file".to_owned(), bring.await.map_err(call_refusal)?.to_string()));
             continue;
         }
-        let (mut text, part_type) = (Vec::new(), multipart::content_type(part.headers()));
+        let mut text = Vec::new();
+        let part_type = multipart::content_type(part.headers());
         while let Some(piece) =
             with_idle_timeout(gateway, part.chunk()).await.map_err(call_refusal)?.map_err(invalid)?
         {

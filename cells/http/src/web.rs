@@ -64,7 +64,8 @@ pub(super) async fn call(
         let answer = match action.strip_prefix("admin/") {
             Some(verb) => Box::pin(administer(context, verb, &request)).await,
             None if action == "workspaces" => {
-                let (keys, channel) = (site.session_keys(&headers), request.text("channel"));
+                let keys = site.session_keys(&headers);
+                let channel = request.text("channel");
                 let listed = match gateway.forwarder() {
                     Some(forwarder) => Ok(Box::pin(forwarder.list_sessions(&keys, &channel)).await),
                     None => Box::pin(actors_accounts::overview::workspaces(context, &keys, &channel)).await,

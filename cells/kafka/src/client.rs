@@ -17,7 +17,8 @@ use actors_store::rollback::Rollback;
 use std::sync::Arc;
 
 pub(super) fn connect(node: &Node, config: &Config) -> Result<(), String> {
-    let (context, security) = (&node.context, security::settings(config)?);
+    let context = &node.context;
+    let security = security::settings(config)?;
     let history = context.router.extensions().get().map(|rollback: Rollback| rollback.tag.to_string());
     let topics = topics::Topics::start(
         context.host.clone(),

@@ -101,7 +101,8 @@ impl Machine {
             .max_blocking_threads(Threads::or_cores(0).max(READ_THREADS_MIN).min(threads.blocking_max.max(1)))
             .build()?;
         let stopping = CancellationToken::new();
-        let (mut shards, mut handles) = (Vec::new(), Vec::new());
+        let mut shards = Vec::new();
+        let mut handles = Vec::new();
         for index in 0..Threads::or_cores(threads.shards) {
             let (thread, handle) = shard(index, stopping.clone())?;
             shards.push(thread);

@@ -11,7 +11,8 @@ fn a_task_stays_on_its_shard() {
     let host = machine.host();
     let (sender, mut receiver) = mpsc::channel(16);
     for shard in [0, 1, 0, 1] {
-        let (sender, host_in) = (sender.clone(), host.clone());
+        let sender = sender.clone();
+        let host_in = host.clone();
         host.spawn_on(shard, "test", async move {
             host_in.sleep(Duration::from_millis(1)).await;
             let name = thread::current().name().unwrap_or_default().to_owned();
@@ -118,7 +119,8 @@ fn critical_task_reports_a_panic_but_not_a_normal_exit() {
 fn busy_shard_alternates_with_tasks_from_other_threads() {
     const REMOTE_TASKS: usize = 100;
     let machine = small();
-    let (host, (sender, steps)) = (machine.host(), oneshot::channel());
+    let host = machine.host();
+    let (sender, steps) = oneshot::channel();
     machine.host().spawn_on(0, "busy", async move {
         let waiting = Arc::new(());
         let spawn = |waiting| host.spawn_on(0, "remote", async move { drop(waiting) });

@@ -129,7 +129,8 @@ fn exempt_entry(entry: &str) -> Option<String> {
         return Some("*,0.0.0.0/0,::/0".to_owned());
     }
     if let Some((address, length)) = entry.split_once('/') {
-        let (address, length) = (address.parse::<IpAddr>().ok()?, length.parse::<u8>().ok()?);
+        let address = address.parse::<IpAddr>().ok()?;
+        let length = length.parse::<u8>().ok()?;
         return (length <= if address.is_ipv4() { 32 } else { 128 }).then(|| format!("{address}/{length}"));
     }
     let host = entry.strip_prefix("*.").unwrap_or(entry).trim_matches(['.', '[', ']']);

@@ -86,7 +86,8 @@ mod tests {
 
     #[test]
     fn warns_a_month_before_expiry_with_the_renewal_command() {
-        let (node, now) = (NodeId::parse("b").unwrap(), 1_795_000_000_000_000);
+        let node = NodeId::parse("b").unwrap();
+        let now = 1_795_000_000_000_000;
         let issue =
             |roles, ends_us| expiry_issue(&node, &CellId::parse("east").unwrap(), roles, ends_us, now);
         let both = Roles::of(&[Role::Gateway, Role::Channels]);

@@ -66,7 +66,8 @@ impl Server {
             );
             return ConsoleResponse::Refused(StatusCode::TOO_MANY_REQUESTS, "busy", why);
         };
-        let ((sender, response), server) = (oneshot::channel(), self.clone());
+        let (sender, response) = oneshot::channel();
+        let server = self.clone();
         self.host.spawn("console", async move {
             let handled = Box::pin(server.handle(&request)).await;
             let _ = sender.send(handled.unwrap_or_else(|error| store_failure(&error))); // the browser may have left
@@ -133,7 +134,8 @@ impl Server {
         let checked = self.host.timeout(CHECK_TIMEOUT, self.access.session(key)).await;
         let checked =
             checked.unwrap_or_else(|_| Err(StoreError::Unavailable("it did not respond in time".to_owned())));
-        let (mut known, now) = (self.known.lock(), self.host.monotonic());
+        let mut known = self.known.lock();
+        let now = self.host.monotonic();
         let grant = match (checked, known.get_fresh(key, now)) {
             (Err(_), Some(grant)) => (self.host.now_us() < grant.ends_us).then(|| grant.clone()),
             (checked, _) => checked?,

@@ -101,7 +101,8 @@ impl Dispatcher {
         caller: &Caller,
         request: &Request,
     ) -> Result<(OpenEntry, Option<WorkspaceEntry>), StoreError> {
-        let (context, typed) = (self.context(), self.action(caller, request));
+        let context = self.context();
+        let typed = self.action(caller, request);
         let named = match is_regional(&request.verb) {
             true => None,
             false => workspace::named_by(context, &request.args).await?,
@@ -156,7 +157,8 @@ impl Dispatcher {
     }
 
     fn action(&self, caller: &Caller, request: &Request) -> Action {
-        let (caller, node) = (caller.clone(), self.service.node.me.id.as_str());
+        let caller = caller.clone();
+        let node = self.service.node.me.id.as_str();
         match describe(&request.verb) {
             Some(command) => Action::of(caller, node, &command, &request.args),
             None => Action::new(caller, node, &request.verb, &request.args),

@@ -172,7 +172,8 @@ pub async fn serve(listener: UnixListener, host: Host, service: OperatorService)
         };
         match Arc::clone(&permits).try_acquire_owned() {
             Ok(permit) => {
-                let (host_in, dispatcher) = (host.clone(), dispatcher.clone());
+                let host_in = host.clone();
+                let dispatcher = dispatcher.clone();
                 host.spawn("operator", async move {
                     if let Err(error) = serve_connection(stream, &host_in, &dispatcher).await {
                         tracing::debug!(%error, "operator connection ended");
@@ -182,7 +183,8 @@ pub async fn serve(listener: UnixListener, host: Host, service: OperatorService)
             }
             Err(_) => {
                 metrics::counter!("waggle_operators_refused_total").increment(1);
-                let (permit, host_in) = (refusals.clone().acquire_owned().await, host.clone());
+                let permit = refusals.clone().acquire_owned().await;
+                let host_in = host.clone();
                 host.spawn("operator", async move {
                     let _ = host_in.timeout(REFUSAL_LINGER, refuse(stream)).await; // the client may have left
                     drop(permit);

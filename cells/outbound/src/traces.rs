@@ -80,7 +80,8 @@ struct Exporter {
 
 impl Exporter {
     async fn run(self, mut batches: mpsc::Receiver<Vec<Trace>>) {
-        let (ids, mut was_failing) = (self.host.entropy().fork("trace ids"), false);
+        let ids = self.host.entropy().fork("trace ids");
+        let mut was_failing = false;
         for outcome in ["exported", "failed", "over_limit", "queue_full"] {
             metrics::counter!("waggle_traces_total", "outcome" => outcome).increment(0);
         }

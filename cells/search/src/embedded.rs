@@ -175,7 +175,8 @@ impl Index for EmbeddedIndex {
         self.run(move |folder| folder.cursors(&logs))
     }
     fn apply(&self, changes: Vec<Change>, cursors: Vec<(LogId, u64, u64)>) -> SinkFuture<'_, ()> {
-        let (now_us, delayed) = (self.host.now_us(), self.delayed.clone());
+        let now_us = self.host.now_us();
+        let delayed = self.delayed.clone();
         if let Some(error) = delayed.as_ref().and_then(|delayed| delayed.failure.lock().take()) {
             return std::future::ready(Err(error)).boxed();
         }

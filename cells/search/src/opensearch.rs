@@ -129,7 +129,8 @@ impl OpenSearchIndex {
         let body = serde_json::from_slice::<Value>(&bytes);
         if status == StatusCode::FORBIDDEN {
             // A proxy or a hosted service answers in a format of its own.
-            let (body, text) = (body.unwrap_or_default(), String::from_utf8_lossy(&bytes));
+            let body = body.unwrap_or_default();
+            let text = String::from_utf8_lossy(&bytes);
             let reason = body["error"]["reason"].as_str().unwrap_or(&text).replace(char::is_control, " ");
             return Err(self.error(format!("access was denied; check the role of search.username: {reason}")));
         }
@@ -197,7 +198,8 @@ impl OpenSearchIndex {
 
     /// Returns the server's error, or null.
     async fn try_create(&self, path: &str, alias: &str) -> Result<Value, ConsumerError> {
-        let (keyword, long) = (json!({ "type": "keyword" }), json!({ "type": "long" }));
+        let keyword = json!({ "type": "keyword" });
+        let long = json!({ "type": "long" });
         let words = json!({ "type": "text", "analyzer": "whitespace" });
         let properties = json!({ "workspace": keyword, "tags": keyword, "words": words, "us": long });
         let index = json!({
@@ -314,7 +316,8 @@ fn cursor_operation(log: &LogId, current: &Value, seq: u64) -> String {
 }
 
 fn change_operation(Change { workspace, channel, us, version, document }: &Change) -> String {
-    let (id, workspace) = (format!("{workspace}/{channel}/{us}"), workspace.as_str());
+    let id = format!("{workspace}/{channel}/{us}");
+    let workspace = workspace.as_str();
     let address =
         json!({ "_id": id, "routing": workspace, "version": version, "version_type": "external_gte" });
     let Some(document) = document else { return format!("{}\n", json!({ "delete": address })) };
@@ -409,7 +412,8 @@ impl Index for OpenSearchIndex {
                 Order::Newest => json!([{ "us": "desc" }]),
                 Order::Oldest => json!([{ "us": "asc" }]),
             };
-            let (query, fields) = (query(&workspace, &condition), ["channel", "us", "thread_us"]);
+            let query = query(&workspace, &condition);
+            let fields = ["channel", "us", "thread_us"];
             let body = json!({
                 "query": query, "sort": sort, "size": limit, "track_total_hits": true, "_source": fields,
             });

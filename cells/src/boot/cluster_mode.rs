@@ -138,8 +138,8 @@ pub(super) async fn join_if_clustered(
     if !config.cluster.is_clustered() {
         return Ok(None);
     }
-    let (regions, shares_url) =
-        (config.regions().map_err(JoinError::Region)?, config.actors.public_url != own_url);
+    let regions = config.regions().map_err(JoinError::Region)?;
+    let shares_url = config.actors.public_url != own_url;
     let roles = Roles::named(config.node.roles.iter().map(String::as_str));
     let identity = store.map(|store| store.identity);
     join(host, me, roles, &config.cluster, regions, shares_url, identity).await.map(Some)
@@ -160,7 +160,8 @@ async fn join(
         cell: me.cell.clone(),
         roles,
     };
-    let (stamps, loaded) = (source.modified_times(), source.read()?);
+    let stamps = source.modified_times();
+    let loaded = source.read()?;
     let (tcp, udp) = listen(host, &config.listen).await?;
     let address = match config.advertise.as_str() {
         "" => udp.address().map_err(|error| JoinError::Listen(config.listen.clone(), error))?,
@@ -168,7 +169,8 @@ async fn join(
     };
     let transport = TlsTransport::new(host, tcp, &loaded.credentials)?;
     loaded.report_expiry();
-    let (location, is_remote) = (Some(regions.location()), regions.location().is_remote);
+    let location = Some(regions.location());
+    let is_remote = regions.location().is_remote;
     let links =
         Arc::new(StreamLinks::start_in_region(host, me.clone(), location, LinkConfig::default(), transport));
     store.iter().for_each(|store| links.set_store(store.id));
@@ -199,13 +201,17 @@ async fn join(
         if config.advertise_remote.is_empty() { address.as_str() } else { &config.advertise_remote };
     let directory = Directory::register(&rpc, &me.id, address.to_string(), from_afar.to_owned());
     if is_remote {
-        let (links, rpc, seeds) = (links.clone(), rpc.clone(), config.seeds.clone());
+        let links = links.clone();
+        let rpc = rpc.clone();
+        let seeds = config.seeds.clone();
         let dialler = RemoteDialler { host: host.clone(), links, rpc, directory, seeds };
         host.spawn_critical("remote region", dialler.run(home_seeds));
     }
     let reloader = CredentialReloader::new(host, source, stamps, links.clone(), Some(gossip.clone()));
     host.spawn_critical("renewal", reloader.run());
-    let (host_in, links_in, rpc_in) = (host.clone(), links.clone(), rpc.clone());
+    let host_in = host.clone();
+    let links_in = links.clone();
+    let rpc_in = rpc.clone();
     let certificates =
         CertificateChecker { host: host_in, roles, links: links_in, board: rpc_in, gossip: gossip.clone() };
     host.spawn_critical(
@@ -224,7 +230,8 @@ async fn check_name_and_store(
     store: Option<StoreIdentity>,
     seeds: &[String],
 ) -> Result<(), JoinError> {
-    let (name, store) = (check_name_is_free(host, me, links, seeds), check_store(links, store, seeds));
+    let name = check_name_is_free(host, me, links, seeds);
+    let store = check_store(links, store, seeds);
     let (name, store) = futures::future::join(name, store).await;
     name.and(store)
 }
@@ -296,7 +303,8 @@ async fn watch_for_duplicate_name(
         if links.outlives(&incarnation) {
             continue;
         }
-        let (boot, address) = (incarnation.boot, rival.link.as_str());
+        let boot = incarnation.boot;
+        let address = rival.link.as_str();
         tracing::error!(%boot, address, "a newer process has taken over this node's name");
         gossip.quit();
         links.close();

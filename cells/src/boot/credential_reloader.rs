@@ -41,7 +41,8 @@ pub(super) struct LoadedCredentials {
 impl LoadedCredentials {
     /// Exports the expiry times of credentials that are now in use.
     pub(super) fn report_expiry(&self) {
-        let (own, authority) = (self.credentials.expires_us().ok(), self.credentials.authority_expires_us());
+        let own = self.credentials.expires_us().ok();
+        let authority = self.credentials.authority_expires_us();
         for (certificate, ends_us) in [("node", own), ("authority", authority)] {
             if let Some(ends_us) = ends_us {
                 metrics::gauge!("waggle_certificate_expiry_timestamp_seconds", "certificate" => certificate)
@@ -180,7 +181,8 @@ mod tests {
 
     /// Starts a node's links and gossip. Returns its reloader and link address.
     async fn start(host: &Host, source: CredentialSource) -> (CredentialReloader, String) {
-        let (stamps, loaded) = (source.modified_times(), source.read().unwrap());
+        let stamps = source.modified_times();
+        let loaded = source.read().unwrap();
         let me = Node { id: source.node.clone(), boot: BootId(1), cell: CellId::parse("a").unwrap() };
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
@@ -205,8 +207,10 @@ mod tests {
     fn reloads_valid_credentials_and_ignores_invalid_ones() {
         let machine = Machine::start(Threads { shards: 1, workers: 2, blocking_max: 1 }).unwrap();
         machine.block_on(async {
-            let (host, folder) = (machine.host(), tempfile::tempdir().unwrap());
-            let (node, now) = (NodeId::parse("n").unwrap(), host.now_us());
+            let host = machine.host();
+            let folder = tempfile::tempdir().unwrap();
+            let node = NodeId::parse("n").unwrap();
+            let now = host.now_us();
             create_ca(folder.path(), now).unwrap();
             let make = |role: &str, days| {
                 let _ = (

@@ -73,7 +73,8 @@ pub(super) async fn attach(node: &Node, database: Option<&OpenDatabase>, config:
         node.context.router.extensions().insert(WentBack::at_second(at_s));
     }
     last_writes(config).into_iter().for_each(|last_writes| last_writes.keep_saving(node.clone()));
-    let (host, node) = (node.context.host.clone(), node.clone());
+    let host = node.context.host.clone();
+    let node = node.clone();
     read_settings(&node, &database).await;
     host.spawn("database settings", async move {
         loop {

@@ -56,7 +56,8 @@ mod tests {
 
     #[test]
     fn peer_expires_once_after_a_minute_of_continuous_absence() {
-        let (mut known, peer) = (PeerTracker::default(), NodeId::parse("a").unwrap());
+        let mut known = PeerTracker::default();
+        let peer = NodeId::parse("a").unwrap();
         known.record(&peer);
         let checks =
             [(0, false), (59, true), (600, true), (601, false), (660, false), (661, false), (999, false)];

@@ -94,7 +94,8 @@ pub(super) struct RemoteDialler {
 impl RemoteDialler {
     /// Starts from these seeds. Never returns.
     pub(super) async fn run(self, mut seeds: Vec<Seed>) {
-        let (mut listing, mut dialled) = (DirectoryAnswer::default(), PeerTracker::default());
+        let mut listing = DirectoryAnswer::default();
+        let mut dialled = PeerTracker::default();
         for round in 0_usize.. {
             for Seed { address, node, .. } in std::mem::take(&mut seeds) {
                 if !self.links.is_linked(&node.id) {
@@ -116,7 +117,8 @@ impl RemoteDialler {
     /// Returns the connected nodes of the home region, as soon as there is one.
     async fn home_peers(&self) -> Vec<NodeId> {
         loop {
-            let (peers, regions) = (self.rpc.peers(), self.rpc.regions().map());
+            let peers = self.rpc.peers();
+            let regions = self.rpc.regions().map();
             let peers: Vec<NodeId> = peers.into_keys().filter(|peer| !regions.is_remote(peer)).collect();
             if !peers.is_empty() {
                 return peers;

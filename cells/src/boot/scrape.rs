@@ -105,7 +105,8 @@ impl Scrape {
     /// Updates the gray cells for the next scrape, unless an update is running.
     fn judge_cells(self: &Arc<Self>, node: Node) {
         let Ok(permit) = self.judging.clone().try_acquire_owned() else { return };
-        let (scrape, host) = (self.clone(), node.context.host.clone());
+        let scrape = self.clone();
+        let host = node.context.host.clone();
         host.spawn("gray cells for metrics", async move {
             let gray = node.judge_cells().await;
             *scrape.gray_cells.lock() = gray;

@@ -21,7 +21,8 @@ const HELP_PATH: &str = "signin/how-to-get-a-link";
 
 /// Creates the link at the first start, and again at later starts until its user has signed in.
 pub(super) async fn prepare(node: &Node, data: &Path, base_url: &str, is_seeded: bool) -> Option<String> {
-    let (context, file) = (&node.context, data.join(LINK_FILE));
+    let context = &node.context;
+    let file = data.join(LINK_FILE);
     if !is_seeded && !file.exists() {
         return None;
     }

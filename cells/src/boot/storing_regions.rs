@@ -68,7 +68,8 @@ pub(super) async fn start_witness(host: &Host, config: &Config, me: &Node) -> Re
         return Ok(());
     }
     let links = start_links(host, config, me, Roles::NONE, Vec::new(), Arc::new(Clients(None))).await?;
-    let (store, services): (Arc<dyn Store>, _) = (Arc::new(MemoryStore::new()), Services::default());
+    let store: Arc<dyn Store> = Arc::new(MemoryStore::new());
+    let services = Services::default();
     serve_witness(host, &store, &services);
     links.serve(Some(handler_of(services)), &[]);
     host.spawn("witness", async move {
@@ -93,7 +94,8 @@ async fn start_links(
     let region = config.regions().map_err(JoinError::Region)?.home;
     let folder = config.replication_credentials().to_owned();
     let source = CredentialSource { folder, node: me.id.clone(), cell: me.cell.clone(), roles };
-    let (stamps, loaded) = (source.modified_times(), source.read()?);
+    let stamps = source.modified_times();
+    let loaded = source.read()?;
     let listener = match config.replication.listen.as_str() {
         "" => None,
         address => {
@@ -112,7 +114,8 @@ async fn start_links(
 
 /// Refuses a node that has lost its peers or changed its region. It would serve other regions' workspaces as its own.
 fn check_region(config: &Config, region: &RegionId) -> Result<(), String> {
-    let (file, has_peers) = (config.node.data.join(REGION_FILE), !config.replication.peers.is_empty());
+    let file = config.node.data.join(REGION_FILE);
+    let has_peers = !config.replication.peers.is_empty();
     match fs::read_to_string(&file).unwrap_or_default().trim() {
         "" if has_peers => fs::write(&file, region.as_str()).map_err(|e| format!("{}: {e}", file.display())),
         "" => Ok(()),
@@ -155,7 +158,9 @@ impl RegionLink for Peers {
         service: &str,
         request: Bytes,
     ) -> BoxFuture<'static, Result<Bytes, String>> {
-        let (links, region, service) = (self.links.clone(), region.clone(), service.to_owned());
+        let links = self.links.clone();
+        let region = region.clone();
+        let service = service.to_owned();
         if !self.storing.contains(&region) {
             return Box::pin(async move { links.call_witness(&region, &service, request).await });
         }

@@ -73,7 +73,8 @@ impl SpecialCommand {
 impl Admin {
     /// The error is the exit code of a failure that has been reported.
     pub(super) fn run(self) -> Result<ExitCode, ExitCode> {
-        let (node, json) = (self.options.node()?, self.options.json);
+        let node = self.options.node()?;
+        let json = self.options.json;
         let request = match self.noun {
             AdminCommand::Defined(request) => request,
             AdminCommand::Special(command) => return command.run(node, json),

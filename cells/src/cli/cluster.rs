@@ -149,9 +149,11 @@ fn why(slot: &SlotSummary) -> String {
 
 fn status(nodes: &[NodeStatus]) -> String {
     let rows = nodes.iter().map(|status| {
-        let (node, stats) = (&status.summary.row, status.stats.as_ref());
+        let node = &status.summary.row;
+        let stats = status.stats.as_ref();
         let (sessions, version) = stats.map(|stats| (stats.sessions, &stats.version)).unzip();
-        let (owns, up) = (if node.is_member { "yes" } else { "no" }, stats.map(uptime));
+        let owns = if node.is_member { "yes" } else { "no" };
+        let up = stats.map(uptime);
         let row = row![node.node, state(node.state), owns, node.slots, sessions, up, version, node.address];
         (&status.summary, row)
     });

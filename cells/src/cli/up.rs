@@ -58,7 +58,8 @@ pub(super) struct Up {
 impl Up {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let mut topology = Topology::default();
-        (topology.cells, topology.regions) = (self.cells.map(usize::from), self.regions.map(usize::from));
+        topology.cells = self.cells.map(usize::from);
+        topology.regions = self.regions.map(usize::from);
         topology.region_round_trip = Duration::from_millis(self.region_rtt_ms.unwrap_or_default());
         topology.has_witness = self.witness;
         let storing = usize::from(self.storing_regions.unwrap_or(if self.witness { 2 } else { 1 }));
@@ -84,12 +85,14 @@ impl Up {
             eprintln!("waggle: --region-set {name}: must start with one of {}", prefixes.join(" "));
             return Ok(ExitCode::from(exit::USAGE));
         }
-        let (mut regions, mut configs) = (Vec::new(), Vec::new());
+        let mut regions = Vec::new();
+        let mut configs = Vec::new();
         for prefix in &prefixes {
             let (options, config) = self.region_options(prefix, count + storing)?;
             configs.iter().try_for_each(|other| check_separate(other, &config, prefix))?;
             topology.database = config.cassandra.is_enabled().then(|| config.cassandra.clone());
-            let (certificate, key) = (config.gateway.tls_cert.clone(), config.gateway.tls_key.clone());
+            let certificate = config.gateway.tls_cert.clone();
+            let key = config.gateway.tls_key.clone();
             topology.tls_files = (!certificate.is_empty() || !key.is_empty()).then_some((certificate, key));
             topology.added = config.added.clone();
             regions.push((options, topology.clone()));

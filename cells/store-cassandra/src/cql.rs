@@ -188,7 +188,8 @@ pub struct SchemaCql {
 }
 
 pub fn schema_cql(keyspace: &str) -> SchemaCql {
-    let (version, lock) = (format!("\"{keyspace}\".{VERSION_TABLE}"), format!("\"{keyspace}\".{LOCK_TABLE}"));
+    let version = format!("\"{keyspace}\".{VERSION_TABLE}");
+    let lock = format!("\"{keyspace}\".{LOCK_TABLE}");
     SchemaCql {
         create_version: format!("CREATE TABLE IF NOT EXISTS {version} (name text PRIMARY KEY, version int)"),
         get_version: format!("SELECT version FROM {version} WHERE name = 'waggle'"),

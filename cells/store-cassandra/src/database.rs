@@ -94,7 +94,8 @@ impl Database {
 
     /// Fails if a node must not run on the keyspace that this report describes, or if the report lists problems.
     pub fn verify(&self, report: &Report) -> Result<(), OpenError> {
-        let (keyspace, found) = (self.keyspace.clone(), report.schema_version);
+        let keyspace = self.keyspace.clone();
+        let found = report.schema_version;
         schema::refuse_newer(&keyspace, found)?;
         report.require_conditional_writes()?;
         report.require_durability(&self.config)?;

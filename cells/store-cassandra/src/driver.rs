@@ -69,7 +69,8 @@ impl Driver {
             .collect();
         let tables = try_join_all(tables).await?.into_iter().collect();
         let registers = try_join_all(registers).await?.into_iter().collect();
-        let (keyspace, fenced_head) = (keyspace.to_owned(), OnceLock::new());
+        let keyspace = keyspace.to_owned();
+        let fenced_head = OnceLock::new();
         Ok(Self(Arc::new(Prepared { session, tables, registers, keyspace, write_bytes_max, fenced_head })))
     }
 }
@@ -161,7 +162,8 @@ impl Prepared {
         statement: &PreparedStatement,
         values: Vec<CqlValue>,
     ) -> Result<Vec<value::Row>, StatementError> {
-        let (mut rows, mut state) = (Vec::new(), PagingState::start());
+        let mut rows = Vec::new();
+        let mut state = PagingState::start();
         loop {
             let page = Box::pin(self.session.execute_single_page(statement, &values, state));
             let (result, paging) = page.await.map_err(classify)?;
@@ -178,7 +180,9 @@ impl Prepared {
 
     fn bind(&self, scope: &str, part: u64, write: Write) -> (&PreparedStatement, Vec<CqlValue>) {
         let table = &self.tables[&write.table];
-        let (stamp, scope, part) = (number(write.stamp), CqlValue::Text(scope.to_owned()), number(part));
+        let stamp = number(write.stamp);
+        let scope = CqlValue::Text(scope.to_owned());
+        let part = number(part);
         match write.change {
             Change::Put(Row { key, value }) => {
                 let statement = if value.is_empty() { &table.soft_delete } else { &table.put };
@@ -199,7 +203,8 @@ impl Statements for Driver {
             let Select { partition, from, before, descending, limit } = select;
             let table = &prepared.tables[&partition.table];
             let statement = if descending { &table.select_descending } else { &table.select_ascending };
-            let (scope, part) = (CqlValue::Text(partition.scope), number(partition.part));
+            let scope = CqlValue::Text(partition.scope);
+            let part = number(partition.part);
             let values = vec![scope, part, CqlValue::Blob(from), CqlValue::Blob(before), count(limit)];
             let rows = prepared.rows(statement, values).await?;
             Ok(rows
@@ -217,7 +222,8 @@ impl Statements for Driver {
                 let written = Box::pin(prepared.session.execute_unpaged(statement, values)).await;
                 return written.map(drop).map_err(classify);
             }
-            let (mut batch, mut all_values) = (batch::Batch::new(BatchType::Unlogged), Vec::new());
+            let mut batch = batch::Batch::new(BatchType::Unlogged);
+            let mut all_values = Vec::new();
             batch.set_is_idempotent(true);
             for (statement, values) in bound {
                 batch.append_statement(statement.clone());
@@ -277,7 +283,8 @@ impl Statements for Driver {
         record: Vec<u8>,
         to: Versioned,
     ) -> StatementFuture<bool> {
-        let (prepared, values) = (self.0.clone(), swap_values(key, to, Some(CqlValue::Blob(record))));
+        let prepared = self.0.clone();
+        let values = swap_values(key, to, Some(CqlValue::Blob(record)));
         Box::pin(async move {
             let result = prepared.on_register(register, |register| {
                 prepared

@@ -100,7 +100,8 @@ impl CassandraStore {
     pub fn new(host: Host, statements: Arc<dyn Statements>, limits: Limits) -> Self {
         let write_bytes_max = statements.write_bytes_max().unwrap_or(usize::MAX).min(WRITE_BYTES_MAX);
         let gate = Gate::new(host.clone(), statements, limits);
-        let (for_selects, for_gets) = (gate.clone(), gate.clone());
+        let for_selects = gate.clone();
+        let for_gets = gate.clone();
         let select = move |select: Select| -> StoreFuture<Arc<Vec<Row>>> {
             let gate = for_selects.clone();
             Box::pin(async move { Ok(Arc::new(gate.run("select", |to| to.select(select)).await?)) })
@@ -149,7 +150,8 @@ impl Store for CassandraStore {
         Box::pin(heads.map_ok(|heads| heads.into_iter().map(|head| Some(head?.head)).collect()))
     }
     fn activation_snapshot(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
-        let (store, log) = (self.clone(), log.clone());
+        let store = self.clone();
+        let log = log.clone();
         Box::pin(async move { store.read_activation(&log, true).await })
     }
     fn activation_state(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
@@ -158,22 +160,26 @@ impl Store for CassandraStore {
         Box::pin(async move { store.read_activation(&log, false).await })
     }
     fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
-        let (store, id) = (self.clone(), log.clone());
+        let store = self.clone();
+        let id = log.clone();
         self.isolated(log, Box::pin(async move { store.read_log(&id, after, limit).await }))
     }
     fn keys(&self, log: &LogId, bucket: u32) -> StoreFuture<Vec<KeyRecord>> {
         self.read_keys(log, bucket)
     }
     fn directory(&self, log: &LogId, limit: usize) -> StoreFuture<Vec<(u32, BucketRow)>> {
-        let (store, log) = (self.clone(), log.clone());
+        let store = self.clone();
+        let log = log.clone();
         Box::pin(async move { store.read_directory(&log, limit).await })
     }
     fn messages(&self, log: &LogId, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
-        let (store, log) = (self.clone(), log.clone());
+        let store = self.clone();
+        let log = log.clone();
         Box::pin(async move { store.read_messages(&log, range, PageSize::UNBOUNDED).await })
     }
     fn thread(&self, log: &LogId, parent_us: Micros, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
-        let (store, log) = (self.clone(), log.clone());
+        let store = self.clone();
+        let log = log.clone();
         Box::pin(async move { store.read_thread(&log, parent_us, range, PageSize::UNBOUNDED).await })
     }
     fn message_page(
@@ -183,23 +189,27 @@ impl Store for CassandraStore {
         range: MessageRange,
     ) -> StoreFuture<Vec<MessageRow>> {
         let size = PageSize::BOUNDED;
-        let (store, log) = (self.clone(), log.clone());
+        let store = self.clone();
+        let log = log.clone();
         match parent_us {
             0 => Box::pin(async move { store.read_messages(&log, range, size).await }),
             _ => Box::pin(async move { store.read_thread(&log, parent_us, range, size).await }),
         }
     }
     fn message(&self, log: &LogId, us: Micros) -> StoreFuture<Option<MessageRow>> {
-        let (store, log) = (self.clone(), log.clone());
+        let store = self.clone();
+        let log = log.clone();
         Box::pin(async move { store.read_message(&log, us).await })
     }
     fn reactions(&self, log: &LogId, from_us: Micros, to_us: Micros) -> StoreFuture<Vec<ReactionCount>> {
-        let (store, log) = (self.clone(), log.clone());
+        let store = self.clone();
+        let log = log.clone();
         Box::pin(async move { store.read_reactions(&log, from_us, to_us).await })
     }
     fn reaction(&self, log: &LogId, us: Micros, name: &str, user: &UserId) -> StoreFuture<bool> {
         let key = keys::reaction(us, name, user);
-        let (store, log) = (self.clone(), log.clone());
+        let store = self.clone();
+        let log = log.clone();
         Box::pin(async move { store.has_reaction(&log, us, key).await })
     }
     fn member(&self, log: &LogId, user: &UserId) -> StoreFuture<Option<MemberRow>> {
@@ -339,11 +349,13 @@ impl Store for CassandraStore {
         after: Option<LogId>,
         limit: usize,
     ) -> StoreFuture<ListPage<LogId, Head>> {
-        let (store, slots) = (self.clone(), slots.clone());
+        let store = self.clone();
+        let slots = slots.clone();
         Box::pin(async move { store.read_last_active(slots, after, limit).await })
     }
     fn newest_changes(&self, slots: &BTreeSet<Slot>) -> StoreFuture<Option<BTreeMap<Slot, u64>>> {
-        let (store, slots) = (self.clone(), slots.clone());
+        let store = self.clone();
+        let slots = slots.clone();
         Box::pin(async move { store.newest_minutes(&slots).await.map(Some) })
     }
     fn changed_logs(
@@ -352,15 +364,18 @@ impl Store for CassandraStore {
         after: Option<(ChangeKey, LogId)>,
         limit: usize,
     ) -> StoreFuture<ListPage<ChangeKey, LogId>> {
-        let (store, from) = (self.clone(), from.clone());
+        let store = self.clone();
+        let from = from.clone();
         Box::pin(async move { store.read_changed_logs(from, after, limit).await })
     }
     fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> StoreFuture<usize> {
-        let (store, log) = (self.clone(), log.clone());
+        let store = self.clone();
+        let log = log.clone();
         Box::pin(async move { store.drop_log_rows_captured(&log, before_us, keep).await })
     }
     fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize> {
-        let (store, log) = (self.clone(), log.clone());
+        let store = self.clone();
+        let log = log.clone();
         Box::pin(async move { store.drop_views_captured(&log, before_us).await })
     }
     fn replica(&self, request: Request) -> StoreFuture<Response> {

@@ -162,7 +162,8 @@ impl Database {
         let exists = settings.is_some();
         let (replication, durable_writes) = settings.unwrap_or((BTreeMap::new(), true));
         let replicas = replicas_in(&replication, &self.datacenter);
-        let (keyspace, datacenter) = (self.keyspace.clone(), self.datacenter.clone());
+        let keyspace = self.keyspace.clone();
+        let datacenter = self.datacenter.clone();
         if exists && replicas == 0 {
             return Err(OpenError::NoReplicas { keyspace, datacenter });
         }

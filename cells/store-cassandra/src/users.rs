@@ -47,7 +47,9 @@ impl Database {
             true => (cql::DRIVERS_SCYLLA, cql::CLIENTS_SCYLLA),
             false => (cql::DRIVERS_CASSANDRA, cql::CLIENTS_CASSANDRA),
         };
-        let (name, mut others, mut silent) = (application_name(&self.keyspace), BTreeSet::new(), Vec::new());
+        let name = application_name(&self.keyspace);
+        let mut others = BTreeSet::new();
+        let mut silent = Vec::new();
         for node in self.nodes() {
             let listed = self.query::<(Option<String>, Option<String>)>(on_node(drivers, &node), ()).await;
             let mut clients = listed.unwrap_or_default();

@@ -138,7 +138,8 @@ impl PostgresStore {
     }
 
     fn get_each<R: Record>(&self, keys: impl Iterator<Item = Key>) -> StoreFuture<Vec<Option<R>>> {
-        let (store, ranges): (_, Vec<Range>) = (self.clone(), keys.map(|key| Range::single(&key)).collect());
+        let store = self.clone();
+        let ranges: Vec<Range> = keys.map(|key| Range::single(&key)).collect();
         Box::pin(async move {
             let mut found = Vec::new();
             for ranges in ranges.chunks(KEYS_PER_READ) {

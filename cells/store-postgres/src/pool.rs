@@ -92,7 +92,8 @@ impl Pool {
     /// Fails if a statement takes longer than the configured limit.
     pub async fn in_time<T>(&self, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
         self.host.timeout(self.timeout(), Box::pin(work)).await.unwrap_or_else(|_| {
-            let (name, waited) = (self.primary_name(), self.config.timeout_ms);
+            let name = self.primary_name();
+            let waited = self.config.timeout_ms;
             let why = format!(
                 "{name} did not respond within {waited} ms. Check it, its locks and its synchronous standby"
             );

@@ -295,7 +295,8 @@ impl Session {
 
     /// Returns the number of other processes that use the store. Waits until those that have just stopped are missed.
     pub async fn other_users(&self) -> Result<usize, Failure> {
-        let (Shared { pool, id, .. }, silence) = (&*self.shared, HEARTBEAT_INTERVAL * HEARTBEATS_MISSED);
+        let Shared { pool, id, .. } = &*self.shared;
+        let silence = HEARTBEAT_INTERVAL * HEARTBEATS_MISSED;
         let sql = format!(
             "SELECT count(*) FROM {}.writer WHERE id >> 32 <> {} AND seen > now() - interval '{} s'",
             pool.schema,

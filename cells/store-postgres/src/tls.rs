@@ -47,7 +47,8 @@ impl TlsOptions {
             (Some(file), _) => certificates(file)?,
             (None, _) => rustls_native_certs::load_native_certs().certs,
         };
-        let (provider, mut roots) = (aws_lc_rs::default_provider(), RootCertStore::empty());
+        let provider = aws_lc_rs::default_provider();
+        let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(trusted.clone());
         let algorithms = provider.signature_verification_algorithms;
         let builder = ClientConfig::builder_with_provider(Arc::new(provider))

@@ -75,7 +75,8 @@ impl Tables<'_> {
 
     /// Writes a new row of a log.
     pub(super) fn put_event(&mut self, log: &Key, event: Event, batch: BatchId) -> Result<()> {
-        let (key, body) = (log.clone().u64(event.seq), BodyKey::Log(event.seq).key(log));
+        let key = log.clone().u64(event.seq);
+        let body = BodyKey::Log(event.seq).key(log);
         let row = LogRow { event: Some(event), batch: batch.0.to_vec(), ..LogRow::default() };
         if put_with_body(&mut self.log, &mut self.body, &key, &body, row)?
             && !cluster::planted!(TailUnchecked)

@@ -92,7 +92,9 @@ fn import(database: &Database, chunks: Vec<(Part, Vec<Row>)>) -> Result<()> {
 }
 
 fn all_heads(snapshot: &ReadTransaction) -> Result<Vec<(LogId, Head)>> {
-    let (table, mut heads, mut from) = (read_table(snapshot, defs::head)?, Vec::new(), Vec::new());
+    let table = read_table(snapshot, defs::head)?;
+    let mut heads = Vec::new();
+    let mut from = Vec::new();
     loop {
         let Some(row) = ReadableTable::range::<&[u8]>(&table, from.as_slice()..)?.next() else {
             return Ok(heads);
@@ -109,14 +111,16 @@ impl Tables<'_> {
     pub(crate) fn import(&mut self, part: &Part, row: Row) -> Result<()> {
         match (part, row) {
             (Part::Log(log), Row::Event(row)) => {
-                let (at, seq) = (Key::log(log), row.event.as_ref().map_or(0, |event| event.seq));
+                let at = Key::log(log);
+                let seq = row.event.as_ref().map_or(0, |event| event.seq);
                 let body = BodyKey::Log(seq).key(&at);
                 put_with_body(&mut self.log, &mut self.body, &at.u64(seq), &body, row).map(drop)
             }
             (Part::Log(log), Row::View(view)) => self.view(log, &Key::log(log), &view),
             (Part::Log(log), Row::Buckets(buckets)) => (0..).zip(buckets).try_for_each(|(number, bucket)| {
-                let (key, first_seq, first_us) =
-                    (Key::log(log).u32(number), bucket.first_seq, bucket.first_us);
+                let key = Key::log(log).u32(number);
+                let first_seq = bucket.first_seq;
+                let first_us = bucket.first_us;
                 let row = BucketRow { first_seq, first_us, dropped: bucket.dropped, ..BucketRow::default() };
                 put(&mut self.directory, &key, &row)?;
                 put(&mut self.head, &key, &bucket.head)

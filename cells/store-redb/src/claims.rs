@@ -64,7 +64,8 @@ impl RedbStore {
         claims: Vec<Claim>,
     ) -> BoxFuture<'static, Result<Vec<ClaimOutcome>, ClaimsError>> {
         let is_saved = self.unsaved.rows().is_empty();
-        let (store, stored) = (self.clone(), is_saved.then(|| self.store_claims(claims.clone())));
+        let store = self.clone();
+        let stored = is_saved.then(|| self.store_claims(claims.clone()));
         let claimed = async move {
             if let Some(stored) = stored {
                 match stored.await {

@@ -132,7 +132,8 @@ fn table_names(snapshot: &ReadTransaction) -> Result<Vec<String>> {
 
 /// Returns the rows after this one, in the order of table names and keys. The page is empty after the last row.
 pub(crate) fn page(snapshot: &ReadTransaction, after: Option<&RawRow>) -> Result<Vec<RawRow>> {
-    let (mut rows, mut bytes) = (Vec::new(), 0);
+    let mut rows = Vec::new();
+    let mut bytes = 0;
     for name in table_names(snapshot)? {
         let from = match after {
             Some(after) if name < after.table => continue,

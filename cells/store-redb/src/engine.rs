@@ -242,7 +242,8 @@ impl Engine {
             closed: false,
         };
         let wal_has_erased = (path.is_some() && wal.as_ref().is_some_and(Wal::has_content)).into();
-        let ((writes, long_snapshots, in_place_from), state) = (Default::default(), RwLock::new(state));
+        let (writes, long_snapshots, in_place_from) = Default::default();
+        let state = RwLock::new(state);
         Ok(Self {
             host,
             path,
@@ -383,7 +384,9 @@ impl Engine {
             {
                 Ok(database) => {
                     state.drop_database();
-                    (state.database, state.writable, state.unsettled) = (Some(database), true, false);
+                    state.database = Some(database);
+                    state.writable = true;
+                    state.unsettled = false;
                     state.failed = None;
                     state.count_opened();
                     metrics::counter!("waggle_store_reopened_total").increment(1);
@@ -398,7 +401,8 @@ impl Engine {
                 format::open_read_only(&state.disk, self.wal.as_ref(), self.config.cache_bytes)
         {
             state.drop_database();
-            (state.database, state.writable) = (Some(database), false);
+            state.database = Some(database);
+            state.writable = false;
             state.count_opened();
             return Ok(());
         }

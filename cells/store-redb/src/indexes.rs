@@ -93,10 +93,12 @@ fn collect<T>(
     (after, limit): (Option<Key>, usize),
     select: impl Fn(&[u8], &[u8]) -> Result<Option<T>>,
 ) -> Result<Vec<T>> {
-    let (rows, mut found) = (read_table(snapshot, table)?, Vec::new());
+    let rows = read_table(snapshot, table)?;
+    let mut found = Vec::new();
     let mut lowest = after.unwrap_or_default().u8(0);
     for (first, prefix) in ranges {
-        let (from, end) = (first.max(lowest.clone()), prefix.end());
+        let from = first.max(lowest.clone());
+        let end = prefix.end();
         if from.bytes() >= end.as_slice() {
             continue;
         }
@@ -123,7 +125,8 @@ pub fn unparsed(table: Definition, key: &[u8]) -> EngineError {
 
 /// Returns the workspaces with a name or domain.
 pub fn workspaces_named(snapshot: &ReadTransaction, name: &str) -> Result<Vec<(WorkspaceId, WorkspaceRow)>> {
-    let (at, rows) = (of_name(name_bucket(name)), read_table(snapshot, defs::workspace)?);
+    let at = of_name(name_bucket(name));
+    let rows = read_table(snapshot, defs::workspace)?;
     collect((snapshot, defs::lookup), [(at.clone(), at.clone())], (None, usize::MAX), |key, value| {
         open::<ActiveRow>("lookup", key, value)?;
         let id = parse_key(defs::lookup, &at, key, KeyReader::workspace)?;
@@ -139,7 +142,8 @@ pub fn workspace_tokens(
     after: Option<&str>,
     limit: usize,
 ) -> Result<ListPage<String, TokenRow>> {
-    let (at, rows) = (of_tokens(workspace.as_str()), read_table(snapshot, defs::token)?);
+    let at = of_tokens(workspace.as_str());
+    let rows = read_table(snapshot, defs::token)?;
     let page = (after.map(|hash| at.clone().text(hash)), rows_max(limit));
     let found = collect((snapshot, defs::lookup), [(at.clone(), at.clone())], page, |key, value| {
         open::<ActiveRow>("lookup", key, value)?;
@@ -161,7 +165,8 @@ pub fn due_in(
     let ranges = slots.iter().map(|slot| (Key::slot(*slot), Key::slot(*slot)));
     let page = (after.map(slot_key), rows_max(limit));
     let found = collect((snapshot, defs::due_by_slot), ranges, page, |key, value| {
-        let (mut parts, at_us) = (KeyReader::of(key), due_time(key, value));
+        let mut parts = KeyReader::of(key);
+        let at_us = due_time(key, value);
         if at_us > until_us {
             return Ok(None);
         }
@@ -173,7 +178,9 @@ pub fn due_in(
 
 /// Returns the newest minute of each of these slots that has one.
 pub fn newest_changes(snapshot: &ReadTransaction, slots: &BTreeSet<Slot>) -> Result<BTreeMap<Slot, u64>> {
-    let (rows, mut newest, mut from) = (read_table(snapshot, defs::active)?, BTreeMap::new(), Key::default());
+    let rows = read_table(snapshot, defs::active)?;
+    let mut newest = BTreeMap::new();
+    let mut from = Key::default();
     // Skip to the next slot that has rows, because in a small installation most have none.
     while let Some(row) = ReadableTable::range::<&[u8]>(&rows, from.bytes()..)?.next() {
         let key = row?.0;

@@ -157,7 +157,8 @@ impl RedbStore {
         work: impl Fn(Reader<'_>) -> Result<T, StoreError> + Send + 'static,
     ) -> StoreFuture<T> {
         count(operation);
-        let (host, engine) = (self.host.clone(), self.engine.clone());
+        let host = self.host.clone();
+        let engine = self.engine.clone();
         async move {
             let Some(found) = engine.read_in_place(&work) else {
                 return host.blocking_read(move || work(engine.reader())).await.unwrap_or_else(stopping);
@@ -175,7 +176,8 @@ impl RedbStore {
         work: impl FnOnce(&Engine) -> Result<T, StoreError> + Send + 'static,
     ) -> StoreFuture<T> {
         count(operation);
-        let (host, engine) = (self.host.clone(), self.engine.clone());
+        let host = self.host.clone();
+        let engine = self.engine.clone();
         async move { host.blocking_read(move || work(&engine)).await.unwrap_or_else(stopping) }.boxed()
     }
 

@@ -105,7 +105,8 @@ impl RedbStore {
 
     /// Starts the tasks that watch the disk's space and rewrite the file.
     fn start_upkeep(&self, path: &Path, interval: Duration, is_new: bool) {
-        let (host, engine) = (self.host.clone(), Arc::downgrade(&self.engine));
+        let host = self.host.clone();
+        let engine = Arc::downgrade(&self.engine);
         if is_new {
             let _writing = self.engine.lock_writes();
             let mark = |tables: &mut Tables| Ok((tables.set_rewritten(host.now_us())?, true));

@@ -113,7 +113,8 @@ impl StorageBackend for Overlay {
         self.ensure_connected()?;
         let mut changes = self.changes();
         let old = changes.len;
-        (changes.len, changes.disk_len) = (len, changes.disk_len.min(len));
+        changes.len = len;
+        changes.disk_len = changes.disk_len.min(len);
         if len < old {
             drop(changes.blocks.split_off(&len.div_ceil(BLOCK_BYTES)));
             if let Some(last) = changes.blocks.get_mut(&(len / BLOCK_BYTES)) {
@@ -184,7 +185,8 @@ mod tests {
             below in proptest::collection::vec(change(), 0..4),
             above in proptest::collection::vec(change(), 0..8),
         ) {
-            let (disk, model) = (Disk::new(InMemoryBackend::new()), InMemoryBackend::new());
+            let disk = Disk::new(InMemoryBackend::new());
+            let model = InMemoryBackend::new();
             below.iter().for_each(|change| { apply(&disk, change); apply(&model, change); });
             let before = all(&disk);
             let overlay = Overlay::new(disk.clone()).expect("a length");

@@ -49,8 +49,10 @@ fn page(
     if range.from_us > range.to_us {
         return Ok(Vec::new());
     }
-    let (rows, bodies) = (read_table(snapshot, table)?, read_table(snapshot, defs::body)?);
-    let (from, to) = (at.clone().u64(range.from_us), at.clone().u64(range.to_us));
+    let rows = read_table(snapshot, table)?;
+    let bodies = read_table(snapshot, defs::body)?;
+    let from = at.clone().u64(range.from_us);
+    let to = at.clone().u64(range.to_us);
     let mut found = ReadableTable::range::<&[u8]>(&rows, from.bytes()..=to.bytes())?;
     let mut messages = Vec::new();
     while messages.len() < rows_max(range.limit) && !size.is_full() {
@@ -96,7 +98,8 @@ pub fn reactions(
         return Ok(counter.finish());
     }
     let at = Key::log(log);
-    let (from, end) = (at.clone().u64(from_us), at.clone().u64(to_us).end());
+    let from = at.clone().u64(from_us);
+    let end = at.clone().u64(to_us).end();
     let rows = read_table(snapshot, defs::reaction)?;
     for row in ReadableTable::range::<&[u8]>(&rows, from.bytes()..end.as_slice())? {
         let (key, row) = row?;
@@ -121,7 +124,8 @@ pub fn list_rows<K: FromStr, R: Record>(
     after: Option<&str>,
     limit: usize,
 ) -> Result<ListPage<K, R>> {
-    let (after, end) = (after.map(|after| at.clone().id(after)), at.end());
+    let after = after.map(|after| at.clone().id(after));
+    let end = at.end();
     let from = after.as_ref().map_or(Bound::Included(at.bytes()), |after| Bound::Excluded(after.bytes()));
     list(snapshot, table, (from, Bound::Excluded(end.as_slice())), limit, |key, row| {
         Ok((parse_key(table, at, key, |parts| parts.id()?.parse().ok())?, open(table.name(), key, row)?))
@@ -165,7 +169,8 @@ fn list<K, V>(
     limit: usize,
     decode: impl Fn(&[u8], &[u8]) -> Result<(K, V)>,
 ) -> Result<ListPage<K, V>> {
-    let (table, mut rows) = (read_table(snapshot, table)?, Vec::new());
+    let table = read_table(snapshot, table)?;
+    let mut rows = Vec::new();
     let mut found = ReadableTable::range::<&[u8]>(&table, range)?;
     for row in found.by_ref().take(limit) {
         let (key, row) = row?;

@@ -119,7 +119,8 @@ impl<T: ReadableTable<&'static [u8], &'static [u8]>> CheckedTables<'_, T> {
     /// Returns a log's head, unless the place of the append's rows is taken. This reads the pages that will get the
     /// rows, so that damage there is found before the append is acknowledged.
     fn head_if_free(&self, append: &Append) -> Result<Option<(u32, Head)>> {
-        let (log, first_us) = (Key::log(&append.log), fence::first_us(append));
+        let log = Key::log(&append.log);
+        let first_us = fence::first_us(append);
         let end = log.end();
         for (table, first) in [(self.log, append.tail + 1), (self.message, first_us)] {
             let first = log.clone().u64(first);
@@ -269,7 +270,8 @@ impl Pending {
     /// Adds an admitted append, once it is durable.
     pub fn insert(&mut self, append: &Append, minute: u64, encoded: &[u8]) {
         let pending = self.logs.entry(append.log.clone()).or_default();
-        (pending.bucket, pending.head) = (append.bucket, fence::next_head(append));
+        pending.bucket = append.bucket;
+        pending.head = fence::next_head(append);
         pending.sizes.push((pending.head.tail, encoded.len()));
         pending.encoded.extend_from_slice(encoded);
         if pending.active.last() != Some(&(append.slot, minute)) {

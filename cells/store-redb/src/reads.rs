@@ -25,7 +25,8 @@ pub fn head(snapshot: &ReadTransaction, log: &LogId) -> Result<Option<(u32, Head
 pub fn log(snapshot: &ReadTransaction, log: &LogId, after: u64, limit: usize) -> Result<LogPage> {
     let at = Key::log(log);
     let tail = newest_head(&read_table(snapshot, defs::head)?, &at)?.map_or(0, |(_, head)| head.tail);
-    let (rows, bodies) = (read_table(snapshot, defs::log)?, read_table(snapshot, defs::body)?);
+    let rows = read_table(snapshot, defs::log)?;
+    let bodies = read_table(snapshot, defs::body)?;
     let first = first_seq(&rows, &at)?;
     if tail == 0 && first.is_some() && bodies.get(BodyKey::Unfinished.key(&at).bytes())?.is_some() {
         return Ok(LogPage { first: 1, ..LogPage::default() });
@@ -40,7 +41,8 @@ pub fn log(snapshot: &ReadTransaction, log: &LogId, after: u64, limit: usize) ->
     let mut expected = requested.max(first);
     let mut events = Vec::new();
     let mut bytes = 0;
-    let (from, end) = (at.clone().u64(expected), at.end());
+    let from = at.clone().u64(expected);
+    let end = at.end();
     let mut found = rows.range::<&[u8]>(from.bytes()..end.as_slice())?;
     for _ in 0..rows_max(limit) {
         let Some(row) = found.next() else { break };
@@ -92,7 +94,8 @@ pub fn log_with_pending(
 /// Returns whether retention explains why the log starts at `first`. Retention drops whole buckets and marks each as
 /// dropped, so the log must start with the oldest unmarked bucket.
 fn retention_starts_at(snapshot: &ReadTransaction, at: &Key, first: u64) -> Result<bool> {
-    let (rows, end) = (read_table(snapshot, defs::directory)?, at.end());
+    let rows = read_table(snapshot, defs::directory)?;
+    let end = at.end();
     let mut begins = None;
     for row in ReadableTable::range::<&[u8]>(&rows, at.bytes()..end.as_slice())?.rev() {
         let (key, row) = row?;
@@ -123,7 +126,8 @@ pub fn keys(snapshot: &ReadTransaction, log: &LogId, bucket: u32) -> Result<Vec<
     let at = Key::log(log);
     let Some(row) = bucket_row(snapshot, &at, bucket)? else { return Ok(Vec::new()) };
     let rows = read_table(snapshot, defs::log)?;
-    let (first, last) = (at.clone().u64(row.first_seq), at.clone().u64(row.last_seq));
+    let first = at.clone().u64(row.first_seq);
+    let last = at.clone().u64(row.last_seq);
     let mut seen = Vec::new();
     for row in ReadableTable::range::<&[u8]>(&rows, first.bytes()..=last.bytes())? {
         let (key, row) = row?;
@@ -152,7 +156,8 @@ fn bucket_row(snapshot: &ReadTransaction, at: &Key, bucket: u32) -> Result<Optio
 pub fn directory(snapshot: &ReadTransaction, log: &LogId, limit: usize) -> Result<Vec<(u32, BucketRow)>> {
     let at = Key::log(log);
     let end = at.end();
-    let (rows, heads) = (read_table(snapshot, defs::directory)?, read_table(snapshot, defs::head)?);
+    let rows = read_table(snapshot, defs::directory)?;
+    let heads = read_table(snapshot, defs::head)?;
     let range = || at.bytes()..end.as_slice();
     let newest = ReadableTable::range::<&[u8]>(&rows, range())?.rev().take(rows_max(limit));
     let mut heads = ReadableTable::range::<&[u8]>(&heads, range())?.rev();
@@ -193,7 +198,8 @@ pub fn last_active(
     limit: usize,
 ) -> Result<ListPage<LogId, Head>> {
     let rows = read_table(snapshot, defs::active)?;
-    let (mut logs, mut from) = (BTreeSet::new(), Key::default());
+    let mut logs = BTreeSet::new();
+    let mut from = Key::default();
     // Skip to the next slot that has rows, because most have none.
     while let Some(row) = ReadableTable::range::<&[u8]>(&rows, from.bytes()..)?.next() {
         let unparsed = |key: &[u8]| damaged("active", key, "its key does not parse");
@@ -222,7 +228,8 @@ pub fn last_active(
     }
     let heads = read_table(snapshot, defs::head)?;
     let headed = |log: LogId| Ok(newest_head(&heads, &Key::log(&log))?.map(|(_, head)| (log, head)));
-    let (page, whole) = (limit.min(ACTIVE_ROWS_MAX), logs.len());
+    let page = limit.min(ACTIVE_ROWS_MAX);
+    let whole = logs.len();
     let rows = logs.into_iter().take(page).filter_map(|log| headed(log).transpose());
     Ok(ListPage { rows: rows.collect::<Result<_>>()?, more: whole > page })
 }

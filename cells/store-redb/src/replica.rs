@@ -148,7 +148,8 @@ impl RedbStore {
 fn outbox(snapshot: &ReadTransaction, log: &LogId, after: u64, limit: usize) -> Result<Response> {
     let [first, last] =
         [after.saturating_add(1), u64::MAX].map(|seq| BodyKey::Outbox(seq).key(&Key::log(log)));
-    let (rows, mut payload) = (read_table(snapshot, defs::body)?, Vec::<u8>::new());
+    let rows = read_table(snapshot, defs::body)?;
+    let mut payload = Vec::<u8>::new();
     for row in ReadableTable::range::<&[u8]>(&rows, first.bytes()..=last.bytes())?.take(rows_max(limit)) {
         let (key, value) = row?;
         payload.extend(open::<OutboxRow>("body", key.value(), value.value())?.encoded);
@@ -162,7 +163,8 @@ fn outbox(snapshot: &ReadTransaction, log: &LogId, after: u64, limit: usize) -> 
 
 /// Returns whether a reset has anything to remove. That saves its checkpoint for most logs of a new copy.
 fn has_rows(snapshot: &ReadTransaction, log: &LogId) -> Result<bool> {
-    let (at, workspace) = (Key::log(log), Key::workspace(&log.workspace));
+    let at = Key::log(log);
+    let workspace = Key::workspace(&log.workspace);
     let mut places = vec![(defs::body, BodyKey::Unfinished.key(&at)), (defs::head, at)];
     match &log.channel {
         ChannelId::Conversation(channel) => places.push((defs::conversation, workspace.id(channel.as_str()))),
@@ -222,7 +224,8 @@ impl Tables<'_> {
     }
 
     fn import_page(&mut self, log: &LogId, rows: &[Row], now_us: Micros) -> Result<()> {
-        let (part, unfinished) = (Part::Log(log.clone()), BodyKey::Unfinished.key(&Key::log(log)));
+        let part = Part::Log(log.clone());
+        let unfinished = BodyKey::Unfinished.key(&Key::log(log));
         rows.iter().try_for_each(|row| self.import(&part, row.clone()))?;
         if replica::exported_head(rows).is_some() {
             self.body.remove(unfinished.bytes())?;

@@ -33,10 +33,12 @@ impl Tables<'_> {
         let head: Head = get(&self.head, "head", &at_bucket)?.ok_or_else(|| {
             damaged("head", at_bucket.bytes(), "it is missing, although its bucket is listed")
         })?;
-        let (first, last) = (log.clone().u64(row.first_seq), log.clone().u64(head.tail));
+        let first = log.clone().u64(row.first_seq);
+        let last = log.clone().u64(head.tail);
         self.log.retain_in::<&[u8], _>(first.bytes()..=last.bytes(), |_, _| false)?;
         let body = |seq| BodyKey::Log(seq).key(&log);
-        let (first, last) = (body(row.first_seq), body(head.tail));
+        let first = body(row.first_seq);
+        let last = body(head.tail);
         self.body.retain_in::<&[u8], _>(first.bytes()..=last.bytes(), |_, _| false)?;
         put(&mut self.directory, &at_bucket, &BucketRow { dropped: true, ..row })?;
         Ok(RetentionStep { dropped: 1, more: true, touched: true })

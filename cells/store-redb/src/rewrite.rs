@@ -127,7 +127,8 @@ struct Rewrites {
 
 impl Rewrites {
     async fn rewrite_if_changed(&mut self) -> Result<Next, StoreError> {
-        let (rewriter, commits) = (&self.rewriter, Some(self.rewriter.counts.commits.load(Relaxed)));
+        let rewriter = &self.rewriter;
+        let commits = Some(self.rewriter.counts.commits.load(Relaxed));
         if commits == self.commits {
             return Ok(Next::AsScheduled);
         }
@@ -161,7 +162,8 @@ impl Work for Rewrites {
 impl Rewriter {
     /// Rewrites the file once per interval if it has changed, until the store closes.
     pub fn start(self, interval: Duration) {
-        let (host, interval) = (self.host.clone(), interval.max(INTERVAL_MIN));
+        let host = self.host.clone();
+        let interval = interval.max(INTERVAL_MIN);
         let job = Job::every("store rewrite", interval)
             .backoff(interval.min(RETRY_DELAY), interval.min(RETRY_DELAY));
         job.spawn(&host, Rewrites { rewriter: self, interval, commits: None, has_started: false });
@@ -198,7 +200,8 @@ impl Rewriter {
     }
 
     async fn rewrite(&self) -> Result<(), StoreError> {
-        let (path, started_us) = (self.path.clone(), self.host.now_us());
+        let path = self.path.clone();
+        let started_us = self.host.now_us();
         let mut copy = self.step(move |engine| FileCopy::start(engine.clone(), path, started_us)).await?;
         while copy.snapshot.is_some() {
             copy = self.step(move |_| copy.add_page().map(|()| copy)).await?;

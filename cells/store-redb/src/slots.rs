@@ -99,7 +99,8 @@ impl Tables<'_> {
 
     /// Applies claims in order. Each succeeds or fails independently.
     pub fn claim(&mut self, claims: &[Claim]) -> Result<Vec<ClaimOutcome>> {
-        let (mut rows, mut outcomes) = (BTreeMap::new(), Vec::with_capacity(claims.len()));
+        let mut rows = BTreeMap::new();
+        let mut outcomes = Vec::with_capacity(claims.len());
         for claim in claims {
             let (partition, offset) = locate(claim.slot);
             let row = match rows.entry(partition) {

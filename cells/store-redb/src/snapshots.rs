@@ -37,7 +37,8 @@ pub fn activation_state(snapshot: &ReadTransaction, id: &LogId) -> Result<Activa
 }
 
 fn aggregate_rows(snapshot: &ReadTransaction, id: &LogId) -> Result<AggregateRows> {
-    let (here, max) = (Key::workspace(&id.workspace), READ_ROWS_MAX);
+    let here = Key::workspace(&id.workspace);
+    let max = READ_ROWS_MAX;
     Ok(match &id.channel {
         ChannelId::Conversation(channel) => AggregateRows::Conversation {
             row: get_row(snapshot, defs::conversation, &here.id(channel.as_str()))?,
@@ -67,7 +68,10 @@ pub fn login_snapshots(
 ) -> Result<Vec<Option<LoginSnapshot>>> {
     let [tokens, users, heads, members] =
         [defs::token, defs::user, defs::head, defs::member].map(|table| read_table(snapshot, table));
-    let (tokens, users, heads, members) = (tokens?, users?, heads?, members?);
+    let tokens = tokens?;
+    let users = users?;
+    let heads = heads?;
+    let members = members?;
     let mut tail = |log: LogId| -> Result<u64> {
         if let Some(tail) = tails.get(&log) {
             return Ok(*tail);
@@ -96,7 +100,8 @@ pub fn login_snapshots(
                 stays.rows.push((channel, MembershipSnapshot { since, tail: tail(log)? }));
             }
         }
-        let (row, own) = (get(&users, "user", &at)?, tail(LogId::of_user(&workspace, &user))?);
+        let row = get(&users, "user", &at)?;
+        let own = tail(LogId::of_user(&workspace, &user))?;
         Ok(Some(LoginSnapshot { token, user: row, own, stays }))
     };
     hashes.iter().map(read).collect()

@@ -48,7 +48,8 @@ impl Space {
     /// Checks the disk, and returns the appends that it has room for. Blocks.
     pub fn check(&self) -> Room {
         let Some(reserve) = &self.reserve else { return Room::All };
-        let (was_short, room) = (reserve.is_short(), reserve.refill());
+        let was_short = reserve.is_short();
+        let room = reserve.refill();
         if was_short && room == Room::All {
             self.has_failed.store(false, Relaxed);
         }
@@ -88,7 +89,8 @@ pub async fn watch(host: Host, engine: Weak<Engine>) {
     loop {
         host.sleep(CHECK_INTERVAL).await;
         let Some(engine) = engine.upgrade().filter(|engine| !engine.is_closed()) else { return };
-        let (started, checked) = (host.monotonic(), engine.clone());
+        let started = host.monotonic();
+        let checked = engine.clone();
         let Some(room) = host.blocking(move || checked.space.check()).await else { return };
         if room == Room::All || started < compact_at || !engine.space.has_deleted.swap(false, Relaxed) {
             continue;

@@ -37,7 +37,8 @@ impl RedbStore {
         log: &LogId,
         work: impl Fn(&ReadTransaction, &LogId) -> Result<T> + Send + 'static,
     ) -> StoreFuture<T> {
-        let (needs, log) = (Needs::Logs(vec![log.clone()]), log.clone());
+        let needs = Needs::Logs(vec![log.clone()]);
+        let log = log.clone();
         self.read_with(operation, needs, move |snapshot| work(snapshot, &log))
     }
 
@@ -72,7 +73,8 @@ impl RedbStore {
         after: Option<K>,
         limit: usize,
     ) -> StoreFuture<ListPage<K, R>> {
-        let (after, limit) = (after.map(|id| id.to_string()), rows_max(limit));
+        let after = after.map(|id| id.to_string());
+        let limit = rows_max(limit);
         self.read(operation, move |snapshot| pages::list_rows(snapshot, table, &at, after.as_deref(), limit))
     }
 

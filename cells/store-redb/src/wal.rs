@@ -164,7 +164,8 @@ impl Wal {
     }
 
     fn write_padded(&self, at: Position, payload: &[u8], padded_end: u64) -> io::Result<Position> {
-        let (number, padded_len) = (at.generation.number, (padded_end - at.offset) as usize);
+        let number = at.generation.number;
+        let padded_len = (padded_end - at.offset) as usize;
         let mut record = Vec::with_capacity(padded_len);
         for word in [number, xxh3_64_with_seed(payload, number ^ at.offset), payload.len() as u64] {
             record.extend_from_slice(&word.to_le_bytes());
@@ -214,7 +215,8 @@ impl Wal {
         if bytes.is_empty() {
             return Err(missing());
         }
-        let (mut records, later) = (records_of(&bytes, first)?, records_of(&bytes, first.next())?);
+        let mut records = records_of(&bytes, first)?;
+        let later = records_of(&bytes, first.next())?;
         if !later.is_empty() && records.last().is_none_or(|(_, payload)| !payload.is_empty()) {
             return Err(damaged("lacks the end of its older half"));
         }
@@ -235,7 +237,8 @@ impl Wal {
 
 /// Returns the offsets and payloads of a generation's records.
 fn records_of(bytes: &[u8], generation: Generation) -> Result<Vec<(usize, &[u8])>, EngineError> {
-    let (mut records, mut end) = (Vec::new(), generation.start() as usize);
+    let mut records = Vec::new();
+    let mut end = generation.start() as usize;
     while let Some(payload) = record_at(bytes, end, generation.number) {
         records.push((end, payload));
         end += record_len(payload.len());
@@ -315,7 +318,8 @@ pub struct WalFile {
 impl WalFile {
     /// Opens or creates the log of a store that the caller has locked. The caller syncs the folder.
     pub fn open(store: &Path) -> io::Result<Self> {
-        let (path, mut options) = (store.with_added_extension("wal"), OpenOptions::new());
+        let path = store.with_added_extension("wal");
+        let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(0o600);
         Ok(Self { file: DiskFile(options.open(&path)?), path })
     }

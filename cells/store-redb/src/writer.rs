@@ -335,7 +335,8 @@ impl GroupCommitter {
 
     /// Takes the waiting jobs, up to the limits of one commit.
     fn gather(&self, first: WriteJob, jobs: &mut mpsc::Receiver<WriteJob>) -> Vec<WriteJob> {
-        let (mut rows, mut bytes) = (first.work.rows(), first.bytes());
+        let mut rows = first.work.rows();
+        let mut bytes = first.bytes();
         let mut batch = vec![first];
         while rows < self.rows_max
             && bytes < self.bytes_max
@@ -355,13 +356,15 @@ impl GroupCommitter {
         }
         let (works, waiting): (Vec<WriteOp>, Vec<_>) =
             batch.into_iter().map(|job| (job.work, job.reply)).unzip();
-        let (started, commits) = (self.host.monotonic(), self.counts.commits.load(Relaxed));
+        let started = self.host.monotonic();
+        let commits = self.counts.commits.load(Relaxed);
         let refusal = self.full.take_if(|(until, _)| started < *until);
         self.host.fault(FaultPoint::StoreCommit);
         let answers = match &refusal {
             Some((_, full)) => Some((refuse_all(&works, full), None)),
             None => {
-                let (engine, counts) = (self.engine.clone(), self.counts.clone());
+                let engine = self.engine.clone();
+                let counts = self.counts.clone();
                 self.host.blocking_write(move || admit_and_commit(&engine, &counts, works)).await
             }
         };

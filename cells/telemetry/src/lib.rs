@@ -110,7 +110,8 @@ impl Telemetry {
     }
     /// Spawns a task that aggregates samples until the process shuts down.
     pub fn spawn_upkeep(&self, host: &Host) {
-        let (handles, clock) = (self.metrics.clone(), host.clone());
+        let handles = self.metrics.clone();
+        let clock = host.clone();
         host.spawn("metrics upkeep", async move {
             loop {
                 clock.tick(UPKEEP_INTERVAL).await;

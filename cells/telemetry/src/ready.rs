@@ -138,7 +138,8 @@ mod tests {
         let mut ready = ReadyInfo::of(&config, config.actors.public_url.clone(), None);
         ready.set_operator_socket(Path::new("/d/operator.sock"));
         let line = ready.line();
-        let (version, pid) = (env!("CARGO_PKG_VERSION"), std::process::id());
+        let version = env!("CARGO_PKG_VERSION");
+        let pid = std::process::id();
         let expected = format!(
             "{{\"v\":1,\"ready\":true,\"version\":\"{version}\",\"base_url\":\"http://127.0.0.1:8065/\",\
              \"api_url\":\"http://127.0.0.1:8065/api/\",\"operator\":\"/d/operator.sock\",\
@@ -151,7 +152,8 @@ mod tests {
 
     #[test]
     fn advertises_loopback_only_if_the_public_url_is_loopback() {
-        let (here, there) = ("http://127.0.0.1:81/", "http://10.0.0.1:81/");
+        let here = "http://127.0.0.1:81/";
+        let there = "http://10.0.0.1:81/";
         for public in ["http://127.0.0.1:80/", "http://localhost/", "http://[::1]:80/"] {
             assert_eq!([reachable(here, public), reachable(there, public)], [here, there], "{public}");
         }

@@ -133,7 +133,8 @@ pub fn roles_of(certificate: &CertificateDer<'_>) -> Result<Roles, CertificateEr
 /// Returns a certificate's expiry time.
 pub fn expires_us(certificate: &CertificateDer<'_>) -> Result<Micros, CertificateError> {
     let certificate = webpki::EndEntityCert::try_from(certificate).map_err(CertificateError::Malformed)?;
-    let (end_of_time, usage) = (UnixTime::since_unix_epoch(Duration::MAX), webpki::KeyUsage::client_auth());
+    let end_of_time = UnixTime::since_unix_epoch(Duration::MAX);
+    let usage = webpki::KeyUsage::client_auth();
     // webpki exposes the expiry time only in its "expired" error, so verify at a time when every certificate has
     // expired.
     match certificate.verify_for_usage(&[], &[], &[], end_of_time, usage, None, None) {

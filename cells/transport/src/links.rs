@@ -190,13 +190,15 @@ impl<T: Transport> Drop for CloseOnDrop<T> {
 }
 
 async fn accept<T: Transport>(links: CloseOnDrop<T>) {
-    let (shared, permits) = (&links.0, Arc::new(Semaphore::new(PENDING_ACCEPTS_MAX)));
+    let shared = &links.0;
+    let permits = Arc::new(Semaphore::new(PENDING_ACCEPTS_MAX));
     while let Some(Some(pending)) = shared.closing.run_until_cancelled(shared.transport.accept()).await {
         let Ok(permit) = permits.clone().try_acquire_owned() else {
             record_handshake_failure(None, &HandshakeError::Crowded);
             continue;
         };
-        let (inside, ends) = (shared.clone(), shared.closing.child_token());
+        let inside = shared.clone();
+        let ends = shared.closing.child_token();
         shared.host.spawn("link", async move {
             ends.run_until_cancelled(serve_inbound(&inside, pending, permit)).await;
         });
@@ -266,8 +268,10 @@ impl<T: Transport> Shared<T> {
         phase: Phase,
     ) -> (u64, Arc<Notify>) {
         state.connections_made += 1;
-        let (number, wake) = (state.connections_made, Arc::new(Notify::new()));
-        let (boot, roles) = (end.incarnation.boot, end.roles);
+        let number = state.connections_made;
+        let wake = Arc::new(Notify::new());
+        let boot = end.incarnation.boot;
+        let roles = end.roles;
         let mut lane = LinkState::new(self.config_for(end.location.as_ref()), self.now());
         if let Some(known) = state.peers.get_mut(peer) {
             known.forget_refusal();
@@ -289,7 +293,8 @@ impl<T: Transport> Shared<T> {
     /// Returns another live incarnation with this node's name: either the local process, or a connected peer whose link
     /// is not silent.
     fn other_incarnation(&self, node: &Node) -> Option<Incarnation> {
-        let (state, now) = (self.state(), self.now());
+        let state = self.state();
+        let now = self.now();
         let heard = || {
             state
                 .connections
@@ -372,7 +377,8 @@ impl<T: Transport> Links for StreamLinks<T> {
     }
 
     fn refuses(&self, peer: &NodeId) -> bool {
-        let (state, now) = (self.0.state(), self.0.now());
+        let state = self.0.state();
+        let now = self.0.now();
         // A node on another store still gossips, but the slots that it had in this store need a new owner.
         state.peers.get(peer).is_some_and(|peer| peer.refuses(now))
             || state.stores.others(now).any(|other| other == peer)

@@ -102,7 +102,8 @@ impl RegionLinks {
             let location = Location { region: region.clone(), is_remote: true };
             Arc::new(StreamLinks::start_in_region(host, me.clone(), Some(location), config, transport))
         };
-        let (streams, outbound) = (transport.dialler(), links(transport.dialler()));
+        let streams = transport.dialler();
+        let outbound = links(transport.dialler());
         let listed = |(region, address)| ListedNode { region, address, state: Mutex::default() };
         let this = Arc::new(Self {
             host: host.clone(),
@@ -197,7 +198,8 @@ impl RegionLinks {
     ) -> Result<Vec<(&str, NodeId, CancellationToken)>, String> {
         let began = self.host.monotonic();
         loop {
-            let (mut found, mut is_trying) = (Vec::new(), false);
+            let mut found = Vec::new();
+            let mut is_trying = false;
             let mut failed = None;
             for node in self.listed.iter().filter(|node| node.region == *region) {
                 let state = node.state.lock();

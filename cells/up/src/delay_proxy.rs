@@ -32,9 +32,10 @@ impl DelayProxy {
     pub(super) async fn start(host: &Host, round_trip: Duration) -> io::Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let address = listener.local_addr()?.to_string();
-        let (target, stop) = (Arc::new(OnceLock::new()), CancellationToken::new());
-        let (serving, stopped) =
-            (accept(host.clone(), listener, target.clone(), round_trip / 2, stop.clone()), stop.clone());
+        let target = Arc::new(OnceLock::new());
+        let stop = CancellationToken::new();
+        let serving = accept(host.clone(), listener, target.clone(), round_trip / 2, stop.clone());
+        let stopped = stop.clone();
         host.spawn("delay proxy", async move {
             stopped.run_until_cancelled(serving).await;
         });
@@ -63,7 +64,8 @@ async fn accept(
         let (Some(target), Ok(permit)) = (target.get().cloned(), permits.clone().try_acquire_owned()) else {
             continue;
         };
-        let (serving, stop) = (serve(host.clone(), peer, target, delay), stop.clone());
+        let serving = serve(host.clone(), peer, target, delay);
+        let stop = stop.clone();
         host.spawn("delayed link", async move {
             stop.run_until_cancelled(serving).await;
             drop(permit);
@@ -76,7 +78,8 @@ async fn serve(host: Host, peer: TcpStream, target: String, delay: Duration) -> 
     let node = TcpStream::connect(target).await?;
     peer.set_nodelay(true)?;
     node.set_nodelay(true)?;
-    let ((from_peer, to_peer), (from_node, to_node)) = (peer.into_split(), node.into_split());
+    let (from_peer, to_peer) = peer.into_split();
+    let (from_node, to_node) = node.into_split();
     tokio::select! {
         ended = pass(&host, from_peer, to_node, delay) => ended,
         ended = pass(&host, from_node, to_peer, delay) => ended,

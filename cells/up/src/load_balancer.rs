@@ -70,8 +70,8 @@ impl LoadBalancer {
                 backends.push(backend);
             }
         }
-        let (round_robin, connection_permits) =
-            (AtomicUsize::new(0), Arc::new(Semaphore::new(CONNECTIONS_MAX)));
+        let round_robin = AtomicUsize::new(0);
+        let connection_permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
         let retry_buffer = Arc::new(Semaphore::new(RETRY_BUFFER_BYTES_MAX));
         Self {
             host: host.clone(),
@@ -100,7 +100,8 @@ impl LoadBalancer {
         clients: TcpListener,
         operators: Option<UnixListener>,
     ) -> [(&'static str, BoxFuture<'static, ()>); 3] {
-        let (looking, serving) = (self.clone(), self.clone());
+        let looking = self.clone();
+        let serving = self.clone();
         let health_checks = async move {
             join_all(looking.backends.iter().map(|place| looking.watch(place))).await;
         };

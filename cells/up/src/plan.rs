@@ -112,7 +112,8 @@ impl ClusterPlan {
         addresses: RegionAddresses,
         now: Micros,
     ) -> Result<Self, PlanError> {
-        let (alone, moved) = (root.join(STANDALONE_STORE_FILE), root.join(STORE).join(STANDALONE_STORE_FILE));
+        let alone = root.join(STANDALONE_STORE_FILE);
+        let moved = root.join(STORE).join(STANDALONE_STORE_FILE);
         if alone.exists() && topology.any_database().is_none() {
             return Err(PlanError::Alone(alone, moved));
         }
@@ -176,7 +177,8 @@ impl ClusterPlan {
     /// Returns a process's roles: the store node has only the store role, a node outside the home region only the
     /// gateway role, and the others have gateway and channels.
     fn roles(&self, name: &str) -> impl Iterator<Item = &'static str> + use<> {
-        let (is_store, is_remote) = (name == self.store, self.region(name) > 0);
+        let is_store = name == self.store;
+        let is_remote = self.region(name) > 0;
         ROLES
             .into_iter()
             .filter(move |role| (*role == STORE) == is_store && (!is_remote || *role == "gateway"))
@@ -195,12 +197,14 @@ impl ClusterPlan {
         metrics_address(&self.options.sets, earlier + index).map(|address| address.to_string())
     }
     fn spec(&self, name: &str) -> NodeSpec {
-        let (name, file) = (name.to_owned(), self.root.join(name).join(CONFIG_FILE));
+        let file = self.root.join(name).join(CONFIG_FILE);
+        let name = name.to_owned();
         // The cell comes last, so that it overrides the environment and the settings for all nodes.
         let cell = self.cell(&name).map(|cell| format!("node.cell={cell}"));
         let metrics = self.metrics_listen(&name).map(|address| format!("{METRICS_SETTING}{address}"));
         let regions = self.topology.regions.map(|_| {
-            let (own, home) = (region_name(self.region(&name)), region_name(0));
+            let own = region_name(self.region(&name));
+            let home = region_name(0);
             [format!("node.region={own}"), format!("cluster.home_region={home}")]
         });
         let sets = self

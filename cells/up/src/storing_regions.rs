@@ -36,7 +36,9 @@ impl LocalCluster {
         telemetry: &Telemetry,
     ) -> Result<Self, UpError> {
         let failed = |error| UpError::Listen("127.0.0.1".to_owned(), error);
-        let (mut all, mut proxies, mut reserved) = (StoringRegion::default(), Vec::new(), Vec::new());
+        let mut all = StoringRegion::default();
+        let mut proxies = Vec::new();
+        let mut reserved = Vec::new();
         for (index, (options, topology)) in regions.iter_mut().enumerate() {
             topology.storing = Some(StoringRegion { index, ..StoringRegion::default() });
             let round_trip = std::mem::take(&mut topology.region_round_trip);
@@ -70,7 +72,8 @@ impl LocalCluster {
         let mut clusters = try_join_all(starting).await?;
         for (index, cluster) in clusters.iter_mut().enumerate() {
             let region = &mut cluster.regions.ready[0];
-            (region.region, region.operator) = (region_name(index), cluster.ready.operator.clone());
+            region.region = region_name(index);
+            region.operator = cluster.ready.operator.clone();
             region.data = cluster.directory.path().display().to_string();
             region.processes =
                 cluster.store.iter().chain(&cluster.nodes).map(|child| child.ready.node.clone()).collect();
@@ -87,7 +90,8 @@ impl LocalCluster {
             first.ready.nodes.push(process.ready.clone());
             first.nodes.push(process);
         }
-        (first.others, first._proxies) = (clusters, proxies);
+        first.others = clusters;
+        first._proxies = proxies;
         Ok(first)
     }
 }

@@ -17,7 +17,8 @@ pub(super) fn prepare(
     sets: &[String],
     now: Micros,
 ) -> Result<NodeSpec, PlanError> {
-    let (credentials, data) = (root.join("credentials"), root.join(NAME));
+    let credentials = root.join("credentials");
+    let data = root.join(NAME);
     for extension in ["pem", "key"] {
         remove_if_exists(&credentials.join(NAME).with_extension(extension))?;
     }

@@ -32,7 +32,8 @@ impl<T: Sweep> Swept<T> {
         if self.is_sweeping.swap(true, Relaxed) {
             return;
         }
-        let (this, clock) = (Arc::downgrade(self), host.clone());
+        let this = Arc::downgrade(self);
+        let clock = host.clone();
         host.spawn(label, async move {
             loop {
                 clock.sleep(interval).await;
@@ -59,7 +60,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn one_task_sweeps_until_nothing_remains_and_can_start_again() {
-        let (host, times) = (crate::host::paused::host(), Arc::<Swept<Vec<u64>>>::default());
+        let host = crate::host::paused::host();
+        let times = Arc::<Swept<Vec<u64>>>::default();
         for pause_s in [0, 10, 10] {
             times.keep_sweeping(&host, "test", Duration::from_secs(1));
             host.sleep(Duration::from_secs(pause_s)).await;

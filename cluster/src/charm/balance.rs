@@ -59,7 +59,8 @@ impl Rebalancer {
 
     /// Returns the moves to make now.
     pub(super) fn moves(&mut self, me: &Node, view: &ClusterView, now: Duration) -> Vec<Claim> {
-        let (cell, layout) = (view.nodes(), view.layout());
+        let cell = view.nodes();
+        let layout = view.layout();
         // The first layout that a node reads also counts the orders from before its start.
         self.is_ordered |= self.inputs.layout_version > 0 && layout.rebalances() > self.rebalances;
         self.rebalances = layout.rebalances();
@@ -72,7 +73,8 @@ impl Rebalancer {
             layout_version: layout.version(),
         };
         if inputs != self.inputs {
-            (self.inputs, self.stable_since) = (inputs, now);
+            self.inputs = inputs;
+            self.stable_since = now;
         }
         if now.saturating_sub(self.stable_since) < HOLD_MIN && !self.is_ordered {
             return Vec::new();
@@ -123,7 +125,9 @@ mod tests {
 
     #[test]
     fn returning_node_gets_its_slots_in_batches_after_a_delay() {
-        let (mut balance, mut own, me) = (Rebalancer::default(), own(), node("a"));
+        let mut balance = Rebalancer::default();
+        let mut own = own();
+        let me = node("a");
         assert!(at(&mut balance, &own, &[], 20).is_empty(), "no peer is up to take them");
         assert!(at(&mut balance, &own, &["b"], 50).is_empty(), "the peer has only just joined");
         assert!(at(&mut balance, &own, &["b"], 59).is_empty());
@@ -145,7 +149,9 @@ mod tests {
 
     #[test]
     fn new_slots_stay_and_nothing_moves_while_membership_changes() {
-        let (mut balance, mut own, me) = (Rebalancer::default(), own(), node("a"));
+        let mut balance = Rebalancer::default();
+        let mut own = own();
+        let me = node("a");
         at(&mut balance, &own, &["b"], 1);
         let ring = cell(&["b"]).ring();
         let late = *own.keys().find(|slot| ring.owner(**slot) != Some(&me.id)).unwrap();

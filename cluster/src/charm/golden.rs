@@ -95,7 +95,8 @@ impl Case {
             ..PeerReport::default()
         });
         let reports: PeerReports = boots.keys().map(|peer| (peer.clone(), report.clone())).collect();
-        let (met, up_for) = (&others - &ids(self.unmet.0), Duration::from_millis(self.unmet.1));
+        let met = &others - &ids(self.unmet.0);
+        let up_for = Duration::from_millis(self.unmet.1);
         let suspects = |node: &NodeId| ids(self.suspected).contains(node);
         let gone = FailureSignals {
             links: &boots,
@@ -114,7 +115,8 @@ impl Case {
 
     /// Returns one line for each kind of decision, with the number of slots it applies to.
     fn decisions(&self) -> BTreeMap<String, usize> {
-        let (me, view) = (first_incarnation(&NodeId::parse("a").unwrap()), self.view());
+        let me = first_incarnation(&NodeId::parse("a").unwrap());
+        let view = self.view();
         let ring = CellView::starting(ids(self.members)).ring();
         let owner =
             |slot| (slot, Owner { node: Arc::new(first_incarnation(ring.owner(slot).unwrap())), epoch: 1 });

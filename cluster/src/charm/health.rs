@@ -57,7 +57,8 @@ impl fmt::Display for DegradedReason {
                 write!(f, "it has no healthy link to {}, but other nodes do", nodes.join(", "))
             }
             Self::SlowStore(StoreLatencies { here, elsewhere }) => {
-                let (here, elsewhere) = (here.as_millis(), elsewhere.as_millis());
+                let here = here.as_millis();
+                let elsewhere = elsewhere.as_millis();
                 write!(f, "its store reads take up to {here} ms, versus {elsewhere} ms on most other nodes")
             }
         }
@@ -148,7 +149,8 @@ impl HealthMonitor {
             (Some(ailment), None) => self.enter_degraded(ailment, now),
             (None, Some(period)) => {
                 if now.saturating_sub(*period.healthy_since.get_or_insert(now)) >= self.hold {
-                    (self.period, self.recovered_at) = (None, now);
+                    self.period = None;
+                    self.recovered_at = now;
                     tracing::info!("this node is healthy again and may own slots");
                 }
             }

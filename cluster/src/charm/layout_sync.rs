@@ -97,7 +97,8 @@ impl LayoutSync {
     }
 
     async fn read(&self) -> Result<Layout, ClaimsError> {
-        let (row, known) = (self.claims.layout().await?, self.known.now());
+        let row = self.claims.layout().await?;
+        let known = self.known.now();
         if known.is_copy_of(&row) {
             return Ok(Layout::clone(&known));
         }

@@ -52,7 +52,9 @@ impl LinkQuality {
             let history = self.peers.entry(peer.clone()).or_default();
             // Reset the history of a restarted peer: lateness while it died or started says nothing about the link.
             if history.up.is_some_and(|(last_boot, _)| last_boot != *boot) {
-                (history.late, history.up, history.restarted) = (BTreeSet::new(), None, Some(second));
+                history.late = BTreeSet::new();
+                history.up = None;
+                history.restarted = Some(second);
             }
             // A longer outage counts as unreachability, which is handled separately.
             let lost = history.up.filter(|(_, seen)| now.saturating_sub(*seen) < UNREACHABLE_MAX);
@@ -111,9 +113,12 @@ mod tests {
     /// `is_late` decides whether a link is late in a given second.
     fn bad(seconds: u64, is_late: impl Fn(&str, u64) -> bool) -> (u64, String) {
         let links = ["a", "b", "c", "d", "e"].map(|name| (NodeId::parse(name).unwrap(), BootId(1)));
-        let (links, mut quality, mut found) = (BTreeMap::from(links), LinkQuality::default(), None);
+        let links = BTreeMap::from(links);
+        let mut quality = LinkQuality::default();
+        let mut found = None;
         for tick in 0..seconds * 10 {
-            let (now, second) = (TICK * u32::try_from(tick).unwrap(), tick / 10);
+            let now = TICK * u32::try_from(tick).unwrap();
+            let second = tick / 10;
             let late = links.keys().filter(|peer| is_late(peer.as_str(), second)).cloned().collect();
             let bad = quality.tick(now, late, &links);
             match (bad.is_empty(), &found) {
@@ -148,10 +153,12 @@ mod tests {
     fn flapping_link_is_bad_unless_the_peer_restarts() {
         let peers = ["a", "b", "c"].map(|name| NodeId::parse(name).unwrap());
         let after = |is_same_incarnation: bool| {
-            let (mut quality, mut bad) = (LinkQuality::default(), BTreeSet::new());
+            let mut quality = LinkQuality::default();
+            let mut bad = BTreeSet::new();
             for tick in 0..300u32 {
                 // Down for three seconds of four.
-                let (is_up, boot) = (tick % 40 < 10, if is_same_incarnation { 0 } else { tick / 40 });
+                let is_up = tick % 40 < 10;
+                let boot = if is_same_incarnation { 0 } else { tick / 40 };
                 let there = peers.iter().filter(|peer| is_up || **peer != peers[1]);
                 let links = there.map(|peer| (peer.clone(), BootId(boot.into()))).collect();
                 // Late whenever it is up, and when it goes down.
@@ -166,7 +173,8 @@ mod tests {
 
     #[test]
     fn reconnected_link_is_healthy_after_one_second() {
-        let (mut quality, peer) = (LinkQuality::default(), NodeId::parse("a").unwrap());
+        let mut quality = LinkQuality::default();
+        let peer = NodeId::parse("a").unwrap();
         let mut is_bad = |tick: u32| {
             let links = (tick != 5).then(|| (peer.clone(), BootId(1))).into_iter().collect();
             let late = (tick == 5).then(|| peer.clone()).into_iter().collect();
@@ -178,7 +186,8 @@ mod tests {
     #[test]
     fn restarted_peer_does_not_skew_the_comparison() {
         let peers = ["a", "b"].map(|name| NodeId::parse(name).unwrap());
-        let (mut quality, mut bad) = (LinkQuality::default(), BTreeSet::new());
+        let mut quality = LinkQuality::default();
+        let mut bad = BTreeSet::new();
         for tick in 0..300u32 {
             // All links are late, and one peer restarts after 25 seconds.
             let boots = [1, if tick < 250 { 1 } else { 2 }];

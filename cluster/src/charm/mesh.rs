@@ -44,15 +44,18 @@ pub(super) struct SparseMesh {
 impl Charm {
     /// Opens and keeps the connections that failure detection needs. Removes from `links` those that it takes down.
     pub(super) fn manage_connections(&mut self, links: &mut BTreeMap<NodeId, BootId>) {
-        let (rpc, records) = (self.rpc.clone(), self.reports.records().clone());
+        let rpc = self.rpc.clone();
+        let records = self.reports.records().clone();
         let Some(control) = rpc.on_demand() else { return };
         let mut mesh = self.mesh.take().unwrap_or_else(|| {
-            let (host, routes) = (self.host.clone(), self.routes.clone());
+            let host = self.host.clone();
+            let routes = self.routes.clone();
             let sender = RecordSender { host, rpc: rpc.clone(), routes, records: records.clone() };
             self.host.spawn_critical("node records", sender.run());
             SparseMesh::default()
         });
-        let (gossip, reporters) = (self.gossip.view(), self.reports.reports_by(Roles::ALL));
+        let gossip = self.gossip.view();
+        let reporters = self.reports.reports_by(Roles::ALL);
         let state = &mut *records.state();
         self.check_recorded_peers(control, state, &gossip, links);
         self.track_unlinked(control, &mut mesh, state, &gossip, links);
@@ -79,9 +82,11 @@ impl Charm {
         gossip: &MembershipView,
         links: &mut BTreeMap<NodeId, BootId>,
     ) {
-        let (now, doubted) = (self.host.monotonic(), state.doubted(&self.me.id));
+        let now = self.host.monotonic();
+        let doubted = state.doubted(&self.me.id);
         state.records.retain(|node, record| {
-            let (identity, member) = (&record.identity, gossip.members.get(node));
+            let identity = &record.identity;
+            let member = gossip.members.get(node);
             if member.is_none_or(|member| member.is_suspected || member.identity.boot != identity.boot) {
                 if !record.is_introduced {
                     self.gossip.introduce(identity);
@@ -127,7 +132,8 @@ impl Charm {
         state.lost.clear();
         let mut recent_losses = 0;
         for (node, since) in &mesh.unlinked {
-            let (lasted, was_linked) = (now.saturating_sub(*since), self.ever_linked.contains(node));
+            let lasted = now.saturating_sub(*since);
+            let was_linked = self.ever_linked.contains(node);
             if was_linked || lasted >= STARTUP_GRACE {
                 state.lost.insert(node.clone());
             }
@@ -151,7 +157,8 @@ impl Charm {
     /// Chooses among sorted members. A member takes the next one by name, so that the members form a cycle. Each node
     /// takes one of every cell, and the rest by rendezvous hashing, which keeps paths short and changes rare.
     fn choose_neighbours(&self, mut candidates: Vec<&NodeId>) -> BTreeSet<NodeId> {
-        let (me, cells) = (&self.me.id, self.cell_map.cells());
+        let me = &self.me.id;
+        let cells = self.cell_map.cells();
         let next = candidates.iter().find(|member| **member > me).or(candidates.first()).copied();
         let mut chosen: BTreeSet<&NodeId> = next.filter(|_| self.members.contains(me)).into_iter().collect();
         let seed = xxh3_64(me.as_str().as_bytes());
@@ -171,7 +178,8 @@ impl Charm {
         if self.mesh.is_none() {
             return;
         }
-        let (records, links) = (self.reports.records(), &view.nodes().lives);
+        let records = self.reports.records();
+        let links = &view.nodes().lives;
         let mut state = records.state();
         let bad =
             links.keys().filter(|peer| !report.reaches.contains(*peer) && !view.regions().is_remote(peer));

@@ -99,7 +99,8 @@ impl MoveHistory {
             if had.node == has.node {
                 continue;
             }
-            let (from, to) = (had.node.id.clone(), has.node.id.clone());
+            let from = had.node.id.clone();
+            let to = has.node.id.clone();
             let owner_state = match from == to {
                 true => PreviousOwnerState::Restarted,
                 false if is_drained_for(&from, slot) => PreviousOwnerState::Drained,
@@ -175,13 +176,16 @@ mod tests {
     use crate::ownership::table::{Owner, Table};
 
     fn owner(name: &str, epoch: u64) -> Owner {
-        let (id, cell) = (NodeId::parse(name).unwrap(), CellId::parse("one").unwrap());
+        let id = NodeId::parse(name).unwrap();
+        let cell = CellId::parse("one").unwrap();
         Owner { node: Arc::new(Node { id, cell, boot: BootId(1) }), epoch }
     }
 
     #[test]
     fn reports_recent_moves_with_their_reasons() {
-        let (moves, table, slot) = (MoveHistory::default(), Table::default(), Slot::new(7).unwrap());
+        let moves = MoveHistory::default();
+        let table = Table::default();
+        let slot = Slot::new(7).unwrap();
         let mut cell = CellView::starting(["a", "b"].map(|name| NodeId::parse(name).unwrap()).into());
         let reasons = |cell: &CellView, name: &str, epoch| {
             table.apply(&[(slot, owner(name, epoch))]);

@@ -18,7 +18,8 @@ impl Charm {
     /// Returns this node's view of the cluster, and the report to send to peers.
     pub(super) fn observe(&mut self, loop_lag: Duration) -> (ClusterView, PeerReport) {
         self.members = self.stored_members.load_full();
-        let (mut links, layout) = (self.rpc.peers(), self.layout.known.now());
+        let mut links = self.rpc.peers();
+        let layout = self.layout.known.now();
         self.manage_connections(&mut links);
         let gateways = links.keys().filter(|peer| self.rpc.roles(peer).has(Role::Gateway));
         self.cell_map.update((&self.me, &self.members), gateways, (&self.gossip.view(), &layout));
@@ -172,7 +173,9 @@ impl Charm {
     ) -> Option<DegradedReason> {
         let keeps = |peer: &&NodeId| self.rpc.roles(peer).has(Role::Store);
         self.stores.extend(links.keys().filter(keeps).cloned());
-        let (me, members, stores) = (&self.me.id, &self.members, &self.stores);
+        let me = &self.me.id;
+        let members = &self.members;
+        let stores = &self.stores;
         let around = PeerComparison {
             me,
             members,

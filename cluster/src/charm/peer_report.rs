@@ -77,7 +77,9 @@ impl PeerReport {
         encoded(What::Sight(self.to_proto()))
     }
     pub(super) fn to_proto(&self) -> CellSight {
-        let (gone, missed, reaches) = (names(&self.gone), names(&self.missed), names(&self.reaches));
+        let gone = names(&self.gone);
+        let missed = names(&self.missed);
+        let reaches = names(&self.reaches);
         let degraded = self.ailing.iter();
         let degraded = degraded.map(|(node, DegradedReport { why, misses })| CellAilment {
             node: node.to_string(),
@@ -85,7 +87,8 @@ impl PeerReport {
             misses: names(misses),
         });
         let degraded = degraded.collect();
-        let (leaving, gateway) = (self.is_leaving, self.gateway.to_string());
+        let leaving = self.is_leaving;
+        let gateway = self.gateway.to_string();
         let store_ms =
             self.store_takes.map_or(0, |takes| u32::try_from(takes.as_millis()).unwrap_or(u32::MAX));
         CellSight {
@@ -115,7 +118,9 @@ impl PeerReport {
         };
         let degraded = degraded.into_iter().filter_map(ails).collect();
         let gateway = if is_url(&gateway) { gateway.into() } else { Arc::default() };
-        let (gone, missed, reaches) = (nodes(&gone), nodes(&missed), nodes(&reaches));
+        let gone = nodes(&gone);
+        let missed = nodes(&missed);
+        let reaches = nodes(&reaches);
         let store_takes = (store_ms > 0).then(|| Duration::from_millis(store_ms.into()));
         let storeless_since = (storeless_since_us > 0).then_some(storeless_since_us);
         Self {
@@ -290,7 +295,8 @@ mod tests {
                 |since: &Option<Micros>| PeerReport { storeless_since: *since, ..PeerReport::default() };
             names.zip(since.iter().map(|since| Arc::new(report(since)))).collect()
         };
-        let (with, without) = (None, Some(7));
+        let with = None;
+        let without = Some(7);
         for (peers, expected) in [
             (&[][..], false),
             (&[with], true),
@@ -301,10 +307,8 @@ mod tests {
             assert_eq!(most_reach_store(&reports(peers)), expected, "{peers:?}");
         }
         let me = NodeId::parse("e").unwrap();
-        let (b, known) = (
-            NodeId::parse("b").unwrap(),
-            store_unreachable_since(Some((&me, 8)), &reports(&[with, without])),
-        );
+        let b = NodeId::parse("b").unwrap();
+        let known = store_unreachable_since(Some((&me, 8)), &reports(&[with, without]));
         assert_eq!(known, [(b, 7), (me, 8)].into());
     }
 
@@ -315,15 +319,18 @@ mod tests {
             boot: BootId(1),
             cell: CellId::parse("a").unwrap(),
         };
-        let (slot, owner) = (Slot::new(7).unwrap(), Owner { node: Arc::new(node("b")), epoch: 3 });
+        let slot = Slot::new(7).unwrap();
+        let owner = Owner { node: Arc::new(node("b")), epoch: 3 };
         for (role, expected) in [(Role::Channels, Some(&owner)), (Role::Gateway, None)] {
             let table = Arc::new(Table::new());
             let service = PeerReportService::new(Router::new(Arc::new(node("a")), table.clone()));
-            let (b, roles) = (&owner.node.id, Roles::of(&[role]));
+            let b = &owner.node.id;
+            let roles = Roles::of(&[role]);
             service.peer(b, Some(LinkedPeer { boot: BootId(1), roles }));
             service.notice(b, encode_slot_updates(&[(slot, owner.clone())]));
             assert_eq!(table.now().owner(slot), expected, "{role:?}");
-            let (gateway, store_takes) = ("http://b/".into(), Some(Duration::from_millis(64)));
+            let gateway = "http://b/".into();
+            let store_takes = Some(Duration::from_millis(64));
             let ails = DegradedReport { why: "cut off".into(), misses: [b.clone()].into() };
             let degraded = [(b.clone(), ails)].into();
             let storeless_since = Some(1_795_305_169_000_000);

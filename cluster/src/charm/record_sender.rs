@@ -47,7 +47,8 @@ impl RecordSender {
 
     /// Runs one round. What cannot be sent now is sent in a later one.
     fn round(&self, links: &dyn OnDemand, published: &mut NodeRecord) {
-        let (connected, state) = (links.connected(), &mut *self.records.state());
+        let connected = links.connected();
+        let state = &mut *self.records.state();
         state.doubted(&self.routes.me().id).iter().for_each(|peer| _ = links.connect(peer));
         let Some(own) = state.own.clone() else { return };
         let own = NodeRecord { version: published.version, lost: names(&state.lost), ..own };
@@ -57,7 +58,8 @@ impl RecordSender {
         let RecordState { records, changes, exchanges, neighbours, .. } = state;
         for peer in connected {
             let follows = neighbours.contains(&peer);
-            let (exchange, due) = (exchanges.entry(peer.clone()).or_default(), (published.version, follows));
+            let exchange = exchanges.entry(peer.clone()).or_default();
+            let due = (published.version, follows);
             if exchange.sent_own != due && self.send(&peer, vec![published.clone()], follows).is_ok() {
                 exchange.sent_own = due;
             }
@@ -98,12 +100,14 @@ impl RecordSender {
     }
 
     fn forward_slots(&self, peer: &NodeId, exchange: &mut Exchange) -> Result<(), LinkError> {
-        let (table, sent) = (self.routes.table().now().clone(), exchange.sent_table.as_ref());
+        let table = self.routes.table().now().clone();
+        let sent = exchange.sent_table.as_ref();
         if sent.is_some_and(|sent| Arc::ptr_eq(sent, &table)) {
             return Ok(());
         }
         let changed = |slot| {
-            let (owner, before) = (table.owner(slot)?, sent.and_then(|sent| sent.owner(slot)));
+            let owner = table.owner(slot)?;
+            let before = sent.and_then(|sent| sent.owner(slot));
             before.is_none_or(|before| before.epoch != owner.epoch).then(|| (slot, owner.clone()))
         };
         let updates: Vec<_> = Slot::all().filter_map(changed).collect();

@@ -244,11 +244,13 @@ mod tests {
     }
 
     fn update(name: &str, version: u64, lost: &str) -> MeshUpdate {
-        let (cell, link) = (CellId::parse("c").unwrap(), Address::parse("1:1").unwrap());
+        let cell = CellId::parse("c").unwrap();
+        let link = Address::parse("1:1").unwrap();
         let identity =
             Identity { node: id(name), boot: BootId(1), cell, gossip: link.clone(), link, rank: 1 };
         let identity = postcard::to_allocvec(&identity).unwrap();
-        let (roles, lost) = (vec!["channels".into()], vec![lost.into()]);
+        let roles = vec!["channels".into()];
+        let lost = vec![lost.into()];
         MeshUpdate {
             records: vec![NodeRecord { identity, version, roles, lost, ..NodeRecord::default() }],
             follows: false,

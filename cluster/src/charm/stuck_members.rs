@@ -52,7 +52,8 @@ mod tests {
     fn connected_member_without_a_report_is_stuck_after_one_second() {
         let [a, b, gateway] = ["a", "b", "gate"].map(|name| NodeId::parse(name).unwrap());
         let links = [&a, &b, &gateway].map(|node| (node.clone(), BootId(1))).into();
-        let (members, mut detector) = ([a.clone(), b.clone()].into(), StuckMembers::new(Duration::ZERO));
+        let members = [a.clone(), b.clone()].into();
+        let mut detector = StuckMembers::new(Duration::ZERO);
         let mut stuck = |ms, speakers: &[&NodeId]| {
             let reports = speakers.iter().map(|node| ((*node).clone(), Default::default())).collect();
             detector.tick(Duration::from_millis(ms), (&members, &links), &reports)

@@ -175,10 +175,13 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn flapping_store_counts_as_slow_but_one_outage_does_not() {
-        let (host, store_health, flaky) = (paused::host(), StoreHealth::default(), Flaky::default());
+        let host = paused::host();
+        let store_health = StoreHealth::default();
+        let flaky = Flaky::default();
         let me = Node { id: NodeId::parse("a").unwrap(), boot: BootId(1), cell: CellId::parse("c").unwrap() };
         let routes = Router::new(Arc::new(me), Arc::new(Table::new()));
-        let (claims, members) = (Arc::new(flaky.clone()), SharedMembers::default());
+        let claims = Arc::new(flaky.clone());
+        let members = SharedMembers::default();
         let rows =
             TablePoller { host: host.clone(), claims, routes, store_health: store_health.clone(), members };
         host.spawn("rows", rows.run(Arc::new(EvidenceRecorder::new(host.clone()))));
@@ -199,7 +202,8 @@ mod tests {
 
     #[test]
     fn store_is_unreachable_since_the_first_unanswered_read() {
-        let (store_health, ms) = (StoreHealth::default(), Duration::from_millis);
+        let store_health = StoreHealth::default();
+        let ms = Duration::from_millis;
         store_health.record_request(ms(5_000), 105);
         store_health.record_response();
         assert_eq!(store_health.unreachable_for(ms(9_000)), None, "no request is pending");
@@ -213,7 +217,8 @@ mod tests {
 
     #[test]
     fn latency_is_the_third_slowest_recent_read() {
-        let (store_health, ms) = (StoreHealth::default(), Duration::from_millis);
+        let store_health = StoreHealth::default();
+        let ms = Duration::from_millis;
         (0..SAMPLES / 2 - 1).for_each(|_| store_health.record_latency(ms(1)));
         assert_eq!(store_health.latency(), None, "too few reads");
         store_health.record_latency(ms(1));

@@ -61,15 +61,19 @@ impl Cell {
     /// Adds a manager whose endpoint is open.
     fn charm(&self, name: &str, role: Role) -> Charm {
         let (me, links) = self.join(name, role);
-        let (me, host) = (Arc::new(me), self.host.clone());
+        let me = Arc::new(me);
+        let host = self.host.clone();
         let rpc = Rpc::start(&host, Arc::new(links));
         let address = Address::parse("x").unwrap();
-        let (node, boot, cell) = (me.id.clone(), me.boot, me.cell.clone());
+        let node = me.id.clone();
+        let boot = me.boot;
+        let cell = me.cell.clone();
         let identity = Identity { node, boot, cell, gossip: address.clone(), link: address, rank: 1 };
         let swim = Swim::new(identity, Vec::new(), SwimConfig::default(), host.entropy());
         let gossip = Gossip::start(&host, swim, &[[0; 32]], Arc::new(NoDatagrams));
         let routes = Router::new(me.clone(), Arc::new(Table::new()));
-        let (members, endpoint) = (["a", "b", "c", "d"].map(id).into(), AdvertisedEndpoint::new(&url(name)));
+        let members = ["a", "b", "c", "d"].map(id).into();
+        let endpoint = AdvertisedEndpoint::new(&url(name));
         endpoint.open();
         let claims = Arc::new(NoRows);
         let charm =
@@ -106,8 +110,9 @@ fn preferred_gateways(view: &CellView) -> Vec<&str> {
 #[tokio::test(start_paused = true)]
 async fn gateway_is_advertised_only_while_open_healthy_and_not_leaving() {
     let cell = Cell::new();
-    let (mut charm, gateway, owner) =
-        (cell.charm("a", Role::Gateway), cell.peer("gate", Role::Gateway), cell.peer("b", Role::Channels));
+    let mut charm = cell.charm("a", Role::Gateway);
+    let gateway = cell.peer("gate", Role::Gateway);
+    let owner = cell.peer("b", Role::Channels);
     cell.host.sleep(TICK).await;
     let open = PeerReport { gateway: url("gate").into(), ..PeerReport::default() };
     send_report(&owner, &PeerReport { gateway: url("b").into(), ..PeerReport::default() });
@@ -141,7 +146,8 @@ async fn gateway_is_advertised_only_while_open_healthy_and_not_leaving() {
 #[tokio::test(start_paused = true)]
 async fn cut_off_gateway_drains_only_if_another_gateway_is_open() {
     let cell = Cell::new();
-    let (mut charm, owner) = (cell.charm("gate", Role::Gateway), cell.peer("a", Role::Channels));
+    let mut charm = cell.charm("gate", Role::Gateway);
+    let owner = cell.peer("a", Role::Channels);
     cell.host.sleep(TICK).await;
     send_report(&owner, &PeerReport { reaches: ["d", "gate"].map(id).into(), ..PeerReport::default() });
     let view = cell.observe_after_timeout(&mut charm).await;

@@ -29,7 +29,8 @@ impl From<CellView> for CellViewHandle {
 impl From<ClusterView> for CellViewHandle {
     /// Wraps a cluster view that never changes.
     fn from(view: ClusterView) -> Self {
-        let (view, has_ticked) = (Arc::new(ArcSwap::from_pointee(view)), Arc::new(AtomicBool::new(true)));
+        let view = Arc::new(ArcSwap::from_pointee(view));
+        let has_ticked = Arc::new(AtomicBool::new(true));
         Self { view, has_ticked, moves: MoveHistory::default(), layout: None }
     }
 }
@@ -84,7 +85,8 @@ impl CellViewHandle {
 
     /// Returns the view that the order would lead to. Changes nothing.
     pub fn preview(&self, order: &Order) -> Result<ClusterView, OrderRefused> {
-        let (view, now_us) = (self.cluster(), self.layout.as_ref().map_or(0, |layout| layout.host.now_us()));
+        let view = self.cluster();
+        let now_us = self.layout.as_ref().map_or(0, |layout| layout.host.now_us());
         let layout = view.layout().with_order(order, &view.order_context(now_us))?;
         Ok(view.with_layout(Arc::new(layout)))
     }

@@ -204,7 +204,8 @@ impl EvidenceRecorder {
 
     /// Returns the evidence of the window, for this node in `cell`.
     pub fn evidence(&self, cell: &CellId) -> Evidence {
-        let (mut evidence, seconds) = (Evidence::empty(cell.clone()), self.window());
+        let mut evidence = Evidence::empty(cell.clone());
+        let seconds = self.window();
         let mut linked = BTreeMap::new();
         for second in seconds.iter() {
             for (cell, counts) in &second.commands {

@@ -83,7 +83,8 @@ impl Symptom {
     /// Returns whether `here` is bad in itself, and clearly worse than `baseline`.
     fn is_worse(self, here: &Tally, baseline: &Tally) -> bool {
         let percent_max = if self == Self::Failed { FAILED_PERCENT_MAX } else { SLOW_PERCENT_MAX };
-        let (bad, total) = (u128::from(self.of(here).count), u128::from(here.total));
+        let bad = u128::from(self.of(here).count);
+        let total = u128::from(here.total);
         // The number of bad operations that the baseline would have at this rate, times `total`.
         let expected = bad * u128::from(baseline.total);
         let found = u128::from(self.of(baseline).count) * total;
@@ -98,7 +99,8 @@ impl Symptom {
             Self::Failed => "failed".to_owned(),
             Self::Slow => format!("took {} ms or more", SLOW.as_millis()),
         };
-        let (bad, elsewhere) = (self.of(here).count, self.of(baseline).count);
+        let bad = self.of(here).count;
+        let elsewhere = self.of(baseline).count;
         format!("{bad} of {} {what} {went}, against {elsewhere} of {} in {other}", here.total, baseline.total)
     }
 }

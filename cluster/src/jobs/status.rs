@@ -55,7 +55,9 @@ impl Reporter {
     pub(super) fn finished(&self, error: Option<&JobError>) {
         let mut status = self.status.lock();
         let was_failing = !status.error.is_empty();
-        (status.is_running, status.runs, status.finished_us) = (false, status.runs + 1, self.host.now_us());
+        status.is_running = false;
+        status.runs += 1;
+        status.finished_us = self.host.now_us();
         self.runs.increment(1);
         self.failing.set(u8::from(error.is_some()));
         let Some(error) = error else {

@@ -34,7 +34,8 @@ impl Work for Script {
 }
 
 fn start(job: Job, letters: &'static str, work: Option<Arc<Notify>>) -> (Host, Arc<Mutex<Vec<u64>>>) {
-    let (host, starts) = (paused::host(), Arc::<Mutex<Vec<u64>>>::default());
+    let host = paused::host();
+    let starts = Arc::<Mutex<Vec<u64>>>::default();
     job.spawn(&host, Script { host: host.clone(), letters: letters.chars(), starts: starts.clone(), work });
     (host, starts)
 }

@@ -110,7 +110,8 @@ impl Gossip {
     pub fn start(host: &Host, swim: Swim, keys: &[Key], datagrams: Arc<dyn Datagrams>) -> Self {
         let (shown, view) = watch::channel(Arc::new(MembershipView::of(&swim, 0, None)));
         let seal = SharedSeal(Arc::new(Mutex::new(Seal::new(keys, swim.me().boot))));
-        let (alarms, ends) = (BTreeMap::new(), Arc::<Shutdown>::default());
+        let alarms = BTreeMap::new();
+        let ends = Arc::<Shutdown>::default();
         let introduced = Introduced::default();
         let part = GossipTask {
             introduced: introduced.clone(),
@@ -181,7 +182,8 @@ impl GossipTask {
     async fn run(mut self) {
         let start = self.swim.start();
         self.apply_effects(start);
-        let (datagrams, ends) = (self.datagrams.clone(), self.shutdown.clone());
+        let datagrams = self.datagrams.clone();
+        let ends = self.shutdown.clone();
         let mut left = pin!(ends.requested.notified());
         loop {
             let now = self.host.monotonic();
@@ -302,7 +304,8 @@ fn log_event(event: &MembershipEvent) {
         ),
         MembershipEvent::Namesake(other) => {
             metrics::counter!("waggle_gossip_namesakes_total").increment(1);
-            let (node, boot) = (&other.node, other.boot);
+            let node = &other.node;
+            let boot = other.boot;
             tracing::warn!(
                 %node, %boot,
                 "duplicate node name: peers know another incarnation; run one process per name"

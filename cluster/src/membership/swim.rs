@@ -249,7 +249,8 @@ impl Swim {
     /// Requests the identities of the seeds, repeatedly, until a member is known.
     fn join(&mut self) -> Vec<SwimEffect> {
         let alone = self.foca.num_members() == 0;
-        let (seeds, me) = (self.seeds.clone(), self.me().gossip.clone());
+        let seeds = self.seeds.clone();
+        let me = self.me().gossip.clone();
         let targets = seeds.into_iter().filter(|seed| alone && *seed != me);
         let request = |to| SwimEffect::Send { to, datagram: framed(IDENTITY_REQUEST, &[]) };
         let again = SwimEffect::Wake { after: self.config.join, timer: SwimTimer::Join };

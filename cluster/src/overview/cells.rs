@@ -134,7 +134,8 @@ impl ClusterOverview {
 
     /// Returns a slot's owner and home cell, and explains the placement.
     pub fn slot(&self, slot: Slot) -> SlotInCell {
-        let (owner, home) = (self.overview.table.owner(slot), self.cluster.home_of(slot));
+        let owner = self.overview.table.owner(slot);
+        let home = self.cluster.home_of(slot);
         let claim = self.cluster.plan_slot(slot, owner, &self.overview.me);
         let is_drained = owner.is_some_and(|owner| self.cluster.is_drained_for(&owner.node.id, slot));
         let mut summary = self.overview.explain(slot, self.cluster.ring(), claim, is_drained);

@@ -52,7 +52,9 @@ pub fn summaries(cluster: &ClusterView, me: &NodeId) -> Vec<RegionSummary> {
 
 /// Returns one sentence for each region that is down, and for each mistake in the regions' configuration.
 pub fn health_issues(cluster: &ClusterView, me: &NodeId) -> Vec<String> {
-    let (summaries, home, mut issues) = (summaries(cluster, me), cluster.regions().home(), Vec::new());
+    let summaries = summaries(cluster, me);
+    let home = cluster.regions().home();
+    let mut issues = Vec::new();
     for (at, RegionSummary { region, cells, nodes, up, .. }) in summaries.iter().enumerate() {
         if *up == 0 && *nodes > 0 {
             issues.push(format!("{region} is down or cut off: {me} reaches 0 of its {nodes} nodes"));

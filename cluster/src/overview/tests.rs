@@ -82,8 +82,10 @@ fn stuck_node_is_reported_and_loses_its_old_slots() {
 
 #[test]
 fn explains_takeover_of_a_dead_nodes_slot() {
-    let (sure, unsure) = (overview(true), overview(false));
-    let (ours, theirs) = (slot_of(&sure, "c", "a"), slot_of(&sure, "c", "b"));
+    let sure = overview(true);
+    let unsure = overview(false);
+    let ours = slot_of(&sure, "c", "a");
+    let theirs = slot_of(&sure, "c", "b");
     let last = |overview: &Overview, slot| overview.slot(slot).why.last().cloned().unwrap();
     assert_eq!(last(&sure, ours), "a will claim it on its next tick");
     assert_eq!(last(&unsure, ours), "a will not claim it: no second member confirms that c is dead");

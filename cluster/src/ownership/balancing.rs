@@ -24,7 +24,8 @@ pub fn least_busy<'a>(rates: &'a NodeRates, except: &NodeId) -> Option<&'a NodeI
 
 /// Returns the hot nodes, the busiest first.
 pub fn hot_nodes(rates: &NodeRates) -> Vec<NodeId> {
-    let (total, others) = (rates.values().sum::<f64>(), rates.len().saturating_sub(1) as f64);
+    let total = rates.values().sum::<f64>();
+    let others = rates.len().saturating_sub(1) as f64;
     let is_hot = |rate: f64| rate >= HOT_RATE_MIN && rate * others > HOT_FACTOR * (total - rate);
     let mut hot: Vec<NodeId> = rates.keys().filter(|node| is_hot(rates[*node])).cloned().collect();
     hot.sort_by(|a, b| rates[b].total_cmp(&rates[a]));
@@ -35,7 +36,8 @@ pub fn hot_nodes(rates: &NodeRates) -> Vec<NodeId> {
 ///
 /// A slot that would only make another node as hot stays, and the quieter slots around it move.
 pub fn relieve(hot: &NodeId, slots: &[(Slot, f64)], rates: &NodeRates) -> BTreeMap<Slot, NodeId> {
-    let (mut rates, mut moves) = (rates.clone(), BTreeMap::new());
+    let mut rates = rates.clone();
+    let mut moves = BTreeMap::new();
     let mut left = rates.get(hot).copied().unwrap_or_default();
     let goal = left * (1.0 - GAIN_MIN);
     for (slot, rate) in slots {

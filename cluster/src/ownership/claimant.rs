@@ -146,7 +146,8 @@ pub struct ClaimPlan {
 
 /// Plans the claims that the takeover rule (F1) allows on freshly read rows. `ring` must be the ring of `cell`.
 pub fn plan(rows: &BTreeMap<Slot, Owner>, me: &Node, cell: &CellView, ring: &Ring) -> ClaimPlan {
-    let (placement, linked) = (ring.placement(), cell.members_linked(&me.id));
+    let placement = ring.placement();
+    let linked = cell.members_linked(&me.id);
     let mut plan = ClaimPlan::default();
     let mut rows = rows.iter().peekable();
     for (slot, successor) in Slot::all().zip(placement.into_iter().map(Some).chain(std::iter::repeat(None))) {
@@ -243,8 +244,10 @@ pub async fn claim_slots(
     cell: &CellView,
     host: &Host,
 ) -> Result<Claimed, ClaimantError> {
-    let (ring, at) = (cell.ring(), |slot: Slot| usize::from(slot.number()));
-    let (mut is_claimed, mut last) = (vec![false; SLOTS.into()], ClaimantError::Contended { open: 0 });
+    let ring = cell.ring();
+    let at = |slot: Slot| usize::from(slot.number());
+    let mut is_claimed = vec![false; SLOTS.into()];
+    let mut last = ClaimantError::Contended { open: 0 };
     for round in 0..ROUNDS_MAX {
         if round > 1 {
             host.sleep(ROUND_BACKOFF * 2u32.pow(round - 2)).await;

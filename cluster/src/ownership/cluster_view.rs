@@ -165,7 +165,8 @@ impl ClusterView {
     /// Returns the moves that would make the table equal to the ring, in slot order.
     pub fn planned_moves(&self, table: &SlotTable) -> Vec<PlannedMove> {
         let planned = |slot| {
-            let (from, to) = (table.owner(slot).map(|owner| &owner.node.id), self.ring.owner(slot)?);
+            let from = table.owner(slot).map(|owner| &owner.node.id);
+            let to = self.ring.owner(slot)?;
             (from != Some(to)).then(|| PlannedMove { slot, from: from.cloned(), to: to.clone() })
         };
         Slot::all().filter_map(planned).collect()
@@ -204,7 +205,8 @@ impl ClusterView {
 
     /// Plans the claims that the takeover rule (F1) allows.
     pub fn plan(&self, table: &SlotTable, me: &Node) -> ClaimPlan {
-        let (mut plan, majority) = (ClaimPlan::default(), self.majority(&me.id));
+        let mut plan = ClaimPlan::default();
+        let majority = self.majority(&me.id);
         for slot in Slot::all() {
             let owner = table.owner(slot);
             let still_serves = |Owner { node, .. }: &Owner| {
@@ -278,7 +280,8 @@ impl ClusterView {
             nodes.slot_candidates().filter(|node| **node != me.id && nodes.lives.contains_key(*node));
         let inputs =
             RingInputs { members: &nodes.members, layout, cells, has_several_cells: *has_several_cells };
-        let (ring, why) = (inputs.ring(takers.collect()), (MoveReason::Drain, Duration::ZERO));
+        let ring = inputs.ring(takers.collect());
+        let why = (MoveReason::Drain, Duration::ZERO);
         rows.iter().filter_map(|(slot, owner)| self.plan_move(*slot, owner, me, &ring, why)).collect()
     }
 

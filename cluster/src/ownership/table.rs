@@ -68,7 +68,8 @@ impl Owner {
     /// Returns the compare-and-set that gives `slot` to `to`. `from` is `None` for an unowned slot.
     pub fn claim(slot: Slot, from: Option<&Owner>, to: &Node) -> Claim {
         let from_epoch = from.map_or(0, |owner| owner.epoch);
-        let (node, cell) = (to.id.to_string(), to.cell.to_string());
+        let node = to.id.to_string();
+        let cell = to.cell.to_string();
         Claim { slot, from_epoch, to: SlotRow { epoch: from_epoch + 1, node, boot: to.boot.0, cell } }
     }
 }

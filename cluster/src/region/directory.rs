@@ -42,7 +42,8 @@ impl Directory {
     /// Registers the service of a node. `address` is for its own region, and `remote_address` for the others.
     pub fn register(rpc: &Rpc, node: &NodeId, address: String, remote_address: String) -> Self {
         let Location { region, is_remote } = rpc.regions().map().settings().location();
-        let (node, region) = (node.to_string(), region.to_string());
+        let node = node.to_string();
+        let region = region.to_string();
         let own = DirectoryEntry { node, region, is_remote, address, remote_address };
         let directory = Self(Arc::new(Shared { rpc: rpc.clone(), own, peers: Mutex::default() }));
         rpc.register(DIRECTORY_SERVICE, Roles::ALL, Arc::new(directory.clone()));

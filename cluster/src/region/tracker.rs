@@ -29,7 +29,8 @@ impl RegionTracker {
 
     /// Creates the tracker of this node.
     pub fn new(me: &Node, settings: RegionSettings) -> Self {
-        let (Location { region, is_remote }, map) = (settings.location(), RegionMap::new(settings));
+        let Location { region, is_remote } = settings.location();
+        let map = RegionMap::new(settings);
         let map = if is_remote { map.with_remote(me.id.clone(), region, me.cell.clone()) } else { map };
         Self(Mutex::new(State { map: Arc::new(map), lost: BTreeMap::new() }))
     }

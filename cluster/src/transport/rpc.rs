@@ -240,7 +240,8 @@ impl Rpc {
         if sent == Err(CallError::NotSent(LinkError::Down)) {
             self.note_loss(peer);
         }
-        let (guard, peer) = (PendingCallGuard { rpc: self.clone(), number }, peer.clone());
+        let guard = PendingCallGuard { rpc: self.clone(), number };
+        let peer = peer.clone();
         async move {
             sent?;
             let Shared { host, breakers, .. } = &*guard.rpc.0;
@@ -278,7 +279,8 @@ impl Rpc {
     /// If the link to `peer` was lost recently, returns a future that completes when it is back or the wait has
     /// expired. A node that was frozen or unplugged loses all its links at once, and regains them together.
     pub fn reconnection(&self, peer: &NodeId) -> Option<BoxFuture<'static, ()>> {
-        let (rpc, peer) = (self.clone(), peer.clone());
+        let rpc = self.clone();
+        let peer = peer.clone();
         let until = self.registry().lost.get(&peer)?.at + RECONNECT_WINDOW;
         let has_time = move |rpc: &Self| rpc.0.host.monotonic() < until;
         has_time(self).then(|| {
@@ -390,12 +392,13 @@ impl LinkReader {
         while let Some(event) = self.rpc.0.links.next().await {
             match event {
                 LinkEvent::Up { peer, boot, roles } => {
-                    let (assembly, permits) =
-                        (Default::default(), Arc::new(Semaphore::new(CONCURRENT_CALLS_MAX)));
+                    let assembly = Default::default();
+                    let permits = Arc::new(Semaphore::new(CONCURRENT_CALLS_MAX));
                     self.peers.insert(peer.clone(), Peer { assembly, permits, roles });
                     self.rpc.0.traffic.set_link(&peer, self.rpc.0.links.cells(&peer));
                     self.rpc.0.regions.link_up(&peer, self.rpc.0.links.location(&peer));
-                    let (mut registry, linked) = (self.rpc.registry(), LinkedPeer { boot, roles });
+                    let mut registry = self.rpc.registry();
+                    let linked = LinkedPeer { boot, roles };
                     registry.services.values().for_each(|offer| offer.service.peer(&peer, Some(linked)));
                     registry.lost.entry(peer.clone()).and_modify(|loss| loss.is_back = true);
                     registry.up.insert(peer, linked);
@@ -443,7 +446,8 @@ impl LinkReader {
     }
 
     fn serve_call(&self, from: &NodeId, roles: Roles, class: Priority, Call { number, service, body }: Call) {
-        let (rpc, to) = (self.rpc.clone(), from.clone());
+        let rpc = self.rpc.clone();
+        let to = from.clone();
         let end = move |end: CallEnd, body: Bytes| What::Answer(Answer { number, end: end.into(), body });
         let guard = self.peers.get(from).and_then(|peer| peer.permits.clone().try_acquire_owned().ok());
         // A response that cannot be sent is lost: its link is failing or its queue is full. If it is too large for any

@@ -151,7 +151,8 @@ proptest! {
 
 #[test]
 fn file_id_encodes_owner_and_time_and_sorts_newest_first() {
-    let (ann, us) = (users(&["U061F7AUR01"])[0].clone(), 1_795_305_169_000_043);
+    let ann = users(&["U061F7AUR01"])[0].clone();
+    let us = 1_795_305_169_000_043;
     let file = FileId::new(us, u64::MAX, &ann);
     assert_eq!(FileId::parse(file.as_str()), Ok(file.clone()));
     assert_eq!((file.owner(), file.created_us()), (Some(ann.clone()), 1_795_305_169_000_000));

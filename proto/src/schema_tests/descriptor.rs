@@ -47,7 +47,9 @@ fn current() -> FieldNumbers {
 fn parse(text: &str) -> FieldNumbers {
     let line = |line: &str| {
         let mut words = line.splitn(3, ' ');
-        let (name, number, rest) = (words.next()?, words.next()?.parse().ok()?, words.next()?);
+        let name = words.next()?;
+        let number = words.next()?.parse().ok()?;
+        let rest = words.next()?;
         Some(((name.to_owned(), number), rest.to_owned()))
     };
     text.lines()

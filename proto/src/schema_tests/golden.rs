@@ -97,7 +97,8 @@ fn differs(kind: &MessageCodec, stored: &str) -> Option<String> {
 
 #[test]
 fn old_bytes_and_old_json_mean_what_they_meant() {
-    let (schema, kinds) = (Schema::load(), kinds());
+    let schema = Schema::load();
+    let kinds = kinds();
     let mut problems = Vec::new();
     for (file, kind, chosen) in expected(&schema, &kinds) {
         let kind = &kinds[kind];

@@ -37,7 +37,8 @@ fn every_transcript_line_is_exactly_one_frame() {
 
 #[test]
 fn transcript_satisfies_the_protocol_guarantees() {
-    let (mut last, mut acked) = (41, Vec::new());
+    let mut last = 41;
+    let mut acked = Vec::new();
     for line in lines("< ") {
         let actual = frame::decode_server(line.as_bytes(), WireForm::Json).expect("a server's frame");
         match actual.frame {

@@ -125,7 +125,8 @@ impl State {
                 self.journals[at] = Journal { is_closed: false, number: self.journals[at].number + 1, batch };
                 for (log, event) in events(batch) {
                     self.is_doubled |= event.seq <= self.committed[log];
-                    (self.committed[log], self.tails[at][log]) = (event.seq, Some(event.seq));
+                    self.committed[log] = event.seq;
+                    self.tails[at][log] = Some(event.seq);
                     if rules == Rules::AckBeforeRows {
                         self.report(log, event);
                     }
@@ -170,7 +171,8 @@ impl State {
                 Next::Attach(log, old, self.heads[log].seq)
             }
             Next::Attach(log, old, tail) if self.registers[log] == old || rules == Rules::BlindAttachment => {
-                (self.registers[log], self.tails[at][log]) = (at as u8, Some(tail));
+                self.registers[log] = at as u8;
+                self.tails[at][log] = Some(tail);
                 Next::Nothing
             }
             _ => Next::Nothing,
@@ -210,7 +212,9 @@ impl State {
         if at == READER {
             return vec![Next::ReadJournal(self.registers[0])];
         }
-        let (tails, journal, batch) = (self.tails[at], at as u8, self.journals[at].number + 1);
+        let tails = self.tails[at];
+        let journal = at as u8;
+        let batch = self.journals[at].number + 1;
         let [one, other] = tails.map(|tail| Some(Event { seq: tail? + 1, journal, batch }));
         let batches = BTreeSet::from([[one, None], [None, other], [one, other]]).into_iter();
         let batches = batches.filter(|batch| self.batches < BATCHES_MAX && *batch != Batch::default());

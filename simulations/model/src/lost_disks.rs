@@ -172,7 +172,8 @@ impl State {
     }
 
     fn post(&mut self, at: usize) -> Option<()> {
-        let (record, disk) = (self.own_record(at)?, &mut self.disks[at]);
+        let record = self.own_record(at)?;
+        let disk = &mut self.disks[at];
         let is_confirmed = self.unheard != Some(at) && record.stores[at] == disk.id;
         require(self.posts < POSTS && record.stage != Stage::Paused && !disk.log.is_empty())?;
         require(is_confirmed || !record.ships())?;
@@ -214,7 +215,8 @@ impl State {
 
     /// Returns whether the standby has events that may exist nowhere else.
     fn is_standby_ahead(&self, at: usize, record: Record, rules: Rules) -> bool {
-        let (own, theirs) = (&self.disks[at].log, &self.disks[1 - at].log);
+        let own = &self.disks[at].log;
+        let theirs = &self.disks[1 - at].log;
         let has_same_stores = record.stores == [self.disks[0].id, self.disks[1].id] && !record.has_diverged;
         let is_past = theirs.last().is_some_and(|last| last.generation < record.generation);
         let is_settled = match rules {
@@ -235,24 +237,30 @@ impl State {
     }
 
     fn run_job(&mut self, at: usize, rules: Rules) -> Option<()> {
-        let (mut record, other) = (self.own_record(at)?, 1 - at);
+        let mut record = self.own_record(at)?;
+        let other = 1 - at;
         let is_published = self.disks[other]
             .record
             .is_some_and(|theirs| Record { stores: record.stores, ..theirs } == record);
         require(is_published && self.unheard.is_none())?;
-        let (own_id, their_id) = (self.disks[at].id, self.disks[other].id);
-        let (own, theirs) = (self.disks[at].log.clone(), self.disks[other].log.clone());
+        let own_id = self.disks[at].id;
+        let their_id = self.disks[other].id;
+        let own = self.disks[at].log.clone();
+        let theirs = self.disks[other].log.clone();
         let is_recovering = record.stage == Stage::Returning && record.stores[at] != LOST_STORE;
         match record.stage {
             _ if is_recovering && !record.has_diverged => {
                 self.recover(at, record.generation);
-                (record.stage, record.stores[at], record.stores[other]) = (Stage::Copying, own_id, their_id);
+                record.stage = Stage::Copying;
+                record.stores[at] = own_id;
+                record.stores[other] = their_id;
             }
             _ if self.is_standby_ahead(at, record, rules) => {
                 require(!std::mem::replace(&mut record.has_diverged, true))?;
             }
             _ if record.stores[at] != own_id || record.has_diverged => {
-                (record.stores[at], record.has_diverged) = (own_id, false);
+                record.stores[at] = own_id;
+                record.has_diverged = false;
                 record.stage = record.stage.min(Stage::Following);
             }
             Stage::Ready | Stage::Paused if record.stores[other] != their_id => {
@@ -278,10 +286,14 @@ impl State {
                 self.disks[other].log.push(own[theirs.len()]);
                 return Some(());
             }
-            Stage::Following => (record.stage, record.stores[other]) = (Stage::Ready, their_id),
+            Stage::Following => {
+                record.stage = Stage::Ready;
+                record.stores[other] = their_id;
+            }
             Stage::Ready => {
                 require(record.generation < CHANGES)?;
-                (record.stage, self.is_move_unbroken) = (Stage::Paused, true);
+                record.stage = Stage::Paused;
+                self.is_move_unbroken = true;
                 self.write(other, record);
             }
         }
@@ -291,14 +303,16 @@ impl State {
 
     /// The operator adds `--incomplete` only where `cluster health` says so.
     fn promote(&mut self, at: usize, rules: Rules) -> Option<()> {
-        let (mut record, id) = (self.disks[at].record?, self.disks[at].id);
+        let mut record = self.disks[at].record?;
+        let id = self.disks[at].id;
         require(record.home() != at && record.generation < CHANGES)?;
         let has_store = record.stores[at] == id || rules == Rules::PromoteAnyStore;
         require(
             (record.stage >= Stage::Ready && has_store)
                 || (record.has_diverged && !self.disks[at].log.is_empty()),
         )?;
-        (record.stores[at], record.has_diverged) = (id, false);
+        record.stores[at] = id;
+        record.has_diverged = false;
         self.write(
             at,
             Record {
@@ -320,7 +334,9 @@ impl State {
                 self.renew(at);
             }
         }
-        (self.has_failed, self.unheard, self.is_move_unbroken) = (true, Some(at), false);
+        self.has_failed = true;
+        self.unheard = Some(at);
+        self.is_move_unbroken = false;
         self.acknowledged &= self.stored_keys();
         Some(())
     }

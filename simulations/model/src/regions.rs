@@ -198,7 +198,8 @@ impl State {
 
     fn set_record(&mut self, at: usize, record: Record) {
         let region = &mut self.regions[at];
-        (region.record, region.backlog) = (record, None);
+        region.record = record;
+        region.backlog = None;
         if record.home() == at {
             let lease = region.leases[usize::from(record.generation)].get_or_insert(record.lease());
             lease.waits &= record.lease().waits;
@@ -212,7 +213,8 @@ impl State {
 
     /// Removes what can have no further effect, so that equivalent states are equal.
     fn normalize(&mut self, case: &Case) {
-        let (shared, acknowledged) = (self.common_prefix(), self.acknowledged);
+        let shared = self.common_prefix();
+        let acknowledged = self.acknowledged;
         let is_done =
             |it: &mut Owner| it.tail.map_or(acknowledged & keys(&[it.event]) != 0, |at| at < shared);
         self.owners.iter_mut().for_each(|owner| _ = owner.take_if(is_done));
@@ -241,7 +243,8 @@ impl State {
 
     fn load(&mut self, generation: usize, key: u8, rules: Rules) -> Option<()> {
         let Region { leases, log, .. } = &self.regions[generation % 2];
-        let (lease, stored) = (leases[generation]?, log.iter().find(|event| event.key == key).copied());
+        let lease = leases[generation]?;
+        let stored = log.iter().find(|event| event.key == key).copied();
         let event = stored.unwrap_or(Event { attempt: self.attempts, key, generation: lease.generation });
         let tail = stored.is_none().then_some(log.len());
         self.owners[usize::from(self.attempts)] = Some(Owner { lease, event, tail, is_checked: false });
@@ -270,8 +273,10 @@ impl State {
     }
 
     fn ship(&mut self, at: usize, rules: Rules) -> Option<()> {
-        let (Region { record, log, .. }, standby) = (&self.regions[at], &self.regions[1 - at]);
-        let (generation, tail) = (usize::from(record.generation), standby.log.len());
+        let Region { record, log, .. } = &self.regions[at];
+        let standby = &self.regions[1 - at];
+        let generation = usize::from(record.generation);
+        let tail = standby.log.len();
         require(record.ships() && self.shipments[generation].is_none())?;
         require(log.get(..tail)?.last() == standby.log.last() || rules == Rules::TailsCompared)?;
         require(rules != Rules::FenceReadFirst || standby.record.generation == record.generation)?;
@@ -282,7 +287,8 @@ impl State {
     }
 
     fn follow(&mut self, generation: usize, rules: Rules) -> Option<()> {
-        let (mut shipment, at) = (self.shipments[generation].take()?, 1 - generation % 2);
+        let mut shipment = self.shipments[generation].take()?;
+        let at = 1 - generation % 2;
         if let Some(append) = shipment.append.take() {
             self.shipments[generation] = self.append(at, append, rules).then_some(shipment);
         } else if usize::from(self.regions[at].record.generation) == generation
@@ -334,7 +340,10 @@ impl State {
                 record =
                     Record { generation: record.generation + 1, is_sync: case.is_sync, ..Record::default() };
             }
-            (Stage::Ready, _) => (record.is_sync, record.stage) = (true, Stage::Following),
+            (Stage::Ready, _) => {
+                record.is_sync = true;
+                record.stage = Stage::Following;
+            }
             _ => return None,
         }
         self.set_record(at, record);
@@ -342,7 +351,8 @@ impl State {
     }
 
     fn repair(&mut self, at: usize, rules: Rules) -> Option<()> {
-        let (record, standby) = (self.regions[at].record, &self.regions[1 - at]);
+        let record = self.regions[at].record;
+        let standby = &self.regions[1 - at];
         require(standby.record.generation == record.generation && self.common_prefix() < standby.log.len())?;
         let stage = match record.stage {
             Stage::Ready => Stage::Following,

@@ -71,7 +71,8 @@ impl Report {
 impl fmt::Display for Report {
     /// Formats one table row: configuration, rules, states, seconds (if measured) and verdict.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (config, variant) = (config_name(self.config), variant_name(self.variant));
+        let config = config_name(self.config);
+        let variant = variant_name(self.variant);
         write!(f, "{config:<11} {variant:<18} {:>9} states  ", self.states)?;
         if !self.elapsed.is_zero() {
             write!(f, "{:>6.2} s  ", self.elapsed.as_secs_f64())?;
@@ -152,7 +153,8 @@ fn shortest(config: Config, property: &'static str, found_in: usize) -> Verdict 
         if !fewer.discoveries().contains_key(property) {
             break;
         }
-        (best, steps_max) = (fewer, steps_max - 1);
+        best = fewer;
+        steps_max -= 1;
     }
     let mut discoveries = best.discoveries();
     let path = discoveries.remove(property).expect("a search to the same depth finds the violation again");

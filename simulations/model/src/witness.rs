@@ -175,10 +175,12 @@ impl State {
     }
 
     fn publish(&mut self, at: usize) -> Option<()> {
-        let (record, other) = (self.regions[at].record, &mut self.regions[1 - at]);
+        let record = self.regions[at].record;
+        let other = &mut self.regions[1 - at];
         require(record.rank() >= other.record.rank())?;
         other.record = record;
-        (other.has_published, self.regions[at].has_published) = (true, true);
+        other.has_published = true;
+        self.regions[at].has_published = true;
         Some(())
     }
 
@@ -189,7 +191,8 @@ impl State {
             Term::Open => true,
             Term::Granted(to) => to == at || rules == Rules::GrantTwice,
         })?;
-        (self.witness[term], self.regions[at].grants[term]) = (Term::Granted(at), true);
+        self.witness[term] = Term::Granted(at);
+        self.regions[at].grants[term] = true;
         Some(())
     }
 
@@ -237,7 +240,8 @@ impl State {
             }
             Action::TakeTerm => {
                 *self.witness.get_mut(self.opened)? = Term::Open;
-                (record.term, record.is_unshared) = (Some(self.opened), true);
+                record.term = Some(self.opened);
+                record.is_unshared = true;
                 self.opened += 1;
             }
             Action::MarkShared => require(has_published && std::mem::take(&mut record.is_unshared))?,
@@ -247,17 +251,20 @@ impl State {
                 require(
                     !record.is_suspended && (is_unasked || (is_shared && self.is_granted(at, by_operator))),
                 )?;
-                (record.is_suspended, record.is_ready) = (true, record.is_ready && rules == Rules::StayReady);
+                record.is_suspended = true;
+                record.is_ready = record.is_ready && rules == Rules::StayReady;
                 self.count_change()?;
             }
             Action::Resume => require(std::mem::take(&mut record.is_suspended))?,
             Action::Confirm => {
                 require(!record.is_suspended && !record.is_ready && self.regions[1 - at].record == record)?;
-                (self.regions[1 - at].log, record.is_ready) = (log, true);
+                self.regions[1 - at].log = log;
+                record.is_ready = true;
             }
             _ => {
                 require(has_published && record.is_ready && !record.is_suspended)?;
-                (record.generation, record.failed_over) = (record.generation + 1, false);
+                record.generation += 1;
+                record.failed_over = false;
                 record.term.take_if(|_| rules == Rules::MoveDropsTerm);
                 self.count_change()?;
             }

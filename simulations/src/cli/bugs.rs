@@ -56,7 +56,9 @@ mod planted {
         pub fn run(&self) -> anyhow::Result<ExitCode> {
             let only = self.only.iter().map(|name| find_bug(name)).collect::<anyhow::Result<Vec<_>>>()?;
             println!("{:<28} {:<12} {:>5}  {:<28} description", "bug", "breaks", "seeds", "found by");
-            let (mut found_all, mut missed, mut sizes) = (0, 0, Vec::new());
+            let mut found_all = 0;
+            let mut missed = 0;
+            let mut sizes = Vec::new();
             for bug in InjectedBug::ALL.iter().filter(|bug| only.is_empty() || only.contains(bug)) {
                 let is = |test: fn(Bug) -> bool| Bug::find(bug.name()).is_some_and(test);
                 let nodes = is(Bug::is_of_cells).then_some(NODES);
@@ -88,7 +90,8 @@ mod planted {
                     let file =
                         std::env::temp_dir().join(format!("waggle-sim-{}-{}.json", bug.name(), found.seed));
                     let small = shrink::smallest(found.seed, &what, file, TRIES)?;
-                    let (faults, ops) = (small.plan.faults.len(), small.plan.deeds.len());
+                    let faults = small.plan.faults.len();
+                    let ops = small.plan.deeds.len();
                     println!("{:<28} {faults} faults, {ops} operations after {} tries", "", small.tries);
                     sizes.push((faults, ops));
                 }
@@ -107,7 +110,8 @@ mod planted {
         }
 
         fn find(&self, what: &RunArgs) -> anyhow::Result<Option<Detection>> {
-            let (mut found, mut watch) = (None, ReachabilityTracker::default());
+            let mut found = None;
+            let mut watch = ReachabilityTracker::default();
             pool::run(
                 1..=self.seeds_max,
                 &|seed| pool::start(seed, what, Some(CPU_SECONDS)),

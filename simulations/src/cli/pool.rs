@@ -71,7 +71,8 @@ pub fn start(seed: u64, what: &RunArgs, cpu_seconds: Option<u64>) -> anyhow::Res
 pub fn finish(seed: u64, child: Child) -> anyhow::Result<SeedResult> {
     let output = child.wait_with_output().context("cannot wait for the process of a seed")?;
     let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
-    let (stdout, stderr) = (text(output.stdout), text(output.stderr));
+    let stdout = text(output.stdout);
+    let stderr = text(output.stderr);
     let line = stdout.lines().last().and_then(|line| serde_json::from_str(line).ok()).unwrap_or_default();
     Ok(SeedResult { seed, stdout, stderr, status: output.status, line })
 }
@@ -84,11 +85,14 @@ pub fn run(
     each: &mut dyn FnMut(SeedResult) -> anyhow::Result<ControlFlow<()>>,
 ) -> anyhow::Result<()> {
     let at_once = available_parallelism().map_or(1, usize::from);
-    let (seeds, enough) = (Mutex::new(seeds.enumerate()), AtomicBool::new(false));
+    let seeds = Mutex::new(seeds.enumerate());
+    let enough = AtomicBool::new(false);
     let (ended, results) = mpsc::channel();
     thread::scope(|scope| {
         for _ in 0..at_once {
-            let (seeds, enough, ended) = (&seeds, &enough, ended.clone());
+            let seeds = &seeds;
+            let enough = &enough;
+            let ended = ended.clone();
             scope.spawn(move || {
                 while !enough.load(Relaxed) {
                     let Some((number, seed)) = seeds.lock().next() else {
@@ -113,7 +117,8 @@ fn in_order(
     results: mpsc::Receiver<(usize, anyhow::Result<SeedResult>)>,
     each: &mut dyn FnMut(SeedResult) -> anyhow::Result<ControlFlow<()>>,
 ) -> anyhow::Result<()> {
-    let (mut waiting, mut next) = (BTreeMap::new(), 0);
+    let mut waiting = BTreeMap::new();
+    let mut next = 0;
     for (number, outcome) in results {
         waiting.insert(number, outcome);
         while let Some(outcome) = waiting.remove(&next) {

@@ -50,7 +50,8 @@ pub struct Replay {
 impl Replay {
     /// Runs the seed and prints the result.
     pub fn run(&self) -> anyhow::Result<ExitCode> {
-        let (scenario, settings) = (self.what.scenario()?, self.what.settings()?);
+        let scenario = self.what.scenario()?;
+        let settings = self.what.settings()?;
         self.what.inject_bug()?;
         self.write_page(None)?;
         let telling = match (self.trace, self.events) {

@@ -107,7 +107,9 @@ impl Totals {
     /// Formats the totals as one line.
     pub fn summary(&self) -> String {
         let faults: u64 = self.faults().map(|(_, count)| count).sum();
-        let (seeds, hours, messages) = (self.seeds, self.hours, self.messages);
+        let seeds = self.seeds;
+        let hours = self.hours;
+        let messages = self.messages;
         format!("{seeds} seeds, {hours:.1} virtual hours, {messages} acknowledged messages, {faults} faults")
     }
 }
@@ -143,8 +145,10 @@ impl Run {
             totals.add(&ended);
             Ok(ControlFlow::Continue(()))
         })?;
-        let (took, worked) = (overrides::real_time() - began, overrides::processor_time_of_children());
-        let (took_s, worked_s) = (took.as_secs_f64(), worked.as_secs_f64());
+        let took = overrides::real_time() - began;
+        let worked = overrides::processor_time_of_children();
+        let took_s = took.as_secs_f64();
+        let worked_s = worked.as_secs_f64();
         eprintln!("{} in {took_s:.0} s ({worked_s:.0} s of CPU time)", totals.summary());
         self.report_violations(&totals);
         let meets_thresholds = self.meets_thresholds(&totals, worked);
@@ -182,7 +186,8 @@ impl Run {
                 self.hours_min, self.messages_min, totals.hours, totals.messages
             );
         }
-        let (worked_s, allowed_s) = (worked.as_secs_f64(), self.core_minutes_max * 60.0);
+        let worked_s = worked.as_secs_f64();
+        let allowed_s = self.core_minutes_max * 60.0;
         let slow = allowed_s > 0.0 && worked_s > allowed_s;
         if slow {
             eprintln!("too slow: used {worked_s:.1} s of CPU time, the limit is {allowed_s:.1} s");

@@ -60,7 +60,8 @@ fn name_in(table: NameTable) -> impl Fn(&str) -> Result<String, Infallible> + Cl
 pub fn seeds(text: &str) -> Result<RangeInclusive<u64>, String> {
     let number = |text: &str| text.parse::<u64>().map_err(|_| format!("{text:?} is not a valid seed"));
     let (first, last) = text.split_once("..").unwrap_or((text, text));
-    let (first, last) = (number(first)?, number(last)?);
+    let first = number(first)?;
+    let last = number(last)?;
     if first > last || last - first >= SEEDS_MAX {
         return Err(format!(
             "invalid seed range {text}: it must be ascending and hold at most {SEEDS_MAX} seeds"
@@ -149,7 +150,8 @@ impl RunArgs {
 
     /// Returns the arguments that select this run in another subcommand: the seed and all non-default options.
     pub fn replay_arguments(&self, seed: u64) -> String {
-        let (all, mut text) = (self.arguments(), seed.to_string());
+        let all = self.arguments();
+        let mut text = seed.to_string();
         let plain = Self { scenario: default_scenario().to_owned(), ..Self::default() }.arguments();
         for argument in all.strip_prefix(plain.as_slice()).unwrap_or(&all) {
             text.push(' ');

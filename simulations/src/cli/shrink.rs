@@ -105,7 +105,8 @@ pub fn plan_of(seed: u64, what: &RunArgs) -> anyhow::Result<Plan> {
     if !what.is_chaos() {
         bail!("only the chaos scenario has a plan");
     }
-    let (settings, (sender, told)) = (what.settings()?, std::sync::mpsc::channel());
+    let settings = what.settings()?;
+    let (sender, told) = std::sync::mpsc::channel();
     World::simulate(seed, TraceLevel::Silent, |world| async move {
         // The receiver is still alive; it is read below.
         let _ = sender.send(chaos::plan(&world, &settings));

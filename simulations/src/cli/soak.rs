@@ -50,7 +50,8 @@ impl Soak {
         let total =
             Duration::try_from_secs_f64(self.minutes * 60.0).context("--minutes is not a valid duration")?;
         let mut progress = self.load_progress()?;
-        let (began, before) = (overrides::real_time(), progress.ran);
+        let began = overrides::real_time();
+        let before = progress.ran;
         let left = total.saturating_sub(before);
         eprintln!(
             "starting at seed {}, {:.1} of {} minutes left",
@@ -153,7 +154,8 @@ impl Progress {
 
     /// Prints a progress line.
     fn print_progress(&self) {
-        let (totals, broken) = (self.totals.summary(), self.totals.broken.len());
+        let totals = self.totals.summary();
+        let broken = self.totals.broken.len();
         eprintln!("{:5.1} min: {totals}, {broken} failed", minutes(self.ran));
     }
 

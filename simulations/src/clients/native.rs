@@ -114,7 +114,8 @@ impl NativeClient {
 
     /// Connects once more with the previous, revoked token to check that it is rejected.
     async fn try_revoked_token(&self) -> Option<Infallible> {
-        let (revoked, requested_at) = (self.person.revoked_since(&self.token)?, self.person.world.now());
+        let revoked = self.person.revoked_since(&self.token)?;
+        let requested_at = self.person.world.now();
         let mut socket = self.connect().await?;
         // Send cursors, like a client that is resuming a lost connection.
         let hello = Hello { token: self.token.clone(), cursors: self.cursors(), ..Hello::default() };
@@ -155,10 +156,13 @@ impl NativeClient {
     /// Runs one connection from the hello until it closes.
     async fn run_connection(&mut self, mut socket: Socket) {
         let cursors = self.cursors();
-        let (token, client) = (self.token.clone(), format!("device {}", self.person.number));
+        let token = self.token.clone();
+        let client = format!("device {}", self.person.number);
         let marks_can_wait = self.person.number.is_multiple_of(2);
         let hello = Hello { token, cursors, client, marks_can_wait, ..Hello::default() };
-        (self.welcome, self.hang_up, self.opened) = (false, false, self.person.world.now());
+        self.welcome = false;
+        self.hang_up = false;
+        self.opened = self.person.world.now();
         self.sent = SendOrder::default();
         self.paused.clear();
         self.resumes.clear();
@@ -218,7 +222,8 @@ impl NativeClient {
         let due: Vec<u64> = due.map(|(id, _)| *id).collect();
         for id in due {
             let open = self.open.get_mut(&id)?;
-            (open.due, open.requested_at) = (None, self.person.world.now());
+            open.due = None;
+            open.requested_at = self.person.world.now();
             self.person.busy.fetch_max(1, Relaxed);
             open.tries += 1;
             if let Some(command) = self.person.oracle.history().commands.get(&open.key) {
@@ -300,7 +305,8 @@ impl NativeClient {
 
     fn enqueue(&mut self, (ask, key, kind, channel): Request, plain: bool) {
         self.last_frame_id += 1;
-        let (due, requested_at) = (Some(self.person.host.monotonic()), self.person.world.now());
+        let due = Some(self.person.host.monotonic());
+        let requested_at = self.person.world.now();
         let pending = PendingCommand { ask, key, kind, channel, plain, due, tries: 0, requested_at };
         self.open.insert(self.last_frame_id, pending);
     }
@@ -347,7 +353,8 @@ impl NativeClient {
     }
 
     fn handle_frame(&mut self, frame: ServerFrame) {
-        let (oracle, number) = (self.person.oracle.clone(), self.person.number);
+        let oracle = self.person.oracle.clone();
+        let number = self.person.number;
         match frame.frame {
             Some(Say::Welcome(said)) => {
                 self.welcome = true;
@@ -407,7 +414,8 @@ impl NativeClient {
     }
 
     fn delivered(&mut self, deliver: &proto::v1::Deliver) {
-        let (oracle, number) = (self.person.oracle.clone(), self.person.number);
+        let oracle = self.person.oracle.clone();
+        let number = self.person.number;
         self.person.world.count("deliveries", deliver.events.len() as u64);
         let name = self.person.name_of(&deliver.channel);
         let requested_at = self.opened.saturating_sub(self.person.stale_max);

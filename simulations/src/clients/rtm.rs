@@ -65,7 +65,8 @@ impl RtmClient {
     }
 
     async fn run_connection(&mut self, mut socket: Socket) {
-        let (mut receiver, mut hello) = (Receiver::new(&self.person), false);
+        let mut receiver = Receiver::new(&self.person);
+        let mut hello = false;
         let mut last: BTreeMap<String, u64> = BTreeMap::new();
         loop {
             if hello && (self.act(&mut socket).await.is_none() || self.hang_up) {
@@ -122,7 +123,8 @@ impl RtmClient {
         mention: Option<usize>,
     ) -> Option<()> {
         let Some(channel) = self.person.channel(channel) else { return Some(()) };
-        let (text, key) = (self.person.text(words, mention), self.person.key());
+        let text = self.person.text(words, mention);
+        let key = self.person.key();
         self.last_frame_id += 1;
         self.person.record_sent(&key, RTM_POST, &channel, Some(&text), None);
         self.person.world.count("commands", 1);
@@ -149,7 +151,8 @@ impl RtmClient {
             self.hang_up = true;
         }
         let plain = frame["type"] == "message" && frame["subtype"].is_null();
-        let (channel, us) = (frame["channel"].as_str(), frame["ts"].as_str().and_then(ts::parse));
+        let channel = frame["channel"].as_str();
+        let us = frame["ts"].as_str().and_then(ts::parse);
         if let (true, Some(channel), Some(us)) = (plain, channel, us) {
             self.person.world.count("deliveries", 1);
             let [sender, text] = ["user", "text"].map(|of| frame[of].as_str().unwrap_or_default());

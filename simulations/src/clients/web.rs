@@ -219,7 +219,8 @@ impl WebClient {
                 .or_else(|| self.call_about_channel(what));
         };
         let person = &self.person;
-        let (channel, key) = (person.channel(*channel)?, person.key());
+        let channel = person.channel(*channel)?;
+        let key = person.key();
         let text = person.text(*words, *mention);
         let mut body = json!({ "channel": channel, "text": text, "client_msg_id": key });
         if let Some(us) = thread.and_then(|back| self.memory.own(&channel, back)) {
@@ -244,7 +245,9 @@ impl WebClient {
         let Op::Look { what, channel, person, back } = what else { return None };
         let channel = self.person.channel(*channel)?;
         let user = self.person.users.get(*person)?.clone();
-        let (person, memory, cursors) = (&self.person, &self.memory, &self.cursors);
+        let person = &self.person;
+        let memory = &self.memory;
+        let cursors = &self.cursors;
         let known =
             LookupContext { person, knows: memory, cursors, channel: channel.clone(), user, back: *back };
         let lookups::Lookup { method, body, carried, due } = lookups::by_index(&known, *what)?;
@@ -253,7 +256,8 @@ impl WebClient {
 
     fn schedule_call(&self, what: &Op) -> Option<Call> {
         let Op::Schedule { channel, words, ahead_ms, regrets } = what else { return None };
-        let (person, channel) = (&self.person, self.person.channel(*channel)?);
+        let person = &self.person;
+        let channel = self.person.channel(*channel)?;
         let text = person.text(*words, None);
         person.oracle.sent_unkeyed(&person.name_of(&channel), &text);
         let post_at = (person.host.now_us() / 1000 + ahead_ms) / 1000 + 1;
@@ -264,13 +268,15 @@ impl WebClient {
 
     /// Records in the oracle that a message was scheduled or cancelled.
     fn record_scheduled(&mut self, call: &Call, answer: &Value) {
-        let (oracle, own) = (&self.person.oracle, self.person.name_of(&format!("user:{}", self.person.user)));
+        let oracle = &self.person.oracle;
+        let own = self.person.name_of(&format!("user:{}", self.person.user));
         let id = answer["scheduled_message_id"].as_str().or(call.body["scheduled_message_id"].as_str());
         let Some(id) = id.map(str::to_owned) else { return };
         if call.method == "chat.deleteScheduledMessage" {
             return oracle.cancelled(&own, &id);
         }
-        let (channel, text) = (self.person.name_of(&call.channel), call.body["text"].as_str());
+        let channel = self.person.name_of(&call.channel);
+        let text = call.body["text"].as_str();
         oracle.scheduled(&own, &id, &channel, text.unwrap_or_default());
         if call.kind == SCHEDULE_THEN_CANCEL {
             let body = json!({ "channel": call.channel, "scheduled_message_id": id });

@@ -44,7 +44,8 @@ impl Harness {
                 self.degrade_link(between(site, one, other), one_in, ms(late_ms), ms(for_ms)).await;
             }
             Fault::SparedProbes { one, other, late_ms, for_ms, .. } => {
-                let (paths, late) = (between(site, one, other), Some((ms(late_ms) / 2, ms(late_ms))));
+                let paths = between(site, one, other);
+                let late = Some((ms(late_ms) / 2, ms(late_ms)));
                 self.impair(&paths, World::set_stream_delay, [late, None], ms(for_ms)).await;
             }
             Fault::CellRing { for_ms, .. } => self.cut(non_adjacent(site), Direction::Both, ms(for_ms)).await,

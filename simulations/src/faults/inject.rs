@@ -159,7 +159,8 @@ impl Harness {
     fn spawn_malformed_client(&self, site: &Deployment, number: usize, rng: &Entropy) {
         let me = self.world.machine(format!("stranger-{number}"), Hardware::default());
         self.strangers.lock().expect("no task panics while it holds this lock").push(me);
-        let (host, rng) = (self.world.boot(me), rng.fork(&format!("stranger/{number}")));
+        let host = self.world.boot(me);
+        let rng = rng.fork(&format!("stranger/{number}"));
         let visit = malformed::run(self.world.clone(), me, host.clone(), site.endpoints().pick(&rng), rng);
         host.spawn("stranger", visit);
     }
@@ -192,8 +193,10 @@ impl Harness {
     }
 
     async fn at_client(&self, client: usize, fault: Fault) {
-        let (world, handle) = (&self.world, &self.places[client]);
-        let (me, site) = (handle.machine, self.deployment_of(handle.tenant));
+        let world = &self.world;
+        let handle = &self.places[client];
+        let me = handle.machine;
+        let site = self.deployment_of(handle.tenant);
         match fault {
             Fault::Cut { way, for_ms, .. } => self.cut(paths(me, site), way, ms(for_ms)).await,
             Fault::HalfOpen { for_ms, .. } => self.cut(paths(me, site), Direction::Both, ms(for_ms)).await,
@@ -355,7 +358,8 @@ impl Harness {
     /// Pauses a node and starts a replacement. The original node later resumes and must detect that it was replaced.
     async fn take_over(&self, site: &Deployment, frozen_ms: u64) -> Checked {
         let node_slot = site.first();
-        let (frozen, next) = (node_slot.machine(), node_slot.spare());
+        let frozen = node_slot.machine();
+        let next = node_slot.spare();
         if node_slot.repairing.swap(true, Relaxed) {
             return Ok(());
         }

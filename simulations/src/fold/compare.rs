@@ -87,7 +87,9 @@ async fn conversation_row(store: &dyn Store, log: &LogId, fold: &ConversationFol
     let view = format!("the row of {channel}");
     let mut found = read(&view, store.conversation(&log.workspace, channel).await)?.unwrap_or_default();
     same(|| format!("{view}, member count"), &found.members, &(fold.members.len() as u32))?;
-    (found.members, found.creator, found.created_us) = (0, String::new(), 0);
+    found.members = 0;
+    found.creator = String::new();
+    found.created_us = 0;
     if found.deleted {
         // The deletion blanks the event that has made a channel private.
         found.kind = fold.row.kind;

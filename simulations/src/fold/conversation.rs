@@ -62,7 +62,8 @@ pub struct ConversationFold {
 /// Drops the edits that a replay no longer needs from a row, and returns their seqs. The newest edit remains. So does
 /// the author's last one, which is the oldest that is left, unless the newest is the author's.
 fn drop_versions(row: &mut MessageRow, is_newest_by_author: bool) -> Vec<u64> {
-    let (post, keeps_oldest) = (row.seq, row.edited_us != 0 && !is_newest_by_author);
+    let post = row.seq;
+    let keeps_oldest = row.edited_us != 0 && !is_newest_by_author;
     let Some((_, older)) = row.body_seqs.split_last_mut() else { return Vec::new() };
     let edits = older.iter_mut().filter(|seq| **seq != post).skip(keeps_oldest.into());
     edits.map(|seq| std::mem::replace(seq, post)).collect()
@@ -89,9 +90,11 @@ impl ConversationFold {
             fold.check_sender(event)?;
             fold.times.push(event.us);
             fold.apply(event)?;
-            let (has, expected) = (event.countable, fold.countable.len() as u64);
+            let has = event.countable;
+            let expected = fold.countable.len() as u64;
             unless(has == expected, event, || format!("has message count {has}, expected {expected}"))?;
-            let (has, expected) = (event.broadcast, fold.broadcast.len() as u64);
+            let has = event.broadcast;
+            let expected = fold.broadcast.len() as u64;
             unless(has == expected, event, || format!("has broadcast count {has}, expected {expected}"))?;
         }
         Ok(fold)
@@ -237,7 +240,8 @@ impl ConversationFold {
             if posted.kind() != MessageKind::Unknown {
                 row.kind = posted.kind;
             }
-            (row.edited_us, row.edited_by) = (posted.edited_us, posted.edited_by.clone());
+            row.edited_us = posted.edited_us;
+            row.edited_by = posted.edited_by.clone();
         } else {
             self.items.share(event, &row);
         }
@@ -256,8 +260,8 @@ impl ConversationFold {
             || is_system
             || edited.unfurled && self.privileged.writers.contains(&event.sender);
         unless(own, event, || format!("is an edit by {} of a message by {}", event.sender, row.sender))?;
-        let (before, after) =
-            (row.content.clone().unwrap_or_default(), edited.content.clone().unwrap_or_default());
+        let before = row.content.clone().unwrap_or_default();
+        let after = edited.content.clone().unwrap_or_default();
         // The post already has the files of the last edit.
         unless(is_system || before.redacted || after.redacted || after.files == before.files, event, || {
             "changes a message's files".into()
@@ -327,13 +331,15 @@ impl ConversationFold {
                 (MessageKind::Rename, renamed.name.as_str())
             }
             Body::TopicSet(set) => {
-                (row.topic, row.topic_by, row.topic_us) =
-                    (set.topic.clone(), sender.clone(), set_us(event, set.set_us));
+                row.topic = set.topic.clone();
+                row.topic_by = sender.clone();
+                row.topic_us = set_us(event, set.set_us);
                 (MessageKind::Topic, set.topic.as_str())
             }
             Body::PurposeSet(set) => {
-                (row.purpose, row.purpose_by, row.purpose_us) =
-                    (set.purpose.clone(), sender.clone(), set_us(event, set.set_us));
+                row.purpose = set.purpose.clone();
+                row.purpose_by = sender.clone();
+                row.purpose_us = set_us(event, set.set_us);
                 (MessageKind::Purpose, set.purpose.as_str())
             }
             Body::Archived(_) => {

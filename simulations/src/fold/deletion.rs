@@ -32,7 +32,9 @@ impl WorkspaceFold {
                     let is_blank = row.name == name && row.email.is_empty();
                     unless(is_blank, event, || format!("erases {who}, whose name is still in the log"))?;
                     *row = UserRow { name, real_name: "Deleted user".into(), ..UserRow::default() };
-                    (row.deactivated, row.erased, row.updated_us) = (true, true, event.us);
+                    row.deactivated = true;
+                    row.erased = true;
+                    row.updated_us = event.us;
                 }
                 return Ok(changed.erased);
             }
@@ -42,7 +44,8 @@ impl WorkspaceFold {
                 if let Some(What::Preference(new)) = kept.item.as_ref().and_then(|item| item.what.as_ref()) {
                     let new: serde_json::Value = serde_json::from_str(&new.value).unwrap_or_default();
                     let text = |field: &str| new[field].as_str().unwrap_or_default().to_owned();
-                    (workspace.name, workspace.domain) = (text("name"), text("domain"));
+                    workspace.name = text("name");
+                    workspace.domain = text("domain");
                 }
             }
             _ => {}

@@ -37,7 +37,8 @@ impl Items {
                 let is_new = there.is_none_or(|there| there.what != item.what) || is_blank(what);
                 unless(is_new, event, || format!("stores {at:?} unchanged"))?;
                 let (creator, created_us) = before.unwrap_or_else(|| (event.sender.clone(), event.us));
-                let (updater, updated_us) = (event.sender.clone(), event.us);
+                let updater = event.sender.clone();
+                let updated_us = event.us;
                 if let Some(What::FileRecord(record)) = &mut item.what {
                     record.text_seq = if record.text.is_empty() { 0 } else { event.seq };
                 }
@@ -52,7 +53,8 @@ impl Items {
                 let was = fell.item.as_ref().ok_or_else(|| invalid_event(event, "fires no item"))?;
                 let what =
                     was.what.as_ref().ok_or_else(|| invalid_event(event, "fires an item of unknown kind"))?;
-                let (at, time) = ((kind(what), fell.id.clone()), time(what));
+                let at = (kind(what), fell.id.clone());
+                let time = time(what);
                 let there = self.0.remove(&at);
                 unless(there.as_ref() == Some(was), event, || {
                     format!("fires an item that differs from {at:?}, stored as {there:?}")
@@ -115,10 +117,13 @@ impl Items {
             .filter(|file| !(is_recovered && file.deleted))
         {
             let id = format!("{}:{}", file.id, row.us);
-            let (filetype, snippet, thread_us) = (file.filetype.clone(), file.snippet, row.thread_us);
+            let filetype = file.filetype.clone();
+            let snippet = file.snippet;
+            let thread_us = row.thread_us;
             let what =
                 Some(What::SharedFile(SharedFile { filetype, snippet, thread_us, ..Default::default() }));
-            let (creator, updater) = (event.sender.clone(), event.sender.clone());
+            let creator = event.sender.clone();
+            let updater = event.sender.clone();
             let item = ItemRow { creator, created_us: event.us, updater, updated_us: event.us, what };
             self.0.insert((ItemKind::SharedFile, id), item);
         }

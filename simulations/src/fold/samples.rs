@@ -59,7 +59,8 @@ pub(super) fn item_log() -> Vec<Event> {
     let emoji = |alias: &str| What::Emoji(v1::Emoji { alias_for: alias.into(), ..v1::Emoji::default() });
     let mut changed = store_item("tada", emoji("wave"));
     if let Body::ItemKept(v1::ItemKept { item: Some(item), .. }) = &mut changed {
-        (item.creator, item.created_us) = ("UANN".into(), us(2));
+        item.creator = "UANN".into();
+        item.created_us = us(2);
     }
     let bodies = vec![
         ("UANN", store_item("1002", What::Pin(v1::Pin { target_us: us(2) }))),
@@ -73,12 +74,15 @@ pub(super) fn item_log() -> Vec<Event> {
 /// Builds a log from senders and bodies. `counts` lists the seqs that count as unread, and whether each mentions
 /// everyone.
 pub(super) fn log(bodies: Vec<(&str, Body)>, counts: &[(u64, bool)]) -> Vec<Event> {
-    let (mut countable, mut broadcast) = (0, 0);
+    let mut countable = 0;
+    let mut broadcast = 0;
     let event = |((sender, body), seq): ((&str, Body), u64)| {
         if let Some((_, all)) = counts.iter().find(|(of, _)| *of == seq) {
-            (countable, broadcast) = (countable + 1, broadcast + u64::from(*all));
+            countable += 1;
+            broadcast = broadcast + u64::from(*all);
         }
-        let (sender, body) = (sender.to_owned(), Some(body));
+        let sender = sender.to_owned();
+        let body = Some(body);
         Event { seq, us: us(seq), epoch: 1, sender, countable, broadcast, body, ..Event::default() }
     };
     bodies.into_iter().zip(1..).map(event).collect()
@@ -159,12 +163,16 @@ pub(super) fn mark(seq: u64, countable: u64, broadcast: u64) -> Body {
 }
 
 pub(super) fn added(user: &str, name: &str, email: &str) -> Body {
-    let (user, name, email) = (user.into(), name.into(), email.into());
+    let user = user.into();
+    let name = name.into();
+    let email = email.into();
     Body::UserAdded(v1::UserAdded { user, name, email, ..v1::UserAdded::default() })
 }
 pub(super) fn opened(channel: &str, name: &str, kind: ConversationKind, member: &str) -> Body {
     let members = vec![member.to_owned()];
-    let (channel, name, creator) = (channel.into(), name.into(), member.into());
+    let channel = channel.into();
+    let name = name.into();
+    let creator = member.into();
     Body::ConversationAdded(v1::ConversationAdded {
         channel,
         name,
@@ -175,7 +183,9 @@ pub(super) fn opened(channel: &str, name: &str, kind: ConversationKind, member: 
     })
 }
 pub(super) fn renamed(channel: &str, name: &str, kind: ConversationKind) -> Body {
-    let (channel, name, kind) = (channel.into(), name.into(), kind.into());
+    let channel = channel.into();
+    let name = name.into();
+    let kind = kind.into();
     Body::ConversationRenamed(v1::ConversationRenamed { channel, name, kind, ..Default::default() })
 }
 

@@ -15,7 +15,8 @@ fn error_with<T>(
     body: Body,
 ) -> String {
     let event = &mut events[seq - 1];
-    (event.sender, event.body) = (sender.to_owned(), Some(body));
+    event.sender = sender.to_owned();
+    event.body = Some(body);
     of(&events).err().expect("the corrupt log is rejected")
 }
 
@@ -80,7 +81,10 @@ fn rejects_unauthorized_senders() {
     assert_eq!(bent(12, "UBOB", delete(11)), "seq 12 is a deletion by UBOB of a message by UANN");
     let mut kicked = conversation_events()[..15].to_vec();
     kicked.extend(log(vec![("UANN", leave("UEVE"))], &[]));
-    (kicked[15].seq, kicked[15].us, kicked[15].countable, kicked[15].broadcast) = (16, us(16), 4, 3);
+    kicked[15].seq = 16;
+    kicked[15].us = us(16);
+    kicked[15].countable = 4;
+    kicked[15].broadcast = 3;
     assert!(ConversationFold::of(&kicked).is_ok(), "a member may remove another member");
     let invalid_user = bent(9, "", join("eve", ""));
     assert!(
@@ -115,16 +119,20 @@ fn rejects_invalid_conversation_events() {
     assert_eq!(bent(16, "", mark(1, 0, 0)), "seq 16 is not valid in a conversation log");
     let mut late = conversation_events();
     late.extend(log(vec![("UANN", post("x", 19, false)), ("UANN", delete(19))], &[]));
-    (late[21].seq, late[21].us) = (22, us(22));
+    late[21].seq = 22;
+    late[21].us = us(22);
     let mut emptied = late[..22].to_vec();
     emptied.insert(
         21,
         v1::Event { seq: 22, us: us(22), sender: "UANN".into(), body: Some(delete(20)), ..late[20].clone() },
     );
-    (emptied[22].seq, emptied[22].us) = (23, us(23));
+    emptied[22].seq = 23;
+    emptied[22].us = us(23);
     assert_eq!(ConversationFold::of(&emptied).unwrap_err(), "seq 23 replies to a tombstone without replies");
     late.remove(21);
-    (late[21].seq, late[21].us, late[21].sender) = (22, us(22), "UBOB".into());
+    late[21].seq = 22;
+    late[21].us = us(22);
+    late[21].sender = "UBOB".into();
     assert_eq!(ConversationFold::of(&late).unwrap_err(), "seq 22 deletes a missing message");
 }
 
@@ -146,7 +154,8 @@ fn rejects_wrong_redactions() {
 fn folds_valid_user_log() {
     let user_fold = UserFold::of(&user_events()).unwrap();
     assert_eq!(user_fold.owner.as_deref(), Some("UANN"));
-    let (first, second) = (user_fold.joined[&channel("C1")], user_fold.joined[&channel("C2")]);
+    let first = user_fold.joined[&channel("C1")];
+    let second = user_fold.joined[&channel("C2")];
     assert_eq!((first.seq, first.left, first.left_seq), (20, false, 0));
     assert_eq!((second.seq, second.left, second.left_seq), (7, true, 7));
     assert_eq!(user_fold.marks[&channel("C1")].seq, 4);

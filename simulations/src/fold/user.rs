@@ -64,7 +64,9 @@ impl UserFold {
             // A failover has cut the conversation's log before the recorded membership, which is reset.
             Body::ConversationLeft(left) if left.seq == 0 => {
                 let row = self.joined.entry(conversation(event, &left.channel)?).or_default();
-                (row.seq, row.left, row.left_seq) = (0, true, 0);
+                row.seq = 0;
+                row.left = true;
+                row.left_seq = 0;
             }
             Body::ConversationLeft(left) => {
                 let channel = conversation(event, &left.channel)?;
@@ -75,7 +77,8 @@ impl UserFold {
                 unless(row.seq < left.seq || *row == never, event, || {
                     format!("leaves {channel} at {}, not after the join at {}", left.seq, row.seq)
                 })?;
-                (row.left, row.left_seq) = (true, left.seq);
+                row.left = true;
+                row.left_seq = left.seq;
             }
             Body::Marked(marked) => {
                 let channel = conversation(event, &marked.channel)?;

@@ -79,7 +79,8 @@ impl WorkspaceFold {
         }
         match body {
             Body::WorkspaceCreated(created) => {
-                let (name, domain) = (created.name.clone(), created.domain.clone());
+                let name = created.name.clone();
+                let domain = created.domain.clone();
                 self.workspace = Some(WorkspaceRow { name, domain, created_us: event.us, deleted: false });
                 Ok(())
             }
@@ -134,17 +135,22 @@ impl WorkspaceFold {
         let known = self.users.get(&who);
         let mut row =
             known.cloned().ok_or_else(|| invalid_event(event, format!("changes unknown user {who}")))?;
-        (row.real_name, row.display_name) = (changed.real_name.clone(), changed.display_name.clone());
+        row.real_name = changed.real_name.clone();
+        row.display_name = changed.display_name.clone();
         row.credentials_since_us = row.credentials_since_us.max(changed.credentials_since_us);
-        (row.deactivated, row.guest, row.updated_us) = (changed.deactivated, changed.guest, event.us);
+        row.deactivated = changed.deactivated;
+        row.guest = changed.guest;
+        row.updated_us = event.us;
         if changed.role() != WorkspaceRole::Unknown {
-            (row.role, row.admin) = (changed.role, changed.role() >= WorkspaceRole::Admin);
+            row.role = changed.role;
+            row.admin = changed.role() >= WorkspaceRole::Admin;
         }
         if !changed.name.is_empty() {
             row.name.clone_from(&changed.name);
         }
         if let Some(profile) = &changed.profile {
-            (row.profile, row.email) = (Some(profile.clone()), changed.email.clone());
+            row.profile = Some(profile.clone());
+            row.email = changed.email.clone();
             let address = row.email.to_lowercase();
             let is_taken =
                 |(other, of): (&UserId, &UserRow)| *other != who && of.email.to_lowercase() == address;

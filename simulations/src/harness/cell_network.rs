@@ -107,9 +107,11 @@ impl CellNetwork {
     /// Creates a cluster with this topology.
     pub fn new(world: &World, cell: &str, cast: Topology) -> Self {
         let Topology { members, roles, gateways, store } = cast;
-        let (name, gateway_roles, store_nodes) =
-            (store.0.clone(), Roles::of(&[Role::Gateway]), [store].into());
-        let (mut machines, mut proofs) = (BTreeMap::new(), links::PeerIdentities::new());
+        let name = store.0.clone();
+        let gateway_roles = Roles::of(&[Role::Gateway]);
+        let store_nodes = [store].into();
+        let mut machines = BTreeMap::new();
+        let mut proofs = links::PeerIdentities::new();
         let names = members.keys().cloned().collect();
         let all: [(BTreeMap<_, _>, _); 3] =
             [(members, roles), (gateways, gateway_roles), (store_nodes, Roles::of(&[Role::Store]))];
@@ -119,7 +121,8 @@ impl CellNetwork {
                 machines.insert(node, machine);
             }
         }
-        let (world, cell) = (world.clone(), CellId::parse(cell).expect("a valid name"));
+        let world = world.clone();
+        let cell = CellId::parse(cell).expect("a valid name");
         Self {
             world,
             cell,
@@ -172,7 +175,8 @@ impl CellNetwork {
 
     /// Starts a node's links and its RPC layer.
     fn start_rpc(&self, host: &Host, me: &Me) -> Rpc {
-        let (machine, config) = (self.machine(&me.id), LinkConfig::default());
+        let machine = self.machine(&me.id);
+        let config = LinkConfig::default();
         let all = (&self.machines, &self.proofs);
         let regions = self.regions.get(&me.id);
         let located = (me.clone(), regions.map(RegionSettings::location));
@@ -196,7 +200,8 @@ impl CellNetwork {
         id: &NodeId,
         others: impl Iterator<Item = NodeId>,
     ) -> Vec<BootId> {
-        let (me, no_peers) = (self.new_incarnation(id, host), (&BTreeMap::new(), &self.proofs));
+        let me = self.new_incarnation(id, host);
+        let no_peers = (&BTreeMap::new(), &self.proofs);
         let links = links::join(&self.world, machine, host, me, LinkConfig::default(), no_peers);
         let mut holders = Vec::new();
         for other in others {
@@ -232,8 +237,12 @@ impl CellNetwork {
         let gateway_url = if takes_users { format!("http://{id}/") } else { String::new() };
         let config = Config { gateway_url, ..config.clone() };
         loop {
-            let (store, claims, config, me) = (store.clone(), claims.clone(), config.clone(), me.clone());
-            let (others, peering) = (Some(handles.clone()), peering.clone());
+            let store = store.clone();
+            let claims = claims.clone();
+            let config = config.clone();
+            let me = me.clone();
+            let others = Some(handles.clone());
+            let peering = peering.clone();
             match Node::start_peered(host.clone(), store, claims, config, me, others, peering).await {
                 Ok(node) => {
                     self.world.draw_slots_of(self.machine(id), &node, self.store.as_str());
@@ -248,7 +257,8 @@ impl CellNetwork {
 
     /// Creates a node's cluster handles.
     fn cluster_handles(&self, host: &Host, me: &Me) -> ClusterHandles {
-        let (rpc, gossip) = (self.start_rpc(host, me), self.gossip(host, me));
+        let rpc = self.start_rpc(host, me);
+        let gossip = self.gossip(host, me);
         ClusterHandles { board: rpc, gossip, members: self.members.clone(), shares_url: true }
     }
 

@@ -43,7 +43,8 @@ type ClientEnd = (Sender<Incoming>, Receiver<Bytes>);
 pub(crate) fn open(node: &Node, permit: SessionPermit, login: Option<Login>) -> ClientEnd {
     let (to_server, incoming) = mpsc::channel(FRAMES_MAX);
     let (out, from_server) = mpsc::channel(FRAMES_MAX);
-    let (shard, socket) = (permit.shard(), ChannelSocket { incoming, out });
+    let shard = permit.shard();
+    let socket = ChannelSocket { incoming, out };
     node.context.host.spawn_on(shard, "session", session::run(permit, socket, WireForm::Proto, login));
     (to_server, from_server)
 }

@@ -74,8 +74,10 @@ impl Deployment {
         fake_table: &Arc<FakeSlotTable>,
         config: Config,
     ) -> Self {
-        let (world, rng) = (world.clone(), world.entropy(&format!("site/{number}")));
-        let (peers, fake_table) = (peers.clone(), fake_table.clone());
+        let rng = world.entropy(&format!("site/{number}"));
+        let world = world.clone();
+        let peers = peers.clone();
+        let fake_table = fake_table.clone();
         let own = |is_for, id, machines| Arc::new(NodeSlot::new(&world, is_for, id, machines));
         let store_hardware = Hardware { blocking: plan.access(), ..Hardware::default() };
         let store = || world.machine(format!("store-{number}"), store_hardware.clone());
@@ -95,12 +97,14 @@ impl Deployment {
                 Topology { members: nodes, roles, gateways: BTreeMap::new(), store: (store_node, there) };
             (seats, Some(there), Some(CellNetwork::new(&world, &cell, cast)))
         } else {
-            let (first, store) = (peers[&node_id(number)], plan.remote_store.then(store));
+            let first = peers[&node_id(number)];
+            let store = plan.remote_store.then(store);
             let hardware = world.hardware(first, Hardware::clone);
             let spare = store.map_or(first, |_| world.machine(format!("node-{number}b"), hardware));
             (vec![own(NodeSlotKind::Node, node_id(number), [first, spare])], store, None)
         };
-        let (vault, restricted) = (SimStore::new(&world, store, rng), Mutex::default());
+        let vault = SimStore::new(&world, store, rng);
+        let restricted = Mutex::default();
         let store_facts = Mutex::default();
         Self {
             number,

@@ -77,13 +77,15 @@ impl FakeSlotTable {
 impl FakeClaimant {
     /// Creates the participant for a node that has just started.
     pub fn new(world: &World, host: &Host, me: &Me, fake_table: Arc<FakeSlotTable>) -> Self {
-        let (world, host) = (world.clone(), host.clone());
+        let world = world.clone();
+        let host = host.clone();
         Self { world, host, me: me.clone(), fake_table, table: Table::default(), held: BTreeMap::new() }
     }
 
     /// Reads the table, decides on claims, and writes them after a random delay. `late` is the node's event loop lag.
     pub async fn step(&mut self, peers: &PeerView, late: Duration) {
-        let (changed, now) = (self.table.apply(&self.fake_table.read()), self.host.monotonic());
+        let changed = self.table.apply(&self.fake_table.read());
+        let now = self.host.monotonic();
         self.held.extend(changed.into_iter().map(|slot| (slot, now)));
         let ring = Ring::new(peers.up.keys().cloned().chain([self.me.id.clone()]));
         let slots = (0..FAKE_SLOTS).filter_map(|number| Slot::new(number * (SLOTS / FAKE_SLOTS)));
@@ -109,7 +111,8 @@ impl FakeClaimant {
         late: Duration,
     ) -> Option<(Claim, bool)> {
         let table = self.table.now();
-        let (owner, successor) = (table.owner(slot), ring.owner(slot));
+        let owner = table.owner(slot);
+        let successor = ring.owner(slot);
         let (seen, second) =
             owner.map_or((OwnerStatus::Up, false), |owner| observe_owner(owner, &self.me, peers));
         let view = ClaimView {
@@ -185,7 +188,8 @@ mod tests {
 
     #[test]
     fn live_owners_keep_slots_and_only_owners_hand_over() {
-        let (me, other) = (node("me", 1), node("other", 2));
+        let me = node("me", 1);
+        let other = node("other", 2);
         let owned_by = |node: &Me| Owner { node: Arc::new(node.clone()), epoch: 3 };
         let sees = |boot| PeerView { up: [(other.id.clone(), BootId(boot))].into(), ..PeerView::default() };
         assert!(check_claim(&me, &owned_by(&other), &sees(2), true).is_err(), "the owner is up");

@@ -39,14 +39,16 @@ pub async fn write_without_subscribers(harness: &Harness) -> Checked {
 
 /// Writes a system event to each conversation in turn while all clients are subscribed, and checks its copies.
 pub async fn check_with_subscribers(harness: &Harness) -> Checked {
-    let (world, gauges) = (&harness.world, harness.world.metrics());
+    let world = &harness.world;
+    let gauges = harness.world.metrics();
     let counts = || {
         [gauges.sum("waggle_fanout_copies_total"), gauges.sum("waggle_events_total"), world.counted(WELCOMES)]
     };
     let crossings = || cell_isolation::between_cells(world, "waggle_cell_event_copies_total");
     for (tenant, channel) in all_channels(harness) {
         let name = log_name(&tenant.log(channel));
-        let (mut at_most, before) = (nodes_with_members(harness, tenant, &name).await?, counts());
+        let mut at_most = nodes_with_members(harness, tenant, &name).await?;
+        let before = counts();
         let crossed_before = crossings();
         let seq = set_topic(harness, tenant, channel, "is everybody there").await?;
         world.sleep(ARRIVES_WITHIN).await;
@@ -74,8 +76,8 @@ fn check_crossings(
     crossed: &cell_isolation::Crossings,
     listening: &BTreeSet<MachineId>,
 ) -> Checked {
-    let (site, table) =
-        (harness.deployment_of(tenant.number), context(harness, tenant).router.table().now().clone());
+    let site = harness.deployment_of(tenant.number);
+    let table = context(harness, tenant).router.table().now().clone();
     let cells = site.cells();
     let Some(owner) = table.owner(Router::slot(&tenant.log(channel))).filter(|_| cells.len() > 1) else {
         return Ok(());

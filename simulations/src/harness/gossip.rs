@@ -43,8 +43,11 @@ impl StandaloneGossip {
     /// Starts sending and receiving heartbeats, and taking part in the miniature cluster.
     pub fn start(host: &Host, links: Arc<SimLinks>, me: &Me, mut claimant: FakeClaimant) -> Self {
         let gossip = Self::default();
-        let (peer_view, speaking) = (Arc::new(Mutex::new(PeerView::default())), host.clone());
-        let (seen, voice, me) = (peer_view.clone(), links.clone(), me.clone());
+        let peer_view = Arc::new(Mutex::new(PeerView::default()));
+        let speaking = host.clone();
+        let seen = peer_view.clone();
+        let voice = links.clone();
+        let me = me.clone();
         host.spawn("gossip", async move {
             loop {
                 let due = speaking.monotonic() + HEARTBEAT_INTERVAL;
@@ -88,7 +91,8 @@ impl StandaloneGossip {
                 peer_view.said.insert(from.clone(), sees);
                 let mut received = self.0.lock();
                 let (boot, times) = received.entry(from).or_default();
-                (*boot, *times) = (heartbeat.boot, *times + 1);
+                *boot = heartbeat.boot;
+                *times += 1;
             }
         }
     }

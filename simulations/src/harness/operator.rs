@@ -60,7 +60,8 @@ impl Harness {
             // The admin must remain a member, to read everything at the end.
             return;
         }
-        let (admin, log) = (tenant.people[0].0.clone(), tenant.log(channel));
+        let admin = tenant.people[0].0.clone();
+        let log = tenant.log(channel);
         self.world.narrate(|| format!("an admin removes {user} from {channel}"));
         self.run(client, log, &admin, "kick", Operation::Kick { user: user.clone() }).await;
     }

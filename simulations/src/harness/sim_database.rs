@@ -139,8 +139,10 @@ impl SimDatabase {
 
     /// Replaces all rows with those of another database.
     pub(crate) fn restore(&self, other: &Self) {
-        let (mut state, other) = (self.state.lock(), other.state.lock());
-        (state.tables, state.registers) = (other.tables.clone(), other.registers.clone());
+        let mut state = self.state.lock();
+        let other = other.state.lock();
+        state.tables = other.tables.clone();
+        state.registers = other.registers.clone();
     }
 
     /// Sets the condition for the statements that are sent from now on.
@@ -254,7 +256,8 @@ impl Connection {
         kind: &'static str,
         run: impl FnOnce(&mut State, Outcome, &Entropy) -> T + Send + 'static,
     ) -> StatementFuture<T> {
-        let (database, client) = (&self.database, self.client);
+        let database = &self.database;
+        let client = self.client;
         // A task whose machine crashes at a fault point runs on until it waits.
         if !database.world.is_running(client) {
             return Box::pin(std::future::pending());
@@ -266,7 +269,8 @@ impl Connection {
             Outcome::AppliedLater => database.up_to(LATE_MAX),
             _ => database.delay(condition),
         };
-        let (ids, back) = ([u64::from(client.machine.0), outcome as u64], database.delay(condition));
+        let ids = [u64::from(client.machine.0), outcome as u64];
+        let back = database.delay(condition);
         let (respond, response) = oneshot::channel();
         if outcome != Outcome::Dropped {
             let SimDatabase { world, rng, state } = database.clone();

@@ -112,7 +112,8 @@ impl SimStore {
 
     /// Arranges for a crash of the machine to replace the disk with the state that survives it.
     fn disk_at_crash(&self, machine: MachineId) {
-        let (disk, rng) = (self.disk.clone(), self.rng.clone());
+        let disk = self.disk.clone();
+        let rng = self.rng.clone();
         self.world.on_crash(machine, move |crash| {
             let mut disk = disk.lock();
             let found = match crash {

@@ -55,7 +55,8 @@ fn agreed(site: &Deployment) -> Checked<Owners> {
 /// Waits until the cluster's slots are stable.
 async fn wait_until_stable(world: &World, site: &Deployment) -> Checked<Owners> {
     let until = world.now() + SETTLED_WITHIN;
-    let (mut since, mut last) = (world.now(), Owners::new());
+    let mut since = world.now();
+    let mut last = Owners::new();
     loop {
         let is_late = world.now() >= until;
         let owners = match agreed(site) {
@@ -66,7 +67,8 @@ async fn wait_until_stable(world: &World, site: &Deployment) -> Checked<Owners> 
             Err(_) => Owners::new(),
         };
         if owners != last {
-            (since, last) = (world.now(), owners);
+            since = world.now();
+            last = owners;
         }
         world.sleep(POLL_INTERVAL).await;
     }

@@ -74,7 +74,8 @@ impl StoreFaultInjector {
     fn delay_or_refuse(&self) -> impl Future<Output = Result<(), StoreError>> + Send + use<> {
         let faults = self.moods.lock().clone();
         let throttled = faults.throttle.is_some_and(|one_in| self.chance.chance(1, one_in));
-        let (network, late) = (self.store.as_ref().map(|_| NETWORK_MAX), faults.late);
+        let network = self.store.as_ref().map(|_| NETWORK_MAX);
+        let late = faults.late;
         let wait = [network, late].into_iter().flatten().map(|most| self.up_to(most)).sum::<Duration>();
         let node = self.node.clone();
         async move {
@@ -93,7 +94,8 @@ impl StoreFaultInjector {
 
     /// Applies an append after a delay, on the store's machine.
     fn append_late(&self, append: Append, store: Arc<dyn Store>) {
-        let (wait, host) = (self.up_to(LATE_MAX), self.store.as_ref().unwrap_or(&self.node).clone());
+        let wait = self.up_to(LATE_MAX);
+        let host = self.store.as_ref().unwrap_or(&self.node).clone();
         let sleeper = host.clone();
         host.spawn(LATE_REQUEST, async move {
             sleeper.sleep(wait).await;
@@ -124,7 +126,9 @@ impl StoreFaultInjector {
 
 impl StoreHook for StoreFaultInjector {
     fn append(&self, append: &Append, store: &Arc<dyn Store>) -> BoxFuture<'static, Option<AppendResult>> {
-        let (injector, append, store) = (self.clone(), append.clone(), store.clone());
+        let injector = self.clone();
+        let append = append.clone();
+        let store = store.clone();
         async move {
             if let Err(error) = injector.delay_or_refuse().await {
                 return Some(Err(error));
@@ -151,7 +155,9 @@ impl StoreHook for StoreFaultInjector {
         store: &Arc<dyn Store>,
         answer: AppendResult,
     ) -> BoxFuture<'static, AppendResult> {
-        let (injector, append, store) = (self.clone(), append.clone(), store.clone());
+        let injector = self.clone();
+        let append = append.clone();
+        let store = store.clone();
         async move { injector.distort_response(&append, &store, answer).await }.boxed()
     }
 

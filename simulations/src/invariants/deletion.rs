@@ -45,7 +45,8 @@ pub fn check(logs: &Logs) -> Checked {
             events.iter().filter_map(|event| Some((target_message(event)?, event))).collect();
         for event in events {
             let (Some(us), Some(content)) = (target_message(event), logs::content(event)) else { continue };
-            let (gone, deleted) = (logs::is_redacted(content), deleted.contains(&us));
+            let gone = logs::is_redacted(content);
+            let deleted = deleted.contains(&us);
             if gone && event.us != us && event.seq != last[&us].seq {
                 continue;
             }

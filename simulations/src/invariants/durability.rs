@@ -47,7 +47,8 @@ pub fn event_of<'a>(
 
 /// Checks that every acknowledged command is in the log at its acknowledged position, which no other command shares.
 pub fn check(history: &History, logs: &Logs) -> Checked {
-    let (keyed, mut taken) = (logs.by_key(), BTreeSet::new());
+    let keyed = logs.by_key();
+    let mut taken = BTreeSet::new();
     for (key, command) in &history.commands {
         let Some((position, _)) = &command.acked else { continue };
         if position.is_no_op() && !command.changes_content() {

@@ -16,7 +16,8 @@ pub const INVARIANT: Invariant = Invariant {
 /// ack among later events. A retry may have been applied at any time after its first attempt. An unacknowledged command
 /// must not precede one that was acknowledged before it was sent.
 pub fn check(history: &History, logs: &Logs) -> Checked {
-    let (keyed, mut by_channel) = (logs.by_key(), BTreeMap::<&str, Vec<_>>::new());
+    let keyed = logs.by_key();
+    let mut by_channel = BTreeMap::<&str, Vec<_>>::new();
     for (key, command) in &history.commands {
         if let Some((channel, event)) = durability::event_of(logs, &keyed, key, command) {
             let acked_at = command.acked.as_ref().map(|(_, acked_at)| *acked_at);

@@ -12,7 +12,8 @@ pub const INVARIANT: Invariant = Invariant {
 /// Checks that each log has consecutive seqs, increasing timestamps and non-decreasing epochs.
 pub fn check(logs: &Logs) -> Checked {
     for (channel, events) in logs.iter() {
-        let (mut us, mut epoch) = (0, 0);
+        let mut us = 0;
+        let mut epoch = 0;
         for (seq, event) in (1..).zip(events) {
             INVARIANT.check(event.seq == seq, || {
                 format!("{channel} has seq {} where seq {seq} is expected", event.seq)
@@ -23,7 +24,8 @@ pub fn check(logs: &Logs) -> Checked {
             INVARIANT.check(event.epoch >= epoch, || {
                 format!("{channel} seq {seq} has epoch {}, after an event of epoch {epoch}", event.epoch)
             })?;
-            (us, epoch) = (event.us, event.epoch);
+            us = event.us;
+            epoch = event.epoch;
         }
     }
     Ok(())

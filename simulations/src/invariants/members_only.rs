@@ -82,7 +82,8 @@ pub fn check(history: &History, logs: &Logs, user_of: &dyn Fn(usize) -> String) 
         }
     }
     for (client, channel) in &history.readers {
-        let (user, log) = (user_of(*client), logs.of(channel));
+        let user = user_of(*client);
+        let log = logs.of(channel);
         INVARIANT
             .check(!is_private(log) || MembershipRanges::of(log).0.contains_key(user.as_str()), || {
                 format!("client {client} of {user} received a page of {channel} but was never a member")
@@ -93,7 +94,8 @@ pub fn check(history: &History, logs: &Logs, user_of: &dyn Fn(usize) -> String) 
         let moves = moves
             .entry(&delivery.channel)
             .or_insert_with(|| MembershipRanges::of(logs.of(&delivery.channel)));
-        let (user, event) = (user_of(delivery.client), logs.at(&delivery.channel, delivery.us));
+        let user = user_of(delivery.client);
+        let event = logs.at(&delivery.channel, delivery.us);
         INVARIANT.check(event.is_none_or(|event| moves.is_member(&user, event.seq)), || {
             let RtmDelivery { client, channel, us, .. } = delivery;
             format!("client {client} of {user} received ts {us} of {channel} while not a member")

@@ -35,7 +35,8 @@ pub fn check(history: &History, logs: &Logs) -> Checked {
         }
     }
     for (channel, held) in &history.pages {
-        let (last, tail) = (held.last().map_or(0, |(seq, _)| *seq), logs.tail(channel));
+        let last = held.last().map_or(0, |(seq, _)| *seq);
+        let tail = logs.tail(channel);
         INVARIANT.check(last <= tail, || {
             format!("a page contained seq {last} of {channel}, whose tail is {tail}")
         })?;

@@ -37,7 +37,8 @@ impl SendOrder {
         tries[at].seq = seq;
         let pairs = tries[at.saturating_sub(1)..].windows(2).take(2);
         pairs.filter(|pair| pair[1].is_first && pair[1].seq > 0).try_for_each(|pair| {
-            let (earlier, later) = (pair[0].seq, pair[1].seq);
+            let earlier = pair[0].seq;
+            let later = pair[1].seq;
             INVARIANT.check(earlier < later, || {
                 format!("{channel}: the command at seq {earlier} was sent before the one at seq {later}")
             })

@@ -67,7 +67,8 @@ fn metadata_hash(event: &Event) -> u64 {
         _ => false,
     };
     if closed {
-        (shown.sender, shown.key) = (String::new(), String::new());
+        shown.sender = String::new();
+        shown.key = String::new();
     }
     if let Some(content) = content_mut(&mut shown) {
         *content = Content::default();

@@ -215,7 +215,8 @@ fn schedule(rng: &Entropy, client: &Client, there: &Workspace) -> Op {
     let own = (0..there.channels.len()).filter(|at| there.channels[*at].members.contains(&client.person));
     let own: Vec<usize> = own.collect();
     // A very short text could equal another message's by coincidence.
-    let (channel, words) = (own[below(rng, own.len())], 3 + rng.below(WORDS_MAX) as usize);
+    let channel = own[below(rng, own.len())];
+    let words = 3 + rng.below(WORDS_MAX) as usize;
     Op::Schedule { channel, words, ahead_ms: between(rng, AHEAD_MS), regrets: rng.chance(1, 5) }
 }
 
@@ -385,7 +386,8 @@ fn link_fault(rng: &Entropy, name: &str, plan: &Plan, drawn: &FaultParams) -> Op
     // Picks two node slots of the first cluster, counting the store as one.
     let seats = || {
         let site = plan.sites.iter().position(DeploymentSpec::is_cell)?;
-        let (seats, one) = (plan.sites[site].nodes + 1, below(rng, plan.sites[site].nodes));
+        let seats = plan.sites[site].nodes + 1;
+        let one = below(rng, plan.sites[site].nodes);
         Some((site, one, (one + 1 + below(rng, seats - 1)) % seats))
     };
     Some(match name {

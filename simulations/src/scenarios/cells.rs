@@ -95,7 +95,8 @@ async fn run_and_check(world: &World, plan: Plan, episode: &Episode) -> Checked 
     let cells = Cells::new(harness.clone(), first_owners);
     let script = async {
         world.sleep(CALM_FROM).await;
-        let (before, delivered) = (cell_isolation::crossings(world), world.counted("deliveries"));
+        let before = cell_isolation::crossings(world);
+        let delivered = world.counted("deliveries");
         world.sleep(CALM_UNTIL - CALM_FROM).await;
         cell_isolation::check(&before, &cell_isolation::crossings(world))?;
         world.count("deliveries.calm", world.counted("deliveries") - delivered);

@@ -41,7 +41,8 @@ pub(super) const ENDED_WITHIN: Duration = Duration::from_secs(3600);
 /// Returns the plan given in the settings, or generates one from the seed.
 pub fn plan(world: &World, settings: &Settings) -> Plan {
     let length_ms = settings.hours.map(|hours| (hours * 3_600_000.0) as u64);
-    let (workload, fault) = (settings.workload.as_deref(), settings.fault.as_deref());
+    let workload = settings.workload.as_deref();
+    let fault = settings.fault.as_deref();
     let options = generate::PlanOptions { workload, length_ms, nodes: settings.nodes, fault };
     settings.plan.clone().unwrap_or_else(|| generate::plan(&world.entropy("plan"), options))
 }
@@ -109,7 +110,8 @@ pub(super) async fn run_fault_phase(harness: &Arc<Harness>) -> Checked {
     world.count("begun_us", u64::try_from(begun.as_micros()).unwrap_or(u64::MAX));
     let mut in_flight: FuturesUnordered<BoxFuture<'static, Checked>> = FuturesUnordered::new();
     for fault in harness.plan.faults.iter() {
-        let (harness, fault) = (harness.clone(), fault.clone());
+        let harness = harness.clone();
+        let fault = fault.clone();
         // Each fault has its own random stream, so removing other faults from the plan does not change it.
         let rng = world.entropy(&format!("fault/{}/{}", fault.what.name(), fault.at_ms));
         in_flight.push(Box::pin(async move {
@@ -118,7 +120,8 @@ pub(super) async fn run_fault_phase(harness: &Arc<Harness>) -> Checked {
         }));
     }
     for op in harness.plan.deeds.iter().filter(|op| is_operator_op(&op.what)) {
-        let (harness, op) = (harness.clone(), op.clone());
+        let harness = harness.clone();
+        let op = op.clone();
         in_flight.push(Box::pin(async move {
             harness.world.sleep(Duration::from_millis(op.at_ms)).await;
             harness.operate(&op).await;
@@ -149,7 +152,8 @@ async fn wait_for_recovery(harness: &Harness) -> Checked {
         harness.world.sleep(POLL_INTERVAL).await;
         let open = harness.oracle.pending();
         let busy = harness.places.iter().filter(|handle| handle.busy.load(Relaxed) > 0).count();
-        let (late, follow_ups) = (count_tasks(harness, LATE_REQUEST), count_tasks(harness, FOLLOW_UP));
+        let late = count_tasks(harness, LATE_REQUEST);
+        let follow_ups = count_tasks(harness, FOLLOW_UP);
         let answered = open.is_empty() && busy == 0 && late == 0 && follow_ups == 0;
         let behind = if answered { behind(harness).await } else { Vec::new() };
         let overdue = if answered { scheduled::overdue(harness).await? } else { Vec::new() };

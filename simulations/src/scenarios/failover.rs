@@ -139,7 +139,8 @@ impl FailoverCluster {
 
     /// Starts a subscriber who has one session, at this node.
     fn start_session(self: &Arc<Self>, person: usize, number: usize) {
-        let (fixture, at) = (self.clone(), self.node(number).expect("no fault has ended this node"));
+        let fixture = self.clone();
+        let at = self.node(number).expect("no fault has ended this node");
         self.clients.spawn("listens", async move { subscriber::run_session(&fixture, person, &at).await });
     }
 }
@@ -168,7 +169,8 @@ pub async fn run(world: World, settings: Settings) -> Checked {
 
 /// Posts repeatedly, each time at a random running node.
 async fn write(fixture: &FailoverCluster, person: usize) {
-    let (logs, rng) = (fixture.logs(), fixture.world.entropy(&format!("writer/{person}")));
+    let logs = fixture.logs();
+    let rng = fixture.world.entropy(&format!("writer/{person}"));
     for number in 0.. {
         if fixture.history().over {
             break;
@@ -220,7 +222,8 @@ async fn retry_until_acked(
     text: &str,
     rng: &Entropy,
 ) -> AckedPost {
-    let (mut is_unaffected, mut began) = (true, None);
+    let mut is_unaffected = true;
+    let mut began = None;
     loop {
         let (number, incarnation, context) = fixture.any_node(rng).await;
         let began = *began.get_or_insert_with(|| fixture.world.now());
@@ -263,7 +266,8 @@ async fn check_final_state(fixture: &FailoverCluster, logs: &[LogId]) -> Checked
     world.count("company.longest_ms", u64::try_from(longest.as_millis()).unwrap_or(u64::MAX));
     let refused = world.counted("company.refused_in_calm");
     INVARIANT.check(refused == 0, || format!("{refused} posts were refused at healthy nodes"))?;
-    let (left, clean) = (world.counted("company.left"), world.counted("company.left_with_nothing"));
+    let left = world.counted("company.left");
+    let clean = world.counted("company.left_with_nothing");
     INVARIANT.check(left == clean, || {
         format!("{} of {left} stopped nodes kept slots or did not shut down in time", left - clean)
     })?;

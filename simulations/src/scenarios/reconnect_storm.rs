@@ -73,7 +73,8 @@ pub async fn run(world: World, settings: Settings) -> Checked {
     INVARIANT.check(loads <= logs * COLD_READS_PER_LOG, || {
         format!("{loads} log loads for {logs} conversations and workspaces")
     })?;
-    let (cold, nodes): (u64, _) = (cold.values().sum(), cell::NODES as u64);
+    let cold: u64 = cold.values().sum();
+    let nodes = cell::NODES as u64;
     let people = (nodes * COLD_READS_PER_NODE_SECOND * (RECONNECT_WINDOW.as_secs() + 2)).min(2 * clients);
     let allowed = nodes * COLD_READS_PER_NODE + people + clients / LOGIN_SNAPSHOTS.keys_max as u64;
     INVARIANT.check(cold <= allowed, || {
@@ -95,7 +96,9 @@ fn connect_all(cell: &Arc<StormCell>, storm_clients: &Arc<StormClients>, people:
     let rng = cell.world.entropy(&format!("arrive/{}", cell.world.now().as_millis()));
     for storm_client in &storm_clients.clients {
         let late = Duration::from_micros(rng.below(RECONNECT_WINDOW.as_micros() as u64));
-        let (cell, storm_clients, storm_client) = (cell.clone(), storm_clients.clone(), storm_client.clone());
+        let cell = cell.clone();
+        let storm_clients = storm_clients.clone();
+        let storm_client = storm_client.clone();
         people.spawn("comes back", async move {
             cell.world.sleep(late).await;
             while !storm_client.is_connected() {
@@ -117,7 +120,8 @@ async fn storm(
     people: &Host,
     left: Survivors,
 ) -> Checked<BTreeMap<&'static str, u64>> {
-    let (world, began) = (&cell.world, cell.world.now());
+    let world = &cell.world;
+    let began = cell.world.now();
     storm_clients.cut();
     cell.reads.take();
     if left == Survivors::Store {
@@ -126,7 +130,8 @@ async fn storm(
     cell.post_everywhere(storm_clients).await;
     connect_all(cell, storm_clients, people);
     wait_until_caught_up(cell, storm_clients).await?;
-    let (took, reads) = (world.now() - began, cell.reads.take());
+    let took = world.now() - began;
+    let reads = cell.reads.take();
     let name = if left == Survivors::Nodes { "warm" } else { "cold" };
     reads.iter().for_each(|(kind, count)| world.count(&format!("storm.{name}.{kind}"), *count));
     world.count(&format!("storm.{name}_ms"), took.as_millis() as u64);

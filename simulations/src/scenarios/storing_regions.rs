@@ -105,14 +105,16 @@ impl Fixture {
         let Fixture { world, rng, regions, .. } = self;
         for region in regions {
             let machine = region.machines[rng.below(region.machines.len() as u64) as usize];
-            let (delay, crashing) = (Duration::from_millis(rng.below(CRASH_DELAY_MS_MAX)), world.clone());
+            let delay = Duration::from_millis(rng.below(CRASH_DELAY_MS_MAX));
+            let crashing = world.clone();
             world.schedule(delay, None, "crash", [0, 0], move || crashing.crash(machine, Crash::Process));
         }
     }
 
     async fn wait_for_acks(&self, region: usize) -> Checked {
         let count = || self.history.lock().acks.iter().filter(|ack| ack.region == region).count();
-        let (deadline, wanted) = (self.deadline(), count() + ACKS_PER_STEP);
+        let deadline = self.deadline();
+        let wanted = count() + ACKS_PER_STEP;
         while count() < wanted {
             deadline
                 .retry(liveness::timed_out(&format!("{} acknowledges no commands", NAMES[region])))
@@ -134,7 +136,8 @@ impl Fixture {
 
     /// Cuts the link, promotes the standby, and lets the old home return. Unless `kills`, the old home keeps running.
     async fn fail_over(&self, to: usize, is_sync: bool, kills: bool) -> Checked {
-        let (world, lost) = (&self.world, 1 - to);
+        let world = &self.world;
+        let lost = 1 - to;
         let generation = loop {
             self.set_cut(true);
             world.sleep(Duration::from_millis(500 + self.rng.below(1500))).await;

@@ -44,7 +44,8 @@ pub async fn run(world: World, settings: Settings) -> Checked {
     record_system_randomness(&world).await;
     let after = world.counted("messages");
     liveness::INVARIANT.check(after > before, || "no messages were sent after the restart".into())?;
-    let (panics, restarts) = (world.counted("panics.planned"), world.counted("restarts"));
+    let panics = world.counted("panics.planned");
+    let restarts = world.counted("restarts");
     // A crash may kill the supervisor between a panic and the worker's restart.
     Invariant::of_scenario("supervision")
         .check(panics - restarts <= 1, || format!("{panics} panics, {restarts} restarts"))
@@ -72,7 +73,9 @@ async fn record_system_randomness(world: &World) {
     world.note(None, "strangers", [order, branches], "");
     let mut bytes = [0; 8];
     #[allow(clippy::disallowed_methods, reason = "this tests what other crates get from the system")]
-    let (entropy, instant) = (getrandom::fill(&mut bytes), std::time::SystemTime::now());
+    let entropy = getrandom::fill(&mut bytes);
+    #[allow(clippy::disallowed_methods, reason = "this tests what other crates get from the system")]
+    let instant = std::time::SystemTime::now();
     let wall = instant.duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     world.note(
         None,
@@ -105,7 +108,8 @@ impl Supervisor {
         let worker = Worker { world: self.world.clone(), machine: self.machine, rng: rng.clone() };
         let spawned = Actor::spawn_linked(None, worker, *hired, supervisor).await;
         let (worker, _task) = spawned.expect("a worker's start cannot fail");
-        let (host, ticked) = (self.host.clone(), worker.clone());
+        let host = self.host.clone();
+        let ticked = worker.clone();
         self.host.spawn("ticks", async move {
             while ticked.cast(WorkerMessage::Tick).is_ok() {
                 host.sleep(Duration::from_micros(1 + rng.below(THINK_MS_MAX * 1000))).await;

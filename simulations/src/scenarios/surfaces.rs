@@ -58,7 +58,8 @@ fn plan(world: &World, settings: &Settings) -> Plan {
     let mut plan = chaos::plan(world, settings);
     plan.sites.truncate(1);
     let nodes = if world.seed().is_multiple_of(CLUSTER_ONE_IN) { NODES } else { 1 };
-    (plan.sites[0].nodes, plan.sites[0].access_ms) = (settings.nodes.unwrap_or(nodes), ACCESS_MS);
+    plan.sites[0].nodes = settings.nodes.unwrap_or(nodes);
+    plan.sites[0].access_ms = ACCESS_MS;
     let mut faults = generate::faults(&world.entropy("faults"), &plan, settings.fault.as_deref());
     faults.retain(|fault| fault.what.site().is_some() && !matches!(fault.what, Fault::BitRot { .. }));
     Plan { faults, workspaces: Vec::new(), clients: Vec::new(), deeds: Vec::new(), tight: false, ..plan }

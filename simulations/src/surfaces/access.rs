@@ -102,7 +102,8 @@ impl Client {
     pub(super) fn judge(&self, scene: &Scene, row: &Row, began: Duration, outcome: &Outcome) -> Checked {
         let before = self.facts.since(began).last().expect("the logs were read before the attempt");
         let describe = |what: &str| {
-            let (kinds, is_public) = (kinds(before, scene, row), is_public(before, scene.get("channel")));
+            let kinds = kinds(before, scene, row);
+            let is_public = is_public(before, scene.get("channel"));
             format!(
                 "{} {what}: {outcome:?} as {kinds:?}, public: {is_public}, wrong id: {:?}, {}",
                 row.surface, scene.wrong_id, row.arguments

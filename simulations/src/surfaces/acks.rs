@@ -88,9 +88,11 @@ impl Client {
         let last = self.facts.fold.effects.get(&about).and_then(|all| all.last());
         // A call that changes nothing needs no event.
         if last.is_some_and(|(held, _)| *held) != holds {
-            let ((channel, user), after) =
-                (effects::targets(call, response), last.map(|(_, origin)| origin.clone()));
-            let (surface, at, users) = (call.surface.clone(), self.world.now(), [call.user.clone(), user]);
+            let (channel, user) = effects::targets(call, response);
+            let after = last.map(|(_, origin)| origin.clone());
+            let surface = call.surface.clone();
+            let at = self.world.now();
+            let users = [call.user.clone(), user];
             self.acks.writes.push(Ack { surface, at, about, holds, channel, users, after, event: None });
             self.world.count("surfaces.acknowledged_writes", 1);
         }
@@ -98,7 +100,8 @@ impl Client {
 
     /// Checks all acknowledgements against the final logs.
     pub(super) async fn check_acks(&self, losses: &Losses) -> Checked {
-        let (fold, state) = (&self.facts.fold, &self.facts.fold.state);
+        let fold = &self.facts.fold;
+        let state = &self.facts.fold.state;
         for id in &self.acks.deleted {
             let remains = state.users.get(id).is_some_and(|user| !user.is_erased)
                 || state.channels.get(id).is_some_and(|channel| !channel.is_deleted)
@@ -126,7 +129,8 @@ impl Client {
 
     /// Checks a write whose event the fold has had, and no longer shows.
     async fn check_displaced(&self, ack: &Ack, origin: &Origin, losses: &Losses) -> Checked {
-        let (Origin { log, seq, generation, key, .. }, fold) = (origin, &self.facts.fold);
+        let Origin { log, seq, generation, key, .. } = origin;
+        let fold = &self.facts.fold;
         let events = self.final_events(log).await?;
         // An edit or a deletion has only blanked it.
         if events.iter().any(|event| (event.seq, event.us) == (*seq, origin.us)) {
@@ -158,8 +162,8 @@ impl Client {
             (WorkspaceId::parse(&ack.about.0), ConversationId::parse(&ack.channel))
             && losses.lacks_creation(&workspace, &channel)
         {
-            let (log, effect) =
-                (LogId::of_conversation(&workspace, &channel), (ack.about.1.clone(), ack.holds));
+            let log = LogId::of_conversation(&workspace, &channel);
+            let effect = (ack.about.1.clone(), ack.holds);
             if self
                 .final_events(&log)
                 .await?

@@ -75,7 +75,8 @@ impl Client {
     /// Reads the logs up to now, and checks all that users have received before.
     pub(super) async fn observe(&mut self) -> Checked {
         let deliveries = std::mem::take(&mut self.transport.peers.state.lock().deliveries);
-        let (host, installation) = (&self.transport.host, &*self.transport.installation);
+        let host = &self.transport.host;
+        let installation = &*self.transport.installation;
         while !matches!(
             host.timeout(READ_TIMEOUT, Box::pin(self.facts.read(installation))).await,
             Ok(Some(()))
@@ -166,7 +167,8 @@ impl Client {
     }
 
     async fn send(&mut self, call: &Call) -> Reply {
-        let (began, reply) = (self.world.now(), self.transport.send(call.clone()).await);
+        let began = self.world.now();
+        let reply = self.transport.send(call.clone()).await;
         self.record(call, began, reply)
     }
 

@@ -136,7 +136,8 @@ impl Facts {
     async fn read_log(&mut self, store: &dyn Store, log: &LogId) -> Option<()> {
         let (seq, us) = self.fold.tails[log];
         let events = store.log(log, seq.saturating_sub(1), READ_ROWS_MAX).await.ok()?.events;
-        let (is_complete, mut events) = (events.len() < READ_ROWS_MAX, events.into_iter());
+        let is_complete = events.len() < READ_ROWS_MAX;
+        let mut events = events.into_iter();
         if seq > 0 && events.next().is_none_or(|last| last.us != us) {
             // Events that were never acknowledged may vanish. `Acks` notices the loss of the others.
             self.fold = Fold { workspace: self.fold.workspace.clone(), ..Fold::default() };
@@ -201,7 +202,8 @@ impl Fold {
         match body {
             Body::UserAdded(added) => {
                 let role = if added.admin { WorkspaceRole::Owner } else { WorkspaceRole::Member };
-                let (name, email) = (added.name.clone(), added.email.clone());
+                let name = added.name.clone();
+                let email = added.email.clone();
                 let key = if added.bot { self.bot_key(&workspace, &added.user) } else { added.user.clone() };
                 self.claim(&format!("{name} {}", added.real_name), &Subject::Profile(key.clone()));
                 self.claim(&email, &Subject::Address(added.user.clone()));
@@ -240,7 +242,8 @@ impl Fold {
         self.claim(email, &Subject::Address(id.clone()));
         let user = self.state.users.entry(id.clone()).or_default();
         user.deactivations += usize::from(changed.deactivated && !user.is_deactivated);
-        (user.is_deactivated, user.is_erased) = (changed.deactivated || changed.erased, changed.erased);
+        user.is_deactivated = changed.deactivated || changed.erased;
+        user.is_erased = changed.erased;
         user.role = match changed.role() {
             _ if changed.guest => WorkspaceRole::Guest,
             WorkspaceRole::Unknown => user.role.max(WorkspaceRole::Member),

@@ -85,7 +85,8 @@ impl Markers {
 
     /// Returns whether the logs say that a marker's subject has been deleted, or a restore has lost it.
     pub(super) fn is_erased(&self, fold: &Fold, number: usize) -> bool {
-        let (marker, state) = (&self.0[number], &fold.state);
+        let marker = &self.0[number];
+        let state = &fold.state;
         let is_erased = |user: &String| state.users.get(user).is_some_and(|user| user.is_erased);
         let is_deleted = |channel: &String| state.channels.get(channel).is_some_and(|found| found.is_deleted);
         let is_file_gone = |file: &String| fold.deleted_files.contains(file) || is_erased(&marker.author);
@@ -151,7 +152,8 @@ impl Markers {
             };
             let since = requested.unwrap_or(marker.sent).saturating_sub(stale);
             audiences::INVARIANT.check(marker.author == *user || facts.since(since).any(may_know), || {
-                let (receiver, shown) = (facts.fold.state.users.get(user), excerpt(text, number));
+                let receiver = facts.fold.state.users.get(user);
+                let shown = excerpt(text, number);
                 format!("{what} shows {subject:?} of {marker:?} to {user} {receiver:?}: {shown}")
             })?;
         }

@@ -102,7 +102,8 @@ impl Peers {
 
     /// Does what the `waggle` binary does after a node's start.
     fn attach(&self, machine: MachineId, node: &Node, blobs: &MemoryBlobs) {
-        let (context, this) = (&node.context, Arc::new(self.clone()));
+        let context = &node.context;
+        let this = Arc::new(self.clone());
         context.courier.set(this.clone());
         actors_api::previews::attach(context, this.clone());
         if context.files.store().is_none() {
@@ -113,7 +114,8 @@ impl Peers {
         }
         actors_deletion::attach_file_storage(context);
         archives::attach(context, self.clone());
-        let (mail_delay, push_delay) = (NOTIFICATION_DELAY, NOTIFICATION_DELAY);
+        let mail_delay = NOTIFICATION_DELAY;
+        let push_delay = NOTIFICATION_DELAY;
         Notifier::start(
             context,
             Settings { mailer: Some(this.clone()), mail_delay, pusher: Some(this), push_delay },
@@ -209,7 +211,8 @@ impl Peers {
     }
 
     fn try_step(&self, name: &str, arguments: &Value) -> Option<Value> {
-        let (state, now_s) = (self.state.lock(), self.host.now_us() / 1_000_000);
+        let state = self.state.lock();
+        let now_s = self.host.now_us() / 1_000_000;
         match name {
             "wait" => Some(Value::Null),
             "app" => state

@@ -67,8 +67,9 @@ impl Client {
         verb: &str,
         arguments: Value,
     ) -> CaseResult<Value> {
-        let (workspace, user, surface) =
-            (workspace.to_owned(), "operator".to_owned(), format!("command:{verb}"));
+        let workspace = workspace.to_owned();
+        let user = "operator".to_owned();
+        let surface = format!("command:{verb}");
         self.require(Call { workspace, user, surface, arguments, ..Call::default() }).await
     }
 
@@ -77,7 +78,8 @@ impl Client {
         if !id.is_empty() && !self.facts.fold.state.deleted_workspaces.contains(&id) {
             return Ok(id);
         }
-        let (number, name) = (self.markers.0.len(), self.name(""));
+        let number = self.markers.0.len();
+        let name = self.name("");
         let id = text(&self.operate("", "workspace.create", json!({ "name": name })).await?["id"]);
         self.markers.0[number].workspace.clone_from(&id);
         self.facts.workspaces.insert(id.clone());
@@ -89,8 +91,8 @@ impl Client {
         self.facts.fold.workspace = self.workspace(self.facts.fold.workspace.clone()).await?;
         self.population.other_workspace = self.workspace(self.population.other_workspace.clone()).await?;
         let mut scene = Scene { variables: self.transport.installation.variables(), ..Scene::default() };
-        let (workspace, now_s) =
-            (self.facts.fold.workspace.clone(), self.transport.host.now_us() / 1_000_000);
+        let workspace = self.facts.fold.workspace.clone();
+        let now_s = self.transport.host.now_us() / 1_000_000;
         let is_usable = |channel: &Channel| {
             matches!(channel.kind, ConversationKind::Public | ConversationKind::Private)
                 && channel.workspace == workspace
@@ -165,7 +167,8 @@ impl Client {
             _ if kind == "bot" => self.choose_app(scene).await?,
             Some(id) => id.clone(),
             None => {
-                let (name, email) = (self.name(&workspace), self.name(&workspace) + "@example.org");
+                let name = self.name(&workspace);
+                let email = self.name(&workspace) + "@example.org";
                 let role = (!is_bot).then_some(role_name);
                 let new = json!({ "name": name, "email": email, "bot": is_bot, "role": role });
                 text(&self.operate(&workspace, "user.create", new).await?["id"])
@@ -205,7 +208,8 @@ impl Client {
 
     /// Returns a valid token or cookie for a surface, if the caller can have one.
     pub(super) async fn credential(&mut self, id: &str, surface: &str) -> CaseResult<String> {
-        let (user, is_cookie) = (self.user(id), uses_session(surface));
+        let user = self.user(id);
+        let is_cookie = uses_session(surface);
         if user.workspace.is_empty() || is_cookie && user.is_bot {
             return Ok("none".to_owned());
         }
@@ -231,7 +235,8 @@ impl Client {
 
     async fn sign_in(&mut self, workspace: &str, user: &str) -> CaseResult<String> {
         let link = self.operate(workspace, "user.link", json!({ "user": user })).await?;
-        let (surface, arguments) = ("web:link/confirm".to_owned(), json!({ "code": link["code"] }));
+        let surface = "web:link/confirm".to_owned();
+        let arguments = json!({ "code": link["code"] });
         let call =
             Call { workspace: workspace.into(), user: user.into(), surface, arguments, ..Call::default() };
         if let Some(cookie) = self.require(call).await?["cookie"].as_str() {

@@ -48,7 +48,8 @@ impl Connection {
     async fn find(&mut self, fits: impl Fn(&Value) -> bool) -> Option<Value> {
         loop {
             let Message::Text(received) = self.socket.next().await?.ok()? else { continue };
-            let (frame, peers): (Value, _) = (serde_json::from_str(&received).ok()?, &self.transport.peers);
+            let frame: Value = serde_json::from_str(&received).ok()?;
+            let peers = &self.transport.peers;
             if frame["envelope_id"].is_string() {
                 let payload = peers.serve_app(frame["payload"].clone());
                 self.send(json!({ "envelope_id": frame["envelope_id"], "payload": payload })).await?;
@@ -84,7 +85,8 @@ impl Connection {
             return Some(Outcome::Refused("closed".to_owned()));
         }
         let Some(name) = name else { return Some(Outcome::Done) };
-        (fields["type"], fields["id"]) = (name.into(), 1.into());
+        fields["type"] = name.into();
+        fields["id"] = 1.into();
         self.send(fields).await?;
         if SILENT_FRAMES.contains(&name) {
             return Some(Outcome::Done);
@@ -124,8 +126,8 @@ impl Transport {
     /// Opens a connection, and sends a call's frame if it has one.
     pub(super) async fn use_socket(&self, (kind, name): (&str, &str), call: &Call) -> Option<Reply> {
         let (protocol, name) = if kind == "receive" { (name, None) } else { (kind, Some(name)) };
-        let (opened, method) =
-            (self.world.now(), if protocol == "app" { "apps.connections.open" } else { "rtm.connect" });
+        let opened = self.world.now();
+        let method = if protocol == "app" { "apps.connections.open" } else { "rtm.connect" };
         let url = match call.arguments["url"].as_str() {
             _ if protocol == "frame" => "/connect".to_owned(),
             Some(url) => url.to_owned(),
@@ -142,7 +144,8 @@ impl Transport {
             upgraded => upgraded.ok()?.0,
         };
         let mut connection = Connection { transport: self.clone(), socket, call: call.clone(), opened };
-        let (outcome, host) = (connection.attempt(protocol, name).await?, self.host.clone());
+        let outcome = connection.attempt(protocol, name).await?;
+        let host = self.host.clone();
         self.host
             .spawn("socket", async move { drop(host.timeout(OPEN_FOR, connection.find(|_| false)).await) });
         Some((outcome, Value::Null))

@@ -36,11 +36,12 @@ fn id(workspace: &str) -> WorkspaceId {
 
 /// Returns a log's events, views and outbox.
 async fn export(store: &dyn Store, log: &LogId) -> Checked<String> {
-    let (mut text, mut cursor) =
-        (format!("{:?}", replica::outbox(store, log, 0, 100).await.map_err(unreadable)?), None);
+    let mut text = format!("{:?}", replica::outbox(store, log, 0, 100).await.map_err(unreadable)?);
+    let mut cursor = None;
     loop {
         let (rows, next) = replica::export(store, log, cursor).await.map_err(unreadable)?;
-        (text, cursor) = (format!("{text}{rows:?}"), next);
+        text = format!("{text}{rows:?}");
+        cursor = next;
         if cursor.is_none() {
             return Ok(text);
         }
@@ -183,7 +184,8 @@ impl Client {
     /// Waits until the stored data is right. Then deletes the workspace, and waits again.
     pub(super) async fn check_stored(&mut self, losses: &Losses) -> Checked {
         for deletes in [false, true] {
-            let (until, mut delay) = (self.world.now() + SETTLED_WITHIN, CHECK_DELAY);
+            let until = self.world.now() + SETTLED_WITHIN;
+            let mut delay = CHECK_DELAY;
             loop {
                 let ready = if deletes { tolerate(Box::pin(self.delete_workspace()).await)? } else { Ok(()) };
                 // What a user has received is wrong at once.

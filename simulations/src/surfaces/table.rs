@@ -179,8 +179,8 @@ impl Table {
             [surface, allowed, ref shows @ ..] => {
                 let (allowed, error) = split_or(allowed, ':', "");
                 let shows = shows.iter().map(|show| split_or(show, ':', &allowed)).collect();
-                let (surface, allowed_error) =
-                    (surface.to_owned(), Some(error).filter(|error| !error.is_empty()));
+                let surface = surface.to_owned();
+                let allowed_error = Some(error).filter(|error| !error.is_empty());
                 self.rows.push(Row { surface, allowed, allowed_error, shows, arguments, ..Row::default() });
             }
             _ => panic!("cannot read this line in simulations/tables: {line}"),

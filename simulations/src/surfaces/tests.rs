@@ -64,7 +64,8 @@ fn a_stored_marker_of_an_erased_person_is_found() {
 
 /// Makes the client see the acknowledgement of a new user, which no node has sent.
 fn acknowledge_user(client: &mut Client) {
-    let (workspace, surface) = (client.facts.fold.workspace.clone(), "command:user.create".to_owned());
+    let workspace = client.facts.fold.workspace.clone();
+    let surface = "command:user.create".to_owned();
     let call = transport::Call { workspace, surface, ..transport::Call::default() };
     client.note_reply(&call, &(Outcome::Done, serde_json::json!({ "id": "ULOST" })));
 }
@@ -88,7 +89,8 @@ fn an_acknowledged_event_may_vanish_only_by_an_async_failover_that_reports_it() 
             let workspace = client.facts.fold.workspace.clone();
             let log = actors_store::LogId::of_workspace(&proto::id::WorkspaceId::parse(&workspace).unwrap());
             let mut entry = actors_regions::recovery::Entry::default();
-            (entry.log, entry.seq) = (log.channel.to_string(), 2);
+            entry.log = log.channel.to_string();
+            entry.seq = 2;
             let origin = facts::Origin { log, seq: 2, us: 1, generation: 0, key: String::new() };
             let effects =
                 [((workspace, effects::Statement::Active("ULOST".into())), vec![(true, origin)])].into();

@@ -142,9 +142,11 @@ impl Transport {
     fn request(&self, call: &Call) -> Option<Request<Full<Bytes>>> {
         const FORM: &str = "application/x-www-form-urlencoded";
         const JSON: &str = "application/json; charset=utf-8";
-        let (mut arguments, rng) = (call.arguments.clone(), self.host.entropy());
+        let mut arguments = call.arguments.clone();
+        let rng = self.host.entropy();
         let token = arguments["token"].as_str().unwrap_or(&call.credential).to_owned();
-        let (url, content) = (path(&text(&arguments["url"])), arguments["body"].to_string());
+        let url = path(&text(&arguments["url"]));
+        let content = arguments["body"].to_string();
         let (method, target, kind, body) = match call.surface.split_once(':') {
             None if rng.chance(1, 2) => ("POST", format!("/api/{}", call.surface), FORM, form(&arguments)),
             None => ("POST", format!("/api/{}", call.surface), JSON, arguments.to_string()),

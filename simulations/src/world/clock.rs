@@ -48,7 +48,8 @@ impl Skew {
     }
     /// Converts a duration on this machine to world time, rounded up.
     pub(crate) fn world_span(self, local: Nanos) -> Nanos {
-        let (scaled, rate) = (i128::from(local) * 1_000_000, i128::from(1_000_000 + self.drift_ppm));
+        let scaled = i128::from(local) * 1_000_000;
+        let rate = i128::from(1_000_000 + self.drift_ppm);
         u64::try_from((scaled + rate - 1) / rate).unwrap_or(u64::MAX)
     }
 }

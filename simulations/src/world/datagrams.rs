@@ -54,7 +54,8 @@ impl World {
 impl SimDatagrams {
     fn transmit(&self, to: &Address, datagram: Bytes) {
         let Some((machine, port)) = parse_address(to) else { return };
-        let (world, from) = (&self.world, self.incarnation.machine);
+        let world = &self.world;
+        let from = self.incarnation.machine;
         world.count_sent(from, machine, datagram.len());
         let is_delivered = world.reaches(from, machine) && !world.blocks_datagrams(machine);
         let Some(delay) = is_delivered.then(|| world.datagram_latency(from, machine, &self.rng)).flatten()
@@ -62,7 +63,8 @@ impl SimDatagrams {
             return world.count("world.datagram_lost", 1);
         };
         let there = world.incarnation(machine);
-        let (arriving, here) = (world.clone(), self.here.clone());
+        let arriving = world.clone();
+        let here = self.here.clone();
         let fingerprint = xxhash_rust::xxh3::xxh3_64(&datagram);
         world.schedule(delay, there, "datagram", [u64::from(from.0), fingerprint], move || {
             if let Some(socket) = arriving.socket(machine, port) {

@@ -135,7 +135,8 @@ impl SimDisk {
     /// Lets this many more writes, resizes and syncs succeed and every later one fail; `None` repairs the disk.
     pub fn break_in(&self, changes: Option<u64>) {
         let mut state = self.state();
-        (state.breaks_in, state.only_syncs) = (changes, false);
+        state.breaks_in = changes;
+        state.only_syncs = false;
     }
 
     /// Lets this many more operations succeed. After that, writes still reach the file but every sync fails. This
@@ -143,7 +144,8 @@ impl SimDisk {
     /// Failures?", USENIX ATC 2020).
     pub fn break_syncs_in(&self, changes: u64) {
         let mut state = self.state();
-        (state.breaks_in, state.only_syncs) = (Some(changes), true);
+        state.breaks_in = Some(changes);
+        state.only_syncs = true;
     }
 
     /// Returns whether the disk is broken, about to break, or limited in space.
@@ -201,7 +203,8 @@ impl State {
 
     /// Reconstructs the history by undoing all changes, from the last to the first.
     fn history(&self) -> DiskHistory {
-        let (mut bytes, mut covered) = (self.bytes.clone(), self.overwritten.clone());
+        let mut bytes = self.bytes.clone();
+        let mut covered = self.overwritten.clone();
         let mut uncover = |bytes: &mut Vec<u8>, offset: usize, end: usize| {
             let from = covered.len() - end.saturating_sub(offset);
             bytes[end.min(offset)..end].copy_from_slice(&covered[from..]);
@@ -255,7 +258,8 @@ impl StorageBackend for SimDisk {
     }
 
     fn set_len(&self, len: u64) -> Result<()> {
-        let (mut state, to) = (self.state(), usize::try_from(len).map_err(Error::other)?);
+        let mut state = self.state();
+        let to = usize::try_from(len).map_err(Error::other)?;
         state.allow(false)?;
         let file = state.bytes.len();
         state.record_undo(UndoRecord::Resize { file }, to, file);
@@ -281,7 +285,8 @@ impl StorageBackend for SimDisk {
         let mut state = self.state();
         state.allocate(offset, data.len())?;
         state.allow(false)?;
-        let (from, file) = (usize::try_from(offset).map_err(Error::other)?, state.bytes.len());
+        let from = usize::try_from(offset).map_err(Error::other)?;
+        let file = state.bytes.len();
         state.record_undo(UndoRecord::Write { offset: from, len: data.len(), file }, from, from + data.len());
         write_extending(&mut state.bytes, offset, data);
         Ok(())

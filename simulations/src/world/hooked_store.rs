@@ -117,7 +117,8 @@ impl StoreHook for AppendBlocker {
         if !(self.which)(&append.log) {
             return ready(None).boxed();
         }
-        let (mut mode, waiting) = (self.mode.subscribe(), self.waiting.clone());
+        let mut mode = self.mode.subscribe();
+        let waiting = self.waiting.clone();
         async move {
             waiting.fetch_add(1, Relaxed);
             let mode =
@@ -159,7 +160,8 @@ impl<S: Store, H: StoreHook> Wrapper for HookedStore<S, H> {
         call: CallInfo,
         start: impl FnOnce() -> ScanFuture<'a, T>,
     ) -> ScanFuture<'a, T> {
-        let (hook, name) = (&self.hook, call.name);
+        let hook = &self.hook;
+        let name = call.name;
         hook.read(name);
         if hook.breaks(name) {
             return async { panic!("injected panic in a store read") }.boxed();
@@ -175,7 +177,8 @@ impl<S: Store, H: StoreHook> Wrapper for HookedStore<S, H> {
 
     fn append(&self, append: Append) -> StoreFuture<Appended> {
         let inner: Arc<dyn Store> = self.inner.clone();
-        let (hook, held) = (self.hook.clone(), self.hook.append(&append, &inner));
+        let hook = self.hook.clone();
+        let held = self.hook.append(&append, &inner);
         async move {
             match held.await {
                 Some(answer) => answer,

@@ -172,7 +172,8 @@ impl World {
             target.powered_off = crash == Crash::Power;
             target.traps.clear();
             let incarnation = MachineIncarnation { machine, boot: target.boot };
-            let (hooks, tasks) = (std::mem::take(&mut target.on_crash), std::mem::take(&mut target.tasks));
+            let hooks = std::mem::take(&mut target.on_crash);
+            let tasks = std::mem::take(&mut target.tasks);
             (incarnation, hooks, tasks, std::mem::take(&mut target.held))
         };
         self.count("world.crash", 1);

@@ -91,7 +91,8 @@ impl EventQueue {
         fire: EventAction,
     ) {
         self.order += 1;
-        let (tie, order) = (self.ties.next_u64(), self.order);
+        let tie = self.ties.next_u64();
+        let order = self.order;
         self.heap.push(Reverse(QueuedEvent { at, tie, order, owner, kind, ids, fire }));
         if self.heap.len() >= self.sweep_at {
             self.heap.retain(|Reverse(entry)| !entry.fire.is_cancelled());

@@ -54,9 +54,11 @@ impl SimConnection {
 
     /// Schedules the arrival of the oldest segment that `side` has in flight.
     pub(crate) fn schedule_arrival(self: &Arc<Self>, world: &World, side: usize, fingerprint: u64) {
-        let (from, to) = (self.ends[side], self.ends[1 - side]);
+        let from = self.ends[side];
+        let to = self.ends[1 - side];
         let latency = world.latency(from.machine, to.machine, &self.rng);
-        let (connection, arriving) = (self.clone(), world.clone());
+        let connection = self.clone();
+        let arriving = world.clone();
         if !world.is_running(to) && world.incarnation(to.machine).is_some() {
             if !world.is_running(from) {
                 // Both ends are gone, and a reset is never answered with a reset (RFC 9293, 3.5.2).
@@ -75,7 +77,8 @@ impl SimConnection {
     }
 
     fn arrive(self: Arc<Self>, world: &World, side: usize) {
-        let (from, to) = (self.ends[side].machine, self.ends[1 - side].machine);
+        let from = self.ends[side].machine;
+        let to = self.ends[1 - side].machine;
         if !world.reaches(from, to) {
             world.stall(from, to, self, side);
             return;
@@ -140,9 +143,11 @@ impl SimStream {
 
     /// Wakes the remote writer, after the usual network latency, because the window has opened.
     fn open_window(&self) {
-        let (me, peer) = (self.connection.ends[self.side], self.peer());
+        let me = self.connection.ends[self.side];
+        let peer = self.peer();
         let latency = self.world.latency(me.machine, peer.machine, &self.connection.rng);
-        let (connection, side) = (self.connection.clone(), 1 - self.side);
+        let connection = self.connection.clone();
+        let side = 1 - self.side;
         self.world.schedule(latency, Some(peer), "window", [self.connection.id, side as u64], move || {
             let waker = connection.pipes()[side].writer.take();
             waker.into_iter().for_each(std::task::Waker::wake);

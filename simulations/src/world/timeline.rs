@@ -132,8 +132,8 @@ impl Timeline {
                 let is_newer =
                     |owner: &&Owner| owners.get(&slot).is_none_or(|known| known.epoch < owner.epoch);
                 let Some(owner) = table.owner(slot).filter(is_newer) else { continue };
-                let (from, to) =
-                    (owners.insert(slot, owner.clone()).map(|known| known.node), owner.node.clone());
+                let from = owners.insert(slot, owner.clone()).map(|known| known.node);
+                let to = owner.node.clone();
                 if from.as_ref() == Some(&to) {
                     continue;
                 }
@@ -226,7 +226,8 @@ impl World {
         self.with_timeline(|timeline, now| {
             if let Some(index) = timeline.waiting.remove(key) {
                 let wait = &mut timeline.waits[index];
-                (wait.end, wait.outcome) = (Some(now), Some(refusal.unwrap_or("acknowledged").to_owned()));
+                wait.end = Some(now);
+                wait.outcome = Some(refusal.unwrap_or("acknowledged").to_owned());
             }
         });
     }

@@ -108,7 +108,8 @@ fn print(line: &str) {
 
 impl TraceEntry {
     fn show(&self, name: &impl Fn(MachineId) -> String) -> String {
-        let (seconds, nanos) = (self.at / 1_000_000_000, self.at % 1_000_000_000);
+        let seconds = self.at / 1_000_000_000;
+        let nanos = self.at % 1_000_000_000;
         let machine = self.machine.map_or_else(|| "world".to_owned(), name);
         let [first, second] = self.ids;
         format!("{seconds:6}.{nanos:09} {machine:<10} {:<16} {first} {second} {}", self.kind, self.text)

@@ -38,7 +38,8 @@ impl VirtualMachine {
         if !self.world.is_running(self.incarnation) {
             return;
         }
-        let (world, incarnation) = (self.world.clone(), self.incarnation);
+        let world = self.world.clone();
+        let incarnation = self.incarnation;
         let id = world.state().next_task();
         let done = TaskGuard { world: world.clone(), incarnation, id };
         world.note(Some(incarnation.machine), "spawn", [id, 0], label);
@@ -101,7 +102,8 @@ impl Machine for VirtualMachine {
         let bounds = self.world.hardware(self.incarnation.machine, |hardware| hardware.blocking);
         let total = self.between(bounds);
         let before = self.between((Duration::ZERO, total));
-        let (world, incarnation) = (self.world.clone(), self.incarnation);
+        let world = self.world.clone();
+        let incarnation = self.incarnation;
         Box::pin(async move {
             world.sleep_of(Some(incarnation), before).await;
             // As on a separate thread, the panic hook handles a panic and the result never arrives.
@@ -155,7 +157,8 @@ mod tests {
 
     fn ticks(host: &Host, every: Duration) -> Arc<AtomicU64> {
         let count = Arc::new(AtomicU64::new(0));
-        let (host, counted) = (host.clone(), count.clone());
+        let host = host.clone();
+        let counted = count.clone();
         let sleeper = host.clone();
         host.spawn("ticks", async move {
             loop {
@@ -219,7 +222,8 @@ mod tests {
             let host = world.boot(machine);
             let order = Arc::new(std::sync::Mutex::new(Vec::new()));
             for wait in [3u64, 1, 2] {
-                let (sleeper, order) = (host.clone(), order.clone());
+                let sleeper = host.clone();
+                let order = order.clone();
                 host.spawn("sleeper", async move {
                     sleeper.sleep(Duration::from_millis(wait)).await;
                     order.lock().unwrap().push((wait, sleeper.monotonic().as_millis()));
@@ -238,7 +242,8 @@ mod tests {
         simulate(|world, machine| async move {
             let host = world.boot(machine);
             world.crash_at(machine, FaultPoint::Loaded, 3, Crash::Power);
-            let (inside, passed) = (host.clone(), Arc::new(AtomicU64::new(0)));
+            let inside = host.clone();
+            let passed = Arc::new(AtomicU64::new(0));
             let seen = passed.clone();
             host.spawn("walker", async move {
                 loop {

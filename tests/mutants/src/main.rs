@@ -108,14 +108,16 @@ fn main() -> anyhow::Result<()> {
     if seed.is_some() {
         return judge_sample(&timed, &mutants);
     }
-    let (mut is_enough, mut unlisted) = (true, 0);
+    let mut is_enough = true;
+    let mut unlisted = 0;
     for (part, _) in &PARTS {
         let of_part: BTreeMap<u32, Mutant> =
             mutants.extract_if(.., |_, mutant| mutant.part == *part).collect();
         if of_part.is_empty() {
             continue;
         }
-        let (all, survivors) = (of_part.len(), run::all(&timed, &of_part)?);
+        let all = of_part.len();
+        let survivors = run::all(&timed, &of_part)?;
         unlisted += known.report(part, &of_part, &survivors);
         let killed = all - survivors.len();
         println!("{part}: {killed} of {all} mutants killed, {} %", 100 * killed / all);

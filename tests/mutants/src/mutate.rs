@@ -125,7 +125,9 @@ impl Finder<'_> {
         self.next += 1;
         // Outer mutants open first and close last.
         self.depth += 1;
-        let (part, file, line) = (self.part, self.file.to_owned(), at.start().line);
+        let part = self.part;
+        let file = self.file.to_owned();
+        let line = at.start().line;
         let function = self.function.clone();
         let alike = self.found.iter().filter(|one| one.function == function && one.what == what);
         let nth = 1 + alike.count();
@@ -201,7 +203,8 @@ impl<'ast> Visit<'ast> for Finder<'_> {
     }
 
     fn visit_expr_binary(&mut self, expr: &'ast syn::ExprBinary) {
-        let (left, right) = (self.text(expr.left.span()).to_owned(), self.text(expr.right.span()).to_owned());
+        let left = self.text(expr.left.span()).to_owned();
+        let right = self.text(expr.right.span()).to_owned();
         let operator = self.text(expr.op.span()).to_owned();
         let is_nothing = ["+", "-"].contains(&operator.as_str()) && right.contains(PLANTED);
         if is_nothing || (left.contains(PLANTED) && !left.starts_with('!')) {
@@ -231,7 +234,8 @@ impl<'ast> Visit<'ast> for Finder<'_> {
             && !has_let(guard)
             && !self.text(guard.span()).contains(PLANTED)
         {
-            let (at, range) = (guard.span(), guard.span().byte_range());
+            let at = guard.span();
+            let range = guard.span().byte_range();
             let always = |chosen: &str| format!("({chosen} || (");
             self.add(at, "a guard always holds".to_owned(), range.clone(), always, "))");
             let never = |chosen: &str| format!("(!{chosen} && (");

@@ -37,7 +37,8 @@ pub fn timed(binaries: Binaries) -> anyhow::Result<Vec<(Duration, Binary)>> {
 
 /// Runs the tests with each mutant, and returns the survivors.
 pub fn all(timed: &[(Duration, Binary)], mutants: &BTreeMap<u32, Mutant>) -> anyhow::Result<BTreeSet<u32>> {
-    let (queue, next): (Vec<&Mutant>, _) = (mutants.values().collect(), AtomicUsize::new(0));
+    let queue: Vec<&Mutant> = mutants.values().collect();
+    let next = AtomicUsize::new(0);
     let work = || {
         let mut survivors = Vec::new();
         while let Some(mutant) = queue.get(next.fetch_add(1, Relaxed)) {

@@ -78,7 +78,8 @@ impl Tree {
         let listed = Command::new("git").args(["ls-files"]).current_dir(originals).output()?;
         ensure!(listed.status.success(), "git ls-files failed");
         for file in String::from_utf8(listed.stdout)?.lines() {
-            let (from, to) = (originals.join(file), root.join(file));
+            let from = originals.join(file);
+            let to = root.join(file);
             if !from.is_file()
                 || fs::read(&to).is_ok_and(|there| fs::read(&from).is_ok_and(|new| new == there))
             {
@@ -168,7 +169,9 @@ impl Tree {
                 })
                 .collect();
             inserts.sort();
-            let (mut text, mut from, mut places) = (String::new(), 0, Vec::new());
+            let mut text = String::new();
+            let mut from = 0;
+            let mut places = Vec::new();
             for (at, _, insert, number) in inserts {
                 text += &source[from..at];
                 from = at;
@@ -205,7 +208,8 @@ fn non_compiling(messages: &[Value], written: &Insertions) -> BTreeSet<u32> {
                 continue;
             };
             let Some(places) = written.get(file) else { continue };
-            let (from, to) = (from as usize, to as usize);
+            let from = from as usize;
+            let to = to as usize;
             let inside: Vec<u32> = places
                 .iter()
                 .filter(|(range, _)| range.start < to && from < range.end)
@@ -216,7 +220,8 @@ fn non_compiling(messages: &[Value], written: &Insertions) -> BTreeSet<u32> {
                 let around = |number: u32| {
                     let mut of =
                         places.iter().filter(|(_, one)| *one == number).map(|(range, _)| range.clone());
-                    let (first, last) = (of.next()?, of.next_back()?);
+                    let first = of.next()?;
+                    let last = of.next_back()?;
                     (first.end <= from && to <= last.start).then(|| (last.start - first.end, number))
                 };
                 let numbers: BTreeSet<u32> = places.iter().map(|(_, number)| *number).collect();

@@ -23,7 +23,8 @@ impl Cassandra {
     /// Starts a cluster and blocks until it is up. `env` holds further variables of the script.
     pub fn start(nodes: usize, env: &[(&str, &str)]) -> Result<Self> {
         let data = ScratchDir::new()?;
-        let (nodes, folder) = (nodes.to_string(), data.path().display().to_string());
+        let nodes = nodes.to_string();
+        let folder = data.path().display().to_string();
         let own = [("CASSANDRA_NODES", &*nodes), ("CASSANDRA_DATA", &*folder), ("CASSANDRA_PORT", "auto")];
         let env: Vec<_> =
             own.iter().chain(env).map(|(name, value)| (name.to_string(), value.to_string())).collect();

@@ -47,8 +47,8 @@ impl FaultProxy {
     /// Starts a proxy to this loopback address, with no faults.
     pub async fn to(address: &str) -> Result<Self> {
         let (tcp, udp) = bind().await?;
-        let (own, (conditions, seen)) =
-            (tcp.local_addr()?.to_string(), watch::channel(NetworkConditions::HEALTHY));
+        let own = tcp.local_addr()?.to_string();
+        let (conditions, seen) = watch::channel(NetworkConditions::HEALTHY);
         let mut passing = JoinSet::new();
         passing.spawn(proxy_streams(tcp, address.to_owned(), seen.clone()));
         passing.spawn(proxy_datagrams(Arc::new(udp), address.to_owned(), seen));
@@ -85,10 +85,12 @@ async fn proxy_streams(from: TcpListener, to: String, conditions: watch::Receive
         if open.len() >= IN_FLIGHT_MAX {
             open.join_next().await;
         }
-        let (to, conditions) = (to.clone(), conditions.clone());
+        let to = to.clone();
+        let conditions = conditions.clone();
         open.spawn(async move {
             let Ok(far) = TcpStream::connect(&to).await else { return };
-            let ((near_reads, near_writes), (far_reads, far_writes)) = (near.into_split(), far.into_split());
+            let (near_reads, near_writes) = near.into_split();
+            let (far_reads, far_writes) = far.into_split();
             tokio::select! {
                 _ = forward(near_reads, far_writes, conditions.clone()) => {}
                 _ = forward(far_reads, near_writes, conditions) => {}
@@ -114,7 +116,9 @@ async fn forward(
 }
 
 async fn proxy_datagrams(socket: Arc<UdpSocket>, to: String, conditions: watch::Receiver<NetworkConditions>) {
-    let (mut datagram, mut count, mut in_flight) = (vec![0; CHUNK_BYTES], 0, JoinSet::new());
+    let mut datagram = vec![0; CHUNK_BYTES];
+    let mut count = 0;
+    let mut in_flight = JoinSet::new();
     loop {
         // An error refers to an earlier undeliverable datagram, so keep reading.
         let Ok(bytes) = socket.recv(&mut datagram).await else { continue };
@@ -124,7 +128,9 @@ async fn proxy_datagrams(socket: Arc<UdpSocket>, to: String, conditions: watch::
         if !now.is_open || count % 10 < now.lost_of_ten || in_flight.len() >= IN_FLIGHT_MAX {
             continue;
         }
-        let (socket, to, datagram) = (socket.clone(), to.clone(), datagram[..bytes].to_vec());
+        let socket = socket.clone();
+        let to = to.clone();
+        let datagram = datagram[..bytes].to_vec();
         in_flight.spawn(async move {
             sleep_for(now.delay).await;
             let _ = socket.send_to(&datagram, &to).await; // without a listener, the datagram is lost

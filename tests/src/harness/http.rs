@@ -55,7 +55,8 @@ pub async fn ok(base_url: &str, method: &str, token: &str, args: Value) -> Resul
 
 /// Returns all messages of a channel, newest first.
 pub async fn history(base_url: &str, token: &str, channel: &str) -> Result<Vec<Value>> {
-    let (mut messages, mut args) = (Vec::new(), json!({ "channel": channel, "limit": 999 }));
+    let mut messages = Vec::new();
+    let mut args = json!({ "channel": channel, "limit": 999 });
     loop {
         let mut page = ok(base_url, "conversations.history", token, args.clone()).await?;
         messages.append(page["messages"].as_array_mut().context("messages")?);

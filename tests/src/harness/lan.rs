@@ -117,7 +117,8 @@ impl Namespace {
             .context(REQUIREMENTS)?;
         let pid = holder.id().context("a running process has a pid")?;
         // Once `cat` echoes the byte, the process has entered its new namespace.
-        let (stdin, stdout) = (holder.stdin.as_mut(), holder.stdout.as_mut());
+        let stdin = holder.stdin.as_mut();
+        let stdout = holder.stdout.as_mut();
         let (stdin, stdout) = stdin.zip(stdout).context("both are piped")?;
         stdin.write_all(b"?").await?;
         step("waiting for a network namespace", stdout.read_exact(&mut [0])).await?.context(REQUIREMENTS)?;

@@ -225,7 +225,8 @@ impl Node {
 
     /// Sends a signal to one node.
     pub fn signal_node(&self, name: &str, signal: i32) -> Result<()> {
-        let (pid, mut frozen) = (self.process(name)?.pid, self.frozen.0.lock().expect("no holder panics"));
+        let pid = self.process(name)?.pid;
+        let mut frozen = self.frozen.0.lock().expect("no holder panics");
         _ = if signal == libc::SIGSTOP { frozen.insert(pid) } else { frozen.remove(&pid) };
         send_signal(pid, signal)
     }
@@ -289,7 +290,8 @@ impl Node {
 
     /// Returns options that start one node from its configuration file, with the cluster's environment.
     pub fn again(&self, name: &str) -> ServeOptions {
-        let (launch, env) = (LaunchMode::Again(format!("{name}/waggle.toml")), self.started_with.env.clone());
+        let launch = LaunchMode::Again(format!("{name}/waggle.toml"));
+        let env = self.started_with.env.clone();
         ServeOptions { launch, env, ..ServeOptions::default() }.on(self.data.clone())
     }
 
@@ -321,7 +323,8 @@ impl Node {
 
     /// Stops all processes, the store last, and returns the data directory.
     pub async fn stop_all(mut self) -> Result<Arc<ScratchDir>> {
-        let (store, data) = (self.restarted.remove("store"), self.data.clone());
+        let store = self.restarted.remove("store");
+        let data = self.data.clone();
         let mut codes =
             try_join_all(std::mem::take(&mut self.restarted).into_values().map(Self::stop)).await?;
         codes.push(self.stop().await?);

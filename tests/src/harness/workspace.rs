@@ -192,7 +192,8 @@ impl Node {
 
     /// Creates two users, and a public channel with both.
     pub async fn pair_in(&self, names: [&str; 2], channel: &str) -> Result<(TestUser, TestUser, String)> {
-        let (first, second) = (self.person(names[0]).await?, self.person(names[1]).await?);
+        let first = self.person(names[0]).await?;
+        let second = self.person(names[1]).await?;
         let channel = self.channel(channel, &[&first, &second]).await?;
         Ok((first, second, channel))
     }

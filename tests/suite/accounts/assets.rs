@@ -10,7 +10,8 @@ async fn the_bundle_is_served_compressed_with_validators_and_a_strict_policy() -
     let bundle = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cells/web/dist");
     for (name, kind) in [("index.html", "text/html"), ("app.js", "text/javascript"), ("app.css", "text/css")]
     {
-        let (expected, plain) = (std::fs::read(bundle.join(name))?, node.get(name).await?);
+        let expected = std::fs::read(bundle.join(name))?;
+        let plain = node.get(name).await?;
         assert!(plain.body == expected && plain.header("content-encoding").is_none(), "{name}");
         assert!(plain.header("content-type").is_some_and(|value| value.starts_with(kind)), "{name}");
         let compressed = browser.send("GET", name, &[("accept-encoding", "br, gzip;q=0.5")], "").await?;

@@ -9,7 +9,8 @@ const FORM: (&str, &str) = ("content-type", "application/x-www-form-urlencoded")
 async fn approver(node: &Node, app: &Value, reply: &HttpReply) -> Result<Value> {
     let location = reply.header("location").with_context(|| reply.text())?;
     let code = location.strip_prefix("https://app.example/done?code=").context("a code")?;
-    let (id, secret) = (&app["SLACK_CLIENT_ID"], &app["SLACK_CLIENT_SECRET"]);
+    let id = &app["SLACK_CLIENT_ID"];
+    let secret = &app["SLACK_CLIENT_SECRET"];
     let exchange = json!({ "client_id": id, "client_secret": secret, "code": code });
     Ok(node.ok("oauth.v2.access", "", exchange).await?["authed_user"]["id"].clone())
 }

@@ -18,16 +18,19 @@ async fn counts(browser: &mut Browser, id: &str) -> Result<Value> {
 #[tokio::test]
 async fn counts_follow_joins_mentions_and_marks() -> Result<()> {
     let (node, mut admin) = with_admin().await?;
-    let (token, boot) = (admin.token().await?, admin.ok("boot", json!({})).await?);
+    let token = admin.token().await?;
+    let boot = admin.ok("boot", json!({})).await?;
     let general = elements(&boot["conversations"]).find(|one| one["name"] == "general");
     let general = text(&general.context("general")?["id"]);
     let post = async |channel: &str, text: &str| node.post(&token, channel, text).await;
     post(&general, "<!channel> before Ann joined").await?;
     let mut ann = member(&node, "ann").await?;
-    let (own_token, mut socket) = (ann.token().await?, ann.socket().await?);
+    let own_token = ann.token().await?;
+    let mut socket = ann.socket().await?;
     assert_eq!(counts(&mut ann, &general).await?, json!([0, 0]));
 
-    let (mention, mut posted) = (format!("<@{}> hello", socket.user()), Vec::new());
+    let mention = format!("<@{}> hello", socket.user());
+    let mut posted = Vec::new();
     for text in [&mention, "plain", "<!channel> lunch", &mention] {
         posted.push(post(&general, text).await?["ts"].clone());
     }

@@ -35,7 +35,8 @@ async fn an_invitation_survives_bad_input_and_creates_one_member_of_general() ->
         assert_eq!(newcomer.error("invitation/accept", body).await?, format!("400 {error}"), "{value}");
     }
     let mut body = acceptance(&invitation, " Bob ");
-    (body["real_name"], body["admin"]) = ("Bob Lee".into(), true.into());
+    body["real_name"] = "Bob Lee".into();
+    body["admin"] = true.into();
     let user = newcomer.ok("invitation/accept", body).await?["user"].clone();
     assert_eq!(json!([user["name"], user["real_name"], user["is_admin"]]), json!(["bob", "Bob Lee", false]));
     assert_eq!(newcomer.ok("boot", json!({})).await?["conversations"][0]["name"], "general");
@@ -53,7 +54,8 @@ async fn an_invitation_survives_bad_input_and_creates_one_member_of_general() ->
 #[tokio::test]
 async fn inviters_and_administrators_manage_invitations_and_guests_make_none() -> Result<()> {
     let node = Node::start().await?;
-    let (mut ann, mut bob) = (member(&node, "ann").await?, member(&node, "bob").await?);
+    let mut ann = member(&node, "ann").await?;
+    let mut bob = member(&node, "bob").await?;
     let mut admin = Browser::signed_in(&node, "admin").await?;
     node.operate("user create --guest gus").await?;
     let mut guest = Browser::signed_in(&node, "gus").await?;

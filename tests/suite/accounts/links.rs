@@ -10,7 +10,8 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 #[tokio::test]
 async fn the_first_link_signs_in_and_is_offered_until_it_is_used_but_never_logged() -> Result<()> {
     let node = Node::start().await?;
-    let (data, file) = (node.data.clone(), node.data.path().join("sign-in-link"));
+    let data = node.data.clone();
+    let file = node.data.path().join("sign-in-link");
     let first = std::fs::read_to_string(&file)?;
     assert!(first.starts_with(&format!("{}signin/", node.base_url)), "{first}");
     assert_eq!(std::fs::metadata(&file)?.permissions().mode() & 0o777, 0o600);
@@ -63,7 +64,8 @@ async fn serve_and_up_print_a_working_link_on_a_terminal() -> Result<()> {
 async fn opening_a_link_does_not_use_it_and_confirming_does() -> Result<()> {
     let node = Node::start().await?;
     let link = link(&node, "admin").await?;
-    let (mut browser, body) = (Browser::at(&node.base_url), json!({ "code": code(&link) }));
+    let mut browser = Browser::at(&node.base_url);
+    let body = json!({ "code": code(&link) });
     for _ in 0..2 {
         let page = node.get(&format!("signin/{}", code(&link))).await?;
         assert_eq!((page.status, page.header("set-cookie")), (200, None));
@@ -85,9 +87,11 @@ async fn invalid_links_and_users_who_cannot_sign_in_are_refused() -> Result<()> 
     let node = Node::start().await?;
     let ann = node.operate("user create ann").await?;
     node.operate("user create --bot robo").await?;
-    let (for_ann, for_admin) = (link(&node, "ann").await?, link(&node, "admin").await?);
+    let for_ann = link(&node, "ann").await?;
+    let for_admin = link(&node, "admin").await?;
     let parts: Vec<&str> = code(&for_admin).split('-').collect();
-    let (swapped, cut) = (format!("{}-{ann}-{}", parts[0], parts[2]), &code(&for_admin)[..40]);
+    let swapped = format!("{}-{ann}-{}", parts[0], parts[2]);
+    let cut = &code(&for_admin)[..40];
     let mut browser = Browser::at(&node.base_url);
     for code in [json!(""), json!(null), json!(7), json!("--"), json!("é-é-é"), json!(swapped), json!(cut)]
     {

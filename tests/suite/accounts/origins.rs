@@ -103,7 +103,8 @@ async fn the_api_and_the_socket_ignore_the_cookie() -> Result<()> {
 #[tokio::test]
 async fn the_cookie_downloads_only_the_users_files_and_only_for_own_pages() -> Result<()> {
     let node = Node::start().await?;
-    let (mut ann, bob) = (member(&node, "ann").await?, member(&node, "bob").await?);
+    let mut ann = member(&node, "ann").await?;
+    let bob = member(&node, "bob").await?;
     let token = ann.token().await?;
     let slot =
         node.ok("files.getUploadURLExternal", &token, json!({ "filename": "a.html", "length": 8 })).await?;

@@ -77,7 +77,8 @@ async fn failures_and_limits_are_the_same_with_and_without_an_account() -> Resul
 #[tokio::test]
 async fn no_credential_reaches_an_event_stream_an_export_or_the_log() -> Result<()> {
     let (node, mut admin) = with_admin().await?;
-    let (live, session) = (admin.socket().await?, admin.ok("token", json!({})).await?);
+    let live = admin.socket().await?;
+    let session = admin.ok("token", json!({})).await?;
     admin.ok("password", json!({ "password": PASSWORD })).await?;
     let invitation = admin.ok("invitations/create", json!({ "note": "a private note" })).await?;
     let cursors = admin.ok("boot", json!({})).await?["cursors"].clone();
@@ -87,7 +88,8 @@ async fn no_credential_reaches_an_event_stream_an_export_or_the_log() -> Result<
 
     let mut seen = String::new();
     for cursor in cursors.as_array().context("cursors")? {
-        let (log, tail) = (text(&cursor["channel"]), cursor["seq"].as_u64().context("a seq")?);
+        let log = text(&cursor["channel"]);
+        let tail = cursor["seq"].as_u64().context("a seq")?;
         for client in [&live, &replayed] {
             step("the events", client.applied(&log, tail)).await??;
             seen += &format!("{:?}{:?}", client.events(&log), client.range(&log, 0, 500).await?);
@@ -108,7 +110,8 @@ async fn no_credential_reaches_an_event_stream_an_export_or_the_log() -> Result<
     for stored_only in ["$argon2id$", "a private note", "Test/1", &text(&invitation["id"])] {
         assert!(stored.contains(stored_only) && !seen.contains(stored_only), "{stored_only}");
     }
-    let (url, cookie) = (text(&invitation["url"]), admin.cookie.split_once('=').context("a cookie")?.1);
+    let url = text(&invitation["url"]);
+    let cookie = admin.cookie.split_once('=').context("a cookie")?.1;
     let secret = code(&url).split_once('-').context("a code")?.1;
     for nowhere in [PASSWORD, secret, cookie, &text(&session["token"])] {
         assert!(!stored.contains(nowhere) && !seen.contains(nowhere), "{nowhere}");
@@ -120,11 +123,13 @@ async fn no_credential_reaches_an_event_stream_an_export_or_the_log() -> Result<
 async fn a_new_password_ends_older_links_and_reactivation_revives_no_credential() -> Result<()> {
     let node = Node::start().await?;
     let mut ann = member(&node, "ann").await?;
-    let (older, mut other) = (link(&node, "ann").await?, Browser::at(&node.base_url));
+    let older = link(&node, "ann").await?;
+    let mut other = Browser::at(&node.base_url);
     ann.ok("password", json!({ "password": PASSWORD })).await?;
     assert_eq!(other.error("link/confirm", json!({ "code": code(&older) })).await?, "400 invalid_link");
 
-    let (unused, invitation) = (link(&node, "ann").await?, ann.ok("invitations/create", json!({})).await?);
+    let unused = link(&node, "ann").await?;
+    let invitation = ann.ok("invitations/create", json!({})).await?;
     for verb in ["deactivate", "reactivate"] {
         node.admin(&["user", verb, "--workspace", "demo", "ann"]).await?;
     }

@@ -14,10 +14,10 @@ fn gzip(plain: impl Read) -> std::io::Result<Vec<u8>> {
 }
 
 fn respond(path: &str, request: &str) -> std::io::Result<Box<dyn tokio::io::AsyncRead + Send + Unpin>> {
-    let (html, gif) =
-        ("200 OK\r\ncontent-type: text/html; charset=utf-8", "200 OK\r\ncontent-type: image/gif");
-    let (binary, packed) =
-        ("200 OK\r\ncontent-type: application/octet-stream", "200 OK\r\ncontent-encoding: gzip");
+    let html = "200 OK\r\ncontent-type: text/html; charset=utf-8";
+    let gif = "200 OK\r\ncontent-type: image/gif";
+    let binary = "200 OK\r\ncontent-type: application/octet-stream";
+    let packed = "200 OK\r\ncontent-encoding: gzip";
     let packed_html = format!("{html}\r\ncontent-encoding: GZIP");
     let (head, body) = match path {
         "/picky" if !request.contains("accept: text/html") => ("406 Not Acceptable", Vec::new()),
@@ -66,8 +66,10 @@ struct Chat {
 
 impl Chat {
     async fn start(settings: &[&str]) -> Result<Self> {
-        let (site, node) = (MockServer::raw(respond).await?, Node::demo(settings).await?);
-        let (ann, bob) = (member(&node, "ann").await?, member(&node, "bob").await?);
+        let site = MockServer::raw(respond).await?;
+        let node = Node::demo(settings).await?;
+        let ann = member(&node, "ann").await?;
+        let bob = member(&node, "bob").await?;
         Ok(Self { node, ann, bob, site })
     }
 

@@ -17,9 +17,12 @@ pub(crate) async fn expect_revoked(socket: &Client) -> Result<()> {
 #[tokio::test]
 async fn revoking_a_session_ends_its_cookie_tokens_and_sockets_and_no_others() -> Result<()> {
     let node = Node::start().await?;
-    let (mut phone, mut bob) = (member(&node, "ann").await?, member(&node, "bob").await?);
+    let mut phone = member(&node, "ann").await?;
+    let mut bob = member(&node, "bob").await?;
     let mut laptop = Browser::signed_in(&node, "ann").await?;
-    let (token, socket, other_socket) = (phone.token().await?, phone.socket().await?, laptop.socket().await?);
+    let token = phone.token().await?;
+    let socket = phone.socket().await?;
+    let other_socket = laptop.socket().await?;
     let listed = laptop.ok("sessions/list", json!({})).await?["sessions"].clone();
     let summary = |at: usize| json!([listed[at]["current"], listed[at]["method"], listed[at]["user_agent"]]);
     assert_eq!([summary(0), summary(1)], [json!([true, "link", "Test/1"]), json!([false, "link", "Test/1"])]);

@@ -17,7 +17,8 @@ struct Certificate {
 
 impl Certificate {
     fn valid_until(year: i32) -> Result<Self> {
-        let (mut params, key) = (CertificateParams::new(["127.0.0.1".to_owned()])?, KeyPair::generate()?);
+        let mut params = CertificateParams::new(["127.0.0.1".to_owned()])?;
+        let key = KeyPair::generate()?;
         params.not_after = date_time_ymd(year, 1, 1);
         let certificate = params.self_signed(&key)?;
         Ok(Self { der: certificate.der().clone(), pem: certificate.pem(), key: key.serialize_pem() })
@@ -40,7 +41,8 @@ impl Certificate {
 
 /// Writes the two files and returns the variables that name them.
 fn install(data: &ScratchDir, chain: &str, key: &str) -> Result<Vec<(String, String)>> {
-    let (chain, key) = (data.write("chain.pem", chain)?, data.write("key.pem", key)?);
+    let chain = data.write("chain.pem", chain)?;
+    let key = data.write("key.pem", key)?;
     Ok(vec![("WAGGLE_GATEWAY__TLS_CERT".into(), chain), ("WAGGLE_GATEWAY__TLS_KEY".into(), key)])
 }
 
@@ -68,7 +70,8 @@ async fn https(node: &Node, trusted: &Certificate, method_and_path: &str) -> Res
 
 #[tokio::test]
 async fn serves_https_and_wss_and_replaces_its_certificate_only_with_a_valid_one() -> Result<()> {
-    let (first, second) = (Certificate::valid_until(2200)?, Certificate::valid_until(2201)?);
+    let first = Certificate::valid_until(2200)?;
+    let second = Certificate::valid_until(2201)?;
     let node = Node::serve(options(&first)?).await?;
     let expiry =
         |year| format!("{{certificate=\"gateway\"}} {}\n", date_time_ymd(year, 1, 1).unix_timestamp());
@@ -104,7 +107,8 @@ async fn serves_https_and_wss_and_replaces_its_certificate_only_with_a_valid_one
     assert!(https(&node, &first, "GET /readyz").await.is_err());
 
     // The socket from before the reload still carries a message of several TLS records in both directions.
-    let (channel, long) = (client.following(1).await?.remove(0), "é".repeat(39_000));
+    let channel = client.following(1).await?.remove(0);
+    let long = "é".repeat(39_000);
     let ack = acked(&client, &channel, &long).await?;
     let (_, event) = step("its event", events.next()).await??;
     assert!(event.seq == ack.seq && format!("{event:?}").contains(&long));
@@ -137,8 +141,9 @@ async fn a_silent_client_is_disconnected_during_the_handshake() -> Result<()> {
 
 #[tokio::test]
 async fn unusable_files_stop_the_start_with_an_error_that_names_the_setting() -> Result<()> {
-    let (data, one, other) =
-        (ScratchDir::new()?, Certificate::valid_until(2200)?, Certificate::valid_until(2200)?);
+    let data = ScratchDir::new()?;
+    let one = Certificate::valid_until(2200)?;
+    let other = Certificate::valid_until(2200)?;
     let start = async |command: &str, env: &[(String, String)]| {
         let env: Vec<(&str, &str)> = env.iter().map(|(name, value)| (&**name, &**value)).collect();
         let exited = failed_start(&[command], &env).await?;

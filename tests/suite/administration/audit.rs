@@ -10,8 +10,8 @@ fn find<'a>(page: &'a Value, verb: &str) -> Option<&'a Value> {
 #[tokio::test]
 async fn administrators_read_their_own_workspaces_entries_until_they_expire() -> Result<()> {
     let node = Node::demo(&["actors.retention_interval_ms=100"]).await?;
-    let (mut owner, mut ordinary) =
-        (Browser::signed_in(&node, "admin").await?, member(&node, "marker").await?);
+    let mut owner = Browser::signed_in(&node, "admin").await?;
+    let mut ordinary = member(&node, "marker").await?;
     let stranger = node.workspace_of("other", "stranger").await?;
     let owner_id = owner.ok("token", json!({})).await?["user"]["id"].clone();
     let member_id = ordinary.ok("token", json!({})).await?["user"]["id"].clone();

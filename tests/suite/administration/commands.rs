@@ -53,12 +53,13 @@ async fn an_administrators_own_token_ends_sessions_and_invites() -> Result<()> {
     let mail = MailServer::start().await?;
     let node = Node::serve(mail.used_by(ServeOptions::default())).await?;
     let id = node.operate("user create ann").await?;
-    let (mut admin, mut ann) =
-        (Browser::signed_in(&node, "admin").await?, Browser::signed_in(&node, "ann").await?);
+    let mut admin = Browser::signed_in(&node, "admin").await?;
+    let mut ann = Browser::signed_in(&node, "ann").await?;
     assert_eq!(admin.ok("admin/token.list", json!({ "user": "ann" })).await?["tokens"], json!([]));
     let scope = ["admin.users:read", "admin.users:write"];
     let made = admin.ok("admin/token.create", json!({ "user": "admin", "scope": scope })).await?;
-    let (token, of_ann) = (made["token"].as_str().context("a token")?, json!({ "user_id": id.trim() }));
+    let token = made["token"].as_str().context("a token")?;
+    let of_ann = json!({ "user_id": id.trim() });
     let listed = node.ok("admin.users.session.list", token, of_ann.clone()).await?;
     let session = json!({ "session_id": listed["active_sessions"][0]["session_id"] });
     node.ok("admin.users.session.invalidate", token, session).await?;

@@ -103,7 +103,8 @@ fn zipped(entries: &Value) -> Result<Vec<u8>> {
 }
 
 fn unzipped(archive: &[u8]) -> Result<BTreeMap<String, String>> {
-    let (mut zip, mut entries) = (zip::ZipArchive::new(Cursor::new(archive))?, BTreeMap::new());
+    let mut zip = zip::ZipArchive::new(Cursor::new(archive))?;
+    let mut entries = BTreeMap::new();
     let paths: Vec<String> =
         zip.file_names_raw().map(|path| String::from_utf8_lossy(path).into_owned()).collect();
     for (at, path) in paths.into_iter().enumerate() {

@@ -5,8 +5,10 @@ use crate::prelude::*;
 #[tokio::test]
 async fn roles_and_rules_hold_on_every_node_and_after_a_failover() -> Result<()> {
     let node = Node::up(2, &[]).await?;
-    let (ann, bob) = (node.person("ann").await?, node.person("bob").await?);
-    let (news, tea) = (node.channel("news", &[&ann, &bob]).await?, node.channel("tea", &[]).await?);
+    let ann = node.person("ann").await?;
+    let bob = node.person("bob").await?;
+    let news = node.channel("news", &[&ann, &bob]).await?;
+    let tea = node.channel("tea", &[]).await?;
     let post = json!({ "channel": news, "text": "a" });
     let early = node.ok("chat.postMessage", &bob.token, post.clone()).await?;
     let mut sockets = Vec::new();

@@ -37,7 +37,8 @@ async fn users_who_share_an_address_or_a_name_stay_apart() -> Result<()> {
 fn older_shapes() -> Vec<(Value, Value)> {
     let link = "https://files.example.org/plan.pdf";
     let file = json!({ "id": "F0B7K2QWE", "created": "1709280030", "user": INES, "url_private": link });
-    let (guest, profile) = ("U0GUEST001", json!({ "real_name": "Priya" }));
+    let guest = "U0GUEST001";
+    let profile = json!({ "real_name": "Priya" });
     vec![
         (
             json!({ "subtype": "file_share", "user": INES, "username": "ines", "file": file }),
@@ -120,9 +121,11 @@ async fn keeps_time_zones_and_older_topics() -> Result<()> {
 #[tokio::test]
 async fn unreadable_or_missing_user_list_stops_before_any_write() -> Result<()> {
     let node = Node::start().await?;
-    let (file, files) = (node.data.path().join("a.zip"), small("plan", "plan"));
+    let file = node.data.path().join("a.zip");
+    let files = small("plan", "plan");
     let users = files.0["users.json"].to_string();
-    let (cut, twice) = (&users[..users.len() - 5], users.repeat(2));
+    let cut = &users[..users.len() - 5];
+    let twice = users.repeat(2);
     for list in [Some(cut), Some(twice.as_str()), Some(""), Some("[{}]"), None] {
         let others = files.0.iter().filter(|(path, _)| *path != "users.json");
         let others = others.map(|(path, value)| (path.as_str(), value.to_string().into_bytes()));

@@ -40,7 +40,8 @@ impl ArchiveFiles {
         let mut parts = Self::default();
         for entry in 0..zip.len() {
             let mut entry = zip.by_index(entry)?;
-            let (name, mut text) = (entry.name()?.into_owned(), String::new());
+            let name = entry.name()?.into_owned();
+            let mut text = String::new();
             entry.read_to_string(&mut text)?;
             parts.put(&name, serde_json::from_str(&text)?);
         }
@@ -112,7 +113,8 @@ pub(super) fn acme() -> ArchiveFiles {
         merged(channel(id, name, &[]), json!({ "created": created, "creator": ann, "members": members }))
     };
     let mut general = channel("C0GENERAL1", "general", json!([ann, bob, "U0NOBODY01"]));
-    (general["topic"], general["pins"]) = (topic, pins);
+    general["topic"] = topic;
+    general["pins"] = pins;
     let archived = merged(channel("C0OLD00001", "old.stuff", json!([])), json!({ "is_archived": true }));
     parts.put("channels.json", json!([general, archived]));
     parts.put("groups.json", json!([channel("G0SECRET01", "secret", json!([bob]))]));

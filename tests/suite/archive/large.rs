@@ -28,7 +28,8 @@ async fn round_trip(node: &Node) -> Result<Vec<Value>> {
         let fields = ["ts", "text", "blocks", "attachments", "metadata"];
         messages.iter().map(|message| fields.map(|name| message[name].clone())).collect()
     };
-    let (first, second) = (exported(&first)?, exported(&second)?);
+    let first = exported(&first)?;
+    let second = exported(&second)?;
     assert!(content(&first) == content(&second), "the import changed a message");
     Ok(first)
 }
@@ -62,7 +63,8 @@ async fn messages_at_every_size_limit_survive_a_round_trip() -> Result<()> {
     let node = Node::start().await?;
     let Author { token: admin, channel } = Author::in_general(&node, "admin").await?;
     // Quotes and control characters grow most when they are escaped.
-    let (text, quotes) = ("\u{1}".repeat(40_000), "\"".repeat(65_000));
+    let text = "\u{1}".repeat(40_000);
+    let quotes = "\"".repeat(65_000);
     let mut post = json!({
         "channel": channel,
         "text": text,

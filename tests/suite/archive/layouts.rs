@@ -54,7 +54,8 @@ async fn matches_folder_names_in_other_forms_and_encodings() -> Result<()> {
         // The ZIP library writes only UTF-8 names, so the test replaces a placeholder of the same length.
         let placeholder = "Q".repeat(folder.len());
         small(name, &placeholder).write(&file)?;
-        let (mut bytes, path) = (std::fs::read(&file)?, format!("{placeholder}/2024"));
+        let mut bytes = std::fs::read(&file)?;
+        let path = format!("{placeholder}/2024");
         while let Some(at) = bytes.windows(path.len()).position(|window| window == path.as_bytes()) {
             bytes[at..at + folder.len()].copy_from_slice(folder);
         }
@@ -67,7 +68,8 @@ async fn matches_folder_names_in_other_forms_and_encodings() -> Result<()> {
 #[tokio::test]
 async fn reads_json_with_byte_order_marks_and_in_utf16() -> Result<()> {
     let node = Node::start().await?;
-    let (file, files) = (node.data.path().join("a.zip"), small("büro", "büro"));
+    let file = node.data.path().join("a.zip");
+    let files = small("büro", "büro");
     for encoding in ["utf-8", "utf-16le", "utf-16be"] {
         let saved = files.0.iter().map(|(path, value)| {
             let text = format!("\u{feff}{value:#}\n\n").replace('\n', "\r\n");

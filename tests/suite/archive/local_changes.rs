@@ -39,7 +39,8 @@ async fn is_member(node: &LocalNode, channel: &str, user: &SlackUser) -> bool {
 #[test]
 fn a_prepared_channel_is_not_replaced() {
     LocalNode::acme_with(LocalNode::unthrottled_config(), async |node| {
-        let (ann, bot) = (node.person("ann").await, node.bot("bot").await);
+        let ann = node.person("ann").await;
+        let bot = node.bot("bot").await;
         node.operate("usergroup.create", json!({ "name": "crew", "handle": "crew" })).await;
         for (name, verb, args) in [
             ("unused", "channel.join", json!({ "channel": "unused", "user": "bot" })),
@@ -70,7 +71,8 @@ fn a_prepared_channel_is_not_replaced() {
 #[test]
 fn a_newer_archive_adds_its_news_and_restores_nothing() {
     LocalNode::acme(async |node| {
-        let ([ann, bob, cat], id) = (node.people(["ann", "bob", "cat"]).await, "C0PLANS");
+        let [ann, bob, cat] = node.people(["ann", "bob", "cat"]).await;
+        let id = "C0PLANS";
         let source =
             json!({ "id": id, "name": "plans", "members": [ann.id, bob.id], "pins": [{ "id": OLD }] });
         let liked = |ts: &str| {
@@ -86,7 +88,8 @@ fn a_newer_archive_adds_its_news_and_restores_nothing() {
         node.operate("channel.posting", json!({ "channel": id, "mode": "admins" })).await;
         node.operate("channel.archive", json!({ "channel": id })).await;
 
-        let (new, source) = (later(node).await, source.with(json!({ "members": [ann.id, bob.id, cat.id] })));
+        let new = later(node).await;
+        let source = source.with(json!({ "members": [ann.id, bob.id, cat.id] }));
         for _ in 0..2 {
             import(node, &source, &[liked(OLD), liked(&new)]).await;
             let row = row(node, &ann, id).await;
@@ -112,7 +115,8 @@ fn a_private_channel_gains_no_reader_and_a_default_channel_stays_open() {
         assert_eq!(import(node, &source, &[message(&later(node).await, &bob.id, "hi")]).await["id"], own);
         assert!(!is_member(node, &own, &bob).await);
 
-        let (source, messages) = (json!({ "id": "C0NEWS", "name": "news" }), [message(OLD, &ann.id, "hi")]);
+        let source = json!({ "id": "C0NEWS", "name": "news" });
+        let messages = [message(OLD, &ann.id, "hi")];
         import(node, &source, &messages).await;
         for (value, archived) in [("news", false), ("none", true)] {
             node.operate("settings.set", json!({ "setting": "default_channels", "value": value })).await;
@@ -179,7 +183,8 @@ fn private_history_stays_apart_from_a_namesake_with_an_unlisted_member() {
 fn a_channel_with_a_scheduled_message_is_not_replaced() {
     LocalNode::acme(async |node| {
         let ann = node.person("ann").await;
-        let (own, at) = (node.channel(&ann, "news").await, node.context.host.now_us() / 1_000_000 + 3600);
+        let own = node.channel(&ann, "news").await;
+        let at = node.context.host.now_us() / 1_000_000 + 3600;
         node.ok(&ann, "chat.scheduleMessage", json!({ "channel": own, "text": "hi", "post_at": at })).await;
         let source = json!({ "id": "C0NEWS", "name": "news" });
         assert_eq!(import(node, &source, &[message(OLD, &ann.id, "old")]).await["name"], "news-imported");

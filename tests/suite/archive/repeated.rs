@@ -57,7 +57,8 @@ async fn a_channel_that_was_made_private_is_not_published() -> Result<()> {
 
 #[tokio::test]
 async fn a_deleted_channel_does_not_displace_a_new_one_with_its_name() -> Result<()> {
-    let (node, mut archive) = (Node::start().await?, ArchiveFiles::default());
+    let node = Node::start().await?;
+    let mut archive = ArchiveFiles::default();
     archive.list("channels.json", json!({ "id": "C0PLANS", "name": "plans", "created": 1_500_000_000 }));
     archive.import(&node, "demo").await?;
     node.operate("channel delete plans --confirm plans").await?;
@@ -70,7 +71,8 @@ async fn a_deleted_channel_does_not_displace_a_new_one_with_its_name() -> Result
 
 #[tokio::test]
 async fn access_that_ended_at_the_source_is_reported() -> Result<()> {
-    let (node, mut archive) = (Node::start().await?, small("plan", "plan"));
+    let node = Node::start().await?;
+    let mut archive = small("plan", "plan");
     archive.list("groups.json", channel("G0BOARD", "board", &[INES, OMAR]));
     archive.import(&node, "demo").await?;
     archive.put("users.json", json!([{ "id": INES }, { "id": OMAR, "deleted": true }]));
@@ -87,7 +89,8 @@ async fn access_that_ended_at_the_source_is_reported() -> Result<()> {
 
 #[tokio::test]
 async fn a_stranger_is_deactivated() -> Result<()> {
-    let (node, mut archive) = (Node::start().await?, small("plan", "plan"));
+    let node = Node::start().await?;
+    let mut archive = small("plan", "plan");
     archive.list("users.json", json!({ "id": "U0EVE", "name": "eve", "is_stranger": true }));
     archive.import(&node, "demo").await?;
     let info =
@@ -98,7 +101,8 @@ async fn a_stranger_is_deactivated() -> Result<()> {
 
 #[tokio::test]
 async fn a_deleted_channel_is_not_mistaken_for_a_converted_one() -> Result<()> {
-    let (node, mut archive) = (Node::start().await?, small("plan", "plan"));
+    let node = Node::start().await?;
+    let mut archive = small("plan", "plan");
     archive.list("channels.json", channel("C0GONE", "gone", &[INES]));
     archive.list("gone/2024-03-01.json", message(TS, INES, "hi"));
     archive.import(&node, "demo").await?;

@@ -46,7 +46,8 @@ async fn dry_run_predicts_the_report_and_changes_nothing() -> Result<()> {
 #[tokio::test]
 async fn names_reach_the_terminal_with_controls_escaped() -> Result<()> {
     let node = Node::start().await?;
-    let (file, name) = (node.data.path().join("a.zip"), "a\u{1b}[2J\u{9b}\r\u{202e}b");
+    let file = node.data.path().join("a.zip");
+    let name = "a\u{1b}[2J\u{9b}\r\u{202e}b";
     let mut files = small(name, name);
     files.put(&format!("{name}.txt"), json!([]));
     files.put(&format!("x{name}/2024-03-01.json"), json!("not a list"));

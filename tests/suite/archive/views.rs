@@ -132,7 +132,8 @@ fn export_lists_every_user_who_reacted() {
 /// changes.
 async fn use_imported_channel(node: &LocalNode, channel: &str, times: &[u64]) {
     node.execute_as("ann", channel, post_op("we are here now")).await.unwrap();
-    let (mut edited, mut deleted) = (0, 0);
+    let mut edited = 0;
+    let mut deleted = 0;
     for (n, target_us) in times.iter().copied().enumerate().filter(|(n, _)| n % 7 == 0) {
         let content = Content { text: format!("not {n}"), ..Content::default() };
         edited += usize::from(

@@ -39,7 +39,8 @@ impl GuideDatabase {
     /// Follows the guide. With `is_careless`, it first leaves out the replication of logins, and expects `store check`
     /// to report that.
     pub(crate) async fn start(is_careless: bool) -> Result<Self> {
-        let (files, jmx_port) = (ScratchDir::new()?, stable_port()?.to_string());
+        let files = ScratchDir::new()?;
+        let jmx_port = stable_port()?.to_string();
         let pem = certificate(&files, "node.pem")?;
         let settings = blocks("yaml")?[0].replace("/etc/cassandra/node.pem", &pem);
         let cassandra =

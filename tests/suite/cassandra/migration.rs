@@ -69,7 +69,8 @@ async fn migrate_recorded(version: u32, name: &str, client_id: &'static str) -> 
 /// Checks that every post succeeds, until the migration is over and the node has begun to use a journal.
 async fn migrate_under_load(node: &Node, url: &str) -> Result<()> {
     let ann = node.person("ann").await?;
-    let (channel, is_migrated) = (node.channel("tea", &[&ann]).await?, Cell::new(false));
+    let channel = node.channel("tea", &[&ann]).await?;
+    let is_migrated = Cell::new(false);
     let migrate = async {
         let (ok, report, error) = store(&["migrate"], url).await?;
         assert!(ok && report.contains("migrated to version 3"), "{report}{error}");
@@ -79,7 +80,8 @@ async fn migrate_under_load(node: &Node, url: &str) -> Result<()> {
     let post = async {
         for number in 0..POSTS_MAX {
             let has_journal = node.metric("waggle_cassandra_journals_opened_total").await? > 0.0;
-            let (is_last, text) = (is_migrated.get() && has_journal, number.to_string());
+            let is_last = is_migrated.get() && has_journal;
+            let text = number.to_string();
             node.ok("chat.postMessage", &ann.token, json!({ "channel": channel, "text": text })).await?;
             let newest: Vec<_> = (0..=number).rev().take(3).map(|number| number.to_string()).collect();
             assert!(history(node, &ann.token, &channel).await?.starts_with(&newest));

@@ -10,7 +10,8 @@ async fn a_foreign_timestamp_is_found_and_a_copy_removes_it() -> Result<()> {
     let ann = node.person("ann").await?;
     node.kill().await?;
     let run = async |cql: String| Box::pin(session.query_unpaged(cql, ())).await;
-    let (table, filter) = (format!("{keyspace}.access_token"), "WHERE scope = 'all' ALLOW FILTERING");
+    let table = format!("{keyspace}.access_token");
+    let filter = "WHERE scope = 'all' ALLOW FILTERING";
     let (row,): (String,) =
         run(format!("SELECT JSON * FROM {table} {filter}")).await?.into_rows_result()?.single_row()?;
     let (stamp,): (i64,) = run(format!("SELECT WRITETIME(value) FROM {table} {filter}"))

@@ -12,7 +12,8 @@ use simulations::fold::{UserFold, WorkspaceFold, compare};
 #[test]
 fn direct_conversation_used_before_creation_records_its_creator() {
     LocalNode::run(async |node| {
-        let (ann, bob) = (user_id("ann"), user_id("bob"));
+        let ann = user_id("ann");
+        let bob = user_id("bob");
         let channel = id::direct(&node.workspace, &[ann.clone(), bob.clone()]);
         let early = node.execute_as("bob", channel.as_str(), post_op("hello?")).await;
         assert_eq!(early.unwrap_err(), Refusal::Named("channel_not_found"));
@@ -32,7 +33,8 @@ fn token_revoked_after_an_actor_restart_keeps_its_fields() {
     LocalNode::run(async |node| {
         let ann = user_id("ann");
         let log = Context::user(&node.workspace, &ann);
-        let (hash, scopes) = ("h".to_owned(), vec!["chat:write".to_owned()]);
+        let hash = "h".to_owned();
+        let scopes = vec!["chat:write".to_owned()];
         let issue = Operation::IssueToken { hash: hash.clone(), kind: TokenKind::Bot, scopes };
         node.system(log.clone(), issue).await.unwrap();
         node.panic(&log.channel.to_string());

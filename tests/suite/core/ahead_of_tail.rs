@@ -66,7 +66,8 @@ fn log_with_a_higher_epoch_raises_its_slots_epoch() {
 fn in_memory_decision_is_redone_if_the_log_has_advanced() {
     LocalNode::run(async |node| {
         let name = node.channel_of("team", &["ann", "bob"]).await;
-        let (bob, channel) = (user_id("bob"), ConversationId::parse(&name).unwrap());
+        let bob = user_id("bob");
+        let channel = ConversationId::parse(&name).unwrap();
         let own = format!("user:{bob}");
         let row = async || node.joined("bob").await.pop().map(|(_, row)| row);
         node.apply("bob", &name, Operation::Leave).await;
@@ -152,7 +153,9 @@ impl StoreHook for DelayedRecovery {
 
 #[test]
 fn late_append_before_the_takeovers_first_read_is_delivered() {
-    let (store, recovery, mut channel) = (MemoryStore::new(), DelayedRecovery::default(), String::new());
+    let store = MemoryStore::new();
+    let recovery = DelayedRecovery::default();
+    let mut channel = String::new();
     LocalNode::run_over(LocalNode::config(), store.clone(), async |node| {
         channel = node.channel_of("team", &["ann"]).await;
         claim_as_other_owner(node, &channel).await;

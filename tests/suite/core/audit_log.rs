@@ -11,7 +11,8 @@ struct LostReplies(Arc<AtomicUsize>);
 impl StoreHook for LostReplies {
     fn append(&self, append: &Append, store: &Arc<dyn Store>) -> AppendOverride {
         let is_lost = append.log == audit::log_id() && self.0.fetch_add(1, Relaxed).is_multiple_of(5);
-        let (append, store) = (append.clone(), store.clone());
+        let append = append.clone();
+        let store = store.clone();
         async move {
             if !is_lost {
                 return None;
@@ -28,7 +29,8 @@ fn action(number: u64) -> Action {
 }
 
 async fn entries(store: &dyn Store) -> Vec<Value> {
-    let (mut entries, mut before) = (Vec::new(), None);
+    let mut entries = Vec::new();
+    let mut before = None;
     loop {
         let page = audit::page(store, before, 100).await.unwrap();
         entries.extend(page["entries"].array().iter().cloned());
@@ -94,7 +96,8 @@ fn a_deletion_finds_a_former_name_without_reading_other_workspaces_entries() {
         let left = entries(&*node.store).await;
         assert!(left.len() == 3 && !json!(left).to_string().contains("former"), "{left:?}");
 
-        let (alone, (other, _)) = (forget().await, node.user_of_other_workspace().await);
+        let alone = forget().await;
+        let (other, _) = node.user_of_other_workspace().await;
         for number in 0..=actors_store::READ_ROWS_MAX as u64 {
             log.record(action(number).in_workspace(other.clone()), Outcome::Done).await.unwrap();
         }

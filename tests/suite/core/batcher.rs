@@ -51,11 +51,12 @@ fn a_damaged_row_fails_its_key_alone_and_a_refusal_is_passed_on() {
 #[test]
 fn hanging_read_does_not_block_later_reads() {
     LocalNode::run(async |node| {
-        let (batcher, host) = (batcher(node), &node.context.host);
+        let batcher = batcher(node);
+        let host = &node.context.host;
         // A lookup that arrives before the read starts joins its batch, and hangs too.
         let answered = async || host.timeout(Duration::from_millis(100), batcher.look_up(1)).await.is_ok();
-        let (hangs, later) =
-            (pin!(batcher.look_up(HANGS)), pin!(node.until("a later one is answered", answered)));
+        let hangs = pin!(batcher.look_up(HANGS));
+        let later = pin!(node.until("a later one is answered", answered));
         assert!(matches!(select(hangs, later).await, Either::Right(_)));
     });
 }

@@ -69,7 +69,8 @@ async fn catch_up(node: &LocalNode, sink: &Arc<Recorder>) -> Consumer {
 fn a_consumer_sweeps_only_without_usable_cursors() {
     let reads = ReadCounter::default();
     LocalNode::run_with_hook(LocalNode::config(), &reads, async |node| {
-        let (sink, mut channels) = (Arc::new(Recorder::default()), Vec::new());
+        let sink = Arc::new(Recorder::default());
+        let mut channels = Vec::new();
         for number in 0..20 {
             channels.push(node.channel_of(&format!("c{number}"), &["ann"]).await);
         }
@@ -98,7 +99,8 @@ fn a_consumer_sweeps_only_without_usable_cursors() {
 #[test]
 fn a_waiting_post_loses_its_text_when_it_is_deleted() {
     LocalNode::run(async |node| {
-        let (channel, sink) = (node.channel_of("tea", &["ann"]).await, Arc::new(Recorder::default()));
+        let channel = node.channel_of("tea", &["ann"]).await;
+        let sink = Arc::new(Recorder::default());
         let consumer = catch_up(node, &sink).await;
         let target_us = node.post_as("ann", &channel, "secret").await.us;
         node.apply("ann", &channel, Operation::Delete { target_us }).await;

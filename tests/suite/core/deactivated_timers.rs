@@ -8,12 +8,14 @@ use proto::v1::Scheduled;
 fn a_message_that_is_due_before_it_is_stored_is_cancelled() {
     let held = AppendBlocker::new(|log| matches!(log.channel, ChannelId::User(_)));
     LocalNode::run_with_hook(LocalNode::config(), &held, async |node| {
-        let (context, channel) = (&node.context, node.channel_of("general", &["ann"]).await);
+        let context = &node.context;
+        let channel = node.channel_of("general", &["ann"]).await;
         let log = node.user_log("ann");
         deactivation::deactivate(context, &node.workspace, &user_id("ann")).await.unwrap();
         let tail = node.tail(&channel).await;
 
-        let (content, post_at_us) = (Some(text_content("late")), context.host.now_us());
+        let content = Some(text_content("late"));
+        let post_at_us = context.host.now_us();
         let scheduled = Scheduled { channel: channel.clone(), content, post_at_us, ..Scheduled::default() };
         let keep = keep_op("due", What::Scheduled(scheduled), PutCondition::Absent);
         held.set_mode(AppendMode::Wait);

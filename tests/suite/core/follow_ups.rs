@@ -34,7 +34,8 @@ fn name_stays_taken_if_the_workspace_actor_restarts_during_a_rename() {
         node.panic(&log.channel.to_string());
         let take = |name: &str| {
             let channel = ConversationId::parse(&node.context.mint('C')).unwrap();
-            let (kind, members) = (ConversationKind::Public, vec![user_id("ann")]);
+            let kind = ConversationKind::Public;
+            let members = vec![user_id("ann")];
             Command::system("", Operation::AddConversation { channel, name: name.into(), kind, members })
         };
         let refused = node.context.execute(log.clone(), take("after")).await.unwrap_err();
@@ -48,7 +49,9 @@ fn name_stays_taken_if_the_workspace_actor_restarts_during_a_rename() {
 fn opening_a_conversation_waits_for_every_member_if_the_dispatcher_created_it() {
     let held = AppendBlocker::new(|log| log.channel == ChannelId::User(user_id("bob")));
     LocalNode::run_with_hook(LocalNode::config(), &held, async |node| {
-        let (ann, bob, kind) = (user_id("ann"), user_id("bob"), ConversationKind::Im);
+        let ann = user_id("ann");
+        let bob = user_id("bob");
+        let kind = ConversationKind::Im;
         let members = vec![ann.clone(), bob.clone()];
         let channel = proto::id::direct(&node.workspace, &members);
         let plan =

@@ -115,8 +115,10 @@ impl ForwardingFixture {
         let machine = Machine::start(Threads::default()).unwrap();
         let host = machine.host();
         machine.block_on(async {
-            let (network, requests) = (MemoryNetwork::new(LinkConfig::default()), RequestLog::default());
-            let (me, store) = (Arc::new(node("me")), Arc::new(MemoryStore::new()));
+            let network = MemoryNetwork::new(LinkConfig::default());
+            let requests = RequestLog::default();
+            let me = Arc::new(node("me"));
+            let store = Arc::new(MemoryStore::new());
             let rpc = Rpc::start(&host, Arc::new(network.join(node("me"))));
             let routes = cluster::ownership::router::Router::new(me, Arc::new(Table::new()));
             let claims = Arc::new(FakeClaims(requests.clone(), row));
@@ -126,7 +128,8 @@ impl ForwardingFixture {
             let peers = Some(Peers::new(rpc, BootId(1)));
             let config = Arc::new(Config { parked_max: PARKED_MAX, ..Config::default() });
             let router = Router::new(appender, config, root, ChangedSlots::default(), peers);
-            let (team, channel) = (WorkspaceId::parse("T1").unwrap(), ConversationId::parse("C1").unwrap());
+            let team = WorkspaceId::parse("T1").unwrap();
+            let channel = ConversationId::parse("C1").unwrap();
             test(ForwardingFixture { host, network, requests, router, log: LogId::new(team, channel) }).await;
         });
     }

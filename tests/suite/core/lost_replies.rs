@@ -21,7 +21,8 @@ fn retry_refused_by_a_full_slot_has_an_unknown_outcome() {
     LocalNode::run_with_hook(config, &stuck, async |node| {
         let channel = node.channel_of("general", &["ann"]).await;
         node.post_as("ann", &channel, "here").await;
-        let (log, router) = (node.log(&channel), &node.context.router);
+        let log = node.log(&channel);
+        let router = &node.context.router;
         held.set_mode(AppendMode::Wait);
         // The reply to the first command panics, so the reply to the second is lost with the actor.
         let bomb = router.keyed(Command::by(&user_id("ann"), post_op("bomb")));
@@ -98,7 +99,8 @@ fn command_lost_in_a_crashed_actors_mailbox_is_resent() {
     LocalNode::run(async |node| {
         let channel = node.channel_of("general", &["ann"]).await;
         let mut ann = node.connect("ann", &[]).await;
-        let (log, router) = (node.log(&channel), &node.context.router);
+        let log = node.log(&channel);
+        let router = &node.context.router;
         for round in 0..20 {
             // The channel is busy when the fatal command arrives, so the post queued behind it is lost unprocessed.
             for _ in 0..100 {

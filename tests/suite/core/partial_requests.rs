@@ -47,12 +47,14 @@ fn a_call_is_not_applied_only_if_its_first_step_is_refused() {
 fn a_command_that_stops_halfway_says_so() {
     let blocker = AppendBlocker::new(is_conversation);
     LocalNode::run_with_hook(LocalNode::config(), &blocker, async |node| {
-        let (scratch, host) = (ScratchDir::new().unwrap(), node.context.host.clone());
+        let scratch = ScratchDir::new().unwrap();
+        let host = node.context.host.clone();
         let listener = cells_operator::bind(&scratch.root().join(cells_operator::SOCKET_FILE)).unwrap();
         let service = OperatorService { node: node.inner.clone(), certificates: None };
         host.spawn("operator", Box::pin(cells_operator::serve(listener, host.clone(), service)));
         blocker.set_mode(AppendMode::Fail);
-        let (folder, workspace) = (scratch.root().display().to_string(), node.workspace.as_str());
+        let folder = scratch.root().display().to_string();
+        let workspace = node.workspace.as_str();
         let words = ["admin", "--node", &folder, "channel", "create", "tea", "--workspace", workspace];
         let output = waggle(&words, &[]).await.unwrap();
         let error = utf8(&output.stderr);
@@ -63,7 +65,8 @@ fn a_command_that_stops_halfway_says_so() {
 /// Stands in for a node on which every request succeeds, except the creation of a conversation.
 async fn refuse_conversations(listener: &UnixListener, refusal: Value) -> anyhow::Result<()> {
     loop {
-        let (mut stream, mut request) = (BufReader::new(listener.accept().await?.0), String::new());
+        let mut stream = BufReader::new(listener.accept().await?.0);
+        let mut request = String::new();
         stream.read_line(&mut request).await?;
         let done = json!({ "ok": true, "result": {} });
         let reply = if request.contains("\"archive.conversation\"") { &refusal } else { &done };
@@ -77,7 +80,8 @@ async fn an_import_leaves_a_conversation_out_only_after_a_final_refusal() -> any
     let listener = UnixListener::bind(scratch.root().join(cells_operator::SOCKET_FILE))?;
     std::fs::write(scratch.path().join("users.json"), r#"[{"id": "U1234567890", "name": "cy"}]"#)?;
     std::fs::write(scratch.path().join("channels.json"), r#"[{"id": "C1234567890", "name": "news"}]"#)?;
-    let (node, archive) = (scratch.root().display().to_string(), scratch.path().display().to_string());
+    let node = scratch.root().display().to_string();
+    let archive = scratch.path().display().to_string();
     let words = ["admin", "--node", &node, "import", &archive, "--workspace", "acme"];
     for (kind, why, code, expected) in [
         ("refused", "refused: name_taken", 0, "news: left out"),

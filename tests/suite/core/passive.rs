@@ -12,7 +12,8 @@ fn tail_is_known_without_an_actor_once_follow_ups_are_done() {
             load::is_settled(log, &head).then_some(head.tail)
         };
         let channel = node.channel_of("team", &["ann"]).await;
-        let (log, own) = (node.log(&channel), node.user_log("ann"));
+        let log = node.log(&channel);
+        let own = node.user_log("ann");
         let mut last = 0;
         let finished = async || {
             last = node.post_as("ann", &channel, "x").await.seq;
@@ -35,8 +36,8 @@ fn tail_is_known_without_an_actor_once_follow_ups_are_done() {
 
 #[test]
 fn subscribing_runs_the_follow_ups_that_a_dead_node_left() {
-    let (store, held) =
-        (MemoryStore::new(), AppendBlocker::new(|log| matches!(log.channel, ChannelId::User(_))));
+    let store = MemoryStore::new();
+    let held = AppendBlocker::new(|log| matches!(log.channel, ChannelId::User(_)));
     let mut channel = String::new();
     LocalNode::run_over(LocalNode::config(), HookedStore::new(store.clone(), held.clone()), async |node| {
         channel = node.channel_of("team", &["ann"]).await;

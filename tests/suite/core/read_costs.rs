@@ -30,8 +30,8 @@ struct Site {
 
 fn simulate<F: Future<Output = ()> + Send + 'static>(test: impl FnOnce(Site) -> F + Send + 'static) {
     let report = World::simulate(1, TraceLevel::Silent, |world| async move {
-        let (machine, database) =
-            (world.machine("node", Hardware::default()), SimDatabase::new(&world, "database"));
+        let machine = world.machine("node", Hardware::default());
+        let database = SimDatabase::new(&world, "database");
         let host = world.boot(machine);
         let store = database.engine(&host, machine);
         let node = LocalNode::start(host, store, LocalNode::config()).await;
@@ -45,7 +45,8 @@ fn simulate<F: Future<Output = ()> + Send + 'static>(test: impl FnOnce(Site) -> 
 impl Site {
     /// Returns the statements and the rows that were read since the last call.
     fn reads(&self) -> (usize, usize) {
-        let ((selects, rows), heads) = (self.database.take_reads(&TABLES), self.database.take_head_reads());
+        let (selects, rows) = self.database.take_reads(&TABLES);
+        let heads = self.database.take_head_reads();
         (selects + heads, rows + heads)
     }
 
@@ -127,7 +128,8 @@ fn a_post_to_an_idle_channel_costs_the_same_with_ten_times_the_members() {
 #[test]
 fn members_that_were_not_loaded_are_checked_counted_and_mentioned() {
     simulate(|site| async move {
-        let (node, [bob, eve]) = (&site.node, ["bob", "eve"].map(user_id));
+        let node = &site.node;
+        let [bob, eve] = ["bob", "eve"].map(user_id);
         site.large_channel("C1", 1500).await;
         let text = format!("<@{bob}> <@{eve}>");
         node.post_as("ann", "C1", "first").await;
@@ -159,21 +161,25 @@ fn members_that_were_not_loaded_are_checked_counted_and_mentioned() {
 #[test]
 fn a_new_direct_conversation_costs_the_same_with_ten_times_the_users() {
     simulate(|site| async move {
-        let (node, log, mut costs) = (&site.node, Context::workspace(&site.node.workspace), Vec::new());
+        let node = &site.node;
+        let log = Context::workspace(&site.node.workspace);
+        let mut costs = Vec::new();
         for (added, other) in [(0..10_000, "bob"), (10_000..100_000, "eve")] {
             site.idle().await;
             let row = |n| UserRow { name: format!("user{n}"), ..UserRow::default() };
             let users = added.map(|n| ViewWrite::User { user: filler(n), row: row(n) }).collect();
             site.write_behind_owner(&log, users).await;
             site.reads();
-            let (ann, others) = (node.login("ann"), [user_id(other)]);
+            let ann = node.login("ann");
+            let others = [user_id(other)];
             let opened = Box::pin(create_conversation::open_direct(&node.context, &ann, &others)).await;
             assert!(!opened.unwrap().already);
             costs.push(site.database.take_reads(&[Table::User]));
         }
         println!("direct conversation: {costs:?}");
         assert!(costs[0] == costs[1] && costs[0].1 < 1100, "{costs:?}");
-        let (channel, members) = ("D1".parse().unwrap(), vec![user_id("nobody")]);
+        let channel = "D1".parse().unwrap();
+        let members = vec![user_id("nobody")];
         let add =
             Operation::AddConversation { channel, name: String::new(), kind: ConversationKind::Im, members };
         assert_eq!(site.system(log.clone(), add).await, Err(Refusal::Named("user_not_found")));
@@ -185,7 +191,8 @@ fn a_new_direct_conversation_costs_the_same_with_ten_times_the_users() {
 #[test]
 fn a_token_is_read_once_by_the_gateway_and_once_by_its_owner() {
     simulate(|site| async move {
-        let (context, (token, hash)) = (&site.node.context, site.token().await);
+        let context = &site.node.context;
+        let (token, hash) = site.token().await;
         site.idle().await;
         // The first lookup finds the user. The second fills the owners' caches, which serve the later ones.
         for (calls, reads) in [(10, 2), (100, 2), (100, 0)] {
@@ -231,7 +238,8 @@ fn a_cold_login_reads_one_row_for_each_conversation_and_no_head() {
 fn recent_history_equals_the_store_and_costs_one_head() {
     const HEAD: (usize, usize) = (1, 1);
     simulate(|site| async move {
-        let (node, log) = (&site.node, site.channel("C1", "general").await);
+        let node = &site.node;
+        let log = site.channel("C1", "general").await;
         let first_us = node.post_as("ann", "C1", "first").await.us;
         site.idle().await;
         assert_ne!(site.history(&log, 0, 10).await, HEAD);

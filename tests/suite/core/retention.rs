@@ -22,7 +22,8 @@ async fn age(node: &LocalNode) {
 #[test]
 fn only_the_workspace_with_a_period_loses_messages() {
     LocalNode::run_with(Config { retention_hours: 48, ..LocalNode::config() }, async |node| {
-        let (own, (other, _)) = (node.workspace.as_str(), node.user_of_other_workspace().await);
+        let own = node.workspace.as_str();
+        let (other, _) = node.user_of_other_workspace().await;
         let channel = node.channel_of("team", &["ann"]).await;
         let parent_us = node.post_as("ann", &channel, "secret").await.us;
         let reply = reply_op(parent_us, "secret", true);
@@ -78,7 +79,8 @@ fn a_conversation_is_left_alone_while_its_import_advances() {
 
 #[test]
 fn a_pass_reads_nothing_for_workspaces_with_nothing_due() {
-    let (reads, store) = (ReadCounter::default(), MemoryStore::new());
+    let reads = ReadCounter::default();
+    let store = MemoryStore::new();
     LocalNode::run_over(LocalNode::config(), store.clone(), async |node| {
         // The node's other jobs are not counted.
         let mut context = node.context.clone();

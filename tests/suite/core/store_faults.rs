@@ -65,7 +65,8 @@ impl StoreHook for WithheldAppendResults {
         self.logs.fetch_add(usize::from(name == "log"), Relaxed);
     }
     fn append(&self, append: &Append, store: &Arc<dyn Store>) -> AppendOverride {
-        let (appends, mut silent) = (store.append(append.clone()), self.silent.subscribe());
+        let appends = store.append(append.clone());
+        let mut silent = self.silent.subscribe();
         async move {
             let appended = appends.await;
             silent.wait_for(|silent| !silent).await.expect("the test is still running");
@@ -120,7 +121,8 @@ fn replay_ahead_of_memory_waits_for_the_pending_append() {
             "the replay must not show an event that the owner does not know is durable"
         );
         silent.silent.send_replace(false);
-        let (new, replay) = (posts.await.unwrap(), replays.await.unwrap());
+        let new = posts.await.unwrap();
+        let replay = replays.await.unwrap();
         assert_eq!((replay.events.last().unwrap().event.seq, replay.tail), (new.seq, new.seq));
         assert_eq!(silent.logs.load(Relaxed), before + 1);
     });

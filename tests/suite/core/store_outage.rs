@@ -86,7 +86,8 @@ fn callers_fail_fast_if_the_store_dies_during_an_append() {
     LocalNode::run_with_hook(LocalNode::config(), &gone, async |node| {
         let channel = node.channel_of("general", &["ann", "bob"]).await;
         let last = node.post_as("ann", &channel, "before").await.seq;
-        let (mut ann, mut bob) = (node.connect("ann", &[]).await, node.connect("bob", &[]).await);
+        let mut ann = node.connect("ann", &[]).await;
+        let mut bob = node.connect("bob", &[]).await;
         gone.1.store(true, Relaxed);
         gone.0.store(true, Relaxed);
         let began = node.context.host.monotonic();

@@ -49,7 +49,8 @@ async fn refused(left: &KilledNodeData, bytes: &[u8], settings: &[(&str, &str)])
 async fn damaged_store_is_rejected_with_path_and_cause_and_left_unchanged() -> Result<()> {
     let left = killed_node_data().await?;
     let intact = &left.bytes;
-    let (mut flipped, mut zeroed) = (intact.clone(), intact.clone());
+    let mut flipped = intact.clone();
+    let mut zeroed = intact.clone();
     flipped[0] ^= 0xff;
     zeroed[..4096].fill(0);
     let text = b"this was never a database".repeat(1000);

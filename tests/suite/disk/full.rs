@@ -153,7 +153,8 @@ async fn a_node_on_a_full_disk_restarts_signs_users_in_and_recovers() -> Result<
 async fn deleting_messages_makes_room_on_a_disk_that_posts_have_filled() -> Result<()> {
     let disk = SmallDisk::new().await?;
     let node = disk.serve().await?;
-    let (mut poster, text) = (Poster::new(&node).await?, "x".repeat(TEXT_BYTES));
+    let mut poster = Poster::new(&node).await?;
+    let text = "x".repeat(TEXT_BYTES);
     disk.fill(12 * 1024 * 1024)?;
     while poster.post(&node, &text).await? {
         ensure!(poster.posted.len() < POSTS_MAX, "the disk did not become full");

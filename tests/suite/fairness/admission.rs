@@ -37,7 +37,8 @@ async fn delivery_and_heartbeats_continue_beside_5000_half_open_handshakes() -> 
     let (ann, bob, channel) = node.pair_in(["ann", "bob"], "tea").await?;
     let writer = node.client(&ann).await?;
     let mut reader = RawSocket::at(&node.base_url, &bob.token).await?;
-    let (mut keys, mut held) = (KeyGenerator::default(), Vec::new());
+    let mut keys = KeyGenerator::default();
+    let mut held = Vec::new();
     let address = http::address(&node.base_url);
     for round in 0..=10 {
         if round == 10 {

@@ -7,7 +7,8 @@ use crate::prelude::*;
 #[tokio::test]
 async fn an_override_reaches_every_owner() -> Result<()> {
     let node = Node::up_healthy(2, &[("WAGGLE_ACTORS__WORKSPACE_DELAY_MS", "0")]).await?;
-    let (ann, mut by_owner) = (node.person("ann").await?, BTreeMap::new());
+    let ann = node.person("ann").await?;
+    let mut by_owner = BTreeMap::new();
     for number in 0..64 {
         let channel = node.channel(&format!("tea{number}"), &[&ann]).await?;
         by_owner.insert(node.owner(&channel).await?, channel);

@@ -14,7 +14,8 @@ async fn refusals(node: &Node, user: &TestUser, channel: &str) -> Result<usize> 
         socket.feed(&json!({ "id": id, "post": post })).await?;
     }
     socket.flush().await?;
-    let (mut acked, mut refused) = (0, 0);
+    let mut acked = 0;
+    let mut refused = 0;
     while acked + refused < 30 {
         let frame = socket.frame().await?;
         acked += usize::from(!frame["ack"].is_null());

@@ -44,7 +44,8 @@ fn defaults_need_a_waiting_neighbour_and_overrides_do_not() {
 
 #[test]
 fn workspaces_get_equal_cost_and_save_no_credit_while_idle() {
-    let ([large, small], mut queue) = (workspaces(), FairQueue::default());
+    let [large, small] = workspaces();
+    let mut queue = FairQueue::default();
     (0..200).for_each(|_| queue.push(&large, 10_u64));
     (0..100).for_each(|_| assert_eq!(queue.pop(|cost| *cost), Some(10)));
     (0..1000).for_each(|_| queue.push(&small, 1));
@@ -67,7 +68,9 @@ fn the_budget_shrinks_with_the_load_of_the_busier_pool() {
 
 #[test]
 fn clients_wait_then_get_spread_retry_times_and_leave_room_for_other_workspaces() {
-    let ([storming, other], mut budget, per_s) = (workspaces(), Budget::default(), 10 * CONNECTION_COST);
+    let [storming, other] = workspaces();
+    let mut budget = Budget::default();
+    let per_s = 10 * CONNECTION_COST;
     let answers: Vec<_> = (0..1000).map(|_| budget.reserve(&storming, SECOND, per_s)).collect();
     assert_eq!(answers.iter().filter(|answer| answer.is_ok()).count(), 11);
     let retries: Vec<Duration> = answers.iter().filter_map(|answer| answer.err()).collect();

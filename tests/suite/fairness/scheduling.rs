@@ -27,7 +27,8 @@ const MEDIUM: usize = 2 * SLICE_SESSIONS;
 /// Runs a test as a task of a real shard.
 fn on_a_shard<T: Send + 'static, F: Future<Output = T> + Send + 'static>(test: impl FnOnce(Host) -> F) -> T {
     let machine = Machine::start(Threads { shards: 1, workers: 1, blocking_max: 1 }).unwrap();
-    let (host, (done, result)) = (machine.host(), oneshot::channel());
+    let host = machine.host();
+    let (done, result) = oneshot::channel();
     let test = test(host.clone());
     host.spawn_on(0, "test", async move { _ = done.send(test.await) });
     machine.block_on(async { host.timeout(STEP_MAX, result).await }).unwrap().unwrap()
@@ -46,7 +47,8 @@ struct RecordingShard {
 
 impl RecordingShard {
     fn start(host: Host) -> Self {
-        let ((relay, mut requests), (shard, mailbox)) = (mpsc::channel(64), mpsc::channel(64));
+        let (relay, mut requests) = mpsc::channel(64);
+        let (shard, mailbox) = mpsc::channel(64);
         let running = Shard::new(0, host.clone(), relay, TraceBuffer::new(0), &shard)
             .with_coalescing(Duration::from_millis(20));
         host.spawn_on(0, "shard", running.run(mailbox, Duration::from_secs(36_000)));
@@ -60,10 +62,12 @@ impl RecordingShard {
 
     async fn subscribe(&self, log: &LogId, sessions: usize) {
         for _ in 0..sessions {
-            let (mut mailbox, (opened, number), (followed, tails)) =
-                (Mailbox::new(128), oneshot::channel(), oneshot::channel());
+            let mut mailbox = Mailbox::new(128);
+            let (opened, number) = oneshot::channel();
+            let (followed, tails) = oneshot::channel();
             assert!(self.shard.send(ShardMessage::Open(mailbox.sender(), opened)).await.is_ok());
-            let (number, writes) = (number.await.unwrap(), self.writes.clone());
+            let number = number.await.unwrap();
+            let writes = self.writes.clone();
             assert!(self.shard.send(ShardMessage::Follow(number, vec![log.clone()], followed)).await.is_ok());
             tails.await.unwrap();
             self.host.spawn_on(0, "session", async move {
@@ -94,9 +98,11 @@ impl RecordingShard {
 
 #[test]
 fn a_busy_shard_lets_sessions_write_several_events_at_once() {
-    let (channel, burst) = (log("T1", "C1"), 4);
+    let channel = log("T1", "C1");
+    let burst = 4;
     let (sent, writes) = on_a_shard(|host| async move {
-        let (shard, mut sent) = (RecordingShard::start(host), 0);
+        let shard = RecordingShard::start(host);
+        let mut sent = 0;
         shard.subscribe(&channel, SLICE_SESSIONS).await;
         shard.deliver(&channel, 1).await;
         shard.wait_for_writes(SLICE_SESSIONS).await;
@@ -117,8 +123,10 @@ fn a_busy_shard_lets_sessions_write_several_events_at_once() {
 
 #[test]
 fn a_large_channel_does_not_starve_smaller_ones() {
-    let (large, sibling, medium, small) =
-        (log("T1", "C1"), log("T1", "C2"), log("T2", "C1"), log("T2", "C2"));
+    let large = log("T1", "C1");
+    let sibling = log("T1", "C2");
+    let medium = log("T2", "C1");
+    let small = log("T2", "C2");
     let channels = [(large, LARGE), (sibling, MEDIUM), (medium, MEDIUM), (small, 2)];
     let subscribed = channels.clone();
     let writes = on_a_shard(|host| async move {
@@ -147,9 +155,11 @@ fn a_large_channel_does_not_starve_smaller_ones() {
 fn only_a_few_of_5000_handshakes_run_ahead_of_other_work() {
     const TURNS: usize = 16;
     let most_ahead = on_a_shard(|host| async move {
-        let (turns, steps) = (Arc::new(HandshakeTurns::new(TURNS)), Arc::new(AtomicUsize::new(0)));
+        let turns = Arc::new(HandshakeTurns::new(TURNS));
+        let steps = Arc::new(AtomicUsize::new(0));
         for _ in 0..5000 {
-            let (turns, steps) = (turns.clone(), steps.clone());
+            let turns = turns.clone();
+            let steps = steps.clone();
             host.spawn_on(0, "handshake", async move {
                 let handshake = async {
                     for _ in 0..3 {
@@ -160,7 +170,8 @@ fn only_a_few_of_5000_handshakes_run_ahead_of_other_work() {
                 turns.run(Box::pin(handshake)).await;
             });
         }
-        let (mut most_ahead, mut before) = (0, 0);
+        let mut most_ahead = 0;
+        let mut before = 0;
         while before < 3 * 5000 {
             yield_now().await;
             most_ahead = most_ahead.max(steps.load(Relaxed) - before);

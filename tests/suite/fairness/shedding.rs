@@ -9,7 +9,8 @@ const IN_FLIGHT: usize = 32;
 /// Keeps a socket's window of posts full until one is refused. Returns the number of acknowledged posts.
 async fn post_until_refused(socket: &mut RawSocket, channel: &str, is_over: &Cell<bool>) -> Result<u64> {
     let post = json!({ "id": "2", "post": { "channel": channel, "content": { "text": "more" } } });
-    let (mut waiting, mut acks) = (0, 0);
+    let mut waiting = 0;
+    let mut acks = 0;
     while waiting > 0 || !is_over.get() {
         while waiting < IN_FLIGHT && !is_over.get() {
             socket.send_json(&post).await?;

@@ -121,7 +121,8 @@ impl<'a> RandomHistory<'a> {
 
     async fn rename(&mut self) {
         self.names += 1;
-        let (name, log) = (format!("general-{}", self.names), Context::workspace(&self.node.workspace));
+        let name = format!("general-{}", self.names);
+        let log = Context::workspace(&self.node.workspace);
         let channel = self.log.channel.conversation().expect("a conversation").clone();
         let done =
             self.node.system(log.clone(), Operation::RenameConversation { channel, name }).await.unwrap();

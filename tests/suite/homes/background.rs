@@ -26,7 +26,8 @@ impl OutboundHttpClient for Sent {
 
 impl Sent {
     fn attach(world: &World, region: &str) -> Arc<Self> {
-        let (this, context) = (Arc::new(Self::default()), world.context(region));
+        let this = Arc::new(Self::default());
+        let context = world.context(region);
         start_notifier(&context, Some(this.mails.clone()), Duration::from_secs(20));
         context.courier.set(this.clone());
         this
@@ -66,7 +67,8 @@ fn assert_no_job_failed(world: &World, region: &str) {
 #[tokio::test(start_paused = true)]
 async fn pending_work_moves_with_the_workspace_and_is_done_once() {
     let world = World::start(2).await;
-    let (at_a, at_b) = (Sent::attach(&world, "a"), Sent::attach(&world, "b"));
+    let at_a = Sent::attach(&world, "a");
+    let at_b = Sent::attach(&world, "b");
     let team = world.team("a", "acme").await;
     let (guest, _) = add_recipients(&world, &team).await;
     world.post("a", &team, &format!("<@{guest}> earlier")).await;
@@ -91,10 +93,12 @@ async fn pending_work_moves_with_the_workspace_and_is_done_once() {
 #[tokio::test(start_paused = true)]
 async fn cursors_beyond_the_cut_hide_no_event_after_a_failover() {
     let world = World::start(2).await;
-    let (at_b, team) = (Sent::attach(&world, "b"), world.team("a", "acme").await);
+    let at_b = Sent::attach(&world, "b");
+    let team = world.team("a", "acme").await;
     let (guest, bot) = add_recipients(&world, &team).await;
     // These cursors have reached the standby, and the last two events before them have not.
-    let (context, channel) = (world.context("a"), team.channel.to_string());
+    let context = world.context("a");
+    let channel = team.channel.to_string();
     let seq = context.router.tail(&team.log()).await.unwrap() + 2;
     let heard = What::Heard(Heard { logs: vec![HeardLog { channel: channel.clone(), seq }] });
     let notified = What::Preference(Preference { value: seq.to_string() });
@@ -128,7 +132,9 @@ async fn a_restarted_home_fires_its_timers_once_the_standby_answers() {
 #[tokio::test(start_paused = true)]
 async fn retention_and_an_unfinished_erasure_continue_in_the_new_home() {
     let world = World::start_with(2, |config, _| config.retention_interval_ms = 2000).await;
-    let (team, a, b) = (world.team("a", "acme").await, world.context("a"), world.context("b"));
+    let team = world.team("a", "acme").await;
+    let a = world.context("a");
+    let b = world.context("b");
     b.host.spawn("retention", actors_retention::run_periodically(b.clone()));
     world.post("a", &team, "expired").await;
     world.on_acme("a", "retention.set", json!({ "period": "1s" })).await;
@@ -162,13 +168,16 @@ async fn retention_and_an_unfinished_erasure_continue_in_the_new_home() {
 #[tokio::test(start_paused = true)]
 async fn the_new_home_completes_a_follow_up_without_a_request() {
     let world = World::start(2).await;
-    let (team, a, b) = (world.team("a", "acme").await, world.context("a"), world.context("b"));
+    let team = world.team("a", "acme").await;
+    let a = world.context("a");
+    let b = world.context("b");
     let (user, _) = add_user(&world, &team, "gus", true).await;
     world.add_standby("a", &team, "b", "sync").await;
     // The join bypasses the channel, so the first home never tells the user's log.
     let body = Some(Body::Joined(Joined { user: user.clone(), ..Joined::default() }));
     let mut append = next_append(&*a.store, &team.log(), body).await;
-    (append.followed, append.events[0].us) = (append.tail, a.host.now_us());
+    append.followed = append.tail;
+    append.events[0].us = a.host.now_us();
     a.store.append(append).await.unwrap();
     world.kill("a");
     let user = UserId::parse(&user).unwrap();
@@ -184,10 +193,12 @@ async fn the_new_home_completes_a_follow_up_without_a_request() {
 #[tokio::test(start_paused = true)]
 async fn mail_to_a_damaged_address_is_still_checked_and_waits_for_the_repair() {
     let world = World::start(2).await;
-    let (sent, team) = (Sent::attach(&world, "a"), world.team("a", "acme").await);
-    let (context, guest) =
-        (world.context("a"), UserId::parse(&add_recipients(&world, &team).await.0).unwrap());
-    let (own, damaged) = (LogId::of_user(&team.id, &guest), What::Credential(Credential::default()));
+    let sent = Sent::attach(&world, "a");
+    let team = world.team("a", "acme").await;
+    let context = world.context("a");
+    let guest = UserId::parse(&add_recipients(&world, &team).await.0).unwrap();
+    let own = LogId::of_user(&team.id, &guest);
+    let damaged = What::Credential(Credential::default());
     context.put_item(&own, ADDRESS_ITEM_ID, damaged, PutCondition::Either).await.unwrap();
     let queues = actors_notifications::user_log(&team.id, &guest);
     let queued = async || {

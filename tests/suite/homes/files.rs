@@ -68,7 +68,8 @@ impl Fixture {
     }
 
     async fn has(&self, region: &str, id: &str, content: &[u8]) -> bool {
-        let (context, address) = (self.world.context(region), format!("{}-{id}/untitled", self.team.id));
+        let context = self.world.context(region);
+        let address = format!("{}-{id}/untitled", self.team.id);
         let Ok(file) = Box::pin(Download::open(&context, &self.team.token, &address)).await else {
             return false;
         };
@@ -116,7 +117,8 @@ async fn a_standby_gets_existing_content_and_the_changes_of_an_outage() {
 
 #[tokio::test(start_paused = true)]
 async fn in_sync_mode_an_upload_and_its_scan_survive_a_failover() {
-    let (f, content) = (Box::pin(Fixture::start(true)).await, b"several pieces".repeat(160_000));
+    let f = Box::pin(Fixture::start(true)).await;
+    let content = b"several pieces".repeat(160_000);
     f.world.add_standby("a", &f.team, "b", "sync").await;
     let id = f.upload(&content).await;
     assert_eq!(kept(&f.b).len(), 1);
@@ -138,10 +140,12 @@ async fn a_move_takes_the_content_along() {
 #[tokio::test(start_paused = true)]
 async fn a_returned_region_hands_over_only_content_that_is_in_use() {
     let f = Box::pin(Fixture::start(false)).await;
-    let (deleted, holder) = (f.upload(b"deleted").await, f.upload(b"shared").await);
+    let deleted = f.upload(b"deleted").await;
+    let holder = f.upload(b"shared").await;
     f.world.add_standby("a", &f.team, "b", "async").await;
     f.world.cut("a", "b");
-    let (orphan, duplicate) = (f.upload(b"orphan").await, f.upload(b"shared").await);
+    let orphan = f.upload(b"orphan").await;
+    let duplicate = f.upload(b"shared").await;
     f.fail_over().await;
     f.world.until("the new home serves", async || f.has("b", &deleted, b"deleted").await).await;
     f.ok("b", "files.delete", json!({ "file": deleted })).await;
@@ -171,7 +175,8 @@ async fn content_that_one_region_has_lost_is_fetched_from_the_other() {
 #[tokio::test(start_paused = true)]
 async fn a_home_with_an_older_file_storage_deletes_no_content_that_is_in_use() {
     let f = Box::pin(Fixture::start(false)).await;
-    let (holder, duplicate) = (f.upload(b"shared").await, f.upload(b"shared").await);
+    let holder = f.upload(b"shared").await;
+    let duplicate = f.upload(b"shared").await;
     f.world.add_standby("a", &f.team, "b", "sync").await;
     for name in kept(&f.a) {
         actors_files::blobs::BlobStore::remove(&f.a, &name).await.unwrap();
@@ -214,8 +219,9 @@ async fn every_log_of_a_workspace_is_listed() {
     f.operate("a", "user.erase", json!({ "user": "user1", "confirm": "user1" })).await;
     sleep(Duration::from_secs(30)).await;
 
-    let (store, mut listed, mut next) =
-        (f.world.context("a").store.clone(), BTreeSet::new(), Some(String::new()));
+    let store = f.world.context("a").store.clone();
+    let mut listed = BTreeSet::new();
+    let mut next = Some(String::new());
     while let Some(cursor) = next {
         let logs;
         (logs, next) = actors_regions::logs::page(&*store, &f.team.id, &cursor).await.unwrap();

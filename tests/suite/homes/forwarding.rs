@@ -29,7 +29,8 @@ impl PeerRegions for Link {
             if self.0.cut.is_cancelled() {
                 return Err("cut".to_owned());
             }
-            let ((near, from), (to, far)) = (duplex(BUFFER_BYTES), duplex(BUFFER_BYTES));
+            let (near, from) = duplex(BUFFER_BYTES);
+            let (to, far) = duplex(BUFFER_BYTES);
             self.0.gateways[&region].serve_forwarded(Box::new(far));
             let network = self.0.clone();
             self.0.host.spawn("link", async move { _ = network.pass(from, to).await });
@@ -49,7 +50,8 @@ impl Network {
             (region(name), gateway)
         };
         let (sent, loses_next_response, cut) = Default::default();
-        let (host, gateways) = (world.context("a").host, names.iter().map(gateway).collect());
+        let host = world.context("a").host;
+        let gateways = names.iter().map(gateway).collect();
         let network = Arc::new(Self { host, gateways, sent, loses_next_response, cut });
         for (own, gateway) in &network.gateways {
             let peers = network.gateways.keys().filter(|other| *other != own).cloned().collect();
@@ -60,7 +62,8 @@ impl Network {
 
     async fn pass(&self, mut from: DuplexStream, mut to: DuplexStream) -> Option<()> {
         loop {
-            let (mut request, mut response) = (Vec::new(), Vec::new());
+            let mut request = Vec::new();
+            let mut response = Vec::new();
             let read = tokio::select! {
                 read = from.read_buf(&mut request) => read,
                 read = to.read_buf(&mut response) => read,
@@ -79,7 +82,8 @@ impl Network {
     }
 
     async fn request(&self, at: &str, target: &str, headers: &str, form: &str) -> Value {
-        let ((mut client, server), gateway) = (duplex(BUFFER_BYTES), self.gateways[&region(at)].clone());
+        let (mut client, server) = duplex(BUFFER_BYTES);
+        let gateway = self.gateways[&region(at)].clone();
         self.host.spawn("client", gateway.serve(Box::new(server) as RegionStream, [192, 0, 2, 7].into()));
         let request = format!(
             "{target} HTTP/1.1\r\n{headers}connection: close\r\nwaggle-forwarded-for: 192.0.2.99\r\n\
@@ -100,8 +104,10 @@ impl Network {
 #[tokio::test(start_paused = true)]
 async fn a_home_is_looked_up_once_and_its_loss_makes_no_token_invalid() {
     let world = World::start(2).await;
-    let (team, own) = (world.team("a", "acme").await, world.team("b", "bravo").await);
-    let (network, token) = (Network::of(&world, &["a", "b"]), format!("token={}", team.token));
+    let team = world.team("a", "acme").await;
+    let own = world.team("b", "bravo").await;
+    let network = Network::of(&world, &["a", "b"]);
+    let token = format!("token={}", team.token);
     for _ in 0..3 {
         assert_eq!(network.call("b", "auth.test", &token).await["team"], "acme");
         assert_eq!(network.call("b", "auth.test", "token=xoxp-unknown").await["error"], "invalid_auth");
@@ -121,7 +127,8 @@ async fn a_home_is_looked_up_once_and_its_loss_makes_no_token_invalid() {
 #[tokio::test(start_paused = true)]
 async fn a_call_whose_response_is_lost_is_repeated_only_if_that_is_safe() {
     let world = World::start(2).await;
-    let (team, network) = (world.team("a", "acme").await, Network::of(&world, &["a", "b"]));
+    let team = world.team("a", "acme").await;
+    let network = Network::of(&world, &["a", "b"]);
     let form = format!("token={}&channel={}&text=once", team.token, team.channel);
     network.call("b", "auth.test", &form).await;
     network.loses_next_response.store(true, Relaxed);
@@ -135,8 +142,10 @@ async fn a_call_whose_response_is_lost_is_repeated_only_if_that_is_safe() {
 #[tokio::test(start_paused = true)]
 async fn posts_in_all_regions_succeed_once_while_the_workspace_moves_and_returns() {
     let world = World::start_with(3, |config, _| config.api_rate_factor = 0).await;
-    let (team, network) = (world.team("a", "acme").await, Network::of(&world, &["a", "b", "c"]));
-    let (is_done, posted) = (AtomicBool::new(false), Mutex::new(Vec::new()));
+    let team = world.team("a", "acme").await;
+    let network = Network::of(&world, &["a", "b", "c"]);
+    let is_done = AtomicBool::new(false);
+    let posted = Mutex::new(Vec::new());
     let post = async |at: &str| {
         while !is_done.load(Relaxed) {
             let text = format!("{at}{}", posted.lock().len());
@@ -159,7 +168,8 @@ async fn posts_in_all_regions_succeed_once_while_the_workspace_moves_and_returns
         is_done.store(true, Relaxed);
     };
     Box::pin(join(join_all(["a", "b", "c"].map(|at| Box::pin(post(at)))), moves)).await;
-    let (mut stored, mut posted) = (world.texts("a", &team).await, posted.into_inner());
+    let mut stored = world.texts("a", &team).await;
+    let mut posted = posted.into_inner();
     stored.sort();
     posted.sort();
     assert_eq!(stored, posted);
@@ -171,7 +181,8 @@ async fn a_restarted_home_opens_no_public_link_until_its_standby_answers() {
     world.cut("a", "b");
     sleep(Duration::from_secs(1)).await;
     world.restart("a").await;
-    let (network, link) = (Network::of(&world, &["a", "b"]), format!("GET /files-pub/{}-F1/secret", team.id));
+    let network = Network::of(&world, &["a", "b"]);
+    let link = format!("GET /files-pub/{}-F1/secret", team.id);
     assert_eq!(network.request("a", &link, "", "").await["error"], "service_unavailable");
     world.heal("a", "b");
     let is_served = async || network.request("a", &link, "", "").await["error"] == "file_not_found";
@@ -181,7 +192,8 @@ async fn a_restarted_home_opens_no_public_link_until_its_standby_answers() {
 #[tokio::test(start_paused = true)]
 async fn a_call_that_a_balancer_repeats_waits_for_the_failover_and_takes_effect_once() {
     let world = World::start(2).await;
-    let (team, network) = (world.team("a", "acme").await, Network::of(&world, &["a", "b"]));
+    let team = world.team("a", "acme").await;
+    let network = Network::of(&world, &["a", "b"]);
     world.add_standby("a", &team, "b", "sync").await;
     let form = format!("token={}&channel={}&text=once", team.token, team.channel);
     let headers = "waggle-await-home: 1\r\nidempotency-key: first\r\n";

@@ -176,7 +176,8 @@ async fn a_move_whose_target_is_lost_frees_writes_and_can_be_cancelled() {
 #[tokio::test(start_paused = true)]
 async fn a_failover_reports_each_workspace_and_the_old_home_becomes_the_standby() {
     let (world, team) = start(2).await;
-    let (safe, late) = (world.team("a", "safe").await, world.team("a", "late").await);
+    let safe = world.team("a", "safe").await;
+    let late = world.team("a", "late").await;
     world.add_standby("a", &team, "b", "async").await;
     world.add_standby("a", &safe, "b", "sync").await;
     world.operate("a", "workspace.standby", json!({ "workspace": "late", "region": "b" })).await;
@@ -311,7 +312,8 @@ async fn a_node_is_unready_while_a_lost_standby_blocks_every_write_and_an_overri
 
 #[tokio::test(start_paused = true)]
 async fn health_reports_what_an_override_took_until_an_operator_restores_or_accepts_it() {
-    let (again, remove) = (json!({ "region": "b" }), json!({ "remove": true }));
+    let again = json!({ "region": "b" });
+    let remove = json!({ "remove": true });
     let in_mode = |mode| json!({ "region": "b", "mode": mode });
     for (mode, destroyed, order, expected) in [
         ("sync", false, in_mode("sync"), [2, 0]),

@@ -51,7 +51,8 @@ async fn report_after_return(world: &World, team: &Team) -> Vec<String> {
 }
 
 async fn reasons(world: &World, team: &Team) -> Vec<String> {
-    let (mut all, mut after) = (Vec::new(), Some(String::new()));
+    let mut all = Vec::new();
+    let mut after = Some(String::new());
     while after.is_some() {
         let (entries, next) = recovery::report(&world.context("b"), &team.id, after, 2).await.unwrap();
         assert!(!format!("{entries:?}").contains("secret"), "{entries:?}");
@@ -70,7 +71,8 @@ async fn posts(context: &Context, log: &LogId) -> (Vec<String>, Vec<MessageRow>)
 
 /// Cancels the recovery after ever more steps, until it finishes. Returns the number of cancellations too.
 async fn recover_with_interruptions(world: &World, team: &Team) -> (recovery::Summary, usize) {
-    let (a, b) = (world.context("a"), world.context("b"));
+    let a = world.context("a");
+    let b = world.context("b");
     // The link stays cut, so that only this test runs the recovery.
     let change = (team.id.clone(), Some(world.record("a", team).await), world.record("b", team).await);
     world.replication("a").replace(vec![change]).await.unwrap();
@@ -93,8 +95,10 @@ async fn recover_with_interruptions(world: &World, team: &Team) -> (recovery::Su
 #[tokio::test(start_paused = true)]
 async fn posts_return_once_with_their_threads_however_often_the_recovery_is_interrupted() {
     let (world, team) = Box::pin(replicated()).await;
-    let (a, b, log, ann) =
-        (world.context("a"), world.context("b"), team.log(), |verb| Command::by(&team.user, verb));
+    let a = world.context("a");
+    let b = world.context("b");
+    let log = team.log();
+    let ann = |verb| Command::by(&team.user, verb);
     let shared_us = run(&a, &log, ann(post_op("shared"))).await.us;
     isolate(&world, &team).await;
     let [resent, late] = ["resent", "late"].map(|text| ann(post_op(text)).keyed(text));
@@ -139,9 +143,13 @@ async fn posts_return_once_with_their_threads_however_often_the_recovery_is_inte
 #[tokio::test(start_paused = true)]
 async fn restrictions_come_first_and_grants_are_only_reported() {
     let (world, team) = Box::pin(replicated()).await;
-    let (a, b, log, own) =
-        (world.context("a"), world.context("b"), team.log(), LogId::of_user(&team.id, &team.user));
-    let (bob, eve, ann) = (user_id("bob"), user_id("eve"), |verb| Command::by(&team.user, verb));
+    let a = world.context("a");
+    let b = world.context("b");
+    let log = team.log();
+    let own = LogId::of_user(&team.id, &team.user);
+    let bob = user_id("bob");
+    let eve = user_id("eve");
+    let ann = |verb| Command::by(&team.user, verb);
     let target_us = run(&a, &log, ann(post_op("regretted"))).await.us;
     let doomed = world.api("a", &team.token, "conversations.create", json!({ "name": "doomed" })).await;
     let doomed = ConversationId::parse(doomed["channel"]["id"].str()).unwrap();
@@ -153,7 +161,8 @@ async fn restrictions_come_first_and_grants_are_only_reported() {
     run(&a, &log, ann(Operation::Kick { user: bob.clone() })).await;
     run(&a, &log, ann(Operation::Delete { target_us })).await;
     Box::pin(actors_access::deactivation::deactivate(&a, &team.id, &eve)).await.unwrap();
-    let (old, new) = (actors_access::auth::hash(&team.token), actors_access::auth::hash("new"));
+    let old = actors_access::auth::hash(&team.token);
+    let new = actors_access::auth::hash("new");
     run(&a, &own, ann(user_token_op(&new, &[]))).await;
     run(&a, &own, ann(Operation::RevokeToken { hash: old.clone() })).await;
     let subject = actors_deletion::Subject::Channel(doomed.clone());
@@ -179,7 +188,9 @@ async fn restrictions_come_first_and_grants_are_only_reported() {
 #[tokio::test(start_paused = true)]
 async fn neither_a_timer_that_fired_in_both_regions_nor_a_resend_outside_the_window_repeats() {
     let (world, team) = Box::pin(replicated()).await;
-    let (a, b, log) = (world.context("a"), world.context("b"), team.log());
+    let a = world.context("a");
+    let b = world.context("b");
+    let log = team.log();
     world.schedule(&team, "timed", 30).await;
     isolate(&world, &team).await;
     world.until("the timer in a", async || posts(&a, &log).await.0 == ["timed"]).await;
@@ -199,10 +210,13 @@ async fn neither_a_timer_that_fired_in_both_regions_nor_a_resend_outside_the_win
 #[tokio::test(start_paused = true)]
 async fn a_failover_lowers_read_marks_beyond_the_cut_and_reports_lost_memberships() {
     let (world, team) = Box::pin(replicated()).await;
-    let (a, b, channel) = (world.context("a"), world.context("b"), team.channel.clone());
+    let a = world.context("a");
+    let b = world.context("b");
+    let channel = team.channel.clone();
     let last = run(&a, &team.log(), Command::by(&team.user, post_op("read"))).await;
     // These refer to events that the conversations' copies lack, as if only the users' logs had been shipped.
-    let (seq, lost) = (last.seq + 5, ConversationId::parse("CLOST").unwrap());
+    let seq = last.seq + 5;
+    let lost = ConversationId::parse("CLOST").unwrap();
     let target_us = last.us + 5;
     let mark = Operation::Mark { channel: channel.clone(), target_us, seq, countable: 6, broadcast: 0 };
     for (user, verb) in [
@@ -233,7 +247,9 @@ async fn ship_only(world: &World, log: &LogId) {
 #[tokio::test(start_paused = true)]
 async fn a_failover_reports_a_conversation_without_a_log_and_repeats_a_leave_with_its_seq() {
     let (world, team) = Box::pin(replicated()).await;
-    let (a, b, bob) = (world.context("a"), world.context("b"), user_id("bob"));
+    let a = world.context("a");
+    let b = world.context("b");
+    let bob = user_id("bob");
     isolate(&world, &team).await;
     world.on_acme("a", "channel.create", json!({ "name": "new" })).await;
     let left = run(&a, &team.log(), Command::by(&bob, Operation::Leave)).await;
@@ -252,13 +268,15 @@ async fn a_failover_reports_a_conversation_without_a_log_and_repeats_a_leave_wit
 /// Resumes the team's channel, and describes the frames that the client gets within a second.
 async fn resume(world: &World, region: &str, team: &Team, generation: Option<u32>, seq: u64) -> String {
     let cursors = vec![Cursor { channel: team.channel.to_string(), seq }];
-    let (token, knows_generation, generation) =
-        (team.token.clone(), generation.is_some(), generation.unwrap_or(0));
+    let token = team.token.clone();
+    let knows_generation = generation.is_some();
+    let generation = generation.unwrap_or(0);
     let hello = v1::Hello { token, cursors, generation, knows_generation, ..v1::Hello::default() };
     let hello = v1::ClientFrame { id: 1, frame: Some(v1::client_frame::Frame::Hello(hello)) };
     let (socket, to_server, mut frames) = ChannelSocket::new(64);
     to_server.send(Incoming::Binary(frame::encode_client(&hello, WireForm::Proto).into())).await.unwrap();
-    let (host, permit) = (world.context(region).host, world.node(region).gateway.try_admit().unwrap());
+    let host = world.context(region).host;
+    let permit = world.node(region).gateway.try_admit().unwrap();
     host.spawn_on(permit.shard(), "session", session::run(permit, socket, WireForm::Proto, None));
     sleep(Duration::from_secs(1)).await;
     let describe = |frame| match frame {

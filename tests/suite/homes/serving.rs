@@ -37,7 +37,8 @@ pub(super) async fn fail_over(world: &World, team: &Team) {
 
 /// Creates a user in `a`, and returns their id and a token.
 pub(super) async fn add_user(world: &World, team: &Team, name: &str, guest: bool) -> (String, String) {
-    let (workspace, email) = (team.id.as_str(), format!("{name}@example.com"));
+    let workspace = team.id.as_str();
+    let email = format!("{name}@example.com");
     let args = json!({ "workspace": workspace, "name": name, "guest": guest, "email": email });
     let user = world.operate("a", "user.create", args).await;
     let token = world.operate("a", "token.create", json!({ "workspace": workspace, "user": name })).await;
@@ -66,7 +67,8 @@ impl FrameSocket for Listener {
 impl Listener {
     /// Connects to `a`. Without a form, it uses Socket Mode.
     async fn connect(world: &World, token: &str, form: Option<WireForm>) -> Self {
-        let (node, is_native) = (world.node("a"), form == Some(WireForm::Json));
+        let node = world.node("a");
+        let is_native = form == Some(WireForm::Json);
         let hello = is_native.then(|| Bytes::from(json!({ "id": 1, "hello": {} }).to_string()));
         let this = Self { hello, ..Self::default() };
         let login = auth::identify(&node.context, token).await.unwrap().login;
@@ -96,7 +98,8 @@ fn topic(team: &Team) -> Command {
 #[tokio::test(start_paused = true)]
 async fn only_the_home_authenticates_and_runs_channels() {
     let world = World::start(2).await;
-    let (team, other) = (world.team("a", "acme").await, world.team("a", "stays").await);
+    let team = world.team("a", "acme").await;
+    let other = world.team("a", "stays").await;
     let (_, guest) = add_user(&world, &team, "gus", true).await;
     let (_, gone) = add_user(&world, &team, "dee", false).await;
     world.on_acme("a", "user.deactivate", json!({ "user": "dee" })).await;
@@ -130,7 +133,8 @@ async fn only_the_home_authenticates_and_runs_channels() {
 #[tokio::test(start_paused = true)]
 async fn a_command_waits_for_the_end_of_a_pause_and_holds_up_no_other_workspace() {
     let world = World::start(2).await;
-    let (team, other) = (world.team("a", "acme").await, world.team("a", "stays").await);
+    let team = world.team("a", "acme").await;
+    let other = world.team("a", "stays").await;
     let context = world.context("a");
     world.on_acme("a", "workspace.move", json!({ "to": "b" })).await;
     world.until("the pause", async || context.router.serves(&team.id).await == Ok(false)).await;
@@ -144,7 +148,8 @@ async fn a_command_waits_for_the_end_of_a_pause_and_holds_up_no_other_workspace(
 #[tokio::test(start_paused = true)]
 async fn connections_leave_with_their_workspace() {
     let world = without_pings().await;
-    let (team, other) = (world.team("a", "acme").await, world.team("a", "stays").await);
+    let team = world.team("a", "acme").await;
+    let other = world.team("a", "stays").await;
     let manifest = json!({ "display_information": { "name": "bee" } });
     let app = world.on_acme("a", "app.create", json!({ "manifest": manifest })).await;
     let app = Listener::connect(&world, app["environment"]["SLACK_APP_TOKEN"].str(), None).await;
@@ -172,7 +177,8 @@ async fn a_running_node_serves_rewound_logs_and_its_index_follows_the_copy() {
         world.node(region).start_search(Some(index.clone()));
         index
     });
-    let (team, other) = (world.team("a", "acme").await, world.team("a", "stays").await);
+    let team = world.team("a", "acme").await;
+    let other = world.team("a", "stays").await;
     let channel = team.channel.as_str();
     world.post("a", &other, "word elsewhere").await;
     world.post("a", &team, "word copied").await;
@@ -223,7 +229,9 @@ impl Journal for LeftJournal {
 }
 
 fn journal_row(team: &Team, key: String, text: &str) -> JournalRow {
-    let (workspace, channel, sender) = (team.id.to_string(), team.channel.to_string(), team.user.to_string());
+    let workspace = team.id.to_string();
+    let channel = team.channel.to_string();
+    let sender = team.user.to_string();
     JournalRow { workspace, channel, sender, key, content: Some(text_content(text)), ..JournalRow::default() }
 }
 
@@ -231,7 +239,8 @@ fn journal_row(team: &Team, key: String, text: &str) -> JournalRow {
 async fn journaled_posts_reach_the_new_home_once_and_in_order() {
     let (world, team) = World::with_team(2).await;
     move_to(&world, &team, "a", "b").await;
-    let (mut expected, gateway) = (world.texts("b", &team).await, world.node("a").gateway);
+    let mut expected = world.texts("b", &team).await;
+    let gateway = world.node("a").gateway;
     let now_us = gateway.context().host.now_us();
     let rows = [1u128, 2, 1].map(|n| journal_row(&team, proto::key::mint(now_us, n << 64), &n.to_string()));
     world.cut("a", "b");
@@ -246,7 +255,8 @@ async fn journaled_posts_reach_the_new_home_once_and_in_order() {
 #[tokio::test(start_paused = true)]
 async fn a_journaled_post_outlasts_a_store_that_lacks_its_workspace() {
     let (world, team) = World::with_team(2).await;
-    let (disks, key) = (world.store("a").snapshot(), proto::key::mint(world.context("a").host.now_us(), 1));
+    let disks = world.store("a").snapshot();
+    let key = proto::key::mint(world.context("a").host.now_us(), 1);
     let row = journal_row(&team, key, "accepted");
     for (store, is_kept) in [(Default::default(), true), (disks, false)] {
         world.restart_on("a", &store).await;

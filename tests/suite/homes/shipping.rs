@@ -17,7 +17,8 @@ async fn until_the_outbox_is_empty(world: &World, team: &Team) {
 #[tokio::test(start_paused = true)]
 async fn each_record_is_replaced_by_one_writer_and_reaches_the_other_region() {
     let world = World::start(2).await;
-    let (a, b) = (world.replication("a"), world.replication("b"));
+    let a = world.replication("a");
+    let b = world.replication("b");
     let new =
         |number| (WorkspaceId::parse(&format!("T{number}")).unwrap(), None, HomeRecord::new(region("a")));
     let (first, second) =
@@ -33,7 +34,8 @@ async fn each_record_is_replaced_by_one_writer_and_reaches_the_other_region() {
 #[tokio::test(start_paused = true)]
 async fn a_copy_of_several_pages_meets_the_writes_that_go_on_and_leaves_other_workspaces_alone() {
     let world = World::start(2).await;
-    let (team, other) = (world.team("a", "acme").await, world.team("a", "other").await);
+    let team = world.team("a", "acme").await;
+    let other = world.team("a", "other").await;
     let mut earlier = Vec::new();
     for _ in 0..60 {
         earlier.push(world.post("a", &team, &"x".repeat(20_000)).await["ts"].clone());
@@ -71,7 +73,8 @@ async fn a_restarted_home_ships_its_outbox_and_its_prunings_without_a_copy() {
     let (world, team) = World::with_standby("async").await;
     world.post("a", &team, "expired").await;
     world.assert_same("a", "b", &team.id).await;
-    let (pages, cut_us) = (calls(&world, "replication.pages"), world.context("a").host.now_us());
+    let pages = calls(&world, "replication.pages");
+    let cut_us = world.context("a").host.now_us();
     world.cut("a", "b");
     for number in 0..300 {
         world.post("a", &team, &format!("post {number}")).await;
@@ -108,8 +111,11 @@ async fn a_promoted_standby_confirms_nothing_of_a_home_that_has_not_noticed() {
     let (world, team) = World::with_standby("sync").await;
     let before = world.record("b", &team).await;
     let mut promoted = before.clone();
-    (promoted.generation, promoted.failed_over, promoted.stage) = (1, true, Stage::Returning);
-    (promoted.home, promoted.standby) = (region("b"), Some(region("a")));
+    promoted.generation = 1;
+    promoted.failed_over = true;
+    promoted.stage = Stage::Returning;
+    promoted.home = region("b");
+    promoted.standby = Some(region("a"));
     // Only the old home's calls get through, so nothing is recovered.
     world.network.lock().cuts.insert((region("b"), region("a")));
     world.replication("b").replace(vec![(team.id.clone(), Some(before), promoted)]).await.unwrap();
@@ -122,7 +128,8 @@ async fn a_promoted_standby_confirms_nothing_of_a_home_that_has_not_noticed() {
 #[tokio::test(start_paused = true)]
 async fn the_lag_limit_refuses_writes_until_the_standby_has_caught_up() {
     let world = World::start_with(2, |_, peering| peering.lag_max = 3 * SECOND).await;
-    let (team, other) = (world.team("a", "acme").await, world.team("a", "other").await);
+    let team = world.team("a", "acme").await;
+    let other = world.team("a", "other").await;
     world.add_standby("a", &team, "b", "async").await;
     world.cut("a", "b");
     for is_accepted in [true, true, false] {
@@ -157,7 +164,8 @@ async fn repeated_requests_change_nothing_even_during_a_later_copy() {
     world.api("a", &team.token, "chat.delete", json!({ "channel": team.channel.as_str(), "ts": ts })).await;
     world.assert_same("a", "b", &team.id).await;
     world.kill("a");
-    let (b, sent) = (world.replication("b"), world.network.lock().calls.clone());
+    let b = world.replication("b");
+    let sent = world.network.lock().calls.clone();
     for stage in [Stage::Ready, Stage::Copying] {
         let before = world.record("b", &team).await;
         let mut after = before.clone();

@@ -52,10 +52,13 @@ async fn back_up_and_restore(section: &str, [from, to]: [String; 2]) -> Result<(
         serve_options(&[PATIENT]).set(&["actors.api_rate_factor=0"]).cells(2, 1).args(&["--store", &from]),
     )
     .await?;
-    let (ann, recorder) = (cells.person("ann").await?, Recorder::open(&cells).await?);
+    let ann = cells.person("ann").await?;
+    let recorder = Recorder::open(&cells).await?;
     let channels = [cells.channel("one", &[&ann]).await?, cells.channel("two", &[&ann]).await?];
-    let (embedded, on_database) = (ScratchDir::new()?, Arc::new(ScratchDir::new()?));
-    let (file, is_saved) = (embedded.file("backup.zip"), Cell::new(false));
+    let embedded = ScratchDir::new()?;
+    let on_database = Arc::new(ScratchDir::new()?);
+    let file = embedded.file("backup.zip");
+    let is_saved = Cell::new(false);
     let writing = channels.iter().map(|channel| Box::pin(keep_writing(&cells, &ann, channel, &is_saved)));
     let saving = async {
         for channel in &channels {

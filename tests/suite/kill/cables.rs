@@ -73,7 +73,8 @@ struct Cluster {
 impl Cluster {
     /// Starts the nodes in one cell or in three.
     async fn start(has_cells: bool) -> Result<Self> {
-        let (lan, data) = (Lan::of(STORE).await?, Arc::new(ScratchDir::new()?));
+        let lan = Lan::of(STORE).await?;
+        let data = Arc::new(ScratchDir::new()?);
         let credentials = data.path().join("credentials").display().to_string();
         let admin = async |words: &[&str]| {
             let words = [&["admin", "cluster"], words, &["--credentials", &credentials]].concat();
@@ -182,9 +183,12 @@ fn socket_url(machine: usize) -> String {
 
 /// Returns a node's configuration file.
 fn config_file(machine: usize, role: &str, cell: &str, data: &ScratchDir) -> String {
-    let (name, own, data) = (name(machine), address(machine), data.path().display().to_string());
+    let name = name(machine);
+    let own = address(machine);
+    let data = data.path().display().to_string();
     let members: Vec<String> = (1..=NODES).map(self::name).collect();
-    let (roles, seed): (Vec<&str>, _) = (role.split(',').collect(), address(STORE));
+    let roles: Vec<&str> = role.split(',').collect();
+    let seed = address(STORE);
     // The store is not advertised as a preferred gateway.
     let gateway_url = if machine == STORE { "" } else { "own" };
     format!(

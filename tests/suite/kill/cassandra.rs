@@ -54,7 +54,8 @@ impl Run {
             let everyone = self.recorder.wait_for_all_lanes(SENDERS * LANES, self.recorder.acks());
             step(&format!("an ack for every sender after {after}"), everyone).await??;
         }
-        let (waited, refused) = (self.recorder.longest_wait(), self.load.refused());
+        let waited = self.recorder.longest_wait();
+        let refused = self.load.refused();
         println!("after {after}: the longest wait was {waited:?}; {refused} retryable refusals so far");
         Ok(())
     }

@@ -42,7 +42,8 @@ impl Traffic {
         let (caller, api_channel) = node.person_in("caller", "calls").await?;
         let large_channel = Box::pin(LargeChannel::start(node, &recorder)).await?;
         let load = Box::pin(Load::start(node, recorder.clone(), &rng)).await?;
-        let (api_url, data) = (node.api_url.clone(), node.data.clone());
+        let api_url = node.api_url.clone();
+        let data = node.data.clone();
         Ok(Self { recorder, load, large_channel, api_url, caller, api_channel, data })
     }
 
@@ -55,7 +56,8 @@ impl Traffic {
     /// Runs an event while posting through the Web API. Checks that no client is refused, and that all are served
     /// afterwards.
     async fn during(&self, name: &str, event: impl Future<Output = Result<()>>) -> Result<()> {
-        let (refused, is_over) = (self.load.refused(), AtomicBool::new(false));
+        let refused = self.load.refused();
+        let is_over = AtomicBool::new(false);
         self.recorder.longest_wait();
         let event = pin!(async {
             event.await?;
@@ -74,9 +76,11 @@ impl Traffic {
 
     /// Posts one message after another through the Web API, without retries, and records them like native posts.
     async fn post_until(&self, is_over: &AtomicBool) -> Result<()> {
-        let (recorder, mut keys) = (&self.recorder, KeyGenerator::default());
+        let recorder = &self.recorder;
+        let mut keys = KeyGenerator::default();
         while !is_over.load(Relaxed) {
-            let (key, channel) = (keys.make(), recorder.name_of(&self.api_channel));
+            let key = keys.make();
+            let channel = recorder.name_of(&self.api_channel);
             let text = format!("call {key}");
             let record =
                 LoadOp::post(text.as_str()).to_record(channel, self.caller.id.clone(), recorder.now());

@@ -68,7 +68,9 @@ impl LargeChannel {
             connected(ClientOptions { backoff_base_ms: BACKOFF_MS, ..node.options(&speaker) }).await?;
         let (tail, is_over) = Default::default();
         let speaker = Arc::new(Publisher { sender, channel, recorder: recorder.clone(), tail, is_over });
-        let ((sender, spoken), mut speaking, speaks) = (oneshot::channel(), JoinSet::new(), speaker.clone());
+        let (sender, spoken) = oneshot::channel();
+        let mut speaking = JoinSet::new();
+        let speaks = speaker.clone();
         spawn(&mut speaking, async move {
             let _ = sender.send(speaks.run().await); // The receiver is gone if the test has already failed.
         });
@@ -96,7 +98,8 @@ impl LargeChannel {
         let Self { speaker, listeners, spoken, _speaking } = self;
         speaker.is_over.store(true, Relaxed);
         step("the publisher to stop", spoken).await???;
-        let (channel, tail) = (&speaker.channel, speaker.tail.load(Relaxed));
+        let channel = &speaker.channel;
+        let tail = speaker.tail.load(Relaxed);
         wait_until_caught_up(&listeners, channel, tail).await?;
         let beyond = listeners.iter().find(|listener| listener.cursors()[channel] != tail);
         ensure!(beyond.is_none(), "a subscriber is beyond {tail}: {:?}", beyond.map(Client::cursors));
@@ -121,7 +124,8 @@ impl Publisher {
 
     /// Posts one message and returns its `seq`.
     async fn post(&self) -> Result<u64> {
-        let (word, key) = (LoadOp::post("hear, hear"), KeyGenerator::default().make());
+        let word = LoadOp::post("hear, hear");
+        let key = KeyGenerator::default().make();
         let seq = self.recorder.send(&self.sender, &self.channel, &word, &key).await?.seq;
         self.tail.fetch_max(seq, Relaxed);
         Ok(seq)

@@ -14,7 +14,8 @@ async fn waiting_marks_are_stored_once_and_in_order_across_kills() -> Result<()>
     let mut node = Node::open(serve.clone()).await?;
     let people = node.people("reader", READERS).await?;
     let channel = node.channel("tea", &people.iter().collect::<Vec<_>>()).await?;
-    let (mut readers, mut acknowledged) = (Vec::new(), Vec::new());
+    let mut readers = Vec::new();
+    let mut acknowledged = Vec::new();
     for person in &people {
         readers.push(ClientBuilder::new(node.options(person)).with_waiting_marks().connect().await?.0);
     }

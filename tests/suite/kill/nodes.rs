@@ -121,7 +121,8 @@ impl Cluster {
         let channel = |number: &usize| &load.channels[number % load.channels.len()];
         match fault {
             NodeFault::Kill(number) => {
-                let (name, struck) = (self.up.owner(channel(number)).await?, recorder.now());
+                let name = self.up.owner(channel(number)).await?;
+                let struck = recorder.now();
                 self.up.kill_processes(vec![self.up.process(&name)?]).await?;
                 let catch_up =
                     async { large_channel.post_and_wait().await.map(|()| recorder.now() - struck) };
@@ -164,7 +165,9 @@ fn print_waits(waits: &BTreeMap<(&str, &str), Vec<Duration>>) {
         let mut sorted = waits.clone();
         sorted.sort();
         let at = |percent: usize| sorted[(sorted.len() - 1) * percent / 100];
-        let (count, half, most) = (sorted.len(), at(50), at(100));
+        let count = sorted.len();
+        let half = at(50);
+        let most = at(100);
         println!(
             "{kind}, {count} times: the longest wait of {whom} was {half:?} (median), {:?} (p99), {most:?} at most",
             at(99)
@@ -182,7 +185,8 @@ async fn a_cluster_whose_nodes_are_killed_stopped_and_frozen_loses_doubles_and_m
     let large_channel = LargeChannel::start(&node, &recorder).await?;
     let load = Load::start(&node, recorder.clone(), &rng).await?;
     let mut cluster = Cluster::of(node).await?;
-    let (mut in_flight, mut waits) = (0, BTreeMap::<_, Vec<Duration>>::new());
+    let mut in_flight = 0;
+    let mut waits = BTreeMap::<_, Vec<Duration>>::new();
     let mut refused = BTreeMap::<&str, u64>::new();
     let faults = NodeFault::all(kills);
     for fault in &faults {
@@ -194,7 +198,8 @@ async fn a_cluster_whose_nodes_are_killed_stopped_and_frozen_loses_doubles_and_m
         let catch_up = cluster.inject_and_recover(fault, (&recorder, &load, &large_channel), frozen).await?;
         let everyone = recorder.wait_for_all_lanes(SENDERS * LANES, recorder.acks());
         step(&format!("an ack for every sender after {}", fault.kind()), everyone).await??;
-        let (waited, connected) = (recorder.longest_wait(), recorder.longest_connected_wait());
+        let waited = recorder.longest_wait();
+        let connected = recorder.longest_connected_wait();
         let refusals = load.refused() - before;
         let catch_up_text =
             catch_up.map(|catch_up| format!("{catch_up:?} until caught up, ")).unwrap_or_default();

@@ -30,7 +30,8 @@ async fn paused_node_loses_duplicates_and_moves_nothing() -> Result<()> {
     let node = Node::acme(&[]).await?;
     let recorder = Arc::new(Recorder::open(&node).await?);
     let load = Load::start(&node, recorder.clone(), &rng).await?;
-    let (mut in_flight, mut paused_ms) = (0, 0);
+    let mut in_flight = 0;
+    let mut paused_ms = 0;
     for _ in 0..pauses {
         in_flight += u64::from(wait_for_load(&load, &recorder, ACKS_BETWEEN_MIN, &rng).await?);
         node.signal(libc::SIGSTOP)?;

@@ -67,7 +67,8 @@ impl Recorder {
 
     /// Sends a command, and records its timing and its acknowledged log position.
     pub(super) async fn send(&self, client: &Client, channel: &str, what: &LoadOp, key: &str) -> Result<Ack> {
-        let (sent, welcomes) = (self.now(), client.stats().welcomes);
+        let sent = self.now();
+        let welcomes = client.stats().welcomes;
         self.oracle.sent(key, what.to_record(self.name_of(channel), client.user(), sent));
         let ack = what.send(client, channel, key).await.with_context(|| format!("{what:?} under {key}"))?;
         let acked = self.now();
@@ -110,7 +111,8 @@ impl Recorder {
     }
     /// Returns the `seq` of the channel's last acknowledged command.
     pub(super) fn tail(&self, channel: &str) -> u64 {
-        let (name, state) = (self.name_of(channel), self.oracle.history());
+        let name = self.name_of(channel);
+        let state = self.oracle.history();
         let here = state.commands.values().filter(|command| command.channel == name);
         here.filter_map(|command| command.acked.as_ref()?.0.seq).max().unwrap_or(0)
     }
@@ -121,7 +123,8 @@ impl Recorder {
     }
     /// Waits until each of `lanes` lanes has received an ack after the first `acks` acks.
     pub(super) async fn wait_for_all_lanes(&self, lanes: usize, acks: u64) -> Result<()> {
-        let (mut acked, mut seen) = (BTreeSet::new(), usize::try_from(acks)?);
+        let mut acked = BTreeSet::new();
+        let mut seen = usize::try_from(acks)?;
         self.until(move |state| {
             let answered = locked(&state.answered);
             acked.extend(answered[seen..].iter().copied());

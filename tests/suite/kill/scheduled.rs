@@ -6,7 +6,8 @@ use crate::prelude::*;
 
 /// Posts a message to learn the node's time, then schedules another for `ms` milliseconds later.
 async fn schedule(node: &Node, recorder: &Recorder, person: &TestUser, channel: &str, ms: u64) -> Result<()> {
-    let (token, text) = (&person.token, format!("after {ms}"));
+    let token = &person.token;
+    let text = format!("after {ms}");
     let posted = node.ok("chat.postMessage", token, json!({ "channel": channel, "text": "now" })).await?;
     let now = posted["ts"].as_str().and_then(proto::ts::parse).context("a ts")?;
     let later = json!({ "channel": channel, "text": text, "post_at": proto::ts::format(now + ms * 1000) });

@@ -43,7 +43,8 @@ pub(super) async fn collect_deliveries(
     load.wait_until_caught_up(recorder).await?;
     for (number, reader) in load.readers.iter().enumerate() {
         for channel in &load.channels {
-            let (name, events) = (recorder.name_of(channel), reader.events(channel));
+            let name = recorder.name_of(channel);
+            let events = reader.events(channel);
             events.iter().try_for_each(|event| recorder.oracle.delivered(number, &name, event))?;
         }
     }
@@ -56,7 +57,9 @@ pub(super) async fn collect_deliveries(
 async fn read_through(node: &Node, load: &Load, recorder: &Recorder) -> Result<()> {
     let auditor = connected(ClientOptions::new(node.url(), load.auditor.token.clone())).await?;
     for channel in &load.channels {
-        let (name, mut after, mut tail) = (recorder.name_of(channel), 0, u64::MAX);
+        let name = recorder.name_of(channel);
+        let mut after = 0;
+        let mut tail = u64::MAX;
         while after < tail {
             let requested_at = recorder.now().saturating_sub(STALE_MAX);
             let page = step("a page", auditor.range(channel, after, RANGE_MAX)).await??;

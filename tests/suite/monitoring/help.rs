@@ -24,7 +24,8 @@ fn recorded(source: &str) -> Result<BTreeSet<(String, &'static str)>> {
 
 #[test]
 fn every_metric_in_the_source_has_a_help_line_of_its_type() -> Result<()> {
-    let (recorded, catalogue) = (recorded(&product_source()?)?, catalogue()?);
+    let recorded = recorded(&product_source()?)?;
+    let catalogue = catalogue()?;
     assert!(recorded.len() > 100 && recorded.contains(&("ws_handshakes_pending".to_owned(), "gauge")));
     let mut listed = BTreeSet::new();
     for (name, (kind, help)) in &catalogue {
@@ -51,7 +52,8 @@ fn values<'a>(text: &'a str, key: &str) -> Vec<&'a str> {
 
 #[test]
 fn rules_and_dashboard_use_only_metrics_that_exist() -> Result<()> {
-    let (rules, catalogue) = (shipped("rules.yml")?, catalogue()?);
+    let rules = shipped("rules.yml")?;
+    let catalogue = catalogue()?;
     let records = values(&rules, "record:");
     let queries: Vec<String> = dashboard_queries()?.into_iter().map(|(_, query)| query).collect();
     let text = format!("{rules} {}", queries.join(" "));
@@ -74,10 +76,12 @@ fn rules_and_dashboard_use_only_metrics_that_exist() -> Result<()> {
 
 #[test]
 fn every_alert_has_a_runbook_entry_a_rule_test_and_a_panel() -> Result<()> {
-    let (rules, tests, dashboard) =
-        (shipped("rules.yml")?, shipped("rules.test.yml")?, shipped("dashboard.json")?);
+    let rules = shipped("rules.yml")?;
+    let tests = shipped("rules.test.yml")?;
+    let dashboard = shipped("dashboard.json")?;
     let runbook = std::fs::read_to_string(repository_path("docs/operating/alerts.md"))?;
-    let (alerts, links) = (values(&rules, "alert:"), values(&rules, "runbook_url:"));
+    let alerts = values(&rules, "alert:");
+    let links = values(&rules, "runbook_url:");
     assert!(alerts.len() >= 11 && alerts.len() == links.len(), "{alerts:?} {links:?}");
     for (alert, link) in alerts.into_iter().zip(links) {
         let anchor = format!("docs/operating/alerts.md#{}", alert.to_lowercase());

@@ -28,8 +28,10 @@ impl Monitoring {
     /// Starts both with the shipped files. Only their addresses, paths and intervals are changed.
     fn start(targets: &[String], webhook: &str) -> Result<Self> {
         let scratch = ScratchDir::new()?;
-        let (own, manager) = (stable_port()?, stable_port()?);
-        let (own, manager) = (format!("127.0.0.1:{own}"), format!("127.0.0.1:{manager}"));
+        let own = stable_port()?;
+        let manager = stable_port()?;
+        let own = format!("127.0.0.1:{own}");
+        let manager = format!("127.0.0.1:{manager}");
         let prometheus =
             shipped("prometheus.yml")?.replace("127.0.0.1:9093", &manager).replace(": 15s", ": 500ms");
         ensure!(prometheus.contains(&manager), "prometheus.yml does not name the expected Alertmanager");
@@ -84,10 +86,11 @@ async fn notification(node: &Node, token: &str, channel: &Value, alert: &str) ->
 /// Connects, reconnects, posts and looks a user up at every gateway, so that each panel has something to show.
 async fn use_cluster(node: &Node, token: &str, channel: &str) -> Result<()> {
     for url in node.member_urls() {
-        let (connect, cursors) =
-            (http::socket_url(&url, "connect"), json!([{ "channel": channel, "seq": "1" }]));
+        let connect = http::socket_url(&url, "connect");
+        let cursors = json!([{ "channel": channel, "seq": "1" }]);
         let (_socket, _) = RawSocket::welcomed(&connect, token, cursors).await?;
-        let (api, post) = (format!("{url}api/"), json!({ "channel": channel, "text": "hello" }));
+        let api = format!("{url}api/");
+        let post = json!({ "channel": channel, "text": "hello" });
         // A delivery is not timed while the session still catches up.
         let count = async || metrics::read(&url, "waggle_message_delivery_duration_seconds_count", &[]).await;
         let before = count().await?;

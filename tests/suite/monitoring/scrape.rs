@@ -77,7 +77,8 @@ async fn private_address_serves_only_metrics_and_idle_scrapers_do_not_affect_cli
         assert_eq!(node.get(path).await?.status, 404, "{path}");
     }
 
-    let (address, mut idle) = (url.trim_start_matches("http://").trim_end_matches("/metrics"), Vec::new());
+    let address = url.trim_start_matches("http://").trim_end_matches("/metrics");
+    let mut idle = Vec::new();
     for _ in 0..40 {
         idle.push(TcpStream::connect(address).await?);
     }

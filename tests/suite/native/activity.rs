@@ -64,8 +64,10 @@ async fn flapping_is_limited(node: &Node, watcher: &Client, user: &TestUser) -> 
 #[tokio::test]
 async fn watchers_see_idleness_and_few_changes_of_a_flapping_user() -> Result<()> {
     let (node, ann) = Node::with_person("ann", &[]).await?;
-    let (idle, flapping) = (node.person("idle").await?, node.person("flapping").await?);
-    let (watcher, bystander) = (node.client(&ann).await?, node.client(&ann).await?);
+    let idle = node.person("idle").await?;
+    let flapping = node.person("flapping").await?;
+    let watcher = node.client(&ann).await?;
+    let bystander = node.client(&ann).await?;
     watcher.watch(&[&idle.id, &flapping.id]);
     bystander.watch(&[&ann.id]);
     shown(&watcher, &idle, false).await?;

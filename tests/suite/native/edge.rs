@@ -22,7 +22,9 @@ async fn pushed_before_post(socket: &mut RawSocket) -> Result<Vec<String>> {
 #[tokio::test]
 async fn profiles_precede_a_message_once_and_only_on_request() -> Result<()> {
     let node = Node::acme(&[]).await?;
-    let (ann, bob, cy) = (node.person("ann").await?, node.person("bob").await?, node.person("cy").await?);
+    let ann = node.person("ann").await?;
+    let bob = node.person("bob").await?;
+    let cy = node.person("cy").await?;
     let tea = node.channel("tea", &[&ann, &bob]).await?;
     let open = async |seq: u64, profiles: bool| {
         let mut socket = RawSocket::json(&node.url(), &ann.token).await?;
@@ -30,7 +32,8 @@ async fn profiles_precede_a_message_once_and_only_on_request() -> Result<()> {
         socket.ask(json!({ "id": "1", "hello": hello }), "welcome").await?;
         anyhow::Ok(socket)
     };
-    let (mut asking, mut released) = (Box::pin(open(3, true)).await?, Box::pin(open(3, false)).await?);
+    let mut asking = Box::pin(open(3, true)).await?;
+    let mut released = Box::pin(open(3, false)).await?;
     node.post(&bob.token, &tea, &format!("<@{}> and <@UNOBODY>", cy.id)).await?;
     assert_eq!(pushed_before_post(&mut asking).await?, ["bob", "cy"]);
     let dee = node.person("dee").await?;
@@ -52,7 +55,9 @@ async fn profiles_precede_a_message_once_and_only_on_request() -> Result<()> {
 #[tokio::test]
 async fn the_rust_client_starts_lazily_and_keeps_pushed_profiles_current() -> Result<()> {
     let node = Node::acme(&[]).await?;
-    let (ann, bob, cy) = (node.person("ann").await?, node.person("bob").await?, node.person("cy").await?);
+    let ann = node.person("ann").await?;
+    let bob = node.person("bob").await?;
+    let cy = node.person("cy").await?;
     let tea = node.channel("tea", &[&ann, &bob]).await?;
     node.post(&bob.token, &tea, "<!channel> tea is ready").await?;
     // These do not fit on one page.

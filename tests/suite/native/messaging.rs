@@ -71,7 +71,9 @@ async fn two_people_who_post_at_once_see_one_dense_order() -> Result<()> {
 #[tokio::test]
 async fn replies_edits_reactions_and_deletions_are_seen_by_both_in_the_order_they_were_made() -> Result<()> {
     let mut pair = ClientPair::start().await?;
-    let (ada, bob, c) = (pair.ada_client.clone(), pair.bob_client.clone(), pair.channel.clone());
+    let ada = pair.ada_client.clone();
+    let bob = pair.bob_client.clone();
+    let c = pair.channel.clone();
     let mut key = || pair.keys.make();
     let exchange = async {
         let post = ada.post(&c, "Good morning", &key()).await?;
@@ -163,7 +165,8 @@ async fn a_read_mark_reaches_every_device_of_its_user_and_nobody_else() -> Resul
     let mut pair = ClientPair::start().await?;
     let phone = pair.node.client_in(&pair.ada, WireForm::Json).await?;
     let own_log = format!("user:{}", pair.ada.id);
-    let (one, two) = (pair.keys.make(), pair.keys.make());
+    let one = pair.keys.make();
+    let two = pair.keys.make();
     let mark = async {
         let post = pair.bob_client.post(&pair.channel, "read me", &one).await?;
         pair.ada_client.mark(&pair.channel, post.us, &two).await?;
@@ -199,7 +202,8 @@ async fn each_mark_of_a_rapid_run_is_validated_and_gets_its_own_event() -> Resul
         marks.push((post.us, pair.keys.make()));
     }
     marks[7].0 = 1;
-    let (ada, own_log) = (&pair.ada_client, format!("user:{}", pair.ada.id));
+    let ada = &pair.ada_client;
+    let own_log = format!("user:{}", pair.ada.id);
     let mark = |number: usize| Box::pin(ada.mark(&pair.channel, marks[number].0, &marks[number].1));
     // The owner holds marks from the fourth on.
     let mut acks = vec![mark(0).await, mark(1).await, mark(2).await];
@@ -223,7 +227,8 @@ async fn member_receives_events_only_between_join_and_leave() -> Result<()> {
     let carol = pair.node.person("carol").await?;
     let carol_client = pair.node.client(&carol).await?;
     let mut key = || pair.keys.make();
-    let (ada, c) = (&pair.ada_client, &pair.channel);
+    let ada = &pair.ada_client;
+    let c = &pair.channel;
     let exchange = async {
         let before = ada.post(c, "before", &key()).await?;
         let joined = carol_client.join(c, &key()).await?;
@@ -247,12 +252,15 @@ async fn member_receives_events_only_between_join_and_leave() -> Result<()> {
 #[tokio::test]
 async fn invalid_commands_get_specific_errors_and_change_nothing() -> Result<()> {
     let mut pair = ClientPair::start().await?;
-    let (ada, c) = (&pair.ada_client, &pair.channel);
+    let ada = &pair.ada_client;
+    let c = &pair.channel;
     let tail = step("a page", ada.range(c, 0, 1)).await??.tail;
     let long = "x".repeat(40_001);
     let spaced = "a key with spaces";
     let old = pair.keys.at(1_600_000_000_000);
-    let (one, two, three) = (pair.keys.make(), pair.keys.make(), pair.keys.make());
+    let one = pair.keys.make();
+    let two = pair.keys.make();
+    let three = pair.keys.make();
     let tried = [
         (ada.post(c, &long, &one).await, "msg_too_long"),
         (ada.post(c, "", &two).await, "no_text"),

@@ -26,7 +26,8 @@ fn hello(id: u64) -> Value {
 #[tokio::test]
 async fn handshakes_that_cannot_be_taken_are_answered_with_a_status() -> Result<()> {
     let (node, ada) = Node::with_person("ada", &[]).await?;
-    let (url, token) = (node.url(), Some(&ada.token[..]));
+    let url = node.url();
+    let token = Some(&ada.token[..]);
     for (query, subprotocol, bearer, expected, why) in [
         ("", None, token, 400, "no subprotocol"),
         ("", Some("mqtt"), token, 400, "unknown subprotocol"),
@@ -162,7 +163,8 @@ async fn token_revoked_between_handshake_and_hello_is_refused() -> Result<()> {
 #[tokio::test]
 async fn a_revoked_token_ends_its_live_sessions_and_opens_no_more() -> Result<()> {
     let node = Node::acme(&[]).await?;
-    let (ada, bob) = (node.person("ada").await?, node.person("bob").await?);
+    let ada = node.person("ada").await?;
+    let bob = node.person("bob").await?;
     let client = node.client(&ada).await?;
     let mut raw = RawSocket::at(&node.base_url, &ada.token).await?;
     let other = node.client(&bob).await?;
@@ -220,7 +222,9 @@ async fn commands_beyond_the_window_or_the_rate_are_refused_with_a_delay_and_not
             raw.feed(&json!({ "id": n.to_string(), "post": post })).await?;
         }
         raw.flush().await?;
-        let (mut acks, mut refusals, mut seen) = (0, 0, 0);
+        let mut acks = 0;
+        let mut refusals = 0;
+        let mut seen = 0;
         while acks + refusals < POSTS || seen < acks {
             let frame = raw.frame().await?;
             acks += usize::from(!frame["ack"].is_null());
@@ -242,7 +246,9 @@ async fn commands_beyond_the_window_or_the_rate_are_refused_with_a_delay_and_not
 #[tokio::test]
 async fn a_user_with_too_many_connections_is_refused_until_one_closes() -> Result<()> {
     let node = Node::acme(&[("WAGGLE_ACTORS__SESSIONS_PER_USER_MAX", "2")]).await?;
-    let (ada, bo, url) = (node.person("ada").await?, node.person("bo").await?, node.url());
+    let ada = node.person("ada").await?;
+    let bo = node.person("bo").await?;
+    let url = node.url();
     let (mut first, _) = RawSocket::welcomed(&url, &ada.token, json!([])).await?;
     let _second = RawSocket::welcomed(&url, &ada.token, json!([])).await?;
     let mut third = RawSocket::json(&url, &node.token(&ada.id).await?).await?;

@@ -137,7 +137,8 @@ async fn fill(node: &Node, channel: &str, count: usize) -> Result<u64> {
 
 /// Resumes a client at `from`, and checks the events that it receives and the number of store reads.
 async fn catch_up(node: &Node, options: ClientOptions, channel: &str, from: u64, tail: u64) -> Result<()> {
-    let (before, returns) = (node.metric(READS).await?, node.metric(RECONNECTS).await?);
+    let before = node.metric(READS).await?;
+    let returns = node.metric(RECONNECTS).await?;
     let cursors = vec![(channel.to_owned(), from)];
     let client: Client = connected(ClientOptions { cursors, ..options }).await?;
     let mut next = from;

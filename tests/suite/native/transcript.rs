@@ -84,7 +84,8 @@ impl ValueMap {
     fn match_frame(&mut self, field: &str, text: &Value, run: &Value) -> Result<()> {
         match (text, run) {
             (Value::Object(text), Value::Object(run)) => {
-                let (a, b): (Vec<_>, Vec<_>) = (text.keys().collect(), run.keys().collect());
+                let a: Vec<_> = text.keys().collect();
+                let b: Vec<_> = run.keys().collect();
                 ensure!(a == b, "{field}: the transcript has {a:?}, the run has {b:?}");
                 text.iter().try_for_each(|(name, value)| self.match_frame(name, value, &run[name]))
             }
@@ -114,7 +115,8 @@ impl ValueMap {
 /// Normalizes a connection's frames: responses first, then one frame per event. The protocol guarantees neither how
 /// events are grouped into `deliver` frames nor their order relative to responses.
 fn sorted(frames: Vec<Value>) -> Vec<Value> {
-    let (mut answers, mut events) = (Vec::new(), Vec::new());
+    let mut answers = Vec::new();
+    let mut events = Vec::new();
     for frame in frames {
         match frame["deliver"]["events"].as_array() {
             None => answers.push(frame),
@@ -191,7 +193,9 @@ impl TranscriptRun {
 #[tokio::test]
 async fn documented_transcript_matches_a_real_node() -> Result<()> {
     let mut play = TranscriptRun::start().await?;
-    let (mut keys, mut expected, mut raw) = (KeyGenerator::default(), Vec::new(), None);
+    let mut keys = KeyGenerator::default();
+    let mut expected = Vec::new();
+    let mut raw = None;
     for line in transcript()? {
         match line {
             TranscriptLine::Connect => {

@@ -70,7 +70,9 @@ async fn neither_old_history_nor_an_import_is_mailed() -> Result<()> {
 async fn the_other_nodes_send_what_a_killed_node_had_queued() -> Result<()> {
     let mail = MailServer::start().await?;
     let team = Team::open(options(Some(&mail), &[]).up(3)).await?;
-    let (cluster, names, mut users) = (&team.node, ["bob", "cat", "dan", "eve", "fay"], Vec::new());
+    let cluster = &team.node;
+    let names = ["bob", "cat", "dan", "eve", "fay"];
+    let mut users = Vec::new();
     for name in names {
         let user = team.person(name).await?;
         team.snooze(&user).await?;
@@ -78,7 +80,8 @@ async fn the_other_nodes_send_what_a_killed_node_had_queued() -> Result<()> {
         users.push(user);
     }
     let members = cluster.members();
-    let (browser, mut keys) = (team.browser("bob").await?, Vec::new());
+    let browser = team.browser("bob").await?;
+    let mut keys = Vec::new();
     for Process { url, .. } in &members {
         let headers = [("origin", browser.origin()), ("content-type", "application/json")];
         let info = browser.moved_to(url).send("POST", "web/notifications/info", &headers, "{}").await?;

@@ -35,7 +35,8 @@ async fn token_endpoint(mut stream: Stream, state: Shared) -> Result<()> {
         let mut state = state.lock().unwrap();
         state.grants.push(form);
         state.revoked = None;
-        let (token, expires_in) = (format!("t{}", state.grants.len()), &state.expires_in);
+        let token = format!("t{}", state.grants.len());
+        let expires_in = &state.expires_in;
         (200, json!({ "access_token": token, "expires_in": expires_in, "refresh_token": "rotated" }))
     } else {
         (401, json!({ "error": "invalid_client", "error_description": "old-secret\r\nhas expired" }))
@@ -88,7 +89,8 @@ struct Provider {
 
 impl Provider {
     async fn start(expires_in: Value) -> Result<Self> {
-        let (folder, key) = (ScratchDir::new()?, rcgen::KeyPair::generate()?);
+        let folder = ScratchDir::new()?;
+        let key = rcgen::KeyPair::generate()?;
         let certificate = rcgen::CertificateParams::new(["127.0.0.1".to_owned()])?.self_signed(&key)?;
         fs::write(folder.file("ca.pem"), certificate.pem())?;
         folder.write("secret", "a+b\r\n")?;
@@ -102,9 +104,11 @@ impl Provider {
         let tls = TlsAcceptor::from(Arc::new(tls));
         let state = Arc::new(Mutex::new(State { expires_in, ..State::default() }));
         let serve = |is_mail: bool| {
-            let (tls, state) = (tls.clone(), state.clone());
+            let tls = tls.clone();
+            let state = state.clone();
             MockServer::accepting(move |stream, _, _| {
-                let (accepted, state) = (tls.accept(stream), state.clone());
+                let accepted = tls.accept(stream);
+                let state = state.clone();
                 async move {
                     let stream = BufReader::new(accepted.await?);
                     if is_mail {
@@ -115,7 +119,8 @@ impl Provider {
                 }
             })
         };
-        let (tokens, mail) = (serve(false).await?, serve(true).await?);
+        let tokens = serve(false).await?;
+        let mail = serve(true).await?;
         Ok(Self { state, folder, tokens, mail })
     }
 
@@ -207,7 +212,8 @@ async fn an_expiring_token_is_renewed_with_the_newest_refresh_token() -> Result<
 #[tokio::test]
 async fn an_incomplete_or_unencrypted_login_prevents_the_start() -> Result<()> {
     let provider = Provider::start(Value::Null).await?;
-    let (data, missing) = (provider.folder.file("node"), provider.folder.file("missing"));
+    let data = provider.folder.file("node");
+    let missing = provider.folder.file("missing");
     for (set, expected) in [
         ("smtp_oauth_client_id=".to_owned(), "smtp_oauth_client_id is required"),
         (format!("smtp_password_file={missing}"), "must be empty"),
@@ -215,8 +221,8 @@ async fn an_incomplete_or_unencrypted_login_prevents_the_start() -> Result<()> {
         (format!("smtp_url={}", provider.mail.origin().replace("http:", "smtp:")), "needs smtps://"),
         (format!("smtp_oauth_refresh_token_file={missing}"), "cannot read notifications.smtp_oauth_refresh"),
     ] {
-        let (sets, mut args) =
-            (provider.sets(&set), vec!["serve", "--data", &data, "--listen", "127.0.0.1:0"]);
+        let sets = provider.sets(&set);
+        let mut args = vec!["serve", "--data", &data, "--listen", "127.0.0.1:0"];
         args.extend(sets.iter().flat_map(|set| ["--set", set.as_str()]));
         let output = waggle(&args, &[]).await?;
         assert!(!output.status.success() && utf8(&output.stderr).contains(expected), "{output:?}");

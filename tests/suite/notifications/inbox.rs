@@ -21,7 +21,8 @@ async fn a_kill_neither_loses_nor_repeats_nor_undoes_anything() -> Result<()> {
     let plain = || options(None, &[("WAGGLE_NOTIFICATIONS__PUSH", "false")]);
     let (team, bob) = Team::with_bob(plain()).await?;
     let tea = team.channel("tea", &[&bob]).await?;
-    let (kept, left) = (team.say(&tea, "<!channel> kept").await?, team.say(&tea, "left").await?);
+    let kept = team.say(&tea, "<!channel> kept").await?;
+    let left = team.say(&tea, "left").await?;
     team.reply(&team.ann, &tea, &kept, "one").await?;
     team.reply(&bob, &tea, &kept, "two").await?;
     let ts = team.reply(&team.ann, &tea, &left, &mention(&bob, "look")).await?;
@@ -50,7 +51,8 @@ async fn a_killed_node_continues_at_the_stored_cursors() -> Result<()> {
     const EVENTS: &str = "waggle_events_total";
     const REPEATED: &str = "waggle_consumer_events_total{consumer=\"notifications\",source=\"store\"}";
     let plain = || options(None, &[("WAGGLE_NOTIFICATIONS__PUSH", "false")]);
-    let (team, awaits) = (Team::open(plain()).await?, std::env::var_os("WAGGLE_AWAIT_CURSORS").is_some());
+    let team = Team::open(plain()).await?;
+    let awaits = std::env::var_os("WAGGLE_AWAIT_CURSORS").is_some();
     let bob = team.person("bob").await?;
     let tea = team.channel("tea", &[&bob]).await?;
     team.say(&tea, &mention(&bob, "one")).await?;

@@ -18,7 +18,8 @@ async fn a_refused_mail_is_sent_later_unless_the_refusal_is_permanent() -> Resul
     assert_eq!(mail.mails("bob")[0]["hello"], "example.org");
 
     team.until(SENT, 1).await?;
-    let (attempts, dropped) = (team.metric(&refused).await?, series("dropped", "mail", "no_destination"));
+    let attempts = team.metric(&refused).await?;
+    let dropped = series("dropped", "mail", "no_destination");
     mail.refuse(Some("550 5.1.1 no such mailbox"))?;
     team.say(&bob.id, "rejected").await?;
     team.until(&dropped, 1).await?;
@@ -94,7 +95,8 @@ async fn one_click_unsubscribes_and_a_visit_does_not() -> Result<()> {
     let ts = team.say(&tea, &mention(&bob, "hello")).await?;
     mail.expect("bob", &["@bob hello"]).await?;
     let first = mail.mails("bob").remove(0);
-    let (headers, text) = (&first["headers"], first["text"].as_str().context("a body")?);
+    let headers = &first["headers"];
+    let text = first["text"].as_str().context("a body")?;
     let link = team.call(&bob, "chat.getPermalink", json!({ "channel": tea, "message_ts": ts })).await?;
     assert!(text.contains(link["permalink"].as_str().context("a permalink")?), "{text}");
     assert_eq!(headers["subject"], "[acme] New message from ann in #tea");
@@ -119,7 +121,8 @@ async fn one_click_unsubscribes_and_a_visit_does_not() -> Result<()> {
 
 #[tokio::test]
 async fn an_invalid_setting_stops_the_start_and_is_named() -> Result<()> {
-    let (url, local) = ("WAGGLE_NOTIFICATIONS__SMTP_URL", "smtp://127.0.0.1");
+    let url = "WAGGLE_NOTIFICATIONS__SMTP_URL";
+    let local = "smtp://127.0.0.1";
     for (env, expected) in [
         (vec![(url, "http://127.0.0.1")], "notifications.smtp_url is not"),
         (vec![(url, local), ("WAGGLE_NOTIFICATIONS__FROM", "nobody")], "notifications.from"),

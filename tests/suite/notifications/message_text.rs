@@ -15,9 +15,11 @@ fn cases(name: &str) -> Vec<Value> {
 #[test]
 fn every_reader_sees_the_same_mentions_and_text() {
     for case in cases("messages") {
-        let (blocks, attachments) = (case["blocks"].to_string(), case["attachments"].to_string());
+        let blocks = case["blocks"].to_string();
+        let attachments = case["attachments"].to_string();
         let content = Content { text: text(&case["text"]), blocks, attachments, ..Content::default() };
-        let (found, text) = (Mentions::of(&content), MessageText::of(&content));
+        let found = Mentions::of(&content);
+        let text = MessageText::of(&content);
         let mut names: Vec<&str> = found.users.iter().map(proto::id::UserId::as_str).collect();
         let tags: Vec<String> = names.iter().copied().map(tag::mention).collect();
         names.extend(found.groups.iter().map(String::as_str).chain(found.is_broadcast().then_some("all")));
@@ -48,13 +50,15 @@ fn keywords_match_in_any_spelling() {
 #[tokio::test]
 async fn alerts_notify_once_and_are_counted() -> Result<()> {
     let (team, mail, bob) = Team::with_mail(&[]).await?;
-    let (ann, node) = (&team.ann, &team.node);
+    let ann = &team.ann;
+    let node = &team.node;
     let tea = team.channel("tea", &[&bob]).await?;
     team.set_prefs(&bob, json!({ "highlight_words": "straße" })).await?;
     team.snooze(&bob).await?;
     let section =
         |kind: &str, text: &str| json!([{ "type": "section", "text": { "type": kind, "text": text } }]);
-    let (named, mut last) = (mention(&bob, "look"), Value::Null);
+    let named = mention(&bob, "look");
+    let mut last = Value::Null;
     for mut message in [
         json!({ "text": "literal", "blocks": section("plain_text", &named) }),
         json!({ "text": named, "blocks": section("mrkdwn", &named) }),

@@ -19,9 +19,11 @@ async fn a_subscription_is_pushed_to_until_it_expires_or_its_session_ends() -> R
     let (team, bob) = Team::with_bob(options(None, &[PRIVATE])).await?;
     let tea = team.channel("tea", &[&bob]).await?;
     team.say(&tea, &mention(&bob, "before the subscription")).await?;
-    let (mut laptop, mut phone) = (team.browser("bob").await?, team.browser("bob").await?);
+    let mut laptop = team.browser("bob").await?;
+    let mut phone = team.browser("bob").await?;
     let key = laptop.ok("notifications/info", json!({})).await?["push_key"].take();
-    let (on_laptop, on_phone) = (service.subscribe(&key).await?, service.subscribe(&key).await?);
+    let on_laptop = service.subscribe(&key).await?;
+    let on_phone = service.subscribe(&key).await?;
     laptop.ok("notifications/subscribe", on_laptop.clone()).await?;
     phone.ok("notifications/subscribe", on_phone.clone()).await?;
 
@@ -58,8 +60,8 @@ async fn a_subscription_is_pushed_to_until_it_expires_or_its_session_ends() -> R
 
 #[tokio::test]
 async fn endpoints_pass_the_address_guard_and_a_refusal_is_retried() -> Result<()> {
-    let (service, busy) =
-        (PushService::start().await?, MockServer::start(|_| MockServer::status(503)).await?);
+    let service = PushService::start().await?;
+    let busy = MockServer::start(|_| MockServer::status(503)).await?;
     let (team, bob) = Team::with_bob(options(None, &[])).await?;
     let mut browser = team.browser("bob").await?;
     let key = browser.ok("notifications/info", json!({})).await?["push_key"].take();
@@ -91,7 +93,8 @@ async fn a_direct_call_rings_without_the_delay() -> Result<()> {
     let team =
         Team::open(options(None, &[PRIVATE, ("WAGGLE_NOTIFICATIONS__PUSH_DELAY_MS", "600000")])).await?;
     team.node.operate("settings set call_url https://meet.example/{room}").await?;
-    let (bob, mut phone) = (team.person("bob").await?, team.browser("bob").await?);
+    let bob = team.person("bob").await?;
+    let mut phone = team.browser("bob").await?;
     let key = phone.ok("notifications/info", json!({})).await?["push_key"].take();
     let device = service.subscribe(&key).await?;
     phone.ok("notifications/subscribe", device.clone()).await?;
@@ -111,7 +114,8 @@ async fn retry_after_holds_back_retries_and_new_messages() -> Result<()> {
         let wait = if request.path == "/date" { "Fri, 01 Jan 2100 00:00:00 GMT" } else { "3600" };
         hyper::Response::builder().status(429).header("retry-after", wait).body(String::new()).ok()
     });
-    let (service, busy) = (PushService::start().await?, busy.await?);
+    let service = PushService::start().await?;
+    let busy = busy.await?;
     let (team, bob) = Team::with_bob(options(None, &[PRIVATE])).await?;
     let mut browser = team.browser("bob").await?;
     let device = service.subscribe(&browser.ok("notifications/info", json!({})).await?["push_key"]).await?;

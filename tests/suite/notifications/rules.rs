@@ -7,7 +7,8 @@ use crate::prelude::*;
 async fn mentions_direct_messages_and_keywords_follow_the_preferences() -> Result<()> {
     let (team, mail, bob) = Team::with_mail(&[]).await?;
     let cat = team.person("cat").await?;
-    let (dan, eve) = (team.person("dan").await?, team.person("eve").await?);
+    let dan = team.person("dan").await?;
+    let eve = team.person("eve").await?;
     let tea = team.channel("tea", &[&bob, &cat, &dan, &eve]).await?;
     let in_tea = |set| json!({ "channels": { tea.as_str(): set } }).to_string();
     let no_broadcasts = in_tea(json!({ "suppress_at_channel": true }));
@@ -79,8 +80,10 @@ async fn replies_notify_the_followers_of_their_thread() -> Result<()> {
 #[tokio::test]
 async fn nothing_is_sent_once_it_is_read_deleted_or_out_of_reach() -> Result<()> {
     let (team, mail, bob) = Team::with_mail(&[]).await?;
-    let (ann, cat) = (&team.ann, team.person("cat").await?);
-    let (tea, secret) = (team.channel("tea", &[&bob, &cat]).await?, team.channel("secret", &[&bob]).await?);
+    let ann = &team.ann;
+    let cat = team.person("cat").await?;
+    let tea = team.channel("tea", &[&bob, &cat]).await?;
+    let secret = team.channel("secret", &[&bob]).await?;
     team.snooze(&bob).await?;
     team.snooze(&cat).await?;
     let mut stamps = Vec::new();

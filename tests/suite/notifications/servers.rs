@@ -43,7 +43,8 @@ impl MailServer {
 
     /// Makes the server refuse every recipient with this reply, or accept them again.
     pub(crate) fn refuse(&self, reply: Option<&str>) -> Result<()> {
-        let (file, draft) = (self.0.folder.path().join("refuse"), self.0.folder.path().join("draft"));
+        let file = self.0.folder.path().join("refuse");
+        let draft = self.0.folder.path().join("draft");
         let Some(reply) = reply else { return Ok(fs::remove_file(file)?) };
         fs::write(&draft, reply)?;
         Ok(fs::rename(draft, file)?)
@@ -96,7 +97,8 @@ impl PushService {
     pub(super) async fn subscribe(&self, key: &Value) -> Result<Value> {
         let made =
             self.post("subscribe", json!({ "userVisibleOnly": "true", "applicationServerKey": key })).await?;
-        let (keys, id) = (&made["keys"], &made["clientHash"]);
+        let keys = &made["keys"];
+        let id = &made["clientHash"];
         Ok(json!({ "endpoint": made["endpoint"], "p256dh": keys["p256dh"], "auth": keys["auth"], "id": id }))
     }
 

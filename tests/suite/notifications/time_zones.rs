@@ -18,7 +18,8 @@ fn offsets_and_labels_follow_the_season() {
         ("Asia/Calcutta", "2026-07-15", 330, "Calcutta Time"),
         ("Etc/GMT+3", "2026-07-15", -180, "UTC-03"),
     ] {
-        let (zone, us) = (Zone::named(name).unwrap(), Zone::UTC.instant(date.parse().unwrap()));
+        let zone = Zone::named(name).unwrap();
+        let us = Zone::UTC.instant(date.parse().unwrap());
         assert_eq!(
             (zone.name(), zone.offset_s(us) / 60, zone.label(us).as_str()),
             (Some(name), minutes, label)
@@ -28,14 +29,15 @@ fn offsets_and_labels_follow_the_season() {
 
 #[tokio::test]
 async fn reminders_schedules_and_emails_follow_the_zone() -> Result<()> {
-    let (east, west) = ("Asia/Kathmandu", "America/Lima");
+    let east = "Asia/Kathmandu";
+    let west = "America/Lima";
     let (team, mail, bob) = Team::with_mail(&[]).await?;
     let tea = team.channel("tea", &[&bob]).await?;
     assert_eq!(team.set_prefs(&bob, json!({ "tz": "asia/kathmandu" })).await?["prefs"]["tz"], east);
     for invalid in [json!("Mars/Olympus"), json!("Etc/Unknown"), json!("+02:00"), json!(7)] {
         for part in ["prefs", "profile"] {
-            let (method, args) =
-                (format!("users.{part}.set"), json!({ part: { "tz": invalid, "title": "x" } }));
+            let method = format!("users.{part}.set");
+            let args = json!({ part: { "tz": invalid, "title": "x" } });
             let reply = http::api(&team.node.api_url, &method, &bob.token, &args).await?;
             assert_eq!(reply["error"], format!("invalid_{part}"));
         }

@@ -28,9 +28,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 type Log = Arc<Mutex<Vec<String>>>;
 
 async fn serve(mut stream: Box<dyn Stream>, tls: TlsAcceptor, log: Log) -> Result<()> {
-    let (login, mut layers) = (BASE64_STANDARD.encode(format!("{USER}:{PASSWORD}")), String::new());
+    let login = BASE64_STANDARD.encode(format!("{USER}:{PASSWORD}"));
+    let mut layers = String::new();
     loop {
-        let (mut reader, mut head) = (BufReader::new(stream), String::new());
+        let mut reader = BufReader::new(stream);
+        let mut head = String::new();
         if reader.fill_buf().await?.first() == Some(&HANDSHAKE) {
             layers += "tls ";
             stream = Box::new(Box::pin(tls.accept(reader)).await?);
@@ -68,7 +70,9 @@ struct Server {
 
 impl Server {
     async fn start() -> Result<Self> {
-        let (folder, ca_key, key) = (ScratchDir::new()?, KeyPair::generate()?, KeyPair::generate()?);
+        let folder = ScratchDir::new()?;
+        let ca_key = KeyPair::generate()?;
+        let key = KeyPair::generate()?;
         let mut ca = CertificateParams::default();
         ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         ca.distinguished_name.push(DnType::CommonName, "Company CA");
@@ -84,7 +88,8 @@ impl Server {
                     vec![own.der().clone()],
                     PrivatePkcs8KeyDer::from(key.serialize_der()).into(),
                 )?;
-        let (tls, log) = (TlsAcceptor::from(Arc::new(config)), Log::default());
+        let tls = TlsAcceptor::from(Arc::new(config));
+        let log = Log::default();
         let shared = log.clone();
         let listener =
             MockServer::accepting(move |stream, _, _| serve(Box::new(stream), tls.clone(), shared.clone()))
@@ -104,7 +109,8 @@ impl Server {
 
     /// Starts a node whose services are all on this server.
     async fn node(&self, no_proxy: &str) -> Result<Node> {
-        let (network, url) = (self.settings(), format!("https://{}", self.address));
+        let network = self.settings();
+        let url = format!("https://{}", self.address);
         let settings = [
             format!("network.proxy_url={}", network.proxy_url),
             format!("network.proxy_username={USER}"),
@@ -130,7 +136,8 @@ impl Server {
 /// Makes the node contact each service, and checks the layers through which the requests come.
 async fn use_every_service(server: &Server, node: &Node, layers: &str) -> Result<()> {
     let url = format!("https://{}", server.address);
-    let (mut ann, mut bob) = (member(node, "ann").await?, member(node, "bob").await?);
+    let mut ann = member(node, "ann").await?;
+    let mut bob = member(node, "bob").await?;
     let key = bob.ok("notifications/info", json!({})).await?["push_key"].take();
     let device = json!({ "endpoint": format!("{url}/push"), "p256dh": key, "auth": "A".repeat(22) });
     bob.ok("notifications/subscribe", device).await?;

@@ -15,8 +15,8 @@ fn address(name: &str) -> Address {
 
 /// Returns a member whose name is also its address, and whose seed is the member `a`.
 fn member(name: &str, rank: u64) -> Swim {
-    let (node, cell) =
-        (NodeId::parse(name).expect("a valid name"), CellId::parse("c").expect("a valid name"));
+    let node = NodeId::parse(name).expect("a valid name");
+    let cell = CellId::parse("c").expect("a valid name");
     let me = Identity { node, boot: BootId(1), cell, gossip: address(name), link: address(name), rank };
     Swim::new(me, vec![address("a")], SwimConfig::default(), &Entropy::from_u64(1))
 }
@@ -35,7 +35,8 @@ fn datagrams(member: &mut Swim, mut effects: Vec<SwimEffect>) -> Vec<Vec<u8>> {
 
 /// Returns valid inputs: the datagrams of members that join `a` and leave again.
 pub fn samples(_repository: &Path) -> Vec<Vec<u8>> {
-    let (mut seed, mut samples) = (member("a", 1), Vec::new());
+    let mut seed = member("a", 1);
+    let mut samples = Vec::new();
     for (name, rank) in [("b", 1), ("c", u64::MAX), ("b", 2)] {
         let mut other = member(name, rank);
         let mut effects = other.start();

@@ -37,7 +37,8 @@ pub fn samples(repository: &Path) -> Vec<Vec<u8>> {
 fn stream_of(body: &[u8]) -> Vec<u8> {
     let notice = What::Notice(v1::Notice { service: 1, body: Bytes::copy_from_slice(body) });
     let whole = Parcel { what: Some(notice) }.encode_to_vec();
-    let (mut link, mut stream) = (LinkState::new(LinkConfig::default(), Duration::ZERO), Vec::new());
+    let mut link = LinkState::new(LinkConfig::default(), Duration::ZERO);
+    let mut stream = Vec::new();
     for piece in whole.chunks(whole.len().div_ceil(2)) {
         let piece = Piece { parcel: 1, whole: whole.len() as u64, piece: Bytes::copy_from_slice(piece) };
         let payload = Parcel { what: Some(What::Piece(piece)) }.encode_to_vec();
@@ -57,8 +58,8 @@ pub fn check(input: &[u8]) -> bool {
     }
     let decoded = batches(input, input.len().max(1));
     assert_eq!(batches(input, 3), decoded);
-    let (mut link, mut fragments) =
-        (LinkState::new(LinkConfig::default(), Duration::ZERO), Reassembler::default());
+    let mut link = LinkState::new(LinkConfig::default(), Duration::ZERO);
+    let mut fragments = Reassembler::default();
     let mut is_accepted = check_message(Bytes::copy_from_slice(input));
     for batch in decoded.0 {
         let Ok(envelopes) = link.take(batch, Duration::from_millis(1)) else { break };
@@ -75,7 +76,8 @@ pub fn check(input: &[u8]) -> bool {
 
 /// Decodes a stream that arrives in reads of this size.
 fn batches(input: &[u8], read_bytes: usize) -> (Vec<LinkBatch>, Option<CodecError>) {
-    let (mut decoder, mut batches) = (Decoder::new(&LinkConfig::default()), Vec::new());
+    let mut decoder = Decoder::new(&LinkConfig::default());
+    let mut batches = Vec::new();
     for read in input.chunks(read_bytes) {
         decoder.buffer().extend_from_slice(read);
         while let Some(batch) = decoder.batch().transpose() {

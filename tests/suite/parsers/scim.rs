@@ -20,7 +20,8 @@ pub fn samples(_repository: &Path) -> Vec<Vec<u8>> {
 /// Panics if a parser does, or if an operation gives an invalid user. Returns whether any operation was accepted.
 pub fn check(input: &[u8]) -> bool {
     let user = json!({ "userName": "ann", "emails": [{ "value": "a@example.org", "type": "work", "primary": true }] });
-    let (path, mut is_accepted) = (String::from_utf8_lossy(input), false);
+    let path = String::from_utf8_lossy(input);
+    let mut is_accepted = false;
     for (op, value) in [("add", json!("True")), ("replace", json!({ "value": "b" })), ("remove", json!(null))]
     {
         let operation = json!({ "op": op, "path": path, "value": value });

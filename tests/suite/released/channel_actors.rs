@@ -28,7 +28,8 @@ fn create_workspace() -> Command {
 }
 
 fn appender(node: &LocalNode) -> Appender {
-    let (host, store) = (node.context.host.clone(), Arc::new(MemoryStore::new()));
+    let host = node.context.host.clone();
+    let store = Arc::new(MemoryStore::new());
     let routes = cluster::ownership::router::Router::new(Arc::new(node_named("me", 1)), Arc::default());
     let owner = cluster::ownership::table::Owner { node: Arc::new(routes.me().clone()), epoch: 1 };
     routes.table().apply(&[(Router::slot(&workspace_log()), owner)]);
@@ -60,7 +61,8 @@ impl Actor for Keeper {
 #[test]
 fn a_slot_executes_a_command_and_stops_with_its_children() {
     LocalNode::run(async |node| {
-        let (pilot, slot) = (appender(node), Router::slot(&workspace_log()));
+        let pilot = appender(node);
+        let slot = Router::slot(&workspace_log());
         assert_eq!(pilot.tenure.read_mode(slot).await, ReadMode::Sure);
         let heads = Batcher::new(pilot.host.clone(), pilot.store.clone(), HEADS);
         let router = node.context.router.clone();
@@ -75,10 +77,8 @@ fn a_slot_executes_a_command_and_stops_with_its_children() {
         };
         let (actor, _) = Actor::spawn(None, SlotSupervisor, args).await.unwrap();
 
-        let ((reply, result), permit) = (
-            oneshot::channel::<Result<CommandResult, Refusal>>(),
-            MailboxLimiter::new(1).try_acquire().unwrap(),
-        );
+        let (reply, result) = oneshot::channel::<Result<CommandResult, Refusal>>();
+        let permit = MailboxLimiter::new(1).try_acquire().unwrap();
         assert!(
             actor.cast(SlotMessage::Do(workspace_log(), create_workspace(), Box::new(reply), permit)).is_ok()
         );

@@ -97,7 +97,8 @@ async fn reads_return_what_the_released_binary_returned() -> Result<()> {
 async fn assert_released_replies(upgraded: &Upgraded) -> Result<()> {
     let mut found = Vec::new();
     for call in array(&upgraded.recorded["calls"])? {
-        let (user, method) = (string(&call["user"])?, string(&call["method"])?);
+        let user = string(&call["user"])?;
+        let method = string(&call["method"])?;
         let reply = upgraded.node.api(method, upgraded.token(user)?, call["arguments"].clone()).await?;
         found.extend(differences(&format!("{method} as {user}: reply"), &call["reply"], &reply));
     }
@@ -134,7 +135,8 @@ async fn overdue_timers_fire() -> Result<()> {
     // The node was stopped for years, which it cannot tell from a wrong clock.
     upgraded.node.cluster_exits("confirm-clock", 0, "confirmed").await?;
     let overdue = &upgraded.recorded["overdue"];
-    let (user, expected) = (string(&overdue["user"])?, array(&overdue["texts"])?);
+    let user = string(&overdue["user"])?;
+    let expected = array(&overdue["texts"])?;
     let polling = async || {
         let texts = upgraded.texts(user, &overdue["channel"]).await?;
         Ok((texts.len() >= expected.len()).then_some(texts))

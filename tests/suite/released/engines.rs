@@ -201,7 +201,9 @@ fn workspace_log() -> LogId {
 #[tokio::test]
 #[allow(deprecated, reason = "old names are the subject of this test")]
 async fn old_and_new_engines_answer_under_both_names() {
-    let (memory, log, hashes) = (MemoryStore::new(), workspace_log(), vec!["ab".to_owned(); 2]);
+    let memory = MemoryStore::new();
+    let log = workspace_log();
+    let hashes = vec!["ab".to_owned(); 2];
     let snapshot = memory.activation_snapshot(&log).await.unwrap();
     let engines: [Arc<dyn Store>; 3] = [
         Arc::new(FormerNames(memory.clone())),

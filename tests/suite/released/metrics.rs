@@ -15,7 +15,8 @@ async fn common_released_metrics_are_exported_with_their_types_and_labels() -> R
         let [name, kind, labels @ ..] = &words[..] else { bail!("expected a name and a type: {line}") };
         assert!(scrape.contains(&format!("# TYPE {name} {kind}\n")), "no {kind} named {name} in:\n{scrape}");
         for label in labels {
-            let (prefix, key) = (format!("{name}{{"), format!("{label}=\""));
+            let prefix = format!("{name}{{");
+            let key = format!("{label}=\"");
             let found = scrape.lines().any(|sample| sample.starts_with(&prefix) && sample.contains(&key));
             assert!(found, "{name} has no label {label} in:\n{scrape}");
         }

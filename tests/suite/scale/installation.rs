@@ -63,7 +63,8 @@ impl Installation {
         machine.wall_clock += START_INTERVAL * self.starts;
         self.starts += 1;
         let host = machine.host(self.starts.into());
-        let (me, config) = (node_named(name, self.starts.into()), LocalNode::unthrottled_config());
+        let me = node_named(name, self.starts.into());
+        let config = LocalNode::unthrottled_config();
         let counter = Counter::default();
         let store = Arc::new(HookedStore::new(self.store.clone(), counter.clone()));
         let node = Node::start(host, store.clone(), store, config, me).await.unwrap();

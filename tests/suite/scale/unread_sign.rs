@@ -9,8 +9,9 @@ use actors_accounts::Accounts;
 fn calls(channels: usize) -> Vec<(String, usize)> {
     let mut installation = Installation::default();
     installation.run("n1", async |node| {
-        let (ann, accounts, mut cookie) =
-            (create_workspace(node, "acme").await, Accounts::default(), String::new());
+        let ann = create_workspace(node, "acme").await;
+        let accounts = Accounts::default();
+        let mut cookie = String::new();
         node.ok("user.create", json!({ "workspace": "acme", "name": "bob" })).await;
         let bob =
             text(&node.ok("token.create", json!({ "workspace": "acme", "user": "bob" })).await["token"]);

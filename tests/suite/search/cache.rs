@@ -8,8 +8,10 @@ async fn check(team: Team, operation: &str) -> Result<()> {
     let Team { node, ann, bob, .. } = &team;
     let plans = &team.node.create_channel(&bob.token, "plans", true).await?;
     team.call(bob, "conversations.invite", json!({ "channel": plans, "users": ann.id })).await?;
-    let (edited, deleted) = (team.post(ann, plans, "note 1").await?, team.post(ann, plans, "note 2").await?);
-    let (series, mut reads) = (format!("store_qps{{operation=\"{operation}\"}}"), Vec::new());
+    let edited = team.post(ann, plans, "note 1").await?;
+    let deleted = team.post(ann, plans, "note 2").await?;
+    let series = format!("store_qps{{operation=\"{operation}\"}}");
+    let mut reads = Vec::new();
     for number in 0..10 {
         let before = node.metric(&series).await?;
         assert_eq!(team.found(&format!("notes -other{number}")).await?, ["note 1", "note 2"]);

@@ -80,7 +80,8 @@ async fn agrees_with_the_definition(index: &dyn Index) {
     index.apply(changes.iter().cloned().chain(other_tenant).collect(), Vec::new()).await.unwrap();
     assert_eq!(index.count().await.unwrap(), 398);
     for round in 0..150 {
-        let (condition, order) = (random_condition(&rng, 3), [Order::Oldest, Order::Newest][round % 2]);
+        let condition = random_condition(&rng, 3);
+        let order = [Order::Oldest, Order::Newest][round % 2];
         let documents = changes.iter().filter_map(|change| change.document.as_ref());
         let mut expected: Vec<Hit> =
             documents.filter(|document| condition.matches(document)).map(Hit::from).collect();
@@ -112,7 +113,8 @@ async fn newest_version_wins_in_any_order(index: &dyn Index) {
     let orders = [[1, 2, 3], [1, 3, 2], [2, 1, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]];
     let step = |first_us: u64, at: usize| {
         let of_pair = move |(pair, order): (u64, [u64; 3])| {
-            let (us, version) = (first_us + 2 * pair, order[at]);
+            let us = first_us + 2 * pair;
+            let version = order[at];
             let text = if version == 3 { "final" } else { "draft" };
             [change(us, version, Some(text)), change(us + 1, version, (version < 3).then_some(text))]
         };
@@ -186,8 +188,8 @@ fn embedded_index_keeps_few_and_many_cursors_across_restarts() {
 fn embedded_index_remembers_the_deletion_of_a_message_from_the_future() {
     let folder = tempfile::tempdir().unwrap();
     let machine = Machine::start(Threads { shards: 1, workers: 1, blocking_max: 2 }).unwrap();
-    let (index, us) =
-        (EmbeddedIndex::new(machine.host(), folder.path().join("search")), 2 * machine.host().now_us());
+    let index = EmbeddedIndex::new(machine.host(), folder.path().join("search"));
+    let us = 2 * machine.host().now_us();
     for change in [change(us, 2, None), change(us, 1, Some("tea"))] {
         machine.block_on(index.apply(vec![change], Vec::new())).unwrap();
     }

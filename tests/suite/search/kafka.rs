@@ -39,12 +39,13 @@ impl Broker {
     /// Writes the credentials. The broker and the client each have a self-signed certificate.
     pub(super) fn prepare(folder: PathBuf, plain_port: u16, tls_port: u16) -> Result<Self> {
         let issue = |name: &str| {
-            let (key, mut params) =
-                (rcgen::KeyPair::generate()?, rcgen::CertificateParams::new([name.into()])?);
+            let key = rcgen::KeyPair::generate()?;
+            let mut params = rcgen::CertificateParams::new([name.into()])?;
             params.distinguished_name.push(rcgen::DnType::CommonName, name);
             anyhow::Ok((params.self_signed(&key)?.pem(), key.serialize_pem()))
         };
-        let ((broker, broker_key), (client, client_key)) = (issue("127.0.0.1")?, issue("waggle")?);
+        let (broker, broker_key) = issue("127.0.0.1")?;
+        let (client, client_key) = issue("waggle")?;
         fs::create_dir_all(&folder)?;
         for (name, content) in [
             ("broker.pem", format!("{broker_key}{broker}")),
@@ -102,7 +103,9 @@ impl Broker {
     /// Returns the file with a topic's records, and the offset and codec of its last batch.
     fn last_batch(&self, topic: &str) -> Result<(PathBuf, usize, &'static str)> {
         let path = self.folder.join(format!("data/{topic}-0/{:020}.log", 0));
-        let (bytes, mut next, mut last) = (fs::read(&path)?, 0, (0, ""));
+        let bytes = fs::read(&path)?;
+        let mut next = 0;
+        let mut last = (0, "");
         while let Some(header) = bytes.get(next..next + RECORDS_AT) {
             last = (next, CODECS[usize::from(header[CODEC_AT] & 7)]);
             next += LENGTH_AT + 4 + u32::from_be_bytes(header[LENGTH_AT..][..4].try_into()?) as usize;
@@ -115,7 +118,8 @@ impl Broker {
         let system = [(CA_FILE, ""), ("WAGGLE_EVENTS__TLS", "true"), ("SSL_CERT_FILE", &self.file("ca.pem"))];
         let team = self.node(&[&system[..], &[(TOPIC, "codecs"), (MECHANISM, "PLAIN")]].concat()).await?;
         team.until_indexed(1, 0).await?;
-        let (admin, mut posted): (AdminClient<_>, _) = (self.client().create()?, 0);
+        let admin: AdminClient<_> = self.client().create()?;
+        let mut posted = 0;
         let from_broker = "waggle_consumer_events_total{consumer=\"search\",source=\"broker\"}";
         let before = team.node.metric(from_broker).await?;
         for codec in CODECS {

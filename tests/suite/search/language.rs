@@ -53,7 +53,9 @@ const CASES: [(&str, &str); 40] = [
 pub(super) async fn populate(team: &Team) -> Result<()> {
     let Team { ann, bob, tea, .. } = team;
     let change = async |method: &str, ts: &Value, mut args: Value| {
-        (args["channel"], args["ts"], args["timestamp"]) = (json!(tea), ts.clone(), ts.clone());
+        args["channel"] = json!(tea);
+        args["ts"] = ts.clone();
+        args["timestamp"] = ts.clone();
         team.call(ann, method, args).await
     };
     team.call(bob, "users.profile.set", json!({ "profile": { "real_name": "Robert Frost" } })).await?;
@@ -122,7 +124,8 @@ async fn results_follow_changes_that_the_index_lacks() -> Result<()> {
     let Team { ann, bob, tea, .. } = &team;
     let plans = &team.node.create_channel(&bob.token, "plans", true).await?;
     team.call(bob, "conversations.invite", json!({ "channel": plans, "users": ann.id })).await?;
-    let (edited, deleted) = (team.post(ann, tea, "note 1").await?, team.post(ann, tea, "note 2").await?);
+    let edited = team.post(ann, tea, "note 1").await?;
+    let deleted = team.post(ann, tea, "note 2").await?;
     team.post(ann, tea, "note 3").await?;
     team.post(bob, plans, "note 4").await?;
     team.until_indexed(1, 4).await?;

@@ -32,7 +32,8 @@ pub(super) async fn indexes_roll_over(url: &str) -> Result<()> {
     };
     // The last second of March 2024, the first of April, and the first of 2025.
     let times = [1_711_929_599u64, 1_711_929_600, 1_735_689_600].map(|seconds| seconds * 1_000_000);
-    let (index, old) = (OpenSearchIndex::new(url, "rolled", None)?, change(times[0], 1, None));
+    let index = OpenSearchIndex::new(url, "rolled", None)?;
+    let old = change(times[0], 1, None);
     index.clear().await?;
     send(url, "DELETE", "rolled-2/_doc/quarters", "").await?.json()?;
     let channel = old.channel.as_str();
@@ -45,7 +46,8 @@ pub(super) async fn indexes_roll_over(url: &str) -> Result<()> {
         index.apply(times.iter().map(|us| change(*us, version, text)).collect(), Vec::new()).await
     };
     let found = async |word: &str| {
-        let (workspace, condition) = (old.workspace.clone(), Condition::Phrase(vec![word.to_owned()]));
+        let workspace = old.workspace.clone();
+        let condition = Condition::Phrase(vec![word.to_owned()]);
         let found = index.search(Request { workspace, condition, order: Order::Oldest, limit: 10 }).await?;
         anyhow::Ok(Vec::from_iter(found.hits.iter().map(|hit| hit.us)))
     };
@@ -76,8 +78,8 @@ pub(super) async fn indexes_roll_over(url: &str) -> Result<()> {
 
 /// Runs a cluster beside an index with the mapping and the alias that the previous release creates.
 pub(super) async fn the_previous_format_is_replaced(url: &str) -> Result<()> {
-    let (keyword, words) =
-        (json!({ "type": "keyword" }), json!({ "type": "text", "analyzer": "whitespace" }));
+    let keyword = json!({ "type": "keyword" });
+    let words = json!({ "type": "text", "analyzer": "whitespace" });
     let fields = json!({ "workspace": keyword, "tags": keyword, "words": words, "us": { "type": "long" } });
     let old = json!({ "aliases": { "old": {} }, "mappings": { "dynamic": false, "properties": fields } });
     assert_eq!(send(url, "PUT", "old-1", &old.to_string()).await?.status, 200);

@@ -98,7 +98,8 @@ impl Load {
 
     /// Repeats a call whose outcome may be unknown, as a client does.
     async fn until_done(&self, method: &str, args: Value) -> Result<Value> {
-        let (url, token) = (&self.team.node.api_url, &self.team.ann.token);
+        let url = &self.team.node.api_url;
+        let token = &self.team.ann.token;
         let is_done = |reply: &Value| reply["ok"] == true || reply["error"] == "message_not_found";
         eventually(method, async || Ok(http::api(url, method, token, &args).await.ok().filter(is_done))).await
     }
@@ -107,8 +108,8 @@ impl Load {
     pub(super) async fn write(&mut self, count: usize) -> Result<()> {
         for _ in 0..count {
             self.posted += 1;
-            let (text, channel) =
-                (format!("note {}", self.posted), &self.channels[self.posted % self.channels.len()]);
+            let text = format!("note {}", self.posted);
+            let channel = &self.channels[self.posted % self.channels.len()];
             let post = json!({ "channel": channel, "text": text, "client_msg_id": self.keys.make() });
             let ts = self.until_done("chat.postMessage", post).await?["ts"].take();
             match self.posted % 5 {

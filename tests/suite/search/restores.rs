@@ -36,8 +36,10 @@ impl Setup<'_> {
     pub(super) async fn check(&self) -> Result<()> {
         let mut team = Team::of(Node::open(self.options(true)).await?).await?;
         let data = team.node.data.clone();
-        let (folder, older) = (data.path().join(self.store), data.root().join("older.redb"));
-        let (file, backup) = (folder.join("store.redb"), data.file("backup.zip"));
+        let folder = data.path().join(self.store);
+        let older = data.root().join("older.redb");
+        let file = folder.join("store.redb");
+        let backup = data.file("backup.zip");
         let ts = team.post(&team.ann, &team.tea, "note saved").await?;
         let lose = async |team: &Team, messages: usize| {
             team.post(&team.ann, &team.tea, "note lost").await?;

@@ -115,7 +115,8 @@ async fn until_events_come_from_kafka(load: &mut Load) -> Result<()> {
 
 #[tokio::test]
 async fn killing_a_node_the_broker_and_the_index_loses_nothing() -> Result<()> {
-    let (mut search, mut kafka) = (Server::new("opensearch")?, Server::new("kafka")?);
+    let mut search = Server::new("opensearch")?;
+    let mut kafka = Server::new("kafka")?;
     let broker = kafka::Broker::prepare(kafka.folder.path(), kafka.ports[0], kafka.ports[2])?;
     search.start()?;
     kafka.start()?;

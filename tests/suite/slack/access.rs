@@ -10,7 +10,8 @@ async fn set_active(node: &LocalNode, user: &SlackUser, is_active: bool) {
 
 /// Sends `hello` and one more frame, and returns the reply to the last frame that got one.
 async fn native_reply(node: &LocalNode, user: &SlackUser, frame: Value) -> Value {
-    let (mut socket, mut reply) = (node.native(), Value::Null);
+    let mut socket = node.native();
+    let mut reply = Value::Null;
     for frame in [json!({ "hello": { "token": user.token } }), frame] {
         reply = socket.call(frame).await;
         if reply["refused"].is_object() {
@@ -27,7 +28,8 @@ fn a_deactivated_user_cannot_be_added_to_anything_but_stays_in_a_group() {
         let group = async |name| node.ok(&ann, "usergroups.create", json!({ "name": name })).await;
         let both = format!("{},{}", ann.id, bob.id);
         let members = |group: &Value| json!({ "usergroup": group["usergroup"]["id"], "users": both });
-        let (old, new) = (group("old").await, group("new").await);
+        let old = group("old").await;
+        let new = group("new").await;
         node.ok(&ann, "usergroups.users.update", members(&old)).await;
         set_active(node, &bob, false).await;
 
@@ -48,7 +50,8 @@ fn a_deactivated_user_cannot_be_added_to_anything_but_stays_in_a_group() {
 fn reactivation_restores_the_memberships_but_no_token_or_timer() {
     LocalNode::acme(async |node| {
         let ann = node.person("ann").await;
-        let (tea, soon) = (node.channel(&ann, "tea").await, node.context.host.now_us() / 1_000_000 + 3600);
+        let tea = node.channel(&ann, "tea").await;
+        let soon = node.context.host.now_us() / 1_000_000 + 3600;
         node.ok(&ann, "reminders.add", json!({ "text": "x", "time": soon })).await;
         node.ok(&ann, "chat.scheduleMessage", json!({ "channel": tea, "text": "x", "post_at": soon })).await;
         set_active(node, &ann, true).await;
@@ -73,11 +76,14 @@ fn reactivation_restores_the_memberships_but_no_token_or_timer() {
 #[test]
 fn the_response_url_and_the_webhook_of_a_deactivated_bot_never_post_again() {
     LocalNode::acme(async |node| {
-        let (ann, (bot, token)) = (node.person("ann").await, app(node, deploy_manifest()).await);
+        let ann = node.person("ann").await;
+        let (bot, token) = app(node, deploy_manifest()).await;
         let tea = node.channel(&ann, "tea").await;
-        let (hook, mut socket) = (node.webhook(&bot.id, &tea).await, node.app(&token).await);
+        let hook = node.webhook(&bot.id, &tea).await;
+        let mut socket = node.app(&token).await;
         let asked = deploy(node, &ann, &tea, &mut socket).await;
-        let (response, message) = (asked["response_url"].after("/respond/"), || json!({ "text": "x" }));
+        let response = asked["response_url"].after("/respond/");
+        let message = || json!({ "text": "x" });
         let statuses =
             async || [node.respond(response, message()).await.0, node.post_webhook(&hook, message()).await.0];
         assert_eq!(statuses().await, [200, 200]);
@@ -122,7 +128,8 @@ fn the_pages_of_another_users_conversations_do_not_reveal_hidden_ones() {
             node.private_channel(&ann, name).await;
             node.channel(&ann, &format!("open-{name}")).await;
         }
-        let (mut cursor, mut sizes) = (json!(""), Vec::new());
+        let mut cursor = json!("");
+        let mut sizes = Vec::new();
         while sizes.is_empty() || cursor != "" {
             let types = "public_channel,private_channel";
             let args = json!({ "user": ann.id, "types": types, "limit": 1, "cursor": cursor });
@@ -138,7 +145,8 @@ fn the_pages_of_another_users_conversations_do_not_reveal_hidden_ones() {
 fn a_forced_invitation_skips_and_names_the_invalid_users() {
     LocalNode::acme(async |node| {
         let (ann, bob, tea) = node.member_and_outsider(["ann", "bob"], "tea").await;
-        let (cat, zoe) = (node.person("cat").await, node.foreigner("zoe").await);
+        let cat = node.person("cat").await;
+        let zoe = node.foreigner("zoe").await;
         set_active(node, &cat, false).await;
         let invalid = [
             (cat.id.as_str(), "cant_invite"),

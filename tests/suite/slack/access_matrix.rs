@@ -22,7 +22,8 @@ async fn check_row(probes: &Probes<'_>, table: &Table, row: &Row, visibility: Vi
     let includes =
         |audience: &str, actor: &str| table.includes(audience, actor, visibility == Visibility::Public);
     let mut scene = Box::pin(Scene::new(probes.node, visibility)).await;
-    let (mut actors, mut faults) = (ACTORS, Vec::new());
+    let mut actors = ACTORS;
+    let mut faults = Vec::new();
     // The refusals come first, while no follow-up of an allowed change is in flight.
     actors.sort_by_key(|actor| includes(&row.allowed, actor));
     for actor in actors {
@@ -57,7 +58,9 @@ async fn check_row(probes: &Probes<'_>, table: &Table, row: &Row, visibility: Vi
 fn check_table(visibility: Visibility) {
     let config = Config { api_rate_factor: 0, ..LocalNode::api_config() };
     LocalNode::acme_with(config, async |node| {
-        let (table, probes, mut faults) = (Table::read(), Probes::new(node), Vec::new());
+        let table = Table::read();
+        let probes = Probes::new(node);
+        let mut faults = Vec::new();
         for row in
             table.rows.iter().filter(|row| visibility == Visibility::Private || row.depends_on_the_channel())
         {
@@ -113,8 +116,8 @@ fn every_method_and_frame_has_a_row() {
 fn every_method_refuses_an_invalid_token_and_a_missing_scope() {
     LocalNode::acme(async |node| {
         let [ann, gone] = node.people(["ann", "gone"]).await;
-        let (powerless, revoked) =
-            (node.scoped(&ann, &["nothing:useful"]).await, node.scoped(&ann, &[]).await);
+        let powerless = node.scoped(&ann, &["nothing:useful"]).await;
+        let revoked = node.scoped(&ann, &[]).await;
         node.ok(&revoked, "auth.revoke", json!({})).await;
         node.operate("user.deactivate", json!({ "user": "gone" })).await;
         let random = format!("xoxp-{}", "0".repeat(48));

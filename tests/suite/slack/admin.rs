@@ -17,7 +17,8 @@ fn empty_store_is_seeded_once_and_an_interrupted_bootstrap_resumes() {
         assert_eq!(node.context.tickets.redeem(&ticket).await, None, "a ticket can be redeemed only once");
         assert_eq!(actors_admin::bootstrap(&node.context).await, Ok(None));
         let token = node.token("demo", "admin", json!({})).await;
-        let (id, workspace) = (made.admin.to_string(), made.workspace.to_string());
+        let id = made.admin.to_string();
+        let workspace = made.workspace.to_string();
         let person = SlackUser { id, token, workspace };
         let page = node.ok(&person, "conversations.list", json!({})).await;
         let listed = page["channels"].array().iter();

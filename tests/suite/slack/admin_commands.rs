@@ -67,8 +67,8 @@ impl<'a> Caller<'a> {
 #[test]
 fn an_administrator_manages_people_but_no_owner_and_gets_no_token_of_theirs() {
     LocalNode::acme(async |node| {
-        let (owner, admin) =
-            (Caller::new(node, "acme", "owner").await, Caller::new(node, "acme", "admin").await);
+        let owner = Caller::new(node, "acme", "owner").await;
+        let admin = Caller::new(node, "acme", "admin").await;
         let ann = node.person("ann").await;
         admin.ok("user.create", json!({ "name": "robo", "bot": true })).await;
         admin.ok("user.rename", json!({ "user": "ann", "real_name": "Ann Örn", "handle": "anna" })).await;
@@ -105,8 +105,10 @@ fn an_administrator_manages_people_but_no_owner_and_gets_no_token_of_theirs() {
 #[test]
 fn an_administrator_manages_public_channels_and_only_their_own_private_ones() {
     LocalNode::acme(async |node| {
-        let (admin, ann) = (Caller::new(node, "acme", "owner").await, node.person("ann").await);
-        let (tea, hidden) = (node.channel(&ann, "tea").await, node.private_channel(&ann, "hidden").await);
+        let admin = Caller::new(node, "acme", "owner").await;
+        let ann = node.person("ann").await;
+        let tea = node.channel(&ann, "tea").await;
+        let hidden = node.private_channel(&ann, "hidden").await;
         let robo = node.bot("robo").await;
         admin.ok("channel.create", json!({ "name": "own", "private": true })).await;
         admin.ok("channel.create", json!({ "name": "general" })).await;
@@ -147,7 +149,8 @@ fn an_administrator_manages_public_channels_and_only_their_own_private_ones() {
 #[test]
 fn an_administrator_edits_user_groups() {
     LocalNode::acme(async |node| {
-        let (admin, ann) = (Caller::new(node, "acme", "admin").await, node.person("ann").await);
+        let admin = Caller::new(node, "acme", "admin").await;
+        let ann = node.person("ann").await;
         let hidden = node.private_channel(&ann, "hidden").await;
         let made =
             admin.ok("usergroup.create", json!({ "name": "Ops", "handle": "ops", "description": "x" })).await;

@@ -13,7 +13,8 @@ async fn scene(node: &LocalNode, view: &str) -> AppScene {
 fn an_assistant_gets_one_thread_until_the_user_writes_and_no_private_context() {
     LocalNode::acme(async |node| {
         let AppScene { ann, bot, token, tea } = scene(node, "assistant_view").await;
-        let (mut socket, direct) = (node.app(&token).await, node.direct(&ann, &bot.id).await);
+        let mut socket = node.app(&token).await;
+        let direct = node.direct(&ann, &bot.id).await;
         let open = json!({ "id": direct, "type": "messages", "context_channel_id": tea });
         let ts = node.ok(&ann, OPEN, open.clone()).await["thread_ts"].take();
         let started =
@@ -57,7 +58,8 @@ fn the_view_follows_the_manifest_into_other_workspaces() {
 fn a_member_renames_and_stops_a_session() {
     LocalNode::acme(async |node| {
         let AppScene { ann, bot, token, tea } = scene(node, "agent_view").await;
-        let (mut socket, ts) = (node.app(&token).await, node.post(&ann, &tea, "plan my week").await);
+        let mut socket = node.app(&token).await;
+        let ts = node.post(&ann, &tea, "plan my week").await;
         let place = json!({ "channel_id": tea, "thread_ts": ts });
         let set = "agents.sessions.setStatus";
         node.refuses(&bot, set, place.with(json!({ "status": "busy" })), "invalid_status").await;
@@ -94,7 +96,8 @@ fn a_bots_reply_has_blocks_for_an_update_and_stands_for_its_thread() {
                 .await;
         }
         let thread = node.ok(&bot, "conversations.replies", json!({ "channel": tea, "ts": ts })).await;
-        let (reply, hers) = (&thread["messages"][1], &thread["messages"][2]);
+        let reply = &thread["messages"][1];
+        let hers = &thread["messages"][2];
         assert_eq!((reply["blocks"][0]["text"]["text"].str(), hers.get("blocks")), ("*hi*", None));
         node.ok(&bot, "chat.update", json!({ "channel": tea, "ts": reply["ts"], "blocks": reply["blocks"] }))
             .await;
@@ -109,7 +112,8 @@ fn a_bots_reply_has_blocks_for_an_update_and_stands_for_its_thread() {
 fn a_context_of_another_workspace_or_of_none_is_dropped() {
     LocalNode::acme(async |node| {
         let AppScene { ann, bot, token, tea } = scene(node, "agent_view").await;
-        let (mut socket, direct) = (node.app(&token).await, node.direct(&ann, &bot.id).await);
+        let mut socket = node.app(&token).await;
+        let direct = node.direct(&ann, &bot.id).await;
         node.admin("workspace.create", json!({ "name": "other" })).await;
         let stranger = node.member("other", "stranger", json!({})).await;
         for wrong in [node.channel(&stranger, "plans").await, "C0MISSING00".to_owned()] {
@@ -127,7 +131,8 @@ fn a_context_of_another_workspace_or_of_none_is_dropped() {
 fn a_message_has_no_context_that_has_become_private() {
     LocalNode::acme(async |node| {
         let AppScene { ann, bot, token, .. } = scene(node, "agent_view").await;
-        let (mut socket, direct) = (node.app(&token).await, node.direct(&ann, &bot.id).await);
+        let mut socket = node.app(&token).await;
+        let direct = node.direct(&ann, &bot.id).await;
         let plans = node.channel(&ann, "plans").await;
         node.ok(&ann, "client.agentContext", json!({ "channel_id": direct, "context_channel_id": plans }))
             .await;

@@ -38,7 +38,8 @@ async fn edit(node: &LocalNode, who: &SlackUser, channel: &str, ts: &str, text: 
 fn a_deletion_names_its_message_without_the_text_also_in_a_replay() {
     LocalNode::acme(async |node| {
         let AppScene { ann, bot, token, tea } = AppScene::invited(node, manifest(&["message"])).await;
-        let (mut socket, parent) = (node.app(&token).await, node.post(&ann, &tea, "help").await);
+        let mut socket = node.app(&token).await;
+        let parent = node.post(&ann, &tea, "help").await;
         let reply = json!({ "channel": tea, "thread_ts": parent, "text": "secret" });
         let ts = node.ok(&ann, "chat.postMessage", reply).await["ts"].take();
         next_event(&mut socket, "text", "secret").await;
@@ -58,7 +59,8 @@ fn an_edit_announces_what_it_adds_and_the_apps_own_message_nothing() {
     LocalNode::acme(async |node| {
         let AppScene { ann, bot, token, tea } =
             AppScene::invited(node, manifest(&["app_mention", "link_shared"])).await;
-        let (mut socket, mention) = (node.app(&token).await, format!("<@{}>", bot.id));
+        let mut socket = node.app(&token).await;
+        let mention = format!("<@{}>", bot.id);
         node.post(&bot, &tea, &format!("{mention} {LINK}")).await;
         node.post(&ann, &tea, &format!("<@{}1>", bot.id)).await;
         let ts = node.post(&ann, &tea, LINK).await;
@@ -85,7 +87,8 @@ fn an_app_unfurls_without_its_bot_only_in_public_channels() {
         let AppScene { ann, bot, token, tea } = AppScene::new(node, manifest(&["link_shared"])).await;
         let private =
             node.ok(&ann, "conversations.create", json!({ "name": "plans", "is_private": true })).await;
-        let (private, mut socket) = (private["channel"]["id"].str(), node.app(&token).await);
+        let private = private["channel"]["id"].str();
+        let mut socket = node.app(&token).await;
         let hidden = json!({ "channel": private, "ts": node.post(&ann, private, LINK).await });
         let ts = node.post(&ann, &tea, &format!("{LINK} secret")).await;
         let event = next(&mut socket).await;
@@ -188,7 +191,8 @@ fn a_command_escapes_the_names_that_its_bot_may_see() {
         let AppScene { ann, token, tea, .. } =
             AppScene::new(node, with_features(json!({ "slash_commands": commands }))).await;
         node.ok(&ann, "conversations.create", json!({ "name": "plans", "is_private": true })).await;
-        let (mut socket, typed) = (node.app(&token).await, format!("@ann & @nobody #tea #plans {LINK}"));
+        let mut socket = node.app(&token).await;
+        let typed = format!("@ann & @nobody #tea #plans {LINK}");
         let escaped = format!("<@{}|ann> &amp; @nobody <#{tea}|tea> #plans <{LINK}>", ann.id);
         for (command, text) in [("/raw", &typed), ("/kudos", &escaped)] {
             node.ok(&ann, "chat.command", json!({ "channel": tea, "command": command, "text": typed })).await;

@@ -30,7 +30,8 @@ pub(super) struct AppScene {
 impl AppScene {
     /// Leaves the bot outside the channel.
     pub(super) async fn new(node: &LocalNode, manifest: Value) -> Self {
-        let (ann, (bot, token)) = (node.person("ann").await, app(node, manifest).await);
+        let ann = node.person("ann").await;
+        let (bot, token) = app(node, manifest).await;
         let tea = node.channel(&ann, "tea").await;
         Self { ann, bot, token, tea }
     }
@@ -159,7 +160,8 @@ fn missed_events_are_delivered_for_two_days() {
     LocalNode::acme(async |node| {
         let AppScene { ann, bot, tea, .. } = AppScene::new(node, manifest_named("deployer")).await;
         node.post(&ann, &tea, "hi").await;
-        let (workspace, bot) = (ann.workspace.parse().unwrap(), bot.id.parse().unwrap());
+        let workspace = ann.workspace.parse().unwrap();
+        let bot = bot.id.parse().unwrap();
         let row = node.context.store.user(&workspace, &bot).await.unwrap().unwrap();
         let login = Login::of_bot(&workspace, &bot, &row);
         let mut filter = EventFilter::open(node.context.clone(), login).await.unwrap();
@@ -206,7 +208,8 @@ fn user_is_notified_if_no_app_accepts_a_slash_command() {
 #[test]
 fn socket_mode_needs_an_app_token_and_allows_ten_connections() {
     LocalNode::acme(async |node| {
-        let (ann, (bot, token)) = (node.person("ann").await, app(node, manifest_named("robo")).await);
+        let ann = node.person("ann").await;
+        let (bot, token) = app(node, manifest_named("robo")).await;
         let person = node.token(&ann.workspace, &ann.id, json!({ "kind": "app" })).await;
         for other in [&ann, &bot, &SlackUser { token: person, ..ann.clone() }] {
             let refused = node.error(other, "apps.connections.open", json!({})).await;
@@ -258,7 +261,8 @@ fn slash_command_carries_a_working_response_url() {
 
 #[test]
 fn response_url_works_five_times_across_restarts() {
-    let (store, path) = (MemoryStore::new(), OnceLock::<String>::new());
+    let store = MemoryStore::new();
+    let path = OnceLock::<String>::new();
     let say = async |node: &LocalNode| node.respond(path.get().unwrap(), json!({ "text": "done" })).await;
     LocalNode::bare(store.clone(), LocalNode::api_config(), async |node| {
         node.admin("workspace.create", json!({ "name": "acme" })).await;

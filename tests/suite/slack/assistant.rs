@@ -5,9 +5,11 @@ use crate::prelude::in_process::*;
 #[test]
 fn members_see_the_state_and_a_reply_ends_the_status() {
     LocalNode::acme(async |node| {
-        let (ann, bot) = (node.person("ann").await, node.bot("helper").await);
+        let ann = node.person("ann").await;
+        let bot = node.bot("helper").await;
         let asked = node.ok(&ann, "chat.postMessage", json!({ "channel": bot.id, "text": "hi" })).await;
-        let (channel, ts) = (&asked["channel"], &asked["ts"]);
+        let channel = &asked["channel"];
+        let ts = &asked["ts"];
         let mut rtm = node.rtm(&ann).await;
         let prompts = json!([{ "title": "Brew", "message": "How long?" }]);
         let mut args = json!({
@@ -43,7 +45,9 @@ fn members_see_the_state_and_a_reply_ends_the_status() {
 #[test]
 fn only_a_bot_in_the_conversation_sets_the_state_of_an_existing_thread() {
     LocalNode::acme(async |node| {
-        let (ann, bot, other) = (node.person("ann").await, node.bot("helper").await, node.bot("other").await);
+        let ann = node.person("ann").await;
+        let bot = node.bot("helper").await;
+        let other = node.bot("other").await;
         let asked = node.ok(&ann, "chat.postMessage", json!({ "channel": bot.id, "text": "hi" })).await;
         let ts = asked["ts"].str();
         for method in ["setTitle", "setSuggestedPrompts", "setStatus"] {
@@ -63,7 +67,8 @@ fn only_a_bot_in_the_conversation_sets_the_state_of_an_existing_thread() {
 #[test]
 fn deletion_expiry_and_erasure_remove_every_version_of_the_state() {
     LocalNode::acme(async |node| {
-        let (ann, bot) = (node.person("ann").await, node.bot("helper").await);
+        let ann = node.person("ann").await;
+        let bot = node.bot("helper").await;
         let asked = node.ok(&ann, "chat.postMessage", json!({ "channel": bot.id, "text": "hi" })).await;
         let channel = asked["channel"].str();
         let log = Context::conversation(&ann.ids().0, &channel.parse().unwrap());
@@ -73,7 +78,8 @@ fn deletion_expiry_and_erasure_remove_every_version_of_the_state() {
                 node.ok(&bot, method, args.clone()).await;
             }
         };
-        let (words, mut threads) = (["assam", "sencha", "oolong", "matcha"], Vec::new());
+        let words = ["assam", "sencha", "oolong", "matcha"];
+        let mut threads = Vec::new();
         let people = [(&ann, &bot), (&ann, &bot), (&bot, &ann), (&bot, &bot)];
         for (word, (author, replier)) in words.into_iter().zip(people) {
             let ts = node.post(author, channel, "hi").await;

@@ -37,8 +37,8 @@ fn a_button_without_ids_can_be_pressed_in_messages_attachments_and_views() {
             json!({ "type": "message", "channel_id": posted["channel"], "message_ts": posted["ts"] });
         let home = json!({ "user_id": ann.id, "view": { "type": "home", "blocks": buttons() } });
         let view = node.ok(&bot, "views.publish", home).await["view"].clone();
-        let (block, attached) =
-            (&posted["message"]["blocks"][0], &posted["message"]["attachments"][0]["blocks"][0]);
+        let block = &posted["message"]["blocks"][0];
+        let attached = &posted["message"]["attachments"][0]["blocks"][0];
         assert_ne!(block["block_id"], attached["block_id"]);
         let in_view = json!({ "type": "view", "view_id": view["id"] });
         for (container, block) in [(&message, block), (&message, attached), (&in_view, &view["blocks"][0])] {
@@ -107,7 +107,8 @@ fn fallback_text_follows_the_blocks_until_the_author_writes_a_text() {
 fn bare_urls_are_linked_wherever_markup_arrives() {
     LocalNode::acme(async |node| {
         let (ann, tea) = node.person_in("ann", "tea").await;
-        let (bare, linked) = ("see https://tea.example/a.", "see <https://tea.example/a>.");
+        let bare = "see https://tea.example/a.";
+        let linked = "see <https://tea.example/a>.";
         let mut verbatim = section(bare);
         verbatim["text"]["verbatim"] = true.into();
         let post = json!({ "channel": tea, "text": bare, "blocks": [section(bare), verbatim] });

@@ -8,7 +8,9 @@ const SECRET: &str = "xyzzy";
 #[test]
 fn bot_reads_messages_pins_bookmarks_and_files_only_as_a_member() {
     LocalNode::acme(async |node| {
-        let (ann, bob, bot) = (node.person("ann").await, node.person("bob").await, node.bot("helper").await);
+        let ann = node.person("ann").await;
+        let bob = node.person("bob").await;
+        let bot = node.bot("helper").await;
         let channel = node.channel(&ann, "tea").await;
         let ts = node.post(&ann, &channel, SECRET).await;
         let upload = json!({ "content": SECRET, "filename": SECRET, "channels": channel });

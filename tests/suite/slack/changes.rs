@@ -37,7 +37,8 @@ fn channel_is_renamed_described_archived_and_unarchived() {
 fn kick_removes_a_member_except_from_general() {
     LocalNode::acme(async |node| {
         let [ann, bob] = node.people(["ann", "bob"]).await;
-        let (c, general) = (node.channel(&ann, "tea").await, node.channel(&ann, "general").await);
+        let c = node.channel(&ann, "tea").await;
+        let general = node.channel(&ann, "general").await;
         node.invite(&ann, &c, &bob.id).await;
         let kick = |channel: &str, user: &str| json!({ "channel": channel, "user": user });
         node.ok(&ann, "conversations.kick", kick(&c, &bob.id)).await;
@@ -60,7 +61,8 @@ fn kick_removes_a_member_except_from_general() {
 #[test]
 fn users_and_bots_can_be_looked_up() {
     LocalNode::acme(async |node| {
-        let (ann, robo) = (node.person("ann").await, node.bot("robo").await);
+        let ann = node.person("ann").await;
+        let robo = node.bot("robo").await;
         let by = json!({ "email": "ROBO@example.org" });
         assert_eq!(node.ok(&ann, "users.lookupByEmail", by).await["user"]["id"], robo.id);
         let unknown_user = json!({ "email": "eve@example.org" });

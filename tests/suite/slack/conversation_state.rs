@@ -35,8 +35,10 @@ fn only_members_receive_group_rename() {
         let [ann, bob] = node.people(["ann", "bob"]).await;
         let created =
             node.ok(&ann, "conversations.create", json!({ "name": "plans", "is_private": true })).await;
-        let (private, public) = (&created["channel"], node.channel(&ann, "tea").await);
-        let (mut member, mut outsider) = (node.rtm(&ann).await, node.rtm(&bob).await);
+        let private = &created["channel"];
+        let public = node.channel(&ann, "tea").await;
+        let mut member = node.rtm(&ann).await;
+        let mut outsider = node.rtm(&bob).await;
         let is_rename = |frame: &Value| frame["type"] == "group_rename" || frame["type"] == "channel_rename";
         node.ok(&ann, "conversations.rename", json!({ "channel": private["id"], "name": "takeover" })).await;
         let renamed = member.find(is_rename).await;

@@ -65,7 +65,8 @@ fn users_conversations_shows_only_what_the_caller_may_see() {
 #[test]
 fn joining_and_leaving_change_who_may_post() {
     LocalNode::acme(async |node| {
-        let (ann, bob) = (node.person("ann").await, node.bot("bob").await);
+        let ann = node.person("ann").await;
+        let bob = node.bot("bob").await;
         let channel = node.channel(&ann, "tea").await;
         let here = json!({ "channel": channel });
         let say = json!({ "channel": channel, "text": "hi" });
@@ -151,7 +152,8 @@ fn a_read_position_moves_forwards_and_back() {
 #[test]
 fn email_is_shown_only_with_the_email_scope() {
     LocalNode::acme(async |node| {
-        let (ann, bot) = (node.person("ann").await, node.bot("helper").await);
+        let ann = node.person("ann").await;
+        let bot = node.bot("helper").await;
         let user = node.ok(&bot, "users.info", json!({ "user": ann.id })).await["user"].clone();
         assert_fields(&user, json!({ "name": "ann", "is_bot": false }));
         assert_eq!(user["profile"]["email"], "ann@example.org");

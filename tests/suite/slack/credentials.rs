@@ -28,15 +28,18 @@ async fn request_with(context: &Context, cookie: &mut String, action: &str, args
 #[test]
 fn a_second_factor_keeps_its_format_and_damage_is_not_a_wrong_code() {
     LocalNode::acme(async |node| {
-        let (context, ann) = (&node.context, node.person("ann").await);
-        let ((workspace, user), own) = (ann.ids(), Credentials::new(context, ann.log(), ""));
+        let context = &node.context;
+        let ann = node.person("ann").await;
+        let (workspace, user) = ann.ids();
+        let own = Credentials::new(context, ann.log(), "");
         let data = async |id: &str| own.get(id).await.unwrap().unwrap().credential.data;
         let challenge = async || request(context, "link/confirm", sign_in_link(context, &ann).await).await;
         Box::pin(two_factor::policy::set(context, &workspace, true)).await.unwrap();
         let mut answer = challenge().await;
         let offer = request(context, "challenge/setup", answer.clone()).await;
         let holder = hash(answer["challenge"].str().rsplit('-').next().unwrap());
-        let (key, now_s) = (&offer["secret"], context.host.now_us() / 1_000_000);
+        let key = &offer["secret"];
+        let now_s = context.host.now_us() / 1_000_000;
         assert_eq!(data("setup-totp").await, format!(r#"{{"holder":"{holder}","key":{key}}}"#));
         let app = totp_rs::Totp::from_url(offer["url"].str()).unwrap();
         answer["code"] = app.generate(now_s).to_string().into();
@@ -61,11 +64,14 @@ fn a_second_factor_keeps_its_format_and_damage_is_not_a_wrong_code() {
 #[test]
 fn damaged_links_invitations_and_sign_on_settings_admit_nobody() {
     LocalNode::acme(async |node| {
-        let (context, ann) = (&node.context, node.person("ann").await);
-        let ((workspace, user), own) = (ann.ids(), Credentials::new(context, ann.log(), ""));
+        let context = &node.context;
+        let ann = node.person("ann").await;
+        let (workspace, user) = ann.ids();
+        let own = Credentials::new(context, ann.log(), "");
         let shared = Credentials::new(context, Context::workspace(&workspace), "");
-        let (link, invitation, id) =
-            (format!("{workspace}-{user}-ab"), format!("{workspace}-ab"), hash("ab"));
+        let link = format!("{workspace}-{user}-ab");
+        let invitation = format!("{workspace}-ab");
+        let id = hash("ab");
         for (credentials, id, action, code) in [
             (&shared, format!("invitation:{id}"), "invitation/check", &invitation),
             (&own, format!("link:{id}"), "link/check", &link),
@@ -85,9 +91,11 @@ fn damaged_links_invitations_and_sign_on_settings_admit_nobody() {
 #[test]
 fn a_damaged_password_is_an_error_only_for_its_owner_who_can_replace_it() {
     LocalNode::acme(async |node| {
-        let (context, ann) = (&node.context, node.person("ann").await);
+        let context = &node.context;
+        let ann = node.person("ann").await;
         let own = Credentials::new(context, ann.log(), "");
-        let (mut by_link, mut by_password) = (String::new(), String::new());
+        let mut by_link = String::new();
+        let mut by_password = String::new();
         request_with(context, &mut by_link, "link/confirm", sign_in_link(context, &ann).await).await;
         let form = || json!({ "workspace": ann.workspace, "name": "ann", "password": "correct horse" });
         assert_eq!(request_with(context, &mut by_link, "password", form()).await, json!({}));
@@ -95,7 +103,8 @@ fn a_damaged_password_is_an_error_only_for_its_owner_who_can_replace_it() {
         let intact = own.get("password").await.unwrap().unwrap().credential.password_hash;
         assert!(intact.starts_with("$argon2id$v=19$m=19456,t=2,p=1$"), "{intact}");
 
-        let (without_output, shortened) = (intact.rsplit_once('$').unwrap().0, &intact[..intact.len() - 3]);
+        let without_output = intact.rsplit_once('$').unwrap().0;
+        let shortened = &intact[..intact.len() - 3];
         for damaged in ["", without_output, shortened, &intact.replace("argon2id", "other")] {
             let credential = Credential { password_hash: damaged.to_owned(), ..Credential::default() };
             own.put("password", credential, PutCondition::Either).await.unwrap();
@@ -110,8 +119,10 @@ fn a_damaged_password_is_an_error_only_for_its_owner_who_can_replace_it() {
 #[test]
 fn an_address_keeps_its_format_and_a_damaged_one_is_an_error_until_it_is_replaced() {
     LocalNode::acme(async |node| {
-        let (context, ann) = (&node.context, node.person("ann").await);
-        let ((workspace, user), own) = (ann.ids(), Credentials::new(context, ann.log(), ""));
+        let context = &node.context;
+        let ann = node.person("ann").await;
+        let (workspace, user) = ann.ids();
+        let own = Credentials::new(context, ann.log(), "");
         let data = async || own.get("email").await.unwrap().unwrap().credential.data;
         let row = UserRow { email: "old@example.org".to_owned(), ..UserRow::default() };
         let address = async || mail::address(context, (&workspace, &user), &row).await;
@@ -135,7 +146,8 @@ fn an_address_keeps_its_format_and_a_damaged_one_is_an_error_until_it_is_replace
 #[test]
 fn a_damaged_link_to_an_identity_is_not_a_missing_one() {
     LocalNode::acme(async |node| {
-        let (context, ann) = (&node.context, node.person("ann").await);
+        let context = &node.context;
+        let ann = node.person("ann").await;
         let (workspace, user) = ann.ids();
         let shared = Credentials::new(context, Context::workspace(&workspace), "");
         let unlink = async || actors_sso::identities::unlink(context, &workspace, &user).await;

@@ -10,7 +10,8 @@ use actors_edge::edge_cache::EdgeCache;
 #[test]
 fn an_app_gets_the_event_of_a_scheduled_message_while_its_workspace_is_dormant() {
     LocalNode::acme_with(Config { dormant_after_ms: 100, ..LocalNode::api_config() }, async |node| {
-        let (context, mut posted) = (&node.context, capture_requests(node));
+        let context = &node.context;
+        let mut posted = capture_requests(node);
         let events = json!({ "request_url": "http://app.example/fine", "bot_events": ["app_mention"] });
         let AppScene { ann, bot, tea, .. } = AppScene::invited(node, with_events(events)).await;
         let login = auth::login_by_token(context, &ann.token).await.unwrap();

@@ -70,7 +70,8 @@ fn queries_show_only_the_channels_that_the_caller_may_see() {
     LocalNode::acme(async |node| {
         let [ann, bob] = node.people(["ann", "bob"]).await;
         let guest = node.member("acme", "gus", json!({ "guest": true })).await;
-        let (open, old) = (node.channel(&ann, "plan-a").await, node.channel(&ann, "plan-old").await);
+        let open = node.channel(&ann, "plan-a").await;
+        let old = node.channel(&ann, "plan-old").await;
         node.channel(&bob, "our-plan").await;
         node.channel(&ann, "plan").await;
         let secret = node.private_channel(&ann, "plan-secret").await;
@@ -130,7 +131,8 @@ fn a_load_includes_a_rename_that_the_channel_has_not_recorded_yet() {
     LocalNode::acme_with_hook(&held, async |node| {
         let ann = node.person("ann").await;
         let channel = ConversationId::parse(&node.channel(&ann, "tea").await).unwrap();
-        let (workspace, cache) = (login(node, &ann).await.workspace, EdgeCache::of(&node.context));
+        let workspace = login(node, &ann).await.workspace;
+        let cache = EdgeCache::of(&node.context);
         held.set_mode(AppendMode::Wait);
         let rename = Operation::RenameConversation { channel: channel.clone(), name: "cake".into() };
         node.system(Context::workspace(&workspace), rename).await.unwrap();

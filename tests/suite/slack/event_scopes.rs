@@ -95,7 +95,8 @@ pub(super) async fn replay(
     bot: &str,
     conversations: &[String],
 ) -> Vec<Value> {
-    let (workspace, bot): (WorkspaceId, UserId) = (workspace.parse().unwrap(), bot.parse().unwrap());
+    let workspace: WorkspaceId = workspace.parse().unwrap();
+    let bot: UserId = bot.parse().unwrap();
     let store = &node.context.store;
     let login = Login::of_bot(&workspace, &bot, &store.user(&workspace, &bot).await.unwrap().unwrap());
     let mut filter = EventFilter::open(node.context.clone(), login).await.unwrap();
@@ -160,7 +161,8 @@ async fn cause_conversation_events(node: &LocalNode, ann: &SlackUser, bot: &Slac
 }
 
 async fn cause_agent_events(node: &LocalNode, ann: &SlackUser, bot: &SlackUser, conversations: &[String]) {
-    let (public, direct) = (&conversations[0], &conversations[2]);
+    let public = &conversations[0];
+    let direct = &conversations[2];
     for view in ["assistant_view", "assistant_view", "agent_view"] {
         let mut declared = manifest(&[]);
         declared["features"][view] = json!({});
@@ -193,7 +195,8 @@ async fn cause_workspace_events(node: &LocalNode, ann: &SlackUser, bot: &SlackUs
 #[test]
 fn each_scope_allows_exactly_its_events() {
     LocalNode::acme(async |node| {
-        let (ann, (bot, _)) = (node.person("ann").await, app(node, manifest(&[])).await);
+        let ann = node.person("ann").await;
+        let (bot, _) = app(node, manifest(&[])).await;
         let conversations = cause_conversation_events(node, &ann, &bot).await;
         cause_workspace_events(node, &ann, &bot).await;
         cause_agent_events(node, &ann, &bot, &conversations).await;
@@ -232,7 +235,8 @@ fn each_scope_allows_exactly_its_events() {
 #[test]
 fn socket_mode_withholds_missed_and_live_events_after_scopes_are_removed() {
     LocalNode::acme(async |node| {
-        let (ann, (bot, token)) = (node.person("ann").await, app(node, manifest(&[])).await);
+        let ann = node.person("ann").await;
+        let (bot, token) = app(node, manifest(&[])).await;
         let channel = channel_with(node, &ann, &bot.id, "plans", true).await;
         mention_and_react(node, &ann, &bot.id, &channel).await;
         change_app(node, manifest(&["chat:write", "commands", "reactions:read"])).await;
@@ -248,7 +252,8 @@ fn socket_mode_withholds_missed_and_live_events_after_scopes_are_removed() {
 #[test]
 fn http_delivery_withholds_events_without_their_scope() {
     LocalNode::acme(async |node| {
-        let (ann, mut requests) = (node.person("ann").await, capture_requests(node));
+        let ann = node.person("ann").await;
+        let mut requests = capture_requests(node);
         let mut manifest = manifest(&["chat:write", "commands", "reactions:read"]);
         manifest["settings"] =
             json!({ "event_subscriptions": { "request_url": "http://app.example/events" } });
@@ -291,7 +296,8 @@ fn another_workspace_sends_only_the_events_whose_scopes_it_granted() {
 #[test]
 fn user_events_contain_email_addresses_only_with_their_scope() {
     LocalNode::acme(async |node| {
-        let (ann, (bot, _)) = (node.person("ann").await, app(node, manifest(&[])).await);
+        let ann = node.person("ann").await;
+        let (bot, _) = app(node, manifest(&[])).await;
         for (scope, has_email) in [("commands", false), ("users:read.email", true)] {
             change_app(node, manifest(&["users:read", scope])).await;
             let events = replay(node, &ann.workspace, &bot.id, &[]).await;
@@ -305,7 +311,8 @@ fn user_events_contain_email_addresses_only_with_their_scope() {
 fn app_with_the_released_default_scopes_still_receives_mentions() {
     LocalNode::acme(async |node| {
         let scopes: Vec<&str> = RELEASED_DEFAULT.split(' ').collect();
-        let (ann, (bot, _)) = (node.person("ann").await, app(node, manifest(&scopes)).await);
+        let ann = node.person("ann").await;
+        let (bot, _) = app(node, manifest(&scopes)).await;
         let channels = [channel_with(node, &ann, &bot.id, "tea", false).await];
         mention_and_react(node, &ann, &bot.id, &channels[0]).await;
         assert!(types(&replay(node, &ann.workspace, &bot.id, &channels).await).contains("app_mention"));

@@ -180,7 +180,8 @@ fn deleted_file_leaves_a_tombstone_in_its_message() {
 fn files_are_listed_newest_first_by_page_number_and_by_cursor() {
     LocalNode::acme(async |node| {
         let [ann, bob] = node.people(["ann", "bob"]).await;
-        let (c, d) = (node.channel(&ann, "tea").await, node.channel(&bob, "own").await);
+        let c = node.channel(&ann, "tea").await;
+        let d = node.channel(&bob, "own").await;
         for (who, name, channel) in
             [(&ann, "1.txt", &c), (&ann, "2.py", &c), (&bob, "3.txt", &d), (&ann, "4.txt", &c)]
         {
@@ -235,10 +236,12 @@ fn upload_url_accepts_one_file_within_the_size_limit() {
         assert_eq!(request_upload(max as usize + 1).await["error"], "file_upload_size_restricted");
         assert_eq!(request_upload(0).await["error"], "file_upload_size_zero");
         let upload = request_upload(4).await;
-        let (url, id) = (upload["upload_url"].str(), &upload["file_id"]);
+        let url = upload["upload_url"].str();
+        let id = &upload["file_id"];
         let complete = json!({ "files": [{ "id": id }] });
         node.refuses(&ann, "files.completeUploadExternal", complete.clone(), "file_not_found").await;
-        let (large, wrong_secret) = ("x".repeat(max as usize + 1), format!("{url}0"));
+        let large = "x".repeat(max as usize + 1);
+        let wrong_secret = format!("{url}0");
         assert_eq!(upload_to(node, url, large).await, Err(FileUploadError::TooLarge(max)));
         assert_eq!(upload_to(node, &wrong_secret, "text").await, Err(FileUploadError::Unknown));
         assert_eq!(upload_to(node, url, "text").await, Ok(4), "the failed attempts did not use up the URL");
@@ -311,7 +314,8 @@ fn public_url_works_until_the_owner_revokes_it() {
 fn search_finds_only_files_that_the_caller_can_access() {
     LocalNode::acme(async |node| {
         let [ann, bob] = node.people(["ann", "bob"]).await;
-        let (tea, hidden) = (node.channel(&ann, "tea").await, node.channel(&ann, "hidden").await);
+        let tea = node.channel(&ann, "tea").await;
+        let hidden = node.channel(&ann, "hidden").await;
         node.ok(&bob, "conversations.join", json!({ "channel": tea })).await;
         for (name, channel) in [("menu.txt", &tea), ("menu-2.txt", &hidden), ("map.txt", &tea)] {
             let id = upload_and_share(node, &ann, name, channel).await;

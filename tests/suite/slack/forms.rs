@@ -8,7 +8,8 @@ use crate::prelude::in_process::*;
 #[test]
 fn an_app_reads_the_submitters_own_files_and_no_others() {
     LocalNode::acme(async |node| {
-        let (bob, other) = (node.person("bob").await, node.bot("other").await);
+        let bob = node.person("bob").await;
+        let other = node.bot("other").await;
         let (ann, bot, tea, mut socket) = deployer(node).await;
         let label = json!({ "type": "plain_text", "text": "x" });
         let input = json!({ "type": "file_input", "action_id": "a", "filetypes": ["txt"], "max_files": 1 });
@@ -23,7 +24,8 @@ fn an_app_reads_the_submitters_own_files_and_no_others() {
             let made = node.ok(user, "files.upload", json!({ "content": "tea", "filename": name })).await;
             json!({ "id": made["file"]["id"], "url_private": "https://elsewhere.example/" })
         };
-        let (own, rich) = (upload(&ann, "a.txt").await, json!({ "type": "rich_text", "elements": [] }));
+        let own = upload(&ann, "a.txt").await;
+        let rich = json!({ "type": "rich_text", "elements": [] });
         let with = |files: Value| {
             let values =
                 json!({ "f": { "a": { "files": files } }, "r": { "a": { "rich_text_value": rich } } });

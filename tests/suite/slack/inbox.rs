@@ -114,9 +114,11 @@ fn threads_are_followed_read_and_left() {
     LocalNode::acme(async |node| {
         let team = Team::new(node).await;
         let Team { ann, bob, .. } = &team;
-        let (own, named) = (team.reply(bob, &Value::Null, "own").await, team.say("for @bob").await);
-        let (joined, late, chosen) =
-            (team.say("joined").await, team.say("late").await, team.say("chosen").await);
+        let own = team.reply(bob, &Value::Null, "own").await;
+        let named = team.say("for @bob").await;
+        let joined = team.say("joined").await;
+        let late = team.say("late").await;
+        let chosen = team.say("chosen").await;
         for thread in [&own, &named, &joined, &late, &chosen] {
             team.reply(ann, thread, "first").await;
         }
@@ -171,7 +173,8 @@ fn activity_shows_what_still_concerns_the_user() {
             json!({ "text": "alert", "attachments": [{ "text": format!("<@{}> <!channel>", bob.id) }] });
         let named = team.call(ann, "chat.postMessage", alert).await["ts"].take();
         team.say(&team.group().await).await;
-        let (keyword, here) = (team.say("Oolong!").await, team.say("<!here> tea").await);
+        let keyword = team.say("Oolong!").await;
+        let here = team.say("<!here> tea").await;
         let plain = team.say("plain").await;
         let reaction = json!({ "timestamp": own, "name": "tada" });
         team.call(ann, "reactions.add", reaction.clone()).await;

@@ -14,7 +14,8 @@ fn a_pinned_message_is_found_by_everybody_until_it_is_unpinned_or_deleted() {
     LocalNode::acme(async |node| {
         let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
         let mut rtm = node.rtm(&bob).await;
-        let (first, second) = (node.post(&ann, &c, "one").await, node.post(&ann, &c, "two").await);
+        let first = node.post(&ann, &c, "one").await;
+        let second = node.post(&ann, &c, "two").await;
         let of = |ts: &str| json!({ "channel": c, "timestamp": ts });
         for ts in [&first, &second] {
             node.ok(&ann, "pins.add", of(ts)).await;
@@ -165,7 +166,8 @@ fn snooze_enables_do_not_disturb_until_it_ends() {
 fn reactions_list_is_paginated_and_limited_to_what_the_caller_sees() {
     LocalNode::acme(async |node| {
         let [ann, bob] = node.people(["ann", "bob"]).await;
-        let (tea, hidden) = (node.channel(&ann, "tea").await, node.channel(&ann, "hidden").await);
+        let tea = node.channel(&ann, "tea").await;
+        let hidden = node.channel(&ann, "hidden").await;
         node.ok(&bob, "conversations.join", json!({ "channel": tea })).await;
         for (channel, text) in [(&tea, "one"), (&hidden, "secret"), (&tea, "two"), (&tea, "three")] {
             let ts = node.post(&ann, channel, text).await;
@@ -190,7 +192,8 @@ fn reactions_list_is_paginated_and_limited_to_what_the_caller_sees() {
 #[test]
 fn a_retry_in_a_later_second_keeps_the_times_of_the_first_attempt() {
     LocalNode::acme(async |node| {
-        let (ann, bot) = (node.person("ann").await, node.bot("helper").await);
+        let ann = node.person("ann").await;
+        let bot = node.bot("helper").await;
         let asked = node.ok(&ann, "chat.postMessage", json!({ "channel": bot.id, "text": "hi" })).await;
         let direct = Context::conversation(&ann.ids().0, &asked["channel"].str().parse().unwrap());
         let mut status =
@@ -213,7 +216,8 @@ fn a_retry_in_a_later_second_keeps_the_times_of_the_first_attempt() {
         node.ok(&ann, "dnd.endSnooze", json!({})).await;
         let state =
             async || node.store.items(&direct, proto::v1::ItemKind::Preference, None, 9).await.unwrap().rows;
-        let (before, second) = (state().await, node.context.host.now_us() / 1_000_000);
+        let before = state().await;
+        let second = node.context.host.now_us() / 1_000_000;
         node.until("the next second", async || node.context.host.now_us() / 1_000_000 > second).await;
         for (request, answer) in calls {
             assert_eq!(api_call(&node.context, request).await, answer);

@@ -85,7 +85,8 @@ fn every_list_of_messages_is_shortened_and_continues() {
 fn every_page_of_a_thread_has_the_parent_and_a_reply() {
     LocalNode::acme_with(config(), async |node| {
         let (ann, channel) = node.person_in("ann", "tea").await;
-        let (parent, mut expected) = (post_large(node, &ann, &channel, None).await, Vec::new());
+        let parent = post_large(node, &ann, &channel, None).await;
+        let mut expected = Vec::new();
         for _ in 0..3 {
             expected.extend([parent.clone(), post_large(node, &ann, &channel, parent.as_str()).await]);
         }

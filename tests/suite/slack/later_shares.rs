@@ -41,7 +41,8 @@ async fn post_scheduled_now(node: &LocalNode, author: &SlackUser, scheduled: &Va
 fn a_message_shares_the_files_that_it_names_until_it_is_deleted() {
     LocalNode::acme_with(LocalNode::unthrottled_config(), async |node| {
         let [ann, bob, eve] = node.people(["ann", "bob", "eve"]).await;
-        let (c, file) = (node.private_channel(&ann, "tea").await, upload(node, &ann).await);
+        let c = node.private_channel(&ann, "tea").await;
+        let file = upload(node, &ann).await;
         node.invite(&ann, &c, &bob.id).await;
         let link = file["permalink"].str();
         let path = &link[link.find("/files-pri/").unwrap()..];
@@ -76,7 +77,8 @@ fn a_message_shares_the_files_that_it_names_until_it_is_deleted() {
 fn a_message_keeps_no_name_of_a_file_that_an_earlier_release_is_deleting() {
     LocalNode::acme(async |node| {
         let (ann, _, c) = node.pair_in(["ann", "bob"], "tea").await;
-        let (file, workspace) = (upload(node, &ann).await, ann.ids().0);
+        let file = upload(node, &ann).await;
+        let workspace = ann.ids().0;
         let names = actors_files::BlobNames::new(&workspace, &file["id"].str().parse().unwrap());
         node.context.files.store().unwrap().record_deletion(&names).await.unwrap();
         send(node, &ann, "chat.postMessage", &c, json!({ "blocks": image(&file) })).await;
@@ -91,9 +93,11 @@ fn a_message_keeps_no_name_of_a_file_that_an_earlier_release_is_deleting() {
 fn only_the_owner_shares_a_file_and_needs_a_file_scope() {
     LocalNode::acme(async |node| {
         let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
-        let (eve, other) = (node.person("eve").await, node.foreigner("zed").await);
-        let (private, foreign, deleted) =
-            (upload(node, &ann).await, upload(node, &other).await, upload(node, &bob).await);
+        let eve = node.person("eve").await;
+        let other = node.foreigner("zed").await;
+        let private = upload(node, &ann).await;
+        let foreign = upload(node, &other).await;
+        let deleted = upload(node, &bob).await;
         node.ok(&bob, "files.delete", json!({ "file": deleted["id"] })).await;
         let direct = node.direct(&ann, &bob.id).await;
         send(node, &ann, "chat.postMessage", &direct, json!({ "text": private["permalink"] })).await;
@@ -121,11 +125,13 @@ fn only_the_owner_shares_a_file_and_needs_a_file_scope() {
 fn concurrent_shares_and_a_public_link_do_not_undo_each_other() {
     LocalNode::acme(async |node| {
         let ann = node.person("ann").await;
-        let (file, mut channels) = (upload(node, &ann).await, Vec::new());
+        let file = upload(node, &ann).await;
+        let mut channels = Vec::new();
         for name in ["one", "two", "three", "four"] {
             channels.push(node.channel(&ann, name).await);
         }
-        let (id, message) = (json!({ "file": file["id"] }), json!({ "blocks": image(&file) }));
+        let id = json!({ "file": file["id"] });
+        let message = json!({ "blocks": image(&file) });
         let posts = channels.iter().map(|c| send(node, &ann, "chat.postMessage", c, message.clone()));
         join(futures::future::join_all(posts), node.answer(&ann, "files.sharedPublicURL", id.clone())).await;
         let shown = node.answer(&ann, "files.info", id).await["file"].take();
@@ -137,8 +143,9 @@ fn concurrent_shares_and_a_public_link_do_not_undo_each_other() {
 fn an_edit_replaces_named_files_and_keeps_attached_ones() {
     LocalNode::acme(async |node| {
         let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
-        let (old, new, attached) =
-            (upload(node, &ann).await, upload(node, &ann).await, upload(node, &ann).await);
+        let old = upload(node, &ann).await;
+        let new = upload(node, &ann).await;
+        let attached = upload(node, &ann).await;
         let ts =
             send(node, &ann, "chat.postMessage", &c, json!({ "blocks": image(&old) })).await["ts"].take();
         let mut rtm = node.rtm(&bob).await;
@@ -155,7 +162,8 @@ fn an_edit_replaces_named_files_and_keeps_attached_ones() {
 fn a_deleted_file_leaves_all_its_messages_and_a_retry_posts_nothing() {
     LocalNode::acme_with(LocalNode::unthrottled_config(), async |node| {
         let (ann, c) = node.person_in("ann", "tea").await;
-        let (file, mut times) = (upload(node, &ann).await, Vec::new());
+        let file = upload(node, &ann).await;
+        let mut times = Vec::new();
         let post = |number: usize| json!({ "blocks": image(&file), "client_msg_id": format!("k{number}") });
         for number in 0..45 {
             times.push(send(node, &ann, "chat.postMessage", &c, post(number)).await["ts"].take());
@@ -177,7 +185,8 @@ fn a_deleted_file_leaves_all_its_messages_and_a_retry_posts_nothing() {
 fn a_scheduled_message_shares_the_files_that_exist_when_it_is_posted() {
     LocalNode::acme(async |node| {
         let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
-        let (kept, deleted) = (upload(node, &ann).await, upload(node, &ann).await);
+        let kept = upload(node, &ann).await;
+        let deleted = upload(node, &ann).await;
         let text = format!("{} {}", kept["permalink"].str(), deleted["permalink"].str());
         let args = json!({ "text": text, "post_at": node.context.host.now_us() / 1_000_000 + 3600 });
         let scheduled = send(node, &ann, "chat.scheduleMessage", &c, args).await;
@@ -194,10 +203,12 @@ fn a_scheduled_message_shares_the_files_that_exist_when_it_is_posted() {
 #[test]
 fn an_ephemeral_message_or_a_view_shares_with_one_user() {
     LocalNode::acme(async |node| {
-        let ((ann, bob, c), bot) = (node.pair_in(["ann", "bob"], "tea").await, node.bot("robo").await);
+        let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
+        let bot = node.bot("robo").await;
         node.invite(&ann, &c, &bot.id).await;
         for (owner, is_shared) in [(&bot, true), (&node.person("eve").await, false)] {
-            let (first, second) = (upload(node, owner).await, upload(node, owner).await);
+            let first = upload(node, owner).await;
+            let second = upload(node, owner).await;
             send(node, &bot, "chat.postEphemeral", &c, json!({ "user": ann.id, "blocks": image(&first) }))
                 .await;
             let home = json!({ "user_id": ann.id, "view": { "type": "home", "blocks": image(&second) } });
@@ -215,9 +226,11 @@ fn an_ephemeral_message_or_a_view_shares_with_one_user() {
 #[test]
 fn webhooks_and_streams_share_their_bots_files() {
     LocalNode::acme_with(LocalNode::unthrottled_config(), async |node| {
-        let ((ann, c), bot) = (node.person_in("ann", "tea").await, node.bot("robo").await);
+        let (ann, c) = node.person_in("ann", "tea").await;
+        let bot = node.bot("robo").await;
         node.invite(&ann, &c, &bot.id).await;
-        let (new, elsewhere) = (upload(node, &bot).await, upload(node, &bot).await);
+        let new = upload(node, &bot).await;
+        let elsewhere = upload(node, &bot).await;
         let private = node.private_channel(&bot, "own").await;
         send(node, &bot, "chat.postMessage", &private, json!({ "blocks": image(&elsewhere) })).await;
         let shown = upload(node, &bot).await;
@@ -258,8 +271,10 @@ fn a_stream_shares_its_links_however_it_ends() {
 fn an_edit_shares_neither_an_earlier_link_nor_the_file_of_a_preview() {
     LocalNode::acme(async |node| {
         let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
-        let (linked, previewed) = (upload(node, &ann).await, upload(node, &ann).await);
-        let (narrow, bot) = (node.scoped(&ann, &["chat:write"]).await, node.bot("robo").await);
+        let linked = upload(node, &ann).await;
+        let previewed = upload(node, &ann).await;
+        let narrow = node.scoped(&ann, &["chat:write"]).await;
+        let bot = node.bot("robo").await;
         node.invite(&ann, &c, &bot.id).await;
         let text = format!("https://tea.example/1 {}", linked["permalink"].str());
         let ts = send(node, &narrow, "chat.postMessage", &c, json!({ "text": text })).await["ts"].take();
@@ -305,7 +320,8 @@ fn a_deleted_channel_takes_only_the_files_that_it_alone_shows() {
     LocalNode::acme_with(LocalNode::unthrottled_config(), async |node| {
         actors_deletion::attach_file_storage(&node.context);
         let (ann, bob, other) = node.pair_in(["ann", "bob"], "tea").await;
-        let (c, mut files) = (node.channel(&ann, "gone").await, Vec::new());
+        let c = node.channel(&ann, "gone").await;
+        let mut files = Vec::new();
         let post_at = node.context.host.now_us() / 1_000_000 + 3600;
         for (method, channel, stays) in [
             ("chat.update", &c, false),

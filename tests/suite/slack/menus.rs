@@ -23,7 +23,8 @@ fn message_and_global_shortcuts_reach_their_app() {
     LocalNode::acme(async |node| {
         let AppScene { ann, token, tea, .. } = AppScene::new(node, shortcuts()).await;
         let mut socket = node.app(&token).await;
-        let (ts, ids) = (node.post(&ann, &tea, "it broke").await, ids(node, &ann).await);
+        let ts = node.post(&ann, &tea, "it broke").await;
+        let ids = ids(node, &ann).await;
         node.ok(&ann, "apps.actions.v2.execute", json!({ "action_id": ids["ship"] })).await;
         let interaction = next_payload(&mut socket, "type", "shortcut").await;
         assert_eq!(interaction["callback_id"], "ship");
@@ -85,7 +86,8 @@ fn app_receives_app_home_opened_and_publishes_a_view() {
     LocalNode::acme(async |node| {
         let ann = node.person("ann").await;
         let (bot, token) = app(node, manifest_named("deployer")).await;
-        let (mut socket, mut own) = (node.app(&token).await, node.rtm(&ann).await);
+        let mut socket = node.app(&token).await;
+        let mut own = node.rtm(&ann).await;
         let direct = node.direct(&ann, &bot.id).await;
         node.ok(&ann, "apps.home.dispatchOpenEvent", json!({ "id": direct, "type": "home" })).await;
         let opened = next_event(&mut socket, "type", "app_home_opened").await;
@@ -111,7 +113,8 @@ fn manifest_update_changes_the_app_and_keeps_its_tokens() {
             with_features(json!({ "slash_commands": [{ "command": "/deploy" }, { "command": second }] }))
         };
         let AppScene { ann, bot, token, tea } = AppScene::new(node, manifest("/undo")).await;
-        let (mut socket, mut after) = (node.app(&token).await, manifest("/redo"));
+        let mut socket = node.app(&token).await;
+        let mut after = manifest("/redo");
         let args = |manifest: &Value| json!({ "user": "deployer", "manifest": manifest });
         assert_eq!(node.operate("app.change", args(&after)).await, json!({ "id": bot.id }));
         let command_args = |word: &str| json!({ "channel": tea, "command": word });

@@ -22,8 +22,8 @@ fn update_broadcasts_a_reply_if_its_author_may_post_in_the_channel() {
     LocalNode::acme(async |node| {
         let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
         let root = node.post(&bob, &c, "outage").await;
-        let (first, second) =
-            (node.reply(&bob, &c, &root, "one").await, node.reply(&bob, &c, &root, "two").await);
+        let first = node.reply(&bob, &c, &root, "one").await;
+        let second = node.reply(&bob, &c, &root, "two").await;
         let broadcast = |ts: &str| json!({ "channel": c, "ts": ts, "reply_broadcast": true });
         assert_eq!(node.history(&ann, &c).await[0]["ts"], root);
         node.refuses(&ann, "chat.update", broadcast(&first), "cant_update_message").await;
@@ -45,7 +45,8 @@ fn update_broadcasts_a_reply_if_its_author_may_post_in_the_channel() {
 #[test]
 fn the_public_scope_covers_ephemeral_messages_in_public_channels() {
     LocalNode::acme(async |node| {
-        let ((ann, c), bot) = (node.person_in("ann", "tea").await, node.bot("robo").await);
+        let (ann, c) = node.person_in("ann", "tea").await;
+        let bot = node.bot("robo").await;
         let private = node.private_channel(&ann, "secret").await;
         let message = |channel: &str| json!({ "channel": channel, "user": ann.id, "text": "for you" });
         let narrow = node.scoped(&bot, &["chat:write"]).await;

@@ -227,7 +227,8 @@ fn ephemeral_message_is_visible_only_to_its_recipient() {
         let ephemeral = |user: &str| json!({ "channel": c, "user": user, "text": "psst" });
         node.refuses(&ann, "chat.postEphemeral", ephemeral(&bob.id), "user_not_in_channel").await;
         node.ok(&bob, "conversations.join", json!({ "channel": c })).await;
-        let (mut hers, mut his) = (node.rtm(&ann).await, node.rtm(&bob).await);
+        let mut hers = node.rtm(&ann).await;
+        let mut his = node.rtm(&bob).await;
         let ts = node.ok(&ann, "chat.postEphemeral", ephemeral(&bob.id)).await["message_ts"].clone();
         let received = his.find(|frame| frame["text"] == "psst").await;
         assert_fields(&received, json!({ "ts": ts, "channel": c, "user": ann.id }));

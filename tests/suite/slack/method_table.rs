@@ -111,8 +111,8 @@ fn documented_method_table_is_up_to_date() {
     expected.extend(METHODS.iter().map(cells).map(|cells| line(&cells, &clients(&cells[0]))));
     let examples =
         fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/golden/tour-examples.json")).unwrap();
-    let (tour, examples): (Vec<_>, _) =
-        (serde_json::from_str(TOUR).unwrap(), serde_json::from_str(&examples).unwrap());
+    let tour: Vec<_> = serde_json::from_str(TOUR).unwrap();
+    let examples = serde_json::from_str(&examples).unwrap();
     let mut page =
         format!("{before}\n{}\n\n{}{MARKER}", expected.join("\n"), after.split_once(MARKER).unwrap().0);
     page.extend(TABLE.iter().map(|(method, entries)| section(method, entries, &tour, &examples)));

@@ -23,13 +23,15 @@ fn every_entry_refuses_deep_json() {
         let ts = node.post(&bot, &channel, "https://example.org/a").await;
         let command = deploy(node, &ann, &channel, &mut socket).await;
 
-        let (deep, list) = (nested(DEPTH_MAX + 1), attachments(DEPTH_MAX + 1));
+        let deep = nested(DEPTH_MAX + 1);
+        let list = attachments(DEPTH_MAX + 1);
         let blocks = json!([{ "type": "divider", "x": deep }]);
         let metadata = json!({ "event_type": "t", "event_payload": { "x": deep } });
         let task =
             json!({ "type": "task_update", "id": "1", "title": "t", "status": "pending", "sources": deep });
         let view = |kind: &str| json!({ "type": kind, "title": { "text": "t" }, "blocks": blocks });
-        let (chunk, trigger) = (json!({ "type": "blocks", "blocks": blocks }), &command["trigger_id"]);
+        let chunk = json!({ "type": "blocks", "blocks": blocks });
+        let trigger = &command["trigger_id"];
         let unfurls = json!({ "https://example.org/a": list[0] });
         let cases = [
             ("chat.postMessage", json!({ "attachments": list }), "invalid_attachments"),
@@ -49,14 +51,17 @@ fn every_entry_refuses_deep_json() {
             ("users.prefs.set", json!({ "name": "deep", "value": deep }), "invalid_prefs"),
         ];
         for (method, mut args, code) in cases {
-            (args["channel"], args["ts"], args["text"]) = (json!(channel), json!(ts), json!("t"));
+            args["channel"] = json!(channel);
+            args["ts"] = json!(ts);
+            args["text"] = json!("t");
             let is_of_user = ["views.submit", "blocks.actions", "users.prefs.set"].contains(&method);
             let answer = node.answer(if is_of_user { &ann } else { &bot }, method, args).await;
             let why = answer["errors"][0].as_str().unwrap_or_default();
             assert!(answer["error"] == code && why.contains("no more than 56 levels"), "{method}: {answer}");
         }
 
-        let (message, path) = (json!({ "attachments": list }), command["response_url"].after("/respond/"));
+        let message = json!({ "attachments": list });
+        let path = command["response_url"].after("/respond/");
         assert_eq!(node.respond(path, message.clone()).await.1, "invalid_attachments");
         let hook = node.webhook(&bot.id, &channel).await;
         assert_eq!(node.post_webhook(&hook, message).await.1, "invalid_attachments");
@@ -67,7 +72,8 @@ fn every_entry_refuses_deep_json() {
 fn json_at_the_limit_reaches_history_rtm_and_apps_unchanged() {
     LocalNode::acme(async |node| {
         let AppScene { ann, token, tea: channel, .. } = AppScene::invited(node, manifest_named("deep")).await;
-        let (mut socket, mut rtm) = (node.app(&token).await, node.rtm(&ann).await);
+        let mut socket = node.app(&token).await;
+        let mut rtm = node.rtm(&ann).await;
         let list = attachments(DEPTH_MAX);
         let args = json!({ "channel": channel, "text": "deep", "attachments": list });
         let posted = node.ok(&ann, "chat.postMessage", args).await;

@@ -54,7 +54,8 @@ fn code(url: &str) -> String {
 #[test]
 fn approval_redirects_with_a_single_use_code() {
     LocalNode::acme(async |node| {
-        let (ann, oauth_app) = (node.person("ann").await, OauthApp::new(node).await);
+        let ann = node.person("ann").await;
+        let oauth_app = OauthApp::new(node).await;
         let tea = node.channel(&ann, "tea").await;
         let question = json!({
             "scope": "chat:write,incoming-webhook", "user_scope": "search:read",

@@ -24,12 +24,15 @@ async fn wait_for_presence(rtm: &mut SlackSocket, all: &[&SlackUser], presence: 
 #[test]
 fn users_and_bots_are_active_while_they_have_a_connection() {
     LocalNode::acme(async |node| {
-        let (ann, bob, robo) = (node.person("ann").await, node.person("bob").await, node.bot("robo").await);
+        let ann = node.person("ann").await;
+        let bob = node.person("bob").await;
+        let robo = node.bot("robo").await;
         let mut socket = node.rtm(&ann).await;
         socket.send(&json!({ "type": "presence_sub", "ids": [bob.id, robo.id] })).await;
         wait_for_presence(&mut socket, &[&bob, &robo], "away").await;
         assert_eq!(presence(node, &ann, &bob).await, "away");
-        let (one, bot) = (node.rtm(&bob).await, node.rtm(&robo).await);
+        let one = node.rtm(&bob).await;
+        let bot = node.rtm(&robo).await;
         wait_for_presence(&mut socket, &[&bob, &robo], "active").await;
         assert_eq!(presence(node, &ann, &bob).await, "active");
         let other = node.rtm(&bob).await;
@@ -46,7 +49,8 @@ fn users_and_bots_are_active_while_they_have_a_connection() {
 fn manual_away_lasts_until_reset_and_only_the_user_sees_details() {
     LocalNode::acme(async |node| {
         let [ann, bob] = node.people(["ann", "bob"]).await;
-        let (mut socket, mut own) = (node.rtm(&ann).await, node.rtm(&bob).await);
+        let mut socket = node.rtm(&ann).await;
+        let mut own = node.rtm(&bob).await;
         socket.send(&json!({ "type": "presence_sub", "ids": [bob.id] })).await;
         assert_eq!(next_presence(&mut socket, &bob).await, "active");
         let mut reported = "active";
@@ -85,7 +89,8 @@ fn presence_sub_replaces_the_list_and_presence_query_responds_once() {
         assert_eq!(next_presence(&mut socket, &eve).await, "away");
         socket.send(&json!({ "type": "presence_sub", "ids": [ann.id, "no id"] })).await;
         assert_eq!(next_presence(&mut socket, &ann).await, "active", "one may watch oneself");
-        let (_bob, _eve) = (node.rtm(&bob).await, node.rtm(&eve).await);
+        let _bob = node.rtm(&bob).await;
+        let _eve = node.rtm(&eve).await;
         let many: Vec<String> = (0..1001).map(|number| format!("U{number}")).collect();
         let id = socket.request(json!({ "type": "presence_sub", "ids": many })).await;
         let refused = socket.next().await;

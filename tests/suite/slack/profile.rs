@@ -78,7 +78,8 @@ fn only_admins_change_other_profiles_and_emails() {
 #[test]
 fn a_new_status_inherits_nothing_from_an_expired_one() {
     LocalNode::acme(async |node| {
-        let (ann, later) = (node.person("ann").await, 4_000_000_000_u64);
+        let ann = node.person("ann").await;
+        let later = 4_000_000_000_u64;
         for (until, change, expected) in [
             (1, json!({ "status_text": "back" }), json!(["back", ":speech_balloon:", 0])),
             (1, json!({ "status_text": "lunch", "status_emoji": ":pizza:" }), json!(["lunch", ":pizza:", 0])),

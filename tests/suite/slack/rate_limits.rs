@@ -33,7 +33,8 @@ fn limits_apply_per_app_and_method_and_set_retry_after() {
 
 /// Posts until a post is refused. Asserts that one minute's allowance passed, plus what was refilled meanwhile.
 async fn exhaust_limit(node: &LocalNode, mut post: impl AsyncFnMut() -> bool) {
-    let (begun, mut passed) = (node.context.host.monotonic(), 0);
+    let begun = node.context.host.monotonic();
+    let mut passed = 0;
     while post().await {
         passed += 1;
     }
@@ -45,7 +46,8 @@ async fn exhaust_limit(node: &LocalNode, mut post: impl AsyncFnMut() -> bool) {
 fn posts_are_counted_by_conversation_also_those_of_webhooks() {
     run(1000, async |node| {
         let robo = node.bot("robo").await;
-        let (tea, coffee) = (node.channel(&robo, "tea").await, node.channel(&robo, "coffee").await);
+        let tea = node.channel(&robo, "tea").await;
+        let coffee = node.channel(&robo, "coffee").await;
         let post = |channel: &str| {
             retry_after(node, &robo, "chat.postMessage", json!({ "channel": channel, "text": "x" }))
         };

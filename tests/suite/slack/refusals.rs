@@ -96,7 +96,8 @@ fn bad_arguments_get_slacks_error_codes() {
         let (ann, bob, c) = node.member_and_outsider(["ann", "bob"], "tea").await;
         let ts = node.post(&ann, &c, "hi").await;
         let im = node.direct(&ann, &bob.id).await;
-        let (said, held) = (bad_messages(&c, &ts), bad_conversations(&c, &im, &ann.id));
+        let said = bad_messages(&c, &ts);
+        let held = bad_conversations(&c, &im, &ann.id);
         for (method, args, error) in [said, held, bad_others(&c, &ts)].concat() {
             node.refuses(&ann, method, args.clone(), error).await;
         }

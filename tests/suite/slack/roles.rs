@@ -48,7 +48,8 @@ impl Team<'_> {
             let guest = node.member("acme", "guest", json!({ "guest": true })).await;
             let [admin, member] = node.people(["admin", "member"]).await;
             node.operate("user.role", json!({ "user": "admin", "role": "admin" })).await;
-            let (bot, tea) = (node.bot("bot").await, node.channel(&owner, "tea").await);
+            let bot = node.bot("bot").await;
+            let tea = node.channel(&owner, "tea").await;
             let users = [&admin, &member, &guest, &bot].map(|user| user.id.as_str()).join(",");
             node.invite(&owner, &tea, &users).await;
             Box::pin(test(&Team { node, owner, admin, member, guest, bot, tea })).await;
@@ -152,7 +153,9 @@ fn only_an_operator_deactivates_a_last_owner_whose_role_was_never_assigned() {
 #[test]
 fn of_two_concurrent_demotions_of_owners_one_succeeds() {
     Team::test(async |team| {
-        let (context, one, other) = (&team.node.context, &team.owner, &team.admin);
+        let context = &team.node.context;
+        let one = &team.owner;
+        let other = &team.admin;
         for (targets, refusal) in [([other, one], "not_admin"), ([one, other], "last_owner")] {
             let mut demotions = Vec::new();
             for (by, target) in [one, other].into_iter().zip(targets) {
@@ -175,11 +178,13 @@ fn of_two_concurrent_demotions_of_owners_one_succeeds() {
 fn a_demotion_to_guest_reaches_open_sockets_cached_logins_and_tickets() {
     Team::test(async |team| {
         let Team { node, owner, member, .. } = team;
-        let (mut open, cached) = (team.socket(member).await, node.scoped(member, &[]).await);
+        let mut open = team.socket(member).await;
+        let cached = node.scoped(member, &[]).await;
         assert!(!auth::login_by_token(&node.context, &cached.token).await.unwrap().is_guest);
         let ticket = node.ok(member, "rtm.connect", json!({})).await;
         assert_eq!(team.assign(owner, member, "guest").await, "ok");
-        let (mut resumed, mut rtm) = (team.socket(&cached).await, node.rtm_at(ticket["url"].str()).await);
+        let mut resumed = team.socket(&cached).await;
+        let mut rtm = node.rtm_at(ticket["url"].str()).await;
         let mut unrestricted = team.socket(&team.admin).await;
         let plans = node.channel(owner, "plans").await;
         node.person("latecomer").await;
@@ -189,8 +194,8 @@ fn a_demotion_to_guest_reaches_open_sockets_cached_logins_and_tickets() {
             let received = until(socket, "latecomer").await;
             assert!(!received.contains("plans") && !received.contains("latecomer@"), "{received}");
         }
-        let (join, query) =
-            (json!({ "join": { "channel": plans } }), json!({ "query": { "names": ["#plans"] } }));
+        let join = json!({ "join": { "channel": plans } });
+        let query = json!({ "query": { "names": ["#plans"] } });
         for socket in [&mut open, &mut resumed] {
             assert_eq!(frame(socket, join.clone()).await, "user_is_restricted");
             assert!(!socket.call(query.clone()).await.to_string().contains("plans"));

@@ -5,7 +5,8 @@ use crate::prelude::in_process::*;
 #[test]
 fn bot_receives_messages_and_replies() {
     LocalNode::acme(async |node| {
-        let (ann, bot) = (node.person("ann").await, node.bot("helper").await);
+        let ann = node.person("ann").await;
+        let bot = node.bot("helper").await;
         let channel = node.channel(&ann, "tea").await;
         node.ok(&bot, "conversations.join", json!({ "channel": channel })).await;
         let mut socket = node.rtm(&bot).await;
@@ -130,7 +131,8 @@ fn oversized_frame_closes_the_connection_with_an_error() {
 fn typing_is_sent_only_to_other_users() {
     LocalNode::acme(async |node| {
         let (ann, bob, channel) = node.pair_in(["ann", "bob"], "tea").await;
-        let (mut one, mut other) = (node.rtm(&ann).await, node.rtm(&bob).await);
+        let mut one = node.rtm(&ann).await;
+        let mut other = node.rtm(&bob).await;
         one.send(&json!({ "id": 9, "type": "typing", "channel": channel })).await;
         let typed = other.until("user_typing").await;
         assert_fields(&typed, json!({ "user": ann.id, "channel": channel }));
@@ -145,8 +147,10 @@ fn own_messages_reach_other_devices_but_are_not_echoed() {
     let held = AppendBlocker::new(|log| log.channel.conversation().is_some());
     LocalNode::acme_with_hook(&held, async |node| {
         let ann = node.person("ann").await;
-        let (channel, quiet) = (node.channel(&ann, "tea").await, node.channel(&ann, "coffee").await);
-        let (mut one, mut other) = (node.rtm(&ann).await, node.rtm(&ann).await);
+        let channel = node.channel(&ann, "tea").await;
+        let quiet = node.channel(&ann, "coffee").await;
+        let mut one = node.rtm(&ann).await;
+        let mut other = node.rtm(&ann).await;
         let say_in =
             |channel: &str, text: &str| json!({ "type": "message", "channel": channel, "text": text });
         let say = |text: &str| say_in(&channel, text);
@@ -179,7 +183,8 @@ fn queued_message_is_posted_after_its_sender_disconnects() {
     let held = AppendBlocker::new(|log| log.channel.conversation().is_some());
     LocalNode::acme_with_hook(&held, async |node| {
         let (ann, channel) = node.person_in("ann", "tea").await;
-        let (mut script, mut socket) = (node.rtm(&ann).await, node.rtm(&ann).await);
+        let mut script = node.rtm(&ann).await;
+        let mut socket = node.rtm(&ann).await;
         held.set_mode(AppendMode::Wait);
         // The second message is too long, but is refused only once the first is durable. Until then the third is out of
         // order.

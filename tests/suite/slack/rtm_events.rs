@@ -84,11 +84,13 @@ fn group_membership_changes_notify_everyone_and_the_affected_users() {
         let [ann, bob] = node.people(["ann", "bob"]).await;
         let group = node.ok(&ann, "usergroups.create", json!({ "name": "Tea people" })).await;
         let id = group["usergroup"]["id"].clone();
-        let (mut ann_socket, mut bob_socket) = (node.rtm(&ann).await, node.rtm(&bob).await);
+        let mut ann_socket = node.rtm(&ann).await;
+        let mut bob_socket = node.rtm(&bob).await;
         let users = |users: &str| json!({ "usergroup": id, "users": users });
         let both = users(&format!("{},{}", ann.id, bob.id));
         node.ok(&ann, "usergroups.users.update", both).await;
-        let (updated, changed) = ("subteam_updated", "subteam_members_changed");
+        let updated = "subteam_updated";
+        let changed = "subteam_members_changed";
         expect(&mut bob_socket, &[updated, changed, "subteam_self_added"]).await;
         node.ok(&ann, "usergroups.users.update", users(&ann.id)).await;
         let gone = bob_socket.until("subteam_members_changed").await;
@@ -124,7 +126,8 @@ fn do_not_disturb_changes_are_broadcast() {
 fn changing_and_unsharing_a_file_send_events() {
     LocalNode::acme(async |node| {
         let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
-        let (mut ann_socket, mut bob_socket) = (node.rtm(&ann).await, node.rtm(&bob).await);
+        let mut ann_socket = node.rtm(&ann).await;
+        let mut bob_socket = node.rtm(&bob).await;
         let upload = json!({ "content": "green tea", "filename": "menu.txt", "channels": c });
         let id = node.ok(&ann, "files.upload", upload).await["file"]["id"].take();
         let ts = bob_socket.until("message").await["ts"].clone();
@@ -162,7 +165,8 @@ fn reply_subscribes_its_author_and_the_parents_author_to_the_thread() {
     LocalNode::acme(async |node| {
         let (ann, bob, c) = node.pair_in(["ann", "bob"], "tea").await;
         let ts = node.post(&ann, &c, "which one?").await;
-        let (mut ann_socket, mut bob_socket) = (node.rtm(&ann).await, node.rtm(&bob).await);
+        let mut ann_socket = node.rtm(&ann).await;
+        let mut bob_socket = node.rtm(&bob).await;
         node.reply(&bob, &c, &ts, "green").await;
         let last = node.reply(&bob, &c, &ts, "green").await;
         let begins = bob_socket.until("thread_subscribed").await["subscription"].clone();

@@ -11,7 +11,9 @@ fn find_in_list(state: &Value, list: &str, id: &Value) -> Value {
 #[test]
 fn returns_everything_that_the_caller_can_see() {
     LocalNode::acme(async |node| {
-        let (ann, bob, robo) = (node.person("ann").await, node.person("bob").await, node.bot("robo").await);
+        let ann = node.person("ann").await;
+        let bob = node.person("bob").await;
+        let robo = node.bot("robo").await;
         let tea = json!(node.channel(&ann, "tea").await);
         let hidden = json!(node.private_channel(&ann, "hidden").await);
         let direct = json!(node.direct(&ann, &robo.id).await);

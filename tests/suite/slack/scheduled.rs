@@ -22,7 +22,8 @@ async fn list_scheduled(node: &LocalNode, person: &SlackUser, args: Value) -> (V
 #[test]
 fn scheduled_message_is_visible_only_to_its_author_until_posted() {
     LocalNode::acme(async |node| {
-        let (bot, bob) = (node.bot("helper").await, node.person("bob").await);
+        let bot = node.bot("helper").await;
+        let bob = node.person("bob").await;
         let channel = node.channel(&bot, "tea").await;
         node.ok(&bob, "conversations.join", json!({ "channel": channel })).await;
         let mut rtm = node.rtm(&bob).await;
@@ -114,7 +115,8 @@ fn rejects_invalid_times_and_channels() {
 fn scheduled_messages_are_filtered_paginated_and_limited() {
     LocalNode::acme(async |node| {
         let ann = node.person("ann").await;
-        let (tea, soup) = (node.channel(&ann, "tea").await, node.channel(&ann, "soup").await);
+        let tea = node.channel(&ann, "tea").await;
+        let soup = node.channel(&ann, "soup").await;
         let hour_ms = 3600 * 1000;
         for (channel, text, hours) in [(&tea, "three", 3), (&soup, "two", 2), (&tea, "one", 1)] {
             schedule(node, &ann, channel, text, hours * hour_ms).await;
@@ -124,7 +126,8 @@ fn scheduled_messages_are_filtered_paginated_and_limited() {
         let rest = list_scheduled(node, &ann, json!({ "limit": 2, "cursor": cursor })).await;
         assert_eq!(rest, (vec!["three".to_owned()], String::new()));
         assert_eq!(list_scheduled(node, &ann, json!({ "channel": soup })).await.0, ["two"]);
-        let (oldest, latest) = (ts_after(node, hour_ms + 1000), ts_after(node, 3 * hour_ms - 1000));
+        let oldest = ts_after(node, hour_ms + 1000);
+        let latest = ts_after(node, 3 * hour_ms - 1000);
         let between = json!({ "oldest": oldest, "latest": latest });
         assert_eq!(list_scheduled(node, &ann, between).await.0, ["two"]);
         for _ in 0..29 {
@@ -161,7 +164,8 @@ fn reminder_is_posted_to_the_users_own_direct_conversation() {
         assert_eq!(done, "cannot_complete_recurring");
         let add = |time: &str| json!({ "text": "x", "time": time });
         node.refuses(&ann, "reminders.add", add("when the cows come home"), "cannot_parse").await;
-        let (bob, bot) = (node.person("bob").await, node.bot("helper").await);
+        let bob = node.person("bob").await;
+        let bot = node.bot("helper").await;
         let others = json!({ "text": "x", "time": 5, "user": bob.id });
         node.refuses(&ann, "reminders.add", others, "cannot_add_others").await;
         node.refuses(&bot, "reminders.add", add("5"), "cannot_add_bot").await;

@@ -12,7 +12,8 @@ async fn missing_scope(node: &LocalNode, person: &SlackUser, method: &str, args:
 #[test]
 fn a_token_changes_conversations_of_the_kinds_that_its_scopes_name() {
     LocalNode::acme(async |node| {
-        let (ann, bot) = (node.person("ann").await, node.bot("helper").await);
+        let ann = node.person("ann").await;
+        let bot = node.bot("helper").await;
         let hidden = node.private_channel(&ann, "hidden").await;
         node.invite(&ann, &hidden, &bot.id).await;
         let im = node.direct(&bot, &ann.id).await;
@@ -48,8 +49,8 @@ fn a_token_changes_conversations_of_the_kinds_that_its_scopes_name() {
 fn a_narrow_scope_is_enough_for_what_it_names() {
     LocalNode::acme(async |node| {
         let (ann, bob, tea) = node.member_and_outsider(["ann", "bob"], "tea").await;
-        let (topic, invite) =
-            (json!({ "channel": tea, "topic": "x" }), json!({ "channel": tea, "users": bob.id }));
+        let topic = json!({ "channel": tea, "topic": "x" });
+        let invite = json!({ "channel": tea, "users": bob.id });
         let describes = node.scoped(&ann, &["channels:write.topic"]).await;
         node.ok(&describes, "conversations.setTopic", topic.clone()).await;
         node.ok(&describes, "conversations.setPurpose", json!({ "channel": tea, "purpose": "x" })).await;
@@ -63,7 +64,8 @@ fn a_narrow_scope_is_enough_for_what_it_names() {
 #[test]
 fn chat_write_public_allows_posting_without_membership() {
     LocalNode::acme(async |node| {
-        let (ann, bot) = (node.person("ann").await, node.bot("helper").await);
+        let ann = node.person("ann").await;
+        let bot = node.bot("helper").await;
         let tea = node.channel(&ann, "tea").await;
         let hidden = node.private_channel(&ann, "hidden").await;
         let post_args = |channel: &str| json!({ "channel": channel, "text": "x" });

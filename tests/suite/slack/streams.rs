@@ -5,7 +5,8 @@ use crate::prelude::in_process::*;
 
 /// Starts an empty stream in a thread of a direct conversation. Returns the user, the bot and the stream's arguments.
 async fn start(node: &LocalNode) -> (SlackUser, SlackUser, Value) {
-    let (ann, bot) = (node.person("ann").await, node.bot("helper").await);
+    let ann = node.person("ann").await;
+    let bot = node.bot("helper").await;
     let asked = node.ok(&ann, "chat.postMessage", json!({ "channel": bot.id, "text": "hi" })).await;
     let thread = json!({ "channel": asked["channel"], "thread_ts": asked["ts"] });
     let started = node.ok(&bot, "chat.startStream", thread).await;

@@ -88,8 +88,10 @@ impl Tour<'_> {
     }
 
     async fn step(&mut self, step: &Value) {
-        let (who, method) = (step[0].str(), step[1].str());
-        let (given, expected) = (substitute(&self.known, &step[2]), &step[3]);
+        let who = step[0].str();
+        let method = step[1].str();
+        let given = substitute(&self.known, &step[2]);
+        let expected = &step[3];
         if method == "PUT" {
             let upload = FileUpload::from_url(&self.node.context, given.after("/upload/v1/")).await.unwrap();
             finish_upload(upload, expected.str().as_bytes()).await;

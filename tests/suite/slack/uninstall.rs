@@ -38,7 +38,8 @@ fn an_uninstalled_app_loses_its_tokens_channels_commands_and_events() {
         let (ann, tea) = node.person_in("ann", "tea").await;
         let ([bot, token], client) = oauth_app(node, "brew").await;
         let (_, other_client) = oauth_app(node, "other").await;
-        let (granted, others) = (grant(node, &client, &ann).await, grant(node, &other_client, &ann).await);
+        let granted = grant(node, &client, &ann).await;
+        let others = grant(node, &other_client, &ann).await;
         let hook = node.webhook("brew", &tea).await;
         let direct = node.ok(&bot, "chat.postMessage", json!({ "channel": ann.id, "text": "hi" })).await;
         let direct = direct["channel"].str();
@@ -66,7 +67,8 @@ fn an_uninstalled_app_loses_its_tokens_channels_commands_and_events() {
 #[test]
 fn an_app_is_told_when_it_has_lost_all_tokens_of_a_user() {
     LocalNode::acme(async |node| {
-        let (ann, bob) = (node.person("ann").await, node.person("bob").await);
+        let ann = node.person("ann").await;
+        let bob = node.person("bob").await;
         let ([bot, token], client) = oauth_app(node, "brew").await;
         let mut manifest = node.operate("app.show", json!({ "user": "brew" })).await["manifest"].take();
         manifest["settings"]["event_subscriptions"]["bot_events"] = json!(["tokens_revoked"]);

@@ -5,7 +5,8 @@ use crate::prelude::*;
 #[test]
 fn webhook_accepts_both_payload_forms_and_returns_error_codes() {
     LocalNode::acme(async |node| {
-        let (ann, robo) = (node.person("ann").await, node.bot("robo").await);
+        let ann = node.person("ann").await;
+        let robo = node.bot("robo").await;
         let tea = node.channel(&ann, "tea").await;
         node.invite(&ann, &tea, &robo.id).await;
         let path = node.webhook("robo", &tea).await;

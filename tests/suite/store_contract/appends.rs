@@ -147,7 +147,8 @@ pub async fn appends_that_wait_together_see_each_other_in_order(store: impl Engi
 pub async fn the_head_keeps_counts_and_the_follow_up_cursor(store: impl Engine) {
     let mut log = LogBuilder::new("C1");
     let mut append = Append { followed: 41, ..log.posts_with_rows(&["one", "two"]) };
-    (append.events[1].countable, append.events[1].broadcast) = (12, 3);
+    append.events[1].countable = 12;
+    append.events[1].broadcast = 3;
     log.apply(&store, append.clone()).await;
     let (_, head) = store.head(&log.id).await.expect("a head").expect("rows");
     assert_eq!((head.countable, head.broadcast, head.followed), (12, 3, 41));

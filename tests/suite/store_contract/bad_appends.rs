@@ -27,8 +27,8 @@ fn simulate<F: Future<Output = ()> + Send + 'static>(
     test: impl FnOnce(Site, Vec<LogBuilder>) -> F + Send + 'static,
 ) {
     let report = World::simulate(seed, TraceLevel::Silent, |world| async move {
-        let (machine, database) =
-            (world.machine("node", Hardware::default()), SimDatabase::new(&world, "database"));
+        let machine = world.machine("node", Hardware::default());
+        let database = SimDatabase::new(&world, "database");
         let host = world.boot(machine);
         let owner = database.engine(&host, machine);
         owner.enable_journals().await.unwrap();
@@ -127,7 +127,8 @@ fn logs_leave_a_batch_with_an_unwritable_append_and_take_their_text_along() {
 #[test]
 fn reads_of_many_logs_set_a_blocked_one_aside() {
     simulate(1, |site, mut logs| async move {
-        let (blocked, store) = (site.block_first(&mut logs, denied()).await.log, site.engine());
+        let blocked = site.block_first(&mut logs, denied()).await.log;
+        let store = site.engine();
         let slots = logs.iter_mut().map(|log| log.posts(&["unsent"]).slot).collect();
         assert!(store.last_active(&slots, None, 9).await.is_err(), "one failure hides no log");
         assert_eq!(site.repeat(|| store.last_active(&slots, None, 9)).await.rows.len(), 5);
@@ -147,7 +148,8 @@ fn reads_of_many_logs_set_a_blocked_one_aside() {
 fn a_rejected_batch_is_split_and_only_an_oversized_append_is_refused() {
     simulate(1, |site, mut logs| async move {
         site.database.limit_values(10_000);
-        let (fits, too_large) = ("x".repeat(6_000), "y".repeat(12_000));
+        let fits = "x".repeat(6_000);
+        let too_large = "y".repeat(12_000);
         // A log's first append swaps its own head.
         logs.push(LogBuilder::new("C2"));
         let texts = [&fits, &fits, &too_large, "short", &fits, "short", &too_large];

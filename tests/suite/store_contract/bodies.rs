@@ -75,7 +75,8 @@ fn retention_removes_the_bodies_of_dropped_rows() {
     bench.log.roll();
     bench.machine.run(bench.log.post(&bench.store, &[&large()]));
     assert_eq!(bodies(&bench.disk), 4);
-    let (log, last_us) = (bench.log.id.clone(), bench.log.last_us);
+    let log = bench.log.id.clone();
+    let last_us = bench.log.last_us;
     assert_eq!(bench.machine.run(bench.store.retain_log(&log, last_us, 1)), Ok(1));
     assert_eq!(bodies(&bench.disk), 3);
     assert_eq!(bench.machine.run(bench.store.retain_views(&log, last_us)), Ok(2));

@@ -99,7 +99,9 @@ impl LogBuilder {
     /// Advances the state past an applied append.
     pub fn advance(&mut self, append: &Append) {
         let last = append.events.last().expect("an event");
-        (self.tail, self.last_us, self.bucket) = (last.seq, last.us, append.bucket);
+        self.tail = last.seq;
+        self.last_us = last.us;
+        self.bucket = append.bucket;
     }
 
     /// Applies an append and asserts that it succeeds.

@@ -115,7 +115,8 @@ impl Connection {
             Some(0) => observed.fault = Fault::Down,
             left => observed.statements_left = left.map(|left| left - 1),
         }
-        let (fault, failure) = (observed.fault, StatementError::Unreachable("an injected failure".into()));
+        let fault = observed.fault;
+        let failure = StatementError::Unreachable("an injected failure".into());
         match (fault, kind) {
             (Fault::Down, _) => Box::pin(std::future::ready(Err(failure))),
             (Fault::SwapResponseLost, "swap") => Box::pin(async { statement.await.and(Err(failure)) }),
@@ -131,7 +132,8 @@ impl Connection {
 impl Statements for Connection {
     fn select(&self, mut select: Select) -> StatementFuture<Vec<Row>> {
         select.partition.scope.insert_str(0, &self.prefix);
-        let (rows, connection) = (self.send("select", SERVER.statements.select(select)), self.clone());
+        let rows = self.send("select", SERVER.statements.select(select));
+        let connection = self.clone();
         Box::pin(async move {
             let rows = rows.await;
             connection.observed().answered += 1;
@@ -151,7 +153,8 @@ impl Statements for Connection {
         };
         self.observed().batches.iter_mut().for_each(|batches| batches.push(batch.clone()));
         batch.scope.insert_str(0, &self.prefix);
-        let (written, connection) = (self.send(kind, SERVER.statements.write(batch)), self.clone());
+        let written = self.send(kind, SERVER.statements.write(batch));
+        let connection = self.clone();
         Box::pin(async move {
             written.await?;
             if kind == "watermark" {
@@ -244,7 +247,8 @@ fn changes_are_listed_after_the_migration() {
 #[test]
 fn lookups_take_few_statements_after_the_migration() {
     on_connection(async |connection| {
-        let (store, id) = (connection.engine(), super::builders::workspace("T2"));
+        let store = connection.engine();
+        let id = super::builders::workspace("T2");
         store.build_indexes().await.unwrap();
         super::indexes::workspaces_tokens_and_schedules_are_found_by_their_indexes(store.clone()).await;
         let selects = || std::mem::take(&mut connection.observed().answered);

@@ -31,7 +31,9 @@ fn populated_store(closed: bool) -> PopulatedStore {
     let (machine, disk, store) = new_redb(config());
     let members: Vec<UserId> = (0..20).map(|n| user(&format!("U{n}"))).collect();
     machine.run(async {
-        let (mut events, mut messages, mut logs) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+        let mut events = BTreeMap::new();
+        let mut messages = BTreeMap::new();
+        let mut logs = Vec::new();
         for n in 0..LOGS {
             let mut log = LogBuilder::new(&format!("C{n}"));
             log.fill(&store, POSTS).await;
@@ -195,7 +197,8 @@ fn read_all(populated: &PopulatedStore, bytes: Vec<u8>, config: StorageConfig, s
             return;
         }
     };
-    let (mut refused, mut missing) = (false, false);
+    let mut refused = false;
+    let mut missing = false;
     machine.run(async {
         for log in &populated.logs {
             match store.log(log, 0, 100).await {

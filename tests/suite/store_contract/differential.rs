@@ -133,8 +133,8 @@ impl RandomWrites {
 
     async fn step(&mut self, memory: &MemoryStore, engine: &impl Engine) {
         let n = self.pick(self.logs.len());
-        let (log, before_us) =
-            (self.logs[n].id.clone(), self.logs[n].last_us - self.entropy.below(20) * STEP_US);
+        let log = self.logs[n].id.clone();
+        let before_us = self.logs[n].last_us - self.entropy.below(20) * STEP_US;
         match self.pick(20) {
             0 => {
                 let keep = self.pick(3);
@@ -156,7 +156,8 @@ impl RandomWrites {
                 assert_eq!(engine.append(append.clone()).await, outcome);
                 if outcome == Ok(Appended::Applied) {
                     self.times[n].extend(append.events.iter().map(|event| (event.us, append.bucket)));
-                    (self.logs[n].epoch, self.logs[n].batches) = (append.epoch, self.logs[n].batches + 1);
+                    self.logs[n].epoch = append.epoch;
+                    self.logs[n].batches += 1;
                     self.logs[n].advance(&append);
                 }
             }
@@ -168,7 +169,8 @@ impl RandomWrites {
             self.compare_log(memory, engine, log, times).await;
         }
         for name in ["T1", "T2"] {
-            let (here, who) = (workspace(name), user("U1"));
+            let here = workspace(name);
+            let who = user("U1");
             let all = usize::MAX;
             assert_agree!(engine, memory, users(&here, None, all));
             assert_agree!(engine, memory, conversations(&here, None, all));
@@ -199,7 +201,8 @@ impl RandomWrites {
         let id = &log.id;
         assert_agree!(engine, memory, activation_snapshot(id));
         assert_agree!(engine, memory, activation_state(id));
-        let (after, limit) = (self.entropy.below(log.tail + 1), 1 + self.pick(50));
+        let after = self.entropy.below(log.tail + 1);
+        let limit = 1 + self.pick(50);
         assert_agree!(engine, memory, head(id));
         assert_agree!(engine, memory, due(id));
         assert_agree!(engine, memory, log(id, after, limit));
@@ -229,7 +232,8 @@ impl RandomWrites {
 
 /// Runs one history on an engine without transactions. Every comparison uses a new instance from `open`.
 pub async fn agrees_with_memory<E: Engine>(seed: u64, open: impl Fn() -> E) {
-    let (memory, mut engine) = (MemoryStore::new(), open());
+    let memory = MemoryStore::new();
+    let mut engine = open();
     let mut history = RandomWrites { revives_expired: false, ..RandomWrites::new(seed) };
     for step in 1..=STEPS {
         history.step(&memory, &engine).await;
@@ -244,9 +248,11 @@ pub async fn agrees_with_memory<E: Engine>(seed: u64, open: impl Fn() -> E) {
 fn embedded_and_memory_engines_agree_on_random_histories() {
     let mut tails = 0;
     for seed in 0..SEEDS {
-        let (machine, disk) = (InlineRuntime::new(), SimDisk::new());
+        let machine = InlineRuntime::new();
+        let disk = SimDisk::new();
         let open = || RedbStore::open(machine.host(), disk.clone(), config()).expect("the store opens");
-        let (memory, mut redb) = (MemoryStore::new(), open());
+        let memory = MemoryStore::new();
+        let mut redb = open();
         let mut history = RandomWrites::new(seed);
         machine.run(async {
             for step in 1..=STEPS {

@@ -29,7 +29,8 @@ fn make_edit(append: &mut Append, message: &MessageRow, body_seqs: &[u64]) {
 }
 
 pub async fn listed_events_take_the_content_of_their_message(store: impl Engine) {
-    let (mut log, large) = (LogBuilder::new("C1"), "x".repeat(2 * INLINE_BODY_MAX));
+    let mut log = LogBuilder::new("C1");
+    let large = "x".repeat(2 * INLINE_BODY_MAX);
     let mut append = log.posts(&["first", &large]);
     let message = row(&append.events[0], 0);
     make_edit(&mut append, &message, &[1, 2]);
@@ -95,7 +96,9 @@ fn holds_secret(folder: &TempFolder) -> bool {
 
 #[test]
 fn a_file_of_the_previous_release_loses_its_old_versions_when_it_is_opened() {
-    let (inline, disk, folder) = (InlineRuntime::new(), SimDisk::new(), TempFolder::new());
+    let inline = InlineRuntime::new();
+    let disk = SimDisk::new();
+    let folder = TempFolder::new();
     let log = inline.run(write_unerased(&RedbStore::open(inline.host(), disk.clone(), config()).unwrap()));
     fs::write(folder.file(), disk.bytes()).unwrap();
     assert!(holds_secret(&folder));
@@ -112,14 +115,16 @@ fn a_file_of_the_previous_release_loses_its_old_versions_when_it_is_opened() {
 #[test]
 fn rewrites_keep_every_write_and_wait_for_a_backup() {
     const REWRITES: usize = 4;
-    let (folder, crashed) = (TempFolder::new(), TempFolder::new());
+    let folder = TempFolder::new();
+    let crashed = TempFolder::new();
     let inode = || fs::metadata(folder.file()).unwrap().ino();
     with_machine(|machine, host| {
         let often = StorageConfig { erase_interval_ms: 0, ..config() };
         let store = RedbStore::open_file(host.clone(), &folder.file(), often).unwrap();
         let mut logs = ["C1", "C2", "C3"].map(LogBuilder::new);
         machine.block_on(Box::pin(async {
-            let (mut seen, mut rewrites) = (inode(), 0);
+            let mut seen = inode();
+            let mut rewrites = 0;
             while rewrites < REWRITES {
                 join_all(logs.iter_mut().map(|log| log.fill(&store, 2))).await;
                 rewrites += usize::from(std::mem::replace(&mut seen, inode()) != seen);
@@ -128,7 +133,8 @@ fn rewrites_keep_every_write_and_wait_for_a_backup() {
                 RedbStore::open_file(host.clone(), &folder.file(), config()).is_err(),
                 "the new file is locked"
             );
-            let (snapshot, before) = (store.snapshot().unwrap(), inode());
+            let snapshot = store.snapshot().unwrap();
+            let before = inode();
             for _ in 0..100 {
                 logs[0].fill(&store, 1).await;
             }

@@ -19,7 +19,8 @@ struct DiskFixture {
 
 impl DiskFixture {
     fn new() -> Self {
-        let (machine, disk) = (InlineRuntime::new(), SimDisk::new());
+        let machine = InlineRuntime::new();
+        let disk = SimDisk::new();
         let store = open_store(machine.host(), disk.clone(), config()).expect("an empty disk");
         let mut log = LogBuilder::new("C1");
         machine.run(log.fill(&store, 200));
@@ -98,7 +99,8 @@ fn while_the_disk_is_full_writes_are_refused_without_touching_it() {
 
 /// Returns the points at which a commit can fail, with a text that fits into the write-ahead log or needs a checkpoint.
 fn commits() -> impl Iterator<Item = (u64, String)> {
-    let (small, large) = ((0..4).map(|changes| (changes, 10)), (0..60).map(|changes| (changes, 40_000)));
+    let small = (0..4).map(|changes| (changes, 10));
+    let large = (0..60).map(|changes| (changes, 40_000));
     small.chain(large).map(|(changes, bytes)| (changes, "x".repeat(bytes)))
 }
 

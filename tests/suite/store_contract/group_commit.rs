@@ -19,7 +19,8 @@ const ROUNDS: u64 = 32;
 async fn send_all(host: &Host, store: &RedbStore) {
     let (done, mut ends) = tokio::sync::mpsc::channel(SENDERS);
     for n in 0..SENDERS {
-        let (store, done) = (store.clone(), done.clone());
+        let store = store.clone();
+        let done = done.clone();
         host.spawn("test.sender", async move {
             let mut log = LogBuilder::new(&format!("C{n}"));
             for round in 0..ROUNDS {
@@ -37,7 +38,8 @@ async fn send_all(host: &Host, store: &RedbStore) {
 }
 
 fn assert_grouped(store: &RedbStore, syncs: u64) {
-    let (commits, appends) = (store.counts().commits.load(Relaxed), store.counts().appends.load(Relaxed));
+    let commits = store.counts().commits.load(Relaxed);
+    let appends = store.counts().appends.load(Relaxed);
     assert_eq!(appends, SENDERS as u64 * ROUNDS);
     assert!(commits <= appends / 8, "{commits} commits for {appends} appends");
     assert!(syncs <= appends / 8, "{syncs} syncs for {appends} appends");

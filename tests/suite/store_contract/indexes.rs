@@ -34,8 +34,8 @@ async fn paged<K: Clone, V: Clone>(
 
 /// Compares each index with the whole list. Returns the numbers of workspaces, tokens and schedules.
 pub async fn assert_indexed(store: &dyn Store) -> [usize; 3] {
-    let (workspaces, tokens) =
-        (store.workspaces().await.unwrap(), store.tokens(None, 1000).await.unwrap().rows);
+    let workspaces = store.workspaces().await.unwrap();
+    let tokens = store.tokens(None, 1000).await.unwrap().rows;
     assert_eq!(paged(async |last| store.workspace_page(last.map(|row| row.0), 2).await).await, workspaces);
     for (id, row) in &workspaces {
         assert_eq!(store.workspace(id).await.unwrap().as_ref(), Some(row));
@@ -51,7 +51,8 @@ pub async fn assert_indexed(store: &dyn Store) -> [usize; 3] {
     let mut all = store.all_due(None, 1000).await.unwrap().rows;
     all.sort_by_key(|(log, _)| home_slot(log));
     for (step, until_us) in [(1, u64::MAX), (13, u64::MAX), (2, 30)] {
-        let (slots, mut due) = (Slot::all().step_by(step).collect::<BTreeSet<_>>(), all.clone());
+        let slots = Slot::all().step_by(step).collect::<BTreeSet<_>>();
+        let mut due = all.clone();
         due.retain(|(log, at_us)| slots.contains(&home_slot(log)) && *at_us <= until_us);
         let listed =
             paged(async |last| store.due_in(&slots, until_us, last.map(|row| row.0), 25).await).await;
@@ -61,7 +62,9 @@ pub async fn assert_indexed(store: &dyn Store) -> [usize; 3] {
 }
 
 fn named(name: &str, domain: &str) -> Vec<ViewWrite> {
-    let (deleted, name, domain) = (name.is_empty(), name.into(), domain.into());
+    let deleted = name.is_empty();
+    let name = name.into();
+    let domain = domain.into();
     vec![ViewWrite::Workspace(WorkspaceRow { name, domain, deleted, ..WorkspaceRow::default() })]
 }
 
@@ -72,7 +75,8 @@ fn due(times: &[u64]) -> ViewWrite {
 pub async fn workspaces_tokens_and_schedules_are_found_by_their_indexes(store: impl Engine) {
     assert_eq!(assert_indexed(&store).await, [0; 3]);
     for (id, name, domain) in [("T1", "", ""), ("T11", "Tea", "grün"), ("T2", "Black", "tea")] {
-        let (mut log, mut user) = (LogBuilder::of(id, &format!("ws:{id}")), LogBuilder::of(id, "user:U1"));
+        let mut log = LogBuilder::of(id, &format!("ws:{id}"));
+        let mut user = LogBuilder::of(id, "user:U1");
         log.view(&store, named("first", "first")).await;
         log.view(&store, named(name, domain)).await;
         for (prefix, revoked) in [("ff", false), ("00", false), ("7a", false), ("00", true)] {
@@ -133,7 +137,8 @@ impl StoreTransport for OlderNode {
 
 #[test]
 fn an_older_store_node_is_scanned() {
-    let (machine, memory) = (InlineRuntime::new(), Arc::new(MemoryStore::new()));
+    let machine = InlineRuntime::new();
+    let memory = Arc::new(MemoryStore::new());
     let store =
         RemoteStore::new(Arc::new(OlderNode(InProcessTransport(StoreService::new(memory.clone(), memory)))));
     machine.run(workspaces_tokens_and_schedules_are_found_by_their_indexes(store.clone()));
@@ -144,10 +149,12 @@ fn an_older_store_node_is_scanned() {
 fn a_released_file_is_indexed_wherever_the_power_fails() {
     let mut archive =
         zip::ZipArchive::new(Cursor::new(&include_bytes!("../../golden/schedules/data.zip")[..])).unwrap();
-    let (rng, mut bytes) = (Entropy::from_u64(6), Vec::new());
+    let rng = Entropy::from_u64(6);
+    let mut bytes = Vec::new();
     archive.by_name("store.redb").unwrap().read_to_end(&mut bytes).unwrap();
     for changes in 0.. {
-        let (machine, disk) = (InlineRuntime::new(), SimDisk::holding(bytes.clone()));
+        let machine = InlineRuntime::new();
+        let disk = SimDisk::holding(bytes.clone());
         disk.break_in(Some(changes));
         let first = RedbStore::open(machine.host(), disk.clone(), config());
         let mode = POWER_LOSS_MODES[changes as usize % POWER_LOSS_MODES.len()];
@@ -161,12 +168,15 @@ fn a_released_file_is_indexed_wherever_the_power_fails() {
 
 #[test]
 fn a_crashed_store_of_format_5_keeps_the_appends_in_its_log() {
-    let (machine, disks) = (InlineRuntime::new(), (SimDisk::new(), SimDisk::new()));
+    let machine = InlineRuntime::new();
+    let disks = (SimDisk::new(), SimDisk::new());
     let store = RedbStore::open_with_wal(machine.host(), disks.clone(), config()).unwrap();
     machine.run(workspaces_tokens_and_schedules_are_found_by_their_indexes(store.clone()));
-    let (file, wal) = (disks.0.after_process_kill(), disks.1.after_process_kill());
+    let file = disks.0.after_process_kill();
+    let wal = disks.1.after_process_kill();
     let database = redb::Database::builder().create_with_backend(file.clone()).unwrap();
-    let (transaction, table) = (database.begin_write().unwrap(), redb::TableDefinition::<&[u8], &[u8]>::new);
+    let transaction = database.begin_write().unwrap();
+    let table = redb::TableDefinition::<&[u8], &[u8]>::new;
     assert!(["lookup", "due_by_slot"].into_iter().all(|name| transaction.delete_table(table(name)).unwrap()));
     transaction.open_table(table("format")).unwrap().insert(&b"format"[..], &5u32.to_be_bytes()[..]).unwrap();
     transaction.commit().unwrap();

@@ -108,7 +108,8 @@ pub async fn active_channels_are_found_by_slot_and_minute(store: impl Engine) {
 
 /// Returns the most recently active channels, and checks that each is listed with its head.
 async fn last_active(store: &impl Engine, slots: impl IntoIterator<Item = Slot>) -> Vec<LogId> {
-    let (mut found, slots) = (Vec::new(), slots.into_iter().collect());
+    let mut found = Vec::new();
+    let slots = slots.into_iter().collect();
     let pages = load::all_pages(|after| store.last_active(&slots, after, 2)).await.expect("channels");
     let all = store.last_active(&slots, None, usize::MAX).await.expect("channels");
     assert_eq!((&all.rows, all.more), (&pages, false));
@@ -191,7 +192,8 @@ pub async fn workspaces_never_mix(store: impl Engine) {
         ws.view(&store, vec![ViewWrite::User { user: user("U1"), row }]).await;
     }
     for name in ["T1", "T2", "T11"] {
-        let (built, secret) = (LogBuilder::of(name, "C1"), [format!("secret of {name}")]);
+        let built = LogBuilder::of(name, "C1");
+        let secret = [format!("secret of {name}")];
         assert_eq!(texts(&built.shown(&store, 10).await), secret);
         assert_eq!(built.logged(&store, 1).await, secret);
         let log = built.id;

@@ -47,7 +47,8 @@ async fn pair() -> Result<(Postgres, Postgres, String)> {
 #[tokio::test]
 async fn two_processes_in_turn_agree_with_the_memory_engine() {
     for seed in 0..2 {
-        let (url, turn) = (new_url(), AtomicUsize::new(0));
+        let url = new_url();
+        let turn = AtomicUsize::new(0);
         let both = join_all([open(&url), open(&url)]).await;
         Box::pin(differential::agrees_with_memory(seed, || both[turn.fetch_add(1, Relaxed) % 2].clone()))
             .await;
@@ -80,8 +81,9 @@ async fn logs_share_transactions_and_a_rejected_append_fails_alone() -> Result<(
 #[tokio::test]
 async fn a_commit_that_is_visible_without_the_standby_is_never_reported_as_durable() -> Result<()> {
     let (primary, standby, url) = pair().await?;
-    let (store, other, mut log) =
-        (open_with(&url, 4000).await, open_with(&url, 4000).await, LogBuilder::new("C1"));
+    let store = open_with(&url, 4000).await;
+    let other = open_with(&url, 4000).await;
+    let mut log = LogBuilder::new("C1");
     log.post(&store, &["one"]).await;
     standby.control(&["stop", "-m", "immediate"]).await?;
     let append = log.posts_with_rows(&["two"]);
@@ -118,7 +120,9 @@ async fn a_commit_that_is_visible_without_the_standby_is_never_reported_as_durab
 #[tokio::test]
 async fn the_promotion_of_a_lagging_standby_stops_every_process() -> Result<()> {
     let (primary, lagging, url) = pair().await?;
-    let (store, other, mut log) = (open(&url).await, open(&url).await, LogBuilder::new("C1"));
+    let store = open(&url).await;
+    let other = open(&url).await;
+    let mut log = LogBuilder::new("C1");
     log.post(&store, &["one"]).await;
     let _synchronous = Postgres::start(Some(&primary))?;
     lagging.control(&["stop"]).await?;

@@ -63,7 +63,8 @@ async fn contents(store: &dyn Store, log: &LogId) -> Vec<String> {
 pub async fn the_outbox_holds_the_marked_appends_that_were_applied(store: impl Engine) {
     let mut log = LogBuilder::new("C1");
     log.post(&store, &["unmarked"]).await;
-    let (mut sent, stale) = (Vec::new(), log.posts(&["refused"]));
+    let mut sent = Vec::new();
+    let stale = log.posts(&["refused"]);
     for text in ["one".to_owned(), "large ".repeat(2000), "three".to_owned()] {
         sent.push(post(&store, &mut log, &text).await);
     }
@@ -78,7 +79,8 @@ pub async fn the_outbox_holds_the_marked_appends_that_were_applied(store: impl E
 }
 
 pub async fn a_log_is_copied_while_it_grows(store: impl Engine) {
-    let (mut log, other) = (LogBuilder::new("C1"), MemoryStore::new());
+    let mut log = LogBuilder::new("C1");
+    let other = MemoryStore::new();
     let id = log.id.clone();
     log.fill(&store, 3).await;
     log.roll();
@@ -87,7 +89,8 @@ pub async fn a_log_is_copied_while_it_grows(store: impl Engine) {
     assert_eq!(store.retain_log(&id, NOW_US, 1).await, Ok(1));
     assert_eq!(replica::export(&store, &id, outdated).await.err(), Some(replica::export_outdated(&id)));
 
-    let (head, mut cursor) = (store.head(&id).await, copy_page(&store, &other, &id, None).await);
+    let head = store.head(&id).await;
+    let mut cursor = copy_page(&store, &other, &id, None).await;
     let edit = log.with(vec![
         ViewWrite::MessageGone { bucket: 0, us: START_US },
         ViewWrite::Redact { rows: vec![(1, 5)] },
@@ -117,7 +120,8 @@ pub async fn a_log_is_copied_while_it_grows(store: impl Engine) {
 /// Builds an append that writes a row named `n` to each view that this kind of log has.
 fn every_view(log: &mut LogBuilder, n: u64) -> Append {
     let mut append = log.posts_with_rows(&[&"large ".repeat(1000), "reply"]);
-    let (who, channel) = (user(&format!("U{n}")), conversation(&format!("G{n}")));
+    let who = user(&format!("U{n}"));
+    let channel = conversation(&format!("G{n}"));
     let Some(ViewWrite::Message(reply)) = append.views.pop() else { unreachable!() };
     let pin = v1::ItemRow { what: Some(What::Pin(v1::Pin { target_us: n })), ..Default::default() };
     append.views.extend([
@@ -151,14 +155,17 @@ fn every_view(log: &mut LogBuilder, n: u64) -> Append {
 }
 
 pub async fn a_reset_rewinds_every_kind_of_log_and_leaves_the_others(store: impl Engine) {
-    let (other, mut copied) = (MemoryStore::new(), Vec::new());
+    let other = MemoryStore::new();
+    let mut copied = Vec::new();
     for name in ["C11", "C1", "user:U11", "user:U1", "ws:T1"] {
         let mut log = LogBuilder::new(name);
-        let (id, first) = (log.id.clone(), every_view(&mut log, 1));
+        let id = log.id.clone();
+        let first = every_view(&mut log, 1);
         marked(&store, &mut log, first).await;
         copied.push((id.clone(), contents(&store, &id).await));
         copy(&store, &other, &id).await;
-        let (seen, second) = (store.head(&id).await.unwrap().unwrap().1, every_view(&mut log, 2));
+        let seen = store.head(&id).await.unwrap().unwrap().1;
+        let second = every_view(&mut log, 2);
         marked(&store, &mut log, second).await;
 
         let before = contents(&store, &id).await;
@@ -185,7 +192,9 @@ pub async fn a_reset_rewinds_every_kind_of_log_and_leaves_the_others(store: impl
 }
 
 pub async fn a_conversations_row_does_not_depend_on_the_order_of_its_two_logs(store: impl Engine) {
-    let (mut own, mut listing, other) = (LogBuilder::new("C1"), LogBuilder::new("ws:T1"), MemoryStore::new());
+    let mut own = LogBuilder::new("C1");
+    let mut listing = LogBuilder::new("ws:T1");
+    let other = MemoryStore::new();
     let named = |name: &str| {
         let row = v1::ConversationRow { name: name.into(), ..Default::default() };
         vec![ViewWrite::Conversation { channel: conversation("C1"), row }]
@@ -208,8 +217,11 @@ pub async fn a_conversations_row_does_not_depend_on_the_order_of_its_two_logs(st
 
 #[test]
 fn the_outbox_and_resets_survive_a_power_loss() {
-    let (rng, memory, mut log) = (Entropy::from_u64(3), MemoryStore::new(), LogBuilder::new("C1"));
-    let (mut disks, id) = ((SimDisk::new(), SimDisk::new()), log.id.clone());
+    let rng = Entropy::from_u64(3);
+    let memory = MemoryStore::new();
+    let mut log = LogBuilder::new("C1");
+    let mut disks = (SimDisk::new(), SimDisk::new());
+    let id = log.id.clone();
     for round in 0..16 {
         let machine = InlineRuntime::new();
         let store = RedbStore::open_with_wal(machine.host_with_seed(round), disks.clone(), config()).unwrap();

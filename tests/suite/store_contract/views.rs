@@ -38,7 +38,8 @@ pub async fn a_page_of_messages_runs_across_buckets_in_both_directions(store: im
 
 pub async fn a_page_of_large_messages_ends_early(store: impl Engine) {
     let mut log = LogBuilder::new("C1");
-    let (parent_us, large) = (log.next_us(), "x".repeat(MESSAGE_PAGE_BYTES / 3));
+    let parent_us = log.next_us();
+    let large = "x".repeat(MESSAGE_PAGE_BYTES / 3);
     log.fill(&store, 20).await;
     for _ in 0..4 {
         log.roll();
@@ -167,7 +168,8 @@ pub async fn members_are_listed_by_id_in_pages(store: impl Engine) {
     assert_eq!((row.seq, row.inviter.as_str()), (3, "U1"));
     log.view(&store, vec![ViewWrite::MemberGone { user: user("U2") }]).await;
     assert_eq!(store.member(&log.id, &user("U2")).await, Ok(None));
-    let (here, other) = (conversation("C1"), conversation("C9"));
+    let here = conversation("C1");
+    let other = conversation("C9");
     let requested = vec![other, here.clone(), here];
     let found = store.memberships(&log.id.workspace, &user("W3"), requested).await.expect("an answer");
     assert_eq!(found, [None, Some(row.clone()), Some(row)], "results are in request order");
@@ -257,7 +259,8 @@ pub async fn a_token_is_found_by_its_hash_alone(store: impl Engine) {
 }
 
 pub async fn token_lookup_returns_the_user_and_their_subscriptions_in_one_read(store: impl Engine) {
-    let (mut own, mut home) = (LogBuilder::new("user:U1"), LogBuilder::new("ws:T1"));
+    let mut own = LogBuilder::new("user:U1");
+    let mut home = LogBuilder::new("ws:T1");
     let joined = |id: &str, left| ViewWrite::Joined {
         channel: conversation(id),
         row: JoinedRow { seq: 1, left, ..JoinedRow::default() },

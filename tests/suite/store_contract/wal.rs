@@ -31,17 +31,22 @@ fn tail(machine: &InlineRuntime, store: &RedbStore, log: &LogBuilder) -> u64 {
 
 #[test]
 fn an_append_costs_one_sync_and_no_write_to_the_database() {
-    let (machine, disks) = (InlineRuntime::new(), (SimDisk::recording(), SimDisk::recording()));
-    let (store, mut log) = (open(&machine, &disks).unwrap(), LogBuilder::new("C1"));
+    let machine = InlineRuntime::new();
+    let disks = (SimDisk::recording(), SimDisk::recording());
+    let store = open(&machine, &disks).unwrap();
+    let mut log = LogBuilder::new("C1");
     post(&machine, &store, &mut log, 1);
-    let (database, wal, syncs) = (disks.0.position(), disks.1.position(), disks.1.syncs());
+    let database = disks.0.position();
+    let wal = disks.1.position();
+    let syncs = disks.1.syncs();
     post(&machine, &store, &mut log, 100);
     assert_eq!((disks.0.position(), disks.1.position(), disks.1.syncs()), (database, wal + 200, syncs + 100));
 }
 
 #[test]
 fn the_two_files_may_lose_their_unsynced_writes_independently() {
-    let (rng, mut log) = (Entropy::from_u64(5), LogBuilder::new("C1"));
+    let rng = Entropy::from_u64(5);
+    let mut log = LogBuilder::new("C1");
     let mut disks = (SimDisk::new(), SimDisk::new());
     for round in 0..48 {
         let machine = InlineRuntime::new();
@@ -61,13 +66,14 @@ fn the_two_files_may_lose_their_unsynced_writes_independently() {
 #[test]
 fn deferred_appends_read_like_applied_ones() {
     for seed in 0..8 {
-        let (rng, memory) = (Entropy::from_u64(seed), MemoryStore::default());
+        let rng = Entropy::from_u64(seed);
+        let memory = MemoryStore::default();
         let mut logs: Vec<LogBuilder> = (0..5).map(|n| LogBuilder::new(&format!("C{n}"))).collect();
         let mut own = LogBuilder::new("user:U1");
         let mut disks = (SimDisk::new(), SimDisk::new());
         for mode in POWER_LOSS_MODES {
-            let (machine, config) =
-                (InlineRuntime::new(), StorageConfig { wal_bytes: 16 * 1024, ..config() });
+            let machine = InlineRuntime::new();
+            let config = StorageConfig { wal_bytes: 16 * 1024, ..config() };
             let host = machine.host_with_seed(rng.next_u64());
             let store = RedbStore::open_with_wal(host, disks.clone(), config).unwrap();
             for _ in 0..100 {
@@ -89,10 +95,13 @@ async fn write_and_compare(rng: &Entropy, log: &mut LogBuilder, store: &RedbStor
     for _ in 0..=u8::from(rng.chance(1, 10)) {
         assert!(matches!(store.append(append.clone()).await, Ok(Appended::Applied | Appended::Already)));
     }
-    let (id, after, limit) = (&log.id, log.tail.saturating_sub(rng.below(12)), rng.below(12) as usize);
+    let id = &log.id;
+    let after = log.tail.saturating_sub(rng.below(12));
+    let limit = rng.below(12) as usize;
     assert_agree!(store, memory, head(id));
     assert_agree!(store, memory, log(id, after, limit));
-    let (slots, minute) = (Slot::all().collect(), log.last_us / 60_000_000);
+    let slots = Slot::all().collect();
+    let minute = log.last_us / 60_000_000;
     match rng.below(40) {
         0 => assert_agree!(store, memory, messages(id, everything(1000))),
         1 => assert_agree!(store, memory, message(id, log.last_us)),
@@ -106,7 +115,8 @@ async fn write_and_compare(rng: &Entropy, log: &mut LogBuilder, store: &RedbStor
 
 /// Returns a read mark, an inbox reference or the removal of one.
 fn inbox_write(rng: &Entropy) -> ViewWrite {
-    let (id, us) = (format!("C{}", rng.below(3)), rng.below(1000));
+    let id = format!("C{}", rng.below(3));
+    let us = rng.below(1000);
     let what = Some(What::Thread(Thread { read_us: us, ..Thread::default() }));
     match rng.below(3) {
         0 => ViewWrite::Mark { channel: id.parse().unwrap(), row: MarkRow { us, ..MarkRow::default() } },
@@ -119,7 +129,8 @@ async fn mark_and_compare(rng: &Entropy, log: &mut LogBuilder, store: &RedbStore
     let append = log.with(vec![inbox_write(rng)]);
     assert_eq!(store.append(append.clone()).await, Ok(Appended::Applied));
     log.apply(memory, append).await;
-    let (id, user) = (&log.id, UserId::parse("U1").unwrap());
+    let id = &log.id;
+    let user = UserId::parse("U1").unwrap();
     match rng.below(20) {
         0 => assert_agree!(store, memory, marks(&id.workspace, &user)),
         1 => assert_agree!(store, memory, item(id, ItemKind::Thread, "C1")),
@@ -131,8 +142,10 @@ async fn mark_and_compare(rng: &Entropy, log: &mut LogBuilder, store: &RedbStore
 
 #[test]
 fn a_large_event_without_a_view_is_recovered_whole() {
-    let (machine, disks) = (InlineRuntime::new(), (SimDisk::new(), SimDisk::new()));
-    let (store, mut log) = (open(&machine, &disks).unwrap(), LogBuilder::new("C1"));
+    let machine = InlineRuntime::new();
+    let disks = (SimDisk::new(), SimDisk::new());
+    let store = open(&machine, &disks).unwrap();
+    let mut log = LogBuilder::new("C1");
     post(&machine, &store, &mut log, 2);
     let append = log.clone().posts(&[&"x".repeat(2 * actors_store::INLINE_BODY_MAX)]);
     machine.run(log.apply(&store, append.clone()));
@@ -142,25 +155,30 @@ fn a_large_event_without_a_view_is_recovered_whole() {
 
 #[test]
 fn posts_to_a_channel_share_their_writes_to_the_database() {
-    let (machine, disks) = (InlineRuntime::new(), (SimDisk::recording(), SimDisk::recording()));
+    let machine = InlineRuntime::new();
+    let disks = (SimDisk::recording(), SimDisk::recording());
     let config = StorageConfig { wal_bytes: 128 * 1024, ..config() };
     let store = RedbStore::open_with_wal(machine.host(), disks.clone(), config).unwrap();
     let mut log = LogBuilder::new("C1");
     post(&machine, &store, &mut log, 1);
-    let (writes, syncs) = (disks.0.position(), disks.0.syncs() + disks.1.syncs());
+    let writes = disks.0.position();
+    let syncs = disks.0.syncs() + disks.1.syncs();
     post(&machine, &store, &mut log, 250);
-    let (writes, syncs) = (disks.0.position() - writes, disks.0.syncs() + disks.1.syncs() - syncs);
+    let writes = disks.0.position() - writes;
+    let syncs = disks.0.syncs() + disks.1.syncs() - syncs;
     assert!(writes > 0 && writes < 100 && syncs <= 260, "{writes} writes and {syncs} syncs");
 }
 
 #[test]
 fn a_damaged_or_missing_log_is_reported_and_nothing_is_changed() {
-    let (machine, disks) = (InlineRuntime::new(), (SimDisk::new(), SimDisk::new()));
+    let machine = InlineRuntime::new();
+    let disks = (SimDisk::new(), SimDisk::new());
     post(&machine, &open(&machine, &disks).unwrap(), &mut LogBuilder::new("C1"), 5);
     let flipped = SimDisk::holding(disks.1.bytes());
     flipped.flip(512 + 40);
     for (wal, reason) in [(flipped, "invalid record at byte 512"), (SimDisk::new(), "is missing")] {
-        let (copies, before) = ((SimDisk::holding(disks.0.bytes()), wal.clone()), wal.bytes());
+        let copies = (SimDisk::holding(disks.0.bytes()), wal.clone());
+        let before = wal.bytes();
         let error = open(&machine, &copies).map(drop).unwrap_err();
         assert!(matches!(&error, OpenError::Damaged(why) if why.contains(reason)), "{error}");
         assert!(copies.0.bytes() == disks.0.bytes() && wal.bytes() == before);
@@ -169,10 +187,12 @@ fn a_damaged_or_missing_log_is_reported_and_nothing_is_changed() {
 
 #[test]
 fn only_a_crashed_store_needs_its_log() {
-    let (machine, [running, crashed]) = (InlineRuntime::new(), [TempFolder::new(), TempFolder::new()]);
+    let machine = InlineRuntime::new();
+    let [running, crashed] = [TempFolder::new(), TempFolder::new()];
     let wal = |folder: &TempFolder| folder.0.join("store.redb.wal");
     let open = |folder: &TempFolder| RedbStore::open_file(machine.host(), &folder.file(), config());
-    let (store, mut log) = (open(&running).unwrap(), LogBuilder::new("C1"));
+    let store = open(&running).unwrap();
+    let mut log = LogBuilder::new("C1");
     post(&machine, &store, &mut log, 5);
     fs::copy(running.file(), crashed.file()).unwrap();
     let error = OfflineStore::open(&crashed.file()).map(drop).unwrap_err().to_string();

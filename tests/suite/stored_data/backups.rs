@@ -11,7 +11,8 @@ use tokio::net::UnixStream;
 #[tokio::test]
 async fn a_restored_installation_gives_the_same_answers_and_takes_posts() -> Result<()> {
     for (launch, flags) in [(LaunchMode::Serve, &[][..]), (LaunchMode::Up(1), &["--up"])] {
-        let (first, second) = (scratch()?, scratch()?);
+        let first = scratch()?;
+        let second = scratch()?;
         let node = Node::serve(ServeOptions { launch: launch.clone(), ..options(&first, &[]) }).await?;
         let installation = Installation::new(&node).await?;
         installation.populate(&node).await?;
@@ -37,7 +38,9 @@ async fn a_backup_under_load_is_one_moment_with_all_of_its_files() -> Result<()>
     let first = scratch()?;
     // Each upload has a blob of its own, so that blobs disappear during the backups.
     let (node, installation) = start(&first, &["files.deduplicate=false"]).await?;
-    let (acknowledged, uploads, is_done) = (Cell::new(0), Cell::new(0), Cell::new(false));
+    let acknowledged = Cell::new(0);
+    let uploads = Cell::new(0);
+    let is_done = Cell::new(false);
     let posting = async {
         while !is_done.get() {
             installation.post(&node, json!({ "text": acknowledged.get().to_string() })).await?;
@@ -60,7 +63,8 @@ async fn a_backup_under_load_is_one_moment_with_all_of_its_files() -> Result<()>
         eventually("the load", async || Ok(acknowledged.get() > 5 && uploads.get() > 1)).await?;
         let mut backups = Vec::new();
         for number in 0..3 {
-            let (before, file) = (acknowledged.get(), first.root().join(format!("{number}.zip")));
+            let before = acknowledged.get();
+            let file = first.root().join(format!("{number}.zip"));
             assert_contains(&node.admin(&["--json", "backup", &arg(&file)]).await?, &[r#""warnings":[]"#]);
             backups.push((before, file));
         }
@@ -97,13 +101,15 @@ async fn frame(stream: &mut UnixStream) -> Result<(u8, Vec<u8>)> {
 /// The test holds the backup up by not reading, and passes its frames on to the real command afterwards.
 #[tokio::test]
 async fn a_file_that_is_deleted_while_it_is_saved_leaves_the_backup() -> Result<()> {
-    let (first, second) = (scratch()?, scratch()?);
+    let first = scratch()?;
+    let second = scratch()?;
     let (node, installation) = start(&first, &[]).await?;
     // Newer files are sent first.
     let large = installation.upload(&node, "large.bin", sample_bytes(4_000_000)).await?;
     let sent = installation.upload(&node, "sent.bin", sample_bytes(10)).await?;
     let mut stream = UnixStream::connect(first.path().join("backup.sock")).await?;
-    let (mut frames, id) = (Vec::<(u8, Vec<u8>)>::new(), string(&large["id"])?);
+    let mut frames = Vec::<(u8, Vec<u8>)>::new();
+    let id = string(&large["id"])?;
     while !frames.last().is_some_and(|(_, name)| String::from_utf8_lossy(name).contains(&id)) {
         frames.push(frame(&mut stream).await?);
     }
@@ -123,7 +129,8 @@ async fn a_file_that_is_deleted_while_it_is_saved_leaves_the_backup() -> Result<
         [&[*tag][..], &(payload.len() as u32).to_be_bytes(), payload].concat()
     };
     let all: Vec<u8> = frames.iter().flat_map(encoded).collect();
-    let (folder, name) = (arg(first.root()), arg(&file));
+    let folder = arg(first.root());
+    let name = arg(&file);
     let save = async |bytes: &[u8]| {
         let sending =
             async { tokio::io::AsyncWriteExt::write_all(&mut replay.accept().await?.0, bytes).await };
@@ -145,10 +152,12 @@ async fn a_file_that_is_deleted_while_it_is_saved_leaves_the_backup() -> Result<
 
 #[tokio::test]
 async fn a_damaged_backup_is_refused_before_anything_is_written() -> Result<()> {
-    let (first, second) = (scratch()?, scratch()?);
+    let first = scratch()?;
+    let second = scratch()?;
     let node = Node::serve(options(&first, &[])).await?;
     Installation::new(&node).await?.upload(&node, "a.bin", sample_bytes(20_000)).await?;
-    let (file, bad) = (node.backup().await?, first.root().join("bad.zip"));
+    let file = node.backup().await?;
+    let bad = first.root().join("bad.zip");
     let good = fs::read(&file)?;
     let flipped = |entry: &str| -> Result<Vec<u8>> {
         let name =
@@ -176,10 +185,12 @@ async fn a_damaged_backup_is_refused_before_anything_is_written() -> Result<()> 
 
 #[tokio::test]
 async fn neither_command_overwrites_anything() -> Result<()> {
-    let (first, second) = (scratch()?, scratch()?);
+    let first = scratch()?;
+    let second = scratch()?;
     let node = Node::serve(options(&first, &[])).await?;
     Installation::new(&node).await?.upload(&node, "a.bin", sample_bytes(1000)).await?;
-    let (file, other) = (node.backup().await?, first.root().join("other.zip"));
+    let file = node.backup().await?;
+    let other = first.root().join("other.zip");
     let saved = fs::read(&file)?;
     assert_refused(node.backup().await, &["already exists", "another name"]);
     assert!(fs::read(&file)? == saved);

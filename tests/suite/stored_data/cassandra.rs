@@ -17,9 +17,10 @@ use tests::harness::cassandra::{new_url, shared_contact};
 fn an_installation_moves_to_cassandra_and_back() -> Result<()> {
     let machine = Machine::start(Threads::default())?;
     machine.block_on(Box::pin(async {
-        let (first, url) = (scratch()?, new_url(&shared_contact()));
-        let (from, files) =
-            (arg(&first.path()), format!("files.folder={}", arg(&first.path().join("files"))));
+        let first = scratch()?;
+        let url = new_url(&shared_contact());
+        let from = arg(&first.path());
+        let files = format!("files.folder={}", arg(&first.path().join("files")));
         let (node, installation) = start(&first, &[]).await?;
         installation.populate(&node).await?;
         installation.add_files(&node).await?;
@@ -50,7 +51,8 @@ fn an_installation_moves_to_cassandra_and_back() -> Result<()> {
         let (long, _) = heads.iter().max_by_key(|(_, head)| head.tail).context("a log")?;
         assert_eq!(keyspace.log(long, 0, 1).await?.first, BUCKET_ROWS + 1);
 
-        let (second, third) = (scratch()?, scratch()?);
+        let second = scratch()?;
+        let third = scratch()?;
         assert_refused(copy(&url, &arg(&second.path())).await, &["in use by", "Stop all nodes"]);
         drop(keyspace);
         copy_when_unused(&url, &arg(&second.path())).await?;
@@ -83,7 +85,8 @@ async fn copy_when_unused(url: &str, to: &str) -> Result<()> {
 
 #[tokio::test]
 async fn retention_works_on_cassandra() -> Result<()> {
-    let (url, data) = (new_url(&shared_contact()), scratch()?);
+    let url = new_url(&shared_contact());
+    let data = scratch()?;
     assert_refused(copy(&url, &arg(&data.path())).await, &["holds no data"]);
     let node = Node::serve(options(&data, &[&format!("cassandra.url={url}"), OFTEN, PATIENT])).await?;
     Box::pin(assert_expires(&node, &Installation::new(&node).await?)).await

@@ -23,7 +23,8 @@ fn table(name: &str) -> TableDefinition<'_, &'static [u8], &'static [u8]> {
 /// the time of the file's last rewrite.
 pub(super) fn tables(data: &Path) -> Result<BTreeMap<String, Rows>> {
     let database = redb::Database::open(data.join("store.redb"))?;
-    let (snapshot, mut all) = (database.begin_read()?, BTreeMap::new());
+    let snapshot = database.begin_read()?;
+    let mut all = BTreeMap::new();
     for name in snapshot.list_tables()?.map(|table| table.name().to_owned()) {
         let opened = snapshot.open_table(table(&name))?;
         let rows =
@@ -37,7 +38,8 @@ pub(super) fn tables(data: &Path) -> Result<BTreeMap<String, Rows>> {
 
 /// Asserts that two directories' stores have the same bytes in every table. The slot table lists owners in any order.
 pub(super) fn assert_same_tables(first: &Path, second: &Path) -> Result<()> {
-    let (first, second) = (tables(first)?, tables(second)?);
+    let first = tables(first)?;
+    let second = tables(second)?;
     assert_eq!(first.keys().collect::<Vec<_>>(), second.keys().collect::<Vec<_>>());
     for (name, rows) in &first {
         assert!(
@@ -53,7 +55,8 @@ pub(super) async fn copy_partly(source: &dyn BulkStore, target: &dyn BulkStore) 
     for (log, _) in
         source.all_heads().await?.into_iter().filter(|(log, _)| *log != actors_store::audit_log::log_id())
     {
-        let (part, (sender, mut chunks)) = (Part::Log(log), tokio::sync::mpsc::channel::<Vec<Row>>(100));
+        let part = Part::Log(log);
+        let (sender, mut chunks) = tokio::sync::mpsc::channel::<Vec<Row>>(100);
         source.export(&part, sender).await?;
         target.import(&part, chunks.recv().await.context("a log has rows")?).await?;
     }
@@ -64,8 +67,10 @@ pub(super) async fn copy_partly(source: &dyn BulkStore, target: &dyn BulkStore) 
 fn an_interrupted_copy_resumes_and_yields_the_same_tables() -> Result<()> {
     let machine = Machine::start(Threads::default())?;
     machine.block_on(Box::pin(async {
-        let (first, second) = (scratch()?, scratch()?);
-        let (from, to) = (arg(&first.path()), arg(&second.path()));
+        let first = scratch()?;
+        let second = scratch()?;
+        let from = arg(&first.path());
+        let to = arg(&second.path());
         let (node, installation) = start(&first, &[]).await?;
         installation.populate(&node).await?;
         installation.import(&node, 600).await?;
@@ -76,8 +81,8 @@ fn an_interrupted_copy_resumes_and_yields_the_same_tables() -> Result<()> {
         let open = |path: &Path| anyhow::Ok(RedbBulk::new(machine.host(), OfflineStore::open(path)?));
         let source = open(&first.path().join("store.redb"))?;
         let fingerprint = actors_store::bulk::fingerprint(&source.all_heads().await?);
-        let (stale, partial) =
-            (second.path().join("store.redb.copying-0"), format!("store.redb.copying-{fingerprint:016x}"));
+        let stale = second.path().join("store.redb.copying-0");
+        let partial = format!("store.redb.copying-{fingerprint:016x}");
         let target = open(&stale)?;
         copy_partly(&source, &target).await?;
         for store in [source, target] {
@@ -100,13 +105,16 @@ fn an_interrupted_copy_resumes_and_yields_the_same_tables() -> Result<()> {
 
 #[tokio::test]
 async fn a_damaged_or_missing_source_creates_no_target() -> Result<()> {
-    let (first, second) = (scratch()?, scratch()?);
-    let (from, to) = (arg(&first.path()), arg(&second.path()));
+    let first = scratch()?;
+    let second = scratch()?;
+    let from = arg(&first.path());
+    let to = arg(&second.path());
     assert_refused(copy(&from, &to).await, &["has no store.redb"]);
     let refusal = copy("cassandra://ann:hunter2@127.0.0.1/chat", &to).await;
     assert!(!assert_refused(refusal, &["cassandra.password_file"]).contains("hunter2"));
     Node::serve(options(&first, &[])).await?.stop().await?;
-    let (file, stored) = (first.path().join("store.redb"), tables(&first.path())?);
+    let file = first.path().join("store.redb");
+    let stored = tables(&first.path())?;
     let good = fs::read(&file)?;
     let cases: [(&str, &str, Option<&[u8]>, &str); 3] = [
         ("log", "log", None, "of its"),
@@ -116,7 +124,8 @@ async fn a_damaged_or_missing_source_creates_no_target() -> Result<()> {
     for (key_of, name, value, expected) in cases {
         fs::write(&file, &good)?;
         let database = redb::Database::open(&file)?;
-        let (transaction, key) = (database.begin_write()?, stored[key_of][0].0.as_slice());
+        let transaction = database.begin_write()?;
+        let key = stored[key_of][0].0.as_slice();
         match value {
             Some(value) => drop(transaction.open_table(table(name))?.insert(key, value)?),
             None => drop(transaction.open_table(table(name))?.remove(key)?),

@@ -13,7 +13,9 @@ async fn save(browser: &Browser, id: &str, version: &Value, content: &str) -> Re
 #[tokio::test]
 async fn drafts_are_private_and_durable_and_their_old_text_is_erased() -> Result<()> {
     let node = Node::start().await?;
-    let (mut ann, mut bob, new) = (member(&node, "ann").await?, member(&node, "bob").await?, json!(0));
+    let mut ann = member(&node, "ann").await?;
+    let mut bob = member(&node, "bob").await?;
+    let new = json!(0);
     let created = node.ok("conversations.create", &ann.token().await?, json!({ "name": "gone" })).await?;
     save(&ann, &format!("{}/0", text(&created["channel"]["id"])), &new, SECRET).await?;
     let first = save(&ann, "C1/0", &new, &SECRET.repeat(1000)).await?;
@@ -46,7 +48,8 @@ async fn drafts_are_private_and_durable_and_their_old_text_is_erased() -> Result
 #[tokio::test]
 async fn one_concurrent_save_wins_and_only_empty_drafts_make_room() -> Result<()> {
     let node = Node::serve(ServeOptions::default().up(2)).await?;
-    let (mut ann, new) = (member(&node, "ann").await?, json!(0));
+    let mut ann = member(&node, "ann").await?;
+    let new = json!(0);
     let racing = (0..6).map(async |at| {
         let browser = ann.moved_to(&text(&node.ready["nodes"][at % 2]["base_url"]));
         save(&browser, "C1/0", &new, &at.to_string()).await

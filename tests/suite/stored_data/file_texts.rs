@@ -48,7 +48,8 @@ fn samples() -> Result<Vec<(&'static str, Vec<u8>, &'static str)>> {
 async fn files_are_found_by_their_text_until_they_are_deleted() -> Result<()> {
     let data = scratch()?;
     let node = Node::serve(options(&data, &[])).await?;
-    let (installation, mut files) = (Installation::new(&node).await?, Vec::new());
+    let installation = Installation::new(&node).await?;
+    let mut files = Vec::new();
     for (name, content, _) in samples()? {
         files.push(installation.upload(&node, name, content).await?);
     }
@@ -80,8 +81,8 @@ async fn files_are_found_by_their_text_until_they_are_deleted() -> Result<()> {
 async fn previews_are_decoded_and_downloads_are_not() -> Result<()> {
     let (node, installation) = start(&scratch()?, &[]).await?;
     let content = b"-- \x1b[1mGr\xf6\xdfe\x1b[0m der Tabelle\r\nSELECT 1;".to_vec();
-    let (file, text) =
-        (installation.upload(&node, "text", content.clone()).await?, "-- Größe der Tabelle\nSELECT 1;");
+    let file = installation.upload(&node, "text", content.clone()).await?;
+    let text = "-- Größe der Tabelle\nSELECT 1;";
     let info = installation.call(&node, "files.info", json!({ "file": file["id"] })).await?;
     assert_eq!([&info["content"], &info["file"]["preview"]], [text; 2]);
     assert_eq!(installation.download(&node, &file["url_private"]).await?, content);

@@ -63,7 +63,8 @@ async fn converted_formats_are_turned_once() -> Result<()> {
 
 #[tokio::test]
 async fn converters_are_reported_missing_and_found_without_a_restart() -> Result<()> {
-    let (data, folder) = (scratch()?, tempfile::tempdir()?);
+    let data = scratch()?;
+    let folder = tempfile::tempdir()?;
     let env = ["PATH", "TMPDIR"].map(|name| (name.to_owned(), arg(folder.path()))).to_vec();
     let node = Node::serve(ServeOptions { env, ..options(&data, &[]) }).await?;
     let installation = Installation::new(&node).await?;

@@ -60,10 +60,12 @@ async fn import(node: &Node, archive: &str, flags: &[&str]) -> Result<Value> {
 
 #[tokio::test]
 async fn files_come_from_their_links_or_from_the_archive_once() -> Result<()> {
-    let (data, server) = (scratch()?, MockServer::raw(serve_file).await?);
+    let data = scratch()?;
+    let server = MockServer::raw(serve_file).await?;
     let serve = options(&data, &["outbound.private=true", "files.size_max=2000000"]);
     let node = Node::serve(serve.up(1)).await?;
-    let (mut installation, first) = (Installation::new(&node).await?, archive(&node, &server, false)?);
+    let mut installation = Installation::new(&node).await?;
+    let first = archive(&node, &server, false)?;
     import(&node, &first, &[]).await?;
     installation.author.token = node.token("old").await?;
     assert_eq!(import(&node, &first, &["--fetch-files", "--dry-run"]).await?["attached files"]["new"], 8);
@@ -95,7 +97,8 @@ async fn files_come_from_their_links_or_from_the_archive_once() -> Result<()> {
 
 #[tokio::test]
 async fn the_address_guard_refuses_links_to_this_machine() -> Result<()> {
-    let (data, server) = (scratch()?, MockServer::raw(serve_file).await?);
+    let data = scratch()?;
+    let server = MockServer::raw(serve_file).await?;
     let node = Node::serve(options(&data, &[])).await?;
     let summary = import(&node, &archive(&node, &server, false)?, &["--fetch-files"]).await?;
     assert_eq!((&summary["attached files"]["new"], &summary["messages"]["new"]), (&json!(3), &json!(8)));

@@ -31,7 +31,8 @@ fn without_hosts(answer: &Value) -> String {
 
 impl Installation {
     pub(super) async fn new(node: &Node) -> Result<Self> {
-        let (token, revoked) = (node.token("admin").await?, node.token("admin").await?);
+        let token = node.token("admin").await?;
+        let revoked = node.token("admin").await?;
         node.admin(&["token", "revoke", &revoked]).await?;
         Ok(Self { author: Author::in_new_channel(node, &token, "work").await?, revoked })
     }

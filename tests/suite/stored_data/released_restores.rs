@@ -8,7 +8,8 @@ use crate::prelude::*;
 
 /// Unpacks the backup and the directory. Also returns a token and a channel of each workspace.
 fn recorded() -> Result<(Arc<ScratchDir>, Value)> {
-    let (data, fixture) = (scratch()?, concat!(env!("CARGO_MANIFEST_DIR"), "/golden/restored/cluster.zip"));
+    let data = scratch()?;
+    let fixture = concat!(env!("CARGO_MANIFEST_DIR"), "/golden/restored/cluster.zip");
     zip::ZipArchive::new(fs::File::open(fixture)?)?.extract(data.root())?;
     let members = serde_json::from_slice(&fs::read(data.file("members.json"))?)?;
     Ok((data, members))
@@ -17,7 +18,8 @@ fn recorded() -> Result<(Arc<ScratchDir>, Value)> {
 #[tokio::test]
 async fn a_released_search_index_is_replaced_and_searches_are_right_meanwhile() -> Result<()> {
     let (data, members) = recorded()?;
-    let (token, old_index) = (string(&members[0]["token"])?, data.path().join("search/1"));
+    let token = string(&members[0]["token"])?;
+    let old_index = data.path().join("search/1");
     assert!(old_index.exists());
     let node = Node::serve(options(&data, &[])).await?;
     let total = async || {
@@ -37,7 +39,8 @@ async fn a_released_search_index_is_replaced_and_searches_are_right_meanwhile() 
 
 #[tokio::test]
 async fn a_released_backup_and_a_released_restore_take_posts_and_find_everything() -> Result<()> {
-    let ((by_release, members), by_this_build) = (recorded()?, scratch()?);
+    let (by_release, members) = recorded()?;
+    let by_this_build = scratch()?;
     assert!(elements(&members).next().is_some(), "{members}");
     restore(&by_release.root().join("backup.zip"), &by_this_build.path(), &[]).await?;
     for data in [by_release, by_this_build] {

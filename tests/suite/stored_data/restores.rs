@@ -108,7 +108,8 @@ impl Source {
             node.until_healthy().await?;
             node.run("cluster drain cell-1").await?.assert_exit(0, &[]);
         }
-        let (mut answers, identity) = (installation.answers(&node).await?, identity(&node).await?);
+        let mut answers = installation.answers(&node).await?;
+        let identity = identity(&node).await?;
         // The timers change the counts.
         answers.remove("store stat");
         for member in &members {
@@ -123,7 +124,8 @@ impl Source {
 
     /// Restores the backup. A keyspace is filled from a directory that has been restored first.
     async fn restore(&self, shape: Shape) -> Result<Site> {
-        let (target, backup) = (Site::new(shape)?, arg(&self.site.data.root().join("backup.zip")));
+        let target = Site::new(shape)?;
+        let backup = arg(&self.site.data.root().join("backup.zip"));
         let directory =
             if target.keyspace.is_some() { target.data.root().join("between") } else { target.data.path() };
         target.fill(&["restore", &backup, "--data", &arg(&directory)]).await?;
@@ -135,7 +137,8 @@ impl Source {
 
     async fn copy(&self, shape: Shape) -> Result<Site> {
         let target = Site { files: self.site.files.clone(), ..Site::new(shape)? };
-        let (from, to) = (self.site.store(), target.store());
+        let from = self.site.store();
+        let to = target.store();
         // The database notices late that the source's nodes have disconnected.
         let words = ["store", "copy", "--from", &from, "--to", &to];
         eventually("a copy", async || is_copied(target.fill(&words).await)).await?;
@@ -205,7 +208,8 @@ mod cassandra {
         node.stop_node("node-2").await?;
         let launch = LaunchMode::Again("node-2/waggle.toml".to_owned());
         let old = options(&target.data, &[&format!("cassandra.url={}", source.site.store())]);
-        let (ours, theirs) = (string(&source.identity)?, string(&identity(&node).await?)?);
+        let ours = string(&source.identity)?;
+        let theirs = string(&identity(&node).await?)?;
         assert_refused(Node::serve(ServeOptions { launch, ..old }).await, &["cannot join", &ours, &theirs]);
         node.stop().await.map(drop)
     }

@@ -47,7 +47,8 @@ pub(super) async fn assert_expires(node: &Node, installation: &Installation) -> 
     eventually("the file's content is removed", stored).await?;
 
     let mut client = ClientOptions::new(node.url(), &installation.token);
-    (client.cursors, client.keep_events) = (vec![(old.clone(), 0)], true);
+    client.cursors = vec![(old.clone(), 0)];
+    client.keep_events = true;
     let client = Client::connect(client).await?;
     client.applied(&old, 500).await?;
     let replayed = format!("{:?}", client.events(&old));
@@ -90,7 +91,9 @@ async fn a_new_default_period_reaches_existing_and_new_workspaces() -> Result<()
 /// `tests/golden/jobs/record.py` describes the backup.
 #[tokio::test]
 async fn a_released_backup_keeps_its_period_its_file_job_and_its_audit_entries() -> Result<()> {
-    let (data, scanner, port) = (scratch()?, scratch()?, stable_port()?);
+    let data = scratch()?;
+    let scanner = scratch()?;
+    let port = stable_port()?;
     let backup = concat!(env!("CARGO_MANIFEST_DIR"), "/golden/jobs/backup.zip");
     waggle_ok(&["admin", "restore", backup, "--data", &arg(&data.path())], &[]).await?;
     let _clamd = clamd(&scanner, port, "yes").await?;

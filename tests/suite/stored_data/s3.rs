@@ -61,9 +61,11 @@ impl Server {
 
 #[tokio::test]
 async fn a_cluster_shares_its_files_through_the_bucket() -> Result<()> {
-    let (server, data) = (Server::start().await?, scratch()?);
+    let server = Server::start().await?;
+    let data = scratch()?;
     let cluster = Node::serve(server.options(&data, &[]).up(2)).await?;
-    let (installation, content) = (Installation::new(&cluster).await?, sample_bytes(LARGE_BYTES));
+    let installation = Installation::new(&cluster).await?;
+    let content = sample_bytes(LARGE_BYTES);
     let file = installation.upload(&cluster, "large.bin", content.clone()).await?;
     let path =
         file["url_private"].as_str().and_then(|url| url.strip_prefix(&cluster.base_url)).context("a URL")?;
@@ -93,7 +95,8 @@ async fn a_cluster_shares_its_files_through_the_bucket() -> Result<()> {
 
 #[tokio::test]
 async fn uploads_stream_and_an_outage_costs_only_files() -> Result<()> {
-    let (mut server, data) = (Server::start().await?, scratch()?);
+    let mut server = Server::start().await?;
+    let data = scratch()?;
     let node = Node::serve(server.options(&data, &[])).await?;
     let installation = Installation::new(&node).await?;
     let (url, _) = installation.reserve(&node, "a.bin", LARGE_BYTES).await?;
@@ -138,7 +141,8 @@ async fn uploads_stream_and_an_outage_costs_only_files() -> Result<()> {
 
 #[tokio::test]
 async fn a_wrong_bucket_or_key_stops_the_start_and_names_the_remedy() -> Result<()> {
-    let (server, data) = (Server::start().await?, scratch()?);
+    let server = Server::start().await?;
+    let data = scratch()?;
     let cases: [(&[&str], &[&str]); 4] = [
         (&["files.store=s3://missing"], &["s3://missing", "the bucket does not exist", "Create it"]),
         (
@@ -161,7 +165,8 @@ async fn a_wrong_bucket_or_key_stops_the_start_and_names_the_remedy() -> Result<
 
 #[tokio::test]
 async fn a_backup_moves_files_from_a_folder_to_a_bucket_and_back() -> Result<()> {
-    let (server, first) = (Server::start().await?, scratch()?);
+    let server = Server::start().await?;
+    let first = scratch()?;
     let (mut node, installation) = start(&first, &[]).await?;
     installation.populate(&node).await?;
     installation.add_files(&node).await?;
@@ -169,7 +174,8 @@ async fn a_backup_moves_files_from_a_folder_to_a_bucket_and_back() -> Result<()>
     // The second restore finds its files in the bucket already.
     for is_in_bucket in [true, true, false] {
         let data = scratch()?;
-        let (file, folder) = (arg(&data.root().join("backup.zip")), arg(&data.path()));
+        let file = arg(&data.root().join("backup.zip"));
+        let folder = arg(&data.path());
         node.admin(&["backup", &file]).await?;
         node.kill().await?;
         let store = if is_in_bucket { STORE } else { "files.store=" };

@@ -86,12 +86,15 @@ async fn notices(installation: &Installation, node: &Node) -> Result<Vec<String>
 
 #[tokio::test]
 async fn eicar_is_never_served_even_if_the_node_is_killed_during_its_scan() -> Result<()> {
-    let (data, folder, port) = (scratch()?, scratch()?, stable_port()?);
+    let data = scratch()?;
+    let folder = scratch()?;
+    let port = stable_port()?;
     let (node, installation) = start(&data, &[]).await?;
     let old = installation.upload(&node, "old.txt", b"from before".to_vec()).await?;
     node.kill().await?;
 
-    let (scanner, secret) = (format!("files.scanner=127.0.0.1:{port}"), format!("files.cdn_secret={SECRET}"));
+    let scanner = format!("files.scanner=127.0.0.1:{port}");
+    let secret = format!("files.cdn_secret={SECRET}");
     let settings =
         [scanner.as_str(), &secret, "files.cdn_url=https://cdn.invalid", "files.scan_timeout_ms=200"];
     let (daemon, node) =
@@ -140,7 +143,8 @@ async fn eicar_is_never_served_even_if_the_node_is_killed_during_its_scan() -> R
 
 #[tokio::test]
 async fn nothing_passes_a_scanner_that_is_down_or_cannot_scan_it() -> Result<()> {
-    let (data, folder) = (scratch()?, scratch()?);
+    let data = scratch()?;
+    let folder = scratch()?;
     let scanner = format!("files.scanner={}/clamd.sock", arg(folder.root()));
     let (node, installation) = start(&data, &[&scanner]).await?;
     let bomb = zip_of(&[("zeros", &[vec![0; 20 << 20], eicar()].concat())])?;

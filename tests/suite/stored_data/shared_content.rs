@@ -16,9 +16,12 @@ async fn delete(installation: &Installation, node: &Node, file: &Value) -> Resul
 
 #[tokio::test]
 async fn content_is_stored_once_per_workspace_until_its_last_file_is_deleted() -> Result<()> {
-    let (first, restored, copied) = (scratch()?, scratch()?, scratch()?);
+    let first = scratch()?;
+    let restored = scratch()?;
+    let copied = scratch()?;
     let node = Node::serve(options(&first, &[])).await?;
-    let (installation, content) = (Installation::new(&node).await?, b"the same words".to_vec());
+    let installation = Installation::new(&node).await?;
+    let content = b"the same words".to_vec();
     let original = installation.upload(&node, "original.txt", content.clone()).await?;
     let upload = |name| Box::pin(installation.upload(&node, name, content.clone()));
     let files = try_join_all(["a.txt", "b.txt", "c.txt"].map(upload)).await?;
@@ -70,7 +73,8 @@ async fn concurrent_uploads_and_deletions_of_one_content_lose_nothing() -> Resul
 
 #[tokio::test]
 async fn downloads_are_redirected_to_signed_urls_that_a_cdn_may_cache() -> Result<()> {
-    let (data, secret) = (scratch()?, format!("files.cdn_secret={SECRET}"));
+    let data = scratch()?;
+    let secret = format!("files.cdn_secret={SECRET}");
     let cdn = "files.cdn_url=https://cdn.invalid/";
     assert_contains(&failed_start(&["serve", "--set", cdn], &[]).await?.stderr, &["files.cdn_secret"]);
     let (node, installation) = start(&data, &[cdn, &secret, "files.cdn_url_seconds=604800"]).await?;

@@ -97,8 +97,10 @@ pub(super) fn on_a_machine(case: impl AsyncFnOnce(Host) -> Result<()>) -> Result
 fn rejects_and_counts_each_kind_of_bad_peer() -> Result<()> {
     on_a_machine(async |host| {
         let mut cluster = Box::pin(PostingCluster::open()).await?;
-        let (root, now) = (cluster.node.data.clone(), host.now_us());
-        let (own, other_ca) = (root.path().join("credentials"), root.root().join("elsewhere"));
+        let root = cluster.node.data.clone();
+        let now = host.now_us();
+        let own = root.path().join("credentials");
+        let other_ca = root.root().join("elsewhere");
         folder::create_ca(&other_ca, now)?;
         let all = [
             cases::handshake_failures(&own, &other_ca, now)?,
@@ -133,7 +135,8 @@ fn peer_that_never_reads_loses_its_link_and_blocks_no_one() -> Result<()> {
         for seq in 1..=UNREAD_REQUESTS {
             frames.push(cases::calls(seq, CHANNELS, request.clone())?);
         }
-        let (silent, mut seq) = (("waggle_links_down_total", "silent"), UNREAD_REQUESTS);
+        let silent = ("waggle_links_down_total", "silent");
+        let mut seq = UNREAD_REQUESTS;
         let before = counter_value(&url, silent).await?;
         let mut line = cases::connect_and_send(&host, &by, &address, &frames).await?.context("a link")?;
         let talks = async {
@@ -153,10 +156,12 @@ fn peer_that_never_reads_loses_its_link_and_blocks_no_one() -> Result<()> {
 async fn node_with_wrong_gossip_key_is_reported_and_rejoins_with_the_right_one() -> Result<()> {
     let mut cluster = Box::pin(PostingCluster::open()).await?;
     // The channel's owner varies between runs.
-    let (data, name) = (cluster.node.data.clone(), cluster.node.owner(&cluster.channel).await?);
+    let data = cluster.node.data.clone();
+    let name = cluster.node.owner(&cluster.channel).await?;
     cluster.node.kill_nodes(&[&name]).await?;
     // Use a separate directory, or the other nodes would load the wrong key too.
-    let (right, wrong) = (data.path().join("credentials"), data.path().join("strange"));
+    let right = data.path().join("credentials");
+    let wrong = data.path().join("strange");
     fs::create_dir(&wrong)?;
     for file in [AUTHORITY_FILE, &format!("{name}.pem"), &format!("{name}.key")] {
         fs::copy(right.join(file), wrong.join(file))?;

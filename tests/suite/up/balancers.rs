@@ -57,7 +57,8 @@ async fn post(
 /// Runs the callers through `base` while injecting one fault into each of the first nodes.
 async fn post_through_faults(node: &Node, base: &str, faults: &[ProcessFault]) -> Result<()> {
     let (ann, channel) = node.person_in("ann", "tea").await?;
-    let (progress, nodes) = (CallProgress::default(), node.processes());
+    let progress = CallProgress::default();
+    let nodes = node.processes();
     let callers = (0..CALLERS).map(|name| post(base, &ann.token, &channel, name, &progress));
     let strike = async {
         for (fault, Process { name, pid, .. }) in faults.iter().zip(&nodes) {
@@ -123,7 +124,8 @@ pub(super) struct Balancer {
 /// Starts `envoy`, `haproxy` or `nginx` with its shipped config, in front of the nodes with these URLs.
 /// Returns once a readiness probe succeeds through it.
 pub(super) async fn start_shipped(program: &str, urls: &[String]) -> Result<Balancer> {
-    let (folder, port) = (ScratchDir::new()?, stable_port()?);
+    let folder = ScratchDir::new()?;
+    let port = stable_port()?;
     let mut command = Command::new(program);
     if program == "envoy" {
         let text = configured("envoy.yaml", &[], port)?.replace("/etc/envoy/", &folder.file(""));

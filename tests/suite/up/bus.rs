@@ -19,7 +19,8 @@ struct Valkey {
 
 impl Valkey {
     fn prepare() -> Result<Self> {
-        let (folder, key) = (ScratchDir::new()?, rcgen::KeyPair::generate()?);
+        let folder = ScratchDir::new()?;
+        let key = rcgen::KeyPair::generate()?;
         let certificate = rcgen::CertificateParams::new(["127.0.0.1".to_owned()])?.self_signed(&key)?;
         folder.write("server.pem", &certificate.pem())?;
         folder.write("server.key", &key.serialize_pem())?;
@@ -96,7 +97,8 @@ async fn every_post_arrives_once_when_the_server_is_killed_under_load() -> Resul
     let valkey = Valkey::prepare()?;
     let mut server = valkey.start()?;
     let (node, ann, channel) = Node::with_channel(valkey.cluster()).await?;
-    let (urls, clients) = (node.member_urls(), subscribers(&node.members(), &ann).await?);
+    let urls = node.member_urls();
+    let clients = subscribers(&node.members(), &ann).await?;
     let mut load = Load { urls, channel, clients, acked: Vec::new() };
     load.until_copied_by("waggle_bus_copies_total").await?;
 
@@ -128,7 +130,8 @@ async fn accepted(urls: &[String], path: &str, token: &str, body: &Value) -> Res
     let mut counts = Vec::new();
     for url in urls {
         let origin = [("origin", url.trim_end_matches('/'))];
-        let (mut count, route) = (0, format!("{url}{path}"));
+        let mut count = 0;
+        let route = format!("{url}{path}");
         loop {
             let before = reports(url).await?;
             until_total(std::slice::from_ref(url), "waggle_bus_connected", 1).await?;
@@ -148,7 +151,8 @@ async fn nodes_count_api_calls_and_wrong_passwords_together() -> Result<()> {
     let valkey = Valkey::prepare()?;
     let _server = valkey.start()?;
     let node = Node::open(valkey.cluster()).await?;
-    let (urls, ann) = (node.member_urls(), node.person("ann").await?);
+    let urls = node.member_urls();
+    let ann = node.person("ann").await?;
     let guess = json!({ "workspace": WORKSPACE, "name": "ann", "password": "not her password" });
     for (path, body, limit) in [("api/emoji.list", json!({}), 20), ("web/signin", guess, 5)] {
         let counts = step(path, Box::pin(accepted(&urls, path, &ann.token, &body))).await??;

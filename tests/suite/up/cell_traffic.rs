@@ -54,11 +54,12 @@ pub(super) async fn post(writer: &Client, readers: &[&Client], channel: &str) ->
 async fn messages_stay_in_the_home_cell_and_cross_once_to_each_cell_with_subscribers() -> Result<()> {
     let cells = Node::cells(3, 2).await?;
     let (ann, channel) = cells.person_in("ann", "tea").await?;
-    let (home, all) = (cells.home_of("tea").await?, cells.members());
+    let home = cells.home_of("tea").await?;
+    let all = cells.members();
     let at_home = subscribers(&cells.members_of(&home), &ann).await?;
 
-    let (before, store_before) =
-        (counts(&all, MESSAGES, "channels").await?, counts(&all, MESSAGES, "store").await?);
+    let before = counts(&all, MESSAGES, "channels").await?;
+    let store_before = counts(&all, MESSAGES, "store").await?;
     for writer in &at_home {
         post(writer, &at_home.iter().collect::<Vec<_>>(), &channel).await?;
     }
@@ -84,7 +85,8 @@ async fn messages_stay_in_the_home_cell_and_cross_once_to_each_cell_with_subscri
     assert_eq!(eventually("the copies to be counted", counted).await?, expected);
 
     // Freeze the bridge of one cell and kill that of the other. The remaining gateways miss nothing.
-    let (mut readers, mut bridges) = (Vec::new(), Vec::new());
+    let mut readers = Vec::new();
+    let mut bridges = Vec::new();
     for (members, clients) in away.chunks(2).zip(elsewhere.chunks(2)) {
         let passed_on = async |at: usize| {
             counts(&members[at..=at], COPIES, "").await.map(|sent| sent.into_values().max())

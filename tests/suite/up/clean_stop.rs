@@ -11,7 +11,8 @@ async fn a_clean_stop_logs_no_warning() -> Result<()> {
         node.post(&ann.token, &channel, "last words").await?;
         assert_eq!(node.stop().await?, 0);
         let log = data.log_tail(usize::MAX);
-        let (mut draining, mut warnings) = (BTreeSet::new(), Vec::new());
+        let mut draining = BTreeSet::new();
+        let mut warnings = Vec::new();
         for record in log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()) {
             let process = record["process"].to_string();
             if record["message"] == "draining" {

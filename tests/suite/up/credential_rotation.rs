@@ -75,7 +75,8 @@ fn credentials_rotate_under_load_and_old_ones_are_then_refused() -> Result<()> {
         let mut cluster = Box::pin(PostingCluster::open()).await?;
         let data = cluster.node.data.clone();
         let own = data.path().join("credentials");
-        let (old_keys, old) = (folder::gossip_keys(&own)?, issued(&own, "node-2")?);
+        let old_keys = folder::gossip_keys(&own)?;
+        let old = issued(&own, "node-2")?;
         let subscriber = connected(cluster.node.options(&cluster.ann)).await?;
         let is_done = Cell::new(false);
         let mut folders = CredentialDirs { data: data.clone(), taken: 0 };

@@ -22,7 +22,8 @@ async fn a_waiting_command_leaves_a_stopped_gateway_even_if_the_balancer_picks_i
     // With this interval, only the watchdog can end the first connection.
     let node = Node::up_healthy(3, &[("WAGGLE_ACTORS__PING_INTERVAL_MS", "3600000")]).await?;
     let (ada, channel) = node.person_in("ada", "general").await?;
-    let (urls, connections) = (node.member_urls(), Arc::new(AtomicUsize::new(0)));
+    let urls = node.member_urls();
+    let connections = Arc::new(AtomicUsize::new(0));
     let balancer = balance([0, 0, 1].map(|at| urls[at].clone()), connections.clone()).await?;
     let client = subscriber_at(&balancer.url, &ada).await?;
     step("the first post", client.post(&channel, "before", "before")).await??;

@@ -26,7 +26,8 @@ struct ProxiedCluster {
 impl ProxiedCluster {
     async fn open() -> Result<Self> {
         let mut node = Node::up_healthy(NODES, &[]).await?;
-        let (before, behind_url) = (node.process("node-1")?.url, node.process(PROXIED_NODE)?.url);
+        let before = node.process("node-1")?.url;
+        let behind_url = node.process(PROXIED_NODE)?.url;
         let proxy = node.restart_behind_proxy(PROXIED_NODE).await?;
         node.until_healthy().await?;
         let ann = node.person("ann").await?;

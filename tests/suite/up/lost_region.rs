@@ -11,7 +11,8 @@ const POSTS: usize = 60;
 async fn relay(listener: TcpListener, to: &str) -> Result<()> {
     let mut connections = JoinSet::new();
     loop {
-        let (mut client, mut server) = (listener.accept().await?.0, TcpStream::connect(to).await?);
+        let mut client = listener.accept().await?.0;
+        let mut server = TcpStream::connect(to).await?;
         connections.spawn(async move { tokio::io::copy_bidirectional(&mut client, &mut server).await });
     }
 }
@@ -23,11 +24,13 @@ async fn protect(regions: &Value) -> Result<()> {
 }
 
 async fn lose_home(home: &Node) -> Result<()> {
-    let (regions, ann) = (&home.ready["regions"], home.person("ann").await?);
+    let regions = &home.ready["regions"];
+    let ann = home.person("ann").await?;
     let channel = home.channel("talk", &[&ann]).await?;
     protect(regions).await?;
     let options = ClientOptions { backoff_base_ms: 100, ..home.options(&ann) };
-    let (sender, reader) = (connected(options.clone()).await?, connected(options).await?);
+    let sender = connected(options.clone()).await?;
+    let reader = connected(options).await?;
     let keys = Vec::from_iter((0..POSTS).map(|_| KeyGenerator::default().make()));
     let first = sender.post(&channel, &keys[0], &keys[0]).await?;
     let posts = try_join_all(keys[1..POSTS - 1].iter().map(|key| sender.post(&channel, key, key)));
@@ -68,7 +71,8 @@ fn two_regions() -> ServeOptions {
 #[tokio::test]
 async fn a_region_whose_store_alone_has_died_forwards_its_clients_to_the_new_home() -> Result<()> {
     let (home, ann, channel) = Node::with_channel(two_regions()).await?;
-    let (regions, bob) = (&home.ready["regions"], home.person("bob").await?);
+    let regions = &home.ready["regions"];
+    let bob = home.person("bob").await?;
     protect(regions).await?;
     let reader = home.client(&ann).await?;
     home.kill_nodes(&["store"]).await?;

@@ -22,7 +22,8 @@ pub(crate) async fn presences(client: &Client, of: &TestUser, count: usize) -> R
 #[tokio::test]
 async fn presence_reaches_watchers_on_any_node_and_survives_a_failover() -> Result<()> {
     let node = Node::up_healthy(3, &[]).await?;
-    let (ann, bob) = (node.person("ann").await?, node.person("bob").await?);
+    let ann = node.person("ann").await?;
+    let bob = node.person("bob").await?;
     // No client connects to the node that tracks bob's presence.
     let presence_owner = node.owner(&format!("user:{}", bob.id)).await?;
     let others = node.members_except(&presence_owner);
@@ -67,10 +68,12 @@ async fn hears_both(typist: &Client, reader: &Client, channels: [&str; 2]) -> Re
 #[tokio::test]
 async fn typing_is_limited_to_shown_conversations_after_a_reconnect_and_a_failover() -> Result<()> {
     let node = Node::up_healthy(3, &[]).await?;
-    let (ann, bob) = (node.person("ann").await?, node.person("bob").await?);
+    let ann = node.person("ann").await?;
+    let bob = node.person("bob").await?;
     let one = node.create_channel(&ann.token, "one", false).await?;
     let two = node.create_channel(&ann.token, "two", false).await?;
-    let (one, two) = (one.as_str(), two.as_str());
+    let one = one.as_str();
+    let two = two.as_str();
     for channel in [one, two] {
         node.ok("conversations.join", &bob.token, json!({ "channel": channel })).await?;
     }

@@ -21,7 +21,8 @@ async fn until_cached(
 #[tokio::test]
 async fn caches_follow_revocations_and_deletions_at_other_nodes_across_a_failover() -> Result<()> {
     let node = Node::up_healthy(3, &[]).await?;
-    let (ann, bob) = (node.person("ann").await?.token, node.person("bob").await?.token);
+    let ann = node.person("ann").await?.token;
+    let bob = node.person("bob").await?.token;
     let channel = &node.create_channel(&ann, "cached", false).await?;
     let log_owner = node.owner(channel).await?;
     let mut nodes = node.members();
@@ -62,7 +63,8 @@ async fn caches_follow_revocations_and_deletions_at_other_nodes_across_a_failove
 #[tokio::test]
 async fn marks_and_removals_hold_at_all_nodes_after_the_owner_is_killed() -> Result<()> {
     let node = Node::up_healthy(3, &[]).await?;
-    let (ann, bob) = (node.person("ann").await?, node.person("bob").await?);
+    let ann = node.person("ann").await?;
+    let bob = node.person("bob").await?;
     let channel = &node.create_channel(&ann.token, "read", true).await?;
     let log_owner = node.owner(channel).await?;
     let mut nodes = node.members();

@@ -18,7 +18,8 @@ async fn the_survivor_stays_ready_during_a_failover() -> Result<()> {
 #[tokio::test]
 async fn a_remote_gateway_reports_the_loss_of_the_home_region_and_its_return() -> Result<()> {
     let mut cells = Node::open(serve_options(&[]).up(1).args(&["--regions", "2"])).await?;
-    let (remote, home) = (cells.members_of("cell-2").remove(0), ["store", "node-1"].map(String::from));
+    let remote = cells.members_of("cell-2").remove(0);
+    let home = ["store", "node-1"].map(String::from);
     for name in &home {
         cells.kill_nodes(&[name]).await?;
     }

@@ -28,8 +28,8 @@ async fn rtm_url(cells: &Node, base_url: &str, user: &TestUser, cell: &str) -> R
 
 /// Searches at a remote gateway, until the result comes from an index. That gateway must have none of its own.
 async fn search_remotely(cells: &Node, user: &TestUser) -> Result<()> {
-    let (gateway, query) =
-        (cells.members_of(REMOTE_CELL).remove(0), json!({ "query": "17 -18 after:2020-01-01" }));
+    let gateway = cells.members_of(REMOTE_CELL).remove(0);
+    let query = json!({ "query": "17 -18 after:2020-01-01" });
     let uses_index = async || {
         let answer = http::call(&gateway.url, "search.messages", &user.token, query.clone()).await?;
         assert_fields(&answer["messages"], json!({ "total": 1, "/matches/0/text": "17" }));
@@ -45,7 +45,8 @@ async fn search_remotely(cells: &Node, user: &TestUser) -> Result<()> {
 async fn a_message_crosses_once_and_a_lost_region_disturbs_nothing() -> Result<()> {
     let (mut cells, _) = start().await?;
     let (ann, channel) = cells.person_in("ann", "tea").await?;
-    let (status, all) = (cells.cluster_json(&["status"]).await?, cells.members());
+    let status = cells.cluster_json(&["status"]).await?;
+    let all = cells.members();
     let region = |name: &str, is_home: bool, cell: &str| {
         json!({
             "region": name, "is_home": is_home, "cells": [cell], "nodes": 2, "up": 2, "drain_percent": 0
@@ -88,12 +89,14 @@ async fn a_message_crosses_once_and_a_lost_region_disturbs_nothing() -> Result<(
 #[tokio::test]
 async fn a_drain_moves_a_regions_users_and_their_presence_stays() -> Result<()> {
     let (cells, remote_url) = start().await?;
-    let (ann, bob) = (cells.person("ann").await?, cells.person("bob").await?);
-    let (channel, home_url) = (cells.channel("tea", &[&ann, &bob]).await?, cells.members()[0].url.clone());
+    let ann = cells.person("ann").await?;
+    let bob = cells.person("bob").await?;
+    let channel = cells.channel("tea", &[&ann, &bob]).await?;
+    let home_url = cells.members()[0].url.clone();
     rtm_url(&cells, &home_url, &ann, HOME_CELL).await?;
     let mut rtm = RawSocket::greeted(&rtm_url(&cells, &remote_url, &ann, REMOTE_CELL).await?).await?;
-    let (watcher, traveller) =
-        (client_at(&home_url, &ann.token).await?, client_at(&remote_url, &bob.token).await?);
+    let watcher = client_at(&home_url, &ann.token).await?;
+    let traveller = client_at(&remote_url, &bob.token).await?;
     assert_eq!(cell_of(&cells, &traveller.home()).as_deref(), Some(REMOTE_CELL));
     watcher.watch(&[&bob.id]);
     wait_for_presence(&watcher, &bob, true).await?;

@@ -11,7 +11,8 @@ async fn start(cells: &Node, name: &str, settings: &[&str]) -> Result<Node> {
 async fn nodes_that_ran_on_a_store_must_restart_to_use_its_restored_backup() -> Result<()> {
     let (mut cells, ann, channel) = Node::with_channel(serve_options(&[]).up(2)).await?;
     let post = json!({ "channel": channel, "text": "hello" });
-    let (backup, root) = (cells.backup().await?, cells.data.path().join("store"));
+    let backup = cells.backup().await?;
+    let root = cells.data.path().join("store");
     cells.stop_node("store").await?;
     fs::remove_file(root.join("store.redb"))?;
     cells.admin(&["restore", &arg(&backup), "--data", &arg(&root)]).await?;

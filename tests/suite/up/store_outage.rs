@@ -31,7 +31,8 @@ async fn follow(client: &Client, channel: &str, last: u64) -> Result<()> {
 
 /// Posts at each node until it has definitely refused `REFUSED` posts. Returns the refused texts.
 async fn refused(nodes: &[String], token: &str, channel: &str) -> Result<BTreeSet<String>> {
-    let (mut number, mut refused) = (0, BTreeSet::new());
+    let mut number = 0;
+    let mut refused = BTreeSet::new();
     for url in nodes {
         let mut left = REFUSED;
         while left > 0 {
@@ -54,8 +55,8 @@ async fn outage_refuses_posts_but_keeps_reads_sockets_and_typing_and_loses_nothi
     let node = Node::up_healthy(NODES, &[]).await?;
     let (ann, bob, channel) = node.pair_in(["ann", "bob"], "tea").await?;
     let nodes = node.member_urls();
-    let (sender, subscriber) =
-        (client_at(&nodes[0], &ann.token).await?, client_at(&nodes[1], &bob.token).await?);
+    let sender = client_at(&nodes[0], &ann.token).await?;
+    let subscriber = client_at(&nodes[1], &bob.token).await?;
     let ack = acked(&sender, &channel, "before").await?;
     step("the other node to show it", subscriber.applied(&channel, ack.seq)).await??;
 

@@ -37,7 +37,8 @@ async fn use_sockets(wrong: &str, ann: &TestUser, channel: &str) -> Result<()> {
 
 /// Uploads and downloads a file that is too large to be buffered.
 async fn transfer_file(wrong: &str, ann: &TestUser) -> Result<()> {
-    let (api, content) = (format!("{wrong}api/"), b"0123456789\0".repeat(120_000));
+    let api = format!("{wrong}api/");
+    let content = b"0123456789\0".repeat(120_000);
     let wanted = json!({ "filename": "a.bin", "length": content.len() });
     let target = http::api(&api, "files.getUploadURLExternal", &ann.token, &wanted).await?;
     let url = at(wrong, target["upload_url"].as_str().context("an upload URL")?);
@@ -79,8 +80,8 @@ async fn every_kind_of_client_is_served_in_the_wrong_region() -> Result<()> {
     let home = Node::open(serve).await?;
     let regions = &home.ready["regions"];
     assert_eq!(regions[1]["processes"], json!(["region-2-store", "region-2-node-1"]));
-    let (wrong, ann) =
-        (regions[1]["base_url"].as_str().context("a second region")?, home.person("ann").await?);
+    let wrong = regions[1]["base_url"].as_str().context("a second region")?;
+    let ann = home.person("ann").await?;
     let channel = home.channel("talk", &[&ann]).await?;
     Box::pin(use_sockets(wrong, &ann, &channel)).await?;
     Box::pin(transfer_file(wrong, &ann)).await?;
@@ -97,7 +98,8 @@ async fn every_kind_of_client_is_served_in_the_wrong_region() -> Result<()> {
 async fn mistakes_in_the_settings_stop_the_start() -> Result<()> {
     let data = ScratchDir::new()?;
     std::fs::write(data.path().join("storing-region"), "dublin")?;
-    let (folder, peer) = (data.path().display().to_string(), "serve --set replication.peers");
+    let folder = data.path().display().to_string();
+    let peer = "serve --set replication.peers";
     for (words, expected) in [
         (format!("{peer}=127.0.0.1:1"), "is not REGION=HOST:PORT"),
         (format!("{peer}=region-1=127.0.0.1:1"), "lists only this node's region"),
@@ -135,7 +137,8 @@ impl ForwardedClients for NoClients {
 fn only_a_channels_certificate_of_a_listed_region_calls_every_service() {
     let machine = Machine::start(Threads { shards: 1, workers: 2, blocking_max: 1 }).unwrap();
     machine.block_on(async {
-        let (host, region) = (machine.host(), |name: &str| RegionId::parse(name).unwrap());
+        let host = machine.host();
+        let region = |name: &str| RegionId::parse(name).unwrap();
         let (authority, root) = CertificateAuthority::generate(host.now_us()).unwrap();
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();

@@ -137,7 +137,8 @@ async fn frozen_store_fills_the_journal_and_acknowledges_when_it_returns() -> Re
 async fn sender_gets_back_an_accepted_post_that_its_channel_refuses() -> Result<()> {
     let mut sender = Sender::start(1, &[]).await?;
     sender.cluster.signal_node("store", libc::SIGSTOP)?;
-    let (channel, key) = (sender.channel.clone(), sender.keys.make());
+    let channel = sender.channel.clone();
+    let key = sender.keys.make();
     let orphan = json!({ "channel": channel, "key": key, "content": { "text": "a < b" }, "threadUs": "7" });
     assert!(sender.command("post", orphan).await?["accepted"].is_object());
     let id = sender.last_id;

@@ -30,8 +30,8 @@ impl Pair {
         let report = World::simulate(1, TraceLevel::Silent, |world| {
             let machines = ["a", "b"].map(|name| world.machine(name, Hardware::default()));
             let links = [0, 1].map(|side| {
-                let (host, peers) =
-                    (world.boot(machines[side]), [(node(1 - side).id, machines[1 - side])].into());
+                let host = world.boot(machines[side]);
+                let peers = [(node(1 - side).id, machines[1 - side])].into();
                 let peers = (&peers, &PeerIdentities::new());
                 let links = join(&world, machines[side], &host, node(side), LinkConfig::default(), peers);
                 links.limit_full_mesh(0);

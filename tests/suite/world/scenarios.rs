@@ -260,7 +260,8 @@ fn run_twice(scenario: &str, hours: &str, seeds: &str) -> Vec<serde_json::Value>
     let here = start(&program, scenario, hours, seeds, &[("PATH", "/bin"), ("TZ", "Asia/Tokyo")]);
     let long = "x".repeat(5000);
     let there = start(&other, scenario, hours, seeds, &[("RUST_LOG", "trace"), ("LONG", &long)]);
-    let (here, there) = (printed(here), printed(there));
+    let here = printed(here);
+    let there = printed(there);
     fs::remove_dir_all(&work_dir).expect("the other name is removed");
     assert_eq!(here, there, "the same seeds produced different output in another process");
     parsed(&here)

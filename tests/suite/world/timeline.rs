@@ -49,8 +49,10 @@ fn render(page: &Path, scratch: &ScratchDir) -> Result<String> {
 fn page_shows_the_run_in_chromium_without_changing_it() -> Result<()> {
     let scratch = ScratchDir::new()?;
     let file = scratch.root().join("run.html");
-    let (plain, drawn) = (replay(None)?, replay(Some(&file))?);
-    let (plain, drawn) = (plain.wait_with_output()?, drawn.wait_with_output()?);
+    let plain = replay(None)?;
+    let drawn = replay(Some(&file))?;
+    let plain = plain.wait_with_output()?;
+    let drawn = drawn.wait_with_output()?;
     ensure!(drawn.status.success(), "{}", String::from_utf8_lossy(&drawn.stderr));
     let result: Value = serde_json::from_slice(&drawn.stdout)?;
     assert_eq!(result, serde_json::from_slice::<Value>(&plain.stdout)?);
@@ -60,7 +62,9 @@ fn page_shows_the_run_in_chromium_without_changing_it() -> Result<()> {
     let (_, data) = page.split_once("id=\"run\">").context("the page's data")?;
     let data: Value = serde_json::from_str(data.split("</script>").next().unwrap_or_default())?;
     let list = |name: &str| data[name].as_array().cloned().unwrap_or_default();
-    let (faults, moves, waits) = (list("faults"), list("moves"), list("waits"));
+    let faults = list("faults");
+    let moves = list("moves");
+    let waits = list("waits");
     assert!(faults.iter().any(|fault| fault["name"] == "power-cut"), "{faults:?}");
     assert!(list("states").iter().any(|change| change["state"] == "without power"));
     let claimed: u64 =

@@ -95,7 +95,8 @@ impl Office {
         due: Instant,
     ) -> Result<u64> {
         self.expect_deliveries(&text, room, due);
-        let (began, body) = (Instant::now(), json!({ "content": { "text": text }, "threadUs": thread_us }));
+        let began = Instant::now();
+        let body = json!({ "content": { "text": text }, "threadUs": thread_us });
         let us = page.command("post", room, body).await.inspect_err(|_| self.expect_no_deliveries(&text))?;
         self.tally.borrow_mut().acks.push(began.elapsed());
         room.parent.update(|parent| match thread_us {
@@ -118,7 +119,8 @@ impl Office {
     }
 
     async fn reply(&'static self, page: &'static Page, room: &'static Room, due: Instant) -> Result<()> {
-        let (parent, lateness) = (room.parent.get(), due.elapsed());
+        let parent = room.parent.get();
+        let lateness = due.elapsed();
         page.open_thread(room, parent.us, parent.newest_reply_us).await?;
         self.wait(RESPONSE).await;
         let us = self.post(page, room, self.random.text(), parent.us, Instant::now() - lateness).await?;

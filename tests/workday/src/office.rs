@@ -171,7 +171,8 @@ impl Office {
 
     /// Runs a timer of all pages, evenly spread over its period.
     async fn beat(&self, period: Duration, tick: fn(&Page)) {
-        let (pages, mut due) = (self.random.shuffled(&self.pages.borrow()), Instant::now());
+        let pages = self.random.shuffled(&self.pages.borrow());
+        let mut due = Instant::now();
         for page in pages.iter().cycle() {
             due += period.div_f64(self.heartbeat_speed.get() * pages.len() as f64);
             sleep_until(due).await;
@@ -217,7 +218,8 @@ impl Office {
         self.heartbeat_speed.set(1.0);
         let began = Instant::now();
         loop {
-            let (tasks, posts) = (self.tasks.get(), self.undelivered.borrow().len());
+            let tasks = self.tasks.get();
+            let posts = self.undelivered.borrow().len();
             // After a failure, the report gives the reason why posts are missing.
             if tasks + posts == 0 || self.tally.borrow().counts.failure.is_some() {
                 return Ok(());

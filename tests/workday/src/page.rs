@@ -152,7 +152,8 @@ impl Page {
 
     fn apply_post(&'static self, channel: &str, event: &Event, posted: &Posted) {
         let Some(view) = self.view(channel).filter(|_| posted.thread_us == 0) else { return };
-        let (is_own, is_direct) = (event.sender == self.account.id, channel.starts_with('D'));
+        let is_own = event.sender == self.account.id;
+        let is_direct = channel.starts_with('D');
         view.newest_us.set(event.us);
         if !is_own && (is_direct || posted.content.text.contains(&self.account.id)) {
             view.is_urgent.set(true);
@@ -249,7 +250,8 @@ impl Page {
 
     /// Loads what the page lacks of a thread, and marks its newest reply, if it has one.
     pub async fn open_thread(&self, room: &Room, thread_us: u64, newest_us: u64) -> Result<()> {
-        let (view, thread) = (self.view_of(room), ts(thread_us));
+        let view = self.view_of(room);
+        let thread = ts(thread_us);
         if view.loaded_thread_us.replace(thread_us) != thread_us {
             self.api("conversations.replies", &[("channel", &room.id), ("ts", &thread), ("limit", "500")])
                 .await?;
@@ -278,7 +280,8 @@ impl Page {
 
     pub async fn save_draft(&self, room: &Room, content: &str) -> Result<()> {
         let version = &self.view_of(room).draft_version;
-        let (id, save) = (format!("{}/0", room.id), format!("{:012}:{:012}", self.number, version.get()));
+        let id = format!("{}/0", room.id);
+        let save = format!("{:012}:{:012}", self.number, version.get());
         let body = json!({ "id": id, "version": version.get(), "content": content, "saves": [save] });
         let Drafts { drafts } = self.web("drafts/save", body).await?.parse()?;
         version.set(drafts.first().map_or(0, |draft| draft.version));

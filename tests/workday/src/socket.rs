@@ -67,7 +67,8 @@ impl Page {
 
     /// Opens a connection, and returns the port of the preferred gateway.
     async fn greet(&'static self) -> Result<Option<u16>> {
-        let (token, url) = (self.token().await?, format!("ws://127.0.0.1:{}/connect", self.port.get()));
+        let token = self.token().await?;
+        let url = format!("ws://127.0.0.1:{}/connect", self.port.get());
         let request = ClientRequestBuilder::new(url.parse()?).with_sub_protocol("waggle.v1.json");
         let config = WebSocketConfig::default().read_buffer_size(READ_BUFFER_BYTES);
         let connecting = Box::pin(connect_async_with_config(request, Some(config), true));
@@ -164,12 +165,14 @@ impl Page {
     /// Returns the time of the command's event.
     pub async fn command(&self, kind: &'static str, room: &Room, mut body: Value) -> Result<u64> {
         let _shared = self.socket.in_use.read().await;
-        (body["channel"], body["key"]) = (json!(room.id), json!(new_key()));
+        body["channel"] = json!(room.id);
+        body["key"] = json!(new_key());
         Ok(self.ask(kind, body).await?.ack.us)
     }
 
     async fn ask(&self, kind: &'static str, body: Value) -> Result<Frame> {
-        let (id, (sender, reply)) = (self.next_id(), oneshot::channel());
+        let id = self.next_id();
+        let (sender, reply) = oneshot::channel();
         self.socket.replies.borrow_mut().insert(id, sender);
         self.write(id, kind, body);
         let reply = timeout(REPLY_TIMEOUT, reply);

@@ -46,9 +46,11 @@ fn invalid() -> Failure {
 /// Finds an invitation by its code. It is valid only while its inviter could still make it.
 async fn find(context: &Context, code: &str) -> Result<OpenInvitation, Failure> {
     let (workspace, secret) = code.split_once('-').ok_or_else(invalid)?;
-    let (workspace, hash) = (WorkspaceId::parse(workspace).map_err(|_| invalid())?, auth::hash(secret));
+    let workspace = WorkspaceId::parse(workspace).map_err(|_| invalid())?;
+    let hash = auth::hash(secret);
     let stored = invitations(context, &workspace).get(&hash).await?.ok_or_else(invalid)?.credential;
-    let (details, mut inviter) = (invitations(context, &workspace).decode::<Details>(&stored)?, Value::Null);
+    let details = invitations(context, &workspace).decode::<Details>(&stored)?;
+    let mut inviter = Value::Null;
     if !details.link.is_empty() {
         invitations(context, &workspace).get(&details.link).await?.ok_or_else(invalid)?;
     }
@@ -111,7 +113,9 @@ pub(crate) async fn accept(accounts: &Accounts, context: &Context, request: &Req
     let invitee = if details.reusable { context.mint('U') } else { stored.invitee.clone() };
     let invitee = UserId::parse(&invitee).map_err(|_| invalid())?;
     let password_hash = accounts.hasher.admit()?.hash(&context.host, &request.text("password")).await?;
-    let (user, email, bot_id) = (invitee.clone(), details.email.clone(), String::new());
+    let user = invitee.clone();
+    let email = details.email.clone();
+    let bot_id = String::new();
     let add = Operation::AddUser { user, name: name.clone(), real_name, email, bot_id, admin: false };
     context.execute(Context::workspace(&workspace), Command::system("", add)).await?;
     let person = (&workspace, &invitee);

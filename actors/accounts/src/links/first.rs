@@ -55,7 +55,8 @@ pub async fn create<'a>(
     let row = context.store.user(person.0, person.1).await?.ok_or_else(|| Failure::named("no_first_link"))?;
     require_eligible(context, person, &row).await?;
     admission::refuse_if_sso(context, person.0, Some(&row)).await?;
-    let (links, secret) = (links(context, person), auth::secret::<SECRET_BYTES>(context));
+    let links = links(context, person);
+    let secret = auth::secret::<SECRET_BYTES>(context);
     links.clear().await?;
     let inviter = issuer.map(UserId::to_string).unwrap_or_default();
     let link = Credential { until_us: expiry(context, TTL), inviter, ..Credential::default() };

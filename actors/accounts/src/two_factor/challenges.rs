@@ -46,7 +46,8 @@ pub(crate) async fn create(context: &Context, person: Person<'_>, method: &str) 
     for name in challenges.surplus(CHALLENGES_MAX).await? {
         challenges.remove(&name).await?;
     }
-    let (secret, until_us) = (auth::secret::<SECRET_BYTES>(context), expiry(context, CHALLENGE_TTL));
+    let secret = auth::secret::<SECRET_BYTES>(context);
+    let until_us = expiry(context, CHALLENGE_TTL);
     let challenge = Credential { until_us, method: method.to_owned(), ..Credential::default() };
     challenges.put(&auth::hash(&secret), challenge, PutCondition::Absent).await?;
     Ok(secret)
@@ -79,7 +80,8 @@ pub(crate) async fn setup(context: &Context, request: &Request<'_>) -> ApiResult
 /// Checks the code, or completes an enrolment with it, and starts the session.
 pub(crate) async fn answer(context: &Context, request: &Request<'_>) -> Reply {
     let Challenge { workspace, user, hash, method, .. } = find(context, request).await?;
-    let (person, code) = ((&workspace, &user), request.text("code"));
+    let person = (&workspace, &user);
+    let code = request.text("code");
     let was_enrolled = is_enrolled(context, person).await?;
     let recovery_codes = match was_enrolled {
         true => verify(context, person, &code).await.map(|_| Object::new())?,

@@ -21,7 +21,8 @@ const NEEDS_TOKEN: &str = "this bot is or was in a private conversation or a wor
 /// Returns whether a bot is in a conversation or a workspace that is hidden from the caller. A past membership
 /// counts, because a socket can replay its events, and an administrator can end it by removing the app.
 pub(crate) async fn sees_more(manager: &Manager<'_>, bot: &UserId) -> Result<bool, AdminError> {
-    let (context, workspace) = (manager.context, &manager.workspace);
+    let context = manager.context;
+    let workspace = &manager.workspace;
     let Some(admin) = manager.admin else { return Ok(false) };
     let joined = context.all_joined(workspace, bot).await?;
     // A membership's row keeps the kind that the channel had when it was created.

@@ -114,7 +114,8 @@ impl Show {
 impl Rotate {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
         one_of("kind", Some(&self.kind), &CREDENTIALS)?;
-        let (context, workspace) = (manager.context, &manager.workspace);
+        let context = manager.context;
+        let workspace = &manager.workspace;
         let (bot, app) = find_app(manager, &self.user).await?;
         guard::check(manager, &bot, &[], self.current_token.as_ref()).await?;
         let secret = auth::secret::<SECRET_BYTES>(context);

@@ -35,7 +35,8 @@ const CLOSED: &str = "it is private and already exists here, or it has been dele
 pub async fn request(context: &Context, job: &Job, verb: &str, args: Value) -> Result<Value, AdminError> {
     job.check_right(context).await?;
     let mut args = if args.is_object() { args } else { Value::Null };
-    (args["workspace"], args["user"]) = (job.workspace.as_str().into(), job.user.as_str().into());
+    args["workspace"] = job.workspace.as_str().into();
+    args["user"] = job.user.as_str().into();
     let confined = Confined { context, job, verb };
     match job.status.kind {
         Kind::Import => Box::pin(confined.import(args)).await,
@@ -127,7 +128,8 @@ impl Confined<'_> {
 
     /// Returns whether a conversation has this id, or had it until its deletion.
     async fn exists(&self, channel: &ConversationId) -> Result<bool, AdminError> {
-        let (store, workspace) = (&self.context.store, &self.job.workspace);
+        let store = &self.context.store;
+        let workspace = &self.job.workspace;
         Ok(store.conversation(workspace, channel).await?.is_some()
             || store.head(&Context::conversation(workspace, channel)).await?.is_some())
     }
@@ -144,8 +146,11 @@ impl Confined<'_> {
     }
 
     async fn users(&self, mut args: Value) -> Result<Value, AdminError> {
-        let (context, job) = (self.context, self.job);
-        let (mut users, mut unchanged, mut demoted) = (Vec::new(), Vec::new(), Vec::new());
+        let context = self.context;
+        let job = self.job;
+        let mut users = Vec::new();
+        let mut unchanged = Vec::new();
+        let mut demoted = Vec::new();
         let listed = args["users"].as_array_mut().map(std::mem::take).unwrap_or_default();
         let count = listed.len();
         for mut user in listed {
@@ -171,7 +176,8 @@ impl Confined<'_> {
             users.push(user);
         }
         let invalid = count - users.len();
-        (args["users"], args["unchanged"]) = (users.into(), unchanged.into());
+        args["users"] = users.into();
+        args["unchanged"] = unchanged.into();
         let mut answer = self.run(&args).await?;
         demoted.retain(|id| answer["ids"][id] == *id);
         add_skipped(&mut answer, "roles: owners and administrators arrive as members", demoted.len());
@@ -212,7 +218,8 @@ impl Confined<'_> {
     async fn files(&self, mut args: Value) -> Result<Value, AdminError> {
         let channel = channel_id(&args["channel"])?;
         self.require_open(&channel).await?;
-        let (mut allowed, mut failed) = (Vec::new(), Vec::new());
+        let mut allowed = Vec::new();
+        let mut failed = Vec::new();
         for file in items(&args["files"]) {
             let link = files::link(&self.job.workspace, &channel, file);
             let shown_in = import::conversations_of(self.context, &link).await?;

@@ -182,7 +182,8 @@ fn item(id: &str, row: ItemRow) -> Option<Value> {
             json!({ "channel": star.channel, "ts": (star.target_us != 0).then(|| ts::format(star.target_us)) })
         }
         What::Scheduled(message) => {
-            let (content, post_at) = (message.content?, message.post_at_us / 1_000_000);
+            let content = message.content?;
+            let post_at = message.post_at_us / 1_000_000;
             json!({ "channel": message.channel, "post_at": post_at, "text": content.text, "blocks": content.blocks })
         }
         _ => return None,

@@ -163,7 +163,8 @@ async fn find_destination(
     imported: &ImportedConversation<'_>,
     separate: bool,
 ) -> Result<Destination, AdminError> {
-    let (id, is_public) = (imported.id()?, imported.kind == ConversationKind::Public);
+    let id = imported.id()?;
+    let is_public = imported.kind == ConversationKind::Public;
     // Nothing more goes into a channel that was made private, because the archive would add its members too.
     let made_private = Refusal::Named("channel_made_private");
     if let Some((channel, row)) = destinations::find(context, workspace, &id).await? {
@@ -305,7 +306,8 @@ pub(super) async fn finalize(context: &Context, args: &commands::Settle) -> Resu
     }
     let row = context.store.conversation(&workspace, &channel).await?.unwrap_or_default();
     let mut users = UserLookup::new(context, &workspace, &args.pending_users);
-    let (mut steps, mut counts) = (Vec::new(), ImportCounts::default());
+    let mut steps = Vec::new();
+    let mut counts = ImportCounts::default();
     for user in missing_members(&mut users, &log, &source["members"]).await? {
         // A private channel that is in use has messages which the archive's members were never meant to read.
         if local.exist()
@@ -385,7 +387,8 @@ fn description<'a>(
     counts: &mut ImportCounts,
 ) -> Option<(&'a str, String, Micros)> {
     let value = if source.is_string() { source } else { &source["value"] };
-    let (text, set_us) = (multiline_text(value, TOPIC_CHARS_MAX), seconds(&source["last_set"]));
+    let text = multiline_text(value, TOPIC_CHARS_MAX);
+    let set_us = seconds(&source["last_set"]);
     if set_us <= local_us && (local_us != 0 || text.is_empty()) {
         return None;
     }

@@ -65,7 +65,8 @@ pub(super) async fn remember_direct(
     source: &ConversationId,
     local: &ConversationId,
 ) -> Result<(), AdminError> {
-    let (log, id) = (Context::workspace(workspace), format!("{DIRECT_DESTINATION_PREFIX}{source}"));
+    let log = Context::workspace(workspace);
+    let id = format!("{DIRECT_DESTINATION_PREFIX}{source}");
     if source != local && context.value(&log, &id).await?.is_none() {
         execute_with_retry(context, &log, items::set_value(id, local.to_string())).await?;
     }
@@ -104,7 +105,8 @@ pub(super) async fn is_private_history(
     first_us: Micros,
 ) -> Result<bool, AdminError> {
     // The records of matches sort earlier, and there can be one for each user.
-    let (log, start) = (Context::workspace(workspace), Some(privacy::ITEM_ID.to_owned()));
+    let log = Context::workspace(workspace);
+    let start = Some(privacy::ITEM_ID.to_owned());
     let read = |after: Option<String>| {
         context.store.items(&log, ItemKind::Preference, after.or_else(|| start.clone()), READ_ROWS_MAX)
     };

@@ -50,7 +50,8 @@ pub(super) async fn conversations(
     args: &commands::ListConversations,
     reader: Option<&UserId>,
 ) -> Result<Value, AdminError> {
-    let (workspace, all) = (find::workspace(context, &args.workspace).await?, args.all);
+    let workspace = find::workspace(context, &args.workspace).await?;
+    let all = args.all;
     let after = ConversationId::parse(args.after.as_deref().unwrap_or_default()).ok();
     let page = context.store.conversations(&workspace, after, PAGE_ROWS_MAX).await?;
     let next = page.rows.last().filter(|_| page.more).map(|(channel, _)| channel.to_string());
@@ -131,7 +132,8 @@ pub(super) async fn members(context: &Context, args: &commands::ListMembers) -> 
 pub(super) async fn history(context: &Context, args: &commands::History) -> Result<Value, AdminError> {
     let (workspace, channel, log) = target(context, &args.workspace, &args.channel).await?;
     let time = |text: &Option<String>| text.as_deref().and_then(ts::parse);
-    let (from_us, to_us) = (time(&args.from).unwrap_or(0), time(&args.to).unwrap_or(Micros::MAX));
+    let from_us = time(&args.from).unwrap_or(0);
+    let to_us = time(&args.to).unwrap_or(Micros::MAX);
     let range = MessageRange { from_us, to_us: Micros::MAX, newest_first: false, limit: PAGE_ROWS_MAX };
     let store = &context.store;
     let (rows, after_page) =
@@ -145,7 +147,9 @@ pub(super) async fn history(context: &Context, args: &commands::History) -> Resu
     for many in reactions.iter_mut().filter(|given| given.users.len() < given.count as usize) {
         complete_reaction_users(context, &log, many).await?;
     }
-    let (mut messages, mut bytes, mut next) = (Vec::with_capacity(count), 0, rows.get(count));
+    let mut messages = Vec::with_capacity(count);
+    let mut bytes = 0;
+    let mut next = rows.get(count);
     let as_text = args.as_text;
     let form = if as_text { StoredJson::Verbatim } else { StoredJson::Parsed };
     for row in &rows[..count] {
@@ -160,7 +164,8 @@ pub(super) async fn history(context: &Context, args: &commands::History) -> Resu
         }
         let mut message = Value::Object(shape);
         if as_text {
-            let (ts, text) = (&ts::format(row.us), stored::to_text(&message));
+            let ts = &ts::format(row.us);
+            let text = stored::to_text(&message);
             message = json!(MessageText { ts, reply_count: Some(row.reply_count.into()), json: Some(&text) });
         }
         bytes += message.to_string().len();

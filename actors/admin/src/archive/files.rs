@@ -32,7 +32,8 @@ pub(super) fn check(context: &Context) -> Result<Value, AdminError> {
 }
 
 pub(super) fn link(workspace: &WorkspaceId, channel: &ConversationId, file: &Value) -> Link {
-    let (us, id) = (time(&file["ts"]).unwrap_or_default(), text(&file["id"], ID_CHARS_MAX));
+    let us = time(&file["ts"]).unwrap_or_default();
+    let id = text(&file["id"], ID_CHARS_MAX);
     Link { workspace: workspace.clone(), channel: channel.clone(), us, id }
 }
 
@@ -42,13 +43,15 @@ fn explained(why: &str) -> &str {
 
 /// Handles `files`, each with `ts`, `id` and `in_archive`.
 pub(super) async fn import_files(context: &Context, args: &commands::Files) -> Result<Value, AdminError> {
-    let ((workspace, channel, _), store) =
-        (target(context, &args.workspace, &args.channel).await?, store(context)?);
+    let (workspace, channel, _) = target(context, &args.workspace, &args.channel).await?;
+    let store = store(context)?;
     let mut unfinished: Vec<&Value> = items(&args.files).iter().collect();
     if unfinished.len() > FILES_MAX {
         return usage(format!("files must have at most {FILES_MAX} entries"));
     }
-    let (mut counts, mut wanted, mut failed) = (ImportCounts::default(), Vec::new(), Vec::new());
+    let mut counts = ImportCounts::default();
+    let mut wanted = Vec::new();
+    let mut failed = Vec::new();
     let deadline = context.host.monotonic() + WAIT_MAX;
     loop {
         for file in std::mem::take(&mut unfinished) {
@@ -75,10 +78,11 @@ pub(super) async fn import_files(context: &Context, args: &commands::Files) -> R
 
 /// Takes the base64 `content` of a wanted `file` at `offset`.
 pub(super) async fn receive(context: &Context, args: &commands::FileContent) -> Result<Value, AdminError> {
-    let ((workspace, channel, _), store) =
-        (target(context, &args.workspace, &args.channel).await?, store(context)?);
+    let (workspace, channel, _) = target(context, &args.workspace, &args.channel).await?;
+    let store = store(context)?;
     let link = link(&workspace, &channel, &args.file);
-    let (offset, content) = (args.offset.unwrap_or(0), args.content.as_str().unwrap_or(""));
+    let offset = args.offset.unwrap_or(0);
+    let content = args.content.as_str().unwrap_or("");
     let failure = import::receive(context, store, &link, offset, content).await.err();
     Ok(json!(Received { failed: failure.map(|failure| explained(&failure.code).into()) }))
 }

@@ -196,7 +196,8 @@ impl Export {
     async fn apply(self, context: &Context, caller: Option<&Identity>) -> Result<Changed, AdminError> {
         let me = signed_in(caller, "export")?;
         let mut job = Job::new(context, me, Kind::Export);
-        (job.status.all, job.status.files) = (self.all, self.files);
+        job.status.all = self.all;
+        job.status.files = self.files;
         start(context, job).await
     }
 }
@@ -205,7 +206,8 @@ impl PersonalExport {
     async fn apply(self, context: &Context, caller: Option<&Identity>) -> Result<Changed, AdminError> {
         let me = signed_in(caller, "export --user")?;
         let mut job = Job::new(context, me, Kind::Personal);
-        (job.status.all, job.status.files) = (true, true);
+        job.status.all = true;
+        job.status.files = true;
         start(context, job).await
     }
 }
@@ -246,7 +248,8 @@ impl Import {
             Some(job) => job,
             None => Box::pin(take_upload(context, me, id)).await?,
         };
-        (job.status.dry_run, job.status.files) = (self.dry_run, self.files);
+        job.status.dry_run = self.dry_run;
+        job.status.files = self.files;
         job.status.team = self.team;
         job.status.merge_teams = self.merge_teams;
         job.status.widen_access = self.widen_access;
@@ -256,12 +259,17 @@ impl Import {
 
 /// Makes an upload the archive of a new job.
 async fn take_upload(context: &Context, me: &Identity, id: FileId) -> Result<Job, AdminError> {
-    let ((store, _), names) = (services(context)?, BlobNames::new(&me.login.workspace, &id));
+    let (store, _) = services(context)?;
+    let names = BlobNames::new(&me.login.workspace, &id);
     let Some(arrived) = store.read_record(&names.arrival_record()).await.map_err(unavailable)? else {
         return usage("The archive is not on the server. Upload it again.");
     };
-    let (mut job, file) = (Job::new(context, me, Kind::Import), arrived.file.unwrap_or_default());
-    (job.id, job.sha256, job.status.bytes, job.status.dry_run) = (id, file.sha256, file.size, true);
+    let mut job = Job::new(context, me, Kind::Import);
+    let file = arrived.file.unwrap_or_default();
+    job.id = id;
+    job.sha256 = file.sha256;
+    job.status.bytes = file.size;
+    job.status.dry_run = true;
     check_limits(context, &job).await?;
     // The row comes first, because the sweep removes an archive that has none.
     job.begin(context).await?;
@@ -298,12 +306,15 @@ impl List {
     async fn apply(self, manager: &Manager<'_>) -> Result<Page<Listed>, AdminError> {
         let jobs = Job::list(manager.context, &manager.workspace).await?;
         let row = |job: Job| {
-            let (id, &Status { kind, state, percent, bytes, .. }) = (job.id.to_string(), &job.status);
+            let id = job.id.to_string();
+            let &Status { kind, state, percent, bytes, .. } = &job.status;
             let Some(me) = manager.sender() else {
                 return Some(Listed::Brief { id, user: job.user.to_string(), kind, state, percent, bytes });
             };
             // A job's progress names private conversations, so users see only their own jobs.
-            let (url, created_us, expires_us) = (job.download_path(), job.id.created_us(), job.expires_us());
+            let url = job.download_path();
+            let created_us = job.id.created_us();
+            let expires_us = job.expires_us();
             (job.user == *me).then_some(Listed::Own {
                 id,
                 url,
@@ -318,7 +329,8 @@ impl List {
 
 impl Delete {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
-        let (context, workspace) = (manager.context, &manager.workspace);
+        let context = manager.context;
+        let workspace = &manager.workspace;
         if let Some(me) = manager.admin {
             own_id(me, &self.id)?;
         }

@@ -53,12 +53,14 @@ impl LocalChanges {
 
     /// Records the newest local event among the one that was read and those that have arrived since.
     pub(super) async fn record(&self, context: &Context, log: &LogId) -> Result<(), AdminError> {
-        let (mut after, mut end) = (self.tail, u64::MAX);
+        let mut after = self.tail;
+        let mut end = u64::MAX;
         let mut newest_us = self.last_us.filter(|_| self.is_latest);
         while after < end {
             let page = context.store.log(log, after, READ_ROWS_MAX).await?;
             let Some(last) = page.events.last() else { break };
-            (after, end) = (last.seq, end.min(page.tail));
+            after = last.seq;
+            end = end.min(page.tail);
             newest_us = page.events.iter().rfind(|event| !event.past).map(|event| event.us).or(newest_us);
         }
         if let Some(us) = newest_us {

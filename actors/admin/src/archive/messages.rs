@@ -159,7 +159,8 @@ async fn post(
     pending: &[ImportedMessage],
     counts: &mut ImportCounts,
 ) -> Result<(), Refusal> {
-    let (mut at, mut tries) = (0, 0);
+    let mut at = 0;
+    let mut tries = 0;
     while at < pending.len() {
         let before = |index: usize| if index == at { 0 } else { pending[index - 1].us };
         let commands =

@@ -69,7 +69,8 @@ struct Shown {
 
 impl Unrecovered {
     async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Texts, AdminError> {
-        let (workspace, mut reader) = (&workspace, None);
+        let workspace = &workspace;
+        let mut reader = None;
         if let Some(name) = &self.user {
             let user = find::user(context, workspace, name).await?;
             let row = context.store.user(workspace, &user).await?.unwrap_or_default();
@@ -78,7 +79,8 @@ impl Unrecovered {
             }
             reader = Some(user);
         }
-        let (mut page, mut bytes) = (Texts { messages: Vec::new(), next: self.after.clone() }, 0);
+        let mut page = Texts { messages: Vec::new(), next: self.after.clone() };
+        let mut bytes = 0;
         for _ in 0..PAGE_TEXTS_MAX {
             let Some((source, next)) = unrecovered::next(context, workspace, page.next.clone()).await? else {
                 return Ok(Texts { next: None, ..page });

@@ -164,9 +164,11 @@ pub(super) async fn import_users(
     mode: Mode,
 ) -> Result<Value, AdminError> {
     let workspace = find::workspace(context, &args.workspace).await?;
-    let (batch, separate) = (items(&args.users), items(&args.separate));
+    let batch = items(&args.users);
+    let separate = items(&args.separate);
     let known = ExistingUsers::read(context, &workspace, batch).await?;
-    let (mut counts, mut ids) = (ImportCounts::default(), BTreeMap::new());
+    let mut counts = ImportCounts::default();
+    let mut ids = BTreeMap::new();
     for user in batch {
         let archive_id = user["id"].as_str().unwrap_or_default();
         let found = if separate.contains(&user["id"]) { known.ids.get(archive_id) } else { known.find(user) };
@@ -225,14 +227,17 @@ async fn create(
     user: &Value,
     counts: &mut ImportCounts,
 ) -> Result<(), Refusal> {
-    let (log, profile) = (Context::workspace(workspace), &user["profile"]);
+    let log = Context::workspace(workspace);
+    let profile = &user["profile"];
     let field = |name: &str| text(&profile[name], FIELD_CHARS_MAX);
     let bot_id = match (user["is_bot"] == true, field("bot_id")) {
         (true, bot_id) if bot_id.is_empty() => context.mint('B'),
         (true, bot_id) => bot_id,
         (false, _) => String::new(),
     };
-    let (handle, mut email, mut attempt) = (name(user), field("email"), 1);
+    let handle = name(user);
+    let mut email = field("email");
+    let mut attempt = 1;
     loop {
         // Another user may already have the handle. The last attempt uses the id, which is unique.
         let name = match attempt {
@@ -274,7 +279,8 @@ async fn import_profile(
     user: &Value,
     email: String,
 ) -> Result<(), Refusal> {
-    let (log, profile) = (Context::workspace(workspace), &user["profile"]);
+    let log = Context::workspace(workspace);
+    let profile = &user["profile"];
     let field = |name: &str| text(&profile[name], FIELD_CHARS_MAX);
     let roles = [("is_owner", Role::Owner), ("is_admin", Role::Admin)];
     let role = roles.into_iter().find_map(|(flag, role)| (user[flag] == true).then_some(role));

@@ -144,7 +144,8 @@ impl ConsoleAccess {
         who: &str,
         link_us: Option<Micros>,
     ) -> Result<(String, MessageRow), StoreError> {
-        let (now_us, secret) = (self.context.host.now_us(), auth::secret::<SECRET_BYTES>(&self.context));
+        let now_us = self.context.host.now_us();
+        let secret = auth::secret::<SECRET_BYTES>(&self.context);
         let ttl = if link_us.is_some() { SESSION_TTL } else { LINK_TTL };
         let ends_us = now_us + ttl.as_micros() as Micros;
         let grant = Grant { who: who.to_owned(), ends_us, hash: auth::hash(&secret), link_us };
@@ -233,8 +234,10 @@ impl Command for Link {
 
 impl Revoke {
     async fn apply(self, context: &Context) -> Result<Revoked, AdminError> {
-        let (access, now_us) = (ConsoleAccess::new(context.clone()), context.host.now_us());
-        let (mut from_us, mut sessions_ended) = (now_us.saturating_sub(SESSION_TTL.as_micros() as Micros), 0);
+        let access = ConsoleAccess::new(context.clone());
+        let now_us = context.host.now_us();
+        let mut from_us = now_us.saturating_sub(SESSION_TTL.as_micros() as Micros);
+        let mut sessions_ended = 0;
         loop {
             let range =
                 MessageRange { from_us, to_us: Micros::MAX, newest_first: false, limit: READ_ROWS_MAX };

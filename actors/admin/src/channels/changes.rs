@@ -92,7 +92,8 @@ arguments! {
 impl Rename {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
         let channel = allowing(manager, &self.channel, InConversation::Rename).await?;
-        let (id, name) = (channel.to_string(), names::compose(&self.name));
+        let id = channel.to_string();
+        let name = names::compose(&self.name);
         let done = manager.execute(Operation::RenameConversation { channel, name }).await?;
         run_follow_ups(manager.context, manager.log(), done).await?;
         Ok(Changed { id })
@@ -114,7 +115,8 @@ impl Unarchive {
 
 impl MakePrivate {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
-        let (context, channel) = (manager.context, manager.channel(&self.channel).await?);
+        let context = manager.context;
+        let channel = manager.channel(&self.channel).await?;
         let row = context.store.conversation(&manager.workspace, &channel).await?.unwrap_or_default();
         match row.kind() {
             ConversationKind::Private => {}
@@ -155,7 +157,8 @@ pub(super) async fn execute(
     channel: &ConversationId,
     operation: Operation,
 ) -> Result<Changed, AdminError> {
-    let (context, log) = (manager.context, Context::conversation(&manager.workspace, channel));
+    let context = manager.context;
+    let log = Context::conversation(&manager.workspace, channel);
     let command = match manager.sender() {
         Some(user) if context.store.member(&log, user).await?.is_some() => Command::by(user, operation),
         _ => Command::system("", operation),

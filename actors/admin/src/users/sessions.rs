@@ -84,7 +84,9 @@ impl List {
 }
 
 async fn of_user(manager: &Manager<'_>, user: &UserId) -> Result<Vec<Listed>, AdminError> {
-    let (context, log, mut rows) = (manager.context, Context::user(&manager.workspace, user), Vec::new());
+    let context = manager.context;
+    let log = Context::user(&manager.workspace, user);
+    let mut rows = Vec::new();
     let page =
         context.store.items(&log, ItemKind::Credential, Some(ITEM_PREFIX.to_owned()), READ_ROWS_MAX).await?;
     for (name, row) in page.rows {
@@ -120,6 +122,7 @@ impl End {
 
 /// Returns whether the token with this hash is one of the user's browser sessions.
 pub(crate) async fn is_session(manager: &Manager<'_>, user: &UserId, hash: &str) -> Result<bool, AdminError> {
-    let (log, id) = (Context::user(&manager.workspace, user), format!("{ITEM_PREFIX}{hash}"));
+    let log = Context::user(&manager.workspace, user);
+    let id = format!("{ITEM_PREFIX}{hash}");
     Ok(manager.context.store.item(&log, ItemKind::Credential, &id).await?.is_some())
 }

@@ -57,7 +57,10 @@ impl RequiredNames {
     const fn with(mut self, entries: &[Entry]) -> Self {
         let [first, rest @ ..] = entries else { return self };
         match *first {
-            Entry::Required(name, _) => (self.0[self.1], self.1) = (name, self.1 + 1),
+            Entry::Required(name, _) => {
+                self.0[self.1] = name;
+                self.1 += 1;
+            }
             Entry::Group(group) => self = self.with(group),
             Entry::Optional(..) => {}
         }

@@ -49,7 +49,8 @@ pub fn unwrap_payload(args: Args) -> Result<Args, &'static str> {
 /// there, and Slack accepts it. Valid JSON is unchanged.
 fn escape_control_characters(json: &str) -> String {
     let mut escaped = String::with_capacity(json.len());
-    let (mut in_string, mut after_backslash) = (false, false);
+    let mut in_string = false;
+    let mut after_backslash = false;
     for c in json.chars() {
         if in_string && !after_backslash && c < ' ' {
             let _ = write!(escaped, "\\u{:04x}", u32::from(c)); // writing to a string cannot fail

@@ -69,7 +69,10 @@ impl Sessions {
         let mut all = Self::default();
         for StoredPart { part, user, us } in thread.parts(call).await? {
             match (part, UserId::parse(&user)) {
-                (Part::Title { title }, _) => (all.title, all.title_us) = (title, us),
+                (Part::Title { title }, _) => {
+                    all.title = title;
+                    all.title_us = us;
+                }
                 (Part::Session(session), Ok(bot)) => _ = all.by_bot.insert(bot, session),
                 _ => {}
             }
@@ -82,11 +85,9 @@ impl Sessions {
 pub async fn set_status(call: &Call) -> ApiResult {
     let args = SetStatus::parse(&call.args);
     require_bot(call)?;
-    let (status, title, mut look) = (
-        SessionStatus::parse(args.status.get()?.to_owned())?,
-        checked_title(&args.title)?,
-        look(call, &args.identity)?,
-    );
+    let status = SessionStatus::parse(args.status.get()?.to_owned())?;
+    let title = checked_title(&args.title)?;
+    let mut look = look(call, &args.identity)?;
     let thread = named_thread(call, &args.place).await?;
     let mut sessions = Sessions::read(call, &thread).await?;
     if let Some(own) = sessions.by_bot.remove(call.user()) {
@@ -276,7 +277,8 @@ pub(super) fn expiry(call: &Call) -> u64 {
 #[cluster::boxed]
 async fn follow(call: &Call, thread: &AgentThread, user: &str) -> Result<(), Failure> {
     let not_found = || Failure::named("user_not_found");
-    let (log, id) = (call.log(&thread.channel), UserId::parse(user).map_err(|_| not_found())?);
+    let log = call.log(&thread.channel);
+    let id = UserId::parse(user).map_err(|_| not_found())?;
     if !is_member(call, thread, &id).await? {
         return Err(not_found());
     }

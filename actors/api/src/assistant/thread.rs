@@ -152,13 +152,15 @@ impl AgentThread {
     /// Reads the parts as they are now. A status that has ended is omitted.
     #[cluster::boxed]
     pub(super) async fn parts(&self, call: &Call) -> Result<Vec<StoredPart>, Failure> {
-        let (log, prefix) = (call.log(&self.channel), format!("{}:", self.us));
+        let log = call.log(&self.channel);
+        let prefix = format!("{}:", self.us);
         let items =
             call.context.store.items(&log, ItemKind::Preference, Some(prefix.clone()), PARTS_MAX).await?;
         let now = call.context.host.now_us() / 1_000_000;
         let mut parts = Vec::new();
         for (id, row) in items.rows {
-            let (user, us) = (row.updater.clone(), row.updated_us);
+            let user = row.updater.clone();
+            let us = row.updated_us;
             let value = value_of(row).filter(|_| id.starts_with(&prefix)).unwrap_or_default();
             let Ok(mut part) = serde_json::from_str::<Part>(&value) else { continue };
             if let Part::Status { status, expires, .. } = &part

@@ -82,7 +82,8 @@ pub async fn write(
     bot: &UserId,
     view: Option<AgentView>,
 ) -> Result<(), Refusal> {
-    let (log, id) = (Context::workspace(workspace), format!("{ITEM_PREFIX}{bot}"));
+    let log = Context::workspace(workspace);
+    let id = format!("{ITEM_PREFIX}{bot}");
     if let Some(view) = view {
         context.execute(log, set_value(id, json!(view).to_string())).await?;
     } else if context.value(&log, &id).await.map_err(login::refusal)?.is_some() {

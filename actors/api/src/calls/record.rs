@@ -97,7 +97,8 @@ fn address(call: &Call, id: &str) -> Result<(LogId, String), Failure> {
 impl Record {
     /// Returns a call of the caller that starts now.
     pub(super) fn new(call: &Call) -> Self {
-        let (id, created_by) = (call.context.mint('R') + call.user().as_str(), call.user().to_string());
+        let id = call.context.mint('R') + call.user().as_str();
+        let created_by = call.user().to_string();
         Self { id, created_by, date_start: call.context.called_us() / 1_000_000, ..Self::default() }
     }
 

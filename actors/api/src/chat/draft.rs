@@ -206,7 +206,8 @@ impl Draft {
             if let Some((name, _)) = identity.iter().find(|(_, word)| word.len() > IDENTITY_BYTES_MAX) {
                 return Err(Failure::argument(name, &format!("must be at most {IDENTITY_BYTES_MAX} bytes")));
             }
-            (content.username, content.icon_emoji) = (self.username, self.icon_emoji);
+            content.username = self.username;
+            content.icon_emoji = self.icon_emoji;
             content.icon_url = self.icon_url;
         } else if has_custom_identity {
             let why = "username, icon_emoji and icon_url need a bot token with chat:write.customize";
@@ -312,7 +313,8 @@ pub(super) fn list_argument(
 
 /// Returns the message text from either `text` or `markdown_text`.
 fn text(args: &Parts<'_>) -> Result<Option<String>, Failure> {
-    let (text, markdown) = (args.text.as_deref(), args.markdown_text.as_deref());
+    let text = args.text.as_deref();
+    let markdown = args.markdown_text.as_deref();
     match markdown {
         Some(_) if text.is_some() || args.blocks.text().is_some() => {
             Err(Failure::named("markdown_text_conflict"))

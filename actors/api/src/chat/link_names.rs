@@ -177,7 +177,9 @@ async fn look_up(call: &Call, known: &mut References) -> Result<(), Failure> {
 /// Splits a text into standalone names, URLs and the plain text between them. Existing references and code spans count
 /// as plain text.
 fn split_segments(text: &str) -> Vec<TextSegment<'_>> {
-    let (mut pieces, mut plain, mut at) = (Vec::new(), 0, 0);
+    let mut pieces = Vec::new();
+    let mut plain = 0;
+    let mut at = 0;
     let mut before = ' ';
     while let Some(next) = text[at..].chars().next() {
         let rest = &text[at..];
@@ -190,7 +192,8 @@ fn split_segments(text: &str) -> Vec<TextSegment<'_>> {
         if let Some((piece, length)) = found {
             pieces.extend((plain < at).then(|| TextSegment::Text(&text[plain..at])));
             pieces.push(piece);
-            (at, plain) = (at + length, at + length);
+            plain = at + length;
+            at += length;
         } else {
             at += skipped.unwrap_or(next.len_utf8());
         }

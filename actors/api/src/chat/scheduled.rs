@@ -230,7 +230,8 @@ async fn check_capacity(
     let is_near = |message: &Scheduled| {
         message.channel == channel.as_str() && message.post_at_us.abs_diff(post_at_us) < WINDOW_US
     };
-    let (mut total, mut in_window) = (0, 0);
+    let mut total = 0;
+    let mut in_window = 0;
     let count = |id: String, row: ItemRow| {
         if replaced == Some(id.as_str()) {
             return;

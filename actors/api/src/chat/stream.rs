@@ -146,8 +146,9 @@ fn markdown(text: &str) -> Result<Option<Value>, Failure> {
 }
 
 fn task_card(chunk: &Value) -> Result<Value, Failure> {
-    let (id, title, status) =
-        (required_text(chunk, "id")?, required_text(chunk, "title")?, required_text(chunk, "status")?);
+    let id = required_text(chunk, "id")?;
+    let title = required_text(chunk, "title")?;
+    let status = required_text(chunk, "status")?;
     if !TASK_STATES.contains(&status) {
         return Err(invalid_chunks(&format!("status must be one of: {}", TASK_STATES.join(", "))));
     }

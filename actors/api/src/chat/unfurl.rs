@@ -126,7 +126,8 @@ fn sign_in_prompt(call: &Call, args: &Unfurl<'_>) -> Result<Option<Content>, Fai
     let config = &call.context.config;
     let blocks = draft::list_argument(args.user_auth_blocks, &draft::BLOCKS, config.json_bytes_max)?
         .unwrap_or_default();
-    let (message, url) = (args.user_auth_message.clone(), args.user_auth_url.clone());
+    let message = args.user_auth_message.clone();
+    let url = args.user_auth_url.clone();
     if !args.user_auth_required.get()? && message.is_none() && url.is_none() && blocks.is_empty() {
         return Ok(None);
     }

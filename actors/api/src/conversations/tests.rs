@@ -33,7 +33,8 @@ fn truncated_list_bounds_the_page() {
 
 #[test]
 fn pages_cover_the_whole_list() {
-    let (public, own) = (ids("C01 C02 C05 C06 C07"), ids("C03 C04 D01 D02 G01 G02"));
+    let public = ids("C01 C02 C05 C06 C07");
+    let own = ids("C03 C04 D01 D02 G01 G02");
     for limit in 1..12 {
         let mut after: Option<ConversationId> = None;
         let mut all = Vec::new();

@@ -42,8 +42,8 @@ async fn may_share(call: &Call, channel: &ConversationId, id: &FileId) -> Result
 }
 
 async fn is_browser_session(call: &Call) -> Result<bool, Failure> {
-    let (log, id) =
-        (Context::user(call.workspace(), call.user()), format!("session:{}", call.me.login.token_hash));
+    let log = Context::user(call.workspace(), call.user());
+    let id = format!("session:{}", call.me.login.token_hash);
     Ok(!call.is_bot() && call.context.item(&log, ItemKind::Credential, &id).await?.is_some())
 }
 
@@ -126,7 +126,8 @@ pub(crate) async fn prepare(
     channel: &ConversationId,
     verb: &mut Operation,
 ) -> Result<Vec<File>, Failure> {
-    let (context, log) = (&call.context, call.log(channel));
+    let context = &call.context;
+    let log = call.log(channel);
     let wanted = match &mut *verb {
         Operation::Post { content, .. } => referenced(call, channel, content).await?,
         Operation::Edit { target_us, content } if content.streamed && !content.streaming => {
@@ -186,7 +187,8 @@ pub(crate) async fn finish(
     us: Micros,
     files: &[File],
 ) -> Result<(), Failure> {
-    let (context, log) = (&call.context, call.log(channel));
+    let context = &call.context;
+    let log = call.log(channel);
     for file in files {
         if is_being_deleted(call, file).await {
             context.remove_item(&log, ItemKind::SharedFile, share_id(&file.id, us)).await?;

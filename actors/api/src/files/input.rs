@@ -54,7 +54,9 @@ pub fn clear(state: &mut Value) {
 pub async fn submit(call: &Call, view: &Value, state: &mut Value, bot: &UserId) -> Result<(), Failure> {
     let mut accepted = Vec::new();
     for mut input in inputs(state) {
-        let (ids, start, block_id) = (input.take(), accepted.len(), input.block_id);
+        let ids = input.take();
+        let start = accepted.len();
+        let block_id = input.block_id;
         let element = find_element(view, block_id, input.action_id);
         let Some(element) = element.filter(|element| element["type"] == "file_input") else { continue };
         let refusal = |code: &'static str| Failure::named(code).with("block_id", block_id);

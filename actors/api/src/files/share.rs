@@ -132,7 +132,8 @@ async fn share(
     // The pipeline may have changed these files since an earlier attempt posted them.
     let may_differ = files.iter().any(|file| file.scan != 0 || thumbs::is_image(file));
     for conversation in &to {
-        let (content, client_msg_id) = (content.clone(), String::new());
+        let content = content.clone();
+        let client_msg_id = String::new();
         let mut verb = Operation::Post { content, thread_us, reply_broadcast: false, client_msg_id };
         let attached = attach::prepare(call, &conversation.id, &mut verb).await?;
         // The idempotency key ensures that an upload is shared only once per conversation.
@@ -184,7 +185,8 @@ async fn complete(
     title: Option<String>,
     to: &[VisibleConversation],
 ) -> Result<File, Failure> {
-    let (store, names) = (store(call)?, BlobNames::new(call.workspace(), id));
+    let store = store(call)?;
+    let names = BlobNames::new(call.workspace(), id);
     let not_found = || Failure::named(ITEM_ERRORS.missing);
     if id.owner().as_ref() != Some(call.user()) {
         return Err(not_found());

@@ -132,7 +132,8 @@ impl Fetcher {
         // Compression hides the signature of an image.
         let may_be_image =
             declared == Declared::Other && Compression::of(&response.content_encoding).is_some();
-        let (limited_as, mut bytes) = (if may_be_image { Declared::Image } else { declared }, Vec::new());
+        let limited_as = if may_be_image { Declared::Image } else { declared };
+        let mut bytes = Vec::new();
         while bytes.len() <= limited_as.bytes_max(&bytes)
             && let Some(piece) = response.file.pieces.next().await
         {

@@ -69,7 +69,8 @@ fn charset_in(content_type: &str) -> Option<&'static Encoding> {
 fn tags(html: &str) -> BTreeMap<String, String> {
     let mut emitter = DefaultEmitter::default();
     emitter.naively_switch_states(true);
-    let (mut tags, mut title) = (BTreeMap::new(), None::<Vec<u8>>);
+    let mut tags = BTreeMap::new();
+    let mut title = None::<Vec<u8>>;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let mut add = |name: &str, value: Option<String>| {
         if let Some(value) = value.filter(|value| !value.trim().is_empty()) {

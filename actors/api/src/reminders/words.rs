@@ -23,7 +23,10 @@ pub(super) fn count(word: &str) -> Option<u32> {
 /// Parses `2 weeks`, `1h30m` or `half an hour` into whole months and days, and further seconds.
 pub(super) fn span(words: &[&str]) -> Option<(Span, u64)> {
     let text = words.join(" ").replace("half an ", "0.5 ").replace(" and ", " ");
-    let (mut rest, mut months, mut days, mut seconds) = (text.as_str(), 0.0, 0.0, 0.0);
+    let mut rest = text.as_str();
+    let mut months = 0.0;
+    let mut days = 0.0;
+    let mut seconds = 0.0;
     let mut next = || {
         let is_word = rest.starts_with(char::is_alphabetic);
         let end = rest.find(|char: char| char == ' ' || char.is_alphabetic() != is_word);

@@ -56,7 +56,8 @@ struct FileSearch<'a> {
 }
 
 pub(super) async fn files_of(call: &Call, args: &Find<'_>, query: &Resolved) -> Result<Value, Failure> {
-    let (search, wanted) = (FileSearch::new(call, query), NumberedPage::of(&args.page, usize::MAX)?.range());
+    let search = FileSearch::new(call, query);
+    let wanted = NumberedPage::of(&args.page, usize::MAX)?.range();
     let order = if is_ascending(args) { Order::Oldest } else { Order::Newest };
     let scope = Searchable {
         context: &call.context,
@@ -70,7 +71,10 @@ pub(super) async fn files_of(call: &Call, args: &Find<'_>, query: &Resolved) -> 
     candidates.extend(messages.hits.hits.into_iter().map(|hit| (hit.us, Candidate::Message(hit))));
     candidates.sort_by_key(|(us, _)| if order == Order::Oldest { *us } else { Micros::MAX - us });
 
-    let (mut found, mut seen, mut checked, mut text_bytes) = (Vec::new(), BTreeSet::new(), 0, 0);
+    let mut found = Vec::new();
+    let mut seen = BTreeSet::new();
+    let mut checked = 0;
+    let mut text_bytes = 0;
     let checks = stream::iter(0..candidates.len()).map(|at| search.check(&candidates[at].1).boxed());
     let mut checks = checks.buffered(READS_MAX);
     while (found.len() <= wanted.end || checked < COUNTED_MAX)
@@ -78,7 +82,8 @@ pub(super) async fn files_of(call: &Call, args: &Find<'_>, query: &Resolved) -> 
         && let Some(result) = checks.try_next().await?
     {
         found.extend(result.files.into_iter().filter(|id| seen.insert(id.clone())));
-        (checked, text_bytes) = (checked + 1, text_bytes + result.text_bytes);
+        checked += 1;
+        text_bytes += result.text_bytes;
     }
     drop(checks);
     let unchecked =
@@ -129,7 +134,8 @@ impl<'a> FileSearch<'a> {
         }
         let log = Context::user(self.call.workspace(), self.call.user());
         let rows = list::read_items(self.call, &log, ItemKind::File).await?;
-        let (mut candidates, is_cut) = (Vec::new(), rows.len() >= list::LISTED_MAX);
+        let mut candidates = Vec::new();
+        let is_cut = rows.len() >= list::LISTED_MAX;
         let is_searched =
             |id: &String| ConversationId::parse(id).is_ok_and(|id| self.query.conversations.contains(&id));
         for (id, row) in rows {
@@ -169,8 +175,9 @@ impl<'a> FileSearch<'a> {
     }
 
     async fn check_message(&self, hit: &Hit) -> Result<Checked, Failure> {
-        let (store, log, mut checked) =
-            (&*self.call.context.store, self.call.log(&hit.channel), Checked::default());
+        let store = &*self.call.context.store;
+        let log = self.call.log(&hit.channel);
+        let mut checked = Checked::default();
         let row = store.message(&log, hit.us).await?.unwrap_or_default();
         let (Some(message), Some(content)) = (Document::of_message(&hit.channel, &row), row.content) else {
             return Ok(checked);
@@ -208,7 +215,8 @@ impl<'a> FileSearch<'a> {
             0 => FileId::parse(&file.id).map_or(0, |id| id.created_us()),
             imported_us => imported_us,
         };
-        let (user, parts) = (self.call.user(), [&file.name, &file.title, &file.alt_text].map(String::clone));
+        let user = self.call.user();
+        let parts = [&file.name, &file.title, &file.alt_text].map(String::clone);
         let own = proto::id::direct(self.call.workspace(), std::slice::from_ref(user));
         let mut document = Document::of_parts(&own, us, user.as_str(), &parts);
         document.add_text(text);

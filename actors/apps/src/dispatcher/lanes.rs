@@ -55,7 +55,8 @@ impl AppDispatcher {
         for event in page.events {
             if let Some(Body::Asked(asked)) = &event.body {
                 let age = Duration::from_micros(self.context.host.now_us().saturating_sub(event.us));
-                let (form, context) = (StoredJson::Verbatim, &self.context);
+                let form = StoredJson::Verbatim;
+                let context = &self.context;
                 let envelope = interaction::envelope(form, context, &self.login, &event, asked, age).await;
                 let Ok(envelope) = envelope else { return };
                 self.outbox.enqueue_ahead(&log.channel, event.seq, envelope.into_iter().collect());

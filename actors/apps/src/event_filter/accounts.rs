@@ -55,7 +55,8 @@ impl EventFilter {
     async fn changes_status(&self, seq: u64, changed: &UserChanged) -> Result<bool, StoreError> {
         let Some(after) = &changed.profile else { return Ok(false) };
         let log = Context::workspace(&self.login.workspace);
-        let (mut at, mut before) = (seq.saturating_sub(STATUS_SEARCH_MAX as u64 + 1), None);
+        let mut at = seq.saturating_sub(STATUS_SEARCH_MAX as u64 + 1);
+        let mut before = None;
         while at + 1 < seq {
             let events = self.context.store.log(&log, at, (seq - at - 1) as usize).await?.events;
             at = events.last().map_or(seq, |last| last.seq);
@@ -116,8 +117,10 @@ impl EventFilter {
 
     /// Returns the app's bot and user tokens, including revoked ones.
     async fn issued_tokens(&self) -> Result<Vec<TokenRow>, StoreError> {
-        let (store, login) = (&self.context.store, &self.login);
-        let (granted, of_webhook) = (app_scope(&login.user), format!("{}:", webhook::SCOPE));
+        let store = &self.context.store;
+        let login = &self.login;
+        let granted = app_scope(&login.user);
+        let of_webhook = format!("{}:", webhook::SCOPE);
         let mut pages = Pages::new(|after| store.workspace_tokens(&login.workspace, after, READ_ROWS_MAX));
         let mut tokens = Vec::new();
         while let Some(rows) = pages.next_rows().await? {

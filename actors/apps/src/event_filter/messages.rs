@@ -122,7 +122,8 @@ impl EventFilter {
 
     /// Builds the event for a change of metadata to which the app subscribes.
     pub(super) async fn metadata_event(&self, change: &Change<'_>) -> Result<Option<Object>, StoreError> {
-        let (before, after) = (with_metadata(change.before), with_metadata(change.after));
+        let before = with_metadata(change.before);
+        let after = with_metadata(change.after);
         let whole = |content: &Content| self.stored_json.value(&content.metadata).unwrap_or_default();
         let only_type = |event_type: &str| json!({ "event_type": event_type, "event_payload": {} });
         let is_replayed_edit = change.before.is_none() && matches!(change.event.body, Some(Body::Edited(_)));
@@ -174,7 +175,8 @@ impl EventFilter {
         let mut row = MessageRow { us, kind: MessageKind::Plain.into(), ..MessageRow::default() };
         if let Some(found) = self.event_at(log, us, end).await? {
             if let Some(Body::Posted(posted)) = found.body {
-                (row.thread_us, row.reply_broadcast) = (posted.thread_us, posted.reply_broadcast);
+                row.thread_us = posted.thread_us;
+                row.reply_broadcast = posted.reply_broadcast;
                 row.client_msg_id = posted.client_msg_id;
             }
             row.sender = found.sender;

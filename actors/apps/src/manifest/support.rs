@@ -116,7 +116,8 @@ pub fn warnings(manifest: &Object) -> Vec<String> {
     let mut found = BTreeSet::new();
     examine("", manifest, &mut found);
     let field = |key: &str| manifest.get(key).unwrap_or(&Value::Null);
-    let (scopes, features) = (&field("oauth_config")["scopes"], field("features"));
+    let scopes = &field("oauth_config")["scopes"];
+    let features = field("features");
     let named = ["bot", "user"].into_iter().filter_map(|kind| scopes[kind].as_array()).flatten();
     for scope in named.filter_map(Value::as_str).map(str::trim).filter(|scope| !is_served_scope(scope)) {
         found.insert(format!("the manifest's scope {} has no effect: {UNKNOWN_SCOPE}", scope.escape_debug()));
@@ -138,7 +139,8 @@ fn examine(parent: &str, fields: &Object, found: &mut BTreeSet<String>) {
         if SERVED_KEYS.iter().any(|(at, keys)| *at == parent && keys.split(' ').any(|known| known == key)) {
             continue;
         }
-        let (path, inner) = (format!("{parent}{key}"), format!("{parent}{key}."));
+        let path = format!("{parent}{key}");
+        let inner = format!("{parent}{key}.");
         if SERVED_KEYS.iter().chain(ALWAYS_ON).any(|(known, _)| known.starts_with(&inner)) {
             let items = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
             items.iter().filter_map(Value::as_object).for_each(|item| examine(&inner, item, found));

@@ -48,7 +48,8 @@ fn names_after(text: &str, mark: char) -> BTreeSet<&str> {
 
 /// Returns a manifest that gives these settings, slash commands and shortcuts. It holds none of the app's secrets.
 pub fn describe(name: &str, app: &App, commands: impl Iterator<Item = (String, SlashCommand)>) -> Value {
-    let (mut slash_commands, mut shortcuts) = (Vec::new(), Vec::new());
+    let mut slash_commands = Vec::new();
+    let mut shortcuts = Vec::new();
     for (id, SlashCommand { description, usage_hint, url, callback_id, title, of_message, .. }) in commands {
         let kind = if of_message { "message" } else { GLOBAL };
         if callback_id.is_empty() {

@@ -102,7 +102,8 @@ impl Bus {
         self.outbox.push(Request::Unsubscribe(topic));
         metrics::gauge!("waggle_bus_subscriptions").decrement(1);
         // Only this notice, or the loss of the link, makes the owner send direct copies again.
-        let (rpc, host) = (self.rpc.clone(), self.host.clone());
+        let rpc = self.rpc.clone();
+        let host = self.host.clone();
         let send = move || notify(&rpc, &owner, &log, topic, What::Left(true));
         if send() == Err(LinkError::Full) {
             self.host.spawn("bus leave", async move {

@@ -69,8 +69,9 @@ impl ActiveChannel {
     /// Starts an append in its own task. The channel always receives an outcome. If the task panics or the actor has
     /// ended, the router watches the log for the orphaned append.
     pub(super) fn spawn_append(&self, mut append: Arc<Append>) {
-        let (appender, router, myself) =
-            (self.args.appender.clone(), self.args.router.clone(), self.myself.clone());
+        let appender = self.args.appender.clone();
+        let router = self.args.router.clone();
+        let myself = self.myself.clone();
         // If the task fails, the outcome is unknown, so the channel reloads from the store.
         let guard = ReplyGuard::new(&self.myself, ChannelMsg::AppendFinished(AppendOutcome::Reload));
         let stalled = move |error| _ = myself.cast(ChannelMsg::Stalled(error));
@@ -89,7 +90,8 @@ impl ActiveChannel {
                 guard.send(ChannelMsg::AppendFinished(AppendOutcome::NotWritten(error)));
                 return;
             }
-            let (log, tail) = (append.log.clone(), append.tail);
+            let log = append.log.clone();
+            let tail = append.tail;
             let turn = router.fairness().commits.enter(&append).await;
             // The turn ends with the append, or earlier if the append stalls.
             let stalled = move |error| {
@@ -129,14 +131,16 @@ impl Appender {
     }
 
     async fn append_shared(&self, append: Arc<Append>, stalled: impl FnOnce(StoreError)) -> AppendOutcome {
-        let (slot, mut pending) = (append.slot, PendingAppend::new(to_attempt(&append)));
+        let slot = append.slot;
+        let mut pending = PendingAppend::new(to_attempt(&append));
         let mut claim = ClaimStatus::Believed { epoch: pending.attempt().epoch };
         let mut backoff = Backoff::new(RESEND_FIRST, RESEND_MAX);
         if !self.may_write(slot).await {
             return AppendOutcome::StepDown;
         }
         self.host.fault(FaultPoint::BeforeAppend);
-        let (open_since, mut stalled) = (self.host.monotonic(), Some(stalled));
+        let open_since = self.host.monotonic();
+        let mut stalled = Some(stalled);
         let (mut outcome, mut cause) = self.send(&append).await;
         loop {
             let next = pending.settle(outcome, claim);

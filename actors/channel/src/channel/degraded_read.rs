@@ -58,7 +58,8 @@ impl ActiveChannel {
         let HotState { log, aggregate, .. } = self.hot.take()?;
         if !cluster::planted!(RecentKeptOnReload) {
             let recent = std::mem::replace(&mut self.recent, self.args.new_recent_events());
-            let (unwritten, tail) = (log.unwritten().cloned().collect(), log.durable());
+            let unwritten = log.unwritten().cloned().collect();
+            let tail = log.durable();
             let is_unreached = matches!(reason, Some(StoreError::Unavailable(_)));
             self.fallback =
                 is_unreached.then_some(FallbackState { subject: aggregate, unwritten, recent, tail });

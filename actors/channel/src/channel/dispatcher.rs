@@ -23,8 +23,10 @@ impl ActiveChannel {
     /// Starts all follow-ups that may run now.
     pub(crate) fn run_follow_ups(&mut self) {
         while let Some(StartedFollowUp { seq, log, mut command, failures }) = self.outbox.next() {
-            let (router, host) = (self.args.router.clone(), self.args.host().clone());
-            let (own, channel) = (self.args.id.clone(), self.myself.clone());
+            let router = self.args.router.clone();
+            let host = self.args.host().clone();
+            let own = self.args.id.clone();
+            let channel = self.myself.clone();
             let may_repeat = router.has_homes() && matches!(*command.verb, Operation::Post { .. });
             let has_files =
                 matches!(&*command.verb, Operation::Post { content, .. } if !content.files.is_empty());
@@ -123,7 +125,8 @@ async fn identify_post(
 
 /// Returns the seq of a log's last event that is dropped or older than `us`.
 async fn last_before(store: &dyn Store, log: &LogId, us: Micros) -> Result<u64, StoreError> {
-    let (mut before, mut later) = (0u64, load::tail(store, log).await? + 1);
+    let mut before = 0u64;
+    let mut later = load::tail(store, log).await? + 1;
     while before + 1 < later {
         let middle = before.midpoint(later);
         match store.log(log, middle - 1, 1).await?.events.first() {

@@ -41,7 +41,9 @@ impl MarkRun {
             self.immediate = IMMEDIATE_FIRST;
         }
         let may_wait = self.immediate == 0 && self.held.len() < HELD_PER_LOG_MAX;
-        (self.target_us, self.at, self.immediate) = (mark.target_us, now, self.immediate.saturating_sub(1));
+        self.target_us = mark.target_us;
+        self.at = now;
+        self.immediate = self.immediate.saturating_sub(1);
         may_wait
     }
 
@@ -67,7 +69,8 @@ impl ActiveChannel {
         if run.first.is_none() {
             let due = staged.at + HOLD;
             run.first = Some((staged.event.seq, due));
-            let (host, myself) = (self.args.host().clone(), self.myself.clone());
+            let host = self.args.host().clone();
+            let myself = self.myself.clone();
             self.args.host().spawn("held marks", async move {
                 while host.monotonic() < due {
                     host.sleep(due.saturating_sub(host.monotonic())).await;

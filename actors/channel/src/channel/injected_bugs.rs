@@ -37,7 +37,9 @@ pub(super) fn forward_like_typing(
 /// Acknowledges, announces or delivers an event that is not durable yet, if the matching bug is enabled.
 pub(super) fn before_commit(args: &ChannelSetup, staged: &mut StagedEvent) {
     if cluster::planted!(AckBeforeCommit) {
-        let (seq, us, message) = (staged.event.seq, staged.event.us, staged.aside.message.clone());
+        let seq = staged.event.seq;
+        let us = staged.event.us;
+        let message = staged.aside.message.clone();
         let discarded = PendingReply::new(Box::new(oneshot::channel().0), None);
         let reply = std::mem::replace(&mut staged.reply, discarded);
         reply.answer(Ok(CommandResult { seq, us, retried: false, event: None, message }));

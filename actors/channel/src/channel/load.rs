@@ -152,7 +152,8 @@ fn build_aggregate(
             Aggregate::Workspace(Box::new(WorkspaceLog::new(row, users.rows, conversations.rows)))
         }
         (ChannelId::User(user), AggregateRows::User { joined, marks }) => {
-            let (joined, marks) = (joined.rows.into_iter().collect(), marks.into_iter().collect());
+            let joined = joined.rows.into_iter().collect();
+            let marks = marks.into_iter().collect();
             Aggregate::User(Box::new(UserLog::new(id.workspace.clone(), user.clone(), joined, marks)))
         }
         (channel, about) => {
@@ -167,7 +168,8 @@ async fn read_remaining_rows(
     id: &LogId,
     about: &mut AggregateRows,
 ) -> Result<bool, StoreError> {
-    let (workspace, max) = (&id.workspace, READ_ROWS_MAX);
+    let workspace = &id.workspace;
+    let max = READ_ROWS_MAX;
     Ok(match about {
         AggregateRows::Conversation { members, .. } => {
             read_remaining_pages(members, |after| store.members(id, after, max)).await?

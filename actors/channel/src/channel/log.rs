@@ -192,7 +192,8 @@ impl LogWriter {
             return None;
         }
         let bucket = bucket_of(self.durable + 1);
-        let (mut bytes, mut payload) = (0, 0);
+        let mut bytes = 0;
+        let mut payload = 0;
         // Events and view rows are large, and most batches have one of each.
         self.in_flight.reserve_exact(self.staged.len().min(APPEND_ROWS_MAX));
         while let Some(next) = self.staged.front() {

@@ -62,7 +62,9 @@ impl ActiveChannel {
             }
         }
         let keys: WantedKeys = self.wanted_keys();
-        let (store, id, myself) = (self.args.store().clone(), self.args.id.clone(), self.myself.clone());
+        let store = self.args.store().clone();
+        let id = self.args.id.clone();
+        let myself = self.myself.clone();
         let (sender, receiver) = oneshot::channel();
         self.lookups.result = Some(receiver);
         self.args.host().spawn("channel lookup", async move {
@@ -106,7 +108,8 @@ pub(super) async fn read(
     id: &LogId,
     wanted: &WantedRows,
 ) -> Result<FoundRows, StoreError> {
-    let (mut found, workspace) = (FoundRows::default(), &id.workspace);
+    let mut found = FoundRows::default();
+    let workspace = &id.workspace;
     if wanted.is_empty() {
         return Ok(found);
     }
@@ -132,7 +135,8 @@ async fn existing<K: Clone, V>(
     read: impl Fn(&K) -> StoreFuture<Option<V>>,
 ) -> Result<Vec<(K, V)>, StoreError> {
     metrics::counter!("waggle_rows_loaded_total").increment(keys.len() as u64);
-    let (keys, mut found) = (Vec::from_iter(keys.iter().cloned()), Vec::new());
+    let keys = Vec::from_iter(keys.iter().cloned());
+    let mut found = Vec::new();
     for chunk in keys.chunks(READS_MAX) {
         let reads: Vec<_> = chunk.iter().map(&read).collect();
         let rows = try_join_all(reads).await?;

@@ -263,7 +263,8 @@ mod tests {
 
     #[test]
     fn replays_have_the_frames_of_the_live_events_and_share_them() {
-        let (mut recent, live) = (RecentEvents::new(3), [5, 6, 7, 8].map(|seq| post(seq, seq == 7)));
+        let mut recent = RecentEvents::new(3);
+        let live = [5, 6, 7, 8].map(|seq| post(seq, seq == 7));
         live.iter().for_each(|delivery| recent.push(delivery.clone()));
         assert_eq!(live.each_ref().map(Arc::strong_count), [1; 4], "all are encoded");
         assert!(recent.after(4, 9).is_none());
@@ -289,7 +290,8 @@ mod tests {
             Body::ItemKept(ItemKept { id: "thread".into(), ..ItemKept::default() }),
             Body::Joined(Joined { user: "U2".into(), ..Joined::default() }),
         ];
-        let (mut recent, mut live) = (RecentEvents::new(9), Vec::new());
+        let mut recent = RecentEvents::new(9);
+        let mut live = Vec::new();
         for (seq, body) in (1..).zip(bodies) {
             let event = Event { seq, body: Some(body), ..Event::default() };
             live.push(Arc::new(Delivery::new(post(seq, false).log.clone(), event, EventContext::default())));

@@ -89,13 +89,15 @@ impl ActiveChannel {
                 None => self.readers.push(reader),
             };
         };
-        let (tail, after) = (hot.log.durable(), reader.after);
+        let tail = hot.log.durable();
+        let after = reader.after;
         let nothing = |tail| Replay { first: 1, tail, ..Replay::default() };
         if after == NO_EVENTS || (after >= tail && hot.log.has_written()) {
             return reader.answer(Ok(nothing(tail)));
         }
         if after >= tail {
-            let (id, store) = (self.args.id.clone(), self.args.store().clone());
+            let id = self.args.id.clone();
+            let store = self.args.store().clone();
             return self
                 .spawn_replay_read(reader, async move { load::tail(&*store, &id).await.map(nothing) });
         }

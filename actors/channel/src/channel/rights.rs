@@ -34,7 +34,8 @@ impl ActiveChannel {
     /// Reads the sender's rights in the background, and then handles the command again.
     pub(super) fn read_rights(&self, command: Command, mut reply: PendingReply) {
         let Some(sender) = command.sender.clone() else { return };
-        let (store, workspace) = (self.args.store().clone(), self.args.id.workspace.clone());
+        let store = self.args.store().clone();
+        let workspace = self.args.id.workspace.clone();
         let myself = self.myself.clone();
         self.args.host().spawn("channel rights", async move {
             match read(&*store, &workspace, &sender).await {

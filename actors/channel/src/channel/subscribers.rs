@@ -84,7 +84,8 @@ impl GatewaySink {
     }
     /// Creates a sink to another node's relay.
     pub fn remote(peer: Peer) -> Self {
-        let (bridge, copies) = (peer.other_cell().map(BridgeState::new), peer.event_copies());
+        let bridge = peer.other_cell().map(BridgeState::new);
+        let copies = peer.event_copies();
         Self::with_target(peer.node().as_str().into(), SinkTarget::Remote(peer), bridge, copies)
     }
     fn with_target(
@@ -171,7 +172,8 @@ impl GatewaySink {
     }
     /// Sends a typing indicator. It is transient, so it is dropped if the queue is full.
     fn typing(&self, log: &LogId, user: &UserId, thread_us: Micros) {
-        let (log, user) = (log.clone(), user.clone());
+        let log = log.clone();
+        let user = user.clone();
         match &self.gateway.target {
             SinkTarget::Local(relay) => drop(relay.try_send(RelayMessage::Typing(log, user))),
             SinkTarget::Remote(peer) => drop(peer.notify_in_thread(&PeerNotice::Typed(log, user), thread_us)),
@@ -218,7 +220,8 @@ impl Subscribers {
         events: &Arc<[Arc<Delivery>]>,
         tail: u64,
     ) -> usize {
-        let (sinks, batch) = (self.sinks(), EncodedBatch { events, bytes: OnceCell::new() });
+        let sinks = self.sinks();
+        let batch = EncodedBatch { events, bytes: OnceCell::new() };
         let direct = bus.and_then(|bus| topics::publish(bus, &sinks, log, &batch, tail));
         bridge::fan_out(direct.as_deref().unwrap_or(sinks.as_slice()), log, &batch, tail);
         metrics::counter!("waggle_fanout_copies_total").increment((sinks.len() * events.len()) as u64);
@@ -292,7 +295,8 @@ mod tests {
     #[test]
     fn subscribing_twice_adds_the_gateway_once() {
         let (relay, _heard) = mpsc::channel(1);
-        let (subscribers, sink) = (Subscribers::default(), GatewaySink::new("g", relay));
+        let subscribers = Subscribers::default();
+        let sink = GatewaySink::new("g", relay);
         subscribers.add(sink.clone());
         subscribers.add(sink);
         assert_eq!(subscribers.sinks().len(), 1);

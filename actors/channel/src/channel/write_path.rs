@@ -166,11 +166,13 @@ impl ActiveChannel {
         if let Some(staged) = hot.log.newest_pending() {
             return staged.idle.push((command, reply, answer));
         }
-        let (ownership, slot) = (self.args.appender.ownership().clone(), self.args.slot);
+        let ownership = self.args.appender.ownership().clone();
+        let slot = self.args.slot;
         if hot.log.has_written() && ownership.is_fresh(slot) {
             return reply.answer(answer);
         }
-        let (id, store) = (self.args.id.clone(), self.args.store().clone());
+        let id = self.args.id.clone();
+        let store = self.args.store().clone();
         let unconfirmed = Box::new(UnconfirmedReply { command, reply, answer, tail: hot.log.durable() });
         let myself = self.myself.clone();
         self.args.host().spawn("channel look", async move {
@@ -230,7 +232,8 @@ impl ActiveChannel {
         }
         metrics::counter!("waggle_rows_loaded_total").increment(1);
         let read = self.parking.begin_read(need.parking_key());
-        let (router, store) = (self.args.router.clone(), self.args.store().clone());
+        let router = self.args.router.clone();
+        let store = self.args.store().clone();
         let row = load::cached_row(router, store, self.args.id.clone(), need.clone(), durable);
         let failed = Err(StoreError::Unavailable("the task that reads a row failed".into()));
         let guard =
@@ -332,12 +335,14 @@ impl ActiveChannel {
     /// Handles a durable batch: replies to the callers, fans out the events, and then starts the follow-ups.
     fn on_applied(&mut self) {
         let Some(hot) = &mut self.hot else { return };
-        let (staged, mut stored) = (hot.log.mark_applied(), hot.take_sent_events().into_iter());
+        let staged = hot.log.mark_applied();
+        let mut stored = hot.take_sent_events().into_iter();
         self.args.router.fairness().limiter.record_audience(&self.args.id, hot.aggregate.size());
         report_events(&self.args, &staged);
         let durable = hot.log.durable();
         let rolled = bucket_of(durable) != bucket_of(durable - staged.len() as u64);
-        let (mut events, mut ordered) = (Vec::with_capacity(staged.len()), Vec::with_capacity(staged.len()));
+        let mut events = Vec::with_capacity(staged.len());
+        let mut ordered = Vec::with_capacity(staged.len());
         let now_us = self.args.host().now_us();
         let now = self.args.host().monotonic();
         let persist = persist_histograms();

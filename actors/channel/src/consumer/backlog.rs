@@ -163,7 +163,8 @@ impl Backlog {
         let state = &mut *self.lock();
         let Some(entry) = self.enter(state, log, last_us, usize::MAX) else { return };
         let is_new = entry.required == Need::None;
-        (entry.required, entry.store_read) = (Need::Due, Need::Due);
+        entry.required = Need::Due;
+        entry.store_read = Need::Due;
         state.required += usize::from(is_new);
     }
 
@@ -315,7 +316,8 @@ impl Backlog {
     }
 
     pub(super) fn size_and_lag(&self) -> (usize, Duration) {
-        let (now, state) = (self.host.monotonic(), self.lock());
+        let now = self.host.monotonic();
+        let state = self.lock();
         let oldest = state.logs.values().map(|entry| entry.since).min().unwrap_or(now);
         (state.logs.len(), now.saturating_sub(oldest))
     }

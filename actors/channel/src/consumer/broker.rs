@@ -118,7 +118,8 @@ impl Work for Reader {
 impl Consumer {
     /// Waits until the node has a broker, and then reads from it for the lifetime of the node.
     pub(super) async fn follow_broker(self) {
-        let (shared, host) = (&*self.0, self.0.router.host());
+        let shared = &*self.0;
+        let host = self.0.router.host();
         let broker = shared.router.changes().wait_for_broker().await;
         shared.router.changes().unsubscribe(&shared.backlog);
         let deliveries = shared.broker.get_or_init(|| broker).join(shared.purpose, shared.scope);
@@ -172,7 +173,8 @@ impl Consumer {
 
 /// Returns the events that follow a cursor without a gap, and whether no other new event was published.
 fn continuation(after: u64, published: &[Option<&Event>]) -> (Vec<Event>, bool) {
-    let (mut events, mut is_complete) = (Vec::new(), true);
+    let mut events = Vec::new();
+    let mut is_complete = true;
     for event in published {
         let next = after + events.len() as u64 + 1;
         match event {

@@ -60,7 +60,8 @@ impl Work for Checks {
     }
 
     async fn run(&mut self) -> Result<Next, JobError> {
-        let (consumer, started) = (self.consumer.clone(), self.consumer.0.router.host().monotonic());
+        let consumer = self.consumer.clone();
+        let started = self.consumer.0.router.host().monotonic();
         if self.current.is_none() {
             self.current = self.next_check(started);
         }
@@ -122,10 +123,12 @@ impl Checks {
     }
 
     fn next_check(&mut self, now: Duration) -> Option<Check> {
-        let (backlog, is_checkpoint) = (self.consumer.backlog(), now >= self.checkpoint_at);
+        let backlog = self.consumer.backlog();
+        let is_checkpoint = now >= self.checkpoint_at;
         let mut slots = BTreeSet::new();
         if is_checkpoint {
-            (self.checkpoint_at, self.checkpoints) = (now + CHECKPOINT_INTERVAL, self.checkpoints + 1);
+            self.checkpoint_at = now + CHECKPOINT_INTERVAL;
+            self.checkpoints += 1;
             if self.checkpoints == ALL_SLOTS_EVERY {
                 self.checkpoints = 0;
                 backlog.request_sweep();
@@ -218,7 +221,8 @@ impl Check {
         if let Some(newest) = shared.store.newest_changes(&followed).await? {
             unused.record(candidates, |slot| followed.contains(slot) && !newest.contains_key(slot));
             let cursors = shared.sink.slot_cursors(newest.keys().copied().collect()).await?;
-            let (mut slots, mut marks) = (BTreeMap::new(), Vec::new());
+            let mut slots = BTreeMap::new();
+            let mut marks = Vec::new();
             for ((slot, minute), mut stored) in newest.into_iter().zip(cursors) {
                 let resumed = SlotCursor::resume(stored, minute);
                 let again = resumed.or_else(|| unused.start(&shared.router, slot, minute));
@@ -311,7 +315,9 @@ impl Check {
     /// Waits until the sink has the events that were found, and moves the cursors.
     async fn finish(&self, consumer: &Consumer) -> Result<(), ConsumerError> {
         consumer.backlog().wait_for_required().await;
-        let (sink, damaged, mut moves) = (&consumer.0.sink, consumer.backlog().damaged_slots(), Vec::new());
+        let sink = &consumer.0.sink;
+        let damaged = consumer.backlog().damaged_slots();
+        let mut moves = Vec::new();
         for (slot, Progress { stored, again, next, is_changed }) in &self.slots {
             let is_due = *is_changed || again.is_some_and(|again| again.is_long_before(*next));
             if is_due && *stored != next.encode() && !damaged.contains(slot) {

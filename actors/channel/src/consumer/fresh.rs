@@ -27,7 +27,8 @@ pub(super) async fn read(
     after: u64,
     asks_owners: &AtomicBool,
 ) -> Option<Batch> {
-    let (router, posts) = (&consumer.0.router, consumer.backlog().take_posts(log)?);
+    let router = &consumer.0.router;
+    let posts = consumer.backlog().take_posts(log)?;
     if router.is_known_elsewhere(&log.workspace) {
         return None;
     }

@@ -66,7 +66,8 @@ impl StoredCursors {
     pub async fn of_logs(&self, logs: &[LogId]) -> Result<Vec<u64>, ConsumerError> {
         let mut cursors = self.read(logs, false).await?;
         if self.router.has_homes() {
-            let (shared, mut unshared) = (self.read(logs, true).await?, BTreeMap::new());
+            let shared = self.read(logs, true).await?;
+            let mut unshared = BTreeMap::new();
             for ((log, cursor), shared) in logs.iter().zip(&mut cursors).zip(shared) {
                 if shared != 0 {
                     *cursor = shared;

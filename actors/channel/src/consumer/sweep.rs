@@ -27,7 +27,9 @@ pub(super) async fn next_page(
     // A sink that missed a deletion learns of it from the deleted conversation's log.
     let page = with_deleted(&*consumer.0.store).workspace_page(after.clone(), READ_ROWS_MAX).await?;
     let blocks: BTreeSet<u16> = slots.iter().map(|slot| slot.block()).collect();
-    let (mut own, mut concerned, mut items) = (Vec::new(), Vec::new(), page.rows.len());
+    let mut own = Vec::new();
+    let mut concerned = Vec::new();
+    let mut items = page.rows.len();
     for (workspace, _) in &page.rows {
         let slot = Router::slot(&LogId::of_workspace(workspace));
         if slots.contains(&slot) && consumer.reads_workspace(workspace).await? {
@@ -59,7 +61,8 @@ pub(super) async fn sweep_workspace(
     if !consumer.reads_workspace(workspace).await? {
         return Ok(0);
     }
-    let (mut after, mut count) = (None, 0);
+    let mut after = None;
+    let mut count = 0;
     loop {
         let page = with_deleted(&*consumer.0.store).conversations(workspace, after, PAGE).await?;
         let mut logs: Vec<LogId> =
@@ -109,7 +112,8 @@ pub(super) async fn heads(consumer: &Consumer, logs: Vec<LogId>) -> Result<Heads
 
 /// Adds the logs whose tails differ from the sink's cursors to the backlog.
 pub(super) async fn compare(consumer: &Consumer, heads: Heads) -> Result<(), ConsumerError> {
-    let (shared, heads) = (&*consumer.0, Vec::from_iter(heads));
+    let shared = &*consumer.0;
+    let heads = Vec::from_iter(heads);
     for page in heads.chunks(READ_ROWS_MAX) {
         while shared.backlog.required() > LOGS_MAX / 2 {
             shared.router.host().sleep(ROUND_INTERVAL).await;

@@ -86,7 +86,8 @@ impl CommitGate {
         workspace: &WorkspaceId,
         cost: u64,
     ) -> Result<CommitTurn, oneshot::Receiver<CommitTurn>> {
-        let (mut state, now) = (self.state(), self.0.host.monotonic());
+        let mut state = self.state();
+        let now = self.0.host.monotonic();
         state.writers.record(workspace, now);
         let own = state.by_workspace.get(workspace).copied().unwrap_or(0);
         let has_room = state.total < self.0.window || own + cost <= RESERVED_BYTES;

@@ -206,7 +206,8 @@ impl WorkspaceLimiter {
             return Release::Wait(*due - now);
         }
         let Some((_, submission)) = lane.delayed.pop_front() else {
-            (lane.is_releasing, lane.delayed) = (false, VecDeque::new());
+            lane.is_releasing = false;
+            lane.delayed = VecDeque::new();
             return Release::Done;
         };
         lane.released_at = Some(now);

@@ -114,7 +114,8 @@ impl Window {
             return None;
         }
         let mut rows = self.rows.range(floor.max(range.from_us)..).filter(|(_, row)| !row.is_empty());
-        let (mut page, mut size) = (Vec::new(), PageSize::BOUNDED);
+        let mut page = Vec::new();
+        let mut size = PageSize::BOUNDED;
         while page.len() < range.limit && !size.is_full() {
             let next = if range.newest_first { rows.next_back() } else { rows.next() };
             let Some((_, row)) = next else { return has_range.then_some(page) };

@@ -29,7 +29,8 @@ impl Ladder {
         if wanted > self.level {
             self.level += 1;
         } else if self.calm == CALM_INTERVALS {
-            (self.level, self.calm) = (self.level - 1, 0);
+            self.level -= 1;
+            self.calm = 0;
         }
         self.level
     }

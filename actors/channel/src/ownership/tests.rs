@@ -84,7 +84,8 @@ fn owner(machine: &Arc<FakeMachine>) -> (OwnershipCheck, impl Fn(u64) -> Serving
     let host = Host::new(machine.clone(), Entropy::from_u64(1));
     let routes = Router::new(me, Arc::new(table));
     let ownership = OwnershipCheck::new(host, Arc::new(FakeClaims(machine.clone())), routes);
-    let (machine, check) = (machine.clone(), ownership.clone());
+    let machine = machine.clone();
+    let check = ownership.clone();
     let mode = move |ms| {
         machine.passed_ms.fetch_add(ms, Relaxed);
         check.serving_mode(Slot::new(7).unwrap()).now_or_never().expect("the wait is bounded by the timeout")

@@ -97,7 +97,8 @@ impl TryFrom<v1::PeerCall> for PeerCall {
                 Self::Subscribe { log: decode_log(log)?, epoch, hops, boot: BootId(boot) }
             }
             peer_call::What::Watch(watch) => {
-                let (known, PeerWatch { log, epoch, boot, .. }) = (watch.known(), watch);
+                let known = watch.known();
+                let PeerWatch { log, epoch, boot, .. } = watch;
                 let boot = (boot != 0).then_some(BootId(boot));
                 Self::Watch { log: decode_log(log)?, epoch, boot, known }
             }
@@ -119,7 +120,8 @@ impl From<&PeerAnswer> for v1::PeerAnswer {
             }
             PeerAnswer::Refused(refusal) => peer_answer::What::Refused(refusal::refusal_message(refusal)),
             PeerAnswer::Replay(Replay { events, first, tail, stale_since }) => {
-                let (events, stale) = (Some(events::events_message(events)), stale_since.unwrap_or_default());
+                let events = Some(events::events_message(events));
+                let stale = stale_since.unwrap_or_default();
                 let replay = PeerReplay { events, first: *first, tail: *tail, stale_since_us: stale };
                 peer_answer::What::Replay(replay)
             }
@@ -128,7 +130,8 @@ impl From<&PeerAnswer> for v1::PeerAnswer {
             }
             PeerAnswer::Tail(tail) => peer_answer::What::Tail(PeerTail { tail: *tail }),
             PeerAnswer::Standing(PresenceStatus { presence, is_connected }) => {
-                let (presence, is_connected) = ((*presence).into(), *is_connected);
+                let presence = (*presence).into();
+                let is_connected = *is_connected;
                 peer_answer::What::Standing(PeerStanding { presence, is_connected })
             }
             PeerAnswer::NotOwner { slot, owner } => {
@@ -146,7 +149,8 @@ impl TryFrom<v1::PeerAnswer> for PeerAnswer {
     fn try_from(answer: v1::PeerAnswer) -> Result<Self, PeerError> {
         Ok(match required(answer.what, "answer")? {
             peer_answer::What::Done(PeerDone { seq, us, retried, event, message }) => {
-                let (event, message) = (event.map(Arc::new), message.map(Arc::new));
+                let event = event.map(Arc::new);
+                let message = message.map(Arc::new);
                 Self::Done(CommandResult { seq, us, retried, event, message })
             }
             peer_answer::What::Refused(refused) => Self::Refused(refusal::refusal(refused)),
@@ -158,7 +162,8 @@ impl TryFrom<v1::PeerAnswer> for PeerAnswer {
             peer_answer::What::StoreError(error) => Self::StoreError(refusal::store_error(error)),
             peer_answer::What::Tail(PeerTail { tail }) => Self::Tail(tail),
             peer_answer::What::Standing(status) => {
-                let (presence, is_connected) = (status.presence(), status.is_connected);
+                let presence = status.presence();
+                let is_connected = status.is_connected;
                 Self::Standing(PresenceStatus { presence, is_connected })
             }
             peer_answer::What::NotOwner(PeerNotOwner { slot, row }) => {
@@ -189,7 +194,8 @@ impl From<&PeerNotice> for v1::PeerNotice {
                 peer_notice::What::SlotsAnew(PeerSlotsAnew { slots })
             }
             PeerNotice::Presence(log, presence) => {
-                let (log, presence) = (Some(log.into()), (*presence).into());
+                let log = Some(log.into());
+                let presence = (*presence).into();
                 peer_notice::What::Presence(PeerPresence { log, presence })
             }
             PeerNotice::Typing(log, user) => peer_notice::What::Typing(typing(log, user)),

@@ -106,7 +106,8 @@ fn new_owner_waits_for_resubscriptions_before_reporting_away() {
 
 #[test]
 fn full_gateway_is_retried_without_notifying_others_twice() {
-    let (mut full, mut free) = (Gateway::new("full", 1), Gateway::new("free", 9));
+    let mut full = Gateway::new("full", 1);
+    let mut free = Gateway::new("free", 9);
     full.sink.presence(&log(), Presence::Away);
     let mut ann = watched(true, &full, Presence::Unknown);
     ann.watch(free.sink.clone(), Presence::Unknown);

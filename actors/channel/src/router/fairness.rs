@@ -64,7 +64,8 @@ impl Router {
         if is_unread_update && self.overload().sheds(Shed::Unread) {
             return reply.answer(Err(OVERLOADED));
         }
-        let (submission, now) = (Submission { log: log.clone(), command, reply }, self.host().monotonic());
+        let submission = Submission { log: log.clone(), command, reply };
+        let now = self.host().monotonic();
         let (verdict, must_refresh) = self.fairness().limiter.admit(submission, now, self.overload());
         if must_refresh {
             self.host().spawn("workspace limits", self.clone().read_overrides(log.workspace.clone()));

@@ -136,7 +136,8 @@ impl Router {
         command: Command,
         (first, reply, permit): (BoxFuture<'static, AttemptOutcome>, ReplyTo, OwnedSemaphorePermit),
     ) {
-        let (router, peers) = (self.clone(), peers.clone());
+        let router = self.clone();
+        let peers = peers.clone();
         self.host().spawn("forwarded command", async move {
             router.forward_until_done(&peers, log, command, (first, reply)).await;
             drop(permit);
@@ -150,7 +151,8 @@ impl Router {
         mut command: Command,
         (first, reply): (BoxFuture<'static, AttemptOutcome>, ReplyTo),
     ) {
-        let (mut next, mut deadline) = (first, Deadline::new(self.host().monotonic()));
+        let mut next = first;
+        let mut deadline = Deadline::new(self.host().monotonic());
         for tries in 0.. {
             match next.await {
                 AttemptOutcome::Final(result) => {
@@ -208,7 +210,9 @@ impl Router {
             Route::Local { .. } => {
                 let (reply, answer) = oneshot::channel();
                 self.submit_local(log, command.clone(), Box::new(reply));
-                let (router, slot, log) = (self.clone(), Self::slot(log), log.clone());
+                let router = self.clone();
+                let slot = Self::slot(log);
+                let log = log.clone();
                 answer
                     .map(move |answer| {
                         answer.iter().for_each(|result| timer.finish_local(&router, &log, result));
@@ -217,7 +221,8 @@ impl Router {
                     .boxed()
             }
             Route::Remote { node, epoch } => {
-                let (log, command) = (log.clone(), command.clone());
+                let log = log.clone();
+                let command = command.clone();
                 let answer = peers.call_throttled(&node, &PeerCall::Do { log, epoch, hops: 0, command });
                 let router = self.clone();
                 async move {
@@ -261,7 +266,8 @@ impl Router {
     /// A failed read is retried once, because a node reconnects quickly after a process pause or a brief network
     /// outage.
     async fn reaches_store(&self, log: &LogId) -> bool {
-        let (ownership, slot) = (self.0.appender.ownership(), Self::slot(log));
+        let ownership = self.0.appender.ownership();
+        let slot = Self::slot(log);
         let reached = async || ownership.read(slot).await.is_ok();
         if ownership.was_read_within(slot, SHARED_READ_AGE) || reached().await {
             return true;
@@ -370,7 +376,8 @@ impl Router {
         take: impl Fn(PeerAnswer) -> Option<T>,
         here: impl Fn() -> BoxFuture<'a, Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
-        let (slot, mut deadline) = (Self::slot(log), Deadline::new(self.host().monotonic()));
+        let slot = Self::slot(log);
+        let mut deadline = Deadline::new(self.host().monotonic());
         for tries in 0.. {
             match self.0.appender.routes.route(slot) {
                 Route::Local { .. } => match here().await {

@@ -91,7 +91,8 @@ impl Router {
         &self,
         workspaces: BTreeSet<WorkspaceId>,
     ) -> Result<BTreeMap<WorkspaceId, Standing>, StoreError> {
-        let (workspaces, mut standings) = (Vec::from_iter(workspaces), Vec::new());
+        let workspaces = Vec::from_iter(workspaces);
+        let mut standings = Vec::new();
         for some in workspaces.chunks(READS_MAX) {
             let reads: Vec<_> = some.iter().map(|workspace| self.home_standing(workspace)).collect();
             standings.extend(try_join_all(reads).await?);
@@ -210,7 +211,8 @@ struct HomeJob {
 
 impl HomeJob {
     fn spawn(self, name: &str) {
-        let (router, queue) = (self.router.clone(), self.queue.clone());
+        let router = self.router.clone();
+        let queue = self.queue.clone();
         router.on_home_change(move |workspace, _| {
             queue.workspaces.lock().insert(workspace.clone());
             queue.added.notify_one();

@@ -46,7 +46,8 @@ impl RetryBudget {
     }
 
     fn try_acquire(&self, now: Duration) -> bool {
-        let (mut bucket, rate) = (self.bucket.lock(), Rate::per_s(RETRIES_PER_SECOND, BURST_MAX));
+        let mut bucket = self.bucket.lock();
+        let rate = Rate::per_s(RETRIES_PER_SECOND, BURST_MAX);
         let earned = u32::try_from(self.earned.swap(0, Relaxed)).unwrap_or(u32::MAX);
         bucket.refund(rate.interval() * earned / ATTEMPTS_PER_RETRY as u32);
         bucket.take(now, rate).is_ok()
@@ -63,7 +64,8 @@ mod tests {
 
     #[test]
     fn allows_a_burst_and_then_one_retry_per_five_first_attempts() {
-        let (budget, now) = (RetryBudget::default(), Duration::from_secs(7));
+        let budget = RetryBudget::default();
+        let now = Duration::from_secs(7);
         assert_eq!(drain(&budget, now), BURST_MAX);
         (0..1000).for_each(|_| budget.deposit());
         assert_eq!(drain(&budget, now), 1000 / ATTEMPTS_PER_RETRY);
@@ -73,7 +75,8 @@ mod tests {
 
     #[test]
     fn frequent_polling_does_not_reduce_the_refill() {
-        let (budget, begun) = (RetryBudget::default(), Duration::from_secs(7));
+        let budget = RetryBudget::default();
+        let begun = Duration::from_secs(7);
         drain(&budget, begun);
         let each = (1..=1000).map(|ms| drain(&budget, begun + Duration::from_millis(ms)));
         assert_eq!(each.sum::<u64>(), RETRIES_PER_SECOND);

@@ -14,7 +14,8 @@ impl OwnedSlot {
             if let Some(hot) = entry.hot.take() {
                 hot.actor.stop(Some("the workspace has left".into()));
             }
-            (entry.tail, entry.generation) = (None, self.generation);
+            entry.tail = None;
+            entry.generation = self.generation;
             self.evict_if_idle(&log);
         }
     }

@@ -16,7 +16,8 @@ impl OwnedSlot {
     /// Replies with the user's presence. Reads the store only if the user has a connection that is not idle, and the
     /// away status is not cached.
     pub(super) fn query_presence(&mut self, log: LogId, reply: PresenceReply) {
-        let (entry, now) = (self.channels.get(&log), self.args.host().monotonic());
+        let entry = self.channels.get(&log);
+        let now = self.args.host().monotonic();
         let is_connected = entry.is_some_and(|entry| !entry.subscribers.is_empty());
         let watched = entry.and_then(|entry| entry.watched.as_ref()).map(|watched| watched.presence(now));
         let presence = match watched.filter(|presence| *presence != Presence::Unknown) {
@@ -45,7 +46,8 @@ impl OwnedSlot {
         let now = self.args.host().monotonic();
         let expected_until = self.departures.expected_until(&log);
         let entry = self.entry(&log);
-        let (is_connected, is_new) = (!entry.subscribers.is_empty(), entry.watched.is_none());
+        let is_connected = !entry.subscribers.is_empty();
+        let is_new = entry.watched.is_none();
         let is_active = entry.subscribers.has_active_user();
         let watched = entry.watched.get_or_insert_with(|| Box::new(WatchedUser::new(is_active, now)));
         watched.expect_until(expected_until);
@@ -54,7 +56,8 @@ impl OwnedSlot {
         if !is_new {
             return self.update_presence(&log, |_| ());
         }
-        let (store, myself) = (self.args.store().clone(), self.myself.clone());
+        let store = self.args.store().clone();
+        let myself = self.myself.clone();
         self.args.host().spawn("user away", async move {
             let is_away = is_away(&*store, &log).await;
             let _ = myself.cast(SlotMsg::AwayLoaded(log, is_away));
@@ -73,7 +76,9 @@ impl OwnedSlot {
         // A client may change regions without notice, and connecting there takes several long round trips.
         watched.set_moving(subscribers.has_moving_user() || self.args.appender.ownership().spans_regions());
         if let Some(wait) = watched.notify_watchers(log, now) {
-            let (host, myself, log) = (self.args.host().clone(), self.myself.clone(), log.clone());
+            let host = self.args.host().clone();
+            let myself = self.myself.clone();
+            let log = log.clone();
             self.args.host().spawn("presence look", async move {
                 host.sleep(wait).await;
                 let _ = myself.cast(SlotMsg::Recheck(log));
@@ -83,8 +88,8 @@ impl OwnedSlot {
 
     /// Removes a gateway's subscription to one log, or to all logs.
     pub(super) fn remove_subscriptions(&mut self, gateway: &str, log: Option<&LogId>) {
-        let (spans_regions, now) =
-            (self.args.appender.ownership().spans_regions(), self.args.host().monotonic());
+        let spans_regions = self.args.appender.ownership().spans_regions();
+        let now = self.args.host().monotonic();
         let mut remove = |log: &LogId, entry: &ChannelEntry| match spans_regions {
             true => self.departures.unsubscribe(log, &entry.subscribers, gateway, now),
             false => entry.subscribers.remove(gateway),

@@ -133,7 +133,8 @@ mod tests {
 
     #[test]
     fn backward_clock_jump_delays_only_wall_clock_timers() {
-        let (mut queues, us) = (TimerQueues::new(10), Duration::from_micros);
+        let mut queues = TimerQueues::new(10);
+        let us = Duration::from_micros;
         queues.put(&log(1), FireTime::At(9_020), us(0));
         queues.put(&log(2), FireTime::After(us(30)), us(0));
         assert_eq!(queues.next(9_000, us(0)), TimerAction::WaitUntil(9_020));

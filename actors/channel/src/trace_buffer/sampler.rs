@@ -35,7 +35,10 @@ impl TraceParent {
             let is_hex = |field: &&str| field.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
             u128::from_str_radix(fields.next().filter(|field| field.len() == digits).filter(is_hex)?, 16).ok()
         };
-        let (version, trace_id, span_id, flags) = (hex(2)?, hex(32)?, u64::try_from(hex(16)?).ok()?, hex(2)?);
+        let version = hex(2)?;
+        let trace_id = hex(32)?;
+        let span_id = u64::try_from(hex(16)?).ok()?;
+        let flags = hex(2)?;
         // Only later versions may have more fields.
         let is_valid = version != 0xff && (version != 0 || fields.next().is_none());
         (is_valid && trace_id != 0 && span_id != 0).then_some(Self {
@@ -105,7 +108,9 @@ impl TraceBuffer {
         if !is_post || !sampler.chooses(done.us, parent) {
             return;
         }
-        let (us, seq, answered_us) = (done.us, done.seq, host.now_us());
+        let us = done.us;
+        let seq = done.seq;
+        let answered_us = host.now_us();
         match sampler.queue.try_reserve() {
             Ok(place) => {
                 place.send(SampledPost { log: log.clone(), us, seq, received_us, answered_us, parent })

@@ -124,7 +124,8 @@ impl ViewCache {
 
     /// Records a durable append, before it is acknowledged.
     pub(crate) fn record(&self, append: &Append) {
-        let (mut entries, log) = (self.entries.lock(), &append.log);
+        let mut entries = self.entries.lock();
+        let log = &append.log;
         // Retention and deletions drop rows without a view write, and then append an erasure.
         let erases = append.events.iter().any(|event| matches!(event.body, Some(Body::Erased(_))));
         let Some(entry) = entries.by_log.peek(log) else { return };
@@ -169,7 +170,8 @@ impl ViewCache {
 
     /// Returns the epoch of this node's appends to a log, if its claim is fresh.
     async fn fresh_epoch(&self, router: &Router, log: &LogId) -> Option<u64> {
-        let (slot, ownership) = (Router::slot(log), self.appender.ownership());
+        let slot = Router::slot(log);
+        let ownership = self.appender.ownership();
         let standing = router.home_standing(&log.workspace).await.ok()?;
         if !standing.is_served() || !router.is_local(slot) {
             return None;

@@ -269,7 +269,8 @@ impl Entry {
     }
 
     fn write_position(&mut self, row: &MessageRow, append: &Append) {
-        let (table, key) = (self.written(View::Positions), Key::at(row.us));
+        let table = self.written(View::Positions);
+        let key = Key::at(row.us);
         let event = row.seq.checked_sub(append.tail + 1).and_then(|at| append.events.get(at as usize));
         let earlier = || Some(Position::decode(table.rows.get(&key)?.as_deref()?).ok()?.mark);
         match event.map(|event| mark_at(row, event)).or_else(earlier) {
@@ -280,7 +281,8 @@ impl Entry {
 
     /// The notification consumer is about to ask for a message that has got a reply or a reaction.
     fn write_outline(&mut self, row: &MessageRow) {
-        let (key, value) = (Key::at(row.us), || Some(encoded(&outline(row))));
+        let key = Key::at(row.us);
+        let value = || Some(encoded(&outline(row)));
         if row.reply_count > 0 || !row.emoji.is_empty() {
             self.written(View::Outlines).put(key, value());
         } else {
@@ -305,10 +307,13 @@ mod tests {
         fn hits_equal_the_store_despite_late_fills_and_evictions(
             steps in prop::collection::vec((0..7u8, 0..8u64, 0..7000usize), 0..200),
         ) {
-            let (view, mut entry) = (View::Reactors, Entry::default());
-            let (mut stored, mut reads) = (BTreeMap::new(), Vec::new());
+            let view = View::Reactors;
+            let mut entry = Entry::default();
+            let mut stored = BTreeMap::new();
+            let mut reads = Vec::new();
             for (step, us, bytes) in steps {
-                let (key, value) = (Key::at(us), Bytes::from(vec![0; bytes]));
+                let key = Key::at(us);
+                let value = Bytes::from(vec![0; bytes]);
                 match step {
                     0 => {
                         stored.insert(key.clone(), value.clone());

@@ -159,7 +159,8 @@ pub(super) async fn load(
         let value = load_row(store, log, query).await?;
         return Ok(Vec::from_iter(value.map(|value| Row { key: query.key.clone(), value })));
     }
-    let (workspace, start) = (&log.workspace, Some(&query.key.id).filter(|id| !id.is_empty()));
+    let workspace = &log.workspace;
+    let start = Some(&query.key.id).filter(|id| !id.is_empty());
     let items =
         |kind| move |after: Option<String>| store.items(log, kind, after.or(start.cloned()), READ_ROWS_MAX);
     match (query.view(), &log.channel) {
@@ -178,7 +179,8 @@ async fn pages<K: Clone + ToString, V: Message>(
     read: impl Fn(Option<K>) -> StoreFuture<ListPage<K, V>>,
     rows_max: usize,
 ) -> Result<Vec<Row>, StoreError> {
-    let (mut rows, mut after) = (Vec::new(), None);
+    let mut rows = Vec::new();
+    let mut after = None;
     loop {
         let page = read(after).await?;
         rows.extend(rows_of(&page.rows));
@@ -190,7 +192,9 @@ async fn pages<K: Clone + ToString, V: Message>(
 }
 
 async fn load_row(store: &dyn Store, log: &LogId, query: &Query) -> Result<Option<Bytes>, StoreError> {
-    let (workspace, us, id) = (&log.workspace, query.key.us, query.key.id.as_str());
+    let workspace = &log.workspace;
+    let us = query.key.us;
+    let id = query.key.id.as_str();
     let user = || UserId::parse(id).map_err(|_| unsupported(log, query));
     Ok(match (query.view(), &log.channel) {
         (View::Conversation, ChannelId::Conversation(channel)) => {

@@ -101,7 +101,8 @@ struct ViewService(Router);
 
 impl Service for ViewService {
     fn call(&self, _: &NodeId, body: Bytes) -> BoxFuture<'static, Bytes> {
-        let (router, Call { reads, tail }) = (self.0.clone(), Call::decode(body).unwrap_or_default());
+        let router = self.0.clone();
+        let Call { reads, tail } = Call::decode(body).unwrap_or_default();
         async move {
             let mut pages = Vec::new();
             for Read { log, query } in reads.into_iter().take(READS_MAX) {

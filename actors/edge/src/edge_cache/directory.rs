@@ -128,7 +128,8 @@ impl Directory {
             }
             Some(Body::UserChanged(changed)) => {
                 if let Some((id, row)) = self.user(&changed.user) {
-                    let (id, mut row) = (id.clone(), UserRow { updated_us: event.us, ..row.clone() });
+                    let id = id.clone();
+                    let mut row = UserRow { updated_us: event.us, ..row.clone() };
                     profile::apply_change(&mut row, changed);
                     self.put_user(id, row);
                 }
@@ -145,13 +146,15 @@ impl Directory {
             }
             Some(Body::ConversationRenamed(renamed)) => {
                 if let Some(channel) = self.channel(&renamed.channel) {
-                    let (id, kind) = (channel.id.clone(), channel.kind);
+                    let id = channel.id.clone();
+                    let kind = channel.kind;
                     self.put_channel(id, &renamed.name, kind);
                 }
             }
             _ => {
                 if let Some(channel) = privacy::channel_of(event).and_then(|id| self.channel(id.as_str())) {
-                    let (id, name) = (channel.id.clone(), channel.name.clone());
+                    let id = channel.id.clone();
+                    let name = channel.name.clone();
                     self.put_channel(id, &name, ConversationKind::Private);
                 }
             }
@@ -161,7 +164,8 @@ impl Directory {
     /// Adds or replaces a user.
     pub fn put_user(&mut self, id: UserId, row: UserRow) {
         let known = self.exact(Key::UserId, id.as_str()).next();
-        let (at, keys) = (known.unwrap_or(self.users.len()), user_keys(&id, &row));
+        let at = known.unwrap_or(self.users.len());
+        let keys = user_keys(&id, &row);
         let size = |row: &UserRow| size_of::<UserRow>() + 2 * ENTRY_BYTES + row.encoded_len();
         self.bytes += size(&row);
         if known.is_some() {
@@ -181,7 +185,8 @@ impl Directory {
         }
         let known = self.exact(Key::ChannelId, id.as_str()).next();
         let channel = Channel { id, name: name.to_owned(), phrase: phrase(name), kind };
-        let (at, keys) = (known.unwrap_or(self.channels.len()), channel_keys(&channel));
+        let at = known.unwrap_or(self.channels.len());
+        let keys = channel_keys(&channel);
         let size = |channel: &Channel| 2 * size_of::<Channel>() + channel.name.len() + channel.phrase.len();
         self.bytes += size(&channel);
         if known.is_some() {
@@ -226,7 +231,8 @@ impl Directory {
     fn with_prefix(&self, keys: &[Key], prefix: &str, limit: usize) -> Vec<usize> {
         let of_key =
             |key: &Key| self.entries_from(*key, prefix).take_while(|(text, _)| text.starts_with(prefix));
-        let (mut matches, mut found) = (keys.iter().flat_map(of_key), Vec::with_capacity(limit));
+        let mut matches = keys.iter().flat_map(of_key);
+        let mut found = Vec::with_capacity(limit);
         while found.len() < limit
             && let Some((_, at)) = matches.next()
         {

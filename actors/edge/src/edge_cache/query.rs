@@ -54,7 +54,9 @@ pub fn describe_user((id, row): User<'_>, viewer: Viewer) -> DirectoryUser {
 
 /// Describes a conversation for a native client.
 pub fn describe_channel(VisibleConversation { id, row, member }: VisibleConversation) -> DirectoryChannel {
-    let (kind, archived, member_count) = (row.kind, row.archived, row.members);
+    let kind = row.kind;
+    let archived = row.archived;
+    let member_count = row.members;
     DirectoryChannel {
         id: id.to_string(),
         name: row.name,
@@ -106,7 +108,8 @@ impl EdgeCache {
     pub async fn query(&self, login: &Login, query: &DirectoryQuery) -> Result<DirectoryResults, Refusal> {
         check_limits(query)?;
         let snapshot = self.current(&login.workspace).await.map_err(refusal)?;
-        let (prefix, viewer) = (phrase(&query.text), viewer(login, self.0.host.now_us()));
+        let prefix = phrase(&query.text);
+        let viewer = viewer(login, self.0.host.now_us());
         let (users, named) = snapshot.read(|directory| {
             (find_users(directory, query, &prefix, viewer), named_channels(directory, query))
         });
@@ -139,7 +142,8 @@ impl ChannelSearch<'_> {
         if limit == 0 {
             return Ok(found);
         }
-        let (mut candidates, end) = (self.candidates(prefix).await?, found.len() + limit);
+        let mut candidates = self.candidates(prefix).await?;
+        let end = found.len() + limit;
         candidates.retain(|id| seen.insert(id.clone()));
         for batch in candidates.chunks(limit) {
             if found.len() < end {
@@ -153,7 +157,8 @@ impl ChannelSearch<'_> {
     /// Returns the matching channels: a public one with exactly this name, the caller's own, and other public ones.
     /// Other people's private channels are never candidates, so they cannot affect the results.
     async fn candidates(&self, prefix: &str) -> Result<Vec<ConversationId>, StoreError> {
-        let (store, Login { workspace, user, .. }) = (&self.cache.0.store, self.login);
+        let store = &self.cache.0.store;
+        let Login { workspace, user, .. } = self.login;
         let joined = load::all_pages(|after| store.joined(workspace, user, after, READ_ROWS_MAX)).await?;
         let joined: Vec<_> = joined.into_iter().filter(|(_, row)| !row.left).map(|(id, _)| id).collect();
         let public_max = if self.actor().may(InWorkspace::Explore).is_ok() { CANDIDATES_MAX } else { 0 };
@@ -175,7 +180,8 @@ impl ChannelSearch<'_> {
         if ids.is_empty() {
             return Ok(Vec::new());
         }
-        let (store, Login { workspace, user, .. }) = (&self.cache.0.store, self.login);
+        let store = &self.cache.0.store;
+        let Login { workspace, user, .. } = self.login;
         let rows: Vec<_> = ids.iter().map(|id| store.conversation(workspace, id)).collect();
         let (rows, members) =
             try_join(try_join_all(rows), store.memberships(workspace, user, ids.to_vec())).await?;

@@ -68,7 +68,8 @@ impl Snapshot {
     }
 
     async fn update(&self, cache: &EdgeCache) -> Result<(), StoreError> {
-        let (store, Cached { log, directory, is_loaded, .. }) = (&*cache.0.store, &*self.0);
+        let store = &*cache.0.store;
+        let Cached { log, directory, is_loaded, .. } = &*self.0;
         if self.is_loaded() && catch_up(store, log, directory, 0).await? {
             return Ok(());
         }
@@ -111,14 +112,16 @@ async fn catch_up(
     directory: &RwLock<Directory>,
     loaded_seq: u64,
 ) -> Result<bool, StoreError> {
-    let (mut cursor, mut end) = (directory.read().cursor(), u64::MAX);
+    let mut cursor = directory.read().cursor();
+    let mut end = u64::MAX;
     while cursor < end {
         let page = store.log(log, cursor, READ_ROWS_MAX).await?;
         if page.first > cursor.max(loaded_seq) + 1 || page.tail < cursor {
             return Ok(false);
         }
         let Some(last) = page.events.last() else { break };
-        (cursor, end) = (last.seq, end.min(page.tail));
+        cursor = last.seq;
+        end = end.min(page.tail);
         let mut directory = directory.write();
         page.events.iter().for_each(|event| directory.apply(event));
     }

@@ -36,8 +36,8 @@ pub async fn read(context: &Context, login: &Login, known: &str) -> Result<Unrea
         let logs = chunk.iter().map(|(id, _)| Context::conversation(workspace, id)).collect();
         let heads = context.store.heads(logs).await?;
         for ((id, row), head) in chunk.iter().zip(heads) {
-            let (head, mark) =
-                (head.unwrap_or_default(), marks.get(id).copied().filter(|mark| mark.seq >= row.seq));
+            let head = head.unwrap_or_default();
+            let mark = marks.get(id).copied().filter(|mark| mark.seq >= row.seq);
             if head.tail > row.seq && head.countable > mark.map_or(0, |mark| mark.countable) {
                 candidates.push((head, id.clone(), row.seq, mark));
             }

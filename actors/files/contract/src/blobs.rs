@@ -48,7 +48,8 @@ pub trait BlobStore: Send + Sync + 'static {
     fn list(&self, folder: &str) -> BlobFuture<Vec<String>>;
     /// Like [`Self::list`], for the names that start with `prefix`.
     fn list_prefixed(&self, folder: &str, prefix: &str) -> BlobFuture<Vec<String>> {
-        let (all, prefix) = (self.list(folder), prefix.to_owned());
+        let all = self.list(folder);
+        let prefix = prefix.to_owned();
         Box::pin(async move { Ok(all.await?.into_iter().filter(|name| name.starts_with(&prefix)).collect()) })
     }
 }

@@ -35,7 +35,8 @@ pub struct Signed<'a> {
 impl Cdn {
     /// Creates a signer whose URLs are valid for at least half of `lifetime_s`, and at most all of it.
     pub fn new(base_url: &str, secret: &str, lifetime_s: u64) -> Self {
-        let (base_url, period_s) = (base_url.trim_end_matches('/').to_owned(), (lifetime_s / 2).max(1));
+        let base_url = base_url.trim_end_matches('/').to_owned();
+        let period_s = (lifetime_s / 2).max(1);
         Self { base_url, key: hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()), period_s }
     }
 

@@ -77,7 +77,8 @@ impl Job {
 
     /// Scans the file and generates its thumbnails, and stores both results at once.
     async fn examine(&mut self, stored: File) -> Result<(), Failure> {
-        let (mut file, names) = (stored.clone(), BlobNames::new(&self.workspace, &self.id));
+        let mut file = stored.clone();
+        let names = BlobNames::new(&self.workspace, &self.id);
         if file.scan() == FileScan::Pending {
             let Some(result) = Box::pin(self.scan(&names.content(&file))).await? else { return Ok(()) };
             file.set_scan(result);
@@ -98,7 +99,8 @@ impl Job {
     /// Returns the scan's result, or `None` if the file was scanned elsewhere or deleted while it waited.
     async fn scan(&mut self, blob: &str) -> Result<Option<FileScan>, Failure> {
         let store = self.store.clone();
-        let (pipeline, options) = (Pipeline::of(&store), store.options());
+        let pipeline = Pipeline::of(&store);
+        let options = store.options();
         loop {
             let (pool, limit) = match self.is_slow {
                 false => (&pipeline.scans, options.scan_timeout),
@@ -129,7 +131,9 @@ impl Job {
         file: &'a File,
         channels: &[String],
     ) -> Result<(Vec<Share<'a>>, bool), Failure> {
-        let (context, mut shares, mut is_complete) = (&self.context, Vec::new(), true);
+        let context = &self.context;
+        let mut shares = Vec::new();
+        let mut is_complete = true;
         for channel in channels {
             let Ok(channel) = ConversationId::parse(channel) else { continue };
             let found = access::all_sharing_messages(context, &self.workspace, &channel, &self.id).await?;
@@ -170,7 +174,8 @@ impl Job {
 
     /// Posts a notice about a quarantined file in the uploader's conversation with themselves, once.
     async fn notify_uploader(&self, file: &File) -> Result<(), Failure> {
-        let (context, members) = (&self.context, Vec::<UserId>::from_iter(self.id.owner()));
+        let context = &self.context;
+        let members = Vec::<UserId>::from_iter(self.id.owner());
         let channel = id::direct(&self.workspace, &members);
         let log = Context::conversation(&self.workspace, &channel);
         if context.store.head(&log).await?.is_none() {

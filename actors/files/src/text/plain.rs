@@ -33,7 +33,8 @@ pub(super) fn without_json_escapes(text: String) -> String {
     {
         return text;
     }
-    let (mut resolved, mut rest) = (String::new(), text.as_str());
+    let mut resolved = String::new();
+    let mut rest = text.as_str();
     while let Some(at) = rest.find('"') {
         let mut strings = serde_json::Deserializer::from_str(&rest[at..]).into_iter::<String>();
         let Some(Ok(string)) = strings.next() else { break };
@@ -49,7 +50,8 @@ fn decode_narrow(bytes: &[u8], is_cut: bool) -> String {
     }
     let last = bytes.utf8_chunks().last().filter(|_| is_cut);
     let whole = &bytes[..bytes.len() - last.map_or(0, |chunk| chunk.invalid().len())];
-    let (mut valid, mut invalid) = (0, 0);
+    let mut valid = 0;
+    let mut invalid = 0;
     for chunk in whole.utf8_chunks() {
         valid += chunk.valid().chars().filter(|c| !c.is_ascii()).count();
         invalid += chunk.invalid().len().min(1);
@@ -102,7 +104,8 @@ fn guessed(bytes: &[u8]) -> &'static Encoding {
     if bytes.iter().all(|byte| byte.is_ascii() || "°µ±²".contains(char::from(*byte))) {
         return WINDOWS_1252;
     }
-    let (mut detector, mut remaining) = (EncodingDetector::new(Iso2022JpDetection::Deny), SAMPLE_BYTES_MAX);
+    let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
+    let mut remaining = SAMPLE_BYTES_MAX;
     for line in bytes.split(|byte| *byte == b'\n').filter(|line| std::str::from_utf8(line).is_err()) {
         if remaining == 0 {
             break;
@@ -121,7 +124,8 @@ fn as_printed(line: &str) -> String {
     if !line.contains(['\u{1b}', '\u{8}']) {
         return line.to_owned();
     }
-    let (mut parser, mut printed) = (Parser::<DefaultCharAccumulator>::new(), Printed(String::new()));
+    let mut parser = Parser::<DefaultCharAccumulator>::new();
+    let mut printed = Printed(String::new());
     line.bytes().for_each(|byte| parser.advance(&mut printed, byte));
     printed.0
 }

@@ -61,7 +61,8 @@ impl Role {
 
     /// Writes the role into a user's row.
     pub(crate) fn assign_to(self, row: &mut UserRow) {
-        (row.guest, row.admin) = (self == Self::Guest, self >= Self::Admin);
+        row.guest = self == Self::Guest;
+        row.admin = self >= Self::Admin;
         row.set_role(self.to_wire());
     }
 }

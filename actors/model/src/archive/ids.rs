@@ -38,7 +38,10 @@ impl IdMap {
     /// Returns the text with its ids replaced, or `None` if it contains no mapped id.
     fn text(&self, text: &str) -> Option<String> {
         let is_id = |byte: u8| byte.is_ascii_uppercase() || byte.is_ascii_digit();
-        let (bytes, mut out, mut copied, mut at) = (text.as_bytes(), String::new(), 0, 0);
+        let bytes = text.as_bytes();
+        let mut out = String::new();
+        let mut copied = 0;
+        let mut at = 0;
         while at < bytes.len() {
             let end = bytes[at..].iter().position(|byte| !is_id(*byte)).map_or(bytes.len(), |len| at + len);
             let at_boundary =

@@ -188,8 +188,10 @@ impl Conversation {
             return EventEffects::default();
         };
         self.rows.react(us, name, &user, is, event.seq);
-        let (bucket, seq) = (row.bucket, event.seq);
-        let (mut views, mut message) = (Vec::with_capacity(2), Some(row));
+        let bucket = row.bucket;
+        let seq = event.seq;
+        let mut views = Vec::with_capacity(2);
+        let mut message = Some(row);
         if let Some(row) = message.as_deref().filter(|row| !row.emoji.iter().any(|known| known == name)) {
             let mut row = row.clone();
             row.emoji.push(name.to_owned());
@@ -242,11 +244,21 @@ impl Conversation {
 
     fn changed(&mut self, event: &Event, kind: MessageKind, text: &str) -> EventEffects {
         if let Some(row) = &mut self.row {
-            let (value, by, us) = (text.to_owned(), event.sender.clone(), set_us(event));
+            let value = text.to_owned();
+            let by = event.sender.clone();
+            let us = set_us(event);
             match kind {
                 MessageKind::Rename => row.previous_names.push(std::mem::replace(&mut row.name, value)),
-                MessageKind::Topic => (row.topic, row.topic_by, row.topic_us) = (value, by, us),
-                MessageKind::Purpose => (row.purpose, row.purpose_by, row.purpose_us) = (value, by, us),
+                MessageKind::Topic => {
+                    row.topic = value;
+                    row.topic_by = by;
+                    row.topic_us = us;
+                }
+                MessageKind::Purpose => {
+                    row.purpose = value;
+                    row.purpose_by = by;
+                    row.purpose_us = us;
+                }
                 MessageKind::Archive => row.archived = true,
                 _ => row.archived = false,
             }

@@ -40,7 +40,8 @@ pub fn ended(content: &Content, id: &str, end_us: Micros) -> Option<Value> {
     let mut call = call_blocks(content).find(|block| block["call_id"] == id)?["call"].take();
     call["revision"] = end_us.max(call["revision"].as_u64()?.saturating_add(1)).into();
     let state = call.get_mut("v1").filter(|state| state["has_ended"] == false)?;
-    (state["has_ended"], state["date_end"]) = (true.into(), (end_us / 1_000_000).into());
+    state["has_ended"] = true.into();
+    state["date_end"] = (end_us / 1_000_000).into();
     state["active_participants"] = Value::Array(Vec::new());
     Some(call)
 }

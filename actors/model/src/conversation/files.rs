@@ -65,9 +65,12 @@ pub fn only_in<'a>(row: &'a MessageRow, other: &'a MessageRow) -> impl Iterator<
 }
 
 fn share(message: &MessageRow, file: &File) -> ViewWrite {
-    let (filetype, snippet, thread_us) = (file.filetype.clone(), file.snippet, message.thread_us);
+    let filetype = file.filetype.clone();
+    let snippet = file.snippet;
+    let thread_us = message.thread_us;
     let what = Some(What::SharedFile(SharedFile { filetype, snippet, thread_us, ..Default::default() }));
-    let (creator, updater) = (message.sender.clone(), message.sender.clone());
+    let creator = message.sender.clone();
+    let updater = message.sender.clone();
     let row = ItemRow { creator, created_us: message.us, updater, updated_us: message.us, what };
     ViewWrite::Item { id: share_id(&file.id, message.us), row }
 }
@@ -152,7 +155,9 @@ impl Conversation {
             return Decision::refuse("item_not_found");
         };
         let Some(new) = &update.file else {
-            let (filetype, snippet, has_text) = (shown.filetype.clone(), shown.snippet, update.has_text);
+            let filetype = shown.filetype.clone();
+            let snippet = shown.snippet;
+            let has_text = update.has_text;
             let shared = SharedFile { filetype, snippet, thread_us: row.thread_us, file: None, has_text };
             let item = Some(ItemRow { what: Some(What::SharedFile(shared)), ..ItemRow::default() });
             return append_silent(Body::ItemKept(ItemKept {

@@ -84,7 +84,9 @@ impl ConversationFixture {
         self.seq += 1;
         let now = if draft.at_us == 0 { 1_000_000 + self.seq } else { draft.at_us };
         let us = proto::ts::next(now, self.conversation.last_us);
-        let (seq, sender, past) = (self.seq, command.sender_str().to_owned(), draft.at_us != 0);
+        let seq = self.seq;
+        let sender = command.sender_str().to_owned();
+        let past = draft.at_us != 0;
         let event = Event { seq, us, sender, past, body: Some(draft.body), ..Event::default() };
         for view in self.conversation.apply(&event).views {
             self.write_view(view);
@@ -175,7 +177,8 @@ fn early_request_does_not_lose_the_creator() {
 
 #[test]
 fn non_members_can_join_public_and_cannot_see_private() {
-    let (invite, kick) = (Operation::Invite { user: user("UZED") }, Operation::Kick { user: user("UANN") });
+    let invite = Operation::Invite { user: user("UZED") };
+    let kick = Operation::Kick { user: user("UANN") };
     let verbs = [
         post("x"),
         reply(1, "x"),

@@ -78,7 +78,8 @@ fn remove_unfurls(attachments: &mut String, is_selected: impl Fn(&str) -> bool) 
 /// Merges two JSON lists of attachments. If both have one for the same link, the one in `new` wins.
 fn merged(before: &str, new: &str) -> String {
     let list = |text: &str| serde_json::from_str::<Vec<Value>>(text).unwrap_or_default();
-    let (mut all, new) = (list(before), list(new));
+    let mut all = list(before);
+    let new = list(new);
     let of = |attachment: &Value| attachment["from_url"].as_str().map(str::to_owned);
     all.retain(|old| of(old).is_none_or(|link| !new.iter().any(|other| of(other).as_ref() == Some(&link))));
     all.extend(new);
@@ -102,7 +103,8 @@ mod tests {
 
     #[test]
     fn newer_unfurl_replaces_older_for_the_same_link() {
-        let (a, b) = (json!({ "from_url": "https://a/", "text": "1" }), json!({ "text": "the sender's" }));
+        let a = json!({ "from_url": "https://a/", "text": "1" });
+        let b = json!({ "text": "the sender's" });
         let newer = json!({ "from_url": "https://a/", "text": "2" });
         let before = json!([a, b]).to_string();
         let after = merged(&before, &json!([newer]).to_string());

@@ -14,7 +14,8 @@ pub(super) fn merged(command: &Command, item: &ItemRow, existing: Option<&ItemRo
     let (Some(What::KeptFile(new)), Some(What::KeptFile(old))) = (&item.what, &existing?.what) else {
         return None;
     };
-    let (before, after) = (old.file.as_ref()?.scan(), new.file.as_ref()?.scan());
+    let before = old.file.as_ref()?.scan();
+    let after = new.file.as_ref()?.scan();
     let added = new.channels.iter().filter(|channel| !old.channels.contains(channel));
     let channels = old.channels.iter().chain(added).cloned().collect();
     let kept = if command.sender.is_some() {

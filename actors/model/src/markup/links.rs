@@ -21,7 +21,8 @@ pub fn urls(text: &str) -> Vec<String> {
         return Vec::new();
     }
     let text = with_brackets(text, &[SCHEMES[0], SCHEMES[1], WWW]);
-    let (mut urls, mut rest) = (Vec::new(), text.as_str());
+    let mut urls = Vec::new();
+    let mut rest = text.as_str();
     while let Some(at) = rest.find(['<', '`']) {
         rest = &rest[at..];
         if rest.starts_with('`') {
@@ -42,8 +43,10 @@ fn starts_with(text: &str, prefix: &str) -> bool {
 }
 
 fn with_brackets(text: &str, prefixes: &[&str]) -> String {
-    let (mut out, mut rest) = (String::with_capacity(text.len()), text);
-    let (mut before, mut open_marks) = (' ', Vec::new());
+    let mut out = String::with_capacity(text.len());
+    let mut rest = text;
+    let mut before = ' ';
+    let mut open_marks = Vec::new();
     while let Some(next) = rest.chars().next() {
         let url = if before.is_ascii_alphanumeric() { None } else { url_at(rest, prefixes, &open_marks) };
         let url = url.filter(|url| !(starts_with(url, WWW) && "@./-".contains(before)));
@@ -64,7 +67,8 @@ fn with_brackets(text: &str, prefixes: &[&str]) -> String {
             None if next == '\n' => open_marks.clear(),
             None => {}
         }
-        (before, rest) = (taken.chars().next_back().unwrap_or(next), remaining);
+        before = taken.chars().next_back().unwrap_or(next);
+        rest = remaining;
     }
     out
 }

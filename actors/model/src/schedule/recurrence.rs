@@ -31,7 +31,8 @@ pub fn next(reminder: &Reminder, now: Micros) -> Option<Micros> {
     if !recurs(reminder) {
         return None;
     }
-    let ((zone, first), after) = (origin(reminder), reminder.at_us.max(now));
+    let (zone, first) = origin(reminder);
+    let after = reminder.at_us.max(now);
     let months = |date: Date| i64::from(date.year()) * 12 + i64::from(date.month());
     let is_multiple = |count: i64, interval: u32| count.checked_rem(interval.into()) == Some(0);
     let occurs = |date: &Date| {

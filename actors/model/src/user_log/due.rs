@@ -44,7 +44,8 @@ impl UserLog {
             None => Decision::Need(MissingRow::Item(kind, id.to_owned())),
             Some(None) => Decision::Nothing(None),
             Some(Some(item)) => {
-                let (id, left) = (id.to_owned(), schedule::remaining_after_due(item, now));
+                let id = id.to_owned();
+                let left = schedule::remaining_after_due(item, now);
                 append(Body::FellDue(FellDue { id, item: Some(item.clone()), left }))
             }
         }
@@ -148,7 +149,8 @@ mod tests {
 
     impl UserLogFixture {
         fn new() -> Self {
-            let (workspace, user) = (WorkspaceId::parse("T1").unwrap(), UserId::parse("UANN").unwrap());
+            let workspace = WorkspaceId::parse("T1").unwrap();
+            let user = UserId::parse("UANN").unwrap();
             Self { user_log: UserLog::new(workspace, user, BTreeMap::new(), BTreeMap::new()), seq: 0 }
         }
         /// Runs a command at time `now`. Returns the event, the new schedule row if it changed, and the seqs of the
@@ -169,7 +171,8 @@ mod tests {
             };
             self.seq += 1;
             let event = Event { seq: self.seq, us: now, body: Some(body.clone()), ..Event::default() };
-            let (mut due, mut gone) = (None, Vec::new());
+            let mut due = None;
+            let mut gone = Vec::new();
             for view in self.user_log.apply(&event).views {
                 match view {
                     ViewWrite::Due(row) => due = Some(row),

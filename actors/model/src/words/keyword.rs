@@ -82,7 +82,8 @@ mod tests {
             ("10.0.0.1", "10.0.0.1:80", "10.0.0.12"),
             ("北京", "去北京了", "京北"),
         ] {
-            let (wanted, text) = (Keyword::new(keyword), Text::new(matching));
+            let wanted = Keyword::new(keyword);
+            let text = Text::new(matching);
             assert!(text.contains(&wanted) && text.keys().any(|key| key == wanted.key()), "{keyword}");
             assert!(!Text::new(other).contains(&wanted), "{keyword}");
         }

@@ -50,7 +50,8 @@ impl Piece {
 }
 
 pub(super) fn split(text: &str) -> Vec<Piece> {
-    let (mut splitter, mut at) = (Splitter::default(), 0);
+    let mut splitter = Splitter::default();
+    let mut at = 0;
     splitter.pieces.reserve(text.len() / 4);
     while let Some(char) = text[at..].chars().next() {
         let ascii = text.as_bytes()[at..].iter().take_while(|byte| byte.is_ascii_alphanumeric()).count();
@@ -91,7 +92,8 @@ impl Splitter {
             self.pieces.push(Piece::new(Kind::Gap, GAP.to_owned(), span.start..span.start));
         }
         self.pieces.push(Piece::new(kind, String::with_capacity(16), span.clone()));
-        (self.length, self.is_after_syllable) = (0, kind == Kind::Syllable);
+        self.length = 0;
+        self.is_after_syllable = kind == Kind::Syllable;
     }
 
     fn is_in(&self, kind: Kind) -> bool {

@@ -77,7 +77,8 @@ pub(super) fn imported(row: &UserRow, changed: &UserChanged) -> UserChanged {
     let mut changed = UserChanged { name: String::new(), ..changed.clone() };
     changed.deactivated |= row.deactivated;
     if row.admin || row.role() != WorkspaceRole::Unknown {
-        (changed.deactivated, changed.guest) = (row.deactivated, row.guest);
+        changed.deactivated = row.deactivated;
+        changed.guest = row.guest;
         changed.set_role(WorkspaceRole::Unknown);
     }
     changed

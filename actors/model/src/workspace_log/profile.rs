@@ -93,7 +93,9 @@ pub(super) fn with_fields(row: &UserRow, fields: &[(String, String)]) -> Result<
         let name =
             if name.is_empty() { "" } else { zone.as_ref().and_then(Zone::name).ok_or("invalid_profile")? };
         let profile = profile_mut(&mut next);
-        (profile.tz, profile.tz_label, profile.tz_offset) = (name.to_owned(), String::new(), 0);
+        profile.tz = name.to_owned();
+        profile.tz_label = String::new();
+        profile.tz_offset = 0;
     }
     if let Some(url) = new(PHOTO_URL).filter(|url| !url.is_empty() || row.profile.is_some()) {
         url.clone_into(&mut profile_mut(&mut next).photo_url);
@@ -126,8 +128,10 @@ fn sync_names(before: &UserRow, next: &mut UserRow) {
     };
     if next.real_name != before.real_name {
         let (first, last) = next.real_name.split_once(' ').unwrap_or((&next.real_name, ""));
-        let (first, last) = (first.to_owned(), last.to_owned());
-        (profile_mut(next).first_name, profile_mut(next).last_name) = (first, last);
+        let first = first.to_owned();
+        let last = last.to_owned();
+        profile_mut(next).first_name = first;
+        profile_mut(next).last_name = last;
     } else if parts(before) != parts(next) {
         let (first, last) = parts(next);
         next.real_name = format!("{first} {last}").trim().to_owned();
@@ -195,7 +199,8 @@ pub fn apply_change(row: &mut UserRow, changed: &UserChanged) {
     }
     row.real_name.clone_from(&changed.real_name);
     row.display_name.clone_from(&changed.display_name);
-    (row.deactivated, row.guest) = (changed.deactivated, changed.guest);
+    row.deactivated = changed.deactivated;
+    row.guest = changed.guest;
     row.credentials_since_us = row.credentials_since_us.max(changed.credentials_since_us);
     if let Some(role) = Role::from_wire(changed.role()) {
         role.assign_to(row);
@@ -267,7 +272,8 @@ mod tests {
 
     #[test]
     fn what_is_too_long_or_malformed_is_refused_by_name() {
-        let (fits, long) = ("x".repeat(STATUS_CHARS_MAX), "x".repeat(STATUS_CHARS_MAX + 1));
+        let fits = "x".repeat(STATUS_CHARS_MAX);
+        let long = "x".repeat(STATUS_CHARS_MAX + 1);
         assert!(with(&ann(), &[("status_text", &fits)]).is_ok());
         for (name, value, code) in [
             ("status_text", long.as_str(), "profile_status_set_failed_too_long"),

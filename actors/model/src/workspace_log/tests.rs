@@ -172,7 +172,8 @@ fn user_with_bot_id_is_a_bot() {
     let mut fixture = WorkspaceFixture::new();
     for (id, bot_id) in [("UBOB", ""), ("UBOT", "B1")] {
         let [name, bot_id] = [id.to_lowercase(), bot_id.to_owned()];
-        let (real_name, email) = (String::new(), String::new());
+        let real_name = String::new();
+        let email = String::new();
         let add = Operation::AddUser { user: user(id), name, real_name, email, bot_id, admin: false };
         let Decision::Append(draft) = fixture.log.decide(&Command::system("", add)) else {
             panic!("{id} is new")

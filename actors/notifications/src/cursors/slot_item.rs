@@ -36,7 +36,8 @@ async fn of_slot(context: &Context, holder: &LogId, slot: Slot) -> Result<Positi
 
 /// Returns a conversation's encoded position, or 0.
 pub(super) async fn read(context: &Context, log: &LogId) -> Result<u64, StoreError> {
-    let (holder, channel) = (logs::cursors(&log.workspace), log.channel.to_string());
+    let holder = logs::cursors(&log.workspace);
+    let channel = log.channel.to_string();
     match of_slot(context, &holder, Router::slot(log)).await?.remove(&channel) {
         Some(position) => Ok(position),
         None => Ok(value(context, &holder, &channel).await?.parse().unwrap_or(0)),

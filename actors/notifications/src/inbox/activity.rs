@@ -56,7 +56,8 @@ pub async fn is_addressed(
 ) -> Result<bool, StoreError> {
     let Login { workspace, user, .. } = login;
     // Without its thread, the reader does not look for followers.
-    let (log, row) = (Context::conversation(workspace, channel), MessageRow { thread_us: 0, ..row.clone() });
+    let log = Context::conversation(workspace, channel);
+    let row = MessageRow { thread_us: 0, ..row.clone() };
     let facts = FactReader::new(&log, channel, false).read(context, &row).await?;
     Ok(facts.mentioned.contains(user)
         || Prefs::read_in(context.views(), workspace, user).await?.is_addressed(user, &facts))
@@ -65,9 +66,10 @@ pub async fn is_addressed(
 impl<'a> Activity<'a> {
     /// Reads the user's keywords.
     pub async fn open(inbox: Inbox<'a>) -> Result<Self, StoreError> {
-        let (views, login) = (inbox.views, inbox.login);
-        let (prefs, mut keywords) =
-            (Prefs::read_in(views, &login.workspace, &login.user).await?, Directory::default());
+        let views = inbox.views;
+        let login = inbox.login;
+        let prefs = Prefs::read_in(views, &login.workspace, &login.user).await?;
+        let mut keywords = Directory::default();
         keywords.add(login.user.clone(), prefs.listener());
         let seen = Seen::new(inbox.context, inbox.context.views(), &login.user);
         Ok(Self { position: inbox.own.references.newest(Role::Activity).pop(), inbox, seen, prefs, keywords })
@@ -91,7 +93,8 @@ impl<'a> Activity<'a> {
     /// Returns the references, newest first: all of them, or only those that may be unread.
     #[cluster::boxed]
     pub async fn references(&self, is_unread_only: bool) -> Result<Vec<Reference>, StoreError> {
-        let (inbox, mut reads) = (&self.inbox, Vec::new());
+        let inbox = &self.inbox;
+        let mut reads = Vec::new();
         let joined: Vec<_> = inbox.own.joined.iter().collect();
         for part in joined.chunks(READ_ROWS_MAX) {
             let logs = part.iter().map(|(id, _)| inbox.log(id)).collect();

@@ -78,7 +78,8 @@ impl OwnRows {
     /// Reads the rows from the owner's cache, unless this node has kept them and they are current.
     pub(super) async fn read_cached(context: &Context, log: &LogId) -> Result<Arc<Self>, StoreError> {
         let kept = context.router.extensions().get_or_default::<Arc<Swept<Kept>>>();
-        let (known, mut head) = (kept.lock().0.get(log).cloned(), None);
+        let known = kept.lock().0.get(log).cloned();
+        let mut head = None;
         if let Some(known) = known {
             let current = context.views().heads(vec![log.clone()]).await?.pop().flatten();
             head = current.map(|head| (head.tail, head.last_us));

@@ -147,7 +147,8 @@ impl<'a> Recorder<'a> {
 
     /// Stores the changes.
     pub(crate) async fn finish(&self) -> Result<(), Refusal> {
-        let (shared, mut work) = (logs::threads(&self.log.workspace), Vec::new());
+        let shared = logs::threads(&self.log.workspace);
+        let mut work = Vec::new();
         for (slot, us) in &self.broadcasts {
             work.push(self.advance(&shared, Role::Broadcast, *slot, *us).boxed());
         }
@@ -186,11 +187,13 @@ impl<'a> Recorder<'a> {
     }
 
     async fn store(&self, user: &UserId, changes: &Changes) -> Result<(), Refusal> {
-        let (views, workspace) = (self.context.views(), &self.log.workspace);
+        let views = self.context.views();
+        let workspace = &self.log.workspace;
         if !self.is_recipient(user).await? {
             return Ok(());
         }
-        let (own, mut work) = (Context::user(workspace, user), Vec::new());
+        let own = Context::user(workspace, user);
+        let mut work = Vec::new();
         let mut grows = !changes.activity.is_empty();
         for (thread_us, replies) in &changes.threads {
             let id = Reference::new(Role::Reply, &self.log.channel, *thread_us, 0).id();
@@ -213,7 +216,8 @@ impl<'a> Recorder<'a> {
         after_us: Micros,
         before_us: Micros,
     ) -> Result<Option<Micros>, StoreError> {
-        let (context, log) = (self.context, self.log);
+        let context = self.context;
+        let log = self.log;
         let left_us = threads::left_us(context, log, thread_us, user).await?;
         let from_us = after_us.max(left_us).max(before_us.saturating_sub(INBOX_AGE_MAX_US)) + 1;
         if from_us >= before_us {
@@ -242,7 +246,8 @@ impl<'a> Recorder<'a> {
         replies: &Replies,
         is_listed: bool,
     ) -> Result<(), Refusal> {
-        let (context, own) = (self.context, Context::user(&self.log.workspace, user));
+        let context = self.context;
+        let own = Context::user(&self.log.workspace, user);
         let mut read_us = replies.own_us;
         if !is_listed {
             let known_us = threads::read_us(context.views(), self.log, thread_us, user).await?;

@@ -172,7 +172,8 @@ pub(crate) async fn advance(context: &Context, log: &LogId, reference: Reference
 pub(crate) async fn trim(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<(), Refusal> {
     let log = &Context::user(workspace, user);
     let mut all = References::read_in(context.views(), log).await?;
-    let (excess, mut work) = (all.take_excess(), Vec::new());
+    let excess = all.take_excess();
+    let mut work = Vec::new();
     for one in &excess {
         if one.role == Role::Read {
             work.push(remove_position(context, log, user, one, all.covered_by(one)).boxed());
@@ -210,7 +211,8 @@ async fn remove_position(
 
 /// Returns a conversation's latest mentions of everyone, newest first. Some may have been deleted.
 pub async fn broadcasts(context: &Context, log: &LogId) -> Result<Vec<Reference>, StoreError> {
-    let (shared, prefix) = (logs::threads(&log.workspace), format!("broadcast:{}:", log.channel));
+    let shared = logs::threads(&log.workspace);
+    let prefix = format!("broadcast:{}:", log.channel);
     let page = context.store.items(&shared, ItemKind::Thread, Some(prefix.clone()), BROADCASTS_MAX).await?;
     let own = page.rows.into_iter().filter(|(id, _)| id.starts_with(&prefix));
     let mut found: Vec<Reference> = own.filter_map(Reference::of_item).collect();

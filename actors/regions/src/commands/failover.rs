@@ -104,7 +104,8 @@ struct Survey {
 
 impl Survey {
     fn add(&mut self, own: &RegionId, lost: &RegionId, id: WorkspaceId, home: Home) {
-        let (record, standby) = (&home.record, home.record.standby.as_ref());
+        let record = &home.record;
+        let standby = home.record.standby.as_ref();
         if record.home == *own {
             let is_waiting = standby == Some(lost) && record.stage == Stage::Returning;
             self.is_repeat |= is_waiting || (record.failed_over && standby.is_none());
@@ -132,7 +133,8 @@ impl Survey {
 impl Failover {
     /// Fails if this region has nothing to take over.
     async fn survey(&self, region: &Region, lost: &RegionId) -> Result<Survey, AdminError> {
-        let (own, mut survey) = (region.id(), Survey::default());
+        let own = region.id();
+        let mut survey = Survey::default();
         let why = match &self.workspace {
             None => {
                 region.scan(&mut |id, home| survey.add(own, lost, id, home)).await?;
@@ -177,7 +179,8 @@ impl Failover {
         if candidates.iter().any(|(_, home)| home.plan.is_suspended) {
             require_consent(Err(format!("{lost} has continued alone")), lost, self.ignore_witness)?;
         }
-        let (own, mut grants) = (region.id(), Grants::needed_by(candidates.iter().map(|(_, home)| home)));
+        let own = region.id();
+        let mut grants = Grants::needed_by(candidates.iter().map(|(_, home)| home));
         require_consent(grants.claim(region, lost, self.dry_run).await, lost, self.ignore_witness)?;
         if !self.dry_run {
             let records = candidates.drain(..).map(|(id, home)| (id, Some(home.record))).collect();
@@ -208,8 +211,8 @@ impl Failover {
         if let Err(error) = Box::pin(files::check_storage(context)).await {
             warnings.push(format!("the file storage could not be checked: {error}"));
         }
-        let (store, accepted) =
-            (region.replication.store_id().await?, self.accepted(context, &survey).await?);
+        let store = region.replication.store_id().await?;
+        let accepted = self.accepted(context, &survey).await?;
         let is_proved = |home: &Home| home.record.is_ready() && home.record.is_for_store(own, store);
         let mut left = survey.candidates;
         let mut promoted: Vec<_> =
@@ -239,7 +242,9 @@ impl Failover {
             let is_current = has_heard && (home.plan.term.is_none() || grants.covers(home));
             if is_current && home.is_lossless() { Some(0) } else { lag_ms }.filter(|_| is_proved(home))
         };
-        let (dry_run, not_ready, count) = (self.dry_run, left.len(), promoted.len());
+        let dry_run = self.dry_run;
+        let not_ready = left.len();
+        let count = promoted.len();
         let listed: Vec<_> = left.into_iter().chain(promoted).take(LISTED_MAX).collect();
         let workspaces = loss_rows(context, &listed, not_ready, &loss_ms).await?;
         Ok(FailoverReport { dry_run, promoted: count, not_ready, complete_until_us, workspaces, warnings })

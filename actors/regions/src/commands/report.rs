@@ -37,8 +37,8 @@ arguments! {
 impl Report {
     async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<RecoveryPage, AdminError> {
         let (stored, next) = recovery::report(context, &workspace, self.after, PAGE_ENTRIES).await?;
-        let (mut reader, mut entries) =
-            (Reader { context, workspace: &workspace, names: BTreeMap::new() }, Vec::new());
+        let mut reader = Reader { context, workspace: &workspace, names: BTreeMap::new() };
+        let mut entries = Vec::new();
         for entry in stored {
             entries.push(Box::pin(reader.row(entry)).await?);
         }
@@ -115,7 +115,8 @@ impl Reader<'_> {
             Some((_, user)) => self.name(user).await?,
             None => self.name(&entry.log).await?,
         };
-        let (sender, target) = (self.name(&entry.sender).await?, self.name(&entry.target).await?);
+        let sender = self.name(&entry.sender).await?;
+        let target = self.name(&entry.target).await?;
         // A restriction matters whatever has become of its sender.
         let is_erased_text = sender.is_deleted && entry.kept_until_us != 0;
         let is_moot = entry.minor
@@ -182,7 +183,8 @@ impl Reader<'_> {
         if !row.name.is_empty() {
             return Ok(Name { text: format!("#{}", row.name), is_deleted: false });
         }
-        let (log, mut members) = (LogId::of_conversation(self.workspace, channel), Vec::new());
+        let log = LogId::of_conversation(self.workspace, channel);
+        let mut members = Vec::new();
         for (user, _) in store.members(&log, None, MEMBERS_MAX).await?.rows {
             members.push(self.user(&user).await?.text);
         }

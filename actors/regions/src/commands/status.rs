@@ -97,7 +97,8 @@ impl Region {
     async fn probe(&self, peer: &RegionId) -> Peer {
         let lag = self.context.host.timeout(LOOKUP_TIMEOUT, Box::pin(self.replication.lag(peer)));
         let (reachable, lag, open) = join3(self.reaches(peer), lag, self.replication.open_term(peer)).await;
-        let (name, open) = (self.replication.witness_of(peer).map(RegionId::to_string), open.ok());
+        let name = self.replication.witness_of(peer).map(RegionId::to_string);
+        let open = open.ok();
         let witness = name.map(|name| Witness { name, reachable: open.is_some(), protected: 0, open });
         let lag_ms = lag.ok().and_then(Result::ok).flatten().map(|lag| lag.as_millis() as u64);
         Peer { region: peer.to_string(), reachable, lag_ms, witness, ..Peer::default() }
@@ -131,7 +132,8 @@ impl Region {
     }
 
     pub(super) async fn row(&self, id: &WorkspaceId, home: Home) -> Result<HomeRow, StoreError> {
-        let (record, step) = (&home.record, home.describe());
+        let record = &home.record;
+        let step = home.describe();
         let name = self.context.store.workspace(id).await?.map(|row| row.name);
         let logs_done = match step {
             Some(_) => Some(Progress::read(self, id, record).await?.logs),
@@ -176,7 +178,8 @@ pub fn health(context: &Context) -> Option<BoxFuture<'static, (Value, Vec<String
 impl Status {
     async fn apply(self, context: &Context) -> Result<RegionStatus, AdminError> {
         let region = Region::required(context)?;
-        let (peers, default) = (region.peers().await?, region.default_protection().await?.wanted);
+        let peers = region.peers().await?;
+        let default = region.default_protection().await?.wanted;
         let sum = |count: fn(&Peer) -> usize| peers.iter().map(count).sum::<usize>();
         Ok(RegionStatus {
             region: region.id().to_string(),

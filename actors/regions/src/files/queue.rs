@@ -84,7 +84,8 @@ impl Storage {
         apply: impl FnOnce(&dyn BlobStore, &str) -> BlobFuture<bool> + Send + 'static,
     ) -> BlobFuture<bool> {
         let Some(folder) = folder_of(name).map(str::to_owned) else { return apply(&*self.blobs, name) };
-        let (storage, name) = (self.clone(), name.to_owned());
+        let storage = self.clone();
+        let name = name.to_owned();
         Box::pin(async move {
             match storage.route(&folder).await.map_err(broken)? {
                 Route::Elsewhere => return Err(broken(home::elsewhere())),
@@ -131,7 +132,8 @@ impl Work for Storage {
         // Nodes start at different markers, so that they share a backlog.
         let first = self.host.entropy().below(markers.len() as u64 + 1) as usize;
         markers.rotate_left(first);
-        let (mut failed, mut result) = (BTreeSet::new(), Ok(Next::AsScheduled));
+        let mut failed = BTreeSet::new();
+        let mut result = Ok(Next::AsScheduled);
         for marker in &markers {
             let workspace = marker.split('-').next();
             let written_us: u64 = marker.split('.').nth(1).and_then(|us| us.parse().ok()).unwrap_or(0);
@@ -154,7 +156,9 @@ impl BlobStore for ReplicatedBlobs {
         self.0.change(name, false, move |blobs, name| blobs.keep(name, bytes))
     }
     fn write(&self, name: &str) -> BlobFuture<Box<dyn BlobWriter>> {
-        let (writer, storage, name) = (self.0.blobs.write(name), self.0.clone(), name.to_owned());
+        let writer = self.0.blobs.write(name);
+        let storage = self.0.clone();
+        let name = name.to_owned();
         Box::pin(async move {
             Ok(Box::new(Writer { writer: writer.await?, storage, name }) as Box<dyn BlobWriter>)
         })

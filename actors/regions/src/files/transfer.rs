@@ -148,13 +148,15 @@ impl Storage {
 
     /// Returns those of the folders that differ in another region. A blob's content never changes.
     pub(super) async fn differing(&self, region: &RegionId, folders: &[String]) -> Result<BTreeSet<String>> {
-        let (here, there) = (self.names(folders).await?, self.names_in(region, folders).await?);
+        let here = self.names(folders).await?;
+        let there = self.names_in(region, folders).await?;
         Ok(here.symmetric_difference(&there).filter_map(|name| folder_of(name)).map(str::to_owned).collect())
     }
 
     /// Copies a blob from another region, if it exists there.
     pub(super) async fn fetch(&self, region: &RegionId, name: &str) -> Result<()> {
-        let (mut writer, mut offset) = (self.blobs.write(name).await?, 0);
+        let mut writer = self.blobs.write(name).await?;
+        let mut offset = 0;
         loop {
             let answer = self.ask(region, Query::Piece { name: name.to_owned(), offset }).await?;
             let Some((size, piece)) = answer.split_first_chunk::<8>() else { return Ok(()) };
@@ -200,7 +202,8 @@ impl Storage {
     /// Runs [`Self::mirror`] in a task that outlives the call.
     async fn start_mirror(self, home: RegionId, folder: String) -> Result<Progress> {
         let lock = self.receiving[folder.bytes().map(usize::from).sum::<usize>() % TRANSFERS_MAX].clone();
-        let (host, (finish, finished)) = (self.host.clone(), oneshot::channel());
+        let host = self.host.clone();
+        let (finish, finished) = oneshot::channel();
         let Ok(guard) = host.timeout(ANSWER_WITHIN, lock.lock_owned()).await else {
             return Ok(Progress::Busy);
         };
@@ -228,7 +231,8 @@ impl Storage {
     async fn mirror(&self, home: &RegionId, folder: &str) -> Result<()> {
         let folders = [folder.to_owned()];
         for _ in 0..ROUNDS_MAX {
-            let (here, there) = (self.names(&folders).await?, self.names_in(home, &folders).await?);
+            let here = self.names(&folders).await?;
+            let there = self.names_in(home, &folders).await?;
             self.check_standby(home, folder).await?;
             if here == there {
                 return Ok(());

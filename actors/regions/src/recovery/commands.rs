@@ -87,7 +87,8 @@ impl Tail<'_> {
                 if self.is_moot(event).await? || self.is_deleted(user).await? {
                     return Ok(DELETED);
                 }
-                let (source, text) = (unrecovered::Source::handle(user), handle.to_owned());
+                let source = unrecovered::Source::handle(user);
+                let text = handle.to_owned();
                 unrecovered::keep(context, workspace, source, 0, Content { text, ..Content::default() })
                     .await?;
                 GRANT
@@ -110,7 +111,8 @@ impl Tail<'_> {
                 let Some(content) = self.content(event, content).boxed().await? else {
                     return Ok(report("fired_again"));
                 };
-                let (thread_us, client_msg_id) = (self.parent(thread_us).await?, client_msg_id.to_owned());
+                let thread_us = self.parent(thread_us).await?;
+                let client_msg_id = client_msg_id.to_owned();
                 send(event, Operation::Post { content, thread_us, reply_broadcast, client_msg_id })
             }
             Addition::Edit(us, content) => {
@@ -172,7 +174,8 @@ impl Tail<'_> {
 
     /// Returns whether the new home already has an event's result.
     pub(super) async fn has_result(&self, event: &Event) -> Result<bool> {
-        let (store, channel) = (&self.recovery.context.store, self.log.channel.text());
+        let store = &self.recovery.context.store;
+        let channel = self.log.channel.text();
         Ok(match Change::of(event) {
             Some(Change::Member { user, is_member }) => {
                 store.member(&self.log, &UserId::parse(user)?).await?.is_some() == is_member
@@ -252,8 +255,8 @@ impl Tail<'_> {
 
     /// Returns a new conversation's members. A channel does without those whose accounts are gone.
     async fn members(&self, kind: ConversationKind, ids: &[String]) -> Result<Vec<UserId>> {
-        let (is_direct, mut members) =
-            (matches!(kind, ConversationKind::Im | ConversationKind::Mpim), Vec::new());
+        let is_direct = matches!(kind, ConversationKind::Im | ConversationKind::Mpim);
+        let mut members = Vec::new();
         for id in ids {
             if is_direct || self.user(id).await?.is_some_and(|row| !row.erased) {
                 members.extend(UserId::parse(id).ok());
@@ -274,7 +277,8 @@ impl Tail<'_> {
         if self.is_deleted(id).await? {
             return Ok(DELETED);
         }
-        let (channel, members) = (ConversationId::parse(id)?, self.members(kind, members).await?);
+        let channel = ConversationId::parse(id)?;
+        let members = self.members(kind, members).await?;
         let sender = self.user(&event.sender).await?.and(UserId::parse(&event.sender).ok());
         // Restrictions are recovered first, so a channel that became private is never public here.
         let store = &self.recovery.context.store;
@@ -282,7 +286,9 @@ impl Tail<'_> {
             store.item(&self.log, ItemKind::Preference, &privacy::workspace_item_id(&channel)).await?;
         let kind = if private.is_some() { ConversationKind::Private } else { kind };
         for attempt in 0..NAMES_MAX {
-            let (channel, name, members) = (channel.clone(), candidate(name, attempt), members.clone());
+            let channel = channel.clone();
+            let name = candidate(name, attempt);
+            let members = members.clone();
             let add = Command::system("", Operation::AddConversation { channel, name, kind, members });
             match self.send(event, Command { sender: sender.clone(), ..add }).await? {
                 Outcome::Reported("name_taken") => {}

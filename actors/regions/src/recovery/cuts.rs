@@ -71,7 +71,9 @@ impl Check<'_> {
     }
 
     async fn report(&self, channel: &ConversationId, seq: u64, user: &str, reason: &str) -> Result {
-        let (log, kind, target) = (channel.to_string(), "inconsistency".to_owned(), user.to_owned());
+        let log = channel.to_string();
+        let kind = "inconsistency".to_owned();
+        let target = user.to_owned();
         let entry = Entry { generation: self.lost, log, seq, kind, target, ..Entry::default() };
         entry.store(self.context, self.workspace, reason).await
     }
@@ -79,7 +81,8 @@ impl Check<'_> {
     async fn marks(&mut self, user: &UserId) -> Result {
         let store = &*self.context.store;
         for (channel, mark) in store.marks(self.workspace, user).await? {
-            let (log, cut) = (LogId::of_conversation(self.workspace, &channel), self.cut(&channel).await?);
+            let log = LogId::of_conversation(self.workspace, &channel);
+            let cut = self.cut(&channel).await?;
             if mark.seq <= cut {
                 continue;
             }
@@ -100,7 +103,8 @@ impl Check<'_> {
     }
 
     async fn memberships(&mut self, user: &UserId) -> Result {
-        let (store, workspace) = (&self.context.store, self.workspace);
+        let store = &self.context.store;
+        let workspace = self.workspace;
         let joined = self.context.all_joined(workspace, user).await?;
         let channels = joined.iter().map(|(channel, _)| channel.clone()).collect();
         let members = store.memberships(workspace, user, channels).await?;
@@ -132,7 +136,8 @@ impl Check<'_> {
     /// Returns the seq of the leave that follows a join, at which the user's replay ends. The leave's own notice may
     /// only be late, and would not correct it. If the log no longer shows it, returns the earliest possible seq.
     async fn leave_after(&self, joined: u64, user: &UserId, channel: &ConversationId) -> Result<u64> {
-        let (log, mut after) = (LogId::of_conversation(self.workspace, channel), joined);
+        let log = LogId::of_conversation(self.workspace, channel);
+        let mut after = joined;
         let is_leave = |body: &Body| matches!(body, Body::Left(left) if left.user == user.as_str());
         for _ in 0..LEAVE_PAGES_MAX {
             let events = self.context.store.log(&log, after, READ_ROWS_MAX).await?.events;
@@ -150,11 +155,13 @@ impl Check<'_> {
 
     /// Replaces a user's record of a lost join or leave. Its seq would make the next ones look like repeats.
     async fn rewind_membership(&mut self, user: &UserId, channel: &ConversationId, row: JoinedRow) -> Result {
-        let (seq, cut) = (row.seq.max(row.left_seq), self.cut(channel).await?);
+        let seq = row.seq.max(row.left_seq);
+        let cut = self.cut(channel).await?;
         if seq <= cut {
             return Ok(());
         }
-        let (store, log) = (&self.context.store, LogId::of_conversation(self.workspace, channel));
+        let store = &self.context.store;
+        let log = LogId::of_conversation(self.workspace, channel);
         let page = store.log(&log, seq - 1, 1).await?;
         let is_current = match page.events.first().and_then(|event| event.body.as_ref()) {
             Some(Body::Created(_)) => !row.left,
@@ -180,7 +187,8 @@ impl Check<'_> {
     }
 
     async fn conversation(&self, channel: &ConversationId, row: &ConversationRow) -> Result {
-        let (store, log) = (&self.context.store, LogId::of_conversation(self.workspace, channel));
+        let store = &self.context.store;
+        let log = LogId::of_conversation(self.workspace, channel);
         if row.members == 0 && store.head(&log).await?.is_none() {
             let wait_us = (row.created_us + CREATION_US_MAX).saturating_sub(self.context.host.now_us());
             self.context.host.sleep(std::time::Duration::from_micros(wait_us.min(CREATION_US_MAX))).await;

@@ -259,7 +259,8 @@ fn of_post(posted: &v1::Posted) -> Decision<'_> {
         edited_us: _,
         edited_by: _,
     } = posted;
-    let (thread_us, reply_broadcast) = (*thread_us, *reply_broadcast);
+    let thread_us = *thread_us;
+    let reply_broadcast = *reply_broadcast;
     let post = |content| Action::Add(Addition::Post { content, thread_us, reply_broadcast, client_msg_id });
     major("a message", live(content.as_ref()).map_or(Action::Report("deleted"), post))
 }

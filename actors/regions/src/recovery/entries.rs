@@ -45,7 +45,8 @@ pub struct Entry {
 impl Entry {
     pub(super) fn id(&self) -> String {
         let Self { generation, log, seq, kind, target, .. } = self;
-        let (log, what) = (key_hash(log, ""), key_hash(kind, target) as u64);
+        let log = key_hash(log, "");
+        let what = key_hash(kind, target) as u64;
         format!("{PREFIX}{generation:010}:{log:032x}:{seq:020}:{what:016x}")
     }
 

@@ -74,16 +74,19 @@ pub async fn answer(context: &Context, request: &[u8]) -> Result<Vec<u8>> {
             format!("cannot recover {workspace} yet: its old home has not learned of the failover").into()
         );
     }
-    let (store, mut response) = (with_deleted(&*context.store), Response::default());
+    let store = with_deleted(&*context.store);
+    let mut response = Response::default();
     if let Some(cursor) = cursor {
         let (logs, next) = crate::logs::page(store, workspace, &cursor).await?;
         let heads = store.heads(logs.clone()).await?;
         let heads = logs.iter().zip(heads).filter_map(|(log, head)| Some((name_of(workspace, log), head?)));
-        (response.heads, response.next) = (heads.collect(), next);
+        response.heads = heads.collect();
+        response.next = next;
     } else if let Some(channel) = channel {
         let log = log_named(workspace, &channel)?;
         let page = store.log(&log, after, limit as usize).await?;
-        (response.events, response.tail) = (page.events, page.tail);
+        response.events = page.events;
+        response.tail = page.tail;
     } else {
         response.deletions = actors_deletion::list_in_old_home(context, workspace).await?;
     }
@@ -107,7 +110,8 @@ impl Reader<'_> {
 
     /// Returns a page of a log, and its tail.
     pub(super) async fn events(&self, log: &LogId, after: u64, limit: usize) -> Result<(Vec<Event>, u64)> {
-        let (channel, limit) = (Some(name_of(self.workspace, log)), limit as u32);
+        let channel = Some(name_of(self.workspace, log));
+        let limit = limit as u32;
         let response = self.ask(Request { channel, after, limit, ..Request::default() }).await?;
         Ok((response.events, response.tail))
     }

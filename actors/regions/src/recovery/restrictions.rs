@@ -187,7 +187,8 @@ impl Tail<'_> {
     /// Starts the old home's deletions of a channel, user or workspace here too.
     async fn delete(&self, id: &str) -> Result<Plan> {
         let Recovery { context, workspace, .. } = *self.recovery;
-        let (store, mut plan) = (with_deleted(&*context.store), report("not_repeatable"));
+        let store = with_deleted(&*context.store);
+        let mut plan = report("not_repeatable");
         let started = actors_deletion::list(context, Some(workspace)).await?;
         for record in &self.recovery.deletions {
             let applies = record.subject == id || record.subject == record.workspace;

@@ -48,14 +48,16 @@ impl<'a> Tail<'a> {
     pub(super) async fn open(recovery: &'a Recovery<'a>, log: LogId) -> Result<Self> {
         let (cut, end) = bounds(recovery, &log).boxed().await?;
         let (keys, last, new_times, old_times, contested) = Default::default();
-        let (first_us, scanned) = (Micros::MAX, cut);
+        let first_us = Micros::MAX;
+        let scanned = cut;
         let mut tail =
             Self { recovery, log, cut, end, first_us, keys, last, scanned, new_times, old_times, contested };
         let mut after = cut;
         while after < end {
             for event in tail.page(&mut after).await? {
                 tail.first_us = tail.first_us.min(event.us);
-                let (sender, derived) = (event.sender.as_str(), tail.derived_key(&event));
+                let sender = event.sender.as_str();
+                let derived = tail.derived_key(&event);
                 // The system stands in for a sender whose account is missing.
                 for (sender, key) in [(sender, &event.key), (sender, &derived), ("", &derived)] {
                     tail.keys.extend((!key.is_empty()).then(|| (key_hash(sender, key), event.us)));
@@ -310,7 +312,9 @@ async fn bounds(recovery: &Recovery<'_>, log: &LogId) -> Result<(u64, u64)> {
     let Recovery { context, workspace, lost, .. } = *recovery;
     let (_, end) = recovery.old.events(log, 0, 1).await?;
     let guess = actors_channel::home::cut(&*context.store, log, lost).await?;
-    let (mut shared, mut differs, mut is_compared) = (0, end + 1, true);
+    let mut shared = 0;
+    let mut differs = end + 1;
+    let mut is_compared = true;
     while shared + 1 < differs {
         let guessed = [guess, guess + 1].into_iter().find(|seq| (shared + 1..differs).contains(seq));
         let seq = guessed.unwrap_or(u64::midpoint(shared, differs));
@@ -321,7 +325,8 @@ async fn bounds(recovery: &Recovery<'_>, log: &LogId) -> Result<(u64, u64)> {
         };
         let is_dropped = seq < here.first || at(&there).is_none();
         if is_dropped || at(&here.events) == at(&there) {
-            (shared, is_compared) = (seq, !is_dropped);
+            shared = seq;
+            is_compared = !is_dropped;
         } else {
             differs = seq;
         }

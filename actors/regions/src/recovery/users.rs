@@ -49,7 +49,8 @@ impl Tail<'_> {
             let what = "a change of an account".to_owned();
             return Ok(Outcome::Lacking { reason: "user_not_found", what, is_minor: true }.into());
         };
-        let (mut fields, since) = (Vec::new(), credentials_since_us.to_string());
+        let mut fields = Vec::new();
+        let since = credentials_since_us.to_string();
         // A later time means that the new home has deactivated and reactivated the user.
         if *deactivated && !row.deactivated && row.credentials_since_us <= *credentials_since_us {
             fields.extend([(DEACTIVATED, "true"), (LAST_OWNER, "unassigned")]);
@@ -103,7 +104,8 @@ impl Tail<'_> {
             role: _,
             name,
         } = changed;
-        let (is_last, is_contested) = (!self.is_superseded(event), self.is_contested(event));
+        let is_last = !self.is_superseded(event);
+        let is_contested = self.is_contested(event);
         let reason = |otherwise| if is_contested { "conflict" } else { otherwise };
         let mut lacking: Vec<(&'static str, String)> = Vec::new();
         match Role::from_wire(changed.role()) {

@@ -25,7 +25,8 @@ pub(super) struct Detector {
 
 impl Detector {
     pub(super) fn note(&mut self, probe: Range<Duration>, is_answered: bool) {
-        (self.failures, self.now) = ((self.failures << 1) | u16::from(!is_answered), probe.end);
+        self.failures = (self.failures << 1) | u16::from(!is_answered);
+        self.now = probe.end;
         if is_answered {
             self.silent_since = None;
             self.steady_since.get_or_insert(probe.end);

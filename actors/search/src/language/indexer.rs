@@ -41,7 +41,8 @@ pub(crate) struct StemmingIndexer {
 
 impl StemmingIndexer {
     pub(crate) fn new(context: &Context, index: Arc<dyn Index>) -> Self {
-        let (host, store) = (context.host.clone(), context.store.clone());
+        let host = context.host.clone();
+        let store = context.store.clone();
         Self {
             host,
             router: context.router.clone(),
@@ -116,7 +117,8 @@ impl StemmingIndexer {
         let Some(tag) = generation.copy_tag().filter(|_| !self.index.is_forwarded()) else { return Ok(()) };
         // The index keeps the count as the cursor of a conversation that does not exist.
         let name = ConversationId::parse("CDISCARDEDCOPIES").expect("the constant is a valid id");
-        let (key, discards) = (LogId::new(workspace.clone(), name), u64::from(generation.discards));
+        let key = LogId::new(workspace.clone(), name);
+        let discards = u64::from(generation.discards);
         let removed = self.index.cursors(vec![key.clone()]).await?.pop().unwrap_or(0);
         if removed < discards {
             self.index.remove(workspace.clone(), Condition::tag(tag).negated()).await?;
@@ -185,7 +187,8 @@ impl Sink for StemmingIndexer {
 
     fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>> {
         async move {
-            let (cursors, mut seen) = (self.index.cursors(logs.clone()).await?, BTreeMap::new());
+            let cursors = self.index.cursors(logs.clone()).await?;
+            let mut seen = BTreeMap::new();
             for (log, cursor) in logs.iter().zip(&cursors) {
                 let number = seen.entry(log.workspace.clone()).or_insert(0);
                 *number = (cursor >> SEQ_BITS).max(*number);
@@ -237,11 +240,13 @@ struct Delivery {
 impl Delivery {
     /// Converts moves between seqs into moves between stored cursors.
     async fn stamp(&self, moves: &mut [(LogId, u64, u64)]) -> Result<(), ConsumerError> {
-        let (mut restarted, mut starts) = (Vec::new(), Vec::new());
+        let mut restarted = Vec::new();
+        let mut starts = Vec::new();
         for (log, from, to) in moves {
             let generation = self.generations[&log.workspace];
             let is_restart = *from == 0 && generation.number > 0;
-            (*from, *to) = (generation.stamp(*from), generation.stamp(*to));
+            *from = generation.stamp(*from);
+            *to = generation.stamp(*to);
             if is_restart {
                 restarted.push(log.clone());
                 starts.push(from);

@@ -21,8 +21,11 @@ pub async fn quoted(
     if !query.contains(":@") || query.chars().count() > QUERY_CHARS_MAX {
         return Ok(query.to_owned());
     }
-    let (snapshot, plain) = (edge_cache::current(context, workspace).await?, text::with_plain_quotes(query));
-    let (tokens, mut terms, mut at) = (tokens(&plain), Vec::new(), 0);
+    let snapshot = edge_cache::current(context, workspace).await?;
+    let plain = text::with_plain_quotes(query);
+    let tokens = tokens(&plain);
+    let mut terms = Vec::new();
+    let mut at = 0;
     while at < tokens.len() {
         let found = snapshot.read(|directory| leading_name(directory, &tokens[at..], prefers_longest));
         let (term, count) = found.unwrap_or_else(|| (tokens[at].to_owned(), 1));

@@ -63,7 +63,8 @@ pub async fn resolve_in(
     query: &Query,
     include_public: bool,
 ) -> Result<Resolved, StoreError> {
-    let (store, workspace) = (&context.store, &login.workspace);
+    let store = &context.store;
+    let workspace = &login.workspace;
     let mut joined = all_pages(|after| store.joined(workspace, &login.user, after, READ_ROWS_MAX)).await?;
     joined.retain(|(_, row)| !row.left);
     // The user's log learns of a removal slightly later than the conversation, so the member rows decide.
@@ -76,7 +77,9 @@ pub async fn resolve_in(
         resolver.add_public_channels().await?;
     }
 
-    let (mut all, mut senders, mut named) = (Vec::new(), Vec::new(), None::<BTreeSet<ConversationId>>);
+    let mut all = Vec::new();
+    let mut senders = Vec::new();
+    let mut named = None::<BTreeSet<ConversationId>>;
     for term in &query.required {
         match term {
             Term::In(name) => named.get_or_insert_default().extend(resolver.conversation(name).await?),
@@ -150,8 +153,8 @@ impl Resolver<'_> {
                 Condition::Any(vec![in_any(&self.direct_with(&users).await?), threads])
             }
             Term::Saved => {
-                let (store, log) =
-                    (&self.context.store, LogId::of_user(&self.login.workspace, &self.login.user));
+                let store = &self.context.store;
+                let log = LogId::of_user(&self.login.workspace, &self.login.user);
                 let stars =
                     all_pages(|after| store.items(&log, ItemKind::Star, after, READ_ROWS_MAX)).await?;
                 let messages = stars.into_iter().filter_map(|(_, item)| match item.what? {
@@ -167,7 +170,9 @@ impl Resolver<'_> {
 
     /// Finds users by id, by handle, or else by display name or full name, which need not be unique.
     async fn users(&mut self, name: &str) -> Result<Vec<UserId>, StoreError> {
-        let (store, workspace, name) = (&self.context.store, &self.login.workspace, bare(name));
+        let store = &self.context.store;
+        let workspace = &self.login.workspace;
+        let name = bare(name);
         if name.eq_ignore_ascii_case("me") {
             return Ok(vec![self.login.user.clone()]);
         }
@@ -195,7 +200,8 @@ impl Resolver<'_> {
     /// Finds a readable channel by id or name, or else the caller's direct conversation with a user.
     async fn conversation(&mut self, name: &str) -> Result<Vec<ConversationId>, StoreError> {
         let workspace = &self.login.workspace;
-        let (is_user, is_channel) = (name.trim_start_matches('<').starts_with('@'), name.contains('#'));
+        let is_user = name.trim_start_matches('<').starts_with('@');
+        let is_channel = name.contains('#');
         if !is_user {
             let wanted = actors_model::names::compose(bare(name)).to_lowercase();
             let snapshot = edge_cache::current(self.context, workspace).await?;
@@ -227,7 +233,8 @@ impl Resolver<'_> {
     }
 
     async fn direct_with(&self, users: &[UserId]) -> Result<Vec<ConversationId>, StoreError> {
-        let (direct, mut found) = (self.direct(), Vec::new());
+        let direct = self.direct();
+        let mut found = Vec::new();
         for user in users {
             let members = self.context.store.memberships(&self.login.workspace, user, direct.clone()).await?;
             found.extend(

@@ -33,7 +33,8 @@ fn a_time_is_a_day_a_month_or_a_year() {
 
 #[test]
 fn days_are_in_the_callers_time_zone() {
-    let (hour, utc) = (3_600_000_000, span("2026-12-20", NOW).unwrap());
+    let hour = 3_600_000_000;
+    let utc = span("2026-12-20", NOW).unwrap();
     assert_eq!(
         local_span("today", NOW, &Zone::fixed(-8 * 3600)),
         Some(utc.start + 8 * hour..utc.end + 8 * hour)

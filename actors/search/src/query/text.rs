@@ -12,7 +12,8 @@ const SINGLE_QUOTES: &str = "'‘’‚‛＇❛❜";
 
 /// Replaces the marks around each quotation by `"`. A quotation that is not closed extends to the end.
 pub(super) fn with_plain_quotes(query: &str) -> String {
-    let (mut plain, mut rest) = (String::new(), query.chars());
+    let mut plain = String::new();
+    let mut rest = query.chars();
     while let Some(mark) = rest.next() {
         let starts_term =
             plain.chars().next_back().is_none_or(|last| last.is_whitespace() || "-:".contains(last));
@@ -44,7 +45,8 @@ fn quotation_length(mark: char, text: &str, starts_term: bool) -> Option<usize> 
 
 /// Returns the condition for a word or phrase, or `None` if it has no searchable character.
 pub(super) fn condition(token: &str, language: Language) -> Option<Condition> {
-    let (token, mut words) = (document::with_channel_names(token), Vec::new());
+    let token = document::with_channel_names(token);
+    let mut words = Vec::new();
     let spellings = words::append(&token, &mut words);
     let (last, others) = words.split_last()?;
     let longer_number = || with_prefix(others, format!("{last}."));

@@ -92,7 +92,8 @@ impl<'a> Scan<'a> {
             current
         });
         let start = || {
-            let (host, current) = (context.host.clone(), current.clone());
+            let host = context.host.clone();
+            let current = current.clone();
             context.host.spawn("search cache", async move {
                 host.sleep(LIFETIME).await;
                 current.lock().take();
@@ -112,7 +113,8 @@ impl<'a> Scan<'a> {
     /// Replaces the conversation's entry, or removes it if the new one does not fit. It evicts no other, because
     /// a search that reads more than fits would then lose each entry before its next use.
     fn keep(&self, entry: Entry, size: usize) {
-        let (cache, key) = (&mut *self.shared.cache.lock(), (self.log.clone(), self.generation.number));
+        let cache = &mut *self.shared.cache.lock();
+        let key = (self.log.clone(), self.generation.number);
         cache.remove(&key);
         if size <= ENTRY_SIZE_MAX && cache.weight() + size <= SIZE_MAX {
             cache.insert(key, (entry, size));
@@ -135,13 +137,15 @@ impl<'a> Scan<'a> {
             Some(Entry::Recent(known)) if known.seqs.contains(&cursor) => known,
             _ => Arc::new(Recent { seqs: cursor..cursor, ..Recent::default() }),
         };
-        let (mut changes, mut size) = (BTreeMap::new(), OVERHEAD);
+        let mut changes = BTreeMap::new();
+        let mut size = OVERHEAD;
         for change in known.changes.values().filter(|change| change.version > cursor) {
             visit(change);
             size += weight(change.document.as_ref());
             changes.insert(change.us, change.clone());
         }
-        let (store, after) = (&*self.context.store, known.seqs.end);
+        let store = &*self.context.store;
+        let after = known.seqs.end;
         if after >= tail {
             return Ok(true);
         }
@@ -178,7 +182,8 @@ impl<'a> Scan<'a> {
             return Ok(Coverage { rows: known.coverage.rows.min(rows), ..known.coverage });
         }
         let mut history = History::new(&*self.context.store, self.log.clone());
-        let (mut documents, mut size) = (Vec::new(), OVERHEAD);
+        let mut documents = Vec::new();
+        let mut size = OVERHEAD;
         while history.rows_read < rows
             && let Some(page) = history.next((rows - history.rows_read).min(READ_ROWS_MAX)).await?
         {

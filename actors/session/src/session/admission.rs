@@ -26,7 +26,9 @@ pub(super) async fn open<S: FrameSocket>(
     form: WireForm,
     login: Option<Login>,
 ) -> Option<(Box<Session>, S)> {
-    let (gateway, shard, is_pinned) = (permit.gateway().clone(), permit.shard(), permit.is_pinned());
+    let gateway = permit.gateway().clone();
+    let shard = permit.shard();
+    let is_pinned = permit.is_pinned();
     let opening = Box::pin(handshake::open(permit, socket, form, login));
     let (session, socket) = gateway.admission().turns(shard).run(opening).await?;
     if !is_pinned {
@@ -63,7 +65,8 @@ pub(super) async fn check_user_limit<S: FrameSocket>(
     if permit.count_for(login) {
         return Ok(());
     }
-    let (code, max) = (CloseCode::TooManyConnections, permit.context().config.sessions_per_user_max);
+    let code = CloseCode::TooManyConnections;
+    let max = permit.context().config.sessions_per_user_max;
     let detail = format!(
         "the user already has {max} connections to this node (actors.sessions_per_user_max); close one and retry"
     );

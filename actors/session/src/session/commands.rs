@@ -92,7 +92,8 @@ pub fn stamp_author(command: &mut Command, login: &Login) {
         content.bot_id.clone_from(&login.bot_id);
         content.app_id.clone_from(&login.app_id);
         content.redacted = false;
-        (content.streamed, content.streaming) = (false, false);
+        content.streamed = false;
+        content.streaming = false;
         content.files.clear();
         content.reminder = false;
         content.old_name.clear();
@@ -138,7 +139,8 @@ mod tests {
 
     #[test]
     fn command_takes_sender_and_workspace_from_login() {
-        let (channel, key) = (|| "C1".to_owned(), || "k".to_owned());
+        let channel = || "C1".to_owned();
+        let key = || "k".to_owned();
         let react = |add: bool| {
             let react = v1::React { channel: channel(), key: key(), target_us: 7, name: "tada".into() };
             if add {

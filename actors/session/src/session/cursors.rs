@@ -256,7 +256,9 @@ impl Cursors {
     /// polled in a busy loop.
     pub fn read_to(&mut self, channel: &ChannelId, tail: u64) {
         let Some(read) = self.reading.as_ref().filter(|reading| reading.channel == *channel) else { return };
-        let (after, overtaken, lagged) = (read.after, read.overtaken, read.lagged);
+        let after = read.after;
+        let overtaken = read.overtaken;
+        let lagged = read.lagged;
         let no_progress = Some(after) == self.position(channel) && !overtaken;
         if (!self.record_tail(channel, tail) || no_progress) && !lagged {
             self.behind.remove(channel);

@@ -116,8 +116,10 @@ impl Session {
     /// therefore ignore changes of users that it does not know.
     pub(super) async fn push_profiles(&mut self) {
         let Some(push) = self.profiles.as_mut().filter(|push| push.is_due()) else { return };
-        let (context, workspace) = (self.permit.context(), &self.login.workspace);
-        let (cache, wanted) = (EdgeCache::of(context), std::mem::take(&mut push.wanted));
+        let context = self.permit.context();
+        let workspace = &self.login.workspace;
+        let cache = EdgeCache::of(context);
+        let wanted = std::mem::take(&mut push.wanted);
         let viewer = query::viewer(&self.login, context.host.now_us());
         let describe = |directory: &Directory| -> Vec<DirectoryUser> {
             wanted

@@ -255,7 +255,8 @@ impl Session {
         let Some(permit) = self.mailbox.reserve() else {
             return self.handle_reply(number, Err(Refusal::Unknown));
         };
-        let (host, router) = (self.context().host.clone(), self.context().router.clone());
+        let host = self.context().host.clone();
+        let router = self.context().router.clone();
         self.context().host.spawn("session resend", async move {
             host.sleep(wait).await;
             router.wait_for_retry_budget().await;
@@ -302,7 +303,8 @@ impl Session {
 
     /// Sends an RTM client a URL at its preferred gateway, valid for `longer` beyond a ticket's normal lifetime.
     fn push_reconnect_url(&mut self, longer: Duration) {
-        let (context, login) = (self.permit.context(), &self.login);
+        let context = self.permit.context();
+        let login = &self.login;
         if let Some(ticket) = context.tickets.issue_for_reconnect(login.clone(), longer) {
             let url = context.placement.socket_url(&login.workspace, &login.user, &format!("rtm/{ticket}"));
             self.out.push(frame::text(actors_slack::rtm::reconnect_url(&url).as_bytes()));
@@ -313,7 +315,8 @@ impl Session {
     fn go_away(&mut self, reason: &str, delay: Duration) {
         if self.form != WireForm::Rtm {
             let delay_ms = u32::try_from(delay.as_millis()).unwrap_or(u32::MAX);
-            let (placement, login) = (&self.context().placement, &self.login);
+            let placement = &self.context().placement;
+            let login = &self.login;
             // For other reasons the preferred gateway may be this node, before the others know that it is draining.
             let preferred = placement.preferred_url(&login.workspace, &login.user, "connect");
             let address =
@@ -336,7 +339,8 @@ impl Session {
     /// Records trace spans for the events that have been written to the socket.
     pub(super) fn trace_writes(&mut self) {
         for (count, last) in std::mem::take(&mut self.traced_writes) {
-            let (context, &Event { us, seq, .. }) = (self.context(), &last.event);
+            let context = self.context();
+            let &Event { us, seq, .. } = &last.event;
             let pushed = TraceSpan { us, seq, hop: TraceStage::Pushed, at_us: context.host.now_us(), count };
             context.router.trace_buffer().record(&last.log, [pushed]);
             let age = Duration::from_micros(context.host.now_us().saturating_sub(us));
@@ -435,7 +439,8 @@ impl Session {
         if channels.is_empty() {
             return;
         }
-        let (store, login) = (&self.context().store, &self.login);
+        let store = &self.context().store;
+        let login = &self.login;
         match store.memberships(&login.workspace, &login.user, channels.clone()).await {
             Ok(members) => {
                 for (channel, member) in channels.into_iter().zip(members) {

@@ -73,7 +73,8 @@ async fn admit<S: FrameSocket>(
     };
     check_user_limit(&mut permit, socket, (re, form), &login).await?;
     wait_for_budget(&permit, socket, (re, form), &login).await?;
-    let (gateway, workspace) = (permit.gateway().clone(), login.workspace.clone());
+    let gateway = permit.gateway().clone();
+    let workspace = login.workspace.clone();
     let subscribing = Box::pin(async {
         let mut session = Box::new(register_session(permit, form, login, &hello).await?);
         let followed = session.follow_all(&mut hello, source).await;
@@ -233,7 +234,8 @@ impl Session {
 
     /// Returns the current and past conversations recorded in the user's log.
     pub(super) async fn joined(&self) -> Result<Vec<(ConversationId, JoinedRow)>, Refusal> {
-        let (store, login) = (&self.context().store, &self.login);
+        let store = &self.context().store;
+        let login = &self.login;
         let rows =
             load::all_pages(|after| store.joined(&login.workspace, &login.user, after, READ_ROWS_MAX)).await;
         rows.map_err(|error| Refusal::Unavailable(error.to_string()))

@@ -18,7 +18,8 @@ const BEACONS_MAX: u32 = 15;
 impl Session {
     /// Runs the deferred work, and sends a native client an empty beacon for each second that it takes.
     pub(super) async fn run_deferred_showing_life<S: FrameSocket>(&mut self, socket: &mut S) {
-        let (host, form) = (self.context().host.clone(), self.form);
+        let host = self.context().host.clone();
+        let form = self.form;
         let write_timeout = Duration::from_millis(self.context().config.write_timeout_ms);
         let mut work = Box::pin(self.run_deferred());
         let beacons_max = if form == WireForm::Rtm { 0 } else { BEACONS_MAX };

@@ -286,7 +286,8 @@ mod tests {
     #[test]
     fn messages_come_out_in_order_and_a_waiting_session_is_woken() {
         let mut mailbox = Mailbox::new(4);
-        let (sender, mut mail) = (mailbox.sender(), Mail::new());
+        let sender = mailbox.sender();
+        let mut mail = Mail::new();
         let woken = futures::task::noop_waker();
         let mut cx = Context::from_waker(&woken);
         assert!(mailbox.poll_take(&mut cx, &mut mail).is_pending());
@@ -321,8 +322,10 @@ mod tests {
 
     #[test]
     fn quiet_events_ask_for_one_wake_up_until_enough_have_gathered() {
-        let (mut mailbox, woken) = (Mailbox::new(16), Arc::new(Woken::default()));
-        let (sender, waker) = (mailbox.sender(), Waker::from(woken.clone()));
+        let mut mailbox = Mailbox::new(16);
+        let woken = Arc::new(Woken::default());
+        let sender = mailbox.sender();
+        let waker = Waker::from(woken.clone());
         assert!(mailbox.poll_take(&mut Context::from_waker(&waker), &mut Mail::new()).is_pending());
         let send = |seq| (sender.send_batch_quietly(&events(seq..=seq), false), woken.0.load(Relaxed));
         assert_eq!([1, 2, 3, 4].map(send), [(true, false), (false, false), (false, false), (false, true)]);
@@ -335,7 +338,8 @@ mod tests {
     fn typing_wakes_only_a_session_that_shows_its_conversation() {
         let typed = Arc::new((event(1).log.clone(), UserId::parse("U1").unwrap()));
         let wakes = |(shown, count): (&str, usize)| {
-            let (mut mailbox, woken) = (Mailbox::new(4), Arc::new(Woken::default()));
+            let mut mailbox = Mailbox::new(4);
+            let woken = Arc::new(Woken::default());
             let waker = Waker::from(woken.clone());
             assert!(mailbox.poll_take(&mut Context::from_waker(&waker), &mut Mail::new()).is_pending());
             mailbox.show(&vec![shown.to_owned(); count]);
@@ -377,7 +381,8 @@ mod tests {
     #[test]
     fn permit_reserves_capacity_for_its_reply() {
         let mut mailbox = Mailbox::new(2);
-        let (one, two) = (mailbox.reserve().unwrap(), mailbox.reserve().unwrap());
+        let one = mailbox.reserve().unwrap();
+        let two = mailbox.reserve().unwrap();
         assert!(mailbox.reserve().is_none());
         mailbox.sender().send(ToSession::Tick);
         one.send(ToSession::Lost(7));

@@ -49,7 +49,9 @@ impl Session {
     }
 
     fn watching(&mut self) -> &mut SessionWatches {
-        let (permit, login, mailbox) = (&self.permit, &self.login, &self.mailbox);
+        let permit = &self.permit;
+        let login = &self.login;
+        let mailbox = &self.mailbox;
         let begin = || Box::new(permit.watches().session(login.workspace.clone(), mailbox.sender()));
         self.watching.get_or_insert_with(begin)
     }
@@ -61,7 +63,8 @@ impl Session {
             // The updates stay pending, the newest per user, until a tick finds the node recovered.
             return;
         }
-        let (mut active, mut away) = (Vec::new(), Vec::new());
+        let mut active = Vec::new();
+        let mut away = Vec::new();
         for (user, presence) in watching.take_updates() {
             if presence == Presence::Active { &mut active } else { &mut away }.push(user.to_string());
         }

@@ -252,7 +252,9 @@ impl Session {
         };
         let limit = usize::try_from(limit).unwrap_or(usize::MAX).clamp(1, RANGE_EVENTS_MAX);
         let log = LogId::new(self.login.workspace.clone(), channel);
-        let (context, login, form) = (self.context().clone(), self.login.clone(), self.form);
+        let context = self.context().clone();
+        let login = self.login.clone();
+        let form = self.form;
         self.spawn_request(re, "session range", async move {
             match degraded_read::read_range(&context, &login, &log, after, limit).await {
                 Err(refusal) => native::refuse(re, &refusal, form),
@@ -264,7 +266,8 @@ impl Session {
                             *event = current;
                         }
                     }
-                    let (channel, tail) = (log.channel.to_string(), replay.tail);
+                    let channel = log.channel.to_string();
+                    let tail = replay.tail;
                     native::server_frame(re, Say::Page(Page { channel, events, tail, stale_since_us }), form)
                 }
             }
@@ -275,7 +278,9 @@ impl Session {
         let Ok(channel) = ConversationId::parse(channel) else {
             return self.refuse(re, &Refusal::Named("channel_not_found"));
         };
-        let (context, login, form) = (self.context().clone(), self.login.clone(), self.form);
+        let context = self.context().clone();
+        let login = self.login.clone();
+        let form = self.form;
         let work = async move {
             let result = actors_conversations::read_marks::mark(&context, &login, &channel, key, us).await;
             native::reply(re, channel.as_str(), &result, form)
@@ -290,7 +295,9 @@ impl Session {
     }
 
     fn open_direct(&mut self, re: u64, users: &[String]) {
-        let (context, login, form) = (self.context().clone(), self.login.clone(), self.form);
+        let context = self.context().clone();
+        let login = self.login.clone();
+        let form = self.form;
         let users: Result<Vec<_>, _> = users.iter().map(|user| user.parse()).collect();
         let Ok(users) = users else { return self.refuse(re, &Refusal::Named("user_not_found")) };
         self.spawn_request(re, "session open", async move {
@@ -348,7 +355,8 @@ impl Session {
     }
 
     fn send_following(&mut self, re: u64, named: &[ChannelId], rewind: &Rewind) {
-        let (router, workspace) = (&self.context().router, &self.login.workspace);
+        let router = &self.context().router;
+        let workspace = &self.login.workspace;
         let storeless = |channel: &ChannelId| {
             router.store_unreachable_since(&LogId::new(workspace.clone(), channel.clone()))
         };

@@ -19,7 +19,8 @@ impl Session {
     /// Only a session that lost its connection while idle does so. A session that was about to close, or had lookups
     /// pending, may not yet reflect its position in the user's log.
     pub(super) fn save_resume_state(&self, ending: &EndReason) {
-        let (returns, hash) = (&self.context().returns, &self.login.token_hash);
+        let returns = &self.context().returns;
+        let hash = &self.login.token_hash;
         if *ending == EndReason::Close(CloseCode::Revoked) {
             returns.forget(hash);
         }

@@ -125,7 +125,8 @@ impl Session {
     }
 
     async fn check_cursors(&self, cursors: &mut [Cursor], known: Option<u32>) -> Result<Rewind, Refusal> {
-        let (context, workspace) = (self.context(), &self.login.workspace);
+        let context = self.context();
+        let workspace = &self.login.workspace;
         let Some(replication) = Replication::of(context) else { return Ok(Rewind::default()) };
         let generation = context.router.require_home(workspace).await?;
         if known > Some(generation) {

@@ -52,7 +52,8 @@ impl Session {
     /// Starts the time after which an unanswered command is overdue.
     pub(super) fn watch_for_overdue(&self, number: u32) {
         if self.is_write_behind() {
-            let (context, mailbox) = (self.context(), self.mailbox.sender());
+            let context = self.context();
+            let mailbox = self.mailbox.sender();
             let wait = context.host.sleep(Duration::from_millis(context.config.write_behind_after_ms));
             context.host.spawn("overdue post", async move {
                 wait.await;
@@ -95,7 +96,8 @@ impl Session {
     /// Returns whether a command is a post that its channel is likely to take, and that cannot be appended twice.
     fn is_acceptable(&self, PendingCommand { log, command, .. }: &PendingCommand) -> bool {
         let Operation::Post { content, .. } = &*command.verb else { return false };
-        let (config, now) = (&self.context().config, self.context().host.now_us());
+        let config = &self.context().config;
+        let now = self.context().host.now_us();
         let limits = ConversationLimits {
             text_chars_max: config.text_chars_max,
             json_bytes_max: config.json_bytes_max,
@@ -116,7 +118,9 @@ impl Session {
 
 /// Returns an observer that sends a post's progress to its client.
 fn observer(mailbox: MailboxSender, pending: &PendingCommand, form: WireForm) -> Observer {
-    let (re, channel, key) = (pending.re, pending.log.channel.to_string(), pending.command.key.clone());
+    let re = pending.re;
+    let channel = pending.log.channel.to_string();
+    let key = pending.command.key.clone();
     Box::new(move |progress| {
         let frame = match progress {
             _ if re == 0 => return,

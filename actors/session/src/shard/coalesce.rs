@@ -35,7 +35,8 @@ impl Coalescer {
         if elapsed >= WINDOW {
             let per_s = (std::mem::take(&mut self.deliveries) as f64 / elapsed.as_secs_f64()) as u64;
             let delay = Duration::from_millis(if per_s < BUSY_PER_S { 0 } else { per_s / RATE_PER_MS });
-            (self.delay, self.window_start) = (delay.min(self.delay_max), now);
+            self.delay = delay.min(self.delay_max);
+            self.window_start = now;
         }
         self.deliveries += deliveries as u64;
         self.delay

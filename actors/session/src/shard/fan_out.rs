@@ -173,7 +173,8 @@ impl Shard {
         let subscribed =
             || (self.logs.get(log).map(|entry| entry.subscribers.clone()).unwrap_or_default(), 0);
         let (subscribers, served) = progress.get_or_insert_with(subscribed);
-        let (audience, end) = (subscribers.len(), served.saturating_add(limit).min(subscribers.len()));
+        let audience = subscribers.len();
+        let end = served.saturating_add(limit).min(subscribers.len());
         for (position, number) in subscribers.iter().enumerate().take(end).skip(*served) {
             let Some(session) = self.sessions.get(number) else { continue };
             match &*payload {

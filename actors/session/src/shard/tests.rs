@@ -58,13 +58,15 @@ impl ShardFixture {
     fn new() -> Self {
         let tasks = Arc::new(Tasks::default());
         let host = Host::new(tasks.clone(), Entropy::from_u64(1));
-        let ((to_relay, relay), (myself, mailbox)) = (mpsc::channel(64), mpsc::channel(64));
+        let (to_relay, relay) = mpsc::channel(64);
+        let (myself, mailbox) = mpsc::channel(64);
         let shard = Shard::new(0, host, to_relay, TraceBuffer::new(0), &myself);
         Self { shard, mailbox, relay, tasks, _myself: myself }
     }
     /// Opens a session with a mailbox of this size, and returns its number and its mailbox.
     fn open_session(&mut self, size: usize) -> (u32, Mailbox) {
-        let (mailbox, (answer, mut number)) = (Mailbox::new(size), oneshot::channel());
+        let mailbox = Mailbox::new(size);
+        let (answer, mut number) = oneshot::channel();
         self.shard.handle(ShardMessage::Open(mailbox.sender(), answer));
         (number.try_recv().unwrap(), mailbox)
     }
@@ -118,7 +120,8 @@ fn subscribes_once_and_unsubscribes_after_last_session() {
     let mut fixture = ShardFixture::new();
     let (one, _one) = fixture.open_session(8);
     let (two, _two) = fixture.open_session(8);
-    let (mut first, mut second) = (fixture.follow(one), fixture.follow(two));
+    let mut first = fixture.follow(one);
+    let mut second = fixture.follow(two);
     assert_eq!(fixture.settle(Some(5)), ["follow"]);
     for tails in [&mut first, &mut second] {
         assert_eq!(tails.try_recv().unwrap(), [(log(), Some(5))]);

@@ -60,7 +60,8 @@ async fn send_window(queues: &WriteBehind, queue: &QueueId, window: usize) -> Ro
         }
         return if queues.finish(queue, result) { Round::Progress } else { Round::Done };
     }
-    let (mut after, mut sent) = (String::new(), Vec::new());
+    let mut after = String::new();
+    let mut sent = Vec::new();
     for command in queues.peek(queue, window) {
         let (reply, result) = oneshot::channel();
         let after = std::mem::replace(&mut after, command.key.clone());

@@ -49,13 +49,14 @@ impl WideEncoding {
 /// Rates a trial decoding. Returns `None` if it is not text.
 fn evidence(text: &str) -> Option<usize> {
     let text = text.strip_suffix('\0').unwrap_or(text);
-    let (all, strays) = (text.chars().count(), text.matches(is_stray).count());
+    let all = text.chars().count();
+    let strays = text.matches(is_stray).count();
     if text.starts_with('\u{feff}') {
         return (strays * MARKED_CHARS_PER_STRAY <= all).then_some(usize::MAX);
     }
     // From Latin to Arabic, the high bytes are control codes that other encodings do not use.
-    let (alphabetic, separators) =
-        (text.matches(|c| c < '\u{700}').count(), text.matches(SEPARATORS).count());
+    let alphabetic = text.matches(|c| c < '\u{700}').count();
+    let separators = text.matches(SEPARATORS).count();
     let is_likely = alphabetic * 2 > all || separators * CHARS_PER_SEPARATOR >= all;
     (is_likely && all > 2 && !text.contains("\0\0") && strays * CHARS_PER_STRAY <= all)
         .then_some(alphabetic + 2 * separators)
@@ -76,8 +77,8 @@ fn is_narrow(head: &[u8]) -> bool {
 /// Returns whether the bytes are lines of UTF-8 with runs of NULs, as fixed-width exports and crashes leave them.
 fn is_padded(head: &[u8]) -> bool {
     let pieces = || head.split(|byte| *byte == 0).filter(|piece| !piece.is_empty());
-    let (all, controls) =
-        (pieces().flatten().count(), pieces().flatten().filter(|byte| **byte < b' ').count());
+    let all = pieces().flatten().count();
+    let controls = pieces().flatten().filter(|byte| **byte < b' ').count();
     let is_tar = head.get(257..262) == Some(b"ustar");
     is_utf8(head)
         && head.contains(&b'\n')

@@ -15,10 +15,10 @@ pub fn membership_frames(login: &Login, event: &Event) -> Vec<Object> {
     let Some(What::Usergroup(group)) = kept.item.as_ref().and_then(|item| item.what.as_ref()) else {
         return Vec::new();
     };
-    let (before, now): (BTreeSet<_>, BTreeSet<_>) =
-        (kept.users_before.iter().collect(), group.users.iter().collect());
-    let (added, removed): (Vec<_>, Vec<_>) =
-        (now.difference(&before).collect(), before.difference(&now).collect());
+    let before: BTreeSet<_> = kept.users_before.iter().collect();
+    let now: BTreeSet<_> = group.users.iter().collect();
+    let added: Vec<_> = now.difference(&before).collect();
+    let removed: Vec<_> = before.difference(&now).collect();
     if kept.before_us == 0 || (added.is_empty() && removed.is_empty()) {
         return Vec::new();
     }
@@ -37,7 +37,8 @@ pub fn membership_frames(login: &Login, event: &Event) -> Vec<Object> {
     let mut frames = vec![changed];
     for (event_type, users) in [("subteam_self_added", &added), ("subteam_self_removed", &removed)] {
         if users.iter().any(|user| user.as_str() == login.user.as_str()) {
-            let (id, event_ts) = (&kept.id, ts::format(event.us));
+            let id = &kept.id;
+            let event_ts = ts::format(event.us);
             frames.push(object(json!({ "type": event_type, "subteam_id": id, "event_ts": event_ts })));
         }
     }

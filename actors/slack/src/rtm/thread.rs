@@ -12,11 +12,13 @@ use serde_json::{Value, json};
 /// Returns the extra frame that a reply causes for this user: they are now subscribed to the thread, or have read it up
 /// to the reply. Replays lack the parent, so they produce no frame.
 pub fn subscription_frame(user: &str, delivery: &Delivery) -> Option<String> {
-    let (event, parent) = (&delivery.event, delivery.aside.parent.as_ref()?);
+    let event = &delivery.event;
+    let parent = delivery.aside.parent.as_ref()?;
     let Some(Body::Posted(posted)) = &event.body else { return None };
     let replies =
         parent.reply_users.iter().find(|replier| replier.user == user).map_or(0, |replier| replier.count);
-    let (is_reply, is_parent) = (event.sender == user, parent.sender == user);
+    let is_reply = event.sender == user;
+    let is_parent = parent.sender == user;
     let begins = if is_parent { parent.reply_count == 1 } else { is_reply && replies == 1 };
     let reads = is_reply && delivery.aside.message.as_deref().is_none_or(unread::is_in_person);
     if !begins && !reads {

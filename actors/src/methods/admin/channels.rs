@@ -112,7 +112,8 @@ impl Posters {
 
     /// Parses Slack's form, such as `type:admin,user:U123`. Administrators may always post.
     fn parse(value: &Value) -> Option<Self> {
-        let (mut widest, mut users) = (POSTERS.len() - 1, BTreeSet::new());
+        let mut widest = POSTERS.len() - 1;
+        let mut users = BTreeSet::new();
         for part in value.as_str()?.split(',') {
             match part.trim().split_once(':')? {
                 ("type", kind) => widest = widest.min(POSTERS.iter().position(|(known, _)| *known == kind)?),
@@ -145,7 +146,8 @@ pub(crate) async fn set_prefs(call: &Call) -> ApiResult {
     let Ok(Some(Value::Object(prefs))) = args.prefs.read() else {
         return Err(invalid("must be a JSON object"));
     };
-    let ((mut posters, all_reply), mut repliers) = (Posters::read(call, args.channel_id.get()?).await?, None);
+    let (mut posters, all_reply) = Posters::read(call, args.channel_id.get()?).await?;
+    let mut repliers = None;
     for (name, value) in &prefs {
         let parsed =
             Posters::parse(value).ok_or_else(|| invalid("use type:admin, type:regular, type:ra and user:ID"));
@@ -161,7 +163,8 @@ pub(crate) async fn set_prefs(call: &Call) -> ApiResult {
         Some(repliers) if repliers == posters => false,
         Some(_) => return Err(invalid("can_thread must be type:ra, or the same as who_can_post")),
     };
-    let (channel, Posters { mode, users }) = (args.channel_id.get()?, posters);
+    let channel = args.channel_id.get()?;
+    let Posters { mode, users } = posters;
     change(
         call,
         "channel.posting",

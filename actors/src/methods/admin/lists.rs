@@ -26,8 +26,8 @@ pub(crate) async fn teams(call: &Call) -> ApiResult {
 /// `admin.emoji.list`.
 pub(crate) async fn emoji(call: &Call) -> ApiResult {
     let args = Page::parse(&call.args);
-    let ((rows, next), mut emoji) =
-        (list_page(call, &args, "emoji.list", "emoji", json!({})).await?, Object::new());
+    let (rows, next) = list_page(call, &args, "emoji.list", "emoji", json!({})).await?;
+    let mut emoji = Object::new();
     for row in rows {
         let [name, url, alias] =
             ["name", "url", "alias_for"].map(|field| row[field].as_str().unwrap_or_default());

@@ -124,7 +124,8 @@ pub(crate) async fn invite(call: &Call) -> ApiResult {
 /// `admin.users.assign`: reactivates a user, and adds them to channels.
 pub(crate) async fn assign(call: &Call) -> ApiResult {
     let args = Assign::parse(&call.args);
-    let (user, is_guest) = (args.user_id.get()?, is_guest(&args.access)?);
+    let user = args.user_id.get()?;
+    let is_guest = is_guest(&args.access)?;
     let channels = bounded("channel_ids", args.access.channel_ids.read()?)?;
     run(call, "user.reactivate", json!({ "user": user })).await?;
     if is_guest {

@@ -104,7 +104,8 @@ mod tests {
 
     #[test]
     fn merged_samples_count_a_shared_key_once() {
-        let (mut one, mut other) = (Counter::default(), Counter::default());
+        let mut one = Counter::default();
+        let mut other = Counter::default();
         (0..60).for_each(|key| one.add(&key, 3));
         (40..100).for_each(|key| other.add(&key, 3));
         one.sample.merge(&other.sample);

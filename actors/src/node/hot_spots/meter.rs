@@ -78,7 +78,9 @@ impl Window {
     fn advance(&mut self, now: Duration) {
         let age = now.saturating_sub(self.since);
         if age >= 2 * PERIOD {
-            (self.since, self.current, self.previous) = (now, Period::default(), Period::default());
+            self.since = now;
+            self.current = Period::default();
+            self.previous = Period::default();
         } else if age >= PERIOD {
             self.previous = std::mem::take(&mut self.current);
             self.since += PERIOD;
@@ -107,7 +109,8 @@ impl Window {
 }
 
 fn rates<K: Ord>(counters: [&Counter<K>; 2], seconds: f64, name: impl Fn(&K) -> String) -> Rates {
-    let (mut rates, mut counts) = (Rates::default(), BTreeMap::<&K, u64>::new());
+    let mut rates = Rates::default();
+    let mut counts = BTreeMap::<&K, u64>::new();
     for counter in counters {
         rates.total += counter.total as f64 / seconds;
         rates.sample.merge(&counter.sample);
@@ -176,7 +179,8 @@ impl Meter {
     /// Records an error that concerns the whole store, unless it is a full disk or overload, which have own reports.
     pub(super) fn record_failed_append(&self, error: &StoreError) {
         if matches!(error, StoreError::Unavailable(_) | StoreError::Unknown(_)) {
-            let (last, earlier) = (self.host.monotonic(), self.failed_appends());
+            let last = self.host.monotonic();
+            let earlier = self.failed_appends();
             let first = earlier.map_or(last, |earlier| earlier.first);
             self.window().failed_appends = Some(FailedAppends { first, last, error: error.clone() });
         }
@@ -184,7 +188,8 @@ impl Meter {
 
     /// Returns the failed appends, if the last one is recent. A node that gets no posts thus tries again.
     pub(in crate::node) fn failed_appends(&self) -> Option<FailedAppends> {
-        let (failed, now) = (self.window().failed_appends.clone(), self.host.monotonic());
+        let failed = self.window().failed_appends.clone();
+        let now = self.host.monotonic();
         failed.filter(|failed| now.saturating_sub(failed.last) < PERIOD)
     }
 

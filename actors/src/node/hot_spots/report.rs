@@ -42,7 +42,9 @@ struct Ranking {
 
 impl Ranking {
     fn merge(loads: &[(String, NodeLoad)], kind: impl Fn(&NodeLoad) -> &Rates) -> Self {
-        let (mut total, mut sample, mut parts) = (0.0, KeySample::default(), BTreeMap::<_, Vec<_>>::new());
+        let mut total = 0.0;
+        let mut sample = KeySample::default();
+        let mut parts = BTreeMap::<_, Vec<_>>::new();
         for (node, load) in loads {
             let rates = kind(load);
             total += rates.total;
@@ -77,7 +79,9 @@ impl Ranking {
         let is_hot =
             |row: &&Row| row.per_s >= HOT_RATE_MIN && row.per_s > HOT_FACTOR * self.average_without(row);
         let warning = |row: &Row| {
-            let (name, per_s, average) = (describe(row), row.per_s, self.average_without(row));
+            let name = describe(row);
+            let per_s = row.per_s;
+            let average = self.average_without(row);
             format!(
                 "{kind} {name} has {per_s:.0} events/s; the other active {kind}s average {average:.1}. {advice}"
             )

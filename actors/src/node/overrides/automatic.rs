@@ -51,8 +51,10 @@ impl Work for AutomaticMoves {
 impl AutomaticMoves {
     /// Measures the cell. Returns the busiest node that has been hot for long enough and can be relieved.
     async fn plan(&mut self, cluster: &ClusterView) -> Option<(NodeId, BTreeMap<Slot, NodeId>)> {
-        let (before, me) = (std::mem::take(&mut self.hot_rounds), &self.node.me);
-        let (layout, nodes) = (cluster.layout(), takers(cluster, Some(&me.cell)));
+        let before = std::mem::take(&mut self.hot_rounds);
+        let me = &self.node.me;
+        let layout = cluster.layout();
+        let nodes = takers(cluster, Some(&me.cell));
         let table = self.node.context.router.table().now().clone();
         if !layout.auto_move() || nodes.first() != Some(&me.id) || !cluster.planned_moves(&table).is_empty() {
             return None;

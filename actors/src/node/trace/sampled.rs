@@ -184,8 +184,8 @@ impl Node {
         let mut found = BTreeMap::<EventKey, Vec<Hop>>::new();
         for (node, shift_us, answer) in self.ask_for_stages(&call).await {
             for (event, kind, at_us, count) in answer.stages {
-                let (kind, at_us) =
-                    (HopKind::try_from(kind).unwrap_or_default(), at_us.saturating_sub_signed(shift_us));
+                let kind = HopKind::try_from(kind).unwrap_or_default();
+                let at_us = at_us.saturating_sub_signed(shift_us);
                 found.entry(event).or_default().push(Hop { node: node.to_string(), kind, at_us, count });
             }
         }
@@ -200,7 +200,8 @@ impl Node {
     async fn ask_for_stages(&self, call: &Call) -> Vec<(NodeId, i64, Stages)> {
         let own = (self.me.id.clone(), 0, StagesService(self.context.router.clone()).stages(call));
         let Some(rpc) = self.cluster.as_ref().map(|access| &access.rpc) else { return vec![own] };
-        let (host, body) = (&self.context.host, &Bytes::from(serde_json::to_vec(call).unwrap_or_default()));
+        let host = &self.context.host;
+        let body = &Bytes::from(serde_json::to_vec(call).unwrap_or_default());
         let query = move |node: NodeId| async move {
             let probe = ClockProbe::start(host);
             let answer =

@@ -60,13 +60,16 @@ pub(super) fn build(hops: &[Hop]) -> Vec<Span> {
         let append = span("append", &durable.node, spans.len().checked_sub(1), ordered.at_us, durable.at_us);
         spans.push(Span { counts: [("gateways", durable.count)].into(), ..append });
     }
-    let (parent, mut seen) = (spans.len().checked_sub(1), BTreeSet::new());
+    let parent = spans.len().checked_sub(1);
+    let mut seen = BTreeSet::new();
     let mut arrivals: Vec<&Hop> = of_kind(hops, HopKind::Arrived, None).collect();
     arrivals.sort_by_key(|hop| hop.at_us);
     for arrived in arrivals.into_iter().filter(|hop| seen.insert(hop.node.clone())) {
-        let (node, deliver) = (arrived.node.as_str(), Some(spans.len()));
+        let node = arrived.node.as_str();
+        let deliver = Some(spans.len());
         let times = |kind| of_kind(hops, kind, Some(node)).map(|hop| hop.at_us);
-        let (handed_us, pushed_us) = (times(HopKind::Handed).max(), times(HopKind::Pushed).max());
+        let handed_us = times(HopKind::Handed).max();
+        let pushed_us = times(HopKind::Pushed).max();
         let sessions: u32 = of_kind(hops, HopKind::Handed, Some(node)).map(|hop| hop.count).sum();
         let sent_us = durable.map_or(arrived.at_us, |durable| durable.at_us.min(arrived.at_us));
         let whole = span("deliver", node, parent, sent_us, pushed_us.max(handed_us).unwrap_or(arrived.at_us));

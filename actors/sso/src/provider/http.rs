@@ -49,7 +49,8 @@ async fn in_time(
 pub(super) async fn get<T: DeserializeOwned>(context: &Context, url: &str) -> Result<T, String> {
     let download = client(context)?.download(&secure(url)?);
     let read = async {
-        let (mut file, mut body) = (download.await?, Vec::new());
+        let mut file = download.await?;
+        let mut body = Vec::new();
         while let Some(piece) = file.pieces.try_next().await? {
             body.extend_from_slice(&piece);
             if body.len() > DOCUMENT_BYTES_MAX {

@@ -35,7 +35,8 @@ impl Verifier<'_> {
     pub(super) fn id_token(&self, token: &str, nonce: &str, now_us: Micros) -> Result<Value, String> {
         let claims = self.signed_claims(token)?;
         self.check_issuer(&claims)?;
-        let (client_id, party) = (&self.settings.client_id, &claims["azp"]);
+        let client_id = &self.settings.client_id;
+        let party = &claims["azp"];
         if (self.check_audience(&claims)? > 1 || !party.is_null()) && party != client_id {
             return Err(format!("its authorized party (azp) is {party}, and not the client ID"));
         }
@@ -144,8 +145,9 @@ mod tests {
         let published = json!({ "kty": "oct", "k": BASE64_URL_SAFE_NO_PAD.encode("published") });
         let keys = [PublicKey::deserialize(&published).unwrap()];
         let check = |client_secret: &str, token: &str| {
-            let (issuer, client_id, client_secret) =
-                ("https://id".into(), "app".into(), client_secret.into());
+            let issuer = "https://id".into();
+            let client_id = "app".into();
+            let client_secret = client_secret.into();
             let settings = Settings { issuer, client_id, client_secret, ..Settings::default() };
             let algorithms = vec!["HS256", "RS256", "none"];
             let checked = Verifier { settings: &settings, keys: &keys, algorithms }.id_token(token, "n", 0);
@@ -175,7 +177,8 @@ mod tests {
             let key = json!({ "kty": "OKP", "crv": "Ed25519", "kid": seed.to_string(), "x": x });
             PublicKey::deserialize(&key).unwrap()
         };
-        let (settings, keys) = (Settings::default(), [1, 2].map(public));
+        let settings = Settings::default();
+        let keys = [1, 2].map(public);
         let verifier = Verifier { settings: &settings, keys: &keys, algorithms: vec!["EdDSA"] };
         for (seed, kid, is_valid) in [
             (2, Some("2"), true),

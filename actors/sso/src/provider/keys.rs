@@ -90,7 +90,8 @@ impl PublicKey {
         }
         let checked = match (Algorithm::named(algorithm), self.kty.as_str(), self.crv.as_deref()) {
             (Some(Algorithm::Rsa(parameters)), "RSA", _) => {
-                let (n, e) = (integer(self.n.as_deref()), integer(self.e.as_deref()));
+                let n = integer(self.n.as_deref());
+                let e = integer(self.e.as_deref());
                 RsaPublicKeyComponents { n, e }.verify(parameters, message, signature)
             }
             (Some(Algorithm::Ecdsa(curve, parameters)), "EC", Some(own)) if own == curve => {

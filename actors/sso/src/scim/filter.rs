@@ -71,7 +71,8 @@ fn compare(value: &Value, operator: &str, operand: &Value, is_exact: bool) -> bo
         Value::String(text) => names::fold(text),
         other => other.to_string(),
     };
-    let (left, right) = (comparable(value.get("value").unwrap_or(value)), comparable(operand));
+    let left = comparable(value.get("value").unwrap_or(value));
+    let right = comparable(operand);
     match operator {
         "eq" => left == right,
         "ne" => left != right,

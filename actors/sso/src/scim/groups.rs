@@ -98,7 +98,8 @@ pub(super) async fn get(tenant: Tenant<'_>, id: &str) -> Result<Value, Error> {
 }
 
 pub(super) async fn list(tenant: Tenant<'_>, page: &mut Page<'_>) -> Result<(), Error> {
-    let (groups, external_ids) = (all(tenant).await?, external_ids(tenant).all().await?);
+    let groups = all(tenant).await?;
+    let external_ids = external_ids(tenant).all().await?;
     let name = page.required("displayName");
     for group in
         groups.iter().filter(|group| group.is_enabled() && name.is_none_or(|name| group.is_named(name)))
@@ -112,7 +113,8 @@ pub(super) async fn list(tenant: Tenant<'_>, page: &mut Page<'_>) -> Result<(), 
 pub(super) async fn create(tenant: Tenant<'_>, body: &Value) -> Result<Value, Error> {
     let wanted = Kind::Group.validate(body)?;
     let work = async {
-        let (name, mut all) = (text(&wanted["displayName"]), all(tenant).await?);
+        let name = text(&wanted["displayName"]);
+        let mut all = all(tenant).await?;
         if all.iter().any(|group| group.is_enabled() && group.is_named(name)) {
             return Err(Error::taken("displayName"));
         }
@@ -186,7 +188,8 @@ async fn save(
     {
         return Err(Error::value(format!("The member {unknown:?} is not a user of this workspace.")));
     }
-    let (id, name) = (before.id, text(&wanted["displayName"]).to_owned());
+    let id = before.id;
+    let name = text(&wanted["displayName"]).to_owned();
     tenant.audit(verb, json!({ "usergroup": id })).await?;
     for Group { id, group, .. } in namesakes {
         tenant.audit("scim.group.update", json!({ "usergroup": id })).await?;

@@ -174,7 +174,8 @@ pub(super) fn discover(base_url: &str, endpoint: &str, id: &str) -> Option<Value
     let all = match endpoint {
         "ServiceProviderConfig" if id.is_empty() => return Some(document(endpoint, features())),
         "ResourceTypes" => Kind::ALL.map(|kind| {
-            let (name, path) = (kind.name(), format!("/{}s", kind.name()));
+            let name = kind.name();
+            let path = format!("/{}s", kind.name());
             document(
                 "ResourceType",
                 json!({ "id": name, "name": name, "endpoint": path, "schema": kind.urn() }),

@@ -195,7 +195,8 @@ async fn add(tenant: Tenant<'_>, wanted: &Value) -> Result<User, Error> {
     let Tenant { context, workspace } = tenant;
     make_unique(tenant, None, &Value::Null, wanted).await?;
     let user_name = text(&wanted[USER_NAME]);
-    let (name, mut id) = (index_name(USER_NAME, user_name), people::new_id(context));
+    let name = index_name(USER_NAME, user_name);
+    let mut id = people::new_id(context);
     if !index(tenant).about(&id).add(&name, &id.to_string()).await?
         && let Some(chosen) = index(tenant).user(&name).await?
     {
@@ -205,7 +206,8 @@ async fn add(tenant: Tenant<'_>, wanted: &Value) -> Result<User, Error> {
         }
     }
     tenant.audit("scim.user.create", json!({ "user": id.as_str() })).await?;
-    let (attributes, created_us) = (without_active(wanted), context.host.now_us());
+    let attributes = without_active(wanted);
+    let created_us = context.host.now_us();
     let record = Record { attributes, created_us, is_provisioned: true, ..Record::default() };
     store(tenant, &id, &Value::Null, &record).await?;
     let real_name = full_names(wanted).into_iter().find(|name| !name.is_empty()).unwrap_or_default();
@@ -285,7 +287,8 @@ async fn save(
     wanted: Value,
     removed_active: Option<bool>,
 ) -> Result<Value, Error> {
-    let (before, subject) = (user.copied_attributes(), json!({ "user": user.id.as_str() }));
+    let before = user.copied_attributes();
+    let subject = json!({ "user": user.id.as_str() });
     if wanted["active"] == false && !user.row.deactivated {
         deactivate(tenant, &user, DEACTIVATE).await?;
     }
@@ -344,7 +347,9 @@ async fn store(tenant: Tenant<'_>, id: &UserId, before: &Value, record: &Record)
     let entries = |attributes: &Value| -> Vec<String> {
         KEYS.into_iter().filter_map(|key| Some(index_name(key, attributes[key].as_str()?))).collect()
     };
-    let (index, old, new) = (index(tenant).about(id), entries(before), entries(&record.attributes));
+    let index = index(tenant).about(id);
+    let old = entries(before);
+    let new = entries(&record.attributes);
     for name in &new {
         index.put(name, &id.to_string()).await?;
     }

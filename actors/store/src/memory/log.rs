@@ -32,13 +32,15 @@ impl Logs {
             Err(outcome) => return outcome,
         };
         let at = (append.log.clone(), append.bucket);
-        let (first, last) = (&append.events[0], &append.events[append.events.len() - 1]);
+        let first = &append.events[0];
+        let last = &append.events[append.events.len() - 1];
         if fits == BucketAction::Opens {
             let row = BucketRow { first_seq: first.seq, first_us: first.us, ..BucketRow::default() };
             self.directory.insert(at.clone(), row);
         }
         let bucket = self.directory.entry(at.clone()).or_default();
-        (bucket.last_seq, bucket.last_us) = (last.seq, last.us);
+        bucket.last_seq = last.seq;
+        bucket.last_us = last.us;
         self.heads.insert(at, fence::next_head(append));
         for event in &append.events {
             self.rows.insert((append.log.clone(), event.seq), event.clone());
@@ -138,7 +140,8 @@ impl Logs {
         limit: usize,
     ) -> ListPage<ChangeKey, LogId> {
         let position = |(at, log): &(ChangeKey, LogId)| (*at, sort_key(log));
-        let (after, mut rows) = (after.as_ref().map(position), Vec::new());
+        let after = after.as_ref().map(position);
+        let mut rows = Vec::new();
         for (slot, minutes) in &self.active {
             let Some(&first) = from.get(slot) else { continue };
             for (minute, logs) in minutes.range(first..) {

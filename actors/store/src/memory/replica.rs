@@ -67,7 +67,8 @@ impl State {
     }
 
     fn export(&self, log: &LogId, cursor: Option<Vec<u8>>) -> Result<Response, StoreError> {
-        let (mut buckets, mut last) = (Vec::new(), Vec::new());
+        let mut buckets = Vec::new();
+        let mut last = Vec::new();
         for (at, row) in self.logs.directory.range((log.clone(), 0)..=(log.clone(), u32::MAX)) {
             let BucketRow { first_seq, first_us, dropped, .. } = *row;
             buckets.push(Bucket { first_seq, first_us, dropped, head: self.logs.heads[at].clone() });
@@ -103,7 +104,8 @@ impl State {
 
     /// Returns the rows of a log's views, each under a key that identifies it.
     fn view_rows(&self, log: &LogId, buckets: &[Bucket]) -> BTreeMap<String, Row> {
-        let (views, mut rows) = (&self.views, BTreeMap::new());
+        let views = &self.views;
+        let mut rows = BTreeMap::new();
         let mut add = |key: String, view| drop(rows.insert(key, Row::View(view)));
         for (at, row) in views.messages.iter().filter(|(at, _)| at.0 == *log) {
             add(format!("message {}", at.1), ViewWrite::Message(row.clone()));
@@ -177,7 +179,8 @@ impl State {
     }
 
     fn reset(&mut self, log: &LogId) {
-        let (Self { logs, views, outbox, .. }, workspace) = (self, &log.workspace);
+        let Self { logs, views, outbox, .. } = self;
+        let workspace = &log.workspace;
         outbox.retain(|at, _| at.0 != *log);
         logs.heads.retain(|at, _| at.0 != *log);
         logs.directory.retain(|at, _| at.0 != *log);

@@ -51,7 +51,8 @@ impl Store for RemoteStore {
         parent_us: Micros,
         range: MessageRange,
     ) -> StoreFuture<Vec<MessageRow>> {
-        let (log, range) = (Some(log.into()), Some(v1::StoreRange { is_bounded: true, ..range.into() }));
+        let log = Some(log.into());
+        let range = Some(v1::StoreRange { is_bounded: true, ..range.into() });
         let call = match parent_us {
             0 => Call::Messages(v1::StoreGetMessages { log, range }),
             _ => Call::Thread(v1::StoreGetThread { log, parent_us, range }),
@@ -258,7 +259,8 @@ impl Store for RemoteStore {
         self.get(Call::LastActive(request), None)
     }
     fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> StoreFuture<usize> {
-        let (log, keep) = (Some(log.into()), keep.into_wire());
+        let log = Some(log.into());
+        let keep = keep.into_wire();
         self.put(Call::RetainLog(v1::StoreRetainLog { log, before_us, keep }))
     }
     fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize> {

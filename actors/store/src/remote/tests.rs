@@ -67,7 +67,8 @@ fn assert_all_fail_with(store: &RemoteStore, read: &str, write: &str, claims: &s
 
 #[test]
 fn remote_and_local_stores_agree_on_every_call() {
-    let (memory, (wire, remote)) = (MemoryStore::new(), remote_store());
+    let memory = MemoryStore::new();
+    let (wire, remote) = remote_store();
     let empty = samples::read(&memory);
     assert_eq!(samples::read(&remote), empty);
     assert_eq!(samples::write(&remote), samples::write(&memory));
@@ -113,7 +114,8 @@ fn lost_response_makes_writes_unknown_and_reads_unavailable() {
 #[test]
 fn invalid_response_is_reported_and_makes_writes_unknown() {
     let invalid = "invalid response from the store: ";
-    let (read, write) = (format!("Unavailable(\"{invalid}"), format!("Unknown(\"{invalid}"));
+    let read = format!("Unavailable(\"{invalid}");
+    let write = format!("Unknown(\"{invalid}");
     let garbage = RemoteStore::new(Arc::new(FixedTransport(Ok(Bytes::from_static(b"\xff")))));
     assert_all_fail_with(&garbage, &read, &write, invalid);
     assert_all_fail_with(&answering(None), &read, &write, invalid);
@@ -140,7 +142,8 @@ fn each_refusal_kind_maps_to_its_error() {
     assert_all_fail_with(&of(StoreRefusalKind::Malformed), misunderstood, misunderstood, "why");
     for kind in [0, 7, -1] {
         let text = "(\"the store refused the call for a reason unknown to this version: why\")";
-        let (read, write) = (format!("Unavailable{text}"), format!("Unknown{text}"));
+        let read = format!("Unavailable{text}");
+        let write = format!("Unknown{text}");
         assert_all_fail_with(&refusing(kind), &read, &write, "why");
     }
 }

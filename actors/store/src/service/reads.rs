@@ -98,12 +98,14 @@ pub(super) fn serve_lookup(
         Lookup::WorkspacesNamed(name) if limit == 0 => respond(store.workspaces_named(&name)),
         Lookup::WorkspacePage(after) => respond(store.workspace_page(Wire::from_wire(after)?, limit)),
         Lookup::WorkspaceTokens(of) => {
-            let (store, workspace) = (store.clone(), WorkspaceId::parse(&of.workspace)?);
+            let store = store.clone();
+            let workspace = WorkspaceId::parse(&of.workspace)?;
             let after: Option<String> = Wire::from_wire(of.after)?;
             async move { respond(store.workspace_tokens(&workspace, after, limit)).await }.boxed()
         }
         Lookup::DueIn(of) => {
-            let (store, slots) = (store.clone(), BTreeSet::<Slot>::from_wire(of.slots)?);
+            let store = store.clone();
+            let slots = BTreeSet::<Slot>::from_wire(of.slots)?;
             let after: Option<LogId> = Wire::from_wire(of.after)?;
             async move { respond(store.due_in(&slots, of.until_us, after, limit)).await }.boxed()
         }

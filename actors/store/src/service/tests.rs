@@ -114,7 +114,8 @@ fn call_with_invalid_arguments_is_malformed() {
             StoreSlotClaim { slot: 1, from_epoch: 0, to: Some(SlotRow { epoch: 1, ..Default::default() }) };
         Call::Claim(StoreClaim { claims: vec![fine, StoreSlotClaim { slot, from_epoch, to }] })
     };
-    let (workspace, user) = (String::from("T1"), String::from("U1"));
+    let workspace = String::from("T1");
+    let user = String::from("U1");
     let joined = StoreGetJoined { workspace: workspace.clone(), user, after: "U1".into(), limit: 1 };
     let channels = vec!["C1".into(), "T1".into()];
     let calls = [

@@ -11,11 +11,14 @@ use futures::FutureExt;
 use parking_lot::Mutex;
 
 fn read_all(store: &dyn Store) -> Vec<samples::CallRecord> {
-    let (workspace, user) = (samples::workspace(), samples::user("U1"));
-    let (channel, log) = (samples::conversation("C1"), samples::log("C1"));
+    let workspace = samples::workspace();
+    let user = samples::user("U1");
+    let channel = samples::conversation("C1");
+    let log = samples::log("C1");
     let range = MessageRange { from_us: 0, to_us: 99, newest_first: false, limit: 9 };
     let slot = Slot::new(4095).expect("a slot");
-    let (slots, minutes) = (BTreeSet::from([slot]), BTreeMap::from([(slot, 0)]));
+    let slots = BTreeSet::from([slot]);
+    let minutes = BTreeMap::from([(slot, 0)]);
     vec![
         record("head", store.head(&log)),
         record("heads", store.heads(vec![log.clone()])),

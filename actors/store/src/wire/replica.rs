@@ -38,7 +38,8 @@ fn count_dropped(buckets: &[Bucket]) -> u32 {
 impl ExportCursor {
     /// Starts the export of a log with these buckets. Returns `None` if it has no head.
     pub fn start(buckets: &[Bucket]) -> Option<Self> {
-        let (head, dropped) = (buckets.last()?.head.clone(), count_dropped(buckets));
+        let head = buckets.last()?.head.clone();
+        let dropped = count_dropped(buckets);
         Some(Self { head, bucket: buckets.len() as u32 - 1, dropped, ..Self::default() })
     }
 
@@ -201,7 +202,8 @@ pub fn decode_request(bytes: &[u8]) -> Result<Request, MalformedMessage> {
         }
         (EXPORT, []) => Request::Export(log(logs.pop())?, cursor),
         (IMPORT, &[now_us]) => {
-            let (log, rows) = (log(logs.pop())?, each(rows, row)?);
+            let log = log(logs.pop())?;
+            let rows = each(rows, row)?;
             check_rows(&log, &rows)?;
             Request::Import(log, rows, now_us)
         }

@@ -196,8 +196,11 @@ pub fn write(store: &(impl Store + Claims)) -> Vec<CallRecord> {
 
 /// Runs every kind of read. All arguments are distinct, so a mix-up changes the result.
 pub fn read(store: &(impl Store + Claims)) -> Vec<CallRecord> {
-    let (here, who, own) = (workspace(), user("U1"), log("user:U1"));
-    let (all, log) = (log("ws:T1"), log("C1"));
+    let here = workspace();
+    let who = user("U1");
+    let own = log("user:U1");
+    let all = log("ws:T1");
+    let log = log("C1");
     let range = MessageRange { from_us: 16, to_us: 29, newest_first: true, limit: 2 };
     let channels = vec![conversation("C9"), conversation("C1")];
     vec![

@@ -30,7 +30,8 @@ fn appends_round_trip_with_every_kind_of_view() {
     ];
     let mut kinds = HashSet::new();
     for append in appends {
-        let (region, generation) = (u16::MAX, u32::MAX);
+        let region = u16::MAX;
+        let generation = u32::MAX;
         let append = Append { log: LogId { region, generation, ..append.log.clone() }, ..append };
         let message = round_trip(StoreAppend::from(append.clone()));
         kinds.extend(message.views.iter().map(|view| view.view.as_ref().map(discriminant)));

@@ -200,7 +200,8 @@ fn whatever_is_lost_doubled_or_late_everything_is_applied_once_in_order() {
         };
         let mut wire: Vec<u64> = (1..=10).filter(|_| draw(4) > 0).collect();
         for _ in 0..draw(6) {
-            let (from, to) = (draw(10) as usize, draw(10) as usize);
+            let from = draw(10) as usize;
+            let to = draw(10) as usize;
             if from < wire.len() && to < wire.len() {
                 wire.swap(from, to);
                 wire.push(wire[from]);

@@ -60,7 +60,8 @@ pub(super) fn parse_item(json: &str) -> serde_json::Result<Value> {
 fn without_lone_surrogates(json: &str) -> String {
     let unit =
         |at: usize| u16::from_str_radix(json.get(at..at + ESCAPE_BYTES)?.strip_prefix("\\u")?, 16).ok();
-    let (mut repaired, mut at) = (json.to_owned(), 0);
+    let mut repaired = json.to_owned();
+    let mut at = 0;
     while let Some(offset) = json.get(at..).and_then(|rest| rest.find('\\')) {
         at += offset;
         at += match (unit(at), unit(at + ESCAPE_BYTES)) {

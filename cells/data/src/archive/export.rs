@@ -110,7 +110,8 @@ fn write(
     options: ExportOptions,
     progress: &mut dyn FnMut(String),
 ) -> Result<ArchiveSummary, ArchiveError> {
-    let (zip, (summary, written_files)) = (ZipWriter::new(BufWriter::new(file)), Default::default());
+    let zip = ZipWriter::new(BufWriter::new(file));
+    let (summary, written_files) = Default::default();
     let mut export = Export { client, options, zip, day, written_files, summary, progress };
     match export.options.user.clone() {
         Some(user) => export.person(&user)?,
@@ -118,7 +119,8 @@ fn write(
             page(client, commands::ListUsers::VERB, json!({ "after": after }))
         })?,
     }
-    let (user, all) = (export.options.user.clone(), export.options.all || export.options.user.is_some());
+    let user = export.options.user.clone();
+    let all = export.options.all || export.options.user.is_some();
     let verb = if user.is_some() { ListReadable::VERB } else { commands::ListConversations::VERB };
     let listing = |all: bool, after: Option<String>| {
         page::<ListedConversation>(client, verb, json!({ "all": all, "user": user, "after": after }))
@@ -127,7 +129,8 @@ fn write(
         let read = |after| with_members(client, list, listing(list != ConversationList::Channels, after)?);
         export.list(list.file(), "conversations", read)?;
     }
-    let (mut done, total) = (0, export.summary.counts["conversations"].0);
+    let mut done = 0;
+    let total = export.summary.counts["conversations"].0;
     for rows in pages(|after| listing(all, after)) {
         for listed in rows? {
             let list = ConversationList::from_name(&listed.list).unwrap_or(ConversationList::Channels);
@@ -210,7 +213,8 @@ struct Export<'a> {
 impl Export<'_> {
     /// Writes one user's profile, lists and files.
     fn person(&mut self, name: &str) -> Result<(), ArchiveError> {
-        let (client, mut files) = (self.client, Vec::new());
+        let client = self.client;
+        let mut files = Vec::new();
         let profile = client.request(Person::VERB, json!({ "user": name }))?;
         let user = profile["id"].as_str().unwrap_or_default();
         self.options.user = Some(user.to_owned());
@@ -231,7 +235,8 @@ impl Export<'_> {
 
     /// Writes the texts that the recovery after a failover could not put back, if there are any.
     fn unrecovered(&mut self, all: bool) -> Result<(), ArchiveError> {
-        let (client, user) = (self.client, self.options.user.clone());
+        let client = self.client;
+        let user = self.options.user.clone();
         let read = |after: Option<String>| {
             let args = json!({ "user": user, "own": user.is_some(), "all": all, "after": after });
             page(client, Unrecovered::VERB, args)
@@ -292,7 +297,8 @@ impl Export<'_> {
     /// Writes one file per day of a conversation, including that day's thread replies. A thread is queried again when
     /// the export reaches the day of its next reply.
     fn conversation(&mut self, list: ConversationList, conversation: &Value) -> Result<(), ArchiveError> {
-        let (id, folder) = (&conversation["id"], conversation[list.folder()].as_str().unwrap_or_default());
+        let id = &conversation["id"];
+        let folder = conversation[list.folder()].as_str().unwrap_or_default();
         // A min-heap of (next timestamp, thread parent). Parent 0 stands for the conversation's main timeline.
         let mut cursors = BinaryHeap::from([Reverse((0, 0))]);
         let mut count = 0;
@@ -301,7 +307,8 @@ impl Export<'_> {
             while cursors.peek().is_some_and(|Reverse((from, _))| *from <= end) {
                 let Some(Reverse((from, parent))) = cursors.pop() else { break };
                 let thread = (parent != 0).then(|| ts::format(parent));
-                let (from, to) = (ts::format(from), ts::format(end));
+                let from = ts::format(from);
+                let to = ts::format(end);
                 let args =
                     json!({ "channel": id, "thread": thread, "from": from, "to": to, "as_text": true });
                 let (messages, next) = page::<Value>(self.client, commands::History::VERB, args)?;

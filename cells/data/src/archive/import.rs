@@ -198,7 +198,8 @@ impl<'a> Import<'a> {
         source: &mut ArchiveReader,
         planned: &PlannedConversation,
     ) -> Result<(), ArchiveError> {
-        let (mut state, days) = (self.prepare_conversation(planned), &planned.days);
+        let mut state = self.prepare_conversation(planned);
+        let days = &planned.days;
         for (at, day) in days.iter().enumerate() {
             let problem = source.each(day.entry, |message| self.message(&mut state, message))?;
             self.report_bad_file(&source.name(day.entry), problem);
@@ -344,7 +345,8 @@ impl<'a> Import<'a> {
             Ok(answer) => {
                 let is_new = u64::from(answer.new);
                 self.summary.add("conversations", (is_new, 1 - is_new));
-                let (original, name) = (&state.metadata["name"], &Value::from(answer.name));
+                let original = &state.metadata["name"];
+                let name = &Value::from(answer.name);
                 if original.is_string() && original != name && name != "" {
                     (self.progress)(format!("{original} was imported as {name}"));
                 }

@@ -163,7 +163,8 @@ impl ArchiveReader {
             Ok(opened) => opened,
             Err(error) => return Ok(Some(error.to_string())),
         };
-        let (object, mut piece) = (Cell::new(0), Vec::new());
+        let object = Cell::new(0);
+        let mut piece = Vec::new();
         let mut reader =
             LimitedReader { inner, object: &object, packed, unpacked: 0, bytes_max: ENTRY_BYTES_MAX };
         loop {
@@ -191,7 +192,8 @@ impl ArchiveReader {
             Ok(opened) => opened,
             Err(error) => return Ok(Some(error.to_string())),
         };
-        let (object, mut refused) = (Cell::new(0), None);
+        let object = Cell::new(0);
+        let mut refused = None;
         let objects = ArrayVisitor {
             object: &object,
             take: |value| match take(value) {
@@ -224,7 +226,9 @@ fn unreadable(path: &Path, error: &io::Error) -> ArchiveError {
 
 /// Returns the sorted paths of the files under `root`, relative to it. Does not follow symbolic links.
 fn list_folder(root: &Path) -> Result<Vec<Vec<u8>>, ArchiveError> {
-    let (mut paths, mut directories, mut count) = (Vec::new(), vec![PathBuf::new()], 0);
+    let mut paths = Vec::new();
+    let mut directories = vec![PathBuf::new()];
+    let mut count = 0;
     while let Some(directory) = directories.pop() {
         let failed = |error: io::Error| unreadable(&root.join(&directory), &error);
         for entry in fs::read_dir(root.join(&directory)).map_err(failed)? {

@@ -55,7 +55,8 @@ pub fn enable(context: &Context, data: &Path) {
     let scratch = data.join(SCRATCH_FOLDER);
     remove_folder(&scratch);
     let Some(store) = context.files.store().cloned() else { return };
-    let (running, accepted) = (Semaphore::new(RUNNING_MAX), Semaphore::new(ACCEPTED_MAX));
+    let running = Semaphore::new(RUNNING_MAX);
+    let accepted = Semaphore::new(ACCEPTED_MAX);
     let runner = LocalRunner { store, scratch, running, accepted, started_us: context.host.now_us() };
     context.router.extensions().insert::<SharedRunner>(Arc::new(runner));
 }
@@ -71,7 +72,8 @@ fn remove_folder(folder: &Path) {
 impl Runner for LocalRunner {
     fn submit(self: Arc<Self>, context: &Context, job: Job) {
         let folder = self.scratch.join(format!("{:016x}", context.host.entropy().next_u64()));
-        let (status, context) = (Mutex::new(job.status.clone()), Context { once: None, ..context.clone() });
+        let status = Mutex::new(job.status.clone());
+        let context = Context { once: None, ..context.clone() };
         context
             .host
             .clone()
@@ -137,8 +139,15 @@ impl Run {
         {
             let status = &mut *self.status.lock();
             match result {
-                Ok(summary) => (status.state, status.percent, status.summary) = (State::Done, 100, summary),
-                Err(error) => (status.state, status.error) = (State::Failed, error.to_string()),
+                Ok(summary) => {
+                    status.state = State::Done;
+                    status.percent = 100;
+                    status.summary = summary;
+                }
+                Err(error) => {
+                    status.state = State::Failed;
+                    status.error = error.to_string();
+                }
             }
         }
         for _ in 0..REPORT_ATTEMPTS_MAX {
@@ -155,7 +164,8 @@ impl Run {
             accepted.context("the server is busy with other exports and imports; try again later")?;
         let _running = self.runner.running.acquire().await?;
         self.status.lock().state = State::Running;
-        let (folder, file) = (self.folder.clone(), self.folder.join("archive.zip"));
+        let folder = self.folder.clone();
+        let file = self.folder.join("archive.zip");
         self.on_disk(move || DirBuilder::new().recursive(true).mode(0o700).create(folder)).await?;
         let Status { kind, all, files, dry_run, bytes, .. } = self.job.status;
         self.check_disk(bytes).await?;
@@ -189,7 +199,8 @@ impl Run {
             let stats = rustix::fs::statvfs(&folder).ok().filter(|stats| stats.f_blocks > 0);
             Ok((used, stats.map_or(u64::MAX, |stats| stats.f_bavail.saturating_mul(stats.f_frsize))))
         };
-        let ((used, free), limit) = (self.on_disk(measure).await?, format_size(SCRATCH_BYTES_MAX));
+        let (used, free) = self.on_disk(measure).await?;
+        let limit = format_size(SCRATCH_BYTES_MAX);
         ensure!(
             used + more <= SCRATCH_BYTES_MAX,
             "an archive of more than {limit} needs the server's operator"
@@ -216,9 +227,11 @@ impl Run {
     /// Copies a local file to the file storage.
     async fn keep(&self, path: PathBuf) -> anyhow::Result<()> {
         let mut writer = self.runner.store.blobs.write(&self.job.blob()).await.map_err(storage_failed)?;
-        let (file, mut bytes) = (Arc::new(self.on_disk(move || File::open(path)).await?), 0);
+        let file = Arc::new(self.on_disk(move || File::open(path)).await?);
+        let mut bytes = 0;
         loop {
-            let (file, mut piece) = (file.clone(), Vec::new());
+            let file = file.clone();
+            let mut piece = Vec::new();
             let read = move || Read::take(file, PIECE_BYTES).read_to_end(&mut piece).map(|_| piece);
             let piece = self.on_disk(read).await?;
             if piece.is_empty() {

@@ -11,7 +11,8 @@ use std::path::Path;
 pub fn scan(file: &Path, take: &mut dyn FnMut(Value)) -> Result<(), ArchiveError> {
     let mut source = ArchiveReader::open(file)?;
     let layout = Layout::new(&source.paths)?;
-    let (mut index, mut count) = (ConversationIndex::default(), 0);
+    let mut index = ConversationIndex::default();
+    let mut count = 0;
     for (scope, _, entry) in &layout.lists {
         source.each(*entry, |conversation| {
             index.add_name(*scope, conversation["name"].as_str().unwrap_or_default(), count);

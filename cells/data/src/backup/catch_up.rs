@@ -63,7 +63,8 @@ impl CatchUp<'_> {
                 let copied = retry(self.host, || self.copy_again(log).boxed()).await;
                 copied.with_context(|| format!("cannot read {log:?}"))?;
             }
-            let (at_us, cut) = (self.host.now_us(), self.cut().await?);
+            let at_us = self.host.now_us();
+            let cut = self.cut().await?;
             broken = self.advance_all(cut).boxed().await?;
             if broken.is_empty() {
                 retry(self.host, || self.capture.repeat_retention(self.copy, cut)).await?;
@@ -84,7 +85,8 @@ impl CatchUp<'_> {
 
     /// Advances every log to the cut. Returns those that must be copied again.
     async fn advance_all(&self, cut: Cut) -> Result<Vec<LogId>> {
-        let (mut broken, mut after) = (Vec::new(), None);
+        let mut broken = Vec::new();
+        let mut after = None;
         loop {
             let logs = retry(self.host, || self.source.logs(after.as_ref(), PAGE_LOGS).boxed()).await?;
             let Some(last) = logs.last() else { return Ok(broken) };
@@ -110,7 +112,8 @@ impl CatchUp<'_> {
         if copied.as_ref().is_some_and(|head| head.tail == 0) {
             return Ok(false);
         }
-        let (mut head, current) = (copied.unwrap_or_default(), current.unwrap_or_default());
+        let mut head = copied.unwrap_or_default();
+        let current = current.unwrap_or_default();
         while head.tail < current.tail {
             let page = retry(self.host, || self.capture.appends(log, &head, current.tail, cut)).await?;
             let Some(appends) = page else { return Ok(false) };

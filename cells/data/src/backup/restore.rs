@@ -92,7 +92,8 @@ impl Destination {
     /// Creates and locks the directory. With `is_for_up`, the store goes where `waggle up` expects it.
     pub fn lock(data: &Path, is_for_up: bool) -> Result<Self> {
         let directory = lock(data)?;
-        let (root, of_up) = (directory.path().to_owned(), up_store_folder(directory.path()));
+        let root = directory.path().to_owned();
+        let of_up = up_store_folder(directory.path());
         for file in [root.join(STORE_FILE), of_up.join(STORE_FILE)] {
             ensure!(
                 file.symlink_metadata().is_err(),
@@ -223,7 +224,8 @@ impl Verified {
         mut write: impl FnMut(&[RawRow]) -> Result<()>,
     ) -> Result<()> {
         let mut entry = BufReader::new(progress.wrap_read(self.zip.by_name(ROWS_ENTRY)?));
-        let (mut rows, mut bytes) = (Vec::new(), 0);
+        let mut rows = Vec::new();
+        let mut bytes = 0;
         for _ in 0..self.manifest.summary.rows {
             let row = RawRow::decode(&mut entry)?;
             bytes += row.size();

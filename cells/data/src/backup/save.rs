@@ -85,7 +85,8 @@ fn receive<W: Write + Seek>(
 ) -> Result<Summary> {
     node.set_read_timeout(Some(STALL_TIMEOUT))?;
     let mut node = BufReader::new(node);
-    let (mut blobs, mut current) = (BTreeSet::new(), String::new());
+    let mut blobs = BTreeSet::new();
+    let mut current = String::new();
     let options = SimpleFileOptions::default().large_file(true).unix_permissions(0o600);
     let summary: Summary = loop {
         let (tag, payload) =

@@ -108,7 +108,8 @@ impl Source {
     /// Takes a snapshot, and lists the blobs that it refers to.
     async fn snapshot(&self, store: RedbStore) -> Result<(Snapshot, BTreeSet<String>)> {
         self.blocking(move || {
-            let (snapshot, mut names) = (store.snapshot()?, BTreeSet::new());
+            let snapshot = store.snapshot()?;
+            let mut names = BTreeSet::new();
             snapshot.visit_files(|reference| {
                 names.extend(match reference {
                     FileReference::File(workspace, file) => inventory::of_file(workspace, file),
@@ -240,11 +241,14 @@ impl Sender {
 
     async fn send_rows(&mut self, snapshot: Arc<Snapshot>, summary: &mut Summary) -> Result<()> {
         self.send(frame::ENTRY, ROWS_ENTRY.as_bytes()).await?;
-        let (mut after, mut damaged, mut first_damage) = (None::<RawRow>, 0, None);
+        let mut after = None::<RawRow>;
+        let mut damaged = 0;
+        let mut first_damage = None;
         loop {
             let snapshot = snapshot.clone();
             let read = move || {
-                let (mut rows, mut bytes) = (snapshot.page(after.as_ref())?, Vec::new());
+                let mut rows = snapshot.page(after.as_ref())?;
+                let mut bytes = Vec::new();
                 rows.iter().for_each(|row| row.encode(&mut bytes));
                 let damage: Vec<StoreError> = rows.iter().filter_map(|row| row.verify().err()).collect();
                 Ok((rows.len() as u64, bytes, damage, rows.pop()))
@@ -253,7 +257,9 @@ impl Sender {
             if last.is_none() {
                 break;
             }
-            (after, summary.rows, damaged) = (last, summary.rows + rows, damaged + damage.len());
+            after = last;
+            summary.rows += rows;
+            damaged += damage.len();
             first_damage = first_damage.or(damage.into_iter().next());
             self.send_data(&bytes).await?;
         }

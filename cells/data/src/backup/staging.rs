@@ -74,7 +74,8 @@ impl Staging {
         let source = match self.method.clone() {
             Method::Snapshot(snapshot) => {
                 self.close().await;
-                let (at_us, source) = (self.host.now_us(), snapshot().await?);
+                let at_us = self.host.now_us();
+                let source = snapshot().await?;
                 let copy = self.fill(&*source).boxed().await?;
                 return Ok((self.copy.insert(copy).0.clone(), at_us));
             }
@@ -127,7 +128,8 @@ impl Staging {
         path: PathBuf,
         mut from: mpsc::Receiver<Chunk>,
     ) -> Result<RedbStore> {
-        let (host, created) = (self.host.clone(), path.clone());
+        let host = self.host.clone();
+        let created = path.clone();
         let mut file = self.on_disk(move || Ok(OpenFile(Some(OfflineStore::open(&created)?)))).await?;
         let mut batches = stream::poll_fn(|context| from.poll_recv(context)).chunks(TRANSACTION_CHUNKS);
         while let Some(batch) = batches.next().await {

@@ -16,7 +16,8 @@ use tokio::sync::mpsc;
 /// Appends the source's entries to an audit log that the target already has, because `store migrate` has created it.
 /// Skips the entries that are there, so it can be repeated.
 pub(super) async fn merge(host: &Host, source: &dyn BulkStore, target: Arc<dyn Engine>) -> Result<()> {
-    let (wanted, log) = (entries(source).await?, AuditLog::new(host.clone(), target.clone()));
+    let wanted = entries(source).await?;
+    let log = AuditLog::new(host.clone(), target.clone());
     let present: BTreeSet<String> = entries(&*target).await?.into_iter().collect();
     for text in wanted.iter().filter(|text| !present.contains(*text)) {
         log.record_copied(text.clone()).await?;

@@ -153,8 +153,8 @@ impl Source {
     /// Fails if a file has rows that no part contains.
     pub(super) async fn check_complete(&self, digests: &[Digest]) -> Result<()> {
         let Self::File { store, .. } = self else { return Ok(()) };
-        let (stored, exported) =
-            (store.count_rows().await?, digests.iter().map(|digest| digest.plain_rows).sum::<u64>());
+        let stored = store.count_rows().await?;
+        let exported = digests.iter().map(|digest| digest.plain_rows).sum::<u64>();
         ensure!(
             stored == exported,
             "the source has {stored} rows, but only {exported} belong to its logs. It is damaged or was written by a \
@@ -195,8 +195,8 @@ impl Target {
             ));
         }
         let database = connect(host, request, to, true).await?;
-        let (store, kind) =
-            (database.engine(), if matches!(to, Location::Keyspace(_)) { "keyspace" } else { "schema" });
+        let store = database.engine();
+        let kind = if matches!(to, Location::Keyspace(_)) { "keyspace" } else { "schema" };
         if let Some(begun) = database.unfinished_copy().await? {
             ensure!(begun == fingerprint, unfinished(to, &format!("Drop that {kind} or name a new one")));
             return Ok((Self::Database { store, database }, true));

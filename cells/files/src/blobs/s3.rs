@@ -60,7 +60,8 @@ impl S3Blobs {
     where
         F: Future<Output = Result<T, BlobError>> + Send + 'static,
     {
-        let (breaker, down) = (self.breaker.clone(), BlobError::Broken(Cause::Unavailable.to_string()));
+        let breaker = self.breaker.clone();
+        let down = BlobError::Broken(Cause::Unavailable.to_string());
         async move { breaker.call(requests, |error| *error == down).await.unwrap_or(Err(down)) }.boxed()
     }
 
@@ -102,7 +103,8 @@ fn none_if_missing<T>(result: Result<T, Error>) -> Result<Option<T>, BlobError> 
 
 impl BlobStore for S3Blobs {
     fn keep(&self, name: &str, bytes: Bytes) -> BlobFuture<bool> {
-        let (store, name) = (self.store.clone(), Name::from(name));
+        let store = self.store.clone();
+        let name = Name::from(name);
         self.guarded(async move {
             match store.put_opts(&name, bytes.clone().into(), PutMode::Create.into()).await {
                 Ok(_) => Ok(true),
@@ -121,7 +123,8 @@ impl BlobStore for S3Blobs {
         ready(Ok(Box::new(upload) as Box<dyn BlobWriter>)).boxed()
     }
     fn read(&self, name: &str, range: Option<Range<u64>>) -> BlobFuture<Option<BlobReader>> {
-        let (store, name) = (self.store.clone(), Name::from(name));
+        let store = self.store.clone();
+        let name = Name::from(name);
         self.guarded(async move {
             // HTTP cannot express an empty range.
             if range.as_ref().is_some_and(Range::is_empty) {
@@ -139,11 +142,14 @@ impl BlobStore for S3Blobs {
         })
     }
     fn rename(&self, from: &str, to: &str) -> BlobFuture<bool> {
-        let (store, from, to) = (self.store.clone(), Name::from(from), Name::from(to));
+        let store = self.store.clone();
+        let from = Name::from(from);
+        let to = Name::from(to);
         self.guarded(async move { Ok(none_if_missing(store.rename(&from, &to).await)?.is_some()) })
     }
     fn remove(&self, name: &str) -> BlobFuture<()> {
-        let (store, name) = (self.store.clone(), Name::from(name));
+        let store = self.store.clone();
+        let name = Name::from(name);
         self.guarded(async move {
             let mut inside = store.list(Some(&name));
             while let Some(object) = inside.try_next().await.map_err(blob_error)? {
@@ -159,7 +165,8 @@ impl BlobStore for S3Blobs {
         let (bucket, root) = self.bucket.clone();
         let start = format!("{root}/{folder}/{prefix}").trim_start_matches('/').to_owned();
         self.guarded(async move {
-            let (mut names, mut page_token) = (Vec::new(), None);
+            let mut names = Vec::new();
+            let mut page_token = None;
             loop {
                 let options =
                     PaginatedListOptions { delimiter: Some("/".into()), page_token, ..Default::default() };

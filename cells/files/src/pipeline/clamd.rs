@@ -27,7 +27,8 @@ pub(super) struct Clamd {
 
 impl Scanner for Clamd {
     fn scan(&self, content: BlobReader) -> BoxFuture<'static, Result<Verdict, ScanError>> {
-        let (address, breaker) = (self.address.clone(), self.breaker.clone());
+        let address = self.address.clone();
+        let breaker = self.breaker.clone();
         async move {
             let scanned = connect_and_scan(&address, &breaker, content).await;
             scanned.map_err(|error| ScanError::Failed(format!("clamd at {address} (files.scanner): {error}")))
@@ -54,7 +55,8 @@ async fn connect_and_scan(
 
 async fn scan(stream: impl AsyncRead + AsyncWrite, content: BlobReader) -> io::Result<Verdict> {
     let (reader, mut writer) = tokio::io::split(stream);
-    let (mut reply, mut zip) = (Vec::new(), EncryptedZip::default());
+    let mut reply = Vec::new();
+    let mut zip = EncryptedZip::default();
     let mut reader = BufReader::new(reader.take(REPLY_BYTES_MAX));
     let (is_sent, _) =
         futures::future::try_join(send(&mut writer, content, &mut zip), reader.read_until(0, &mut reply))

@@ -17,7 +17,8 @@ pub(super) fn text(bytes: &[u8]) -> anyhow::Result<String> {
     let options = LoadOptions { max_decompressed_size: Some(PART_BYTES_MAX), ..LoadOptions::default() };
     let document = Document::load_mem_with_options(bytes, options)?;
     let mut reader = content::Reader::new(&document);
-    let (mut text, mut failure) = (joining::Text::default(), None);
+    let mut text = joining::Text::default();
+    let mut failure = None;
     for page in document.page_iter() {
         failure = failure.or(reader.read_page(page).err());
         for line in lines::of(reader.take_glyphs()) {

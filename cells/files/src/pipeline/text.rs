@@ -43,7 +43,8 @@ impl TextExtractor for Extractor {
 }
 
 async fn read_plain(host: Host, content: BlobReader) -> Result<String, ExtractError> {
-    let (size, bytes) = (content.size, content.read_to_end().await.map_err(unavailable)?);
+    let size = content.size;
+    let bytes = content.read_to_end().await.map_err(unavailable)?;
     let text = host.blocking(move || decode(&bytes, (bytes.len() as u64) < size)).await;
     text.ok_or_else(|| ExtractError::Unreadable("decoding it failed".into()))
 }

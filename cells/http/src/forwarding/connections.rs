@@ -46,7 +46,8 @@ impl Connections {
     }
 
     fn take_idle(&self, region: &RegionId) -> Option<Pooled> {
-        let (mut pool, now) = (self.pool.lock(), self.host.monotonic());
+        let mut pool = self.pool.lock();
+        let now = self.host.monotonic();
         pool.retain(|pooled| !pooled.connection.is_closed() && now < pooled.used_at + self.idle_max);
         let index =
             pool.iter().rposition(|pooled| pooled.region == *region && pooled.connection.is_idle())?;

@@ -80,7 +80,8 @@ impl PlaceCache {
 impl Forwarder<'_> {
     /// Fails if no region claims the key, and the store or a region that may know it does not answer.
     pub(super) async fn locate(self, key: &RoutingKey) -> Result<Place, Failure> {
-        let (places, host) = (&self.state.places, &self.context.host);
+        let places = &self.state.places;
+        let host = &self.context.host;
         let cached = places.0.lock().get_fresh(key, host.monotonic()).cloned();
         if self.context.router.has_outdated_homes()
             && let Some(place) = Box::pin(self.locate_without_store(key, cached.as_ref())).await
@@ -108,7 +109,8 @@ impl Forwarder<'_> {
                 if found.workspace.is_none() && self.context.store.workspace(workspace).await?.is_some() {
                     return Err(Failure::named("service_unavailable"));
                 }
-                (place, is_new) = (found, true);
+                place = found;
+                is_new = true;
             }
         }
         if is_new {
@@ -138,7 +140,8 @@ impl Forwarder<'_> {
         for region in &self.state.regions {
             answers.push(self.matches_in(region.clone(), key));
         }
-        let (mut known, mut otherwise) = (None, Ok(Place::default()));
+        let mut known = None;
+        let mut otherwise = Ok(Place::default());
         while let Some(answer) = answers.next().await {
             match answer.map(|mut places| places.pop()) {
                 Ok(Some(place)) if place.home != Home::Changing && place.generation >= generation => {

@@ -27,7 +27,8 @@ impl Gateway {
         loop {
             self.0.host.tick(CHECK_INTERVAL).await;
             let (Some(forwarder), Some(node)) = (self.forwarder(), self.node()) else { continue };
-            let (router, relocations) = (&node.context.router, node.gateway.relocations());
+            let router = &node.context.router;
+            let relocations = node.gateway.relocations();
             if !router.has_outdated_homes() {
                 continue;
             }

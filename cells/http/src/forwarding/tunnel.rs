@@ -114,7 +114,8 @@ impl Forwarder<'_> {
         read: &mut Vec<u8>,
     ) -> Option<String> {
         let limits = &self.gateway.0.socket_limits;
-        let (mut parser, mut parsed) = (limits.context(), 0);
+        let mut parser = limits.context();
+        let mut parsed = 0;
         while read.len() <= 2 * limits.frame_bytes_max {
             let mut unparsed = Preview(&read[parsed..]);
             let message = parser.read(&mut unparsed);

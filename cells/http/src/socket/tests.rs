@@ -108,7 +108,8 @@ fn frames_and_pongs_never_interleave() {
             to_server.close().await.unwrap();
         };
         let reader = async {
-            let (mut texts, mut pongs) = (Vec::new(), 0);
+            let mut texts = Vec::new();
+            let mut pongs = 0;
             while let Some(Ok(message)) = from_server.next().await {
                 match message {
                     Message::Text(text) => texts.push(text.to_string()),

@@ -75,8 +75,8 @@ impl Cursors {
 }
 
 fn read(topics: &Topics, cursors: &Weak<Cursors>, start: Offset) -> Result<(), ConsumerError> {
-    let (topic, failed) =
-        (topics.cursor_topic(), |error: KafkaError| topics.error("read the cursors", error));
+    let topic = topics.cursor_topic();
+    let failed = |error: KafkaError| topics.error("read the cursors", error);
     let mut client = topics.client();
     // The client needs a group's name, although it never joins the group.
     client.set("group.id", &topic).set("enable.auto.commit", "false").set("auto.offset.reset", "earliest");

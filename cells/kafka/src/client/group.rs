@@ -65,7 +65,8 @@ struct Reader<'a> {
 impl Reader<'_> {
     /// Passes on the group's records until the receiver is dropped.
     fn run(&mut self, deliveries: &mpsc::Sender<Delivery>) -> Result<(), ConsumerError> {
-        let (topics, group) = (self.topics, self.group);
+        let topics = self.topics;
+        let group = self.group;
         let mut client = topics.client();
         client.set("group.id", group).set("enable.auto.commit", "false").set("auto.offset.reset", "earliest");
         client.set("session.timeout.ms", SESSION_TIMEOUT_MS).set("heartbeat.interval.ms", "1000");
@@ -106,8 +107,11 @@ impl Reader<'_> {
         consumer: &BaseConsumer<Context>,
         done: oneshot::Sender<()>,
     ) -> Result<Delivery, ConsumerError> {
-        let (mut records, mut bytes, mut published_us) = (Vec::new(), 0, self.topics.host.now_us());
-        let (mut timeout, mut has_more) = (POLL_TIMEOUT, false);
+        let mut records = Vec::new();
+        let mut bytes = 0;
+        let mut published_us = self.topics.host.now_us();
+        let mut timeout = POLL_TIMEOUT;
+        let mut has_more = false;
         while !has_more && let Some(polled) = consumer.poll(std::mem::take(&mut timeout)) {
             match polled {
                 Ok(message) => {
@@ -171,7 +175,8 @@ fn offsets(consumer: &BaseConsumer<Context>, topic: &str) -> Result<(Offsets, Of
         partitions.set_all_offsets(offset)?;
         to_offsets(&consumer.offsets_for_times(partitions, CHECK_TIMEOUT)?)
     };
-    let (mut next, ends) = (to_offsets(&consumer.position()?)?, at(Offset::End)?);
+    let mut next = to_offsets(&consumer.position()?)?;
+    let ends = at(Offset::End)?;
     if ends.iter().any(|(partition, end)| next.get(partition) < Some(end)) {
         // The client has no position before its first record, and earlier records may have expired.
         let committed = to_offsets(&consumer.committed(CHECK_TIMEOUT)?)?;

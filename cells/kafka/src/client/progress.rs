@@ -49,7 +49,8 @@ impl Progress {
         } else if self.goal.is_some() {
             return;
         }
-        (self.goal, self.has_failed) = (Some(ends), false);
+        self.goal = Some(ends);
+        self.has_failed = false;
     }
 }
 

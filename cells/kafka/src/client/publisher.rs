@@ -67,7 +67,8 @@ impl Publisher {
 
     async fn publish(&self, producer: &FutureProducer, batches: &[Batch]) -> Result<(), ConsumerError> {
         let names: Vec<String> = batches.iter().map(|batch| log_name(&batch.log)).collect();
-        let (mut events, mut cursors) = (Vec::new(), Vec::new());
+        let mut events = Vec::new();
+        let mut cursors = Vec::new();
         for (batch, name) in batches.iter().zip(&names) {
             let name = name.as_str();
             events.extend(batch.has_gap.then(|| (name, Vec::new())));

@@ -12,7 +12,8 @@ const PEM_LINE_BYTES: usize = 48;
 
 /// Returns the client's settings, which contain the password. The error names an invalid setting.
 pub(super) fn settings(config: &Config) -> Result<ClientConfig, String> {
-    let (has_tls, has_login) = (config.tls || is_set(&config.ca_file), !config.username.is_empty());
+    let has_tls = config.tls || is_set(&config.ca_file);
+    let has_login = !config.username.is_empty();
     if has_login != is_set(&config.password_file) {
         return Err("events.username and events.password_file: set both or neither".into());
     }

@@ -130,7 +130,8 @@ impl Topics {
         let failed = |cause: &dyn Display| self.error("create the topics", cause);
         let admin: AdminClient<DefaultClientContext> =
             self.client().create().map_err(|error| failed(&error))?;
-        let (cursor_topic, partitions) = (self.cursor_topic(), i32::from(self.config.partitions));
+        let cursor_topic = self.cursor_topic();
+        let partitions = i32::from(self.config.partitions);
         let request = {
             let events = NewTopic::new(&self.config.topic, partitions, TopicReplication::Fixed(-1));
             let cursors = NewTopic::new(&cursor_topic, 1, TopicReplication::Fixed(-1));
@@ -170,7 +171,8 @@ impl Topics {
         &self,
         work: impl FnOnce(&Self) -> Result<T, ConsumerError> + Send + 'static,
     ) -> Result<T, ConsumerError> {
-        let (topics, (result, ended)) = (self.clone(), tokio::sync::oneshot::channel());
+        let topics = self.clone();
+        let (result, ended) = tokio::sync::oneshot::channel();
         // If no thread starts, the sender is dropped.
         drop(cells_machine::spawn_detached("waggle-kafka", move || drop(result.send(work(&topics)))));
         ended.await.unwrap_or_else(|_| Err(self.error("read", "the client's thread failed")))

@@ -73,7 +73,8 @@ impl Actor for Operator {
             respond(port, &Reply::refused(OperatorErrorKind::Usage, "a connection carries only one request"));
             return Ok(());
         };
-        let (dispatcher, revocations) = (self.dispatcher.clone(), self.revocations.clone());
+        let dispatcher = self.dispatcher.clone();
+        let revocations = self.revocations.clone();
         self.host.spawn("operator", async move {
             let reply = match serde_json::from_slice::<Request>(&request) {
                 _ if request.len() > LINE_BYTES_MAX => {

@@ -39,7 +39,8 @@ impl RemoteAddress {
         };
         let url = Url::parse(&node).ok().filter(|url| matches!(url.path(), "" | "/")).ok_or_else(invalid)?;
         let (host, port) = url.host_str().zip(url.port()).ok_or_else(invalid)?;
-        let (mut certificate, mut timeout_s) = (certificate, timeout_s.unwrap_or(REQUEST_TIMEOUT_S));
+        let mut certificate = certificate;
+        let mut timeout_s = timeout_s.unwrap_or(REQUEST_TIMEOUT_S);
         for (name, value) in url.query_pairs() {
             match &*name {
                 "certificate" => certificate = Some(PathBuf::from(&*value)),

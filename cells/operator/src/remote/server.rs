@@ -36,7 +36,8 @@ pub(crate) fn serve(host: &Host, links: &StreamLinks<TlsTransport>, dispatcher: 
     });
     let host = host.clone();
     links.on_operator(move |connection| {
-        let (server, address) = (server.clone(), connection.address);
+        let server = server.clone();
+        let address = connection.address;
         host.spawn("operator", async move {
             if let Err(error) = Box::pin(server.serve_connection(connection)).await {
                 tracing::debug!(%address, %error, "remote operator connection ended");
@@ -64,7 +65,8 @@ impl Server {
             tracing::warn!(%address, certificate, "rejected an operator connection: its certificate is revoked");
             return self.greet(&mut stream, &Greeting::Revoked).await;
         }
-        let (supervisor, ticket) = (self.supervisor().await?, random_text()?);
+        let supervisor = self.supervisor().await?;
+        let ticket = random_text()?;
         let caller = Caller { who, via: "tls", from: address.ip().to_string() };
         self.operator
             .tickets()

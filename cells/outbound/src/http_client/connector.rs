@@ -139,7 +139,8 @@ impl tower_service::Service<Uri> for GuardedConnector {
 
     /// Has a timeout of its own, because the pool goes on connecting after the request has found another connection.
     fn call(&mut self, url: Uri) -> Self::Future {
-        let (connector, limit) = (self.clone(), Duration::from_millis(self.config.timeout_ms));
+        let connector = self.clone();
+        let limit = Duration::from_millis(self.config.timeout_ms);
         async move {
             let stream = connector.host.timeout(limit, Box::pin(connector.open(&url))).await;
             stream.map_err(|_| connect_timeout(&connector.config))?
@@ -177,7 +178,8 @@ pub(crate) async fn connect_any<S>(
     host: &Host,
     attempts: Vec<BoxFuture<'_, io::Result<S>>>,
 ) -> io::Result<S> {
-    let (mut untried, mut attempts) = (attempts.into_iter(), FuturesUnordered::new());
+    let mut untried = attempts.into_iter();
+    let mut attempts = FuturesUnordered::new();
     let mut last_error = io::Error::from(io::ErrorKind::AddrNotAvailable);
     loop {
         attempts.extend(untried.next());
@@ -203,15 +205,18 @@ mod tests {
         let host = machine.host();
         machine.block_on(async {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-            let (own, mut settings) = (listener.local_addr().unwrap(), cells_network::Config::default());
-            (settings.proxy_url, settings.no_proxy) = (format!("http://{own}"), Vec::new());
-            let (network, url) = (settings.load().unwrap(), format!("http://{own}/").parse().unwrap());
+            let own = listener.local_addr().unwrap();
+            let mut settings = cells_network::Config::default();
+            settings.proxy_url = format!("http://{own}");
+            settings.no_proxy = Vec::new();
+            let network = settings.load().unwrap();
+            let url = format!("http://{own}/").parse().unwrap();
             let via = network.proxy().unwrap().intercept(&url).unwrap();
             let other: SocketAddr = format!("[::1]:{}", own.port()).parse().unwrap();
             let proxy = async {
                 for (address, reply) in [(own, "403 No\r\n\r\n"), (other, "200 OK\r\n\r\nhello")] {
-                    let (mut stream, mut head) =
-                        (BufReader::new(listener.accept().await.unwrap().0), String::new());
+                    let mut stream = BufReader::new(listener.accept().await.unwrap().0);
+                    let mut head = String::new();
                     while stream.read_line(&mut head).await.unwrap() > 2 {}
                     assert!(head.starts_with(&format!("CONNECT {address} HTTP/1.1")), "{head}");
                     stream.write_all(format!("HTTP/1.1 {reply}").as_bytes()).await.unwrap();
@@ -234,7 +239,8 @@ mod tests {
             let socket = TcpSocket::new_v4().unwrap();
             socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-            let (closed, open) = (socket.local_addr().unwrap(), listener.local_addr().unwrap());
+            let closed = socket.local_addr().unwrap();
+            let open = listener.local_addr().unwrap();
             let stream = connect_any(&host, tcp_attempts(vec![closed, closed, open])).await.unwrap();
             assert_eq!(stream.peer_addr().unwrap(), open);
             let error = connect_any(&host, tcp_attempts(vec![closed])).await.unwrap_err();

@@ -183,7 +183,8 @@ mod tests {
     #[test]
     fn a_private_host_is_refused_although_the_proxy_resolves_names() {
         let machine = cells_machine::Machine::start(cells_machine::Threads::default()).unwrap();
-        let (host, config) = (machine.host(), Config::default());
+        let host = machine.host();
+        let config = Config::default();
         for name in ["127.0.0.1", "localhost", "[::1]"] {
             let target = Target::parse(&format!("https://{name}/")).unwrap();
             assert_eq!(machine.block_on(check_name(&host, &config, &target)), Err(not_public(&target.name)));

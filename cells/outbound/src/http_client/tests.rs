@@ -52,7 +52,8 @@ fn private_addresses_are_rejected_in_every_notation() {
 fn times_out_on_a_missing_or_endless_response() {
     let machine = cells_machine::Machine::start(cells_machine::Threads::default()).unwrap();
     let config = Config { private: true, timeout_ms: 200, ..Config::default() };
-    let (host, http_client) = (machine.host(), HyperHttpClient::new(machine.host(), config));
+    let host = machine.host();
+    let http_client = HyperHttpClient::new(machine.host(), config);
     machine.block_on(async {
         for begins in [&b""[..], b"HTTP/1.1 200 OK\r\ncontent-length: 1000000\r\n\r\n"] {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -77,7 +78,8 @@ fn times_out_on_a_missing_or_endless_response() {
 
 #[test]
 fn the_guard_allows_only_public_addresses_on_web_ports() {
-    let (strict, open) = (Config::default(), Config { private: true, ..Config::default() });
+    let strict = Config::default();
+    let open = Config { private: true, ..Config::default() };
     let [metadata, public]: [SocketAddr; 2] =
         ["169.254.169.254:80", "1.1.1.1:80"].map(|text| text.parse().unwrap());
     assert!(allowed_addresses(&strict, "app", [metadata]).is_err());

@@ -57,7 +57,8 @@ impl WebPusher {
             answer_bytes_max: RESPONSE_BYTES_MAX,
             ..outbound.clone()
         };
-        let (host, network) = (context.host.clone(), http_client::network_of(context));
+        let host = context.host.clone();
+        let network = http_client::network_of(context);
         Ok(Self {
             host,
             outbound,

@@ -190,7 +190,8 @@ fn token_refusal(error: &Error) -> Option<String> {
 /// Returns whether a reply names the sender. Servers use the same codes for both addresses, and lettre does not tell
 /// which command failed.
 fn blames_sender(reply: &str, sender: &Address) -> bool {
-    let (reply, address) = (reply.to_lowercase(), sender.to_string().to_lowercase());
+    let reply = reply.to_lowercase();
+    let address = sender.to_string().to_lowercase();
     let mut words = reply.split([' ', '<', '>', ':', ';', ',', '\'']).map(|word| word.trim_end_matches('.'));
     words.any(|word| word == "sender" || word == address) || reply.contains("from address")
 }

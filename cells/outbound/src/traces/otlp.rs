@@ -27,7 +27,8 @@ pub(super) fn encode(traces: &[Trace], ids: &Entropy) -> Vec<u8> {
 
 fn spans(trace: &Trace, ids: &Entropy) -> Vec<Span> {
     // An id must not be 0.
-    let (post, new_id) = (&trace.post, || ids.next_u64().max(1));
+    let post = &trace.post;
+    let new_id = || ids.next_u64().max(1);
     let new_trace = || (u128::from(new_id()) << 64) | u128::from(new_id());
     let trace_id = post.parent.map_or_else(new_trace, |parent| parent.trace_id);
     let span_ids: Vec<u64> = trace.spans.iter().map(|_| new_id()).collect();
@@ -68,7 +69,8 @@ fn spans(trace: &Trace, ids: &Entropy) -> Vec<Span> {
 
 fn resource(node: &str, spans: Vec<Span>) -> ResourceSpans {
     let attributes = vec![text("service.name", SERVICE), text("service.instance.id", node)];
-    let (name, version) = (SERVICE.to_owned(), env!("CARGO_PKG_VERSION").to_owned());
+    let name = SERVICE.to_owned();
+    let version = env!("CARGO_PKG_VERSION").to_owned();
     let scope = Some(InstrumentationScope { name, version, ..InstrumentationScope::default() });
     ResourceSpans {
         resource: Some(Resource { attributes, ..Resource::default() }),

@@ -112,10 +112,13 @@ impl OpenFolder {
         &self,
         request: &Request,
     ) -> tantivy::Result<Option<(Searcher, Vec<TantivyDocument>)>> {
-        let (Request { workspace, condition, .. }, buffer) = (request, self.buffer.read());
+        let Request { workspace, condition, .. } = request;
+        let buffer = self.buffer.read();
         // A commit shows its entries before it empties the buffer, so no message is missing from both.
         let searcher = self.reader.searcher();
-        let (newest_us, mut new, mut older) = (newest_us(&searcher)?, Vec::new(), BTreeSet::new());
+        let newest_us = newest_us(&searcher)?;
+        let mut new = Vec::new();
+        let mut older = BTreeSet::new();
         for change in buffer.changes.get(workspace).into_iter().flat_map(FastMap::values) {
             let tag = || tag::message(&change.channel, change.us);
             let matching = change.document.as_ref().filter(|document| condition.matches_stemmed(document));

@@ -100,7 +100,8 @@ impl OpenFolder {
         let reader: IndexReader = index.reader_builder().reload_policy(ReloadPolicy::Manual).try_into()?;
         let options =
             IndexWriterOptions::builder().memory_budget_per_thread(writer_bytes).num_merge_threads(1);
-        let (writer, mut merges) = (index.writer_with_options(options.build())?, LogMergePolicy::default());
+        let writer = index.writer_with_options(options.build())?;
+        let mut merges = LogMergePolicy::default();
         merges.set_min_layer_size(SMALL_SEGMENT_ENTRIES);
         writer.set_merge_policy(Box::new(merges));
         let (recent, buffer) = match index.load_metas()?.payload {
@@ -110,7 +111,8 @@ impl OpenFolder {
             // The buffered cursors may stand for documents that an empty index has lost.
             None => Default::default(),
         };
-        let (writer, recent) = (Mutex::new(Some(writer)), Mutex::new(Arc::new(recent)));
+        let writer = Mutex::new(Some(writer));
+        let recent = Mutex::new(Arc::new(recent));
         Ok(Self { fields, reader, writer, recent, purged_us: AtomicU64::new(0), buffer })
     }
 
@@ -191,7 +193,8 @@ impl OpenFolder {
         changes: impl Iterator<Item = &'a Change>,
         now_us: Micros,
     ) -> tantivy::Result<()> {
-        let (fields, mut operations) = (&self.fields, Vec::new());
+        let fields = &self.fields;
+        let mut operations = Vec::new();
         let mut segments = Vec::new();
         for segment in searcher.segment_readers() {
             segments.push((segment, segment.fast_fields().u64(US)?.max_value()));

@@ -25,7 +25,8 @@ pub(super) fn narrow(
     let Condition::All(all) = &request.condition else { return Ok(None) };
     let scope = all.iter().enumerate().find_map(|(at, one)| Some((at, many_conversations(one)?)));
     let Some((at, scope)) = scope else { return Ok(None) };
-    let (group, rest) = (request.workspace.as_str(), Condition::All([&all[..at], &all[at + 1..]].concat()));
+    let group = request.workspace.as_str();
+    let rest = Condition::All([&all[..at], &all[at + 1..]].concat());
     if matches_max(fields, searcher, group, &rest)? > (scope.len() / CONVERSATIONS_PER_MESSAGE) as u64 {
         return Ok(None);
     }

@@ -156,8 +156,8 @@ impl Fields {
             Condition::AnyTag(tags) => unscored(any(tags.iter().map(tagged).collect())),
             Condition::Time(Range { start, end }) if start >= end => Box::new(EmptyQuery),
             Condition::Time(Range { start, end }) => {
-                let (start, end) =
-                    (Term::from_field_u64(self.us, *start), Term::from_field_u64(self.us, *end));
+                let start = Term::from_field_u64(self.us, *start);
+                let end = Term::from_field_u64(self.us, *end);
                 unscored(Box::new(RangeQuery::new(Bound::Included(start), Bound::Excluded(end))))
             }
             Condition::Any(conditions) => {

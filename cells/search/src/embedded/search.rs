@@ -73,7 +73,8 @@ impl OpenFolder {
                 vec![self.reader.searcher()]
             }
         });
-        let (mut total, mut found) = (0, Vec::new());
+        let mut total = 0;
+        let mut found = Vec::new();
         for searcher in &searchers.0 {
             let narrowed = rare_words::narrow(&self.fields, searcher, request)?;
             let condition = narrowed.as_ref().unwrap_or(&request.condition);

@@ -109,7 +109,8 @@ impl OpenSearchIndex {
 
     /// Gives the main index a list that starts after its newest message, and deletes the quarters of earlier ones.
     async fn start_quarters(&self) -> Result<(), ConsumerError> {
-        let (main, family) = (self.main(), format!("{}-{FORMAT}.q", self.name));
+        let main = self.main();
+        let family = format!("{}-{FORMAT}.q", self.name);
         // Listed first, so that none of them belongs to a later main index than the one that is read next.
         let earlier = self.uuids(&format!("{family}*")).await?;
         let found = self.uuids(&self.alias).await?;

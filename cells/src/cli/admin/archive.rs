@@ -78,7 +78,9 @@ impl Export {
         let operator = node.unwrap_or_else(request::default_operator);
         let desk = AdminClient { operator: &operator, workspace: &self.workspace };
         let mut options = archive::ExportOptions::default();
-        (options.all, options.files, options.user) = (self.all, self.files, self.user);
+        options.all = self.all;
+        options.files = self.files;
+        options.user = self.user;
         let exported = match is_stdout {
             true => {
                 archive::export_to_stream(&mut std::io::stdout().lock(), desk, options, &mut print_progress)

@@ -144,7 +144,8 @@ impl Restore {
         let database = self.store.or(configured).as_deref().map(parse_database).transpose()?;
         let mut verified = backup::verify(&self.file, &progress("verifying"))?;
         let machine = Machine::start(Threads { shards: 1, ..Threads::default() })?;
-        let (host, progress) = (machine.host(), progress("restoring"));
+        let host = machine.host();
+        let progress = progress("restoring");
         if let Some(to) = database {
             machine.block_on(Box::pin(backup::restore_to_database(
                 &host,

@@ -116,8 +116,8 @@ impl Cert {
 
     fn issue(self) -> Result<Value, CredentialFileError> {
         let Self { name, mut roles, cell, days, credentials, .. } = self;
-        let (name, now) =
-            (NodeId::parse(&name).map_err(CredentialFileError::Name)?, cells_machine::wall_clock_us());
+        let name = NodeId::parse(&name).map_err(CredentialFileError::Name)?;
+        let now = cells_machine::wall_clock_us();
         if roles.iter().any(|role| role == OPERATOR_ROLE) {
             let [authority, certificate, key] =
                 folder::operator::create_operator_credentials(&credentials, &name, now, days)?;

@@ -10,7 +10,8 @@ use std::collections::BTreeMap;
 /// response of an older node.
 pub(super) fn format(verb: &str, result: &Value) -> Option<String> {
     let page: RecoveryPage = (verb == "workspace.recovery").then(|| parse(result))?.ok()?;
-    let (mut lines, mut others) = (BTreeMap::<[String; 4], usize>::new(), 0);
+    let mut lines = BTreeMap::<[String; 4], usize>::new();
+    let mut others = 0;
     for row in page.entries {
         if !row.needs_action? {
             others += 1;

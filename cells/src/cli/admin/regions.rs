@@ -30,7 +30,8 @@ pub(super) fn wait(node: Option<PathBuf>, order: &Request, mut result: Value) ->
         return Ok(result);
     };
     let read = |result: &Value| parse::<HomeRow>(result).map_err(|_| cannot_follow());
-    let (mut row, mut shown) = (read(&result)?, String::new());
+    let mut row = read(&result)?;
+    let mut shown = String::new();
     let request = Request { verb: "workspace.home".to_owned(), args: json!({ "workspace": row.workspace }) };
     while row.moving_to.as_ref().is_some_and(|region| to == region.as_str()) {
         let line = match row.logs_done {

@@ -9,7 +9,8 @@ use std::process::ExitCode;
 pub(super) fn exit_code(command: &str, result: &Value) -> ExitCode {
     let mut code = ExitCode::SUCCESS;
     for status in SearchNodes::failures(result) {
-        let (node, error) = (cell(&status.node), cell(&status.error));
+        let node = cell(&status.node);
+        let error = cell(&status.error);
         eprintln!(
             "waggle: search {command} failed on {node}: {error}. It may have taken effect in part; remove the cause \
              and run it again"

@@ -128,7 +128,8 @@ async fn migrate(database: &Database, dry_run: bool, json: bool) -> Result<()> {
 }
 
 async fn record_migration(database: &Database) -> Result<()> {
-    let (host, limits) = (database.host().clone(), database.limits());
+    let host = database.host().clone();
+    let limits = database.limits();
     let store = CassandraStore::new(host.clone(), database.open().await?, limits);
     let action = Action::new(this_process(), "", "store.migrate", &json!({ "version": VERSION }));
     Ok(AuditLog::new(host, Arc::new(store)).record(action, Outcome::Done).await?)

@@ -48,7 +48,8 @@ impl StoreCopy {
     fn copy(self) -> Result<Copied> {
         // The command line's own errors would repeat a URL that contains a password.
         let parse = |text: &str, flag| text.parse().map_err(anyhow::Error::msg::<String>).context(flag);
-        let (from, to) = (parse(&self.from, "--from")?, parse(&self.to, "--to")?);
+        let from = parse(&self.from, "--from")?;
+        let to = parse(&self.to, "--to")?;
         let config = settings(self.config, self.set)?;
         let request = CopyRequest::with_settings(from, to, &config, self.up);
         let style = ProgressStyle::with_template("{msg} {wide_bar} {human_pos}/{human_len}, {eta} left")?;

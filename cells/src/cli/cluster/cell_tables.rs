@@ -10,7 +10,8 @@ pub(super) fn node_table<'a, T: 'a>(
     rows: impl Iterator<Item = (&'a InCell<T>, Vec<String>)>,
 ) -> String {
     let (nodes, mut rows): (Vec<_>, Vec<_>) = rows.unzip();
-    let (mut head, mut cells) = (head.to_vec(), nodes.iter().filter_map(|node| node.cell.as_ref()));
+    let mut head = head.to_vec();
+    let mut cells = nodes.iter().filter_map(|node| node.cell.as_ref());
     if cells.next().is_some_and(|first| cells.any(|other| other != first)) {
         head.insert(1, "CELL");
         rows.iter_mut().zip(&nodes).for_each(|(row, node)| row.insert(1, cell(&node.cell)));

@@ -31,7 +31,8 @@ fn job_row(name: &str, jobs: &[(&str, &JobRow)]) -> Vec<String> {
         None if all().any(|job| job.is_running) => "running".to_owned(),
         None => "waiting".to_owned(),
     };
-    let (runs, failures): (u64, u64) = (all().map(|job| job.runs).sum(), all().map(|job| job.failures).sum());
+    let runs: u64 = all().map(|job| job.runs).sum();
+    let failures: u64 = all().map(|job| job.failures).sum();
     row![name, every, jobs.len(), runs, failures, last, state]
 }
 

@@ -77,8 +77,11 @@ impl Wait<'_> {
         moves.target = self.drained.map(str::to_owned);
         let request = Request::of(&moves);
         let total = self.order.slots;
-        let (begun, mut display) = (Instant::now(), Display::new(total));
-        let (mut failures, mut slots_left, mut slots_moved_at) = (0, total, None);
+        let begun = Instant::now();
+        let mut display = Display::new(total);
+        let mut failures = 0;
+        let mut slots_left = total;
+        let mut slots_moved_at = None;
         loop {
             let response = request_or_exit_code(self.node.clone(), &request).ok();
             let Some((Ok(Progress { left, .. }), last)) = response.map(|last| (parse(&last), last)) else {

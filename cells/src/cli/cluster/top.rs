@@ -50,7 +50,8 @@ impl Top {
                 Err(code) => return Ok(code),
             };
             let Answer { envelope, body: Nodes { nodes, .. }, .. } = parse(&answer)?;
-            let (rates, hot) = (rates(&before, &nodes), envelope.hot_spots.unwrap_or_default());
+            let rates = rates(&before, &nodes);
+            let hot = envelope.hot_spots.unwrap_or_default();
             let clear = if stdout().is_terminal() { CLEAR } else { "" };
             let screen = match is_json {
                 true => format!("{}\n", with_rates(answer, &rates)),
@@ -79,7 +80,8 @@ type Rates = [Option<u64>; 2];
 fn rates(before: &[NodeStatus], now: &[NodeStatus]) -> Vec<Rates> {
     let before: BTreeMap<_, _> = before.iter().map(|node| (&node.summary.row.node, &node.stats)).collect();
     let per_second = |node: &NodeStatus, count: fn(&Statistics) -> u64| {
-        let (earlier, now) = (before.get(&node.summary.row.node)?.as_ref()?, node.stats.as_ref()?);
+        let earlier = before.get(&node.summary.row.node)?.as_ref()?;
+        let now = node.stats.as_ref()?;
         let elapsed_ms = now.uptime_ms.checked_sub(earlier.uptime_ms)?;
         (count(now).checked_sub(count(earlier))? * 1000).checked_div(elapsed_ms)
     };
@@ -89,7 +91,8 @@ fn rates(before: &[NodeStatus], now: &[NodeStatus]) -> Vec<Rates> {
 /// Adds the rates to the nodes, which otherwise stay as they were sent.
 fn with_rates(mut answer: Value, rates: &[Rates]) -> Value {
     for (node, &[ordered, handed]) in answer["nodes"].as_array_mut().into_iter().flatten().zip(rates) {
-        (node["ordered_per_s"], node["handed_per_s"]) = (ordered.into(), handed.into());
+        node["ordered_per_s"] = ordered.into();
+        node["handed_per_s"] = handed.into();
     }
     json!({ "v": 1, "nodes": answer["nodes"], "hot_spots": answer["hot_spots"] })
 }
@@ -97,7 +100,8 @@ fn with_rates(mut answer: Value, rates: &[Rates]) -> Value {
 fn text(nodes: &[NodeStatus], rates: &[Rates]) -> String {
     let rows = nodes.iter().zip(rates).map(|(NodeStatus { summary, stats, .. }, [ordered, handed])| {
         let (sessions, slowness) = stats.as_ref().map(|stats| (stats.sessions, stats.slowness)).unzip();
-        let (node, up) = (&summary.row, stats.as_ref().map(uptime));
+        let node = &summary.row;
+        let up = stats.as_ref().map(uptime);
         (summary, row![node.node, state(node.state), node.slots, sessions, ordered, handed, slowness, up])
     });
     let head = ["NODE", "STATE", "SLOTS", "SESSIONS", "SEQUENCED/S", "ENQUEUED/S", "HEALTH SCORE", "UP"];

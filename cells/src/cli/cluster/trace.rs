@@ -47,7 +47,8 @@ fn describe_clock_offset(clock: &ClockRow) -> String {
     let ahead = clock.ahead_us;
     let direction = if ahead < 0 { "behind" } else { "ahead" };
     let ms = |us: u64| format!("{}.{:03} ms", us / 1000, us % 1000);
-    let (node, unsure_us) = (cell(&clock.node), clock.unsure_us);
+    let node = cell(&clock.node);
+    let unsure_us = clock.unsure_us;
     let unsure = ms(unsure_us);
     if ahead.unsigned_abs() <= unsure_us {
         return format!("the clock of {node} is in sync to within {unsure}");

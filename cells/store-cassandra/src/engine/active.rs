@@ -50,7 +50,8 @@ struct Overflows(BTreeMap<u64, (u64, u64)>);
 impl Overflows {
     fn add(&mut self, minute: u64) {
         let (first, last) = self.0.entry(minute / HOUR_MINUTES).or_insert((minute, minute));
-        (*first, *last) = (minute.min(*first), minute.max(*last));
+        *first = minute.min(*first);
+        *last = minute.max(*last);
     }
 
     fn selects(self, slot: Slot) -> Vec<Select> {
@@ -93,7 +94,8 @@ fn parse(partition: &Partition, row: &Row) -> Result<(u64, Option<LogId>)> {
 impl SlotActivity {
     /// Adds the writes that list a log under the newest minute. Returns whether its row overflows.
     fn list(&mut self, slot: Slot, log: &LogId, may_overflow: bool, writes: &mut Writes) -> bool {
-        let (minute, hour) = (self.minute, self.minute / HOUR_MINUTES);
+        let minute = self.minute;
+        let hour = self.minute / HOUR_MINUTES;
         self.sent += 1;
         let overflows = may_overflow && self.sent > OWN_ROWS_MAX;
         let partition = if overflows { of_hour(slot, hour) } else { of_slot(slot) };
@@ -103,8 +105,8 @@ impl SlotActivity {
             writes.put(hours_of(slot), keys::number(hour), minute, &Progress { position: hour, bucket: 0 });
         }
         if self.listed.is_empty() {
-            let (key, newest) =
-                (keys::number(slot.number().into()), Progress { position: minute, bucket: 0 });
+            let key = keys::number(slot.number().into());
+            let newest = Progress { position: minute, bucket: 0 };
             writes.put(of_partition(claims::partition(slot)), key, minute, &newest);
         }
         overflows
@@ -130,7 +132,8 @@ impl CassandraStore {
                 .record(of_partition(claims::partition(slot)), keys::number(slot.number().into()))
                 .await?;
         }
-        let (mut writes, mut last) = (Writes::default(), None);
+        let mut writes = Writes::default();
+        let mut last = None;
         let previous = {
             let mut slots = self.0.slots.lock();
             let known = slots.entry(slot).or_default();
@@ -174,7 +177,8 @@ impl CassandraStore {
             |number| Change::DeleteRange { from: KEY_MIN.to_vec(), before: keys::number(number) };
         let oldest_hour = oldest / HOUR_MINUTES;
         let expired = Select { before: keys::number(oldest_hour), ..hours_of(slot).all(FIRST_PAGE_ROWS) };
-        let (mut rows, mut index) = (Writes::default(), Writes::default());
+        let mut rows = Writes::default();
+        let mut index = Writes::default();
         let hours = self.records::<Progress>(expired, usize::MAX).await?;
         rows.add(of_slot(slot), oldest, delete_before(oldest));
         hours.iter().for_each(|hour| rows.add(of_hour(slot, hour.position), oldest, Change::DeletePartition));
@@ -195,8 +199,9 @@ impl CassandraStore {
     ) -> StoreFuture<Vec<LogId>> {
         let store = self.clone();
         Box::pin(async move {
-            let (mut minutes, mut logs, mut overflows) =
-                (BTreeSet::new(), BTreeSet::new(), Overflows::default());
+            let mut minutes = BTreeSet::new();
+            let mut logs = BTreeSet::new();
+            let mut overflows = Overflows::default();
             let visit = |partition: &Partition, row: &Row| {
                 let (minute, log) = parse(partition, row)?;
                 minutes.insert(minute);
@@ -230,7 +235,8 @@ impl CassandraStore {
     ) -> StoreFuture<Vec<(ChangeKey, LogId)>> {
         let store = self.clone();
         Box::pin(async move {
-            let (mut rows, mut overflows) = (BTreeMap::new(), Overflows::default());
+            let mut rows = BTreeMap::new();
+            let mut overflows = Overflows::default();
             // A pointer is the first row of its minute, so the scan starts there.
             let visit = |partition: &Partition, row: &Row| {
                 match parse(partition, row)? {
@@ -266,7 +272,9 @@ impl CassandraStore {
         limit: usize,
     ) -> Result<ListPage<ChangeKey, LogId>> {
         from.retain(|slot, _| after.as_ref().is_none_or(|((last, _), _)| slot >= last));
-        let (limit, mut rows, mut slots) = (rows_max(limit), Vec::new(), from.into_iter());
+        let limit = rows_max(limit);
+        let mut rows = Vec::new();
+        let mut slots = from.into_iter();
         // A busy slot fills the page. Quiet ones are read more and more at a time.
         let mut width = 1;
         while rows.len() <= limit && slots.len() > 0 {
@@ -318,7 +326,8 @@ impl CassandraStore {
         let mut logs: BTreeSet<LogId> = all(reads).await?.into_iter().flatten().collect();
         logs.retain(|log| Some(log) > after.as_ref());
         // A log is listed before its first append, so it may have no head. Such a log takes no room in the page.
-        let (limit, mut rows) = (limit.min(ACTIVE_ROWS_MAX), Vec::new());
+        let limit = limit.min(ACTIVE_ROWS_MAX);
+        let mut rows = Vec::new();
         let mut logs = logs.into_iter();
         while rows.len() <= limit && logs.len() > 0 {
             let next: Vec<LogId> = logs.by_ref().take(limit + 1 - rows.len()).collect();

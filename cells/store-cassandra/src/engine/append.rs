@@ -32,7 +32,8 @@ enum Attempt {
 
 impl CassandraStore {
     pub(super) async fn run_append(&self, append: &Append) -> Result<Appended> {
-        let (log, name) = (&append.log, keys::log_name(&append.log));
+        let log = &append.log;
+        let name = keys::log_name(&append.log);
         self.0.gate.check_closed()?;
         let turn = Arc::new(self.0.locks.turn(Register::Head, &name).await);
         let mut previous = self.0.heads.lock().get(log).cloned();
@@ -72,7 +73,8 @@ impl CassandraStore {
         previous: &mut Option<LogHead>,
         turn: &Arc<Turn>,
     ) -> Result<Attempt> {
-        let (log, (mut entry, redo)) = (&append.log, self.prepare(append, name, previous.as_ref()).await?);
+        let log = &append.log;
+        let (mut entry, redo) = self.prepare(append, name, previous.as_ref()).await?;
         let Some(head) = previous else { return self.swap_head(log, None, entry, redo).boxed().await };
         if self.0.journals.writer(head.journal).is_none() {
             // The journal may hold an earlier try of this append.
@@ -88,7 +90,8 @@ impl CassandraStore {
             }
         }
         let Some(writer) = self.0.journals.writer(head.journal) else { return Ok(Attempt::Closed) };
-        (entry.head.journal, entry.head.attachment) = (head.journal, head.attachment);
+        entry.head.journal = head.journal;
+        entry.head.attachment = head.attachment;
         Ok(if writer.append(append, entry, turn.clone()).await? { Attempt::Applied } else { Attempt::Closed })
     }
 
@@ -99,7 +102,8 @@ impl CassandraStore {
         name: &str,
         previous: Option<&LogHead>,
     ) -> Result<(JournalEntry, Redo)> {
-        let (log, head) = (&append.log, next_head(append, previous));
+        let log = &append.log;
+        let head = next_head(append, previous);
         let previous = previous.filter(|previous| !previous.is_vacant());
         let mut redo = redo::compile(append, previous);
         if head.base > 0 || head.outbox_from > 0 || self.is_replicating() {
@@ -218,7 +222,9 @@ fn next_head(append: &Append, previous: Option<&LogHead>) -> LogHead {
     let mut next =
         LogHead { head: fence::next_head(append), bucket: append.bucket, first_us, ..LogHead::default() };
     if let Some(previous) = previous {
-        (next.base, next.extent, next.outbox_from) = (previous.base, previous.extent, previous.outbox_from);
+        next.base = previous.base;
+        next.extent = previous.extent;
+        next.outbox_from = previous.outbox_from;
     }
     if has_outbox(append) {
         next.holds_erased = append.views.iter().any(|view| matches!(view, ViewWrite::Redact { .. }));

@@ -63,7 +63,8 @@ impl CassandraStore {
     /// Settles a log, and indexes its rows as of that tail. Any later append writes entries with a higher timestamp.
     async fn index_log(self, log: LogId) -> Result<()> {
         let Some(head) = self.settle(&log, ReadMode::Quorum).await? else { return Ok(()) };
-        let (mut writes, stamp) = (Writes::default(), stamp(head.position(), Phase::Retention));
+        let mut writes = Writes::default();
+        let stamp = stamp(head.position(), Phase::Retention);
         let at_us = match self.due(&log).await {
             Err(StoreError::Damaged(_)) => Some(ALWAYS),
             row => Some(row?).filter(|row| !row.dues.is_empty()).map(|row| earliest(&row)),

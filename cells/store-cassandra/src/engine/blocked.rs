@@ -47,14 +47,16 @@ impl CassandraStore {
         if logs.len() >= LOGS_MAX {
             logs.pop_first();
         }
-        let (failures, now) = (logs.entry(log.clone()).or_default(), self.0.host.monotonic());
+        let failures = logs.entry(log.clone()).or_default();
+        let now = self.0.host.monotonic();
         if failures.position != position || now > failures.last + MEMORY {
             *failures = Failures { position, count: 1, last: now };
         }
         if now < failures.last + FAILURE_INTERVAL {
             return;
         }
-        (failures.count, failures.last) = (failures.count.saturating_add(1), now);
+        failures.count = failures.count.saturating_add(1);
+        failures.last = now;
         if failures.count == FAILURES_MAX {
             tracing::error!(?log, %error, "a log is blocked until the database takes the rows of its last append");
         }
@@ -64,7 +66,8 @@ impl CassandraStore {
     }
 
     pub(super) fn is_blocked(&self, log: &LogId) -> bool {
-        let (logs, now) = (self.0.failing.0.lock(), self.0.host.monotonic());
+        let logs = self.0.failing.0.lock();
+        let now = self.0.host.monotonic();
         logs.get(log).is_some_and(|failures| failures.count >= FAILURES_MAX && now <= failures.last + MEMORY)
     }
 

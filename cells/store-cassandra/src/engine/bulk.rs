@@ -59,8 +59,12 @@ impl CassandraStore {
     }
 
     async fn import_rows(&self, part: &Part, rows: Vec<Row>) -> Result<()> {
-        let (mut events, mut views, mut writes) = (Vec::new(), Vec::new(), Writes::default());
-        let (mut buckets, mut cell, mut slots) = (None, None, BTreeMap::<u16, SlotRows>::new());
+        let mut events = Vec::new();
+        let mut views = Vec::new();
+        let mut writes = Writes::default();
+        let mut buckets = None;
+        let mut cell = None;
+        let mut slots = BTreeMap::<u16, SlotRows>::new();
         for row in rows {
             match row {
                 Row::Event(row) => events.push(row),
@@ -72,10 +76,8 @@ impl CassandraStore {
                 Row::Active(slot, minute, log) => {
                     let key = keys::number_and_text(minute, &keys::log_name(&log));
                     writes.put(keys::global(Table::Active, slot.number()), key, minute, &ActiveRow {});
-                    let (summary, newest) = (
-                        keys::global(Table::ActiveSlot, claims::partition(slot)),
-                        Progress { position: minute, bucket: 0 },
-                    );
+                    let summary = keys::global(Table::ActiveSlot, claims::partition(slot));
+                    let newest = Progress { position: minute, bucket: 0 };
                     writes.put(summary, keys::number(slot.number().into()), minute, &newest);
                 }
                 Row::Slot(slot, row) => {
@@ -119,7 +121,8 @@ impl CassandraStore {
         buckets: &[Bucket],
     ) -> Result<Option<LogHead>> {
         let Some(last) = buckets.last() else { return Ok(None) };
-        let (mut writes, mut previous) = (Writes::default(), None);
+        let mut writes = Writes::default();
+        let mut previous = None;
         for (bucket, Bucket { first_seq, first_us, head, .. }) in (0..).zip(buckets.iter().cloned()) {
             let entry = DirectoryEntry { bucket, first_seq, first_us, previous: previous.replace(head) };
             writes.put(
@@ -150,13 +153,14 @@ impl CassandraStore {
 
     /// Moves imported idempotency keys to their buckets. They arrive first, and are stored as if all buckets were full.
     async fn move_keys(&self, log: &LogId, base: u64, buckets: &[Bucket], tail: u64) -> Result<()> {
-        let (at, stamp) =
-            (|bucket: u32| keys::of_log(Table::IdempotencyKey, log, bucket), stamp(base, Phase::Retention));
+        let at = |bucket: u32| keys::of_log(Table::IdempotencyKey, log, bucket);
+        let stamp = stamp(base, Phase::Retention);
         for assumed in 0..=bucket_of(tail) {
-            let (mut moved, mut removed) = (Writes::default(), Writes::default());
+            let mut moved = Writes::default();
+            let mut removed = Writes::default();
             for row in self.records::<KeyRow>(at(assumed).all(PAGE_ROWS_MAX), usize::MAX).await? {
-                let (bucket, key) =
-                    (buckets.partition_point(|it| it.head.tail < row.seq) as u32, keys::number(row.seq));
+                let bucket = buckets.partition_point(|it| it.head.tail < row.seq) as u32;
+                let key = keys::number(row.seq);
                 if bucket != assumed {
                     moved.put(at(bucket), key.clone(), stamp, &row);
                     removed.add(at(assumed), stamp, Change::Put(Stored { key, value: Vec::new() }));
@@ -169,7 +173,8 @@ impl CassandraStore {
     }
 
     async fn read_all_heads(&self) -> Result<Vec<(LogId, Head)>> {
-        let (mut heads, mut after) = (Vec::new(), None);
+        let mut heads = Vec::new();
+        let mut after = None;
         loop {
             let logs = self.logs(after.as_ref(), PAGE_ROWS_MAX).await?;
             let Some(last) = logs.last() else { return Ok(heads) };
@@ -192,7 +197,8 @@ impl BulkStore for CassandraStore {
     }
 
     fn import(&self, part: &Part, rows: Vec<Row>) -> StoreFuture<()> {
-        let (store, part) = (self.clone(), part.clone());
+        let store = self.clone();
+        let part = part.clone();
         Box::pin(async move { store.import_rows(&part, rows).await })
     }
 }

@@ -122,7 +122,8 @@ impl CassandraStore {
     #[cluster::boxed]
     pub async fn begin_capture(&self) -> Result<Option<Capture>> {
         self.poll_capture().await?;
-        let (host, id) = (&self.0.host, self.0.host.entropy().next_u64() | 1);
+        let host = &self.0.host;
+        let id = self.0.host.entropy().next_u64() | 1;
         let begin = |state: &mut State, _| {
             if state.id == 0 {
                 *state = State { id, round: 0, expires_us: host.now_us() + LEASE_US };
@@ -162,7 +163,8 @@ impl CassandraStore {
     async fn next_round(&self, id: u64) -> Result<Cut> {
         let raise = |state: &mut State, _| {
             (state.id == id && state.expires_us != 0).then(|| {
-                (state.round, state.expires_us) = (state.round + 1, self.0.host.now_us() + LEASE_US);
+                state.round += 1;
+                state.expires_us = self.0.host.now_us() + LEASE_US;
                 Cut { last_round: state.round - 1 }
             })
         };
@@ -202,7 +204,8 @@ impl CassandraStore {
     /// Records an append that is about to be tried.
     pub(super) async fn capture_append(&self, append: &Append) -> Result<()> {
         let Some(State { id, round, .. }) = self.running_capture().await? else { return Ok(()) };
-        let ((at, start), mut writes) = (place(id, &append.log, append.tail), Writes::default());
+        let (at, start) = place(id, &append.log, append.tail);
+        let mut writes = Writes::default();
         let key = [start, keys::number(round), append.batch.0.to_vec()].concat();
         writes.put(at, key, WRITE_STAMP, &CapturedAppend { round, append: encode_append(append) });
         self.write(writes).await
@@ -232,7 +235,8 @@ impl CassandraStore {
         let Some(State { id, round, .. }) = self.running_capture().await? else { return Ok(()) };
         let first_bucket = self.progress(log, LOG_FIRST).await?.bucket;
         let row = CapturedRetention { log: keys::log_name(log), views_before_us, first_bucket };
-        let (key, mut writes) = ([keys::number(round), row.encode_to_vec()].concat(), Writes::default());
+        let key = [keys::number(round), row.encode_to_vec()].concat();
+        let mut writes = Writes::default();
         writes.put(partition(id, SHARDS), key, WRITE_STAMP, &row);
         self.write(writes).await
     }
@@ -262,7 +266,8 @@ impl Capture {
         if rows.pop().flatten().and_then(|row| row.event).map_or(0, |event| event.us) != from.last_us {
             return Ok(None);
         }
-        let (mut appends, mut reached) = (Vec::new(), from.tail);
+        let mut appends = Vec::new();
+        let mut reached = from.tail;
         // Of an append's tries, the one with the lowest round comes first. Any of them may have committed it.
         for ((round, append), row) in tries.into_iter().zip(rows) {
             if append.tail != reached || row.is_none_or(|row| row.batch != append.batch.0) {
@@ -279,8 +284,10 @@ impl Capture {
 
     /// Returns a page of the tries between two tails, with their rounds. It has all tries on a tail, or none.
     async fn tries(&self, log: &LogId, first: u64, end: u64) -> Result<Vec<(u64, Append)>> {
-        let ((at, from), (_, before)) = (place(self.id, log, first), place(self.id, log, end));
-        let (mut tries, mut bytes) = (Vec::<(u64, Append)>::new(), 0);
+        let (at, from) = place(self.id, log, first);
+        let (_, before) = place(self.id, log, end);
+        let mut tries = Vec::<(u64, Append)>::new();
+        let mut bytes = 0;
         let visit = |at: &Partition, row: &Row| {
             let CapturedAppend { round, append } = at.open(row)?;
             let append = decode_append(&append)?;

@@ -110,7 +110,8 @@ fn members(row: &CellRow) -> Result<BTreeSet<NodeId>> {
 
 impl Claims for CassandraStore {
     fn read(&self, partition: u16) -> BoxFuture<'static, Result<Vec<(Slot, SlotRow)>, ClaimsError>> {
-        let (store, key) = (self.clone(), partition.to_string());
+        let store = self.clone();
+        let key = partition.to_string();
         Box::pin(async move {
             let read = store.register::<SlotRows>(Register::Slots, &key, ReadMode::Quorum);
             let rows = read.await.map_err(failed)?.1.rows.into_iter();

@@ -82,7 +82,8 @@ impl Cursor {
             }
             _ => {}
         }
-        let (first, tail) = (self.first, self.head.head.tail);
+        let first = self.first;
+        let tail = self.head.head.tail;
         let events = |part| keys::of_log(Table::Log, log, part).between(first, tail, PAGE_ROWS);
         let mut ranges: Vec<Select> = (bucket_of(first)..=bucket_of(tail)).map(events).collect();
         ranges.extend(views.into_iter().map(|partition| partition.all(PAGE_ROWS)));
@@ -151,7 +152,8 @@ impl CassandraStore {
                 }
             }
         };
-        let (ranges, mut chunker) = (cursor.ranges(log, purpose), Chunker::default());
+        let ranges = cursor.ranges(log, purpose);
+        let mut chunker = Chunker::default();
         // Most partitions of items are empty, so they are read together.
         let groups: Vec<&[Select]> =
             ranges.chunk_by(|a, b| [a.partition.table, b.partition.table] == [Table::Item; 2]).collect();
@@ -159,7 +161,8 @@ impl CassandraStore {
         for group in groups {
             let reads: Vec<_> = group.iter().cloned().map(read).collect();
             for (range, (mut rows, mut rest)) in group.iter().zip(all(reads).await?) {
-                (cursor.table, cursor.part) = (range.partition.table as u32, range.partition.part);
+                cursor.table = range.partition.table as u32;
+                cursor.part = range.partition.part;
                 loop {
                     for (key, row) in rows {
                         cursor.events += u64::from(matches!(row, Row::Event(_)));
@@ -189,8 +192,11 @@ impl CassandraStore {
 
     /// Runs one query. Returns its rows, and the rest of the range.
     async fn export_range(self, log: LogId, range: Select) -> Result<(Rows, Option<Select>)> {
-        let (page, at) = (self.0.selects.read(range.clone()).await?, &range.partition);
-        let (mut rows, mut hashes, mut threads) = (Rows::new(), Vec::<String>::new(), BTreeMap::new());
+        let page = self.0.selects.read(range.clone()).await?;
+        let at = &range.partition;
+        let mut rows = Rows::new();
+        let mut hashes = Vec::<String>::new();
+        let mut threads = BTreeMap::new();
         for stored in page.iter().filter(|stored| !stored.value.is_empty()) {
             match at.table {
                 Table::Token => hashes.push(name(at, stored)?),
@@ -237,7 +243,8 @@ impl CassandraStore {
             let row = self.record(keys::global(Table::Workspace, 0u64), keys::text(id.as_str())).await?;
             rows.extend(row.map(|row| Row::View(ViewWrite::Workspace(row))));
         }
-        let (newest, first) = (&cursor.head, cursor.first);
+        let newest = &cursor.head;
+        let first = cursor.first;
         let mut entries = self.entries(log, newest.first_us, usize::MAX).await?.into_iter();
         if purpose == Purpose::Replica {
             self.check_cursor(log, cursor).await?;
@@ -246,7 +253,8 @@ impl CassandraStore {
                 return Err(at.damaged(&keys::number(first), "it or a later event is missing"));
             }
         }
-        let (mut buckets, mut head) = (Vec::new(), newest.head.clone());
+        let mut buckets = Vec::new();
+        let mut head = newest.head.clone();
         for number in (0..=newest.bucket).rev() {
             let missing =
                 || keys::whole_log(Table::Directory, log).damaged(&[], format!("bucket {number} is missing"));

@@ -60,7 +60,8 @@ impl CassandraStore {
 
     /// Returns a log's settled head.
     pub(super) fn settle(&self, log: &LogId, mode: ReadMode) -> StoreFuture<Option<LogHead>> {
-        let (store, log) = (self.clone(), log.clone());
+        let store = self.clone();
+        let log = log.clone();
         Box::pin(async move { Ok(store.settle_any(&log, mode).await?.filter(|head| !head.is_vacant())) })
     }
 
@@ -163,7 +164,8 @@ impl CassandraStore {
         if self.0.heads.lock().covers(log, head) {
             return Ok(());
         }
-        let (name, position) = (keys::log_name(log), head.position());
+        let name = keys::log_name(log);
+        let position = head.position();
         let redo = match self.read_redo(&name, position).await? {
             Some(Ok(redo)) if planted!(RepairKeepsText) => {
                 Some(Redo { redacted: Vec::new(), revised: Vec::new(), ..redo })

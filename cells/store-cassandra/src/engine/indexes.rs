@@ -117,8 +117,8 @@ impl CassandraStore {
         }
         let mut found = Vec::new();
         loop {
-            let (at, wanted) =
-                (keys::of_workspace(Table::Token, &workspace), rows_max(limit) + 1 - found.len());
+            let at = keys::of_workspace(Table::Token, &workspace);
+            let wanted = rows_max(limit) + 1 - found.len();
             let hashes = self.named_rows::<String, ActiveRow>(at, after.as_deref(), wanted).await?;
             after = hashes.get(wanted - 1).map(|(hash, _)| hash.clone());
             let reads: Vec<_> = hashes.iter().map(|(hash, _)| self.token(hash)).collect();
@@ -144,8 +144,8 @@ impl CassandraStore {
         }
         let first = after.as_ref().map(home_slot);
         let slots: Vec<Slot> = slots.into_iter().filter(|slot| Some(*slot) >= first).collect();
-        let (from, count) =
-            (after.map(|log| keys::after(&due_entry(&log).1)).unwrap_or_default(), rows_max(limit) + 1);
+        let from = after.map(|log| keys::after(&due_entry(&log).1)).unwrap_or_default();
+        let count = rows_max(limit) + 1;
         let reads: Vec<_> = slots
             .chunk_by(|a, b| claims::partition(*a) == claims::partition(*b))
             .map(|slots| self.due_in_partition(slots, until_us, from.clone(), count))
@@ -161,10 +161,13 @@ impl CassandraStore {
         mut from: Vec<u8>,
         count: usize,
     ) -> StoreFuture<Vec<(LogId, Micros)>> {
-        let (store, partition) = (self.clone(), of_slot(slots[0]));
+        let store = self.clone();
+        let partition = of_slot(slots[0]);
         let slots: Vec<u64> = slots.iter().map(|slot| slot.number().into()).collect();
         Box::pin(async move {
-            let (mut found, mut next, last) = (Vec::new(), Some(slots[0]), slots[slots.len() - 1]);
+            let mut found = Vec::new();
+            let mut next = Some(slots[0]);
+            let last = slots[slots.len() - 1];
             while let Some(first) = next.take() {
                 from = from.max(keys::number(first));
                 let select =

@@ -146,7 +146,8 @@ impl CassandraStore {
     /// Only a log's owner attaches it. Processes that take turns at a log would keep closing each other's journals.
     pub(super) async fn should_attach(&self, name: &str, head: &LogHead) -> bool {
         {
-            let (mut known, now) = (self.0.journals.0.lock(), self.0.host.monotonic());
+            let mut known = self.0.journals.0.lock();
+            let now = self.0.host.monotonic();
             if head.is_vacant()
                 || !(known.own.contains(&head.journal) || known.activated.contains(&hash_of(name)))
             {
@@ -166,7 +167,8 @@ impl CassandraStore {
     /// Attaches a log to this process's journal, and returns its new head, or `None` if the head has changed.
     /// The caller has the log's turn, and has called [`Self::release`].
     pub(super) async fn attach(&self, log: &LogId, head: &LogHead) -> Result<Option<LogHead>, StoreError> {
-        let (name, attachment) = (keys::log_name(log), ATTACHED + self.0.host.entropy().below(ATTACHED));
+        let name = keys::log_name(log);
+        let attachment = ATTACHED + self.0.host.entropy().below(ATTACHED);
         let next = LogHead { journal: self.open_journal(), attachment, batch: 0, ..head.clone() };
         if !self.swap_in(Register::Head, &name, (Some(head.version()), attachment), &next).await? {
             return Ok(None);
@@ -220,7 +222,8 @@ impl CassandraStore {
         if let Some(batch) = self.0.journals.0.lock().closed.get(&id).cloned() {
             return Ok(batch);
         }
-        let (key, mut failure) = (key_of(id), StoreError::Busy);
+        let key = key_of(id);
+        let mut failure = StoreError::Busy;
         let _turn = self.0.locks.turn(Register::Cell, &key).await;
         for _ in 0..CLOSE_ATTEMPTS_MAX {
             let journal = self.read_journal(id).await?;
@@ -233,7 +236,9 @@ impl CassandraStore {
     }
 
     async fn send_close(&self, id: u64, batch: JournalBatch) -> Result<(), StoreError> {
-        let (key, register, number) = (key_of(id), Register::Cell, batch.number);
+        let key = key_of(id);
+        let register = Register::Cell;
+        let number = batch.number;
         if self.0.gate.run("swap", |to| to.set_version(register, key.clone(), CLOSED)).await? {
             return Ok(());
         }
@@ -249,7 +254,8 @@ impl CassandraStore {
     /// Closes a journal. If its batch has an append of this log, completes and removes that append, and all others
     /// whose rows can be written.
     async fn close_and_clear(&self, log: &LogId, id: u64) -> Result<(), StoreError> {
-        let (key, batch) = (key_of(id), self.close(id).await?);
+        let key = key_of(id);
+        let batch = self.close(id).await?;
         if !batch.may_hold(log) {
             return Ok(());
         }
@@ -287,12 +293,14 @@ impl CassandraStore {
         batch: &JournalBatch,
         entries: Vec<JournalEntry>,
     ) -> Result<bool, StoreError> {
-        let (key, logs) = (key_of(id), entries.iter().map(|entry| hash_of(&entry.log)).collect());
+        let key = key_of(id);
+        let logs = entries.iter().map(|entry| hash_of(&entry.log)).collect();
         // A higher number tells readers that the whole batch is written.
         let rest = JournalBatch { number: batch.number + u64::from(entries.is_empty()), logs };
         if !entries.is_empty() {
             let redo = seal_at(&keys::redo_location(&key, rest.number), &JournalEntries { entries });
-            let (expected, record) = (seal_at(key.as_bytes(), batch), seal_at(key.as_bytes(), &rest));
+            let expected = seal_at(key.as_bytes(), batch);
+            let record = seal_at(key.as_bytes(), &rest);
             let next = Versioned { version: CLOSED, record, redo };
             if !self.0.gate.run("swap", |to| to.swap_if_record(Register::Cell, key, expected, next)).await? {
                 return Ok(false);

@@ -172,7 +172,8 @@ mod tests {
     fn a_record_opens_only_where_it_was_sealed() {
         let log = parse_log("T1/0000/00000000/user:U1").expect("a log");
         assert_eq!(parse_log(&log_name(&log)), Some(log.clone()));
-        let (partition, record) = (of_log(Table::Member, &log, 1u64), proto::v1::MemberRow::default());
+        let partition = of_log(Table::Member, &log, 1u64);
+        let record = proto::v1::MemberRow::default();
         let row = partition.seal(text("U1"), &record);
         assert_eq!(partition.open(&row), Ok(record));
         let moved = Row { key: text("U2"), ..row.clone() };

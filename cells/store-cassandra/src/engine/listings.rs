@@ -13,7 +13,8 @@ impl CassandraStore {
     /// Lists up to `limit` logs that follow `after`, in an arbitrary but stable order. A short page is the last.
     #[cluster::boxed]
     pub async fn logs(&self, after: Option<&LogId>, limit: usize) -> Result<Vec<LogId>> {
-        let (after, limit) = (after.map(keys::log_name), limit.max(1));
+        let after = after.map(keys::log_name);
+        let limit = limit.max(1);
         let names =
             self.0.gate.run("list", |statements| statements.list(Register::Head, after, limit)).await?;
         let parse = |name: &String| {
@@ -27,7 +28,8 @@ impl CassandraStore {
         after: Option<String>,
         limit: usize,
     ) -> Result<ListPage<String, TokenRow>> {
-        let (limit, mut rows) = (rows_max(limit), Vec::new());
+        let limit = rows_max(limit);
+        let mut rows = Vec::new();
         let mut prefixes =
             after.as_deref().map_or(0, |after| keys::of_token(after).part)..keys::TOKEN_PREFIXES;
         // Full partitions need one query. Empty ones are read more and more at a time.
@@ -48,7 +50,8 @@ impl CassandraStore {
         after: Option<LogId>,
         limit: usize,
     ) -> Result<ListPage<LogId, Micros>> {
-        let (after, limit) = (after.as_ref().map(keys::log_name), rows_max(limit));
+        let after = after.as_ref().map(keys::log_name);
+        let limit = rows_max(limit);
         let select = |shard: u64| after_name(keys::global(Table::Due, shard), after.as_deref());
         let reads: Vec<_> =
             (0..keys::DUE_SHARDS).map(|shard| self.collect(select(shard), limit + 1, due_time)).collect();

@@ -51,7 +51,9 @@ impl CassandraStore {
 
     /// Returns the events from `from` to `last` that fit a page, or the seq of one that is missing.
     async fn events(&self, log: &LogId, from: u64, last: u64) -> Result<Result<Vec<Event>, u64>> {
-        let (mut events, mut bytes, mut is_full) = (Vec::<Event>::new(), 0, false);
+        let mut events = Vec::<Event>::new();
+        let mut bytes = 0;
+        let mut is_full = false;
         let mut next = from;
         while next <= last && !is_full {
             let end = last.min((u64::from(bucket_of(next)) + 1) * BUCKET_ROWS);
@@ -101,10 +103,12 @@ impl CassandraStore {
         limit: usize,
     ) -> Result<Vec<(u32, BucketRow)>> {
         let Some(head) = head else { return Ok(Vec::new()) };
-        let (mut rows, mut last) = (Vec::new(), head.head.clone());
+        let mut rows = Vec::new();
+        let mut last = head.head.clone();
         for entry in self.entries(log, head.first_us, rows_max(limit)).await? {
             let DirectoryEntry { bucket, first_seq, first_us, previous } = entry;
-            let (last_seq, last_us) = (last.tail, last.last_us);
+            let last_seq = last.tail;
+            let last_us = last.last_us;
             rows.push((
                 bucket,
                 BucketRow { first_seq, last_seq, first_us, last_us, dropped: last_seq < first },

@@ -19,8 +19,10 @@ impl CassandraStore {
         {
             return Ok(());
         }
-        let (mut messages, mut names) = (BTreeSet::new(), Erasures::new());
-        let (mut files, mut after) = (BTreeMap::<String, Vec<u64>>::new(), 0);
+        let mut messages = BTreeSet::new();
+        let mut names = Erasures::new();
+        let mut files = BTreeMap::<String, Vec<u64>>::new();
+        let mut after = 0;
         while after < tail {
             let page = self.log_page(log, Some(head), 0, after, READ_ROWS_MAX).await?;
             for event in &page.events {

@@ -54,8 +54,11 @@ impl CassandraStore {
 
     pub(super) async fn read_outbox(&self, log: &LogId, after: u64, limit: usize) -> Result<Vec<Append>> {
         let Some((head, first)) = self.outbox_start(log).await? else { return Ok(Vec::new()) };
-        let (from, tail) = (after.saturating_add(1), head.head.tail);
-        let (mut appends, mut bytes, mut has_room) = (Vec::new(), 0, true);
+        let from = after.saturating_add(1);
+        let tail = head.head.tail;
+        let mut appends = Vec::new();
+        let mut bytes = 0;
+        let mut has_room = true;
         for bucket in first.max(bucket_of(from))..=bucket_of(tail) {
             let visit = |partition: &Partition, row: &Row| {
                 bytes += row.value.len();
@@ -78,7 +81,8 @@ impl CassandraStore {
     pub(super) async fn drop_outbox(self, log: LogId, through: u64) -> Result<()> {
         let Some((head, first)) = self.outbox_start(&log).await? else { return Ok(()) };
         let through = through.min(head.head.tail);
-        let (mut writes, last) = (Writes::default(), bucket_of(through));
+        let mut writes = Writes::default();
+        let last = bucket_of(through);
         for bucket in first..=last {
             let range = Change::DeleteRange { from: KEY_MIN.to_vec(), before: keys::beyond(through) };
             writes.add(keys::of_outbox(&log, bucket), stamp(head.base + through, Phase::Retention), range);

@@ -72,7 +72,8 @@ struct Compiler {
 
 /// Returns the writes of an append that follows the head `previous`.
 pub fn compile(append: &Append, previous: Option<&LogHead>) -> Redo {
-    let (mut compiler, log) = (Compiler::default(), &append.log);
+    let mut compiler = Compiler::default();
+    let log = &append.log;
     append.views.iter().for_each(|view| compiler.view(log, view));
     let erasures = erasure::of_views(&append.views);
     for mut event in append.events.iter().cloned() {
@@ -154,7 +155,8 @@ impl Compiler {
         let seq = event.seq;
         if !event.key.is_empty() {
             let key = key_hash(&event.sender, &event.key);
-            let (key_high, key_low) = ((key >> 64) as u64, key as u64);
+            let key_high = (key >> 64) as u64;
+            let key_low = key as u64;
             let row = KeyRow { key_high, key_low, seq, us: event.us, body: body_hash(&event) };
             self.put(keys::of_log(Table::IdempotencyKey, log, bucket), keys::number(seq), &row);
         }

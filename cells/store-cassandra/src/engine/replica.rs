@@ -90,7 +90,8 @@ impl CassandraStore {
 
     /// Replaces a settled head by one that has no redo record.
     async fn replace_head(&self, log: &LogId, previous: Option<&LogHead>, next: &LogHead) -> Result<()> {
-        let (name, versions) = (keys::log_name(log), (previous.map(LogHead::version), next.position()));
+        let name = keys::log_name(log);
+        let versions = (previous.map(LogHead::version), next.position());
         let is_current = match previous {
             Some(previous) => self.release(log, previous).boxed().await?,
             None => true,
@@ -120,10 +121,12 @@ impl CassandraStore {
             self.delete_rows(log, &head).boxed().await?;
             self.replace_head(log, Some(&head), &LogHead { extent: 0, ..vacated(Some(&head)) }).await?;
         }
-        let (mut after, mut more) = (None, matches!(log.channel, ChannelId::Workspace(_)));
+        let mut after = None;
+        let mut more = matches!(log.channel, ChannelId::Workspace(_));
         while more {
             let page = self.conversations(&log.workspace, after, READ_ROWS_MAX).await?;
-            (after, more) = (page.rows.last().map(|(id, _)| id.clone()), page.more);
+            after = page.rows.last().map(|(id, _)| id.clone());
+            more = page.more;
             let mut resets = Vec::new();
             for (id, _) in page.rows {
                 resets.push(self.clone().reset_if_empty(LogId::of_conversation(&log.workspace, &id)).boxed());
@@ -160,7 +163,8 @@ impl CassandraStore {
     /// Deletes a log's threads. They go first, because only `reply_of` leads to them.
     async fn delete_threads(&self, log: &LogId, head: &LogHead) -> Result<()> {
         for bucket in 0..head.extent {
-            let (mut parents, mut writes) = (BTreeSet::new(), Writes::default());
+            let mut parents = BTreeSet::new();
+            let mut writes = Writes::default();
             let replies = keys::of_log(Table::ReplyOf, log, bucket).all(PAGE_ROWS_MAX);
             for ReplyOfRow { parent_us } in self.records::<ReplyOfRow>(replies, usize::MAX).await? {
                 if parents.insert(parent_us) {
@@ -174,7 +178,8 @@ impl CassandraStore {
     }
 
     async fn delete_rows(&self, log: &LogId, head: &LogHead) -> Result<()> {
-        let (mut writes, stamp) = (Writes::default(), stamp_before(head));
+        let mut writes = Writes::default();
+        let stamp = stamp_before(head);
         let mut own = view_partitions(log, head.extent);
         own.push(keys::whole_log(Table::Directory, log));
         for bucket in 0..head.extent {
@@ -232,9 +237,12 @@ impl CassandraStore {
         if rows.is_empty() || previous.as_ref().is_some_and(|previous| !previous.is_vacant()) {
             return Ok(());
         }
-        let (mut events, mut views, mut buckets) = (Vec::new(), Vec::new(), Vec::new());
+        let mut events = Vec::new();
+        let mut views = Vec::new();
+        let mut buckets = Vec::new();
         // A reset finds tokens and threads by these pointers, so they precede the swap, and all other rows follow it.
-        let (mut pointers, mut writes) = (Writes::default(), Writes::default());
+        let mut pointers = Writes::default();
+        let mut writes = Writes::default();
         for row in rows {
             match row {
                 Row::Event(row) => events.push(row),
@@ -247,7 +255,8 @@ impl CassandraStore {
                 _ => return Err(unsupported()),
             }
         }
-        let (mut vacant, creations) = (vacated(previous.as_ref()), self.creations(log, &views).await?);
+        let mut vacant = vacated(previous.as_ref());
+        let creations = self.creations(log, &views).await?;
         let own = stamp(vacant.base, Phase::Rows);
         vacant.extent = vacant.extent.max(buckets.len() as u32);
         for (at, row) in redo::compile_rows(log, &events, &views) {

@@ -81,7 +81,8 @@ impl CassandraStore {
         if head.head.last_us < before_us || head.is_attached() {
             self.clear_redo(log, &head).await?;
         }
-        let (boundary, mut messages) = (entry.bucket.min(head.bucket), 0);
+        let boundary = entry.bucket.min(head.bucket);
+        let mut messages = 0;
         for bucket in first.bucket..=boundary {
             let is_whole = bucket < boundary;
             let stamp = if is_whole { final_stamp(&head) } else { stamp(head.position(), Phase::Retention) };
@@ -110,7 +111,8 @@ impl CassandraStore {
             Ok(true)
         };
         self.scan(expired(Table::Message, FIRST_PAGE_ROWS), count).await?;
-        let (mut parents, mut newest_reply) = (BTreeSet::new(), Vec::new());
+        let mut parents = BTreeSet::new();
+        let mut newest_reply = Vec::new();
         let collect = |partition: &Partition, row: &Row| {
             parents.insert(partition.open::<ReplyOfRow>(row)?.parent_us);
             newest_reply.clone_from(&row.key);
@@ -145,7 +147,8 @@ impl CassandraStore {
         if head.is_attached() {
             return Box::pin(self.remove_from_journal(log, head)).await;
         }
-        let (key, position) = (keys::log_name(log), head.position());
+        let key = keys::log_name(log);
+        let position = head.position();
         let _turn = self.0.locks.turn(Register::Head, &key).await;
         let stored = self.get(Register::Head, &key, ReadMode::WithRedo).await?;
         let Some(stored) = stored.filter(|stored| stored.version == position && !stored.redo.is_empty())

@@ -165,7 +165,8 @@ impl CassandraStore {
         count: usize,
         decode: fn(&Partition, &Row) -> Result<T>,
     ) -> StoreFuture<Vec<T>> {
-        let (store, select) = (self.clone(), Select { limit: select.limit.min(count), ..select });
+        let store = self.clone();
+        let select = Select { limit: select.limit.min(count), ..select };
         Box::pin(async move {
             let mut rows = Vec::new();
             let visit = |partition: &Partition, row: &Row| {
@@ -219,7 +220,8 @@ impl CassandraStore {
         after: Option<K>,
         limit: usize,
     ) -> StoreFuture<ListPage<K, R>> {
-        let (after, limit) = (after.map(|after| after.to_string()), rows_max(limit));
+        let after = after.map(|after| after.to_string());
+        let limit = rows_max(limit);
         let rows = self.named_rows(partition, after.as_deref(), limit + 1);
         Box::pin(async move { Ok(first_page(rows.await?, limit)) })
     }

@@ -66,7 +66,8 @@ impl CassandraStore {
     }
 
     async fn aggregate_rows(&self, log: &LogId) -> Result<AggregateRows> {
-        let (workspace, max) = (&log.workspace, READ_ROWS_MAX);
+        let workspace = &log.workspace;
+        let max = READ_ROWS_MAX;
         Ok(match &log.channel {
             ChannelId::Conversation(channel) => {
                 let (row, members) =

@@ -75,7 +75,8 @@ impl CassandraStore {
         });
         let mut series = shared.lock();
         series.last += 1;
-        (head.series, head.number) = (series.id, series.last);
+        head.series = series.id;
+        head.number = series.last;
         series.incomplete.insert(head.number);
         Numbered { series: shared.clone(), number: head.number }
     }

@@ -69,7 +69,8 @@ impl Database {
                 self.change_schema(report.fall_back_to_tablets(&statement, error)?).await?;
             }
         }
-        let (cql, holder) = (cql::schema_cql(&self.keyspace), self.host.entropy().next_u64().cast_signed());
+        let cql = cql::schema_cql(&self.keyspace);
+        let holder = self.host.entropy().next_u64().cast_signed();
         self.lock(&cql.lock, holder).await?;
         let migrated = Box::pin(self.migrate_locked(&cql, holder, is_upgrade)).await;
         // If this fails, the lock expires.
@@ -92,7 +93,8 @@ impl Database {
 
     /// Returns the statements that precede the lock. A role may lack the permission to create a keyspace that exists.
     async fn preparation(&self) -> Result<Vec<String>, OpenError> {
-        let (keyspace, is_scylla) = (&self.keyspace, self.is_scylla());
+        let keyspace = &self.keyspace;
+        let is_scylla = self.is_scylla();
         let is_missing = self.keyspace_settings(keyspace).await?.is_none();
         if is_missing {
             self.discover_nodes().await?;
@@ -141,8 +143,8 @@ impl Database {
             if version >= INDEXED_VERSION && self.schema_version().await? >= version {
                 continue;
             }
-            let (version, previous) =
-                (version as i32, Some(version as i32 - 1).filter(|previous| *previous > 0));
+            let previous = Some(version as i32 - 1).filter(|previous| *previous > 0);
+            let version = version as i32;
             self.conditional(&cql.set_version, (version, previous)).await?.then_some(()).ok_or_else(lost)?;
         }
         Ok(())
@@ -170,7 +172,8 @@ impl Database {
 
     /// Takes the lock or renews it. Waits while another process holds it.
     async fn lock(&self, statement: &str, holder: i64) -> Result<(), OpenError> {
-        let (until, mut failures) = (self.host.monotonic() + LOCK_TIMEOUT, 0);
+        let until = self.host.monotonic() + LOCK_TIMEOUT;
+        let mut failures = 0;
         while self.host.monotonic() < until {
             for expected in [Some(holder), None] {
                 match self.conditional(statement, (holder, expected)).await {

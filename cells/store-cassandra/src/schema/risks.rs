@@ -75,8 +75,8 @@ impl Report {
     /// Cassandra reads a role and its permissions at a quorum every few seconds, even for an open connection.
     fn login_risk(&self) -> Option<String> {
         let class = self.auth_replication.get("class")?.rsplit('.').next()?;
-        let (replicas, datacenter) =
-            (replicas_in(&self.auth_replication, &self.datacenter), &self.datacenter);
+        let replicas = replicas_in(&self.auth_replication, &self.datacenter);
+        let datacenter = &self.datacenter;
         let needed = match class {
             "NetworkTopologyStrategy" => REPLICAS,
             // It ignores racks, so one zone may hold a majority unless every node has a replica.
@@ -112,7 +112,8 @@ mod tests {
 
     fn cluster(nodes: usize, racks: usize) -> Report {
         let node = |number: usize| NodeReport { rack: (number % racks).to_string(), ..NodeReport::default() };
-        let (replicas, nodes) = (nodes.min(3), (0..nodes).map(node).collect());
+        let replicas = nodes.min(3);
+        let nodes = (0..nodes).map(node).collect();
         Report { datacenter: "dc".into(), replicas, nodes, ..Report::default() }
     }
 
@@ -139,8 +140,10 @@ mod tests {
     fn limits_below_the_largest_append_are_risks() {
         for (risks, sizes) in [(2, ["2MiB", "8191KiB", "100B", "2"]), (0, ["8192KiB", "1GiB", "0", "null"])] {
             for size in sizes {
-                let (mut report, limit) = (cluster(3, 3), parse_size(size));
-                (report.nodes[1].write_bytes_max, report.nodes[2].value_bytes_max) = (limit, limit);
+                let mut report = cluster(3, 3);
+                let limit = parse_size(size);
+                report.nodes[1].write_bytes_max = limit;
+                report.nodes[2].value_bytes_max = limit;
                 assert_eq!(report.risks().len(), risks, "{size}");
             }
         }

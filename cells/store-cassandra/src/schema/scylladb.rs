@@ -33,7 +33,8 @@ impl Report {
         for node in &self.nodes {
             let (address, Some((version, found))) = (&node.address, version(node)) else { continue };
             if version < OLDEST || ((2000, 0)..OLDEST_BY_YEAR).contains(&version) {
-                let (address, found) = (address.clone(), found.to_owned());
+                let address = address.clone();
+                let found = found.to_owned();
                 return Err(OpenError::OlderScylla { address, found, needed: OLDEST_TEXT });
             }
             if self.tablets && version < TABLET_TRANSACTIONS {

@@ -32,7 +32,8 @@ impl Database {
     /// Adds a problem to the report for each table that has rows with a clock's timestamp.
     pub(super) async fn check_stamps(&self, all_rows: bool, report: &mut Report) -> Result<(), OpenError> {
         for &table in Table::ALL {
-            let (name, scan) = (cql::layout(table).name, self.scan_stamps(table, all_rows).await?);
+            let name = cql::layout(table).name;
+            let scan = self.scan_stamps(table, all_rows).await?;
             report.partly_checked.extend((!scan.is_whole).then(|| name.to_owned()));
             report.problems.extend(scan.example.map(|example| {
                 format!(
@@ -50,7 +51,8 @@ impl Database {
         let mut statement =
             Statement::new(cql::select_stamps(&self.keyspace, table)).with_page_size(PAGE_ROWS);
         statement.set_is_idempotent(true);
-        let (mut scan, mut state) = (Scan::default(), PagingState::start());
+        let mut scan = Scan::default();
+        let mut state = PagingState::start();
         while all_rows || scan.rows < SAMPLE_ROWS {
             let page = Box::pin(self.session.query_single_page(statement.clone(), (), state));
             let (result, paging) = page.await.map_err(during(ACTION))?;

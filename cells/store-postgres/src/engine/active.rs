@@ -53,7 +53,9 @@ impl PostgresStore {
         limit: usize,
     ) -> Result<ListPage<ChangeKey, LogId>> {
         let last = last.map(|((slot, minute), log)| Kind::Active.of_slot(slot).u64(minute).and_log(&log));
-        let (slots, mut ranges, mut rows) = (from.keys().copied().collect(), Vec::new(), Vec::new());
+        let slots = from.keys().copied().collect();
+        let mut ranges = Vec::new();
+        let mut rows = Vec::new();
         for (slot, minutes) in self.clone().last_minutes(slots).await? {
             let range = since(slot, from[&slot]).after(last.as_ref()).limit(rows_max(limit) + 1);
             if *minutes.end() >= from[&slot] && range.low < range.high {
@@ -86,7 +88,8 @@ impl PostgresStore {
             }
         }
         let limit = limit.min(ACTIVE_ROWS_MAX);
-        let (more, logs) = (logs.len() > limit, Vec::from_iter(logs.into_iter().take(limit)));
+        let more = logs.len() > limit;
+        let logs = Vec::from_iter(logs.into_iter().take(limit));
         let heads = self.heads(logs.clone()).await?;
         Ok(ListPage {
             rows: logs.into_iter().zip(heads).filter_map(|(log, head)| Some((log, head?))).collect(),

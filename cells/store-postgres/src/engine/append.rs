@@ -59,7 +59,8 @@ impl PostgresStore {
     }
 
     async fn add_rows(&self, change: &mut Change, append: &Append) -> Result<()> {
-        let (log, mut erasures) = (&append.log, erasure::of_views(&append.views));
+        let log = &append.log;
+        let mut erasures = erasure::of_views(&append.views);
         for mut event in append.events.iter().cloned() {
             if let Some(current) = erasures.remove(&event.seq) {
                 erasure::apply(&mut event, current);
@@ -106,7 +107,8 @@ impl PostgresStore {
                 _ => add_view(change, log, write),
             }
         }
-        let (prefix, mut ranges) = (view_of(View::Conversation, log), Vec::new());
+        let prefix = view_of(View::Conversation, log);
+        let mut ranges = Vec::new();
         for channel in created.keys() {
             let head = Kind::Head.of(&LogId::of_conversation(&log.workspace, channel));
             ranges.extend([Range::single(&prefix.clone().id(channel.as_str())), Range::single(&head)]);

@@ -82,7 +82,8 @@ impl PostgresStore {
     }
 
     async fn import_log(self, log: LogId, rows: Vec<Row>) -> Result<()> {
-        let (mut change, head) = (Change::default(), head_bytes(&log, &rows));
+        let mut change = Change::default();
+        let head = head_bytes(&log, &rows);
         self.add_exported(&mut change, &log, rows).await?;
         if !head.is_empty() {
             change.put_bytes(&Kind::Head.of(&log), head);
@@ -91,7 +92,8 @@ impl PostgresStore {
     }
 
     async fn import_shared(self, rows: Vec<Row>) -> Result<()> {
-        let (mut change, mut partitions) = (Change::default(), BTreeMap::<u16, SlotsRecord>::new());
+        let mut change = Change::default();
+        let mut partitions = BTreeMap::<u16, SlotsRecord>::new();
         let mut minutes = BTreeMap::<Slot, BTreeSet<u64>>::new();
         for row in rows {
             match row {
@@ -153,9 +155,11 @@ impl PostgresStore {
 
 impl BulkStore for PostgresStore {
     fn all_heads(&self) -> StoreFuture<Vec<(LogId, Head)>> {
-        let (store, prefix) = (self.clone(), Kind::Head.all());
+        let store = self.clone();
+        let prefix = Kind::Head.all();
         Box::pin(async move {
-            let (mut rest, mut heads) = (Range::prefixed(&prefix), Vec::new());
+            let mut rest = Range::prefixed(&prefix);
+            let mut heads = Vec::new();
             while let Some((found, _)) = store.next_step(&mut rest).await? {
                 for entry in found {
                     heads.push((entry.name(&prefix, |rest| rest.log())?, entry.open::<HeadRecord>()?.head));

@@ -65,7 +65,8 @@ impl Claims for PostgresStore {
     }
 
     fn claim(&self, claims: Vec<Claim>) -> ClaimsFuture<Vec<ClaimOutcome>> {
-        let (mut outcomes, mut partitions) = (vec![ClaimOutcome::Applied; claims.len()], BTreeMap::new());
+        let mut outcomes = vec![ClaimOutcome::Applied; claims.len()];
+        let mut partitions = BTreeMap::new();
         for (index, claim) in claims.into_iter().enumerate() {
             claim.assert_rising();
             partitions.entry(partition(claim.slot)).or_insert_with(Vec::new).push((index, claim));

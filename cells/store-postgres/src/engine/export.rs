@@ -69,7 +69,8 @@ impl PostgresStore {
         buckets: &[Bucket],
         cursor: &mut ExportCursor,
     ) -> Result<(Vec<Row>, bool)> {
-        let (views, mut ranges) = (views_of(log), vec![seqs(Kind::Event, log, 0, cursor.head.tail)]);
+        let views = views_of(log);
+        let mut ranges = vec![seqs(Kind::Event, log, 0, cursor.head.tail)];
         ranges.extend(views.iter().map(|view| Range::prefixed(&view_of(*view, log))));
         // A small log takes one read. Within a large view, the later ones would be read in vain.
         let count = if cursor.key.is_empty() { ranges.len() } else { 1 };
@@ -77,7 +78,8 @@ impl PostgresStore {
             |range: Range| Range { low: range.low.max(after(&cursor.key)), limit: READ_ROWS_MAX, ..range };
         let ranges: Vec<Range> =
             ranges.into_iter().skip(cursor.table as usize).take(count).map(rest).collect();
-        let (mut rows, mut bytes) = (Vec::new(), 0);
+        let mut rows = Vec::new();
+        let mut bytes = 0;
         for found in self.fetch_all(&ranges, up_to_bytes(LOG_PAGE_BYTES)).await? {
             for entry in found {
                 rows.push(match cursor.table.checked_sub(1) {
@@ -91,7 +93,8 @@ impl PostgresStore {
                     return Ok((rows, false));
                 }
             }
-            (cursor.table, cursor.key) = (cursor.table + 1, Vec::new());
+            cursor.table += 1;
+            cursor.key = Vec::new();
         }
         Ok((rows, cursor.table as usize > views.len()))
     }

@@ -98,8 +98,8 @@ impl PostgresStore {
     ) -> Result<ListPage<LogId, Micros>> {
         let Some((low, high)) = slots.first().zip(slots.last()) else { return Ok(ListPage::default()) };
         let range = Range::through(&Kind::DueBySlot.of_slot(*low), &Kind::DueBySlot.of_slot(*high));
-        let (mut range, mut due) =
-            (range.after(last.as_ref().map(due_key).as_ref()).limit(READ_ROWS_MAX), Vec::new());
+        let mut range = range.after(last.as_ref().map(due_key).as_ref()).limit(READ_ROWS_MAX);
+        let mut due = Vec::new();
         loop {
             let filter = Filter { value_max: Some(until_us), ..Filter::default() };
             let [found] = self.fetch_filtered([range.clone()], filter).await?;

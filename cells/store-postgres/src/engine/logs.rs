@@ -25,7 +25,8 @@ pub(super) fn bucket_ranges(log: &LogId, limit: usize) -> [Range; 2] {
 /// Decodes the rows of [`bucket_ranges`], in ascending order.
 pub(super) fn buckets(log: &LogId, head: &[Entry], found: &[Entry]) -> Result<Vec<(u32, Bucket)>> {
     let Some(HeadRecord { bucket, head }) = single(head)? else { return Ok(Vec::new()) };
-    let (mut next_head, mut all) = (Some(head), Vec::new());
+    let mut next_head = Some(head);
+    let mut all = Vec::new();
     for (number, entry) in (0..=bucket).rev().zip(found) {
         let BucketRecord { first_seq, first_us, dropped, previous } = entry.open()?;
         let head = next_head.filter(|_| entry.key == bucket_key(log, number).bytes());
@@ -47,7 +48,8 @@ pub(super) fn directory(buckets: Vec<(u32, Bucket)>) -> Vec<(u32, BucketRow)> {
 /// Decodes a page of the events that follow `after`, given the log's oldest row.
 pub(super) fn page(tail: u64, oldest: &[Entry], after: u64, found: &[Entry]) -> Result<LogPage> {
     let first = oldest.first().map_or(tail + 1, Entry::last_number);
-    let (mut events, mut bytes) = (Vec::new(), 0);
+    let mut events = Vec::new();
+    let mut bytes = 0;
     for (entry, seq) in found.iter().zip(first.max(after.saturating_add(1))..=tail) {
         let event = entry.open::<LogRow>()?.event.filter(|event| event.seq == seq);
         let event = event.ok_or_else(|| entry.damaged(format!("event {seq} before it is missing")))?;

@@ -31,7 +31,8 @@ impl PostgresStore {
         let keys = Range { is_reversed: range.newest_first, ..keys.limit(rows_max(range.limit)) };
         let filter =
             Filter { bytes_max: size.is_bounded().then_some(STORED_PAGE_BYTES), ..Filter::default() };
-        let ([found], mut rows) = (self.fetch_filtered([keys], filter).await?, Vec::new());
+        let [found] = self.fetch_filtered([keys], filter).await?;
+        let mut rows = Vec::new();
         for entry in found {
             let row = entry.open()?;
             size.add(&row);

@@ -74,8 +74,8 @@ impl PostgresStore {
     }
 
     async fn export_log(&self, log: &LogId, cursor: Option<Vec<u8>>) -> Result<Response> {
-        let (buckets, cursor) =
-            (self.all_buckets(log).await?, cursor.as_deref().map(ExportCursor::parse).transpose()?);
+        let buckets = self.all_buckets(log).await?;
+        let cursor = cursor.as_deref().map(ExportCursor::parse).transpose()?;
         let Some(mut cursor) = cursor.or_else(|| ExportCursor::start(&buckets)) else {
             return Ok(Response::Rows(Vec::from_iter(self.conversation_row(log).await?), None));
         };
@@ -122,7 +122,8 @@ impl PostgresStore {
             self.reset_rows(log, &prefix).await?;
         }
         loop {
-            let (tokens, mut change) = (self.own_tokens(log, None).await?.rows, without_head(log));
+            let tokens = self.own_tokens(log, None).await?.rows;
+            let mut change = without_head(log);
             if tokens.is_empty() {
                 return Ok(());
             }

@@ -27,7 +27,8 @@ impl PostgresStore {
 
     pub(super) async fn drop_buckets(self, log: LogId, before_us: Micros, keep: usize) -> Result<usize> {
         let [head, stored] = self.fetch(logs::bucket_ranges(&log, usize::MAX)).await?;
-        let (mut closed, mut count) = (logs::buckets(&log, &head, &stored)?, 0);
+        let mut closed = logs::buckets(&log, &head, &stored)?;
+        let mut count = 0;
         closed.truncate(closed.len().saturating_sub(keep.max(1)));
         for ((_, bucket), entry) in closed.into_iter().zip(stored.into_iter().rev()) {
             if bucket.dropped || bucket.head.last_us >= before_us {

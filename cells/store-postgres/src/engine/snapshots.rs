@@ -108,7 +108,9 @@ impl Login {
             if std::mem::replace(&mut self.channels, channels) != self.channels {
                 return Ok(false);
             }
-            (snapshot.user, snapshot.own, snapshot.stays.more) = (single(user)?, tail(own)?, joined.more);
+            snapshot.user = single(user)?;
+            snapshot.own = tail(own)?;
+            snapshot.stays.more = joined.more;
             for (channel, [member, head]) in self.channels.iter().zip(memberships.as_chunks().0) {
                 if let Some(MemberRow { seq: since, .. }) = single(member)? {
                     snapshot

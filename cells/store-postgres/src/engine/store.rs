@@ -194,7 +194,8 @@ impl Store for PostgresStore {
         self.get(&token_key(hash))
     }
     fn tokens(&self, after: Option<String>, limit: usize) -> StoreFuture<ListPage<String, TokenRow>> {
-        let (prefix, after) = (whole_view(View::Token), after.as_deref().map(token_key));
+        let prefix = whole_view(View::Token);
+        let after = after.as_deref().map(token_key);
         self.scan(page_range(&prefix, limit).after(after.as_ref()), move |found| {
             let rows =
                 found.iter().map(|entry| Ok((entry.name(&prefix, |rest| rest.text())?, entry.open()?)));
@@ -220,7 +221,8 @@ impl Store for PostgresStore {
         Box::pin(self.get(&view_of(View::Due, log)).map_ok(Option::unwrap_or_default))
     }
     fn all_due(&self, after: Option<LogId>, limit: usize) -> StoreFuture<ListPage<LogId, Micros>> {
-        let (prefix, after) = (whole_view(View::Due), after.map(|log| view_of(View::Due, &log)));
+        let prefix = whole_view(View::Due);
+        let after = after.map(|log| view_of(View::Due, &log));
         self.scan(page_range(&prefix, limit).after(after.as_ref()), move |found| {
             let rows = found.iter().map(|entry| {
                 Ok((

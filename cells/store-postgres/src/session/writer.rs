@@ -119,7 +119,8 @@ impl Writer {
 
     /// Commits a batch and answers its callers. Fails if the primary may have changed.
     async fn commit(&mut self, batch: Vec<Queued>) -> Result<(), Cause> {
-        let (mut parts, mut result) = (vec![batch], Ok(()));
+        let mut parts = vec![batch];
+        let mut result = Ok(());
         while let Some(mut part) = parts.pop() {
             let outcome = match result {
                 Ok(()) => self.send(&part).await,
@@ -164,9 +165,11 @@ impl Writer {
         metrics::counter!("waggle_postgres_changes_total").increment(batch.len() as u64);
         let confirmed = Confirmed::parse(row.try_get(3)?, row.try_get(4)?)
             .ok_or_else(|| Failure::new(Cause::Unknown, "the server sent a snapshot in an unknown form"))?;
+        let commits = row.try_get(1)?;
+        let is_confirmed: bool = row.try_get(2)?;
         let mut status = self.shared.status.lock();
-        (status.commits, status.confirmed) =
-            (row.try_get(1)?, row.try_get::<_, bool>(2)?.then_some(confirmed));
+        status.commits = commits;
+        status.confirmed = is_confirmed.then_some(confirmed);
         Ok(row.try_get(0)?)
     }
 
@@ -210,7 +213,8 @@ impl Writer {
             pool.close_idle();
         }
         // This is a read, so that a primary that takes no writes still serves reads.
-        let (id, commits) = (self.shared.id, self.shared.status.lock().commits);
+        let id = self.shared.id;
+        let commits = self.shared.status.lock().commits;
         let check =
             format!("SELECT FROM {}.read({id}, {commits}, '{{}}', '{{}}', '{{}}', NULL, NULL)", pool.schema);
         match pool.query(&check, &[]).await {
@@ -247,7 +251,8 @@ impl Writer {
 }
 
 fn fill_batch(first: Option<Queued>, queue: &mut mpsc::Receiver<Queued>) -> Vec<Queued> {
-    let (mut batch, mut bytes) = (Vec::new(), 0);
+    let mut batch = Vec::new();
+    let mut bytes = 0;
     let waiting = first.into_iter().chain(std::iter::from_fn(|| queue.try_recv().ok()));
     for queued in waiting.filter(|queued| !queued.reply.is_closed()) {
         bytes += queued.change.bytes();

@@ -52,7 +52,8 @@ pub fn page(
     log: &LogId,
     cursor: Option<ExportCursor>,
 ) -> Result<Option<Response>> {
-    let (buckets, mut last) = (buckets(snapshot, &Key::log(log))?, Vec::new());
+    let buckets = buckets(snapshot, &Key::log(log))?;
+    let mut last = Vec::new();
     if let ChannelId::Conversation(channel) = log.channel.clone() {
         let key = Key::workspace(&log.workspace).id(channel.as_str());
         let row = get(&read_table(snapshot, defs::conversation)?, "conversation", &key)?;
@@ -78,8 +79,10 @@ pub fn page(
 }
 
 fn buckets(snapshot: &ReadTransaction, at: &Key) -> Result<Vec<Bucket>> {
-    let (rows, heads) = (read_table(snapshot, defs::directory)?, read_table(snapshot, defs::head)?);
-    let (mut buckets, end) = (Vec::new(), at.end());
+    let rows = read_table(snapshot, defs::directory)?;
+    let heads = read_table(snapshot, defs::head)?;
+    let mut buckets = Vec::new();
+    let end = at.end();
     for row in ReadableTable::range::<&[u8]>(&rows, at.bytes()..end.as_slice())? {
         let (key, value) = row?;
         let BucketRow { first_seq, first_us, dropped, .. } = open("directory", key.value(), value.value())?;
@@ -124,14 +127,16 @@ impl Export<'_> {
         }
         let from =
             if self.table == self.cursor.table { at.clone().raw(&self.cursor.key).u8(0) } else { at.clone() };
-        let (rows, end) = (read_table(self.snapshot, table)?, at.end());
+        let rows = read_table(self.snapshot, table)?;
+        let end = at.end();
         for row in ReadableTable::range::<&[u8]>(&rows, from.bytes()..end.as_slice())? {
             let (key, value) = row?;
             let rest = &key.value()[at.bytes().len()..];
             let Some(row) = select(KeyReader::of(rest), key.value(), value.value())? else { continue };
             self.push(row)?;
             if self.full.is_some() {
-                (self.cursor.table, self.cursor.key) = (self.table, rest.to_vec());
+                self.cursor.table = self.table;
+                self.cursor.key = rest.to_vec();
                 break;
             }
         }
@@ -164,7 +169,8 @@ impl Export<'_> {
     }
 
     fn log(&mut self, log: &LogId, buckets: &[Bucket]) -> Result<()> {
-        let (at, view) = (&Key::log(log), |view| Some(Row::View(view)));
+        let at = &Key::log(log);
+        let view = |view| Some(Row::View(view));
         self.rows_with_bodies((defs::log, at), BodyKey::Log, Row::Event)?;
         self.rows_with_bodies((defs::message, at), BodyKey::Message, |row| {
             Row::View(ViewWrite::Message(row))

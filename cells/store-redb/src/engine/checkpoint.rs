@@ -94,7 +94,9 @@ impl State {
         if !self.has_step() {
             return Ok(());
         }
-        let (mut progress, pending, mut bytes) = (self.progress(), self.pending(), 0);
+        let mut progress = self.progress();
+        let pending = self.pending();
+        let mut bytes = 0;
         let fits = |log: &&LogId| {
             let has_room = bytes < STEP_BYTES_MAX;
             bytes += pending.bytes(log);
@@ -103,8 +105,8 @@ impl State {
         let logs_max = if progress.is_behind() { HURRIED_STEP_LOGS_MAX } else { STEP_LOGS_MAX };
         let logs: Vec<LogId> =
             progress.remaining.iter().flatten().take(logs_max).take_while(fits).cloned().collect();
-        let (count, is_last) =
-            (logs.len(), progress.remaining.as_ref().is_some_and(|all| all.len() == logs.len()));
+        let count = logs.len();
+        let is_last = progress.remaining.as_ref().is_some_and(|all| all.len() == logs.len());
         let generation = progress.position.filter(|_| is_last).map(|position| position.generation);
         progress.unwritten = 0;
         drop((progress, pending));

@@ -24,7 +24,8 @@ impl<'a> Group<'a> {
         // An event is usually stored a second time, as a view row.
         let bytes =
             appends.iter().flat_map(|append| &append.events).map(|event| 3 * event.encoded_len()).sum();
-        let (mut payload, mut bounds) = (Vec::with_capacity(bytes), Vec::with_capacity(appends.len() + 1));
+        let mut payload = Vec::with_capacity(bytes);
+        let mut bounds = Vec::with_capacity(appends.len() + 1);
         bounds.push(0);
         for append in appends {
             wal::encode(append, &mut payload);
@@ -131,7 +132,8 @@ impl Engine {
                 at = wal.switch(at)?;
                 let remaining = state.pending().logs().into();
                 let mut progress = state.progress();
-                (progress.position, progress.remaining) = (Some(at), Some(remaining));
+                progress.position = Some(at);
+                progress.remaining = Some(remaining);
             }
             Self::commit_group(state, database, &group, (wal, at), outcome)
         };
@@ -226,7 +228,8 @@ impl Engine {
         let found = read_only.as_ref().map(|database| catch_panic(|| was_applied(&database.begin_read()?)));
         if let Some(Ok(Some(false))) = found {
             state.drop_database();
-            (state.database, state.writable) = (read_only, false);
+            state.database = read_only;
+            state.writable = false;
             state.count_opened();
             return Some(false);
         }

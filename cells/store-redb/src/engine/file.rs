@@ -16,7 +16,8 @@ impl Engine {
         self.wal_has_erased.store(true, Relaxed);
         self.checkpoint()?;
         let mut state = self.write_state();
-        let (opened, is_usable) = (state.opened, state.writable && !state.damaged);
+        let opened = state.opened;
+        let is_usable = state.writable && !state.damaged;
         let Some(database) = state.database.as_mut().filter(|_| is_usable) else { return Ok(()) };
         let compacted = catch_panic(|| match database.compact() {
             Err(CompactionError::Storage(error)) => Err(EngineError::from(error)),

@@ -69,7 +69,8 @@ impl Reader<'_> {
         self.with_database(|state, database| {
             let pending = if self.is_in_place { state.pending.try_lock() } else { Some(state.pending()) };
             let Some(pending) = pending else { return Ok(None) };
-            let (snapshot, copied) = (database.begin_read()?, copy(&pending));
+            let snapshot = database.begin_read()?;
+            let copied = copy(&pending);
             drop(pending);
             work(&snapshot, copied).map(Some)
         })

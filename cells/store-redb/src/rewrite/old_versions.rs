@@ -15,7 +15,8 @@ const STEP_ROWS_MAX: usize = 1000;
 impl Tables<'_> {
     /// Handles some log rows from this key on. Returns the key at which to continue, and whether anything was written.
     pub(super) fn erase_old_versions(&mut self, from: &[u8]) -> Result<(Option<Vec<u8>>, bool)> {
-        let (mut events, mut next) = (Vec::new(), None);
+        let mut events = Vec::new();
+        let mut next = None;
         for (index, row) in self.log.range::<&[u8]>(from..)?.enumerate() {
             let (key, value) = row?;
             if index == STEP_ROWS_MAX {

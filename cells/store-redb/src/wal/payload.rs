@@ -53,7 +53,8 @@ pub(super) fn replay<'a>(
     let mut pending = Pending::default();
     for mut rest in payloads {
         while !rest.is_empty() {
-            let (start, append) = (rest, decode_next(&mut rest)?);
+            let start = rest;
+            let append = decode_next(&mut rest)?;
             if let Some(minute) = pending.admit(|| Ok(tables.checked()), &append)? {
                 pending.insert(&append, minute, &start[..start.len() - rest.len()]);
                 continue;
@@ -110,7 +111,8 @@ mod tests {
 
     #[test]
     fn encoding_is_that_of_the_schema() {
-        let (mut payload, mut expected) = (Vec::new(), Vec::new());
+        let mut payload = Vec::new();
+        let mut expected = Vec::new();
         for append in [0, 200, 20_000].map(append) {
             encode(&append, &mut payload);
             StoreAppend::from(append).encode_length_delimited(&mut expected).unwrap();

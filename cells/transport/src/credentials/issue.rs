@@ -29,7 +29,8 @@ pub struct CertificateAuthority(pub(super) Issuer<'static, KeyPair>);
 impl CertificateAuthority {
     /// Creates a new CA. Also returns its certificate and key, which the caller must persist.
     pub fn generate(now: Micros) -> Result<(Self, IssuedCertificate), Error> {
-        let (mut params, key) = (ca_params(), KeyPair::generate()?);
+        let mut params = ca_params();
+        let key = KeyPair::generate()?;
         set_validity(&mut params, now, CA_VALIDITY_DAYS);
         let issued =
             IssuedCertificate { certificate: params.self_signed(&key)?.pem(), key: key.serialize_pem() };
@@ -90,5 +91,6 @@ fn ca_params() -> CertificateParams {
 
 pub(super) fn set_validity(params: &mut CertificateParams, now: Micros, days: u32) {
     let now = date_time_ymd(1970, 1, 1) + Duration::from_micros(now);
-    (params.not_before, params.not_after) = (now - CLOCK_SKEW_ALLOWANCE, now + DAY * days);
+    params.not_before = now - CLOCK_SKEW_ALLOWANCE;
+    params.not_after = now + DAY * days;
 }

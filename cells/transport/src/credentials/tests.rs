@@ -81,7 +81,8 @@ fn errors_name_missing_invalid_or_foreign_files() {
 
 #[test]
 fn gossip_keys_are_hex_lines_and_unique_per_ca() {
-    let (folder, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let other = tempfile::tempdir().unwrap();
     for folder in [&folder, &other] {
         create_ca(folder.path(), NOW).unwrap();
     }

@@ -68,7 +68,8 @@ pub(super) async fn exchange_hellos<T: Transport>(
     met: PeerStream<T::Stream>,
     expected: Option<&NodeId>,
 ) -> Result<Option<EstablishedStream<T::Stream>>, HandshakeError> {
-    let (mut stream, mut decoder) = (met.stream, Decoder::new(&shared.config));
+    let mut stream = met.stream;
+    let mut decoder = Decoder::new(&shared.config);
     let own_hello = shared.hello();
     let hellos = async {
         send_hello(&mut stream, &own_hello).await?;
@@ -114,8 +115,8 @@ pub(super) async fn exchange_hellos<T: Transport>(
 /// Sends and receives batches until the connection ends.
 pub(super) async fn run_connection<T: Transport>(shared: &Shared<T>, greeted: EstablishedStream<T::Stream>) {
     let EstablishedStream { peer, end, history, stream, decoder } = greeted;
-    let (config, is_distant) =
-        (shared.config_for(end.location.as_ref()), shared.is_distant(end.location.as_ref()));
+    let config = shared.config_for(end.location.as_ref());
+    let is_distant = shared.is_distant(end.location.as_ref());
     let Some((number, wake)) = shared.attach(&peer, end, history) else { return };
     metrics::counter!("waggle_link_connections_total").increment(1);
     metrics::gauge!("waggle_link_connections").increment(1.0);
@@ -243,7 +244,9 @@ impl<T: Transport> ConnectionDriver<'_, T> {
     }
 
     async fn write(&self, mut stream: WriteHalf<T::Stream>, wake: &Notify) -> DownReason {
-        let (host, config, mut is_tick) = (&self.shared.host, &self.config, false);
+        let host = &self.shared.host;
+        let config = &self.config;
+        let mut is_tick = false;
         loop {
             let now = self.shared.now();
             let mut is_closed = false;
@@ -275,7 +278,8 @@ impl<T: Transport> ConnectionDriver<'_, T> {
                 }
                 Some((_, None, wake_at)) => {
                     // Wait until there is data to send or a heartbeat is due. All idle links send theirs at one tick.
-                    let (due_in, tick_in) = (wake_at.saturating_sub(now), host.until_tick(config.heartbeat));
+                    let due_in = wake_at.saturating_sub(now);
+                    let tick_in = host.until_tick(config.heartbeat);
                     match host.timeout(due_in.min(tick_in), wake.notified()).await {
                         Ok(()) => host.after_ready_tasks().await,
                         Err(_) => is_tick = tick_in < due_in,

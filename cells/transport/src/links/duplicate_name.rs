@@ -39,7 +39,8 @@ impl<T: Transport> StreamLinks<T> {
     /// The address is unreachable, or a different node listens there.
     #[cluster::boxed]
     pub async fn meet_namesake(&self, address: &T::Address) -> Result<Option<Incarnation>, HandshakeError> {
-        let (host, me) = (&self.0.host, &self.0.node);
+        let host = &self.0.host;
+        let me = &self.0.node;
         let query = host.timeout(QUERY_TIMEOUT, self.0.start_query(address)).await;
         let PendingQuery { proved, hello: peer_hello, .. } = query.unwrap_or(Err(HandshakeError::Silent))?;
         let peer = hello::peer(&peer_hello)?;

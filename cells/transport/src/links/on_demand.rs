@@ -78,8 +78,10 @@ impl<T: Transport> Shared<T> {
             Phase::Connecting { since } => return now.saturating_sub(since),
             Phase::Idle => {
                 link.phase = Phase::Connecting { since: now };
-                let (this, host, name, number) =
-                    (self.this.clone(), self.host.clone(), peer.clone(), link.number);
+                let this = self.this.clone();
+                let host = self.host.clone();
+                let name = peer.clone();
+                let number = link.number;
                 self.host.spawn("link timeout", async move {
                     host.sleep(CONNECT_TIMEOUT).await;
                     if let Some(shared) = this.upgrade() {
@@ -100,7 +102,8 @@ impl<T: Transport> Shared<T> {
         end: LinkEnd,
         agreed: LinkHistory,
     ) -> Option<(u64, Arc<Notify>)> {
-        let (state, continues) = (&mut *self.state(), agreed != LinkHistory::Unknown);
+        let state = &mut *self.state();
+        let continues = agreed != LinkHistory::Unknown;
         if continues && state.history(peer, &end) != agreed {
             return None;
         }
@@ -108,7 +111,9 @@ impl<T: Transport> Shared<T> {
             return Some(self.up(state, peer, end, Phase::Connected));
         };
         state.connections_made += 1;
-        (link.number, link.end, link.phase) = (state.connections_made, end, Phase::Connected);
+        link.number = state.connections_made;
+        link.end = end;
+        link.phase = Phase::Connected;
         link.lane.resume(self.now());
         Some((link.number, link.wake.clone()))
     }
@@ -118,7 +123,8 @@ impl<T: Transport> Shared<T> {
         let state = &mut *self.state();
         let Some(link) = state.connections.get_mut(peer).filter(|link| link.number == number) else { return };
         state.connections_made += 1;
-        (link.number, link.phase) = (state.connections_made, Phase::Idle);
+        link.number = state.connections_made;
+        link.phase = Phase::Idle;
         if link.lane.has_queued() {
             self.demand(state, peer);
         }
@@ -156,8 +162,8 @@ impl<T: Transport> OnDemand for StreamLinks<T> {
             None => state.lost.get(&peer.id) == Some(&peer.boot),
         };
         if !is_known && !self.0.closing.is_cancelled() {
-            let (incarnation, location) =
-                (Incarnation { started_us, boot: peer.boot }, self.0.location.clone());
+            let incarnation = Incarnation { started_us, boot: peer.boot };
+            let location = self.0.location.clone();
             let end = LinkEnd { roles, incarnation, cell: peer.cell.clone(), location, store: 0 };
             self.0.up(state, &peer.id, end, Phase::Idle);
         }

@@ -62,8 +62,8 @@ impl OperatorHandler {
         if tls.alpn_protocol() != Some(PROTOCOL) {
             return Ok(stream);
         }
-        let (address, operator) =
-            (tcp.peer_addr()?, tls.peer_certificates().and_then(<[_]>::first).and_then(operator_of));
+        let address = tcp.peer_addr()?;
+        let operator = tls.peer_certificates().and_then(<[_]>::first).and_then(operator_of);
         if let Some(handler) = self.0.get() {
             handler(OperatorConnection { stream: Box::new(stream), address, operator });
         }

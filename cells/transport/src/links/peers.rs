@@ -70,7 +70,8 @@ impl<T: Transport> StreamLinks<T> {
         if *peer == self.0.node.id || known || self.0.closing.is_cancelled() {
             return;
         }
-        let (cancel, wake) = (self.0.closing.child_token(), Arc::new(Notify::new()));
+        let cancel = self.0.closing.child_token();
+        let wake = Arc::new(Notify::new());
         let awaited_until = self.0.now() + INTRODUCED_WITHIN;
         let met = Peer {
             address: address.clone(),

@@ -64,7 +64,8 @@ impl<T: Transport> StreamLinks<T> {
 impl<T: Transport> Shared<T> {
     /// Rejects a peer that uses another store.
     pub(super) fn check_store(&self, peer: &NodeId, theirs: u64) -> Result<(), HandshakeError> {
-        let (stores, now) = (&mut self.state().stores, self.now());
+        let stores = &mut self.state().stores;
+        let now = self.now();
         stores.rejected.retain(|other, at| other != peer && now.saturating_sub(*at) < REJECTION_TTL);
         if !stores.conflicts_with(theirs) {
             return Ok(());

@@ -127,7 +127,8 @@ impl TestNetwork for ContractCluster {
         Box::pin(async {})
     }
     fn heal(&self, a: usize, b: usize) -> BoxFuture<'_, ()> {
-        let (a, b) = (self.place(a), self.place(b));
+        let a = self.place(a);
+        let b = self.place(b);
         a.links.meet(&b.node.id, b.address.clone());
         b.links.meet(&a.node.id, a.address.clone());
         Box::pin(async {})
@@ -202,7 +203,8 @@ impl TestNode {
 #[test]
 fn rejects_foreign_and_expired_certificates() {
     with_runtime(async |pki| {
-        let (there, other_pki) = (pki.honest(incarnation(1, 1)).await, TestPki::new(pki.host.clone()));
+        let there = pki.honest(incarnation(1, 1)).await;
+        let other_pki = TestPki::new(pki.host.clone());
         let mut untrusted = vec![(other_pki.credentials(&id(0), 0), "from another cluster")];
         let foreign = other_pki.authority.issue(&id(0), &[], pki.host.now_us(), 90).unwrap();
         untrusted.push((
@@ -223,7 +225,8 @@ fn rejects_foreign_and_expired_certificates() {
 fn ca_rotation_keeps_links_and_rejects_the_old_ca() {
     with_runtime(async |old| {
         let new = TestPki::new(old.host.clone());
-        let (here, there) = (old.honest(incarnation(0, 1)).await, old.honest(incarnation(1, 1)).await);
+        let here = old.honest(incarnation(0, 1)).await;
+        let there = old.honest(incarnation(1, 1)).await;
         here.links.meet(&id(1), there.address.clone());
         assert_eq!((here.links.next().await, there.links.next().await), (Some(up(1, 1)), Some(up(0, 1))));
         let presented = |authorities: &str, issuer: &TestPki, node: &NodeId| {
@@ -321,7 +324,8 @@ fn rejects_impostors_and_unexpected_nodes() {
 #[test]
 fn name_is_taken_while_its_holder_is_linked() {
     with_runtime(async |pki| {
-        let (here, there) = (pki.honest(incarnation(0, 1)).await, pki.honest(incarnation(1, 1)).await);
+        let here = pki.honest(incarnation(0, 1)).await;
+        let there = pki.honest(incarnation(1, 1)).await;
         here.links.meet(&id(1), there.address.clone());
         assert_eq!(there.links.next().await, Some(up(0, 1)));
         let asks = async |asker: Node, at: &TestNode| {
@@ -376,7 +380,8 @@ fn name_is_taken_while_its_holder_is_linked() {
 #[test]
 fn silent_or_malformed_clients_do_not_block_peers() {
     with_runtime(async |pki| {
-        let (here, there) = (pki.honest(incarnation(0, 1)).await, pki.honest(incarnation(1, 1)).await);
+        let here = pki.honest(incarnation(0, 1)).await;
+        let there = pki.honest(incarnation(1, 1)).await;
         let mut silent = Vec::new();
         for number in 0..PENDING_ACCEPTS_MAX + 10 {
             let mut bad_peer = TcpStream::connect(&there.address).await.unwrap();
@@ -395,8 +400,8 @@ fn cells_link_if_a_certificate_names_one_and_none_names_another() {
     with_runtime(async |pki| {
         let cell = |name: &str| CellId::parse(name).ok();
         let start = async |at, configured, certified| {
-            let (node, now) =
-                (Node { cell: cell(configured).unwrap(), ..incarnation(at, 1) }, pki.host.now_us());
+            let node = Node { cell: cell(configured).unwrap(), ..incarnation(at, 1) };
+            let now = pki.host.now_us();
             let issued =
                 pki.authority.issue_in_cell(&node.id, cell(certified).as_ref(), &[], now, 90).unwrap();
             pki.start(node, &Credentials::from_pem(&pki.certificate, &issued).unwrap(), config()).await
@@ -409,7 +414,8 @@ fn cells_link_if_a_certificate_names_one_and_none_names_another() {
             ("", ("b", ""), "n1 is in cell b, but this node is in a"),
             ("a", ("a", "b"), "the certificate of n1 names cell b, but its hello names a"),
         ] {
-            let (here, there) = (start(0, "a", ours).await, start(1, configured, theirs).await);
+            let here = start(0, "a", ours).await;
+            let there = start(1, configured, theirs).await;
             let said = here.dial(&there, None).await.err().map(|error| error.to_string()).unwrap_or_default();
             assert!(
                 said.starts_with(refusal) && said.is_empty() == refusal.is_empty(),

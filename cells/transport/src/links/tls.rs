@@ -174,7 +174,8 @@ impl Transport for TlsTransport {
                 }
             }
         };
-        let (mut acceptor, operators) = (self.sides().acceptor, self.operators.clone());
+        let mut acceptor = self.sides().acceptor;
+        let operators = self.operators.clone();
         let clients = self.clients.clone().filter(|clients| clients.is_ready());
         if clients.is_some() {
             let mut config = rustls::ServerConfig::clone(acceptor.config());
@@ -197,7 +198,8 @@ impl Transport for TlsTransport {
     /// for several cells, and different cells are a mistake in the configuration, except between storing regions.
     fn check_cell(&self, stream: &Self::Stream, me: &Node, peer: &Node) -> Result<(), HandshakeError> {
         let proved = cell_of(peer_certificate(stream.get_ref().1)?);
-        let (name, said) = (peer.id.clone(), peer.cell.clone());
+        let name = peer.id.clone();
+        let said = peer.cell.clone();
         match proved.map_err(|error| HandshakeError::Unproved(error.into()))? {
             Some(proved) if proved != said => {
                 Err(HandshakeError::ForeignCertificate { peer: name, proved, said })

@@ -37,7 +37,8 @@ impl Datagrams for UdpDatagrams {
         match to.as_str().parse() {
             Ok(address) => drop(self.socket.try_send_to(&datagram, address)),
             Err(_) => {
-                let (socket, to) = (self.socket.clone(), to.clone());
+                let socket = self.socket.clone();
+                let to = to.clone();
                 self.host.spawn("datagram", async move {
                     if let Err(error) = socket.send_to(&datagram, to.as_str()).await {
                         tracing::debug!(%to, %error, "cannot send a datagram");

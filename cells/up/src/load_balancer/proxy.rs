@@ -124,7 +124,8 @@ impl ClientConnection<'_> {
     }
 
     async fn call(&self, mut head: Parts, mut body: RequestBody) -> HttpResponse {
-        let (balancer, host) = (self.balancer, &self.balancer.host);
+        let balancer = self.balancer;
+        let host = &self.balancer.host;
         let room = self.reserve_buffer(&head, &body);
         if room.is_some() {
             let read = body.read_ahead(BUFFERED_REQUEST_BYTES_MAX as usize);

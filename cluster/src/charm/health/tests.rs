@@ -30,7 +30,8 @@ impl Cell {
         Self::of(&["Gate", "gate"], cuts)
     }
     fn of(gateways: &[&str], cuts: &[(&'static str, &'static str)]) -> Self {
-        let (members, stores) = (ids(&["a", "b", "c", "d"]), ids(&["store"]));
+        let members = ids(&["a", "b", "c", "d"]);
+        let stores = ids(&["store"]);
         let (late, store_ms, member_gateways, bad) = Default::default();
         Self {
             cuts: cuts.to_vec(),
@@ -51,7 +52,8 @@ impl Cell {
     }
     fn reaches(&self, me: &NodeId) -> BTreeSet<NodeId> {
         let is_cut = |other: &NodeId| {
-            let (me, other) = (me.as_str(), other.as_str());
+            let me = me.as_str();
+            let other = other.as_str();
             self.cuts.contains(&(me, other)) || self.cuts.contains(&(other, me))
         };
         let all = self.members.iter().chain(&self.stores).chain(&self.gateways);
@@ -73,7 +75,8 @@ impl Cell {
         let reaches = self.reaches(&me);
         let takes = |node: &NodeId| self.store_ms.get(node).copied().map(Duration::from_millis);
         let report = |node: &NodeId| {
-            let (reaches, store_takes) = (self.healthy_links(node), takes(node));
+            let reaches = self.healthy_links(node);
+            let store_takes = takes(node);
             let late = self.late.iter().filter(|late| *late == node);
             let degraded = late.map(|node| (node.clone(), "late".into())).collect();
             Arc::new(PeerReport { reaches, ailing: degraded, store_takes, ..PeerReport::default() })
@@ -83,12 +86,16 @@ impl Cell {
         };
         let reports = reports_of(&mut self.members.iter());
         let by_gateways = reports_of(&mut self.gateways.iter().chain(&self.member_gateways));
-        let (members, stores) = (&self.members, &self.stores);
+        let members = &self.members;
+        let stores = &self.stores;
         let bad = reaches.difference(&self.healthy_links(&me)).cloned().collect();
         let links = reaches.iter().map(|node| (node.clone(), BootId(1))).collect();
         let by_all = reports.clone().into_iter().chain(by_gateways.clone()).collect();
         let links = &healthy_links(&me, (&links, &bad), &by_all);
-        let (me, store_takes, reports, by_gateways) = (&me, takes(&me), &reports, &by_gateways);
+        let store_takes = takes(&me);
+        let me = &me;
+        let reports = &reports;
+        let by_gateways = &by_gateways;
         let around = PeerComparison {
             me,
             members,
@@ -226,7 +233,8 @@ fn relayed_reports_count_only_for_unreachable_nodes() {
 
 #[test]
 fn tolerates_brief_link_loss_and_lag() {
-    let (intact, cut) = (Cell::with_cuts(&[]), Cell::with_cuts(&[("a", "b")]));
+    let intact = Cell::with_cuts(&[]);
+    let cut = Cell::with_cuts(&[("a", "b")]);
     assert_eq!(cut.degraded_reason("b", 50, Duration::ZERO), None);
     assert!(cut.degraded_reason("b", 51, Duration::ZERO).is_some());
     assert_eq!(intact.degraded_reason("a", 24, LAG_THRESHOLD), None);
@@ -236,7 +244,9 @@ fn tolerates_brief_link_loss_and_lag() {
 
 #[test]
 fn hold_time_grows_with_each_relapse() {
-    let (cell, mut monitor, mut now) = (Cell::with_cuts(&[]), HealthMonitor::default(), Duration::ZERO);
+    let cell = Cell::with_cuts(&[]);
+    let mut monitor = HealthMonitor::default();
+    let mut now = Duration::ZERO;
     let mut tick = |late| {
         now += TENTH;
         cell.tick(&mut monitor, "a", now, late).is_some()

@@ -101,7 +101,9 @@ fn slowness_is_gray_unless_load_explains_it() {
     assert_eq!(slow().with("b", |node| node.work = 4000).gray(), "");
     assert_eq!(slow().with("b", |node| node.lag_seconds = 15).gray(), "b", "short of CPU time without load");
     let saturated = slow().late("b", "abc", 15).with("b", |node| {
-        (node.work, node.lag_seconds, node.store) = (90_000, 15, tally(24, 0, 20));
+        node.work = 90_000;
+        node.lag_seconds = 15;
+        node.store = tally(24, 0, 20);
     });
     assert_eq!(saturated.gray(), "");
     assert_eq!(saturated.serving("b", tally(500, 50, 300)).gray(), "b", "load does not excuse errors");
@@ -151,7 +153,8 @@ fn extreme_reports_do_not_overflow() {
         node.store = Tally { total: u64::MAX, failed: most, slow: most };
         node.commands.insert(node.cell.clone(), node.store);
         node.late_seconds.values_mut().for_each(|late| *late = u32::MAX);
-        (node.work, node.lag_seconds) = (u64::MAX, u32::MAX);
+        node.work = u64::MAX;
+        node.lag_seconds = u32::MAX;
     });
     assert_eq!(cluster.gray(), "");
 }

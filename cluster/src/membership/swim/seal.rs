@@ -89,7 +89,8 @@ impl ReplayWindow {
         if back >= REPLAY_WINDOW {
             return false;
         }
-        let (word, bit) = ((back / 64) as usize, 1 << (back % 64));
+        let word = (back / 64) as usize;
+        let bit = 1 << (back % 64);
         let new = self.received[word] & bit == 0;
         self.received[word] |= bit;
         new
@@ -99,10 +100,12 @@ impl ReplayWindow {
             self.received = Default::default();
             return;
         }
-        let (words, bits) = ((by / 64) as usize, by % 64);
+        let words = (by / 64) as usize;
+        let bits = by % 64;
         for word in (0..self.received.len()).rev() {
             let from = |word: Option<usize>| word.map_or(0, |word| self.received[word]);
-            let (high, low) = (from(word.checked_sub(words)), from(word.checked_sub(words + 1)));
+            let high = from(word.checked_sub(words));
+            let low = from(word.checked_sub(words + 1));
             self.received[word] = if bits == 0 { high } else { high << bits | low >> (64 - bits) };
         }
     }
@@ -198,7 +201,8 @@ mod tests {
 
     #[test]
     fn datagram_opens_once_and_only_with_its_key() {
-        let (mut from, mut to) = (seal(&[1], 7), seal(&[1], 8));
+        let mut from = seal(&[1], 7);
+        let mut to = seal(&[1], 8);
         for text in [&b""[..], b"hello", &[9; 1200]] {
             let sealed = from.seal(text);
             assert_eq!(sealed.len(), text.len() + SEAL_BYTES);
@@ -210,7 +214,8 @@ mod tests {
 
     #[test]
     fn rejects_any_modification() {
-        let (mut from, sealed) = (seal(&[1], 7), seal(&[1], 7).seal(b"hello"));
+        let mut from = seal(&[1], 7);
+        let sealed = seal(&[1], 7).seal(b"hello");
         for bit in 0..sealed.len() * 8 {
             let mut changed = sealed.clone();
             changed[bit / 8] ^= 1 << (bit % 8);
@@ -224,7 +229,9 @@ mod tests {
 
     #[test]
     fn key_rotation_distributes_a_key_before_using_it() {
-        let (mut old, mut both, mut new) = (seal(&[1], 1), seal(&[1, 2], 2), seal(&[2, 1], 3));
+        let mut old = seal(&[1], 1);
+        let mut both = seal(&[1, 2], 2);
+        let mut new = seal(&[2, 1], 3);
         let datagrams = [old.seal(b"a"), both.seal(b"b"), new.seal(b"c")];
         assert!(datagrams.iter().all(|sealed| both.open(sealed).is_ok()));
         assert!(datagrams.iter().all(|sealed| new.open(sealed).is_ok()));
@@ -233,7 +240,8 @@ mod tests {
 
     #[test]
     fn replay_protection_survives_rekeying() {
-        let (mut from, mut to) = (seal(&[1], 1), seal(&[1], 2));
+        let mut from = seal(&[1], 1);
+        let mut to = seal(&[1], 2);
         let before = [from.seal(b"a"), from.seal(b"b")];
         assert!(to.open(&before[0]).is_ok());
         from.rekey(&[[2; 32], [1; 32]]);
@@ -248,7 +256,8 @@ mod tests {
 
     #[test]
     fn accepts_reordering_within_the_window_but_no_replay() {
-        let (mut from, mut to) = (seal(&[1], 7), seal(&[1], 8));
+        let mut from = seal(&[1], 7);
+        let mut to = seal(&[1], 8);
         let datagrams: Vec<_> = (0..REPLAY_WINDOW + 2).map(|_| from.seal(b"x")).collect();
         assert!(to.open(&datagrams[1]).is_ok());
         assert!(to.open(&datagrams[REPLAY_WINDOW as usize + 1]).is_ok());

@@ -209,7 +209,8 @@ fn isolated_node_waits_longer_before_declaring_peers_dead() {
             .count()
     };
     let all = |damped| (0..10).map(|seed| taken_for_dead(seed, damped)).sum::<usize>();
-    let (damped, plain) = (all(true), all(false));
+    let damped = all(true);
+    let plain = all(false);
     assert!(damped * 2 < plain, "{damped} with local health, {plain} without");
 }
 

@@ -131,7 +131,8 @@ fn epochs(claimed: &Claimed, me: &Node) -> BTreeSet<u64> {
 
 #[test]
 fn a_first_start_claims_every_slot_in_few_calls() {
-    let (rows, me) = (FakeSlotTable::default(), node("n", 1));
+    let rows = FakeSlotTable::default();
+    let me = node("n", 1);
     let claimed = start(&rows, &me, &CellView::alone(&me)).unwrap();
     assert_eq!(epochs(&claimed, &me), [1].into());
     assert_eq!((claimed.claimed, claimed.denied.len()), (4096, 0));
@@ -160,7 +161,8 @@ fn same_incarnation_claims_nothing_twice() {
 
 #[test]
 fn the_slots_of_another_live_owner_are_not_taken() {
-    let (me, other) = (node("n", 2), node("m", 1));
+    let me = node("n", 2);
+    let other = node("m", 1);
     let mut before = all_of(&node("n", 1), 4);
     let foreign: Vec<Slot> = Slot::all().filter(|slot| slot.number() % 3 == 0).collect();
     before.extend(foreign.iter().map(|slot| (*slot, owned(&other, 9))));
@@ -179,7 +181,8 @@ fn the_slots_of_another_live_owner_are_not_taken() {
 #[test]
 fn recovers_from_lost_claims_and_lost_responses() {
     for fault in [ClaimFault::Lost, ClaimFault::ResponseLost] {
-        let (rows, me) = (FakeSlotTable::default(), node("n", 1));
+        let rows = FakeSlotTable::default();
+        let me = node("n", 1);
         rows.faults.lock().unwrap().extend([fault; 2]);
         let claimed = start(&rows, &me, &CellView::alone(&me)).unwrap();
         assert_eq!((epochs(&claimed, &me), claimed.claimed), ([1].into(), 4096), "{fault:?}");
@@ -188,7 +191,8 @@ fn recovers_from_lost_claims_and_lost_responses() {
 
 #[test]
 fn slot_lost_in_a_race_stays_with_the_winner() {
-    let (rows, me) = (FakeSlotTable::default(), node("n", 1));
+    let rows = FakeSlotTable::default();
+    let me = node("n", 1);
     rows.faults.lock().unwrap().push(ClaimFault::Raced(70));
     let claimed = start(&rows, &me, &CellView::alone(&me)).unwrap();
     assert_eq!(claimed.claimed, 4095);
@@ -199,7 +203,8 @@ fn slot_lost_in_a_race_stays_with_the_winner() {
 
 #[test]
 fn unreachable_store_fails_startup_after_bounded_rounds() {
-    let (rows, me) = (FakeSlotTable { unreadable: true, ..FakeSlotTable::default() }, node("n", 1));
+    let rows = FakeSlotTable { unreadable: true, ..FakeSlotTable::default() };
+    let me = node("n", 1);
     let machine = Arc::new(InstantMachine::default());
     let host = Host::new(machine.clone(), Entropy::from_u64(1));
     let error = run(claim_slots(&rows, &me, &CellView::alone(&me), &host)).unwrap_err();
@@ -233,7 +238,8 @@ fn survivors_share_a_dead_nodes_slots_without_overlap() {
         taken(&node("n", 1), &cell).is_empty(),
         "p is not declared dead, but is unreachable: no majority"
     );
-    let (n, p) = (of("n", "p"), of("p", "n"));
+    let n = of("n", "p");
+    let p = of("p", "n");
     assert_eq!((n.len() + p.len(), n.intersection(&p).count()), (4096, 0));
     assert!(n.len() > 1300 && p.len() > 1300, "{} and {}", n.len(), p.len());
 }
@@ -254,7 +260,8 @@ fn peers_take_the_slots_of_a_degraded_node() {
 #[test]
 fn accepts_relayed_self_report_of_an_unreachable_node() {
     let nodes = ["m", "n", "p"].map(|name| node(name, 1));
-    let (id, rows) = (nodes[0].id.clone(), all_of(&nodes[0], 1));
+    let id = nodes[0].id.clone();
+    let rows = all_of(&nodes[0], 1);
     let reports: BTreeMap<_, _> =
         [(id.clone(), "it has no healthy link to p, but other nodes do".into())].into();
     let boots = |of: &[Node]| of.iter().map(|node| (node.id.clone(), node.boot)).collect();
@@ -305,7 +312,8 @@ fn isolated_node_of_three_claims_nothing() {
 
 #[test]
 fn claims_slots_of_a_previous_incarnation_only() {
-    let (me, cell) = (node("n", 1), members(&["m", "n", "p"]));
+    let me = node("n", 1);
+    let cell = members(&["m", "n", "p"]);
     let view = |boot| CellView {
         lives: [(NodeId::parse("m").unwrap(), BootId(boot))].into(),
         ..CellView::starting(cell.clone())

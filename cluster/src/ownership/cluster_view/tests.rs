@@ -24,7 +24,8 @@ fn view(members: &str, dead: &str) -> ClusterView {
 }
 
 fn drained(view: &ClusterView, name: &str, percent: u32) -> ClusterView {
-    let (target, origin) = (view.target(name).unwrap(), DrainOrigin::Operator);
+    let target = view.target(name).unwrap();
+    let origin = DrainOrigin::Operator;
     let order = Order::Drain { target, percent, origin, by: String::new() };
     view.with_layout(Arc::new(view.layout().with_order(&order, &view.order_context(0)).unwrap()))
 }
@@ -92,7 +93,8 @@ fn a_cell_with_fewer_than_half_of_its_members_is_no_home() {
 
 #[test]
 fn a_drain_needs_neither_the_drained_cell_nor_a_majority() {
-    let (four, table) = ("a1 a2 b1 b2", table_of(&view("a1 a2 b1 b2", "")));
+    let four = "a1 a2 b1 b2";
+    let table = table_of(&view("a1 a2 b1 b2", ""));
     assert_eq!(claimed(&view(four, "b1 b2"), &table), [], "half of the members are no majority");
     for dead in ["", "b1 b2"] {
         let view = drained(&view(four, dead), "b", 100);
@@ -104,7 +106,8 @@ fn a_drain_needs_neither_the_drained_cell_nor_a_majority() {
 
 #[test]
 fn one_percent_moves_one_block_and_a_drained_node_leaves_its_slots_to_its_cell() {
-    let (view, table) = (view(SIX, ""), table_of(&view(SIX, "")));
+    let view = view(SIX, "");
+    let table = table_of(&view);
     let step = drained(&view, "b", 1);
     assert_eq!((claimed(&step, &table).len(), step.planned_moves(&table).len()), (16, 16));
     assert!(!step.is_drained(&node("b1").id));
@@ -120,7 +123,8 @@ fn drained_nodes_keep_their_slots_if_nobody_else_is_left() {
 
 #[test]
 fn a_handover_names_the_cell_of_the_new_owner() {
-    let (view, me) = (view("a1 b1 c1", ""), node("a1"));
+    let view = view("a1 b1 c1", "");
+    let me = node("a1");
     let table = table_of(&view);
     let own = slots_of(&table, "a").into_iter().map(|slot| (slot, table.owner(slot).unwrap().clone()));
     let claims = view.plan_departure(&own.collect(), &me);

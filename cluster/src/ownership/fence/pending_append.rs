@@ -188,7 +188,8 @@ impl PendingAppend {
             return AppendStep::Diverged { believed: tail, found: head.tail };
         }
         if head.epoch > epoch || head.tail > tail || head.last_us >= first_us {
-            let (through, last_us) = (head.tail, head.last_us);
+            let through = head.tail;
+            let last_us = head.last_us;
             return AppendStep::LoadRows { after: tail, through, last_us, find_mine: self.has_unknown_try };
         }
         self.resend_unless_lost(claim_status)

@@ -258,7 +258,8 @@ impl Layout {
                 (true, origin, stored_origin) => drain.percent < stored.percent || origin != stored_origin,
             };
             if conflicts {
-                let (target, with) = (target.clone(), with.clone());
+                let target = target.clone();
+                let with = with.clone();
                 return Err(OrderRefused::Conflict { target, with, percent: stored.percent });
             }
         }
@@ -287,7 +288,8 @@ impl Layout {
             (DrainOrigin::Operator, _) => self.rebalances += 1,
             (DrainOrigin::Automatic, DrainOrigin::Automatic) => {}
             (DrainOrigin::Automatic, DrainOrigin::Operator) => {
-                let (target, with) = (target.clone(), target.clone());
+                let with = target.clone();
+                let target = target.clone();
                 return Err(OrderRefused::Conflict { target, with, percent: stored.percent });
             }
         }

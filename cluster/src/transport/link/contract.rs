@@ -104,7 +104,8 @@ fn number_of(payload: &Bytes) -> u64 {
 }
 
 async fn two<W: TestNetwork>(wire: &W) -> (TestNode<'_, W>, TestNode<'_, W>) {
-    let (a, b) = (TestNode::new(wire, 0), TestNode::new(wire, 1));
+    let a = TestNode::new(wire, 0);
+    let b = TestNode::new(wire, 1);
     a.up(&b.node).await;
     b.up(&a.node).await;
     (a, b)

@@ -30,7 +30,10 @@ pub struct Incarnation {
 /// Builds the hello of `node`, which started at `started_us`.
 pub fn hello(node: &Node, started_us: Micros) -> LinkHello {
     let Node { id, boot, cell } = node;
-    let (version, node, boot, cell) = (LINK_PROTOCOL_VERSION, id.to_string(), boot.0, cell.to_string());
+    let version = LINK_PROTOCOL_VERSION;
+    let node = id.to_string();
+    let boot = boot.0;
+    let cell = cell.to_string();
     LinkHello { version, node, boot, cell, started_us, ..LinkHello::default() }
 }
 
@@ -64,7 +67,8 @@ pub fn peer(hello: &LinkHello) -> Result<Node, HelloError> {
     if hello.version != LINK_PROTOCOL_VERSION {
         return Err(HelloError::Version(hello.version));
     }
-    let (id, cell) = (NodeId::parse(&hello.node)?, CellId::parse(&hello.cell)?);
+    let id = NodeId::parse(&hello.node)?;
+    let cell = CellId::parse(&hello.cell)?;
     Ok(Node { id, boot: BootId(hello.boot), cell })
 }
 
@@ -88,7 +92,8 @@ mod tests {
     #[test]
     fn longest_hello_fits_the_limit_of_the_first_release() {
         let name = "n".repeat(crate::node::NAME_BYTES_MAX);
-        let (id, cell) = (NodeId::parse(&name).unwrap(), CellId::parse(&name).unwrap());
+        let id = NodeId::parse(&name).unwrap();
+        let cell = CellId::parse(&name).unwrap();
         let here = Location { region: RegionId::parse(&name).unwrap(), is_remote: true };
         let sent = hello(&Node { id, boot: BootId(u64::MAX), cell }, u64::MAX);
         let holder = Incarnation { started_us: u64::MAX, boot: BootId(u64::MAX) };
@@ -104,8 +109,8 @@ mod tests {
     fn reply_names_the_incarnation_that_holds_the_name() {
         let node =
             Node { id: NodeId::parse("n").unwrap(), boot: BootId(9), cell: CellId::parse("a").unwrap() };
-        let (first, second) =
-            (Incarnation { started_us: 5, boot: BootId(9) }, Incarnation { started_us: 6, boot: BootId(1) });
+        let first = Incarnation { started_us: 5, boot: BootId(9) };
+        let second = Incarnation { started_us: 6, boot: BootId(1) };
         assert!(first < second, "the later start wins");
         for incarnation in [None, Some(first), Some(second)] {
             assert_eq!(holder(&with_holder(hello(&node, 5), incarnation)), incarnation);

@@ -40,7 +40,8 @@ impl Roles {
 
     /// Returns the set of the given roles.
     pub const fn of(roles: &[Role]) -> Self {
-        let (mut bits, mut at) = (0, 0);
+        let mut bits = 0;
+        let mut at = 0;
         while at < roles.len() {
             bits |= 1 << roles[at] as u8;
             at += 1;

@@ -46,8 +46,10 @@ mod tests {
     /// the number of late round trips on each side.
     fn late(there: impl Fn(u64) -> u64, back: impl Fn(u64) -> u64) -> [usize; 2] {
         let ms = Duration::from_millis;
-        let (mut sides, mut late) = ([RttTracker::default(), RttTracker::default()], [0; 2]);
-        let (mut acked_seq, mut in_flight) = ([0; 2], Vec::new());
+        let mut sides = [RttTracker::default(), RttTracker::default()];
+        let mut late = [0; 2];
+        let mut acked_seq = [0; 2];
+        let mut in_flight = Vec::new();
         for now in 0..20_000 {
             for side in 0..2 {
                 if now % 100 == 30 * side as u64 {

@@ -112,7 +112,8 @@ impl LinkState {
         if payload.len() > max {
             return Err(LinkError::TooLarge { bytes: payload.len(), max });
         }
-        let (out, credits) = (&mut self.out[class as usize], LinkConfig::credits(&payload));
+        let out = &mut self.out[class as usize];
+        let credits = LinkConfig::credits(&payload);
         let full = out.queue.len() >= self.config.queue_frames_max;
         if full || out.queued + credits > self.config.queue_credits_max {
             return Err(LinkError::Full);
@@ -144,7 +145,8 @@ impl LinkState {
         let [urgent_credit, normal_credit] = [0, 1].map(|class: usize| self.inbound[class].consumed);
         let held = self.rtt.sent(self.seq_out, now);
         let held_ms = u32::try_from(held.as_millis()).unwrap_or(u32::MAX);
-        let (seq, acked_seq) = (self.seq_out, self.seq_in);
+        let seq = self.seq_out;
+        let acked_seq = self.seq_in;
         let is_idle = self.may_close && now.saturating_sub(self.last_used) >= IDLE_AFTER;
         let is_last = self.closing.has_received_last || (is_idle && self.closing.is_peer_idle);
         self.closing.has_sent_last = is_last;
@@ -178,7 +180,9 @@ impl LinkState {
     /// Continues on a new connection.
     pub fn resume(&mut self, now: Duration) {
         (self.closing, self.rtt) = Default::default();
-        (self.last_sent, self.last_received, self.last_used) = (now, now, now);
+        self.last_sent = now;
+        self.last_received = now;
+        self.last_used = now;
     }
     /// Returns whether any frame waits to be sent.
     pub fn has_queued(&self) -> bool {
@@ -189,14 +193,16 @@ impl LinkState {
         self.is_heartbeat_requested = true;
     }
     fn pick(&mut self) -> Vec<LinkEnvelope> {
-        let (mut envelopes, mut bytes) = (Vec::new(), 0);
+        let mut envelopes = Vec::new();
+        let mut bytes = 0;
         for class in Priority::ALL {
             let out = &mut self.out[class as usize];
             while let Some(credits) = out.next(self.config.window_credits) {
                 if envelopes.len() >= self.config.batch_frames_max || bytes >= self.config.batch_bytes {
                     break;
                 }
-                (out.sent, out.queued) = (out.sent + credits, out.queued - credits);
+                out.sent += credits;
+                out.queued -= credits;
                 let payload = out.queue.pop_front().unwrap_or_default();
                 bytes += payload.len();
                 envelopes.push(LinkEnvelope { class: wire_class(class).into(), payload });
@@ -243,7 +249,8 @@ impl LinkState {
             }
             frames.push((class, envelope.payload));
         }
-        (self.seq_in, self.last_received) = (expected, now);
+        self.seq_in = expected;
+        self.last_received = now;
         if !frames.is_empty() {
             self.mark_used(now);
         }

@@ -63,7 +63,9 @@ mod tests {
 
     #[test]
     fn open_breaker_allows_one_probe_per_interval() {
-        let (breakers, hangs, well) = (Breakers::default(), node("a"), node("b"));
+        let breakers = Breakers::default();
+        let hangs = node("a");
+        let well = node("b");
         let mut now = Duration::from_secs(9);
         for _ in 0..MISSES_MAX {
             assert!(breakers.allows(&hangs, 2, now));
@@ -84,7 +86,9 @@ mod tests {
 
     #[test]
     fn response_or_new_link_resets_the_count() {
-        let (breakers, peer, now) = (Breakers::default(), node("a"), Duration::ZERO);
+        let breakers = Breakers::default();
+        let peer = node("a");
+        let now = Duration::ZERO;
         let miss = || (1..MISSES_MAX).for_each(|_| breakers.record_timeout(&peer, 2));
         miss();
         breakers.record_response(&peer, 2);

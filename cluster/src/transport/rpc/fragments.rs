@@ -123,7 +123,8 @@ mod tests {
         let mut queues: Vec<Vec<Bytes>> =
             sizes.iter().map(|size| encode(notice(*size), &mut number).unwrap()).collect();
         assert!(queues.iter().flatten().all(|payload| payload.len() <= FRAGMENT_BYTES + 64));
-        let (mut assembly, mut arrived) = (Reassembler::default(), Vec::new());
+        let mut assembly = Reassembler::default();
+        let mut arrived = Vec::new();
         while queues.iter().any(|queue| !queue.is_empty()) {
             for queue in queues.iter_mut().filter(|queue| !queue.is_empty()) {
                 arrived.extend(assembly.take(queue.remove(0)).unwrap());

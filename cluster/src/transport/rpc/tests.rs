@@ -24,7 +24,8 @@ struct Handle(Arc<Echo>);
 
 impl Service for Handle {
     fn call(&self, from: &NodeId, body: Bytes) -> BoxFuture<'static, Bytes> {
-        let (echo, from) = (self.0.clone(), from.clone());
+        let echo = self.0.clone();
+        let from = from.clone();
         Box::pin(async move {
             let opened = echo.opened.notified();
             if echo.closed.load(Relaxed) {
@@ -70,8 +71,10 @@ impl TestNode {
 
 #[tokio::test(start_paused = true)]
 async fn delivers_calls_and_one_way_messages_of_any_size() {
-    let (network, host) = (MemoryNetwork::new(LinkConfig::default()), paused::host());
-    let (a, b) = (join(&network, &host, "a", 1, 0).await, join(&network, &host, "b", 1, 1).await);
+    let network = MemoryNetwork::new(LinkConfig::default());
+    let host = paused::host();
+    let a = join(&network, &host, "a", 1, 0).await;
+    let b = join(&network, &host, "b", 1, 1).await;
     for size in [0, 1, 1000, 700_000, fragments::RPC_MESSAGE_BYTES_MAX - 1000] {
         let body = Bytes::from(vec![9; size]);
         let answer = a.call_echo("b", &body).await.unwrap();
@@ -86,8 +89,10 @@ async fn delivers_calls_and_one_way_messages_of_any_size() {
 
 #[tokio::test(start_paused = true)]
 async fn error_says_whether_the_call_may_have_been_executed() {
-    let (network, host) = (MemoryNetwork::new(LinkConfig::default()), paused::host());
-    let (a, b) = (join(&network, &host, "a", 1, 0).await, join(&network, &host, "b", 1, 1).await);
+    let network = MemoryNetwork::new(LinkConfig::default());
+    let host = paused::host();
+    let a = join(&network, &host, "a", 1, 0).await;
+    let b = join(&network, &host, "b", 1, 1).await;
     let unknown_peer = a.call_echo("c", b"x").await.unwrap_err();
     assert_eq!((&unknown_peer, unknown_peer.had_no_effect()), (&CallError::NotSent(LinkError::Down), true));
     let other = a.rpc.call(&id("b"), Priority::Urgent, 99, Bytes::new(), CALL_TIMEOUT).await.unwrap_err();
@@ -97,7 +102,8 @@ async fn error_says_whether_the_call_may_have_been_executed() {
 
     // Find the largest request that can be sent. Its response is too large, because of the sender prefix.
     let too_large = |error: &CallError| matches!(error, CallError::NotSent(LinkError::TooLarge { .. }));
-    let (mut answer, mut size) = (large, fragments::RPC_MESSAGE_BYTES_MAX);
+    let mut answer = large;
+    let mut size = fragments::RPC_MESSAGE_BYTES_MAX;
     while too_large(&answer) {
         size -= 1;
         answer = a.call_echo("b", &vec![0; size]).await.unwrap_err();
@@ -117,8 +123,10 @@ async fn error_says_whether_the_call_may_have_been_executed() {
 
 #[tokio::test(start_paused = true)]
 async fn caller_can_wait_for_a_link_lost_before_the_down_event() {
-    let (network, host) = (MemoryNetwork::new(LinkConfig::default()), paused::host());
-    let (a, _b) = (join(&network, &host, "a", 1, 0).await, join(&network, &host, "b", 1, 1).await);
+    let network = MemoryNetwork::new(LinkConfig::default());
+    let host = paused::host();
+    let a = join(&network, &host, "a", 1, 0).await;
+    let _b = join(&network, &host, "b", 1, 1).await;
     assert!(a.call_echo("b", b"x").await.is_ok());
     network.cut(&id("a"), &id("b"));
     assert_eq!(a.call_echo("b", b"x").await, Err(CallError::NotSent(LinkError::Down)));
@@ -135,8 +143,10 @@ async fn caller_can_wait_for_a_link_lost_before_the_down_event() {
 
 #[tokio::test(start_paused = true)]
 async fn calls_to_a_hanging_service_fail_fast_until_it_recovers() {
-    let (network, host) = (MemoryNetwork::new(LinkConfig::default()), paused::host());
-    let (a, b) = (join(&network, &host, "a", 1, 0).await, join(&network, &host, "b", 1, 1).await);
+    let network = MemoryNetwork::new(LinkConfig::default());
+    let host = paused::host();
+    let a = join(&network, &host, "a", 1, 0).await;
+    let b = join(&network, &host, "b", 1, 1).await;
     let call = async || {
         a.rpc.call(&id("b"), Priority::Urgent, ECHO, Bytes::new(), breaker::PROBE_INTERVAL / 2).await
     };
@@ -154,12 +164,15 @@ async fn calls_to_a_hanging_service_fail_fast_until_it_recovers() {
 
 #[tokio::test(start_paused = true)]
 async fn peer_at_its_call_limit_responds_busy() {
-    let (network, host) = (MemoryNetwork::new(LinkConfig::default()), paused::host());
-    let (a, b) = (join(&network, &host, "a", 1, 0).await, join(&network, &host, "b", 1, 1).await);
+    let network = MemoryNetwork::new(LinkConfig::default());
+    let host = paused::host();
+    let a = join(&network, &host, "a", 1, 0).await;
+    let b = join(&network, &host, "b", 1, 1).await;
     b.echo.closed.store(true, Relaxed);
     let in_flight: Vec<_> = (0..CONCURRENT_CALLS_MAX).map(|_| a.call_echo("b", b"x")).collect();
     let in_flight = futures::future::join_all(in_flight);
-    let (one_more, opens) = (a.call_echo("b", b"y"), b.echo.clone());
+    let one_more = a.call_echo("b", b"y");
+    let opens = b.echo.clone();
     let busy = async {
         let busy = one_more.await;
         opens.closed.store(false, Relaxed);
@@ -173,7 +186,8 @@ async fn peer_at_its_call_limit_responds_busy() {
 
 #[tokio::test(start_paused = true)]
 async fn services_are_notified_of_peer_incarnations() {
-    let (network, host) = (MemoryNetwork::new(LinkConfig::default()), paused::host());
+    let network = MemoryNetwork::new(LinkConfig::default());
+    let host = paused::host();
     let a = join(&network, &host, "a", 1, 0).await;
     let _first = join(&network, &host, "b", 1, 1).await;
     let _second = join(&network, &host, "b", 2, 1).await;
@@ -186,7 +200,8 @@ async fn services_are_notified_of_peer_incarnations() {
 
 #[tokio::test(start_paused = true)]
 async fn ignores_responses_to_a_previous_incarnation() {
-    let (network, host) = (MemoryNetwork::new(LinkConfig::default()), paused::host());
+    let network = MemoryNetwork::new(LinkConfig::default());
+    let host = paused::host();
     let a = join(&network, &host, "a", 1, 0).await;
     a.echo.closed.store(true, Relaxed);
     let first = join(&network, &host, "b", 1, 1).await;
@@ -202,11 +217,12 @@ async fn ignores_responses_to_a_previous_incarnation() {
 
 #[tokio::test(start_paused = true)]
 async fn serves_only_peers_with_an_allowed_role() {
-    let (network, host) = (MemoryNetwork::new(LinkConfig::default()), paused::host());
+    let network = MemoryNetwork::new(LinkConfig::default());
+    let host = paused::host();
     let node = |name: &str| Node { id: id(name), boot: BootId(1), cell: CellId::parse("a").unwrap() };
     let asks = network.join_with_roles(node("a"), Roles::of(&[Role::Gateway, Role::Store]));
-    let (asks, rpc) =
-        (Rpc::start(&host, Arc::new(asks)), Rpc::start(&host, Arc::new(network.join(node("b")))));
+    let asks = Rpc::start(&host, Arc::new(asks));
+    let rpc = Rpc::start(&host, Arc::new(network.join(node("b"))));
     let echo = Arc::new(Echo::default());
     let takers = [Roles::of(&[Role::Channels]), Roles::of(&[Role::Channels, Role::Store]), Roles::ALL];
     for (number, takers) in (ECHO + 1..).zip(takers) {

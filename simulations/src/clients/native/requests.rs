@@ -38,12 +38,14 @@ pub(super) fn from_op(person: &SimClient, memory: &ClientMemory, what: &Op) -> O
         }
         Op::React { channel, back, emoji } => {
             let channel = named(*channel)?;
-            let (target_us, name) = (memory.any(&channel, *back)?, EMOJI[emoji % EMOJI.len()].to_owned());
+            let target_us = memory.any(&channel, *back)?;
+            let name = EMOJI[emoji % EMOJI.len()].to_owned();
             request(Ask::React(React { channel: channel.clone(), key, target_us, name }), "react", channel)
         }
         Op::Unreact { channel, back, emoji } => {
             let channel = named(*channel)?;
-            let (target_us, name) = (memory.any(&channel, *back)?, EMOJI[emoji % EMOJI.len()].to_owned());
+            let target_us = memory.any(&channel, *back)?;
+            let name = EMOJI[emoji % EMOJI.len()].to_owned();
             request(
                 Ask::Unreact(Unreact { channel: channel.clone(), key, target_us, name }),
                 "unreact",

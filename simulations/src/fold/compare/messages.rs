@@ -104,7 +104,8 @@ impl MessageComparison<'_> {
         }
         let small = self.effort == Effort::Exhaustive && self.rng.chance(1, 2);
         let most = if small { SMALL_PAGE_MAX } else { PAGE_MAX };
-        let (mut expected_rows, mut left) = (expected_rows.into_iter(), bounds);
+        let mut expected_rows = expected_rows.into_iter();
+        let mut left = bounds;
         let view = format!("{view}, {} first", if newest_first { "newest" } else { "oldest" });
         loop {
             let limit = 1 + self.rng.below(most) as usize;

@@ -15,9 +15,11 @@ pub(super) fn same<T: PartialEq + Debug>(
     if has == expected {
         return Ok(());
     }
-    let (has, expected) = (format!("{has:?}"), format!("{expected:?}"));
+    let has = format!("{has:?}");
+    let expected = format!("{expected:?}");
     let first = has.chars().zip(expected.chars()).take_while(|(a, b)| a == b).count();
-    let (has, expected) = (excerpt(&has, first), excerpt(&expected, first));
+    let has = excerpt(&has, first);
+    let expected = excerpt(&expected, first);
     Err(format!("{}: the store has {has}, the log implies {expected}", row()))
 }
 
@@ -36,7 +38,7 @@ pub(super) fn maps<K: Ord + Debug, V: PartialEq + Debug>(
 fn excerpt(text: &str, position: usize) -> String {
     let from = if text.chars().count() > 2 * AROUND { position.saturating_sub(AROUND) } else { 0 };
     let part: String = text.chars().skip(from).take(2 * AROUND).collect();
-    let (before, after) =
-        (if from > 0 { "…" } else { "" }, if text.chars().count() > from + 2 * AROUND { "…" } else { "" });
+    let before = if from > 0 { "…" } else { "" };
+    let after = if text.chars().count() > from + 2 * AROUND { "…" } else { "" };
     format!("{before}{part}{after}")
 }

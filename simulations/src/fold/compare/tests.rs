@@ -48,7 +48,8 @@ fn append_log(store: &MemoryStore, log: &LogId, events: Vec<Event>, followed: u6
     };
     let mut views: Vec<ViewWrite> = events.iter().flat_map(|event| subject.apply(event).views).collect();
     views.extend(bent);
-    let (slot, batch) = (Slot::new(1).unwrap(), BatchId([7; 16]));
+    let slot = Slot::new(1).unwrap();
+    let batch = BatchId([7; 16]);
     let log = log.clone();
     let append = Append { log, slot, bucket: 0, tail: 0, epoch: 1, batch, followed, events, views };
     assert_eq!(now(store.append(append)), Ok(Appended::Applied));
@@ -60,7 +61,8 @@ fn now<T>(answer: impl Future<Output = T>) -> T {
 }
 
 fn both_efforts(bent: &[ViewWrite]) -> [Result<(), String>; 2] {
-    let (store, log) = (MemoryStore::new(), conversation_log());
+    let store = MemoryStore::new();
+    let log = conversation_log();
     append_log(&store, &log, conversation_events(), 0, bent.to_vec());
     let fold = ConversationFold::of(&conversation_events()).unwrap();
     let rng = Entropy::from_u64(7);
@@ -93,10 +95,13 @@ fn assert_contains_in_order(outcome: &str, with: &[&str]) {
 #[test]
 fn a_comparison_may_run_in_a_task() {
     fn task(_: impl Future<Output = Result<(), String>> + Send) {}
-    let (store, log, user, rng) =
-        (MemoryStore::new(), conversation_log(), user_id("UANN"), Entropy::from_u64(7));
-    let (fold, user_fold, workspace_fold) =
-        (ConversationFold::default(), UserFold::default(), WorkspaceFold::default());
+    let store = MemoryStore::new();
+    let log = conversation_log();
+    let user = user_id("UANN");
+    let rng = Entropy::from_u64(7);
+    let fold = ConversationFold::default();
+    let user_fold = UserFold::default();
+    let workspace_fold = WorkspaceFold::default();
     task(conversation(&store, &log, &fold, &rng, Effort::Pass));
     task(joined(&store, &log, &fold));
     task(unread(&store, &log, &user, &fold));
@@ -112,7 +117,8 @@ fn product_views_match_the_fold() {
 
 #[test]
 fn nonexistent_conversation_passes() {
-    let (store, fold) = (MemoryStore::new(), ConversationFold::of(&[]).unwrap());
+    let store = MemoryStore::new();
+    let fold = ConversationFold::of(&[]).unwrap();
     let rng = Entropy::from_u64(7);
     let outcome = now(conversation(&store, &conversation_log(), &fold, &rng, Effort::Exhaustive));
     assert_eq!(outcome, Ok(()));
@@ -223,7 +229,8 @@ fn reports_corrupt_members_and_rows() {
 
 #[test]
 fn reports_corrupt_user_views() {
-    let (user, fold) = (user_id("UANN"), UserFold::of(&user_events()).unwrap());
+    let user = user_id("UANN");
+    let fold = UserFold::of(&user_events()).unwrap();
     let outcome = |view: Option<ViewWrite>| {
         let store = MemoryStore::new();
         append_log(&store, &log(ChannelId::User(user.clone())), user_events(), 0, view.into_iter().collect());
@@ -259,7 +266,9 @@ fn reports_corrupt_workspace_views() {
     let bent =
         |view| outcome(0, vec![view]).into_iter().next().unwrap().expect_err("the corruption is detected");
     let row = |name: &str, created_us| {
-        let (name, creator, kind) = (name.to_owned(), "UANN".to_owned(), 1);
+        let name = name.to_owned();
+        let creator = "UANN".to_owned();
+        let kind = 1;
         let row = ConversationRow { name, kind, creator, created_us, ..ConversationRow::default() };
         ViewWrite::Conversation { channel: channel("C1"), row }
     };
@@ -285,7 +294,8 @@ fn reports_corrupt_workspace_views() {
 
 #[test]
 fn reports_wrong_unread_counts() {
-    let (user, fold) = (user_id("UANN"), ConversationFold::of(&conversation_events()).unwrap());
+    let user = user_id("UANN");
+    let fold = ConversationFold::of(&conversation_events()).unwrap();
     let outcome = |view: Vec<ViewWrite>, fold: &ConversationFold| {
         let store = MemoryStore::new();
         append_log(&store, &conversation_log(), conversation_events(), 0, Vec::new());
@@ -382,7 +392,8 @@ fn assert_needs_cut_and(report: &[Entry], compare: impl Fn(&Losses) -> Result<()
 fn a_conversation_without_a_creation_needs_a_cut_and_a_report() {
     let fold = WorkspaceFold::of(&workspace_events()).unwrap();
     for deleted in [false, true] {
-        let (store, row) = (MemoryStore::new(), ConversationRow { deleted, ..ConversationRow::default() });
+        let store = MemoryStore::new();
+        let row = ConversationRow { deleted, ..ConversationRow::default() };
         let views = vec![ViewWrite::Conversation { channel: channel("C9"), row }];
         append_log(&store, &LogId::of_workspace(&workspace()), workspace_events(), 0, views);
         assert_needs_cut_and(&[entry("ws:T1", "conversationAdded", "C9", "no_effect")], |losses| {

@@ -50,7 +50,8 @@ pub(crate) fn serve_http(world: &World, machine: MachineId, node: &Node) -> Gate
     let gateway = Gateway::new(host.clone(), Config::default(), Arc::new(String::new));
     gateway.open(node.clone());
     let served = gateway.clone();
-    let (spawner, mut listener) = (host.clone(), world.listen(machine, PORT));
+    let spawner = host.clone();
+    let mut listener = world.listen(machine, PORT);
     host.spawn("listener", async move {
         while let Some(stream) = listener.accept().await {
             let peer = IpAddr::from(Ipv4Addr::from(stream.peer().machine.0));

@@ -38,11 +38,13 @@ pub const CASES: &[Case] = &[
         bot(day, RtmDelivery { sender: "U1".into(), ..told })
     }),
     case(&no_phantom::INVARIANT, "a bot receives different text", |day| {
-        let (told, other) = (day.rtm_delivery(0, C1, 11), day.rtm_delivery(0, C1, 12));
+        let told = day.rtm_delivery(0, C1, 11);
+        let other = day.rtm_delivery(0, C1, 12);
         bot(day, RtmDelivery { text: other.text, ..told })
     }),
     case(&no_phantom::INVARIANT, "a bot receives a reaction as a message", |day| {
-        let (told, reaction) = (day.rtm_delivery(0, C1, 3), day.event(C1, 5).us);
+        let told = day.rtm_delivery(0, C1, 3);
+        let reaction = day.event(C1, 5).us;
         bot(day, RtmDelivery { us: reaction, ..told })
     }),
     case(&immutability::INVARIANT, "a client receives different text", |day| {

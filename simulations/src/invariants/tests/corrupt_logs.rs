@@ -86,7 +86,8 @@ pub const CASES: &[Case] = &[
         "an unacked message is sent after a later seq was acknowledged",
         |day| {
             day.corrupt_command("k-alone", |command| {
-                (command.acked, command.given_up) = (None, Some(("internal_error".into(), true)));
+                command.acked = None;
+                command.given_up = Some(("internal_error".into(), true));
                 command.sent = Duration::from_secs(10_000);
             });
         },

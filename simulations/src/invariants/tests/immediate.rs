@@ -40,7 +40,8 @@ pub const CASES: &[Case] = &[
         day.page(C1, vec![oops], 13)
     }),
     case(&deletion::INVARIANT, "a new connection receives deleted content", |day| {
-        let (oops, asked) = (undeleted(day), day.tick());
+        let oops = undeleted(day);
+        let asked = day.tick();
         deletion::events(&day.oracle.history(), C1, asked, &[oops])
     }),
     case(&tenant_isolation::INVARIANT, "a client receives a name from another workspace", |_| {

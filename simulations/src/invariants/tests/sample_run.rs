@@ -74,7 +74,8 @@ impl SampleRun {
         self.append(WS, "", "", added("U2"));
         for (channel, members) in [("C1", &["U1", "U2"][..]), ("C2", &["U1"])] {
             let members: Vec<String> = members.iter().map(|user| (*user).to_owned()).collect();
-            let (kind, name) = (ConversationKind::Public.into(), channel.to_lowercase());
+            let kind = ConversationKind::Public.into();
+            let name = channel.to_lowercase();
             self.append(
                 WS,
                 "U1",
@@ -151,7 +152,8 @@ impl SampleRun {
         self.execute(C2, "U1", "k-thanks", post("thanks"));
         self.send(C1, "U1", "k-idle", &join("U1"));
         self.ack("k-idle", AckPosition { us: 0, seq: None }).expect("the command was sent");
-        let (ws, own) = (self.tail(WS), self.tail(U2));
+        let ws = self.tail(WS);
+        let own = self.tail(U2);
         [0, 1].iter().for_each(|client| self.deliver_range(*client, WS, 1..=ws));
         self.deliver_range(0, U1, 1..=self.tail(U1));
         self.deliver_range(0, C1, 9..=13);
@@ -181,7 +183,9 @@ impl SampleRun {
             _ => ("other", None, None),
         };
         let text = text.map(|content| text_hash(&content.text));
-        let (channel, sender, sent) = (log.to_owned(), sender.to_owned(), self.tick());
+        let channel = log.to_owned();
+        let sender = sender.to_owned();
+        let sent = self.tick();
         Command { channel, sender, kind, text, deletes, sent, acked: None, given_up: None }
     }
     /// Records that a command was sent.

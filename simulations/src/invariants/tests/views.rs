@@ -81,15 +81,18 @@ fn append_log(store: &MemoryStore, name: &str, events: &[Event], corruption: Opt
     let log = LogId::new(workspace(), ChannelId::parse(channel).expect("a valid ID"));
     let mut subject = aggregate(store, &log.channel);
     let views = events.iter().flat_map(|event| subject.apply(event).views).chain(corruption).collect();
-    let (slot, batch) = (Slot::new(1).expect("a slot"), BatchId([7; 16]));
-    let (events, followed) = (events.to_vec(), events.len() as u64);
+    let slot = Slot::new(1).expect("a slot");
+    let batch = BatchId([7; 16]);
+    let followed = events.len() as u64;
+    let events = events.to_vec();
     let append = Append { log, slot, bucket: 0, tail: 0, epoch: 1, batch, followed, events, views };
     assert_eq!(now(store.append(append)), Ok(Appended::Applied));
 }
 
 /// Stores the logs and their views. The workspace log goes first, because it creates the conversation rows.
 fn store_with_views(sample: &SampleRun, corruption: Option<(&str, ViewWrite)>) -> MemoryStore {
-    let (store, logs) = (MemoryStore::new(), sample.logs());
+    let store = MemoryStore::new();
+    let logs = sample.logs();
     let others = logs.iter().filter(|(name, _)| *name != WS);
     for (name, events) in [(WS, logs.of(WS))].into_iter().chain(others) {
         let corruption = corruption.iter().find(|(log, _)| *log == name).map(|(_, view)| view.clone());
@@ -116,7 +119,8 @@ fn views_of_a_valid_run_pass() {
 #[test]
 fn logs_of_other_workspaces_are_ignored() {
     let sample = SampleRun::valid();
-    let (store, mut logs) = (store_with_views(&sample, None), sample.logs());
+    let store = store_with_views(&sample, None);
+    let mut logs = sample.logs();
     logs.add("T10/C1", vec![Event::default()]);
     assert_eq!(check_views(&store, &logs), Ok(()));
 }

@@ -61,7 +61,8 @@ pub(super) async fn stepwise(cells: Cells) -> Checked {
 /// the last case no reason to declare it dead, so only the order helps.
 #[cluster::boxed]
 pub(super) async fn unreachable(cells: Cells) -> Checked {
-    let (world, stalled) = (&cells.world, Some((STAYS_FOR, STAYS_FOR)));
+    let world = &cells.world;
+    let stalled = Some((STAYS_FOR, STAYS_FOR));
     match world.seed() / EPISODES.len() as u64 % 3 {
         0 => cells
             .all_paths(0)

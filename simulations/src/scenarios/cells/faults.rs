@@ -49,7 +49,8 @@ pub(super) async fn cell_loss(cells: Cells) -> Checked {
 
 /// Makes all paths of a cell lossy, in one or both directions, and sometimes drops all gossip to the cell as well.
 pub(super) async fn gray_cell(cells: Cells) -> Checked {
-    let (loss, directions) = (Some((1, 3 + cells.rng.below(18))), cells.rng.below(3));
+    let loss = Some((1, 3 + cells.rng.below(18)));
+    let directions = cells.rng.below(3);
     cells.world.narrate(|| format!("{} loses {loss:?} packets, directions {directions}", cells.name(0)));
     for (one, other) in cells.all_paths(0) {
         cells.world.set_loss(one, other, loss.filter(|_| directions != 0));
@@ -64,7 +65,8 @@ pub(super) async fn gray_cell(cells: Cells) -> Checked {
 
 /// Slows the paths between cell 0 and one node of cell 1. That node's links to cell 0 stand out, but it must not yield.
 pub(super) async fn slow_path(cells: Cells) -> Checked {
-    let (node, late) = (cells.machines(1)[0], Some((Duration::from_millis(50), Duration::from_millis(120))));
+    let node = cells.machines(1)[0];
+    let late = Some((Duration::from_millis(50), Duration::from_millis(120)));
     for other in cells.machines(0) {
         cells.world.set_stream_delay(node, other, late);
         cells.world.set_stream_delay(other, node, late);
@@ -98,7 +100,8 @@ pub(super) async fn asymmetric_cut(cells: Cells) -> Checked {
 /// Writes a workspace's last events while the bridges of the other cells cannot pass them on. No later event reveals
 /// the gap, so subscribers catch up only if the owner announces its tails.
 pub(super) async fn broken_bridges(cells: &Cells) -> Checked {
-    let (site, tenants) = (cells.site(), &cells.harness.tenants);
+    let site = cells.site();
+    let tenants = &cells.harness.tenants;
     let tenant = &tenants[cells.rng.below(tenants.len() as u64) as usize];
     let home = &cells.first_owners[&Router::slot(&tenant.log(&tenant.channels[0]))].node.cell;
     for cell in (0..site.cells().len()).filter(|cell| cells.name(*cell) != home) {

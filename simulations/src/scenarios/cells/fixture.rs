@@ -69,7 +69,8 @@ pub(super) async fn keep_clients_at_home(harness: &Harness) -> Checked<Owners> {
 
 impl Cells {
     pub(super) fn new(harness: Arc<Harness>, first_owners: Owners) -> Self {
-        let (world, rng) = (harness.world.clone(), harness.world.entropy("cells"));
+        let world = harness.world.clone();
+        let rng = harness.world.entropy("cells");
         let mut names = harness.sites[0].cells();
         let first = rng.below(names.len() as u64) as usize;
         names.rotate_left(first);

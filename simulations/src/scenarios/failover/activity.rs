@@ -175,8 +175,10 @@ impl Run {
         let welcomes = [idle, silent].map(|device| device.state().welcomes);
         INVARIANT.check(welcomes == [4, 3], || format!("the devices connected {welcomes:?} times"))?;
         {
-            let (mut state, now) = (idle.state(), self.fixture.world.now());
-            (state.input, state.next_report) = (Some((Duration::ZERO, now)), now);
+            let mut state = idle.state();
+            let now = self.fixture.world.now();
+            state.input = Some((Duration::ZERO, now));
+            state.next_report = now;
         }
         silent.state().is_off = true;
         self.expect(Duration::from_secs(1), IDLE, 5, "after input").await?;

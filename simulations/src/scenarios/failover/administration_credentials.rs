@@ -60,7 +60,8 @@ pub(super) async fn run(round: &Round, owner: &str) -> Checked {
     round.calm().await;
 
     let cookie = text(&undisturbed("a sign-in", round.at_any(&*link(round, &user).await?).await)?["cookie"]);
-    let (code, mut requests) = (Box::pin(enrol(round, &cookie)).await?, Vec::new());
+    let code = Box::pin(enrol(round, &cookie)).await?;
+    let mut requests = Vec::new();
     for _ in 0..round.fixture.nodes {
         let first = undisturbed("a sign-in", round.at_any(&*link(round, &user).await?).await)?;
         INVARIANT.check(first["cookie"].is_null(), || "a link bypassed the second factor".to_owned())?;

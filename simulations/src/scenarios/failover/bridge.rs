@@ -31,7 +31,9 @@ struct Episode<'a> {
 }
 
 pub(super) async fn run(cluster: &Cluster) -> Checked {
-    let (world, fixture, home) = (&cluster.world, &cluster.fixture, cluster.home());
+    let world = &cluster.world;
+    let fixture = &cluster.fixture;
+    let home = cluster.home();
     let episode = Episode { cluster, writers: cluster.nodes_of(&home), home };
     let all: Vec<usize> = (0..fixture.node_count()).collect();
     episode.subscribe(&episode.writers).await;
@@ -118,7 +120,8 @@ impl Episode<'_> {
     async fn check_copies(&self, readers: &[usize]) -> Checked {
         let world = &self.cluster.world;
         let repairs = || world.metrics().sum("waggle_relay_gaps_total");
-        let (before, repairs_before) = (cell_isolation::between_cells(world, COPIES), repairs());
+        let before = cell_isolation::between_cells(world, COPIES);
+        let repairs_before = repairs();
         self.post_rounds(readers).await?;
         let crossed = cell_isolation::increase(&before, &cell_isolation::between_cells(world, COPIES));
         let cells: BTreeSet<CellId> = readers.iter().map(|reader| self.cluster.cell_of(*reader)).collect();

@@ -47,15 +47,18 @@ pub async fn run(world: World, _: Settings) -> Checked {
     let layout = Layout { nodes: OWNERS, regions: &["home", "away"], ..Layout::on(Backend::Memory) };
     let fixture = FailoverCluster::start(&world, layout, OWNERS + GATEWAYS).await;
     world.sleep(SETTLED_WITHIN).await;
-    let (log, server) = (fixture.logs().remove(0), Arc::default());
-    let (rng, readers) = (world.entropy("bus"), (0..fixture.node_count()).collect());
+    let log = fixture.logs().remove(0);
+    let server = Arc::default();
+    let rng = world.entropy("bus");
+    let readers = (0..fixture.node_count()).collect();
     let mut episode = Episode { world, fixture, server, rng, log, readers };
     let owner = episode.fixture.acting_owner(&episode.log).expect("the cluster has settled");
     let [without_bus, gateway] = [1, 2].map(|steps| episode.fixture.next(owner, steps));
     for number in 0..episode.fixture.node_count() {
         if number != without_bus {
             let node = episode.fixture.expect_node(number);
-            let (world, host) = (episode.world.clone(), node.context.host.clone());
+            let world = episode.world.clone();
+            let host = node.context.host.clone();
             // The remote nodes count like those of another installation.
             node.context.router.extensions().insert(StoreIdentity::new(u64::from(number < OWNERS), false));
             node.use_bus(SimBus { world, host, node: number, server: episode.server.clone() }, GATEWAYS_MIN);

@@ -52,7 +52,8 @@ impl Server {
 
     fn publish(&self, topic: u64, message: &[u8], now: Duration) {
         for (node, subscriber) in self.subscribers.iter().filter(|(_, known)| known.topics.contains(&topic)) {
-            let (mut delay, mut copy) = (DELAY, message.to_vec());
+            let mut delay = DELAY;
+            let mut copy = message.to_vec();
             match self.faults.get(node) {
                 Some(Fault::Down | Fault::Frozen | Fault::Loss) => continue,
                 Some(Fault::Lag) => delay = LAG,
@@ -70,7 +71,8 @@ impl Server {
             Request::Unsubscribe(topic) => _ = topics.remove(topic),
             Request::Publish(topic, message) => self.publish(*topic, message, now),
             Request::Count(key, us) => {
-                let (now_us, zero_at) = (now.as_micros() as i64, self.counters.entry(*key).or_default());
+                let now_us = now.as_micros() as i64;
+                let zero_at = self.counters.entry(*key).or_default();
                 *zero_at = (now_us.max(*zero_at) + us).clamp(now_us, now_us + USED_US_MAX);
                 return *zero_at - now_us;
             }
@@ -105,7 +107,8 @@ impl SimBus {
         self.reach().await?;
         let (messages, mut arriving) = mpsc::channel(IN_FLIGHT_MAX);
         self.server.lock().subscribers.insert(self.node, Subscriber { topics: BTreeSet::new(), messages });
-        let (world, host) = (self.world.clone(), self.host.clone());
+        let world = self.world.clone();
+        let host = self.host.clone();
         self.host.spawn("bus messages", async move {
             while let Some((at, topic, message)) = arriving.recv().await {
                 host.sleep(at.saturating_sub(world.now())).await;

@@ -86,13 +86,17 @@ pub async fn run(world: World, settings: Settings) -> Checked {
     database.set_condition(Condition::Faulty);
     let history = Arc::new(Mutex::new(History::default()));
     for person in 0..USERS {
-        let (fixture, history, log) = (fixture.clone(), history.clone(), logs[person % CHANNELS].clone());
+        let fixture = fixture.clone();
+        let history = history.clone();
+        let log = logs[person % CHANNELS].clone();
         clients.spawn("writes", async move { write(&fixture, &history, &log, person).await });
     }
     for log in &logs {
         clients.spawn("reads", reader::run(world.clone(), engine(), history.clone(), log.clone()));
     }
-    let (cluster, store, shared) = (fixture.clone(), engine(), history.clone());
+    let cluster = fixture.clone();
+    let store = engine();
+    let shared = history.clone();
     clients.spawn("marks", async move {
         match writes::check_marks(&cluster, &store, &shared).await {
             Ok(()) => shared.lock().writers_done += 1,
@@ -130,7 +134,8 @@ async fn wait_until(world: &World, what: &str, holds: &(dyn Fn() -> bool + Sync)
 
 /// Injects the three kinds of faults in turn, beginning with one that the seed selects.
 async fn inject_faults(fixture: &FailoverCluster, database: &SimDatabase, log: &LogId, span: Duration) {
-    let (world, mut turn) = (&fixture.world, fixture.world.seed() % 3);
+    let world = &fixture.world;
+    let mut turn = fixture.world.seed() % 3;
     let until = world.now() + span;
     while world.now() < until {
         world.sleep(FAULT_GAP).await;
@@ -160,14 +165,16 @@ async fn inject_faults(fixture: &FailoverCluster, database: &SimDatabase, log: &
 
 /// Sends one command at a time, and retries each until it is acknowledged.
 async fn write(fixture: &FailoverCluster, history: &Mutex<History>, log: &LogId, person: usize) {
-    let (world, rng) = (&fixture.world, fixture.world.entropy(&format!("writer/{person}")));
+    let world = &fixture.world;
+    let rng = fixture.world.entropy(&format!("writer/{person}"));
     // The user's top-level messages that are not deleted.
     let mut messages: Vec<(u64, String)> = Vec::new();
     let mut number = 0;
     while !history.lock().is_over {
         world.sleep(Duration::from_millis(rng.below(COMMAND_GAP_MS_MAX))).await;
         number += 1;
-        let (key, text) = (format!("key-{person}-{number}"), format!("text-{person}-{number}."));
+        let key = format!("key-{person}-{number}");
+        let text = format!("text-{person}-{number}.");
         let operation = next_operation(messages.last(), &text, number, &rng);
         let command = Command::by(&user(person), operation.clone()).keyed(key.clone());
         let AckedPost { seq, us, .. } = retry_until_acked(fixture, log, command, &key, &rng).await;

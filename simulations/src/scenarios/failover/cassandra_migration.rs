@@ -34,7 +34,8 @@ pub(super) async fn migrate(database: &SimDatabase, store: &CassandraStore) -> C
 pub(super) async fn run(world: &World) -> Checked {
     let database = SimDatabase::new(world, "migrated database");
     let machine = world.machine("migration", Hardware::default());
-    let (host, mut logs) = (world.boot(machine), Vec::new());
+    let host = world.boot(machine);
+    let mut logs = Vec::new();
     for number in 0..WORKSPACES {
         let id = WorkspaceId::parse(&format!("T{number}")).expect("a valid ID");
         logs.extend([
@@ -80,7 +81,9 @@ async fn write(world: &World, engines: &[CassandraStore; 2], log: &LogId) -> Che
         let store = &engines[rng.below(2) as usize];
         let Some(head) = undamaged(store.head(log).await)? else { continue };
         let tail = head.map_or(0, |(_, head)| head.tail);
-        let (seq, name, workspace) = (tail + 1, name_at(log, tail + 1), log.workspace.to_string());
+        let seq = tail + 1;
+        let name = name_at(log, tail + 1);
+        let workspace = log.workspace.to_string();
         let own = match log.channel {
             ChannelId::User(_) => {
                 ViewWrite::Token { hash: name, row: TokenRow { workspace, ..TokenRow::default() } }
@@ -88,10 +91,12 @@ async fn write(world: &World, engines: &[CassandraStore; 2], log: &LogId) -> Che
             _ => ViewWrite::Workspace(WorkspaceRow { name, ..WorkspaceRow::default() }),
         };
         let dues = Vec::from_iter(due_at(seq).map(|at_us| Due { at_us, ..Due::default() }));
-        let (views, body) =
-            (vec![own, ViewWrite::Due(DueRow { dues })], Some(Body::Posted(Posted::default())));
+        let views = vec![own, ViewWrite::Due(DueRow { dues })];
+        let body = Some(Body::Posted(Posted::default()));
         let events = vec![Event { seq, us: seq, epoch: 1, body, ..Event::default() }];
-        let (log, slot, batch) = (log.clone(), home_slot(log), BatchId([seq as u8; 16]));
+        let slot = home_slot(log);
+        let log = log.clone();
+        let batch = BatchId([seq as u8; 16]);
         let append = Append { log, slot, bucket: 0, tail, epoch: 1, batch, followed: tail, events, views };
         undamaged(store.append(append).await)?;
     }

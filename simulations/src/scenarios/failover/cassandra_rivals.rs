@@ -49,7 +49,8 @@ pub(super) async fn run(world: &World) -> Checked {
     let database = SimDatabase::new(world, "database of rivals");
     let machine = world.machine("rivals", Hardware::default());
     let host = world.boot(machine);
-    let (one, other) = (database.engine(&host, machine), database.engine(&host, machine));
+    let one = database.engine(&host, machine);
+    let other = database.engine(&host, machine);
     for numbers in [0..=0, 1..=JOURNALED_LOGS] {
         let all: Vec<_> = numbers.map(|number| Rivals::new(world, number)).collect();
         database.set_condition(Condition::Faulty);
@@ -132,10 +133,12 @@ impl Rivals {
     fn append_after(&self, tail: u64) -> Append {
         let mut batch = BatchId([0; 16]);
         self.rng.fill(&mut batch.0);
-        let (seq, key) = (tail + 1, format!("key-{}", self.rng.next_u64()));
+        let seq = tail + 1;
+        let key = format!("key-{}", self.rng.next_u64());
         let body = Some(Body::Posted(Posted::default()));
         let events = vec![Event { seq, us: seq, epoch: 1, key, body, ..Event::default() }];
-        let (log, slot) = (self.log.clone(), Router::slot(&self.log));
+        let log = self.log.clone();
+        let slot = Router::slot(&self.log);
         Append { log, slot, bucket: 0, tail, epoch: 1, batch, followed: tail, events, views: Vec::new() }
     }
 

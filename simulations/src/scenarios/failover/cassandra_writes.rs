@@ -34,7 +34,9 @@ const BUSY_MINUTES: [u64; 3] = [58, 59, 60];
 
 /// Counts the statements that posts and marks add to those of the idle cluster. The test of the scenario bounds them.
 pub(super) async fn count_statements(fixture: &FailoverCluster, database: &SimDatabase) {
-    let (world, logs, rng) = (&fixture.world, &fixture.logs(), &fixture.world.entropy("counted"));
+    let world = &fixture.world;
+    let logs = &fixture.logs();
+    let rng = &fixture.world.entropy("counted");
     let post = |number: u32| async move {
         world.sleep(POST_GAP * number).await;
         let key = format!("counted-{}", rng.next_u64());
@@ -64,8 +66,8 @@ pub(super) async fn count_statements(fixture: &FailoverCluster, database: &SimDa
 
 /// Sends a run of marks without waiting for their acknowledgements. Returns the target and the seq of each.
 async fn send_marks(fixture: &FailoverCluster, run: u32) -> Vec<(u64, u64)> {
-    let (log, rng) =
-        (&LogId::of_user(&workspace(), &user(0)), &fixture.world.entropy(&format!("marks/{run}")));
+    let log = &LogId::of_user(&workspace(), &user(0));
+    let rng = &fixture.world.entropy(&format!("marks/{run}"));
     let mark = |number: u32| async move {
         fixture.world.sleep(MARK_GAP * number).await;
         let channel = fixture.logs()[0].channel.conversation().expect("a conversation").clone();
@@ -84,7 +86,8 @@ pub(super) async fn check_marks(
     store: &dyn Store,
     history: &Mutex<History>,
 ) -> Checked {
-    let (mut acks, mut run) = (Vec::new(), 0);
+    let mut acks = Vec::new();
+    let mut run = 0;
     while !history.lock().is_over {
         run += 1;
         acks.extend(send_marks(fixture, run).await);
@@ -106,7 +109,8 @@ pub(super) async fn check_feed(world: &World) -> Checked {
     let database = SimDatabase::new(world, "database of the busy slot");
     let machine = world.machine("busy-slot", Hardware::default());
     let host = world.boot(machine);
-    let (writer, reader) = (&database.engine(&host, machine), database.engine(&host, machine));
+    let writer = &database.engine(&host, machine);
+    let reader = database.engine(&host, machine);
     let failed = |error| availability::failed("cannot use the busy slot's database", error);
     writer.build_indexes().await.map_err(failed)?;
     let log =
@@ -116,7 +120,8 @@ pub(super) async fn check_feed(world: &World) -> Checked {
     database.set_condition(Condition::Faulty);
     for (tail, minute) in (0..).zip(BUSY_MINUTES) {
         let append = |log: LogId| async move {
-            let (body, batch) = (Some(Body::Posted(Posted::default())), BatchId([minute as u8; 16]));
+            let body = Some(Body::Posted(Posted::default()));
+            let batch = BatchId([minute as u8; 16]);
             let events =
                 vec![Event { seq: tail + 1, us: minute * 60_000_000, epoch: 1, body, ..Event::default() }];
             let views = Vec::new();

@@ -45,7 +45,8 @@ pub(super) struct Cluster {
 
 /// Runs the scenario.
 pub async fn run(world: World, settings: Settings) -> Checked {
-    let (trouble, rng) = (*world.in_turn(&EPISODES, 1), world.entropy("cells"));
+    let trouble = *world.in_turn(&EPISODES, 1);
+    let rng = world.entropy("cells");
     let nodes = settings.nodes.unwrap_or(CELLS * (2 + rng.below(2) as usize)).max(2 * CELLS);
     let config = Config {
         auto_drain: trouble.is_some(),

@@ -41,7 +41,8 @@ pub async fn run(world: World, settings: Settings) -> Checked {
     let fixture = FailoverCluster::start(&world, Layout::of_seed(&world), USERS).await;
     fixture.boot_at_once(0..fixture.node_count());
     (0..USERS).for_each(|person| fixture.start_subscriber(person));
-    let (rng, mut exporters) = (world.entropy("console"), Exporters::new());
+    let rng = world.entropy("console");
+    let mut exporters = Exporters::new();
     let until = world.now() + settings.span_or(HOURS);
     while world.now() < until {
         fixture.wait_until_all_run().await;
@@ -68,13 +69,16 @@ async fn race_for_link(
     (incarnation, node): &RunningNode,
     is_calm: bool,
 ) -> Checked {
-    let (access, caller) = (ConsoleAccess::new(node.context.clone()), Caller::system("ada"));
+    let access = ConsoleAccess::new(node.context.clone());
+    let caller = Caller::system("ada");
     let link = fixture.with_timeout(*incarnation, CLIENT_TIMEOUT, access.link(&caller, &Value::Null)).await;
     let link = link.and_then(Result::ok).unwrap_or_default();
     let key = link["url"].as_str().and_then(|url| url.rsplit('/').next()).unwrap_or_default();
-    let (nodes, mut attempts) = (fixture.running().collect::<Vec<_>>(), Vec::new());
+    let nodes = fixture.running().collect::<Vec<_>>();
+    let mut attempts = Vec::new();
     for (incarnation, node) in &nodes {
-        let (incarnation, access) = (*incarnation, ConsoleAccess::new(node.context.clone()));
+        let incarnation = *incarnation;
+        let access = ConsoleAccess::new(node.context.clone());
         let signing_in = async move { access.sign_in(key, "").await };
         attempts.push(Box::pin(fixture.with_timeout(incarnation, CLIENT_TIMEOUT, signing_in)));
     }

@@ -68,13 +68,15 @@ struct Client {
 impl Services {
     pub(super) fn new(world: &World, identity: Option<StoreIdentity>) -> Self {
         let rng = world.entropy("services");
-        let (is_shared, has_broker) = (rng.chance(1, 2), rng.chance(1, 2));
+        let is_shared = rng.chance(1, 2);
+        let has_broker = rng.chance(1, 2);
         Self { world: world.clone(), rng, is_shared, has_broker, identity, state: Arc::default() }
     }
 
     /// Starts an outage of the index, the broker or both.
     pub(super) fn fail_for(&self, index: Option<Duration>, broker: Option<Duration>) {
-        let (mut state, now) = (self.state.lock(), self.world.now());
+        let mut state = self.state.lock();
+        let now = self.world.now();
         state.index_down_until = now + index.unwrap_or_default();
         state.broker_down_until = now + broker.unwrap_or_default();
     }
@@ -98,14 +100,15 @@ impl Services {
 
     /// Connects every incarnation of a node. An index on the node survives its crashes.
     pub(super) async fn keep_connected(&self, fixture: &FailoverCluster, number: usize) {
-        let (key, new) =
-            (if self.is_shared { 0 } else { number }, Arc::new(MemoryIndex::new(self.is_shared)));
+        let key = if self.is_shared { 0 } else { number };
+        let new = Arc::new(MemoryIndex::new(self.is_shared));
         let index = self.state.lock().indexes.entry(key).or_insert(new).clone();
         loop {
             if let Some((_, node)) = fixture.node(number)
                 && Search::of(&node.context).indexing().is_none()
             {
-                let (context, index) = (&node.context, index.clone());
+                let context = &node.context;
+                let index = index.clone();
                 let client = Arc::new(Client {
                     services: self.clone(),
                     host: context.host.clone(),
@@ -177,7 +180,8 @@ impl Client {
                 continue;
             }
             self.services.world.count("consumers.records", records.len() as u64);
-            let (has_more, (done, completed)) = (records.len() == RECORDS_MAX, oneshot::channel());
+            let has_more = records.len() == RECORDS_MAX;
+            let (done, completed) = oneshot::channel();
             let delivery =
                 Delivery { records, published_us: self.host.now_us(), is_reassigned, has_more, done };
             if deliveries.send(delivery).await.is_err() || completed.await.is_err() {

@@ -66,11 +66,13 @@ pub(crate) async fn run_restored(world: World, settings: Settings) -> Checked {
 async fn run_on(world: World, settings: Settings, restored: Option<StoreIdentity>) -> Checked {
     // Every node may get an index of its own. Only gateways have one, so only they are notified of changes.
     let fixture = FailoverCluster::new(&world, Layout::on(Backend::Memory));
-    let (history, services) = (Arc::new(Mutex::new(History::default())), Services::new(&world, restored));
+    let history = Arc::new(Mutex::new(History::default()));
+    let services = Services::new(&world, restored);
     let clients = &fixture.clients;
     fixture.boot_at_once(0..fixture.node_count());
     let connect = |number| {
-        let (connected, services) = (fixture.clone(), services.clone());
+        let connected = fixture.clone();
+        let services = services.clone();
         clients.spawn("indexes", async move { services.keep_connected(&connected, number).await });
     };
     for number in 0..fixture.node_count() {
@@ -85,7 +87,8 @@ async fn run_on(world: World, settings: Settings, restored: Option<StoreIdentity
         (0..fixture.node_count()).for_each(connect);
     }
     for person in 0..USERS {
-        let (fixture, history) = (fixture.clone(), history.clone());
+        let fixture = fixture.clone();
+        let history = history.clone();
         history.lock().writing += 1;
         clients.spawn("writes", async move { write(&fixture, &history, person).await });
     }
@@ -102,13 +105,15 @@ async fn resume_from_cursors(
     services: &Services,
     history: &Mutex<History>,
 ) -> Checked {
-    let (world, rng) = (&fixture.world, fixture.world.entropy("resume"));
+    let world = &fixture.world;
+    let rng = fixture.world.entropy("resume");
     let swept = || world.metrics().sum("waggle_consumer_swept_slots_total");
     let all: BTreeSet<Slot> = Slot::all().collect();
     let used = fixture.store.newest_changes(&all).await.ok().flatten().map(|slots| slots.len());
     fixture.running().for_each(|(_, node)| node.context.router.changes().record_takeover());
     until_checked(fixture).await?;
-    let (before, outage) = (swept(), Some(Duration::from_millis(FAULT_MS_MAX / 4)));
+    let before = swept();
+    let outage = Some(Duration::from_millis(FAULT_MS_MAX / 4));
     services.fail_for(outage, outage);
     for (number, log) in fixture.logs().into_iter().enumerate() {
         let us = Box::pin(post(fixture, &log, 0, &format!("last{number}"), &rng)).await.us;
@@ -146,7 +151,8 @@ async fn until_indexed(world: &World, services: &Services, history: &Mutex<Histo
 }
 
 async fn inject_faults(fixture: &FailoverCluster, services: &Services, span: Duration) {
-    let (world, rng) = (&fixture.world, fixture.world.entropy("faults"));
+    let world = &fixture.world;
+    let rng = fixture.world.entropy("faults");
     let until = world.now() + span;
     while world.now() < until {
         world.sleep(Duration::from_millis(rng.below(FAULT_MS_MAX))).await;
@@ -174,7 +180,8 @@ async fn inject_faults(fixture: &FailoverCluster, services: &Services, span: Dur
 /// Changes the workspace's language at any node, and repeats that until it succeeds.
 async fn set_language(fixture: &FailoverCluster, language: Language, rng: &Entropy) {
     loop {
-        let ((_, incarnation, context), workspace) = (fixture.any_node(rng).await, workspace());
+        let (_, incarnation, context) = fixture.any_node(rng).await;
+        let workspace = workspace();
         let change = actors_search::language::set(&context, &workspace, language);
         if let Some(Ok(())) = fixture.with_timeout(incarnation, CLIENT_TIMEOUT, change).await {
             return fixture.world.count("consumers.languages", 1);
@@ -198,10 +205,12 @@ async fn reindex(fixture: &FailoverCluster) {
 }
 
 async fn write(fixture: &FailoverCluster, history: &Mutex<History>, person: usize) {
-    let (logs, rng) = (fixture.logs(), fixture.world.entropy(&format!("writer/{person}")));
+    let logs = fixture.logs();
+    let rng = fixture.world.entropy(&format!("writer/{person}"));
     for number in (0..).take_while(|_| !history.lock().is_over) {
         fixture.world.sleep(Duration::from_millis(rng.below(2 * POST_GAP_MS_MAX))).await;
-        let (log, word) = (&logs[rng.below(logs.len() as u64) as usize], format!("w{person}x{number}"));
+        let log = &logs[rng.below(logs.len() as u64) as usize];
+        let word = format!("w{person}x{number}");
         let target_us = Box::pin(post(fixture, log, person, &word, &rng)).await.us;
         fixture.world.count("messages", 1);
         // A search makes the index catch up, which would hide lost notices. Only one conversation is searched.
@@ -235,7 +244,8 @@ async fn expect_matches(fixture: &FailoverCluster, log: &LogId, word: &str, tota
     let (number, incarnation, context) = fixture.any_node(rng).await;
     let conversations = log.channel.conversation().cloned().into_iter().collect();
     let scope = Searchable { context: &context, workspace: &log.workspace, conversations: &conversations };
-    let (search, condition) = (Search::of(&context), Condition::Phrase(vec![word.to_owned()]));
+    let search = Search::of(&context);
+    let condition = Condition::Phrase(vec![word.to_owned()]);
     let found = search.find(&scope, &condition, Order::Newest, HITS_MAX);
     let Some(Ok(found)) = fixture.with_timeout(incarnation, CLIENT_TIMEOUT, found).await else { return };
     fixture.world.count("consumers.searches", 1);

@@ -14,7 +14,8 @@ const FLAPPING_FOR: Duration = Duration::from_secs(10);
 /// Crashes an owner between an acknowledgement and its fan-out, in a channel that gets no further writes. All
 /// subscribers must still receive the event by the time that writers are served again.
 pub(super) async fn before_fan_out(fixture: &FailoverCluster) -> Checked {
-    let (world, log) = (&fixture.world, fixture.logs().pop().expect("the last channel has no writers"));
+    let world = &fixture.world;
+    let log = fixture.logs().pop().expect("the last channel has no writers");
     let owner = fixture.owner(&log).await;
     let (incarnation, node) = fixture.node(owner).expect("all nodes are healthy");
     let before = fixture.read_log(&log).await.len() as u64;
@@ -24,7 +25,8 @@ pub(super) async fn before_fan_out(fixture: &FailoverCluster) -> Checked {
         Command::system("", Operation::SetTopic { topic: format!("last words at {:?}", world.now()) });
     world.while_alive(incarnation, node.context.execute(log.clone(), topic)).await;
     world.sleep(KILLED_WITHIN).await;
-    let (tail, state) = (fixture.read_log(&log).await.len() as u64, fixture.history());
+    let tail = fixture.read_log(&log).await.len() as u64;
+    let state = fixture.history();
     // Occasionally a batch of another channel reaches the fault point first.
     world.count("company.last_words", tail - before);
     let behind = (0..USERS).find(|person| state.last_delivered(*person, &log) != tail);
@@ -47,7 +49,8 @@ pub(super) async fn one_after_another(fixture: &FailoverCluster, node: usize) {
 
 /// Repeatedly crashes or stops a node and restarts it. It must not be given slots that others own in the meantime.
 pub(super) async fn flapping(fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Checked {
-    let (until, mut theirs) = (fixture.world.now() + FLAPPING_FOR, 0);
+    let until = fixture.world.now() + FLAPPING_FOR;
+    let mut theirs = 0;
     fixture.boot_at_once(Some(node));
     while fixture.world.now() < until {
         match rng.chance(1, 2) {

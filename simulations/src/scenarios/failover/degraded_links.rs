@@ -23,8 +23,10 @@ const DETECTED_WITHIN: Duration = Duration::from_secs(30);
 
 /// Makes one node's path to the store slow, lossy or cut, while the other nodes' paths stay healthy.
 pub(super) async fn degrade_store_link(fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Checked {
-    let (world, machine, store, kind) =
-        (&fixture.world, fixture.machine(node), fixture.store_machine, rng.below(3));
+    let world = &fixture.world;
+    let machine = fixture.machine(node);
+    let store = fixture.store_machine;
+    let kind = rng.below(3);
     for (from, to) in [(machine, store), (store, machine)] {
         match kind {
             0 => world.set_latency(from, to, SLOW_STORE_LATENCY),
@@ -64,7 +66,8 @@ impl LinkFault {
 
     /// Applies the fault in one direction, leaving gossip datagrams unaffected.
     fn apply(self, fixture: &FailoverCluster, from: MachineId, to: MachineId) {
-        let (world, (least, most)) = (&fixture.world, LATENCY_DEFAULT);
+        let world = &fixture.world;
+        let (least, most) = LATENCY_DEFAULT;
         world.exempt_datagrams(from, to);
         match self {
             Self::Loses(of_100) => world.set_loss(from, to, Some((of_100, 100))),
@@ -76,7 +79,9 @@ impl LinkFault {
 /// Degrades the link between two nodes in one or both directions. If that is detected, the node whose name sorts later
 /// must give up its slots.
 pub(super) async fn degrade_peer_link(fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Checked {
-    let (other, bad, is_one_way) = (fixture.next(node, 1), LinkFault::any(rng), rng.chance(1, 2));
+    let other = fixture.next(node, 1);
+    let bad = LinkFault::any(rng);
+    let is_one_way = rng.chance(1, 2);
     let [here, there] = [node, other].map(|node| fixture.machine(node));
     bad.apply(fixture, here, there);
     if !is_one_way {

@@ -65,8 +65,10 @@ pub(super) struct Device(Arc<Mutex<DeviceState>>);
 
 impl Device {
     pub(super) fn start(fixture: &Arc<FailoverCluster>, state: DeviceState) -> Self {
-        let (fixture, device) = (fixture.clone(), Self(Arc::new(Mutex::new(state))));
-        let (clients, running) = (fixture.clients.clone(), device.clone());
+        let fixture = fixture.clone();
+        let device = Self(Arc::new(Mutex::new(state)));
+        let clients = fixture.clients.clone();
+        let running = device.clone();
         clients.spawn("device", async move {
             while !running.state().is_off {
                 running.run_connection(&fixture).await;
@@ -97,7 +99,8 @@ impl Device {
         greeting.into_iter().chain(show).try_for_each(send)?;
         while fixture.world.is_running(incarnation) {
             let received = fixture.with_timeout(incarnation, POLL_INTERVAL, from_server.recv()).await;
-            let (mut state, now) = (self.state(), fixture.world.now());
+            let mut state = self.state();
+            let now = fixture.world.now();
             if state.is_off || state.node != number {
                 break;
             }

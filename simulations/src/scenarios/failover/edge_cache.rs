@@ -48,8 +48,8 @@ const HOLDING_TASKS: [&str; 2] = ["channel idleness", "idle tails"];
 
 /// Runs the scenario for the configured time.
 pub async fn run(world: World, settings: Settings) -> Checked {
-    let (dormant_after_ms, channel_idle_ms) =
-        (DORMANT_AFTER.as_millis() as u64, CHANNEL_IDLE.as_millis() as u64);
+    let dormant_after_ms = DORMANT_AFTER.as_millis() as u64;
+    let channel_idle_ms = CHANNEL_IDLE.as_millis() as u64;
     let config = Config { dormant_after_ms, channel_idle_ms, ..Config::default() };
     let layout = Layout { config, ..Layout::on(Backend::Counted(ReadCounter::default())) };
     let fixture = FailoverCluster::start(&world, layout, USERS).await;
@@ -64,7 +64,8 @@ pub async fn run(world: World, settings: Settings) -> Checked {
 }
 
 async fn inject_faults(fixture: &FailoverCluster, until: Duration) -> Checked {
-    let (world, rng) = (&fixture.world, fixture.world.entropy("faults"));
+    let world = &fixture.world;
+    let rng = fixture.world.entropy("faults");
     for round in 0.. {
         world.sleep(Duration::from_millis(FAULT_MS_MAX + rng.below(FAULT_MS_MAX))).await;
         if world.now() >= until {
@@ -102,7 +103,8 @@ async fn query(
 }
 
 async fn write_and_query(fixture: &FailoverCluster, person: usize, log: &LogId, until: Duration) -> Checked {
-    let (world, rng) = (&fixture.world, fixture.world.entropy(&format!("writer/{person}")));
+    let world = &fixture.world;
+    let rng = fixture.world.entropy(&format!("writer/{person}"));
     let channel = log.channel.conversation().expect("the logs are conversations");
     let mut round = 0;
     while world.now() < until {
@@ -141,7 +143,9 @@ fn awake_nodes(fixture: &FailoverCluster) -> Vec<usize> {
 }
 
 async fn check_dormancy(fixture: &FailoverCluster, log: &LogId) -> Checked {
-    let (world, rng, gateway) = (&fixture.world, fixture.world.entropy("dormancy"), fixture.nodes);
+    let world = &fixture.world;
+    let rng = fixture.world.entropy("dormancy");
+    let gateway = fixture.nodes;
     for number in 0..fixture.node_count() {
         let is_answered = query(fixture, number, 0, &[]).await.is_some();
         INVARIANT.check(is_answered, || format!("node {number} does not answer after the faults"))?;
@@ -163,7 +167,8 @@ async fn check_dormancy(fixture: &FailoverCluster, log: &LogId) -> Checked {
     fixture.execute(&rng, &Context::user(&workspace(), &user(0)), keep.keyed("schedule")).await;
     drop(connection);
     world.sleep(DORMANT_AFTER + SLACK).await;
-    let (awake, tasks) = (awake_nodes(fixture), fixture.machines().map(|machine| world.tasks(machine)));
+    let awake = awake_nodes(fixture);
+    let tasks = fixture.machines().map(|machine| world.tasks(machine));
     let holding: Vec<_> =
         tasks.flatten().filter(|(label, count)| *count > 0 && HOLDING_TASKS.contains(label)).collect();
     INVARIANT.check(awake.is_empty() && holding.is_empty(), || {

@@ -20,7 +20,8 @@ pub(super) async fn check(world: &World, fixture: &FailoverCluster, logs: &[LogI
     let subscribed_nodes = || BTreeSet::from_iter(fixture.history().subscriber_nodes.values().cloned());
     let rng = world.entropy("copies");
     for log in logs {
-        let (listened_at, (events, copies)) = (subscribed_nodes(), moved());
+        let listened_at = subscribed_nodes();
+        let (events, copies) = moved();
         let (_, _, context) = fixture.any_node(&rng).await;
         let topic = Command::system("copies", Operation::SetTopic { topic: "is everybody there".into() });
         let result = context.execute(log.clone(), topic).await;
@@ -29,7 +30,8 @@ pub(super) async fn check(world: &World, fixture: &FailoverCluster, logs: &[LogI
         if subscribed_nodes() != listened_at {
             continue; // A subscriber has moved meanwhile.
         }
-        let (events, copies) = (moved().0 - events, moved().1 - copies);
+        let events = moved().0 - events;
+        let copies = moved().1 - copies;
         INVARIANT.check(events == 1 && copies == listened_at.len() as u64, || {
             format!("{copies} copies of {events} events in {log:?}, with subscribers at {listened_at:?}")
         })?;

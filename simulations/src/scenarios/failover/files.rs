@@ -68,9 +68,12 @@ struct SimScanner {
 
 impl Scanner for SimScanner {
     fn scan(&self, content: BlobReader) -> BoxFuture<'static, Result<Verdict, ScanError>> {
-        let (scenario, host, number) = (self.scenario.clone(), self.host.clone(), self.number);
+        let scenario = self.scenario.clone();
+        let host = self.host.clone();
+        let number = self.number;
         Box::pin(async move {
-            let (rng, is_calm) = (host.entropy().clone(), scenario.state.lock().is_calm);
+            let rng = host.entropy().clone();
+            let is_calm = scenario.state.lock().is_calm;
             if !is_calm && rng.chance(1, 5) {
                 return Err(ScanError::Failed("the scanner is down".into()));
             }
@@ -97,7 +100,8 @@ pub async fn run(world: World, settings: Settings) -> Checked {
         fixture.clients.spawn("storage", open_files(scenario.clone(), number));
     }
     let log = fixture.populate(UPLOADERS).await.swap_remove(0);
-    let (mut users, (_, node)) = (Vec::new(), fixture.node(0).expect("all nodes are running"));
+    let mut users = Vec::new();
+    let (_, node) = fixture.node(0).expect("all nodes are running");
     for person in 0..UPLOADERS {
         let args = json!({ "workspace": workspace().as_str(), "user": user(person).as_str() });
         let created = Box::pin(actors_admin::run(&node.context, "token.create", &args)).await;
@@ -145,8 +149,10 @@ async fn open_files(scenario: Arc<Scenario>, number: usize) {
 
 /// Crashes one node at a time. It stays down for so long that another must finish its scans.
 async fn inject_faults(scenario: &Scenario, span: Duration) {
-    let (fixture, world) = (&scenario.fixture, &scenario.fixture.world);
-    let (rng, until) = (world.entropy("faults"), world.now() + span);
+    let fixture = &scenario.fixture;
+    let world = &scenario.fixture.world;
+    let rng = world.entropy("faults");
+    let until = world.now() + span;
     while world.now() < until {
         world.sleep(Duration::from_millis(rng.below(5000))).await;
         if fixture.all_run() {
@@ -203,15 +209,16 @@ impl Uploader {
     }
 
     async fn run(&self) {
-        let (state, world) = (&self.scenario.state, &self.scenario.fixture.world);
+        let state = &self.scenario.state;
+        let world = &self.scenario.fixture.world;
         let mut own: Vec<(FileId, &str)> = Vec::new();
         while !state.lock().is_calm {
-            let (content, owner) =
-                (CONTENTS[self.rng.below(CONTENTS.len() as u64) as usize], user(self.person));
+            let content = CONTENTS[self.rng.below(CONTENTS.len() as u64) as usize];
+            let owner = user(self.person);
             let name = format!("{:016x}.bin", self.rng.next_u64());
             let upload = |context: Context| -> BoxFuture<'static, Option<FileId>> {
-                let (owner, metadata) =
-                    (owner.clone(), UploadMetadata { name: name.clone(), ..Default::default() });
+                let owner = owner.clone();
+                let metadata = UploadMetadata { name: name.clone(), ..Default::default() };
                 Box::pin(async move {
                     let mut upload =
                         FileUpload::for_owner(&context, &workspace(), &owner, metadata).await.ok()?;
@@ -244,7 +251,8 @@ impl Uploader {
     /// Downloads a file and checks the outcome. Returns whether its scan has a result.
     async fn download(&self, id: &FileId, content: &str) -> Checked<bool> {
         let attempt = |context: Context| -> BoxFuture<'static, Option<String>> {
-            let (token, address) = (self.token.clone(), format!("{}-{id}/name", workspace()));
+            let token = self.token.clone();
+            let address = format!("{}-{id}/name", workspace());
             Box::pin(async move {
                 let read = match Download::open(&context, &token, &address).await {
                     Ok(file) => file.read(0..file.size).await,
@@ -256,7 +264,8 @@ impl Uploader {
                 }
             })
         };
-        let (outcome, world) = (self.at_any_node(attempt).await, &self.scenario.fixture.world);
+        let outcome = self.at_any_node(attempt).await;
+        let world = &self.scenario.fixture.world;
         let (expected, count) = if content == CONTENTS[0] {
             ("file_quarantined", "files.quarantined")
         } else {

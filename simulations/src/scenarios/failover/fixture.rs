@@ -80,20 +80,23 @@ impl FailoverCluster {
     /// Creates the cluster and starts its store. [`Self::keep_up`] boots a node.
     pub(super) fn new(world: &World, layout: Layout) -> Arc<Self> {
         let Layout { nodes, gateways: gateway_count, members_take_users, .. } = layout;
-        let (second, name) = (world.machine("second", Hardware::default()), |number| name(nodes, number));
+        let second = world.machine("second", Hardware::default());
+        let name = |number| name(nodes, number);
         let machine = |id: NodeId| (id.clone(), world.machine(id.to_string(), Hardware::default()));
         let members = (0..nodes).map(name).map(machine).collect();
         let gateways = (nodes..nodes + gateway_count).map(name).map(machine).collect();
         let store = machine(NodeId::parse("store").expect("a valid name"));
         let of_gateways: &[Role] = if members_take_users { &[Role::Gateway] } else { &[] };
         let roles = Roles::of(&[of_gateways, &[Role::Channels]].concat());
-        let (store_machine, topology) = (store.1, Topology { members, roles, gateways, store });
+        let store_machine = store.1;
+        let topology = Topology { members, roles, gateways, store };
         let mut network = CellNetwork::new(world, "town", topology).in_cells(layout.cells);
         if !layout.regions.is_empty() {
             network = network.in_regions(layout.regions);
         }
         let store = Arc::new(MemoryStore::new());
-        let (memory, host) = (MemoryStore::clone(&store), || world.boot(store_machine));
+        let memory = MemoryStore::clone(&store);
+        let host = || world.boot(store_machine);
         match layout.backend {
             Backend::Memory => network.serve_store(&host(), store.clone()),
             Backend::Counted(hook) => network.serve_store(&host(), Arc::new(HookedStore::new(memory, hook))),
@@ -378,7 +381,8 @@ impl FailoverCluster {
             let add = Command::system(format!("add-{person}"), verb);
             context.execute(log.clone(), add).await.expect("no fault is active");
         }
-        let (mut logs, members) = (Vec::new(), Vec::from_iter(0..user_count));
+        let mut logs = Vec::new();
+        let members = Vec::from_iter(0..user_count);
         for number in 0..CHANNELS {
             let log = operations::mint_log(&context);
             logs.push(operations::create_channel(&context, log, format!("c{number}"), &members).await);

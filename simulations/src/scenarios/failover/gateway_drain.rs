@@ -26,9 +26,11 @@ pub async fn run(world: World, _: Settings) -> Checked {
         Config { gateway_auto_drain: true, gateway_auto_drain_disconnects: LIMIT, ..Config::default() };
     let layout = Layout { config, ..Layout::on(Backend::Faulty(AppendFaults::new(&world))) };
     let fixture = FailoverCluster::start(&world, layout, 1).await;
-    let (count, rng) = (fixture.node_count(), world.entropy("gateways"));
+    let count = fixture.node_count();
+    let rng = world.entropy("gateways");
     world.sleep(SETTLED_WITHIN).await;
-    let (gateways, victim) = (Gateways(fixture.clone()), (world.seed() % count as u64) as usize);
+    let gateways = Gateways(fixture.clone());
+    let victim = (world.seed() % count as u64) as usize;
 
     gateways.lose_clients(victim, LIMIT);
     world.sleep(MINUTE).await;

@@ -73,7 +73,8 @@ impl StoreHook for AppendFaults {
         let trouble = self.active.lock().as_ref().and_then(|(trouble, cell, router)| {
             (router.table().now().owner(Router::slot(&append.log))?.node.cell == *cell).then_some(*trouble)
         });
-        let (world, fails) = (self.world.clone(), trouble == Some(Trouble::Errors) && self.rng.chance(1, 5));
+        let world = self.world.clone();
+        let fails = trouble == Some(Trouble::Errors) && self.rng.chance(1, 5);
         async move {
             if matches!(trouble, Some(Trouble::SlowAppends | Trouble::Load)) {
                 world.sleep(SLOW).await;
@@ -98,7 +99,8 @@ struct Episode<'a> {
 
 pub(super) async fn run(cluster: &Cluster, trouble: Trouble, faults: &AppendFaults) -> Checked {
     // Consecutive members are in different cells.
-    let (world, first) = (&cluster.world, cluster.rng.below(CELLS as u64) as usize);
+    let world = &cluster.world;
+    let first = cluster.rng.below(CELLS as u64) as usize;
     let episode = Episode { cluster, cell: cluster.cell_of(first), observer: first + 1 };
     for number in 0..CELLS {
         let is_loaded = trouble == Trouble::Load && number == first;
@@ -141,7 +143,8 @@ fn start_commands(cluster: &Cluster, number: usize, interval: Duration) {
     let mut workspaces = (2..).map(operations::workspace_id);
     let workspace = workspaces.find(|workspace| cluster.home_of(workspace) == cluster.cell_of(number));
     let log = Context::workspace(&workspace.expect("every cell has blocks"));
-    let (context, world) = (cluster.node(number).context, cluster.world.clone());
+    let context = cluster.node(number).context;
+    let world = cluster.world.clone();
     cluster.fixture.clients.spawn("commands", async move {
         let create = Operation::CreateWorkspace { name: format!("w{number}"), domain: format!("w{number}") };
         context.execute(log.clone(), Command::system("", create)).await.expect("no fault is active");
@@ -170,7 +173,8 @@ struct State {
 impl Episode<'_> {
     /// Returns the paths from the troubled cell to the nodes of other cells.
     fn paths_out(&self) -> Vec<(MachineId, MachineId)> {
-        let (fixture, inside) = (&self.cluster.fixture, self.cluster.nodes_of(&self.cell));
+        let fixture = &self.cluster.fixture;
+        let inside = self.cluster.nodes_of(&self.cell);
         let outside = || (0..fixture.node_count()).filter(|number| !inside.contains(number));
         let paths = inside.iter().flat_map(|from| outside().map(move |to| (*from, to)));
         paths.map(|(from, to)| (fixture.machine(from), fixture.machine(to))).collect()
@@ -178,11 +182,12 @@ impl Episode<'_> {
 
     /// Returns the troubled cell's state. Fails if another cell is gray or drained.
     async fn state(&self) -> Checked<State> {
-        let (node, target) = (self.cluster.node(self.observer), DrainTarget::Cell(self.cell.clone()));
+        let node = self.cluster.node(self.observer);
+        let target = DrainTarget::Cell(self.cell.clone());
         let health = Box::pin(node.operate("cluster.health", &Value::Null)).await;
         let health = health.map_err(|error| INVARIANT.violation(format!("health failed: {error}")))?;
-        let (gray, view) =
-            (health["gray_cells"].as_array().cloned().unwrap_or_default(), self.cluster.view(self.observer));
+        let gray = health["gray_cells"].as_array().cloned().unwrap_or_default();
+        let view = self.cluster.view(self.observer);
         let is_right = gray.iter().all(|gray| gray["cell"] == self.cell.as_str())
             && view.layout().drains().keys().all(|drained| *drained == target);
         INVARIANT.check(is_right, || {
@@ -203,7 +208,8 @@ impl Episode<'_> {
     }
 
     async fn stays(&self, span: Duration, cause: &str, holds: fn(&State) -> bool) -> Checked {
-        let (world, until) = (&self.cluster.world, self.cluster.world.now() + span);
+        let world = &self.cluster.world;
+        let until = self.cluster.world.now() + span;
         while world.now() < until {
             let state = self.state().await?;
             INVARIANT.check(holds(&state), || format!("{} is {state:?} although {cause}", self.cell))?;

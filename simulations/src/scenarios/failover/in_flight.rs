@@ -27,7 +27,8 @@ const SLOW_POSTS: usize = 30;
 /// Runs the scenario.
 pub async fn run(world: World, _: Settings) -> Checked {
     let fixture = FailoverCluster::start(&world, Layout::of_seed(&world), 1).await;
-    let (log, rng) = (fixture.logs().remove(0), world.entropy("posts"));
+    let log = fixture.logs().remove(0);
+    let rng = world.entropy("posts");
     world.sleep(SETTLED_WITHIN).await;
     fixture.start_session(0, GATEWAY);
     world.sleep(SETTLED_WITHIN).await;
@@ -40,7 +41,8 @@ pub async fn run(world: World, _: Settings) -> Checked {
 async fn check_slow_appends(fixture: &FailoverCluster, log: &LogId, rng: &Entropy) -> Checked {
     let world = &fixture.world;
     let repairs = || world.metrics().sum("waggle_relay_gaps_total");
-    let (repairs_before, mut tail) = (repairs(), 0);
+    let repairs_before = repairs();
+    let mut tail = 0;
     for owner in 0..NODES_MIN {
         world.set_stream_delay(fixture.machine(owner), fixture.store_machine, Some((SLOW, SLOW)));
     }
@@ -50,7 +52,8 @@ async fn check_slow_appends(fixture: &FailoverCluster, log: &LogId, rng: &Entrop
     }
     world.heal_all();
     world.sleep(SETTLED_WITHIN).await;
-    let (last, repairs) = (fixture.history().last_delivered(0, log), repairs() - repairs_before);
+    let last = fixture.history().last_delivered(0, log);
+    let repairs = repairs() - repairs_before;
     convergence::INVARIANT.check(last == tail, || format!("the subscriber is at seq {last} of {tail}"))?;
     fan_out::INVARIANT
         .check(repairs == 0, || format!("{repairs} repairs asked for events, although none was lost"))
@@ -74,7 +77,8 @@ async fn check_lost_fan_out(fixture: &FailoverCluster, log: &LogId, rng: &Entrop
 /// unknown outcome, and the client's retry must not store the post again.
 async fn check_lost_response(fixture: &FailoverCluster, log: &LogId, rng: &Entropy) -> Checked {
     const TEXT: &str = "cut";
-    let (world, gateway) = (&fixture.world, fixture.machine(GATEWAY));
+    let world = &fixture.world;
+    let gateway = fixture.machine(GATEWAY);
     let owners = || (0..NODES_MIN).map(|owner| fixture.machine(owner));
     let copies = async || fixture.read_log(log).await.iter().filter(|event| text_of(event) == TEXT).count();
     owners().for_each(|owner| world.set_stream_delay(owner, gateway, Some((SLOW, SLOW))));
@@ -87,7 +91,8 @@ async fn check_lost_response(fixture: &FailoverCluster, log: &LogId, rng: &Entro
         owners().for_each(|owner| world.partition(owner, gateway));
     };
     let (result, ()) = join(fixture.with_timeout(incarnation, CLIENT_TIMEOUT, posting), cutting).await;
-    let (result, stored) = (result.map(|result| result.map(|done| done.seq)), copies().await);
+    let result = result.map(|result| result.map(|done| done.seq));
+    let stored = copies().await;
     refusal_not_applied::INVARIANT.check(stored == 1 && result == Some(Err(Refusal::Unknown)), || {
         format!("a post whose response was lost is in the log {stored} times and ended with {result:?}")
     })?;

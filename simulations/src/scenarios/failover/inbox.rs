@@ -18,7 +18,8 @@ pub(super) struct Contents {
 }
 
 async fn read(context: &Context, person: usize, is_cached: bool) -> Result<Contents, StoreError> {
-    let (login, mut found) = (login(person), Contents::default());
+    let login = login(person);
+    let mut found = Contents::default();
     let mut inbox = if is_cached {
         Inbox::open_cached(context, &login).await?
     } else {

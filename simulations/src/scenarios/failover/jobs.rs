@@ -58,7 +58,8 @@ pub async fn run(world: World, settings: Settings) -> Checked {
     let scenario = Box::pin(Scenario::start(&world, Backend::Counted(reads.clone()))).await;
     let fixture = &scenario.fixture;
     let clients = &fixture.clients;
-    let (until, mut audited) = (world.now() + settings.span_or(HOURS), Vec::new());
+    let until = world.now() + settings.span_or(HOURS);
+    let mut audited = Vec::new();
     while audited.is_empty() || (world.now() < until && audited.len() < ROUNDS_MAX) {
         Box::pin(scenario.write(audited.len())).await;
         if fixture.all_run() {
@@ -141,15 +142,16 @@ impl Scenario {
         let mut items = vec![(id.to_string(), What::KeptFile(KeptFile { file, ..KeptFile::default() }))];
         for (name, delay_us) in [("near", self.rng.below(10_000_000)), ("distant", DAY_US)] {
             let content = Some(operations::content(name));
-            let (channel, post_at_us) = (self.logs[1].channel.to_string(), now_us + delay_us);
+            let channel = self.logs[1].channel.to_string();
+            let post_at_us = now_us + delay_us;
             let scheduled = Scheduled { channel, content, post_at_us, ..Scheduled::default() };
             items.push((format!("{name}-{round}"), What::Scheduled(scheduled)));
         }
         for (id, what) in items {
             let item = ItemRow { what: Some(what), ..ItemRow::default() };
             let keep = Operation::Keep { id: id.clone(), item, when: PutCondition::Either };
-            let (log, keep) =
-                (LogId::of_user(&workspace(), &user(0)), Command::by(&user(0), keep).keyed(id.clone()));
+            let log = LogId::of_user(&workspace(), &user(0));
+            let keep = Command::by(&user(0), keep).keyed(id.clone());
             Box::pin(retry_until_acked(&self.fixture, &log, keep, &id, &self.rng)).await;
         }
     }
@@ -183,7 +185,8 @@ impl Scenario {
 
     /// Waits until all nodes run, and the numbers of posts, scheduled posts and blobs are these for several passes.
     pub(super) async fn settle(&self, expected: [usize; 3]) -> Checked {
-        let (world, mut passes) = (&self.fixture.world, 0);
+        let world = &self.fixture.world;
+        let mut passes = 0;
         let until = world.now() + SETTLED_WITHIN;
         while passes < 3 {
             world.sleep(PASS_INTERVAL).await;
@@ -203,7 +206,8 @@ impl Scenario {
     }
 
     async fn check_audit_log(&self, audited: &[bool]) -> Checked {
-        let (mut entries, mut before) = (Vec::new(), Some(u64::MAX));
+        let mut entries = Vec::new();
+        let mut before = Some(u64::MAX);
         while before.is_some() {
             let page = audit::page(&*self.fixture.store, before, 3).await;
             let page = page.map_err(|error| INVARIANT.violation(error.to_string()))?;

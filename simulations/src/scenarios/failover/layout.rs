@@ -33,7 +33,9 @@ pub(super) struct Layout {
 impl Layout {
     /// Returns the smallest cluster on this store. All its nodes act as gateways.
     pub(super) fn on(backend: Backend) -> Self {
-        let (nodes, gateways, config) = (NODES_MIN, GATEWAYS, Config::default());
+        let nodes = NODES_MIN;
+        let gateways = GATEWAYS;
+        let config = Config::default();
         Self { nodes, gateways, cells: 1, regions: &[], members_take_users: true, config, backend }
     }
 

@@ -60,7 +60,9 @@ pub(crate) async fn run(world: World, settings: Settings) -> Checked {
 
 /// Measures the bytes that each node sends and receives per second, with and without its polls of the store.
 async fn measure_idle(fixture: &FailoverCluster) -> Checked {
-    let (world, nodes, store) = (&fixture.world, fixture.node_count(), fixture.store_machine);
+    let world = &fixture.world;
+    let nodes = fixture.node_count();
+    let store = fixture.store_machine;
     world.network().sent_bytes.clear();
     world.sleep(IDLE_FOR).await;
     let sent = std::mem::take(&mut world.network().sent_bytes);
@@ -72,7 +74,8 @@ async fn measure_idle(fixture: &FailoverCluster) -> Checked {
             [*from, *to].into_iter().for_each(|machine| *of_node.entry(machine).or_default() += bytes);
         }
         of_node.remove(&store);
-        let (total, most) = (of_node.values().sum::<u64>(), of_node.values().copied().max().unwrap_or(0));
+        let total = of_node.values().sum::<u64>();
+        let most = of_node.values().copied().max().unwrap_or(0);
         world.count(&format!("mesh.idle_{name}_per_s.mean"), total / nodes as u64 / IDLE_FOR.as_secs());
         world.count(&format!("mesh.idle_{name}_per_s.max"), most / IDLE_FOR.as_secs());
     }
@@ -89,7 +92,8 @@ async fn measure_idle(fixture: &FailoverCluster) -> Checked {
 
 /// Crashes a log's owner, and measures the longest wait of the posts that follow. Returns the owner.
 async fn fail_over(fixture: &FailoverCluster, log: &LogId, crash: Crash, name: &str) -> Checked<usize> {
-    let (world, rng) = (&fixture.world, fixture.world.entropy(name));
+    let world = &fixture.world;
+    let rng = fixture.world.entropy(name);
     // Crash at any point between two heartbeats.
     world.sleep(Duration::from_millis(rng.below(POLL_INTERVAL.as_millis() as u64))).await;
     let owner = fixture.owner(log).await;

@@ -84,15 +84,18 @@ impl FailoverFault {
 
     /// Returns a seed's faults. Seeds 1 to 3 together cover all kinds, as do seeds 4 to 6 in a different order.
     fn for_seed(seed: u64) -> impl Iterator<Item = Self> {
-        let (seeds, before) = ((Self::ALL.len() / FAULTS_PER_SEED) as u64, seed.wrapping_sub(1));
-        let (mut all, order) = (Self::ALL, Entropy::from_u64(before / seeds));
+        let seeds = (Self::ALL.len() / FAULTS_PER_SEED) as u64;
+        let before = seed.wrapping_sub(1);
+        let mut all = Self::ALL;
+        let order = Entropy::from_u64(before / seeds);
         all.sort_by_cached_key(|_| order.next_u64());
         all.into_iter().skip((before % seeds) as usize * FAULTS_PER_SEED).take(FAULTS_PER_SEED)
     }
 
     /// Injects the fault and checks its effects.
     async fn inject(self, fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Checked {
-        let (world, machine) = (&fixture.world, fixture.machine(node));
+        let world = &fixture.world;
+        let machine = fixture.machine(node);
         if matches!(self, Self::CutFromOne | Self::CutInRing | Self::CutFromGateways | Self::BadLink) {
             partitions::use_all_links(fixture).await;
         }
@@ -135,7 +138,8 @@ impl FailoverFault {
 
 /// Injects a seed's faults in turn. Before each, all nodes are healthy and the slots are stable.
 pub(super) async fn run(fixture: &FailoverCluster, part: Duration) -> Checked {
-    let (world, rng) = (&fixture.world, fixture.world.entropy("company"));
+    let world = &fixture.world;
+    let rng = fixture.world.entropy("company");
     for fault in FailoverFault::for_seed(world.seed()) {
         fixture.wait_until_stable().await?;
         let node = rng.below(fixture.nodes as u64) as usize;
@@ -148,7 +152,8 @@ pub(super) async fn run(fixture: &FailoverCluster, part: Duration) -> Checked {
         Box::pin(fault.inject(fixture, node, &rng)).await?;
         world.sleep(part / 4).await;
         fixture.check_operator_commands(&rng).await?;
-        let (degraded, troubled) = (fixture.degraded().await, fixture.affected());
+        let degraded = fixture.degraded().await;
+        let troubled = fixture.affected();
         INVARIANT.check(degraded.is_subset(&troubled), || {
             format!("nodes {degraded:?} are degraded, but the fault affected only {troubled:?}")
         })?;

@@ -76,7 +76,8 @@ struct SimulatedMailer {
 
 impl SimulatedMailer {
     fn accept(&self, mail: &Mail) -> Checked {
-        let (mut history, now) = (self.history.lock(), self.world.now());
+        let mut history = self.history.lock();
+        let now = self.world.now();
         for quote in mail.text.lines().filter_map(|line| line.strip_prefix("> @")) {
             let (name, text) = quote.split_once(' ').unwrap_or_default();
             let is_own = mail.address == format!("{name}@example.org");
@@ -119,11 +120,13 @@ pub async fn run(world: World, settings: Settings) -> Checked {
     let history = Arc::new(Mutex::new(History::default()));
     let clients = &fixture.clients;
     for number in 0..fixture.node_count() {
-        let (notified, history) = (fixture.clone(), history.clone());
+        let notified = fixture.clone();
+        let history = history.clone();
         fixture.keep_up(number);
         clients.spawn("notifiers", async move { keep_notifier_running(&notified, number, &history).await });
     }
-    let (logs, rng) = (fixture.populate(USERS).await, world.entropy("addresses"));
+    let logs = fixture.populate(USERS).await;
+    let rng = world.entropy("addresses");
     for person in 0..USERS {
         let fields = vec![("email".to_owned(), format!("p{person}@example.org"))];
         let change =
@@ -131,7 +134,8 @@ pub async fn run(world: World, settings: Settings) -> Checked {
         retry_until_acked(&fixture, &LogId::of_workspace(&workspace()), change, "an address", &rng).await;
     }
     world.sleep(Duration::from_secs(2)).await;
-    let (span, mut work) = (settings.span_or(HOURS), Vec::new());
+    let span = settings.span_or(HOURS);
+    let mut work = Vec::new();
     for person in 0..WRITERS {
         work.push(write(&fixture, &history, &logs, person, span).boxed());
     }
@@ -161,7 +165,9 @@ async fn keep_notifier_running(fixture: &FailoverCluster, number: usize, history
         if let Some((incarnation, node)) = fixture.node(number)
             && Notifier::of(&node.context).is_none()
         {
-            let (world, host, history) = (fixture.world.clone(), node.context.host.clone(), history.clone());
+            let world = fixture.world.clone();
+            let host = node.context.host.clone();
+            let history = history.clone();
             let mailer: Arc<dyn Mailer> = Arc::new(SimulatedMailer { world, host, incarnation, history });
             let settings = actors_notifications::Settings {
                 mailer: Some(mailer),
@@ -184,10 +190,12 @@ async fn write(
     person: usize,
     span: Duration,
 ) {
-    let (world, rng) = (&fixture.world, fixture.world.entropy(&format!("writer/{person}")));
+    let world = &fixture.world;
+    let rng = fixture.world.entropy(&format!("writer/{person}"));
     for number in 0..MENTIONS {
         world.sleep(random_span(&rng, 2 * span.as_millis() as u64 / MENTIONS as u64)).await;
-        let (log, text) = (&logs[rng.below(logs.len() as u64) as usize], format!("{person}-{number}"));
+        let log = &logs[rng.below(logs.len() as u64) as usize];
+        let text = format!("{person}-{number}");
         Box::pin(post(fixture, log, person, &format!("plain-{text}"), &rng)).await;
         let verb = operations::post(format!("<@{}> {text}", user(WRITERS + person)));
         let command = Command::by(&user(person), verb).keyed(format!("mention-{text}"));
@@ -224,8 +232,10 @@ fn random_span(rng: &Entropy, ms_max: u64) -> Duration {
 
 /// Crashes or pauses one owner at a time, or restarts the store. One node crashes while it sends an email.
 async fn inject_faults(fixture: &FailoverCluster, history: &Mutex<History>, span: Duration) {
-    let (world, rng) = (&fixture.world, fixture.world.entropy("faults"));
-    let (until, mut has_crashed_a_sender) = (world.now() + span, false);
+    let world = &fixture.world;
+    let rng = fixture.world.entropy("faults");
+    let until = world.now() + span;
+    let mut has_crashed_a_sender = false;
     let crash = |machine| {
         world.crash(machine, Crash::Process);
         world.count("notifications.crashes", 1);
@@ -240,7 +250,8 @@ async fn inject_faults(fixture: &FailoverCluster, history: &Mutex<History>, span
                 crash(sender.machine);
             }
         }
-        let (number, outage) = (rng.below(fixture.nodes as u64) as usize, random_span(&rng, OUTAGE_MS_MAX));
+        let number = rng.below(fixture.nodes as u64) as usize;
+        let outage = random_span(&rng, OUTAGE_MS_MAX);
         match rng.below(4) {
             _ if !fixture.all_run() => {}
             0 => fixture.restart_store(outage).await,

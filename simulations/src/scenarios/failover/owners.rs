@@ -29,7 +29,8 @@ impl FailoverCluster {
         let others = (0..self.node_count()).filter(|other| *other != number);
         for (_, other) in others.filter_map(|other| self.node(other)) {
             let slots = other.context.router.slots_of(&self.name(number)).len();
-            let (id, by) = (self.name(number), &other.me.id);
+            let id = self.name(number);
+            let by = &other.me.id;
             INVARIANT
                 .check(slots == 0, || format!("{id} is degraded but owns {slots} slots according to {by}"))?;
         }
@@ -90,11 +91,14 @@ impl FailoverCluster {
             let detail = "a node is still degraded or down although no fault is active";
             deadline.retry(INVARIANT.violation(detail)).await?;
         }
-        let (healthy_at, mut moved_at, mut changes) = (self.world.now(), self.world.now(), 0);
+        let healthy_at = self.world.now();
+        let mut moved_at = self.world.now();
+        let mut changes = 0;
         while self.world.now() < moved_at + STABLE_FOR {
             let now = self.changes().await;
             if now != changes {
-                (moved_at, changes) = (self.world.now(), now);
+                moved_at = self.world.now();
+                changes = now;
             }
             INVARIANT.check(moved_at < healthy_at + SETTLED_WITHIN, || {
                 format!("slots still move {SETTLED_WITHIN:?} after all nodes became healthy")

@@ -26,7 +26,8 @@ pub(super) async fn use_all_links(fixture: &FailoverCluster) {
 /// Partitions two nodes that all others still reach. The one whose name sorts later must give up its slots. If
 /// datagrams to it are dropped too, a node without a link to it considers it dead.
 pub(super) async fn from_one(fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Checked {
-    let (world, other) = (&fixture.world, fixture.next(node, 1));
+    let world = &fixture.world;
+    let other = fixture.next(node, 1);
     world.partition(fixture.machine(node), fixture.machine(other));
     let steps_down = fixture.later_by_name(node, other);
     if rng.chance(1, 2) {
@@ -48,8 +49,8 @@ pub(super) async fn in_ring(fixture: &FailoverCluster, node: usize) -> Checked {
         fixture.world.cut(fixture.machine(*from), fixture.machine(ring[(at + 1) % 4]));
     }
     let first = (0..4).min_by_key(|at| fixture.name(ring[*at])).unwrap_or_default();
-    let (step_down, stay) =
-        ([1, 3].map(|step| ring[(first + step) % 4]), [0, 2].map(|step| ring[(first + step) % 4]));
+    let step_down = [1, 3].map(|step| ring[(first + step) % 4]);
+    let stay = [0, 2].map(|step| ring[(first + step) % 4]);
     fixture.set_affected(step_down);
     fixture.world.sleep(STEPS_DOWN_WITHIN).await;
     let rows = fixture.slot_counts().await;
@@ -82,7 +83,8 @@ pub(super) async fn in_halves(fixture: &FailoverCluster, node: usize) -> Checked
 
 /// Checks for `span` that no group's slot count ever decreases, except for nodes that report themselves as degraded.
 async fn check_no_slots_lost(fixture: &FailoverCluster, parties: &[Vec<usize>], span: Duration) -> Checked {
-    let (until, mut before) = (fixture.world.now() + span, fixture.slot_counts().await);
+    let until = fixture.world.now() + span;
+    let mut before = fixture.slot_counts().await;
     while fixture.world.now() < until {
         fixture.world.sleep(SLOT_POLL_INTERVAL).await;
         let now = fixture.slot_counts().await;
@@ -138,7 +140,8 @@ pub(super) async fn from_nodes(fixture: &FailoverCluster, node: usize) -> Checke
     let mut theirs = 0;
     while world.now() < cut_at + STEPS_DOWN_WITHIN {
         let rows = fixture.slot_counts().await;
-        let (owned, others) = (rows[node], rows.iter().sum::<usize>() - rows[node]);
+        let owned = rows[node];
+        let others = rows.iter().sum::<usize>() - rows[node];
         let may_own = world.now() < cut_at + LOST_WITHIN;
         INVARIANT
             .check(owned == 0 || may_own, || format!("isolated node n{node} still owns {owned} slots"))?;

@@ -43,7 +43,8 @@ pub(crate) async fn run(world: World, _: Settings) -> Checked {
         fixture.start_subscriber(person);
     }
     world.sleep(MOVED_WITHIN).await;
-    let (logs, rng) = (fixture.logs(), world.entropy("placement"));
+    let logs = fixture.logs();
+    let rng = world.entropy("placement");
     let cluster = Cluster { fixture: fixture.clone(), world: world.clone(), rng, logs };
     let first = order(&cluster, "rebalance", json!({})).await?;
     if world.seed() % 4 < 2 {
@@ -81,7 +82,8 @@ fn moved(before: &Owners, after: &Owners) -> Vec<Slot> {
 }
 
 async fn move_through_faults(cluster: &Cluster, first: &Owners) -> Checked {
-    let (fixture, slot) = (&cluster.fixture, Router::slot(&cluster.logs[0]));
+    let fixture = &cluster.fixture;
+    let slot = Router::slot(&cluster.logs[0]);
     let placed = order(cluster, "move", json!({ "channel": "c0" })).await?;
     let slots = moved(first, &placed);
     INVARIANT.check(slots == [slot], || format!("the move of {slot} moved {slots:?}"))?;
@@ -110,7 +112,8 @@ async fn move_through_faults(cluster: &Cluster, first: &Owners) -> Checked {
 }
 
 async fn spread(cluster: &Cluster) -> Checked {
-    let (block, mut shares) = (Router::slot(&cluster.logs[0]).block(), BTreeMap::<NodeId, usize>::new());
+    let block = Router::slot(&cluster.logs[0]).block();
+    let mut shares = BTreeMap::<NodeId, usize>::new();
     for (slot, owner) in order(cluster, "spread", json!({ "workspace": "town" })).await? {
         if owner.node.cell == cluster.home() {
             *shares.entry(owner.node.id.clone()).or_default() += usize::from(slot.block() == block);
@@ -139,13 +142,15 @@ async fn move_automatically(cluster: &Cluster, first: &Owners) -> Checked {
     order(cluster, "move", json!({ "channel": "c0", "to": home })).await?;
     order(cluster, "auto_move", json!({ "on": true })).await?;
 
-    let (world, mut posts) = (&cluster.world, 0);
+    let world = &cluster.world;
+    let mut posts = 0;
     let tails =
         [cluster.fixture.read_log(&logs[0]).await.len(), cluster.fixture.read_log(&logs[1]).await.len()];
     for second in 0..HOT_FOR.as_secs() {
         let mut sends = Vec::new();
         for number in 0..2 * HOT_POSTS {
-            let (log, text) = (&logs[number as usize % 2], format!("hot-{second}-{number}"));
+            let log = &logs[number as usize % 2];
+            let text = format!("hot-{second}-{number}");
             sends.push(Box::pin(async move { post(&cluster.fixture, log, 0, &text, &cluster.rng).await }));
         }
         futures::join!(join_all(sends), world.sleep(Duration::from_secs(1)));

@@ -43,7 +43,8 @@ pub async fn run(world: World, settings: Settings) -> Checked {
     let fixture = FailoverCluster::start(&world, Layout::on(Backend::Memory), 1).await;
     fixture.boot_at_once(0..fixture.node_count());
     let rounds = 1 + (settings.span_or(HOURS).as_secs() / ROUND.as_secs()) as usize;
-    let (log, rng) = (fixture.logs().remove(0), world.entropy(INVARIANT.name));
+    let log = fixture.logs().remove(0);
+    let rng = world.entropy(INVARIANT.name);
     world.sleep(ROUND).await;
     for number in 0..rounds {
         let (changed, removed) = Default::default();
@@ -75,8 +76,10 @@ struct Round<'a> {
 
 impl Round<'_> {
     async fn run(&self) -> Checked {
-        let (user, name) = (user(self.number + 1), format!("round{}", self.number));
-        let (own, token) = (Context::user(&workspace(), &user), format!("xoxp-{name}"));
+        let user = user(self.number + 1);
+        let name = format!("round{}", self.number);
+        let own = Context::user(&workspace(), &user);
+        let token = format!("xoxp-{name}");
         self.execute(&Context::workspace(&workspace()), operations::add_user(user.clone(), name)).await;
         self.execute(self.log, Operation::Invite { user: user.clone() }).await;
         let hash = auth::hash(&token);
@@ -123,7 +126,8 @@ impl Round<'_> {
 
     /// Strikes the owner of the user's log or of the conversation, or a gateway. The store stays reachable.
     async fn inject_fault(&self, own: &LogId) {
-        let (fixture, world) = (self.fixture, &self.fixture.world);
+        let fixture = self.fixture;
+        let world = &self.fixture.world;
         let router = fixture.any_node(self.rng).await.2.router;
         let owner = |log: &LogId| fixture.machine(fixture.owner_known_to(&router, log).unwrap_or(0));
         let isolate = |victim| {
@@ -157,8 +161,8 @@ impl Round<'_> {
                 2 => Operation::React { target_us, name: "wave".into() },
                 6 => Operation::Unreact { target_us, name: "wave".into() },
                 kind => {
-                    let (thread_us, reply_broadcast) =
-                        (if kind == 3 { target_us } else { 0 }, self.rng.chance(1, 2));
+                    let thread_us = if kind == 3 { target_us } else { 0 };
+                    let reply_broadcast = self.rng.chance(1, 2);
                     Operation::Post { content, thread_us, reply_broadcast, client_msg_id: String::new() }
                 }
             };
@@ -189,9 +193,11 @@ impl Round<'_> {
     }
 
     async fn check_token(&self, number: usize, token: &str) -> Checked {
-        let (world, changed) = (&self.fixture.world, self.changed.get());
+        let world = &self.fixture.world;
+        let changed = self.changed.get();
         let Some((incarnation, node)) = self.fixture.node(number) else { return Ok(()) };
-        let (began, lookup) = (world.now(), auth::identify(&node.context, token));
+        let began = world.now();
+        let lookup = auth::identify(&node.context, token);
         let result = self.fixture.with_timeout(incarnation, ANSWERED_WITHIN, lookup).await;
         let Some(&(by, at)) = changed else { return Ok(()) };
         let is_stale = matches!(result, Some(Ok(me)) if !me.login.is_guest);
@@ -204,8 +210,8 @@ impl Round<'_> {
 
     async fn check_removal(&self, number: usize) -> Checked {
         let Some((incarnation, node)) = self.fixture.node(number) else { return Ok(()) };
-        let (user, since) =
-            (user(self.number + 1), self.removed.get().map(|at| self.fixture.world.now() - *at));
+        let user = user(self.number + 1);
+        let since = self.removed.get().map(|at| self.fixture.world.now() - *at);
         let read = Box::pin(node.context.views().is_member(self.log, &user));
         let is_member = self.fixture.with_timeout(incarnation, ANSWERED_WITHIN, read).await == Some(Ok(true));
         INVARIANT.check(!is_member || since.is_none_or(|since| self.number > 0 && since < STALE_MAX), || {
@@ -215,7 +221,8 @@ impl Round<'_> {
 
     /// Describes all cached rows that concern a message.
     async fn rows(&self, views: Views<'_>, us: u64) -> Result<String, StoreError> {
-        let (log, user) = (self.log, user(self.number + 1));
+        let log = self.log;
+        let user = user(self.number + 1);
         let rows = futures::try_join!(
             views.membership_and_mark(log, &user, us),
             views.members(log),
@@ -228,7 +235,8 @@ impl Round<'_> {
 
     async fn check_views(&self, number: usize) -> Checked {
         let Some((incarnation, node)) = self.fixture.node(number) else { return Ok(()) };
-        let (store, us) = (&*self.fixture.store, self.recent_message().await);
+        let store = &*self.fixture.store;
+        let us = self.recent_message().await;
         // The message may change or vanish meanwhile.
         self.fixture.world.sleep(POLL_INTERVAL).await;
         let before = load::tail(store, self.log).await.expect("the in-memory store cannot fail");

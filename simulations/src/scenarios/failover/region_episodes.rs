@@ -52,8 +52,9 @@ async fn calm(regions: &Regions) -> Checked {
         ["waggle_links_down_total", "waggle_gray_total", "waggle_relay_gaps_total"]
             .map(|name| world.metrics().sum(name))
     };
-    let (before, faults_before, until) =
-        (cell_isolation::between_cells(world, COPIES), faults(), world.now() + OBSERVED_FOR);
+    let before = cell_isolation::between_cells(world, COPIES);
+    let faults_before = faults();
+    let until = world.now() + OBSERVED_FOR;
     let mut posts = 0;
     while world.now() < until {
         regions.check_delivery_time(posts % REGIONS.len()).await?;
@@ -72,7 +73,9 @@ async fn calm(regions: &Regions) -> Checked {
 
 /// A region that cannot keep up opens the breaker, delays no other region, and catches up.
 async fn flood(regions: &Regions) -> Checked {
-    let (world, log, (posts, bytes)) = (&regions.world, &regions.fixture.logs()[0], FLOOD);
+    let world = &regions.world;
+    let log = &regions.fixture.logs()[0];
+    let (posts, bytes) = FLOOD;
     for (from, to) in regions.paths(0, 2) {
         world.set_stream_delay(from, to, Some((CONGESTED, CONGESTED)));
     }
@@ -107,7 +110,8 @@ async fn flood(regions: &Regions) -> Checked {
 
 /// A region whose links return has missed events in many logs. It reads them a limited number at a time.
 async fn brief_outage(regions: &Regions) -> Checked {
-    let (context, mut logs) = (regions.node(0).context, Vec::new());
+    let context = regions.node(0).context;
+    let mut logs = Vec::new();
     for number in 0..BUSY_CHANNELS {
         let log = operations::mint_log(&context);
         logs.push(operations::create_channel(&context, log, format!("busy-{number}"), &[0, 3]).await);
@@ -173,7 +177,8 @@ async fn drains(regions: &Regions) -> Checked {
 /// A region is cut off or loses power. Its users move to the home region, and return when it does.
 async fn loss_of_a_region(regions: &Regions) -> Checked {
     let (lost, other) = if regions.rng.chance(1, 2) { (1, 2) } else { (2, 1) };
-    let (users, is_cut) = (regions.users.in_region(lost), regions.world.seed() % 4 < 2);
+    let users = regions.users.in_region(lost);
+    let is_cut = regions.world.seed() % 4 < 2;
     regions.world.count_of("episode", if is_cut { "RegionCutOff" } else { "RegionWithoutPower" });
     if is_cut {
         let paths = [regions.paths(lost, 0), regions.paths(lost, other)].concat();

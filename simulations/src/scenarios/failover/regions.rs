@@ -58,15 +58,18 @@ pub(super) fn nodes_of(region: usize) -> Vec<usize> {
 
 /// Runs the scenario.
 pub async fn run(world: World, _: Settings) -> Checked {
-    let (rng, (shortest, longest)) = (world.entropy("regions"), ROUND_TRIP_MS);
+    let rng = world.entropy("regions");
+    let (shortest, longest) = ROUND_TRIP_MS;
     let any = || shortest + rng.below(longest - shortest + 1);
     // Every second seed has both extremes.
     let round_trips = if world.seed().is_multiple_of(2) { [0, shortest, longest] } else { [0, any(), any()] };
     let config = Config { auto_drain: true, ..Config::default() };
-    let (gateways, base) = (USER_COUNT - 1, Layout::on(Backend::Memory));
+    let gateways = USER_COUNT - 1;
+    let base = Layout::on(Backend::Memory);
     let layout = Layout { nodes: OWNERS, gateways, cells: 3, regions: &REGIONS, config, ..base };
     let fixture = FailoverCluster::new(&world, layout);
-    let (users, round_trips) = (Users::new(&fixture), round_trips.map(Duration::from_millis));
+    let users = Users::new(&fixture);
+    let round_trips = round_trips.map(Duration::from_millis);
     let regions = Regions { fixture, world, rng, users, round_trips };
     regions.heal();
     (0..regions.fixture.node_count()).for_each(|number| regions.fixture.keep_up(number));
@@ -146,10 +149,11 @@ impl Regions {
 
     /// Posts in a region, and checks that its subscribers have the post within the target.
     pub(super) async fn check_delivery_time(&self, region: usize) -> Checked {
-        let (readers, logs) = (self.users.in_region(region), self.fixture.logs());
+        let readers = self.users.in_region(region);
+        let logs = self.fixture.logs();
         INVARIANT.check(!readers.is_empty(), || format!("no user is connected in {}", REGIONS[region]))?;
-        let (log, limit) =
-            (&logs[self.rng.below(logs.len() as u64) as usize], self.round_trips[region] + MARGIN);
+        let log = &logs[self.rng.below(logs.len() as u64) as usize];
+        let limit = self.round_trips[region] + MARGIN;
         let due = self.world.now() + limit;
         let seq = self.post(self.users.gateway_of(readers[0]).unwrap_or_default(), log, 0).await?;
         let is_acked_in_time = self.world.now() <= due;

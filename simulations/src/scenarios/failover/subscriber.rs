@@ -47,7 +47,8 @@ fn preferred_gateway(fixture: &FailoverCluster, person: usize, issuer: &Node) ->
 
 /// Runs a session at a node until the node dies, closes the session or is silent for too long.
 pub(super) async fn run_session(fixture: &FailoverCluster, person: usize, at: &RunningNode) {
-    let (incarnation, node) = (at.0, &at.1);
+    let incarnation = at.0;
+    let node = &at.1;
     let Ok(permit) = node.gateway.try_admit() else { return };
     // Log in with a ticket from any node, like a bot that got its URL from another node.
     let Some((_, issuer)) =

@@ -64,7 +64,9 @@ pub async fn run(world: World, settings: Settings) -> Checked {
     Box::pin(node.operate("write_behind.set", &on)).await.expect("no fault is active");
     for person in 0..USERS {
         let rng = world.entropy(&format!("writer/{person}"));
-        let (fixture, history, unanswered) = (fixture.clone(), history.clone(), BTreeMap::new());
+        let fixture = fixture.clone();
+        let history = history.clone();
+        let unanswered = BTreeMap::new();
         clients.spawn("writes", Writer { fixture, history, person, rng, unanswered, sent: 0 }.run());
     }
     inject_faults(&fixture, settings.span_or(HOURS)).await;
@@ -75,14 +77,16 @@ pub async fn run(world: World, settings: Settings) -> Checked {
 
 /// Gives every incarnation of a node a journal, on a disk that survives its crashes.
 async fn keep_journal_open(fixture: &FailoverCluster, number: usize) {
-    let (world, disk) = (&fixture.world, Arc::new(Mutex::new(SimDisk::new())));
+    let world = &fixture.world;
+    let disk = Arc::new(Mutex::new(SimDisk::new()));
     let rng = world.entropy(&format!("journal/{number}"));
     loop {
         if let Some((incarnation, node)) = fixture.node(number)
             && node.gateway.write_behind().is_none()
         {
             let journal = RedbJournal::on_backend(node.context.host.clone(), disk.lock().clone());
-            let (disk, rng) = (disk.clone(), rng.clone());
+            let disk = disk.clone();
+            let rng = rng.clone();
             world.on_crash(fixture.machine(number), move |crash| {
                 let mut disk = disk.lock();
                 let tear = POWER_LOSS_MODES[rng.below(POWER_LOSS_MODES.len() as u64) as usize];
@@ -103,7 +107,8 @@ async fn keep_journal_open(fixture: &FailoverCluster, number: usize) {
 
 /// Alternates store outages with calm. A node may crash during an outage, or while it empties its journal.
 async fn inject_faults(fixture: &FailoverCluster, span: Duration) {
-    let (world, rng) = (&fixture.world, fixture.world.entropy("faults"));
+    let world = &fixture.world;
+    let rng = fixture.world.entropy("faults");
     let random_span = |ms_max| Duration::from_millis(rng.below(ms_max));
     let until = world.now() + span;
     while world.now() < until {
@@ -200,7 +205,8 @@ impl Writer {
 
     fn record(&mut self, id: u64, reply: &Say) {
         let text = self.unanswered[&id].content.clone().unwrap_or_default().text;
-        let (mut history, world) = (self.history.lock(), &self.fixture.world);
+        let mut history = self.history.lock();
+        let world = &self.fixture.world;
         if let Say::Refused(refused) = reply {
             world.count_refusal(&refused.code);
             history.refused.insert(text);

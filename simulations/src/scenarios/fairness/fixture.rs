@@ -50,7 +50,8 @@ impl StoreHook for LimitedCapacity {
         append: &Append,
         _: &Arc<dyn Store>,
     ) -> BoxFuture<'static, Option<Result<Appended, StoreError>>> {
-        let (now, mut busy_until) = (self.host.monotonic(), self.busy_until.lock());
+        let now = self.host.monotonic();
+        let mut busy_until = self.busy_until.lock();
         *busy_until =
             now.max(*busy_until) + Duration::from_secs(append.events.len() as u64) / CAPACITY as u32;
         self.host.sleep(*busy_until - now + SYNC_TIME).map(|()| None).boxed()
@@ -170,13 +171,18 @@ impl SharedNode {
         per_s: u64,
         span: Duration,
     ) -> Load {
-        let (world, router, load) = (self.world.clone(), self.node.context.router.clone(), Load::default());
+        let world = self.world.clone();
+        let router = self.node.context.router.clone();
+        let load = Load::default();
         let logs: Vec<_> = tenant.channels.iter().map(|channel| tenant.log(channel)).collect();
-        let (user, until, sent) = (tenant.people[0].0.clone(), world.now() + span, load.clone());
+        let user = tenant.people[0].0.clone();
+        let until = world.now() + span;
+        let sent = load.clone();
         let rng = world.entropy(&format!("load/{}/{}", tenant.number, until.as_millis()));
         self.node.context.host.spawn("load", async move {
             while world.now() < until {
-                let (channel, number) = (rng.below(logs.len() as u64) as usize, sent.0.lock().len());
+                let channel = rng.below(logs.len() as u64) as usize;
+                let number = sent.0.lock().len();
                 sent.0.lock().push(Sent { at: world.now(), channel, answer: None });
                 let reply = RecordedReply { world: world.clone(), load: sent.clone(), number };
                 let command = Command::by(&user, verb(router.host().now_us()));

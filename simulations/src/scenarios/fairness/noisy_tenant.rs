@@ -22,7 +22,8 @@ const PHASE: Duration = Duration::from_secs(6);
 pub async fn run(world: World, _: Settings) -> Checked {
     let config = Config { workspace_messages_per_s: LIMIT_PER_S, ..Config::default() };
     let node = SharedNode::start(&world, config.clone()).await;
-    let (quiet, noisy) = (node.tenant(0, 20).await, node.tenant(1, 20).await);
+    let quiet = node.tenant(0, 20).await;
+    let noisy = node.tenant(1, 20).await;
     world.sleep(PAUSE).await;
     let alone = node.offer(&quiet, post, QUIET_PER_S, PHASE);
     world.sleep(PHASE + PAUSE).await;
@@ -46,13 +47,15 @@ async fn compete(
     (quiet, noisy): (&Tenant, &Tenant),
     p95_alone: Duration,
 ) -> Checked {
-    let (world, began) = (&node.world, node.world.now());
+    let world = &node.world;
+    let began = node.world.now();
     let quiet = node.offer(quiet, post, QUIET_PER_S, PHASE);
     let noisy = node.offer(noisy, post, 100 * QUIET_PER_S, PHASE);
     world.sleep(PHASE + PAUSE).await;
     quiet.check_answers()?;
     noisy.check_answers()?;
-    let (p95, served) = (quiet.latency(95), noisy.acked_in(&(began..began + PHASE)));
+    let p95 = quiet.latency(95);
+    let served = noisy.acked_in(&(began..began + PHASE));
     let queued = world.metrics().labelled("waggle_queue_peak", "workspace");
     world.count("fairness.quiet_p95_alone_us", p95_alone.as_micros() as u64);
     world.count("fairness.quiet_p95_us", p95.as_micros() as u64);

@@ -27,7 +27,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub async fn run(world: World, _: Settings) -> Checked {
     let config = Config { workspace_messages_per_s: 0, rate_per_s: 100, ..Config::default() };
     let node = SharedNode::start(&world, config.clone()).await;
-    let (observed, light) = (node.tenant(0, 2).await, node.tenant(1, 1).await);
+    let observed = node.tenant(0, 2).await;
+    let light = node.tenant(1, 1).await;
     let mut tenants = Vec::new();
     for (number, (channels, per_s)) in HEAVY.into_iter().enumerate() {
         tenants.push((node.tenant(2 + number, channels).await, per_s));
@@ -69,7 +70,8 @@ async fn check_shedding_order(world: &World) -> Checked {
 
 fn check_shares(world: &World, heavy: &[Load], steady: &Range<Duration>) -> Checked {
     let shares: Vec<u64> = heavy.iter().map(|load| load.acked_in(steady)).collect();
-    let (total, seconds) = (shares.iter().sum::<u64>(), (steady.end - steady.start).as_secs());
+    let total = shares.iter().sum::<u64>();
+    let seconds = (steady.end - steady.start).as_secs();
     let percent = 100 * total / (CAPACITY * seconds);
     world.count("fairness.goodput_percent", percent);
     (0..).zip(&shares).for_each(|(number, share)| world.count(&format!("fairness.share_{number}"), *share));
@@ -93,7 +95,8 @@ fn check_shares(world: &World, heavy: &[Load], steady: &Range<Duration>) -> Chec
 
 /// Waits until presence, typing and read marks are all served again.
 async fn check_recovery(node: &SharedNode, probe: &Probe) -> Checked {
-    let (world, overload) = (&node.world, node.node.context.router.overload());
+    let world = &node.world;
+    let overload = node.node.context.router.overload();
     let period = world.now()..world.now() + RECOVERED_WITHIN;
     let is_served =
         || [Shed::Presence, Shed::Typing, Shed::Unread].iter().all(|work| probe.saw(*work, &period));

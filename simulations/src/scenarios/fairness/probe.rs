@@ -24,7 +24,9 @@ pub(super) struct Probe(Arc<Mutex<Vec<(Shed, Duration)>>>);
 impl Probe {
     /// Starts the users. The tenant needs two channels.
     pub(super) async fn start(node: &SharedNode, tenant: &Tenant) -> Self {
-        let (probe, world, typist_id) = (Self::default(), node.world.clone(), tenant.people[1].0.clone());
+        let probe = Self::default();
+        let world = node.world.clone();
+        let typist_id = tenant.people[1].0.clone();
         let message =
             node.node.context.execute(tenant.log(&tenant.channels[0]), Command::by(&typist_id, post(0)));
         let target_us = message.await.expect("no fault is active").us;
@@ -55,7 +57,9 @@ impl Probe {
         let permit = node.node.gateway.try_admit().expect("the node has room");
         let (to_server, mut from_server) = connection::open(&node.node, permit, None);
         send(&to_server, Ask::Hello(Hello { token: token.to_owned(), ..Hello::default() }));
-        let (probe, world, pongs) = (self.clone(), node.world.clone(), to_server.clone());
+        let probe = self.clone();
+        let world = node.world.clone();
+        let pongs = to_server.clone();
         node.node.context.host.spawn("probe reader", async move {
             while let Some(bytes) = from_server.recv().await {
                 if connection::is_ping(&bytes) {

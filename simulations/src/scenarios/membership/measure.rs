@@ -38,7 +38,8 @@ impl FailureSignal {
 
     fn is_raised(self, observer: &MemberNode, node: &NodeId) -> bool {
         let view = observer.view();
-        let (member, silent) = (view.members.get(node), !observer.up.lock().contains(node));
+        let member = view.members.get(node);
+        let silent = !observer.up.lock().contains(node);
         match self {
             FailureSignal::Down => member.is_none(),
             FailureSignal::Silent => silent,
@@ -92,7 +93,8 @@ async fn watch(world: &World, setting: MeasureOptions) -> DetectionStats {
     let _ = fixture.settle(DETECTION_TIMEOUT, "after all nodes started").await;
     let mut measured = DetectionStats::default();
     fixture.set_loss(setting.loss);
-    let (began, mut before) = (world.metrics().sum("waggle_gossip_sent_bytes_total"), BTreeMap::new());
+    let began = world.metrics().sum("waggle_gossip_sent_bytes_total");
+    let mut before = BTreeMap::new();
     let until = world.now() + setting.watch;
     while world.now() < until {
         let living: Vec<NodeId> = fixture.machines.keys().cloned().collect();
@@ -120,9 +122,11 @@ async fn watch(world: &World, setting: MeasureOptions) -> DetectionStats {
 
 /// Cuts one node's power and measures how soon the others detect it.
 async fn measure_detection(fixture: &GossipCluster, measured: &mut DetectionStats) {
-    let (dead, world) = (name(fixture.machines.len() / 2), &fixture.world);
+    let dead = name(fixture.machines.len() / 2);
+    let world = &fixture.world;
     world.crash(fixture.machines[&dead], Crash::Power);
-    let (died, all) = (world.now(), fixture.machines.len() - 1);
+    let died = world.now();
+    let all = fixture.machines.len() - 1;
     let wanted = || FailureSignal::ALL.into_iter().flat_map(|signal| [(signal, OBSERVERS), (signal, all)]);
     let mut at: BTreeMap<(FailureSignal, usize), Duration> = BTreeMap::new();
     while at.len() < wanted().count() && world.now() < died + DETECTION_TIMEOUT {

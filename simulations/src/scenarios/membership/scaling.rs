@@ -40,7 +40,8 @@ async fn run(world: &World, nodes: usize, watch: Duration) -> ScalingResult {
     let bytes = (sent() - before) as f64 / nodes as f64 / watch.as_secs_f64();
     let dead = name(nodes / 2);
     world.crash(fixture.machines[&dead], Crash::Power);
-    let (died, mut known) = (world.now(), None);
+    let died = world.now();
+    let mut known = None;
     while known.is_none() && world.now() < died + DETECTION_TIMEOUT {
         world.sleep(POLL_INTERVAL).await;
         let has_noticed =

@@ -59,9 +59,11 @@ impl StormCell {
         let machine = |id: NodeId| (id.clone(), world.machine(id.to_string(), hardware.clone()));
         let members: BTreeMap<NodeId, MachineId> = (0..NODES).map(name).map(machine).collect();
         let store = machine(NodeId::parse("store").expect("a valid name"));
-        let (store_host, roles) = (world.boot(store.1), Roles::of(&[Role::Gateway, Role::Channels]));
+        let store_host = world.boot(store.1);
+        let roles = Roles::of(&[Role::Gateway, Role::Channels]);
         let cast = Topology { members, roles, gateways: BTreeMap::new(), store };
-        let (neighbours, reads) = (CellNetwork::new(world, "storm", cast), ReadCounter::default());
+        let neighbours = CellNetwork::new(world, "storm", cast);
+        let reads = ReadCounter::default();
         neighbours.serve_store(&store_host, Arc::new(HookedStore::new(MemoryStore::new(), reads.clone())));
         let (nodes, tails) = Default::default();
         let cell = Arc::new(Self { world: world.clone(), network: neighbours, nodes, reads, tails });
@@ -120,7 +122,8 @@ impl StormCell {
     ) {
         let node = self.nodes.lock()[node % NODES].clone();
         if let Ok(permit) = node.gateway.try_admit() {
-            let (shard, line) = (permit.shard(), storm_clients.open_socket(&self.world, storm_client));
+            let shard = permit.shard();
+            let line = storm_clients.open_socket(&self.world, storm_client);
             node.context.host.spawn_on(shard, "session", session::run(permit, line, WireForm::Proto, None));
         }
     }
@@ -174,7 +177,8 @@ impl StormCell {
     }
 
     async fn create_client(&self, number: usize) -> StormClient {
-        let (at, user) = (workspace(number), user(number));
+        let at = workspace(number);
+        let user = user(number);
         let add = operations::add_user(user.clone(), format!("p{number}"));
         self.execute(Context::workspace(&at), add).await;
         StormClient::new(number, user, self.token(number).await)
@@ -210,7 +214,8 @@ fn workspace(person: usize) -> WorkspaceId {
 /// Returns the members of each conversation. Every user is in one group of consecutive users, and in one that has a
 /// user from each such group of the workspace.
 fn groups(user_count: usize) -> Vec<Vec<usize>> {
-    let (numbers, mut groups): (Vec<usize>, _) = ((0..user_count).collect(), Vec::new());
+    let numbers: Vec<usize> = (0..user_count).collect();
+    let mut groups = Vec::new();
     for there in numbers.chunks(USERS_PER_WORKSPACE) {
         let apart = there.len().div_ceil(MEMBERS);
         groups.extend(there.chunks(MEMBERS).map(<[usize]>::to_vec));

@@ -114,8 +114,8 @@ impl StormClients {
         let mut behind: Vec<bool> =
             self.clients.iter().map(|storm_client| !storm_client.is_connected()).collect();
         for (log, members) in &self.channels {
-            let (name, tail) =
-                (log.channel.to_string(), tails.get(&log.channel).copied().unwrap_or_default());
+            let name = log.channel.to_string();
+            let tail = tails.get(&log.channel).copied().unwrap_or_default();
             for member in members {
                 behind[*member] |= self.clients[*member].state.lock().cursors.get(&name) < Some(&tail);
             }
@@ -130,7 +130,9 @@ impl StormClients {
         let cursors = cursors.map(|(channel, seq)| Cursor { channel, seq }).collect();
         let hello = Hello { token: storm_client.token.clone(), cursors, ..Hello::default() };
         let hello = Some(connection::encode(1, Ask::Hello(hello)));
-        let (world, storm_client, cut) = (world.clone(), storm_client.clone(), self.disconnect.subscribe());
+        let world = world.clone();
+        let storm_client = storm_client.clone();
+        let cut = self.disconnect.subscribe();
         StormSocket { world, client: storm_client, given_up, hello, owes_pong: false, cut }
     }
 }

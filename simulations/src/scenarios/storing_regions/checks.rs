@@ -64,7 +64,8 @@ async fn check_prefix(fixture: &Fixture, log: &LogId) -> Option<Checked> {
 
 /// Returns the logs of which the lost region has more than the new home has inherited from that generation.
 pub(super) async fn cut_logs(fixture: &Fixture, lost: usize, generation: u32) -> Checked<BTreeSet<LogId>> {
-    let (old, new) = (fixture.regions[lost].store(), fixture.regions[1 - lost].store());
+    let old = fixture.regions[lost].store();
+    let new = fixture.regions[1 - lost].store();
     let deadline = fixture.deadline();
     loop {
         match compare_tails(&*old, &*new, generation).await {
@@ -79,7 +80,8 @@ async fn compare_tails(
     new: &dyn Store,
     generation: u32,
 ) -> Result<BTreeSet<LogId>, StoreError> {
-    let (mut cut, mut cursor) = (BTreeSet::new(), Some(String::new()));
+    let mut cut = BTreeSet::new();
+    let mut cursor = Some(String::new());
     while let Some(after) = cursor {
         let (logs, next) = actors_regions::logs::page(old, &workspace(), &after).await?;
         for (log, head) in logs.iter().zip(old.heads(logs.clone()).await?) {
@@ -96,7 +98,8 @@ async fn compare_tails(
 
 /// Stops the users, and checks the final logs.
 pub(super) async fn finish(fixture: &Fixture, home: usize, channels: &[LogId]) -> Checked {
-    let (world, store) = (&fixture.world, fixture.regions[home].store());
+    let world = &fixture.world;
+    let store = fixture.regions[home].store();
     let store = &*store;
     let deadline = fixture.deadline();
     fixture.history.lock().is_over = true;
@@ -114,7 +117,8 @@ pub(super) async fn finish(fixture: &Fixture, home: usize, channels: &[LogId]) -
     }
     fixture.wait_until_ready(home).await?;
     let context = fixture.any_node(home).expect("the faults have ended").node.context;
-    let (mut report, mut after) = (Vec::new(), Some(String::new()));
+    let mut report = Vec::new();
+    let mut after = Some(String::new());
     while after.is_some() {
         let page = actors_regions::recovery::report(&context, &workspace(), after, READ_ROWS_MAX).await;
         let (entries, next) = page.map_err(unreadable)?;

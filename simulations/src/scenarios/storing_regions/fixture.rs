@@ -91,8 +91,10 @@ impl Region {
         let machine = |id: NodeId| (id.clone(), world.machine(id.to_string(), Hardware::default()));
         let count = if deployment == Deployment::Standalone { 1 } else { NODES };
         let members: BTreeMap<_, _> = (0..count).map(|number| machine(node_id(region, number))).collect();
-        let (machines, store) = (members.values().copied().collect(), machine(node_id(region, "store")));
-        let (store_machine, host) = (store.1, world.boot(store.1));
+        let machines = members.values().copied().collect();
+        let store = machine(node_id(region, "store"));
+        let store_machine = store.1;
+        let host = world.boot(store.1);
         let roles = Roles::of(&[Role::Gateway, Role::Channels]);
         let topology = Topology { members, roles, gateways: BTreeMap::new(), store };
         let network = CellNetwork::new(world, NAMES[region], topology);
@@ -169,8 +171,10 @@ impl Region {
                 Box::pin(network.start_peered(&host, &id, &config, Some(peering))).await
             }
             Backend::Standalone(opened, faults) => {
-                let (engine, there) = (opened.lock().0.clone(), &self.store_machine.0);
-                let (node, chance) = (host.clone(), host.entropy().fork("store faults"));
+                let engine = opened.lock().0.clone();
+                let there = &self.store_machine.0;
+                let node = host.clone();
+                let chance = host.entropy().fork("store faults");
                 let hook =
                     StoreFaultInjector { node, store: Some(there.clone()), moods: faults.clone(), chance };
                 let store = Arc::new(HookedStore::new(engine, hook));
@@ -256,7 +260,8 @@ impl Fixture {
 
     /// Boots a node whenever it has crashed, unless its region is down.
     async fn keep_up(self: Arc<Self>, at: usize, number: usize) {
-        let (world, region) = (&self.world, &self.regions[at]);
+        let world = &self.world;
+        let region = &self.regions[at];
         let machine = region.machines[number];
         loop {
             if world.incarnation(machine).is_none() && !region.is_down.load(Relaxed) {
@@ -366,7 +371,8 @@ impl Fixture {
     ) -> Option<T> {
         let (reply, response) = tokio::sync::oneshot::channel();
         let node = self.any_node(region)?.node;
-        let (host, work) = (node.context.host.clone(), work(node));
+        let host = node.context.host.clone();
+        let work = work(node);
         host.spawn("call", async move { drop(reply.send(work.await)) });
         self.clients.timeout(CALL_TIMEOUT, response).await.ok()?.ok()
     }
@@ -403,7 +409,8 @@ impl Fixture {
     /// Waits until both regions name this home and a ready standby.
     pub(super) async fn wait_until_ready(&self, home: usize) -> Checked {
         let deadline = self.deadline();
-        let (calm_at, was_faulty) = (self.world.now() + FAULTY_FOR, self.is_faulty.load(Relaxed));
+        let calm_at = self.world.now() + FAULTY_FOR;
+        let was_faulty = self.is_faulty.load(Relaxed);
         for region in [home, 1 - home] {
             loop {
                 let row = self.order(region, "workspace.home", json!({})).await?;

@@ -56,8 +56,8 @@ impl Link {
 
     /// Runs `arrive` at a node after a delay, unless the message is lost.
     fn carry(&self, to: MachineIncarnation, jitter_us: u64, arrive: impl FnOnce() + Send + 'static) {
-        let (link, delay) =
-            (self.clone(), Duration::from_micros(DELAY_US + self.fixture.rng.below(jitter_us)));
+        let link = self.clone();
+        let delay = Duration::from_micros(DELAY_US + self.fixture.rng.below(jitter_us));
         self.fixture.world.schedule(delay, Some(to), "region link", [0, 0], move || {
             let is_cut = link.to != WITNESS && link.fixture.is_cut.load(Relaxed);
             if !is_cut && !link.has_fault("homes.dropped", DROP_PERCENT) {
@@ -74,7 +74,8 @@ impl Link {
     ) -> oneshot::Receiver<Result<Bytes, String>> {
         let (reply, response) = oneshot::channel();
         let Some((incarnation, host, services)) = self.callee() else { return response };
-        let (link, service) = (self.clone(), service.to_owned());
+        let link = self.clone();
+        let service = service.to_owned();
         self.carry(incarnation, jitter_us, move || {
             let handling = services.handle(region_id(link.region), &service, request);
             host.spawn("region call", async move {

@@ -28,7 +28,8 @@ pub async fn run(world: World, _: Settings) -> Checked {
     let channels = Box::pin(users::start(&fixture)).await?;
     fixture.add_standby(if fixture.rng.chance(1, 2) { "sync" } else { "async" }).await?;
     fixture.wait_until_serving(0).await?;
-    let (mut snapshots, mut home) = ([0, 1].map(|region| Some(fixture.regions[region].snapshot(&world))), 0);
+    let mut snapshots = [0, 1].map(|region| Some(fixture.regions[region].snapshot(&world)));
+    let mut home = 0;
     fixture.wait_for_acks(home).await?;
     for _ in 0..fixture.rng.below(MOVES_MAX + 1) {
         home = 1 - home;

@@ -56,15 +56,16 @@ pub async fn run(world: World, _: Settings) -> Checked {
 impl Run {
     /// Calls a method at a gateway. Returns null if it does not respond in time.
     async fn call(&self, gateway: MachineId, method: &str) -> Value {
-        let (world, Self { token, channel, .. }) = (&self.fixture.world, self);
+        let world = &self.fixture.world;
+        let Self { token, channel, .. } = self;
         let request = format!(
             "GET /api/{method}?channel={}&text=forwarded HTTP/1.1\r\nHost: waggle\r\nConnection: close\r\n\
              Authorization: Bearer {token}\r\n\r\n",
             channel.channel
         );
         let exchange = async {
-            let (mut stream, mut response) =
-                (world.connect(self.client, gateway, PORT).await.ok()?, String::new());
+            let mut stream = world.connect(self.client, gateway, PORT).await.ok()?;
+            let mut response = String::new();
             stream.write_all(request.as_bytes()).await.ok()?;
             stream.read_to_string(&mut response).await.ok()?;
             serde_json::from_str::<Value>(response.split_once("\r\n\r\n")?.1).ok()
@@ -94,8 +95,9 @@ impl Run {
 
     /// The first gateway knows the token and has its socket. The last has never seen it.
     async fn lose_store_of_home(&self) -> Checked {
-        let (fixture, world, gateways) =
-            (&self.fixture, &self.fixture.world, &self.fixture.regions[0].machines);
+        let fixture = &self.fixture;
+        let world = &self.fixture.world;
+        let gateways = &self.fixture.regions[0].machines;
         fixture.add_standby("sync").await?;
         fixture.wait_until_serving(0).await?;
         let url = self.require(gateways[0], "rtm.connect").await?["url"].take();
@@ -129,7 +131,8 @@ impl Run {
 
     /// The old home has not heard of the failover, and still accepts a token that the new one has revoked.
     async fn lose_store_of_new_home(&self) -> Checked {
-        let (fixture, gateways) = (&self.fixture, &self.fixture.regions[1].machines);
+        let fixture = &self.fixture;
+        let gateways = &self.fixture.regions[1].machines;
         fixture.add_standby("async").await?;
         fixture.wait_until_serving(0).await?;
         self.require(gateways[0], "auth.test").await?;

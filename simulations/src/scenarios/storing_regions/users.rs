@@ -88,7 +88,8 @@ struct User {
 
 impl User {
     async fn run(mut self, log: LogId) {
-        let (fixture, rng) = (self.fixture.clone(), self.fixture.world.entropy(self.id.as_str()));
+        let fixture = self.fixture.clone();
+        let rng = self.fixture.world.entropy(self.id.as_str());
         let mut messages: Vec<(u64, String)> = Vec::new();
         while !fixture.history.lock().is_over {
             fixture.world.sleep(Duration::from_millis(rng.below(COMMAND_GAP_MS_MAX))).await;
@@ -113,9 +114,11 @@ impl User {
     async fn create_conversation(&self) -> Option<LogId> {
         let number = Some(self.fixture.history.lock().logs.len()).filter(|logs| *logs < LOGS_MAX)?;
         let channel = channel_id(number);
-        let (log, user) = (LogId::of_conversation(&workspace(), &channel), self.id.clone());
+        let log = LogId::of_conversation(&workspace(), &channel);
+        let user = self.id.clone();
         self.fixture.history.lock().logs.insert(log.clone());
-        let (name, members) = (format!("new{number}"), vec![user.clone()]);
+        let name = format!("new{number}");
+        let members = vec![user.clone()];
         let plan = NewConversation { channel, name, kind: ConversationKind::Public, members };
         let opening = self.fixture.call(self.region, |node| {
             Box::pin(async move {
@@ -129,10 +132,13 @@ impl User {
     /// Repeats a command until it is acknowledged, and returns its time. A failover may have removed its target.
     async fn send(&mut self, log: &LogId, operation: Operation) -> Option<u64> {
         self.commands += 1;
-        let (fixture, key) = (self.fixture.clone(), format!("key-{}-{}", self.id, self.commands));
+        let fixture = self.fixture.clone();
+        let key = format!("key-{}-{}", self.id, self.commands);
         let mut command = Command::by(&self.id, operation).keyed(key.clone());
         loop {
-            let (region, target, attempt) = (self.region, log.clone(), command.clone());
+            let region = self.region;
+            let target = log.clone();
+            let attempt = command.clone();
             let result = fixture
                 .call(region, |node| Box::pin(async move { node.context.execute(target, attempt).await }));
             let result = result.await.unwrap_or(Err(Refusal::Unknown)).map(|done| (done.seq, done.us));

@@ -52,7 +52,8 @@ const EPISODES: [(&str, Episode); 10] = [
 pub async fn run(world: World, _: Settings) -> Checked {
     let (mode, episode) = *world.in_turn(&EPISODES, 1);
     let mut options = Options::default();
-    (options.witness.names, options.witness.period) = (vec![super::fixture::region_id(WITNESS)], PERIOD);
+    options.witness.names = vec![super::fixture::region_id(WITNESS)];
+    options.witness.period = PERIOD;
     options.witness.async_loss_max = ASYNC_LOSS_MAX;
     let fixture = Fixture::start(&world, EPISODES.len(), options);
     let machine = world.machine(NAMES[WITNESS], Hardware::default());
@@ -79,7 +80,8 @@ impl Run {
     fn restart_witness(&self, disk: &MemoryStore) {
         self.world.narrate(|| "the witness restarts".to_owned());
         self.world.crash(self.machine, Crash::Process);
-        let (host, services) = (self.world.boot(self.machine), Services::default());
+        let host = self.world.boot(self.machine);
+        let services = Services::default();
         serve_witness(&host, &(Arc::new(disk.clone()) as Arc<dyn Store>), &services);
         let incarnation = self.world.incarnation(self.machine).expect("the machine was just booted");
         *self.fixture.witness.lock() = Some((incarnation, host, services));
@@ -89,7 +91,8 @@ impl Run {
         self.world
             .narrate(|| format!("{} and {} lose {percent} % of their messages", NAMES[one], NAMES[other]));
         let mut loss = self.fixture.loss_percent.lock();
-        (loss[one][other], loss[other][one]) = (percent, percent);
+        loss[one][other] = percent;
+        loss[other][one] = percent;
     }
 
     fn isolate(&self, place: usize) {
@@ -105,7 +108,8 @@ impl Run {
 
     /// Ends all faults, and waits until the workspace is protected again. Returns its home.
     async fn heal(&self) -> Checked<usize> {
-        let (fixture, deadline) = (&self.fixture, self.fixture.deadline());
+        let fixture = &self.fixture;
+        let deadline = self.fixture.deadline();
         self.end_faults();
         loop {
             let row = fixture.order(0, "workspace.home", json!({})).await?;
@@ -124,7 +128,8 @@ impl Run {
     async fn serving(&self) -> Vec<usize> {
         let began = self.world.now();
         self.world.sleep(OUTAGE_MAX).await;
-        let (history, settled) = (self.fixture.history.lock(), began + Duration::from_secs(1));
+        let history = self.fixture.history.lock();
+        let settled = began + Duration::from_secs(1);
         (0..2).filter(|at| history.acks.iter().any(|ack| ack.region == *at && ack.at > settled)).collect()
     }
 
@@ -273,7 +278,9 @@ impl Run {
 
     /// Faults overlap here, so only safety is checked until they end.
     async fn inject_random_faults(&self) -> Checked {
-        let (fixture, rng, mut older) = (&self.fixture, &self.fixture.rng, self.disk.snapshot());
+        let fixture = &self.fixture;
+        let rng = &self.fixture.rng;
+        let mut older = self.disk.snapshot();
         let mut disk = self.disk.clone();
         fixture.set_faulty(true);
         for _ in 0..RANDOM_FAULTS {

@@ -36,8 +36,9 @@ async fn export_requests(context: &Context, job: &Job) -> Option<Vec<(String, Va
 
 impl SimRunner {
     async fn run(&self, context: &Context, job: &Job) -> Option<()> {
-        let (blobs, began, mut responses) =
-            (&context.files.store()?.blobs, self.peers.world.now(), String::new());
+        let blobs = &context.files.store()?.blobs;
+        let began = self.peers.world.now();
+        let mut responses = String::new();
         let requests = match job.status.kind {
             Kind::Import => {
                 serde_json::from_slice(&blobs.read(&job.blob(), None).await.ok()??.read_to_end().await.ok()?)
@@ -56,7 +57,8 @@ impl SimRunner {
 
 impl Runner for SimRunner {
     fn submit(self: Arc<Self>, context: &Context, job: Job) {
-        let (context, mut status) = (context.clone(), job.status.clone());
+        let context = context.clone();
+        let mut status = job.status.clone();
         context.host.clone().spawn("archive job", async move {
             status.state = Box::pin(self.run(&context, &job)).await.map_or(State::Failed, |()| State::Done);
             if job.report(&context, &status).await == Ok(false) {

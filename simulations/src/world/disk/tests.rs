@@ -38,7 +38,8 @@ fn unsynced_writes_are_dropped_or_kept_whole() {
 
 #[test]
 fn a_torn_write_loses_some_sectors_and_never_a_part_of_one() {
-    let (disk, entropy) = (written(), rng());
+    let disk = written();
+    let entropy = rng();
     let cuts: Vec<Vec<u8>> = (0..64).map(|_| disk.cut(PowerLossMode::Torn, &entropy).bytes()).collect();
     for bytes in &cuts {
         assert!(bytes[..1024].chunks(SECTOR_BYTES).all(|sector| sector.iter().all(|b| *b == sector[0])));
@@ -99,7 +100,9 @@ fn a_disk_that_cannot_sync_takes_writes_that_a_power_cut_may_drop() {
 
 #[test]
 fn unsynced_changes_are_undone_or_kept_exactly() {
-    let (disk, entropy, mut synced) = (SimDisk::new(), rng(), Vec::new());
+    let disk = SimDisk::new();
+    let entropy = rng();
+    let mut synced = Vec::new();
     for _ in 0..1000 {
         let below = |most| entropy.below(most) as usize;
         match below(10) {

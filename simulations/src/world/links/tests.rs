@@ -195,7 +195,8 @@ fn restarted_node_is_redialled_immediately_despite_backoff() {
             world.crash(rig.machine(2), Crash::Process);
             world.sleep(Duration::from_millis(away_ms)).await;
             rig.boot(2, 2);
-            let (links, back) = (rig.links(2), world.now());
+            let links = rig.links(2);
+            let back = world.now();
             for _ in 0..2 {
                 assert!(matches!(links.next().await, Some(LinkEvent::Up { .. })));
             }

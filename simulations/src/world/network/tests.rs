@@ -45,7 +45,8 @@ fn bytes_arrive_in_order_before_eof() {
 #[test]
 fn writer_blocks_until_the_peer_reads() {
     connected(|world, mut ends| async move {
-        let (mut near, written) = (ends.near, Arc::new(std::sync::Mutex::new(0)));
+        let mut near = ends.near;
+        let written = Arc::new(std::sync::Mutex::new(0));
         let count = written.clone();
         let writer = async move {
             while let Ok(some) = near.write(&[7; 10_000]).await {

@@ -102,7 +102,8 @@ async fn on_event(
             received.texts.entry(ts.0).or_default().insert(text);
         }
         SlackEventCallbackBody::AppMention(_) => {
-            let (id, connection) = (push.event_id.0, received.connections);
+            let id = push.event_id.0;
+            let connection = received.connections;
             let first = *received.mentions.entry(id.clone()).or_insert(connection);
             report(json!({ "mention": { "id": id, "again": first != connection } }));
             // The test stops the server at this point.

@@ -193,7 +193,8 @@ impl Worker {
         let session = self.slack.open_session(&self.token);
         let history =
             SlackApiConversationsHistoryRequest::new().with_channel(self.channel.clone()).with_limit(20);
-        let (mut pages, mut found) = (history.scroller(), Vec::new());
+        let mut pages = history.scroller();
+        let mut found = Vec::new();
         while pages.has_next() {
             for message in next_page(&mut *pages, &session).await?.messages {
                 if message.parent.reply_count.is_some_and(|count| count > 0) {
@@ -215,7 +216,8 @@ impl Worker {
     ) -> ClientResult<Vec<SlackHistoryMessage>> {
         let thread =
             SlackApiConversationsRepliesRequest::new(self.channel.clone(), ts.clone()).with_limit(20);
-        let (mut pages, mut found) = (thread.scroller(), Vec::new());
+        let mut pages = thread.scroller();
+        let mut found = Vec::new();
         while pages.has_next() {
             found.extend(next_page(&mut *pages, session).await?.messages);
         }

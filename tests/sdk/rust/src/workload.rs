@@ -55,7 +55,8 @@ async fn work_through_restart(
     let mut rooms = next_page(&mut *channels, &session).await?.channels;
     let mut members = next_page(&mut *users, &session).await?.members;
     let all = workers.len() * ROUNDS;
-    let (half, (done, mut each)) = (all / 2, mpsc::channel(all));
+    let half = all / 2;
+    let (done, mut each) = mpsc::channel(all);
     let working: Vec<_> =
         workers.into_iter().map(|worker| tokio::spawn(worker.work(rounds.clone(), done.clone()))).collect();
     drop(done);

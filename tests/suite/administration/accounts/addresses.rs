@@ -8,8 +8,8 @@ use crate::prelude::*;
 async fn a_reset_reveals_no_account_and_its_link_works_once() -> Result<()> {
     let (node, mail) = with_mail().await?;
     let id = node.operate("user create ann --email ann@example.org").await?;
-    let (mut old, mut admin) =
-        (Browser::signed_in(&node, "ann").await?, Browser::signed_in(&node, "admin").await?);
+    let mut old = Browser::signed_in(&node, "ann").await?;
+    let mut admin = Browser::signed_in(&node, "admin").await?;
     old.ok("password", json!({ "password": "soon forgotten" })).await?;
     let mut ann = Browser::at(&node.base_url);
     let headers = [("host", "other.example"), ("origin", ann.origin()), ("content-type", "application/json")];
@@ -54,7 +54,8 @@ async fn only_the_person_redirects_their_email_and_the_old_address_is_told() -> 
     let (node, mail) = with_mail().await?;
     let id = node.operate("user create ann --email ann@example.org").await?;
     let bob = node.operate("user create bob").await?;
-    let (mut admin, token) = (Browser::signed_in(&node, "admin").await?, node.token("admin").await?);
+    let mut admin = Browser::signed_in(&node, "admin").await?;
+    let token = node.token("admin").await?;
     for (user, address) in [(&id, "boss@example.org"), (&bob, "boss2@example.org")] {
         node.ok("users.profile.set", &token, json!({ "user": user, "name": "email", "value": address }))
             .await?;

@@ -11,7 +11,8 @@ fn joining(link: &str, name: &str) -> Value {
 #[tokio::test]
 async fn mailed_invitations_and_allowed_domains_verify_the_address() -> Result<()> {
     let (node, mail) = with_mail().await?;
-    let (mut admin, mut new) = (Browser::signed_in(&node, "admin").await?, Browser::at(&node.base_url));
+    let mut admin = Browser::signed_in(&node, "admin").await?;
+    let mut new = Browser::at(&node.base_url);
     let for_ann = json!({ "email": "\"Lind, Ann\" <Ann@example.org>;" });
     for list in ["bob@example.org, Ann <ann@example.org>", "Bob <bob@example.org>; Ann <ann@example.org>"] {
         assert_eq!(admin.error("invitations/create", json!({ "email": list })).await?, "400 invalid_email");
@@ -57,7 +58,8 @@ async fn mailed_invitations_and_allowed_domains_verify_the_address() -> Result<(
 #[tokio::test]
 async fn a_server_without_mail_says_so_and_offers_reusable_links() -> Result<()> {
     let node = Node::start().await?;
-    let (mut admin, mut new) = (Browser::signed_in(&node, "admin").await?, Browser::at(&node.base_url));
+    let mut admin = Browser::signed_in(&node, "admin").await?;
+    let mut new = Browser::at(&node.base_url);
     assert_eq!(new.ok("info", json!({})).await?["has_mail"], false);
     for route in ["password/reset", "email/change", "invitations/create"] {
         assert_eq!(admin.error(route, json!({ "email": "a@example.org" })).await?, "400 mail_disabled");
@@ -86,7 +88,8 @@ async fn first_channels(browser: &mut Browser, url: &str, name: &str) -> Result<
 #[tokio::test]
 async fn people_arrive_in_the_named_and_default_channels_that_are_still_open_to_them() -> Result<()> {
     let node = Node::start().await?;
-    let (mut admin, mut new) = (Browser::signed_in(&node, "admin").await?, Browser::at(&node.base_url));
+    let mut admin = Browser::signed_in(&node, "admin").await?;
+    let mut new = Browser::at(&node.base_url);
     for name in ["news", "tea", "plans --private"] {
         node.operate(&format!("channel create {name}")).await?;
     }

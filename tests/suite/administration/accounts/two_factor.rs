@@ -33,8 +33,8 @@ async fn challenge(node: &Node, name: &str, code: &str) -> Result<Value> {
 async fn codes_work_once_and_guesses_are_limited_across_nodes() -> Result<()> {
     let node = Node::serve(ServeOptions::default().up(2)).await?;
     let at = |number: usize| Browser::at(&text(&node.ready["nodes"][number % 2]["base_url"]));
-    let (mut own, mut earlier) =
-        (Browser::signed_in(&node, "admin").await?, Browser::signed_in(&node, "admin").await?);
+    let mut own = Browser::signed_in(&node, "admin").await?;
+    let mut earlier = Browser::signed_in(&node, "admin").await?;
     let (offer, codes) = enrol(&mut own).await?;
     assert_eq!(earlier.error("token", json!({})).await?, "401 not_signed_in");
     for code in [totp(&offer, 1)?, text(&codes[0]).to_uppercase()] {
@@ -84,7 +84,8 @@ async fn a_requirement_stops_existing_sessions_until_they_enrol() -> Result<()> 
     let (node, mut owner) = with_admin().await?;
     node.operate("user create ann --guest").await?;
     let mut ann = Browser::signed_in(&node, "ann").await?;
-    let (mut other_device, token) = (Browser::signed_in(&node, "ann").await?, ann.token().await?);
+    let mut other_device = Browser::signed_in(&node, "ann").await?;
+    let token = ann.token().await?;
     let required = json!({ "mode": "required" });
     assert_eq!(owner.error("admin/two_factor.set", required.clone()).await?, "400 invalid_arguments");
     let (_, codes) = enrol(&mut owner).await?;
@@ -106,7 +107,8 @@ async fn a_requirement_stops_existing_sessions_until_they_enrol() -> Result<()> 
     answer["code"] = totp(&ann.ok("challenge/setup", answer.clone()).await?, 0)?.into();
     ann.ok("challenge/answer", answer).await?;
     let mut joining = link_in(&node.operate("invitation create").await?);
-    (joining["name"], joining["password"]) = ("bob".into(), PASSWORD.into());
+    joining["name"] = "bob".into();
+    joining["password"] = PASSWORD.into();
     assert_eq!(other_device.ok("invitation/accept", joining).await?["two_factor"], "setup");
 
     let code = json!({ "code": codes[0] });

@@ -40,8 +40,8 @@ async fn each_workspace_has_its_own_session_and_consent() -> Result<()> {
         "oauth_config": { "redirect_urls": ["https://app.example/done"], "scopes": { "user": ["search:read"] } },
     });
     let app = jar.post("web/admin/app.create", &demo, json!({ "manifest": manifest })).await?.json()?;
-    let (id, secret) =
-        (text(&app["environment"]["SLACK_CLIENT_ID"]), &app["environment"]["SLACK_CLIENT_SECRET"]);
+    let id = text(&app["environment"]["SLACK_CLIENT_ID"]);
+    let secret = &app["environment"]["SLACK_CLIENT_SECRET"];
     let path = format!("oauth/v2/authorize?client_id={id}&user_scope=search:read&team={demo}");
     let page = jar.post(&path, "", json!({})).await?.text();
     assert!(page.contains("checked> <b>admin</b>") && page.contains("<b>eve</b>"), "{page}");

@@ -12,8 +12,10 @@ async fn found(person: &Person, job: &Value, words: &str) -> Result<String> {
 #[tokio::test]
 async fn an_export_holds_only_what_its_user_may_read() -> Result<()> {
     let node = Node::start().await?;
-    let (admin, ann) = (Person::sign_in(&node, "admin").await?, Person::create(&node, "ann").await?);
-    let (open, hidden) = (ann.channel("lobby", false).await?, ann.channel("union", true).await?);
+    let admin = Person::sign_in(&node, "admin").await?;
+    let ann = Person::create(&node, "ann").await?;
+    let open = ann.channel("lobby", false).await?;
+    let hidden = ann.channel("union", true).await?;
     ann.share(&open, "menu.txt", "lentils").await?;
     let secret = ann.share(&hidden, "demands.txt", "holidays").await?;
     admin.ok("conversations.join", json!({ "channel": open })).await?;
@@ -66,7 +68,8 @@ async fn any_node_serves_an_export_and_its_files_can_be_imported() -> Result<()>
     let node = Node::serve(ServeOptions::default().up(2)).await?;
     let mut admin = Person::sign_in(&node, "admin").await?;
     let [one, two] = [0, 1].map(|at| admin.browser.moved_to(&text(&node.ready["nodes"][at]["base_url"])));
-    let (channel, long) = (admin.channel("papers", false).await?, "0123456789".repeat(60_000));
+    let channel = admin.channel("papers", false).await?;
+    let long = "0123456789".repeat(60_000);
     for (name, content) in [("long.bin", long.as_str()), ("2020-01-01.json", "[1]"), ("users.json", "[2]")] {
         admin.share(&channel, name, content).await?;
     }

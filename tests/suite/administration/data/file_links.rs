@@ -19,7 +19,8 @@ async fn an_imported_link_names_the_new_file_until_an_edit_removes_it() -> Resul
     let admin = Person::sign_in(&node, "admin").await?;
     let id = "FZD1N3DSDUH8CNUPGE7UXQ2YG";
     let url = format!("https://old.example/files-pri/TJEAXHXP1Y1-{id}/a.txt");
-    let (ts, files) = ("1500000000.000000", json!([{ "id": id, "name": "a.txt", "url_private": url }]));
+    let ts = "1500000000.000000";
+    let files = json!([{ "id": id, "name": "a.txt", "url_private": url }]);
     let mut archive = json!({
         "channels.json": [{ "id": "C0OLD", "name": "old", "members": [admin.id] }],
         "old/2017-07-14.json": [{ "ts": ts, "user": admin.id, "text": format!("<{url}>"), "files": files }],

@@ -17,8 +17,10 @@ fn day(user: &str, file: Value) -> Value {
 #[tokio::test]
 async fn an_import_opens_no_private_conversation_and_changes_no_user() -> Result<()> {
     let node = Node::start().await?;
-    let (admin, ann) = (Person::sign_in(&node, "admin").await?, Person::create(&node, "ann").await?);
-    let (bob, union) = (node.operate("user create bob").await?, ann.channel("union", true).await?);
+    let admin = Person::sign_in(&node, "admin").await?;
+    let ann = Person::create(&node, "ann").await?;
+    let bob = node.operate("user create bob").await?;
+    let union = ann.channel("union", true).await?;
     let earlier = json!({
         "groups.json": [{ "id": "G0OLD", "name": "old", "members": [ann.id] }],
         "dms.json": [{ "id": "D0OLD", "members": [ann.id] }],
@@ -78,8 +80,8 @@ async fn an_import_opens_no_private_conversation_and_changes_no_user() -> Result
 #[tokio::test]
 async fn an_interrupted_import_says_so_and_finishes_when_run_again() -> Result<()> {
     let node = Node::demo(&["outbound.private=true"]).await?;
-    let (mut admin, silent) =
-        (Person::sign_in(&node, "admin").await?, TcpListener::bind("127.0.0.1:0").await?);
+    let mut admin = Person::sign_in(&node, "admin").await?;
+    let silent = TcpListener::bind("127.0.0.1:0").await?;
     let linked = json!({ "id": "F0LINKED", "url_private": format!("http://{}/a", silent.local_addr()?) });
     let group = |id: &str, name: &str| json!({ "id": id, "name": name, "members": [admin.id] });
     let archive = json!({

@@ -30,7 +30,8 @@ async fn race(person: &Person) -> Result<usize> {
 #[tokio::test]
 async fn every_upload_obeys_the_quotas_and_usage_follows_every_change() -> Result<()> {
     let node = Node::demo(&["actors.retention_interval_ms=1000"]).await?;
-    let (admin, ann) = (Person::sign_in(&node, "admin").await?, Person::create(&node, "ann").await?);
+    let admin = Person::sign_in(&node, "admin").await?;
+    let ann = Person::create(&node, "ann").await?;
     let channel = ann.channel("papers", false).await?;
     let first = ann.share(&channel, "a.txt", &"a".repeat(40)).await?;
     admin.run("storage.user_quota", json!({ "bytes": "0.1 kB" })).await?;
@@ -76,7 +77,8 @@ async fn every_upload_obeys_the_quotas_and_usage_follows_every_change() -> Resul
 #[tokio::test]
 async fn a_deletion_corrects_the_usage_and_removes_the_archives() -> Result<()> {
     let node = Node::start().await?;
-    let (admin, ann) = (Person::sign_in(&node, "admin").await?, Person::create(&node, "ann").await?);
+    let admin = Person::sign_in(&node, "admin").await?;
+    let ann = Person::create(&node, "ann").await?;
     ann.share(&ann.channel("kept", false).await?, "a.txt", "123").await?;
     admin.share(&admin.channel("gone", false).await?, "b.txt", "12345").await?;
     for (verb, args, left) in [

@@ -22,7 +22,8 @@ async fn delete(node: &LocalNode, subject: Subject) {
 }
 
 async fn assert_folds(node: &LocalNode, channels: &[&str]) {
-    let (store, workspace) = (&*node.store, &node.workspace);
+    let store = &*node.store;
+    let workspace = &node.workspace;
     for log in channels.iter().map(|channel| node.log(channel)) {
         let events = node.events(&log).await;
         let fold = ConversationFold::of(&events).unwrap();
@@ -47,14 +48,15 @@ async fn refusal(node: &LocalNode, log: LogId, verb: Operation) -> String {
 #[test]
 fn late_commands_are_refused_and_views_equal_their_folds() {
     LocalNode::run(async |node| {
-        let (tea, kept) =
-            (node.channel_of("tea", &["ann", "bob"]).await, node.channel_of("kept", &["ann", "bob"]).await);
+        let tea = node.channel_of("tea", &["ann", "bob"]).await;
+        let kept = node.channel_of("kept", &["ann", "bob"]).await;
         for channel in [&tea, &kept] {
             node.post_as("ann", channel, "hers").await;
             node.post_as("bob", channel, "his").await;
             node.execute_as("bob", channel, Operation::SetTopic { topic: "his".into() }).await.unwrap();
         }
-        let (channel, own) = (ConversationId::parse(&tea).unwrap(), LogId::of_workspace(&node.workspace));
+        let channel = ConversationId::parse(&tea).unwrap();
+        let own = LogId::of_workspace(&node.workspace);
         let rename = json!({ "workspace": "Test", "name": "New" });
         actors_admin::run(&node.context, "workspace.rename", &rename).await.unwrap();
         delete(node, Subject::Channel(channel.clone())).await;
@@ -105,8 +107,8 @@ fn a_long_log_and_many_users_take_several_parts() {
 #[test]
 fn a_person_leaves_the_records_of_invitations_provisioning_and_apps() {
     LocalNode::run(async |node| {
-        let (own, app) =
-            (LogId::of_workspace(&node.workspace), LogId::of_user(&node.workspace, &user_id("ann")));
+        let own = LogId::of_workspace(&node.workspace);
+        let app = LogId::of_user(&node.workspace, &user_id("ann"));
         for (id, note, email) in [
             ("invitation:1", String::new(), ADDRESS),
             ("invitation:2", String::new(), "eve@example.org"),

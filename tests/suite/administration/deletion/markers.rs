@@ -103,13 +103,15 @@ async fn nothing_deleted_remains_anywhere_and_its_names_are_free() -> Result<()>
 #[tokio::test]
 async fn another_node_finishes_the_deletions_of_a_killed_one() -> Result<()> {
     let node = Node::serve(site::options(&[]).up(2)).await?;
-    let (site, nodes) = (Box::pin(Site::new(&node)).await?, node.processes());
+    let site = Box::pin(Site::new(&node)).await?;
+    let nodes = node.processes();
     let mut sockets = Vec::new();
     for Process { url, .. } in &nodes[..2] {
         sockets.extend(sockets_at(url, &site).await?);
     }
     // A file in place of a folder makes the file storage fail, which holds the deletions in the middle.
-    let (uploads, aside) = (node.data.path().join("files/new"), node.data.root().join("aside"));
+    let uploads = node.data.path().join("files/new");
+    let aside = node.data.root().join("aside");
     fs::rename(&uploads, &aside)?;
     fs::write(&uploads, "")?;
     delete_all(&node, &site, &sockets).await?;

@@ -27,7 +27,8 @@ async fn assert_rights(node: &Node, owner: &mut Browser, ann: &Author) -> Result
     other.ok("admin/channel.delete", channel("random")).await?;
     node.admin_line("channel create random --workspace demo").await?;
 
-    let (mut names, mut cursor) = (Vec::new(), json!(""));
+    let mut names = Vec::new();
+    let mut cursor = json!("");
     while names.is_empty() || cursor != "" {
         let args = json!({ "limit": 1, "cursor": cursor, "types": "public_channel,private_channel" });
         let page = node.ok("conversations.list", &ann.token, args).await?;

@@ -70,9 +70,10 @@ async fn a_leaver_who_signed_in_before_the_directory_ran_is_locked_out() -> Resu
 #[tokio::test]
 async fn a_deactivation_applies_although_the_rest_of_the_request_is_refused() -> Result<()> {
     let (_node, _, _, directory) = company().await?;
-    let (ann, _) = (directory.add("ann").await?, directory.add("bob").await?);
-    let (path, off) =
-        (format!("Users/{ann}"), json!({ "op": "Replace", "path": "active", "value": "False" }));
+    let ann = directory.add("ann").await?;
+    directory.add("bob").await?;
+    let path = format!("Users/{ann}");
+    let off = json!({ "op": "Replace", "path": "active", "value": "False" });
     for (status, method, body) in [
         (400, "PUT", json!({ "userName": "ann", "title": "a\tb", "active": false })),
         (400, "PUT", json!({ "Active": "False" })),
@@ -112,7 +113,8 @@ async fn the_directory_adopts_an_account_by_its_own_address() -> Result<()> {
 #[tokio::test]
 async fn a_deleted_user_blocks_nobody_and_only_the_same_id_restores_the_account() -> Result<()> {
     let (node, provider, mut owner, directory) = company().await?;
-    let (address, claims) = ("lea@example.org", verified("s", "lea@example.org"));
+    let address = "lea@example.org";
+    let claims = verified("s", "lea@example.org");
     let delete = async |id: &str| directory.expect(204, "DELETE", &format!("Users/{id}"), Value::Null).await;
     let first = directory.create("Users", person("lea", "1", address)).await?;
     assert_eq!(join(&node, &provider, claims.clone()).await?.1, first);

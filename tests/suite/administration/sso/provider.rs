@@ -73,7 +73,8 @@ fn form(bytes: &[u8]) -> Value {
 }
 
 fn respond(request: &Received) -> Result<String> {
-    let (base, sent) = (format!("http://{}", request.headers["host"].to_str()?), form(&request.body));
+    let base = format!("http://{}", request.headers["host"].to_str()?);
+    let sent = form(&request.body);
     let answer = match request.path.as_str() {
         "/keys" => json!({ "keys": [] }),
         "/user" => {

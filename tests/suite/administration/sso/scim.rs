@@ -29,7 +29,8 @@ async fn scim2_tester_finds_no_fault() -> Result<()> {
 #[tokio::test]
 async fn users_are_found_changed_and_deleted() -> Result<()> {
     let (node, mut owner, directory) = set_up().await?;
-    let (ann, bob) = (directory.add("ann").await?, directory.add("bob").await?);
+    let ann = directory.add("ann").await?;
+    let bob = directory.add("bob").await?;
     let path = format!("Users/{ann}");
     for zone in ["Asia/Tokyo", "Pacific Standard Time"] {
         directory.patch(200, &path, json!([{ "op": "add", "path": "timezone", "value": zone }])).await?;
@@ -94,11 +95,13 @@ async fn users_are_found_changed_and_deleted() -> Result<()> {
 #[tokio::test]
 async fn groups_are_user_groups() -> Result<()> {
     let (node, mut owner, directory) = set_up().await?;
-    let (ann, bob) = (directory.add("ann").await?, directory.add("bob").await?);
+    let ann = directory.add("ann").await?;
+    let bob = directory.add("bob").await?;
     let both = json!([{ "value": ann, "display": "Ann" }, { "value": bob, "$ref": null }]);
     let id = directory.create("Groups", json!({ "displayName": "Sales & Co" })).await?;
     directory.expect(409, "POST", "Groups", json!({ "displayName": "sales & co" })).await?;
-    let (path, token) = (format!("Groups/{id}"), owner.token().await?);
+    let path = format!("Groups/{id}");
+    let token = owner.token().await?;
     for (status, operation, users) in [
         (200, json!({ "op": "add", "path": "members", "value": both }), json!([ann, bob])),
         (200, json!({ "op": "Add", "path": "members", "value": [{ "value": bob }] }), json!([ann, bob])),

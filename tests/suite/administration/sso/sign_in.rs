@@ -8,7 +8,8 @@ use crate::notifications::servers::MailServer;
 use crate::prelude::*;
 
 pub(super) async fn set_up(options: ServeOptions) -> Result<(Node, Provider, Browser)> {
-    let (node, provider) = (Node::serve(options).await?, Provider::start().await?);
+    let node = Node::serve(options).await?;
+    let provider = Provider::start().await?;
     let mut owner = Browser::signed_in(&node, "admin").await?;
     let shown = owner.ok("admin/sso.set", provider.settings()).await?;
     assert!(shown["provider"]["has_secret"] == true && !shown.to_string().contains(SECRET), "{shown}");
@@ -24,7 +25,8 @@ async fn a_sign_in_finishes_once_on_any_node_and_deprovisioning_closes_its_socke
     let (node, provider, mut owner) = set_up(with_private_outbound().up(2)).await?;
     let gateways = [0, 1].map(|at| text(&node.ready["nodes"][at]["base_url"]));
     let directory = Directory::new(&mut owner).await?;
-    let (ann, claims) = (directory.add("ann").await?, json!({ "sub": "x-ann" }));
+    let ann = directory.add("ann").await?;
+    let claims = json!({ "sub": "x-ann" });
     let [mut here, mut there] = [0, 1].map(|at| Browser::at(&gateways[at]));
     let finish = provider.answer(&here.ok("sso/start", json!({})).await?, &claims)?;
     assert_eq!(there.ok("sso/finish", finish.clone()).await?["user"]["id"], ann);
@@ -64,7 +66,8 @@ async fn a_sign_in_finishes_once_on_any_node_and_deprovisioning_closes_its_socke
 #[tokio::test]
 async fn only_a_valid_token_for_this_browser_creates_an_account() -> Result<()> {
     let (node, mut provider, mut owner) = set_up(with_private_outbound()).await?;
-    let (url, ann) = (&node.base_url, verified("1", "ann@example.org"));
+    let url = &node.base_url;
+    let ann = verified("1", "ann@example.org");
     assert_eq!(provider.sign_in(url, ann.clone()).await?, "sso_not_linked");
     node.operate("sso set --create-accounts true --domain Example.org").await?;
     for (claim, value, expected) in [
@@ -125,8 +128,11 @@ async fn only_a_valid_token_for_this_browser_creates_an_account() -> Result<()> 
 async fn only_its_own_person_links_an_account_that_has_been_used() -> Result<()> {
     let mail = MailServer::start().await?;
     let (node, provider, mut owner) = set_up(mail.used_by(with_private_outbound())).await?;
-    let (url, directory) = (&node.base_url, Directory::new(&mut owner).await?);
-    let (ann, _, _) = (directory.add("ann").await?, directory.add("bob").await?, directory.add("cy").await?);
+    let url = &node.base_url;
+    let directory = Directory::new(&mut owner).await?;
+    let ann = directory.add("ann").await?;
+    directory.add("bob").await?;
+    directory.add("cy").await?;
     let outcome = provider.sign_in(url, json!({ "sub": "b", "email": "bob@example.org" })).await?;
     assert_eq!(outcome, "sso_not_linked");
     assert_eq!(provider.sign_in(url, verified("b", "BOB@example.org")).await?, "bob");
@@ -170,7 +176,8 @@ async fn only_its_own_person_links_an_account_that_has_been_used() -> Result<()>
 #[tokio::test]
 async fn a_requirement_binds_everyone_but_the_owners() -> Result<()> {
     let (node, provider, mut owner) = set_up(with_private_outbound()).await?;
-    let (mut ann, mut visitor) = (member(&node, "ann").await?, Browser::at(&node.base_url));
+    let mut ann = member(&node, "ann").await?;
+    let mut visitor = Browser::at(&node.base_url);
     owner.ok("admin/user.role", json!({ "user": "ann", "role": "admin" })).await?;
     let verbs = "sso.show sso.set sso.remove sso.people sso.duplicates sso.end_sessions sso.unlink";
     for verb in verbs.split(' ').chain(["scim.token.create", "scim.token.revoke"]) {
@@ -218,7 +225,8 @@ async fn a_requirement_binds_everyone_but_the_owners() -> Result<()> {
 
 #[tokio::test]
 async fn the_address_guard_applies_to_providers() -> Result<()> {
-    let (node, provider) = (Node::start().await?, Provider::start().await?);
+    let node = Node::start().await?;
+    let provider = Provider::start().await?;
     let refused = node.operate(&format!("sso set --client-id a --issuer {}", provider.issuer)).await;
     assert!(format!("{refused:?}").contains("outbound.private"), "{refused:?}");
     Ok(())

@@ -69,7 +69,8 @@ async fn the_log_and_the_test_sign_in_name_the_cause_of_a_refusal() -> Result<()
     }
     let mut visitor = Browser::at(&node.base_url);
     let mut finish = provider.answer(&visitor.ok("sso/start", json!({})).await?, &json!({}))?;
-    (finish["error"], finish["error_description"]) = ("access_denied".into(), "not\nassigned".into());
+    finish["error"] = "access_denied".into();
+    finish["error_description"] = "not\nassigned".into();
     assert_eq!(visitor.error("sso/finish", finish).await?, "400 sso_failed");
     eventually("the provider's refusal", async || Ok(logged("access_denied not assigned"))).await?;
 

@@ -31,7 +31,8 @@ async fn replaced_credentials_stay_replaced_and_a_removed_app_stays_removed() {
     let rotate = async |region: &str, user: &str, kind: &str| {
         world.on_acme(region, "app.rotate", json!({ "user": user, "kind": kind })).await
     };
-    let (rotated, removed) = (create("rotated").await, create("removed").await);
+    let rotated = create("rotated").await;
+    let removed = create("removed").await;
     world.on_acme("a", "two_factor.set", json!({ "mode": "required" })).await;
     isolate(&world, &team).await;
     rotate("a", "rotated", "tokens").await;
@@ -93,11 +94,14 @@ async fn the_last_role_counts_and_a_profile_change_does_not_keep_a_higher_one() 
 #[tokio::test(start_paused = true)]
 async fn a_channel_returns_with_its_posts_despite_its_name_and_its_missing_creator() {
     let (world, team) = Box::pin(replicated()).await;
-    let (a, b) = (world.context("a"), world.context("b"));
+    let a = world.context("a");
+    let b = world.context("b");
     isolate(&world, &team).await;
     let kim = world.on_acme("a", "user.create", json!({ "name": "kim" })).await;
-    let (kim, channel) = (UserId::parse(kim["id"].str()).unwrap(), ConversationId::parse("COUTAGE").unwrap());
-    let (log, members) = (LogId::of_conversation(&team.id, &channel), vec![kim.clone(), team.user.clone()]);
+    let kim = UserId::parse(kim["id"].str()).unwrap();
+    let channel = ConversationId::parse("COUTAGE").unwrap();
+    let log = LogId::of_conversation(&team.id, &channel);
+    let members = vec![kim.clone(), team.user.clone()];
     let add = Operation::AddConversation {
         channel,
         name: "outage".into(),

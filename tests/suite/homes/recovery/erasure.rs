@@ -14,7 +14,8 @@ use actors_store::audit_log;
 
 pub(super) fn open_files(world: &World) -> [MemoryBlobs; 2] {
     ["a", "b"].map(|region| {
-        let (blobs, limits) = (MemoryBlobs::default(), FileLimits { size_max: 1024, upload_ms: 3_600_000 });
+        let blobs = MemoryBlobs::default();
+        let limits = FileLimits { size_max: 1024, upload_ms: 3_600_000 };
         let options = PipelineOptions { deduplicate: true, ..PipelineOptions::default() };
         world.open_files(region, &blobs, limits, options);
         blobs
@@ -44,7 +45,10 @@ async fn exported(world: &World, args: Value) -> Vec<String> {
 #[tokio::test(start_paused = true)]
 async fn unrecovered_text_goes_to_those_who_may_read_it_until_it_is_erased_or_expires() {
     let (world, team) = Box::pin(replicated()).await;
-    let (a, b, bob, eve) = (world.context("a"), world.context("b"), user_id("bob"), user_id("eve"));
+    let a = world.context("a");
+    let b = world.context("b");
+    let bob = user_id("bob");
+    let eve = user_id("eve");
     open_files(&world);
     let private = world.on_acme("a", "channel.create", json!({ "name": "board", "private": true })).await;
     let private = LogId::of_conversation(&team.id, &ConversationId::parse(private["id"].str()).unwrap());
@@ -109,7 +113,8 @@ async fn a_file_of_a_channel_that_the_new_home_has_deleted_stays_deleted() {
 #[tokio::test(start_paused = true)]
 async fn a_former_home_loses_its_archives_at_once_and_its_audited_names_when_it_is_reachable() {
     let (world, team) = Box::pin(replicated()).await;
-    let (a, [blobs, _]) = (world.context("a"), open_files(&world));
+    let a = world.context("a");
+    let [blobs, _] = open_files(&world);
     let me = Box::pin(actors_access::auth::identify(&a, &team.token)).await.unwrap();
     let mut job = Job::new(&a, &me, Kind::Export);
     Box::pin(job.begin(&a)).await.unwrap();
@@ -131,7 +136,8 @@ async fn a_former_home_loses_its_archives_at_once_and_its_audited_names_when_it_
     sleep(Duration::from_secs(10)).await;
     world.restart("b").await;
     world.heal("a", "b");
-    let (b, log) = (world.context("b"), audit_log::about_workspace(&team.id));
+    let b = world.context("b");
+    let log = audit_log::about_workspace(&team.id);
     world
         .until("the notice", async || actors_deletion::notices::list(&b, None).await.unwrap().is_empty())
         .await;

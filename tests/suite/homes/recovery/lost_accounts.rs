@@ -15,12 +15,14 @@ const TEXTS: [&str; 3] = ["quince", "medlar", "damson"];
 /// Cuts the regions apart, and creates the account in `a`. With `join_arrives`, `b` also gets its channel's log.
 async fn lose_account(join_arrives: bool) -> (World, Team, [MemoryBlobs; 2]) {
     let (world, team) = Box::pin(replicated()).await;
-    let (a, blobs) = (world.context("a"), open_files(&world));
+    let a = world.context("a");
+    let blobs = open_files(&world);
     isolate(&world, &team).await;
     let user = world.on_acme("a", "user.create", json!({ "name": "kim" })).await;
     world.on_acme("a", "channel.join", json!({ "channel": "talk", "user": "kim" })).await;
     let token = world.on_acme("a", "token.create", json!({ "user": "kim" })).await;
-    let (user, token) = (user["id"].str().parse().unwrap(), token["token"].str().into());
+    let user = user["id"].str().parse().unwrap();
+    let token = token["token"].str().into();
     let kim = Team { user, token, ..team };
     let own = LogId::of_user(&kim.id, &kim.user);
     world.upload(&kim, b"content", json!({ "title": TEXTS[0] })).await;

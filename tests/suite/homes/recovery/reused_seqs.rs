@@ -6,7 +6,9 @@ use crate::prelude::in_process::*;
 #[tokio::test(start_paused = true)]
 async fn of_two_equal_scheduled_messages_only_the_unshipped_one_is_posted_again() {
     let (world, team) = Box::pin(replicated()).await;
-    let (a, b, log) = (world.store("a"), world.store("b"), team.log());
+    let a = world.store("a");
+    let b = world.store("b");
+    let log = team.log();
     let post_at = world.context("a").host.now_us() / 1_000_000 + 30;
     for _ in 0..2 {
         let args = json!({ "channel": team.channel.as_str(), "text": "timed", "post_at": post_at });
@@ -16,7 +18,8 @@ async fn of_two_equal_scheduled_messages_only_the_unshipped_one_is_posted_again(
     world.until("the timers in a", async || world.texts("a", &team).await.len() == 2).await;
     let next = next_append(&b, &log, None).await;
     let events = a.log(&log, next.tail, 1).await.unwrap().events;
-    let (epoch, us) = (events[0].epoch, events[0].us);
+    let epoch = events[0].epoch;
+    let us = events[0].us;
     let views = vec![ViewWrite::Message(a.message(&log, us).await.unwrap().unwrap())];
     b.append(Append { epoch, followed: next.tail, events, views, ..next }).await.unwrap();
     assert_eq!(world.texts("b", &team).await, ["timed"]);
@@ -32,8 +35,13 @@ async fn of_two_equal_scheduled_messages_only_the_unshipped_one_is_posted_again(
 #[tokio::test(start_paused = true)]
 async fn joins_leaves_and_renames_take_effect_at_seqs_that_another_log_has_seen() {
     let (world, team) = Box::pin(replicated()).await;
-    let (a, b, log, channel) = (world.context("a"), world.context("b"), team.log(), &team.channel);
-    let (bob, eve, listing) = (user_id("bob"), user_id("eve"), LogId::of_workspace(&team.id));
+    let a = world.context("a");
+    let b = world.context("b");
+    let log = team.log();
+    let channel = &team.channel;
+    let bob = user_id("bob");
+    let eve = user_id("eve");
+    let listing = LogId::of_workspace(&team.id);
     run(&a, &log, Command::by(&eve, Operation::Leave)).await;
     world.assert_same("a", "b", &team.id).await;
     let next = a.store.head(&listing).await.unwrap().unwrap().1.tail + 1;

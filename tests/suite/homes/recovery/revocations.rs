@@ -59,7 +59,8 @@ struct Outage {
 impl Outage {
     async fn start() -> Self {
         let (world, team) = Box::pin(replicated()).await;
-        let (a, blobs) = (world.context("a"), <[MemoryBlobs; 2]>::default());
+        let a = world.context("a");
+        let blobs = <[MemoryBlobs; 2]>::default();
         for (region, blobs) in ["a", "b"].into_iter().zip(&blobs) {
             let limits = FileLimits { size_max: 1024, upload_ms: 15_000 };
             world.open_files(region, blobs, limits, PipelineOptions::default());
@@ -87,7 +88,8 @@ impl Outage {
 
     /// Returns the workspace's events as text, once both regions have the same.
     async fn events(&self) -> String {
-        let (Self { world, team, .. }, mut events) = (self, Vec::new());
+        let Self { world, team, .. } = self;
+        let mut events = Vec::new();
         world.assert_same("a", "b", &team.id).await;
         for log in world.rows("b", &team.id).await.keys() {
             events.extend(world.store("b").log(log, 0, 1000).await.unwrap().events);
@@ -104,7 +106,8 @@ impl Outage {
 #[tokio::test(start_paused = true)]
 async fn a_deleted_file_leaves_both_regions() {
     let outage = Box::pin(Outage::start()).await;
-    let (Outage { world, team, .. }, args) = (&outage, json!({ "file": outage.file }));
+    let Outage { world, team, .. } = &outage;
+    let args = json!({ "file": outage.file });
     world.ok("a", team, "files.delete", args.clone()).await;
     outage.recover().await;
     assert_eq!(outage.copies(), 0);
@@ -117,7 +120,9 @@ async fn a_deleted_file_leaves_both_regions() {
 #[tokio::test(start_paused = true)]
 async fn an_erased_person_leaves_both_regions() {
     let outage = Box::pin(Outage::start()).await;
-    let (a, id, bob) = (outage.world.context("a"), &outage.team.id, user_id("bob"));
+    let a = outage.world.context("a");
+    let id = &outage.team.id;
+    let bob = user_id("bob");
     Box::pin(actors_access::deactivation::deactivate(&a, id, &bob)).await.unwrap();
     let subject = actors_deletion::Subject::User { user: bob.clone(), messages: true, files: true };
     Box::pin(actors_deletion::start(&a, id, &subject, vec!["bob".to_owned()])).await.unwrap();
@@ -149,7 +154,9 @@ async fn a_deleted_workspace_leaves_both_regions() {
 #[tokio::test(start_paused = true)]
 async fn a_channel_that_became_private_is_private_before_its_posts_return() {
     let (world, team) = Box::pin(replicated()).await;
-    let (a, b, mut logs) = (world.context("a"), world.context("b"), Vec::new());
+    let a = world.context("a");
+    let b = world.context("b");
+    let mut logs = Vec::new();
     for name in ["shipped", "old", "new"] {
         let made = world.api("a", &team.token, "conversations.create", json!({ "name": name })).await;
         let log = LogId::of_conversation(&team.id, &made["channel"]["id"].str().parse().unwrap());

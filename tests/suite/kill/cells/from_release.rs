@@ -42,7 +42,8 @@ async fn configure(cells: &Node, name: &str, cell: &str) -> Result<()> {
     let credentials = data.join("credentials").display().to_string();
     let cert = ["admin", "cluster", "cert", name, "--role", "gateway,channels", "--cell", cell];
     waggle_ok(&[&cert[..], &["--credentials", &credentials]].concat(), &[]).await?;
-    let (folder, public_url) = (data.join(name), &cells.base_url);
+    let folder = data.join(name);
+    let public_url = &cells.base_url;
     let seeds: Vec<String> = cells.members().into_iter().map(|member| member.address).collect();
     let roles = ["gateway", "channels"];
     let config = format!(

@@ -9,7 +9,9 @@ use simulations::invariants::{Invariant, durability, idempotency, immutability, 
 use simulations::oracle::history::AckPosition;
 
 fn event(seq: u64, key: &str, body: Body) -> Event {
-    let (sender, key, body) = ("U1".into(), key.into(), Some(body));
+    let sender = "U1".into();
+    let key = key.into();
+    let body = Some(body);
     Event { seq, us: 1000 + seq, epoch: 1, sender, key, body, ..Event::default() }
 }
 
@@ -49,7 +51,8 @@ fn each_corruption_violates_the_expected_invariant() {
     let cases: [Case; 7] = [
         (&durability::INVARIANT, |events| drop(events.pop())),
         (&durability::INVARIANT, |events| {
-            let (a, b) = (events[1].clone(), events[2].clone());
+            let a = events[1].clone();
+            let b = events[2].clone();
             events[1] = Event { seq: a.seq, us: a.us, ..b.clone() };
             events[2] = Event { seq: b.seq, us: b.us, ..a };
         }),

@@ -57,8 +57,10 @@ impl<'a> Probes<'a> {
         row: &Row,
         actor: &str,
     ) -> Vec<(&'static str, String)> {
-        let (node, context) = (self.node, &self.node.context);
-        let (mut found, me) = (vec![("token", scene.user(actor).token.clone())], scene.user(actor));
+        let node = self.node;
+        let context = &self.node.context;
+        let mut found = vec![("token", scene.user(actor).token.clone())];
+        let me = scene.user(actor);
         let needs = |name: &str| row.arguments.contains(name);
         let app_token =
             async |of: &SlackUser| node.token(&of.workspace, &of.id, json!({ "kind": "app" })).await;
@@ -69,7 +71,8 @@ impl<'a> Probes<'a> {
             found.push(("app_token", app_token(me).await));
         }
         if row.surface.starts_with("web:") {
-            let (mut cookie, link) = (String::new(), sign_in_link(context, me).await);
+            let mut cookie = String::new();
+            let link = sign_in_link(context, me).await;
             // An actor who cannot sign in has no cookie.
             let _ = web_call(&self.accounts, context, &mut cookie, "link/confirm", link).await;
             found.extend([("cookie", cookie), ("link", text(&sign_in_link(context, me).await["code"]))]);
@@ -101,7 +104,8 @@ impl<'a> Probes<'a> {
         actor: &str,
         is_expected: bool,
     ) -> Outcome {
-        let (node, arguments) = (self.node, scene.fill(&row.arguments));
+        let node = self.node;
+        let arguments = scene.fill(&row.arguments);
         match row.surface.split_once(':') {
             None => {
                 let token = arguments["token"].as_str().unwrap_or(&scene.user(actor).token).to_owned();
@@ -132,7 +136,8 @@ impl<'a> Probes<'a> {
     }
 
     async fn url(&self, route: &str, arguments: &Value) -> Outcome {
-        let (context, text) = (&self.node.context, |name: &str| arguments[name].str());
+        let context = &self.node.context;
+        let text = |name: &str| arguments[name].str();
         let below = |prefix: &str| text("url").split_once(prefix).map_or("", |(_, path)| path);
         match route {
             "file" => {
@@ -155,8 +160,10 @@ impl<'a> Probes<'a> {
 
     /// Stores a due item for the actor, as if an interrupted deactivation had left it, and lets its timer fire.
     async fn timer(&self, scene: &Scene<'_>, kind: &str, actor: &str) -> Outcome {
-        let (context, log) = (&self.node.context, scene.user(actor).log());
-        let (channel, text) = (scene.variable("channel").to_owned(), scene.variable("unique").to_owned());
+        let context = &self.node.context;
+        let log = scene.user(actor).log();
+        let channel = scene.variable("channel").to_owned();
+        let text = scene.variable("unique").to_owned();
         let at_us = context.host.now_us();
         let what = match kind {
             "reminder" => What::Reminder(Reminder { text, at_us, channel, ..Reminder::default() }),
@@ -180,7 +187,8 @@ impl<'a> Probes<'a> {
         let post = scene.fill(r#"{"channel": "$channel", "text": "$text <@$actor> <@$owner>"}"#);
         self.node.ok(scene.user("witness"), "chat.postMessage", post).await;
         let mail_to = |actor: &str| {
-            let (sent, address) = (self.outbox.0.lock(), format!("{actor}."));
+            let sent = self.outbox.0.lock();
+            let address = format!("{actor}.");
             let is_it = |mail: &&Mail| {
                 mail.address.starts_with(&address) && mail.text.contains(scene.variable("text"))
             };

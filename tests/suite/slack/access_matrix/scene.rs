@@ -30,11 +30,14 @@ impl<'a> Scene<'a> {
         let mut scene =
             Self { node, visibility, users: BTreeMap::new(), variables: BTreeMap::new(), channel_tail: None };
         let create = async |name| text(&node.admin("workspace.create", json!({ "name": name })).await["id"]);
-        let (workspace, other) = (create(scene.unique()).await, create(scene.unique()).await);
+        let workspace = create(scene.unique()).await;
+        let other = create(scene.unique()).await;
         // The witness is a further member, who observes an actor or is its target.
         for name in ACTORS.into_iter().filter(|name| *name != "bot").chain(["witness"]) {
             let email = format!("{name}.{}@example.org", scene.unique());
-            let (guest, bot, admin) = (name.ends_with("guest"), name.ends_with("bot"), name == "foreigner");
+            let guest = name.ends_with("guest");
+            let bot = name.ends_with("bot");
+            let admin = name == "foreigner";
             let role = json!({ "guest": guest, "bot": bot, "admin": admin, "email": email });
             scene.users.insert(name, node.member(if admin { &other } else { &workspace }, name, role).await);
             if name.ends_with("admin") {
@@ -50,7 +53,8 @@ impl<'a> Scene<'a> {
         });
         manifest["oauth_config"] = json!({ "redirect_urls": ["https://app.example/"] });
         let app = node.admin("app.create", json!({ "workspace": workspace, "manifest": manifest })).await;
-        let (bot, environment) = (text(&app["user"]), &app["environment"]);
+        let bot = text(&app["user"]);
+        let environment = &app["environment"];
         let token = text(&environment["SLACK_BOT_TOKEN"]);
         let group = scene.unique();
         let made = node
@@ -97,7 +101,8 @@ impl<'a> Scene<'a> {
 
     /// Returns the tails of the channel's log and of the workspace's.
     pub(super) async fn tails(&self) -> Vec<u64> {
-        let (workspace, channel) = (self.user("owner").ids().0, self.variable("channel").parse().unwrap());
+        let workspace = self.user("owner").ids().0;
+        let channel = self.variable("channel").parse().unwrap();
         let logs = vec![Context::conversation(&workspace, &channel), Context::workspace(&workspace)];
         let heads = self.node.context.store.heads(logs).await.unwrap();
         heads.into_iter().map(|head| head.unwrap().tail).collect()
@@ -143,7 +148,10 @@ impl<'a> Scene<'a> {
 
     /// Creates a channel with a message and a file of the owner.
     async fn create_channel(&mut self, former: Option<&str>) {
-        let (node, owner, mut name, secret) = (self.node, self.user("owner"), self.unique(), self.unique());
+        let node = self.node;
+        let owner = self.user("owner");
+        let mut name = self.unique();
+        let secret = self.unique();
         let create = json!({ "name": name, "is_private": self.visibility == Visibility::Private });
         let channel = text(&node.ok(owner, "conversations.create", create).await["channel"]["id"]);
         let members = ["admin", "member", "guest", "bot", "witness"].into_iter().chain(former);

@@ -65,7 +65,8 @@ async fn connect(
 ) -> Result<(Connection, Value), String> {
     let open = |socket| Connection { socket, received: String::new() };
     if protocol == "frame" {
-        let (mut connection, mut hello) = (open(node.native()), hello.clone());
+        let mut connection = open(node.native());
+        let mut hello = hello.clone();
         hello["token"] = user.token.as_str().into();
         return connection.native("hello", &hello).await.map(|welcome| (connection, welcome));
     }
@@ -92,7 +93,8 @@ pub(super) async fn attempt(
 ) -> Outcome {
     let mut user = scene.user(actor).clone();
     user.token = fields["token"].as_str().map_or(user.token, str::to_owned);
-    let (protocol, none) = (if kind == "receive" { name } else { kind }, json!({}));
+    let protocol = if kind == "receive" { name } else { kind };
+    let none = json!({});
     let hello = if name == "hello" || fields["url"].is_string() { &fields } else { &none };
     let (mut connection, first) = match connect(node, protocol, &user, hello).await {
         Ok(connected) => connected,

@@ -19,7 +19,8 @@ features:
 fn an_app_is_created_from_text_rotated_and_removed() {
     LocalNode::acme(async |node| {
         let admin = Caller::new(node, "acme", "admin").await;
-        let (deep, long) = ("[".repeat(501), "a".repeat(70_000));
+        let deep = "[".repeat(501);
+        let long = "a".repeat(70_000);
         for (manifest, part) in [
             ("a: &x [1]\nb: *x", "aliases"),
             (deep.as_str(), "brackets"),
@@ -62,12 +63,15 @@ fn an_app_is_created_from_text_rotated_and_removed() {
 #[test]
 fn a_bot_that_sees_more_gets_new_credentials_only_for_the_holder_of_its_token() {
     LocalNode::acme(async |node| {
-        let (admin, ann) = (Caller::new(node, "acme", "owner").await, node.person("ann").await);
+        let admin = Caller::new(node, "acme", "owner").await;
+        let ann = node.person("ann").await;
         let other = text(&node.admin("workspace.create", json!({ "name": "other" })).await["id"]);
-        let (hidden, stranger) = (node.private_channel(&ann, "hidden").await, node.bot("stranger").await);
+        let hidden = node.private_channel(&ann, "hidden").await;
+        let stranger = node.bot("stranger").await;
         for place in ["channel", "direct", "workspace"] {
             let made = admin.ok("app.create", json!({ "manifest": manifest_named(place) })).await;
-            let (id, [bot, _]) = (text(&made["user"]), tokens(&made));
+            let id = text(&made["user"]);
+            let [bot, _] = tokens(&made);
             let client_id = format!("{}.{id}", ann.workspace);
             match place {
                 "channel" => node.invite(&ann, &hidden, &id).await,

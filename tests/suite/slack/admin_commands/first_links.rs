@@ -37,12 +37,14 @@ async fn sign_in_by_sso(owner: &Caller<'_>, user: &UserId) {
 #[test]
 fn a_link_works_once_and_is_audited_without_its_secret() {
     LocalNode::acme(async |node| {
-        let (owner, ann) = (Caller::new(node, "acme", "owner").await, newcomer(node, "ann").await);
+        let owner = Caller::new(node, "acme", "owner").await;
+        let ann = newcomer(node, "ann").await;
         node.operate("user.role", json!({ "user": "ann", "role": "guest" })).await;
         // The same person's account in another workspace is separate.
         node.foreigner("ann").await;
         assert_eq!(owner.names("user.list_unused", json!({})).await, ["ann"]);
-        let (replaced, link) = (first_link(&owner, "ann").await, first_link(&owner, "ann").await);
+        let replaced = first_link(&owner, "ann").await;
+        let link = first_link(&owner, "ann").await;
         assert_eq!(visit(node, "link/confirm", &replaced).await, "invalid_link");
         let raced = join_all((0..3).map(|_| visit(node, "link/confirm", &link))).await;
         let sessions: Vec<_> = raced.iter().filter(|answer| answer["token"].is_string()).collect();
@@ -63,7 +65,8 @@ fn any_use_ends_a_link_and_is_remembered_after_its_credentials_are_gone() {
     LocalNode::acme(async |node| {
         let owner = Caller::new(node, "acme", "owner").await;
         for way in ["sso", "link", "token", "password"] {
-            let (user, target) = (newcomer(node, way).await, json!({ "user": way }));
+            let user = newcomer(node, way).await;
+            let target = json!({ "user": way });
             let log = Context::user(&owner.user.ids().0, &user);
             // The use then lies beyond the first page of the log.
             for number in 0..70 {
@@ -96,8 +99,8 @@ fn any_use_ends_a_link_and_is_remembered_after_its_credentials_are_gone() {
 #[test]
 fn roles_and_required_single_sign_on_apply_when_a_link_is_made_and_when_it_is_used() {
     LocalNode::acme(async |node| {
-        let (owner, admin) =
-            (Caller::new(node, "acme", "owner").await, Caller::new(node, "acme", "admin").await);
+        let owner = Caller::new(node, "acme", "owner").await;
+        let admin = Caller::new(node, "acme", "admin").await;
         let mut links = Vec::new();
         for name in ["promoted", "gone", "ann"] {
             newcomer(node, name).await;
@@ -129,7 +132,8 @@ fn roles_and_required_single_sign_on_apply_when_a_link_is_made_and_when_it_is_us
 #[test]
 fn a_waiting_second_factor_is_completed_only_while_the_account_is_unused() {
     LocalNode::acme(async |node| {
-        let (context, owner) = (&node.context, Caller::new(node, "acme", "owner").await);
+        let context = &node.context;
+        let owner = Caller::new(node, "acme", "owner").await;
         Box::pin(two_factor::policy::set(context, &owner.user.ids().0, true)).await.unwrap();
         for name in ["ann", "overtaken"] {
             let user = newcomer(node, name).await;

@@ -28,7 +28,8 @@ fn verbs(for_users: bool) -> BTreeSet<&'static str> {
 
 /// Runs a command as every caller, and returns the faults. `expected` is the foreigner's outcome in the table.
 async fn try_command(scene: &Scene<'_>, verb: &str, args: Value, expected: &str) -> Vec<String> {
-    let (before, mut faults) = (scene.tails().await, Vec::new());
+    let before = scene.tails().await;
+    let mut faults = Vec::new();
     for caller in scene.insiders.iter().filter(|_| !FOR_EVERYONE.contains(&verb)) {
         let result = caller.run(verb, args.clone()).await;
         if !result.as_ref().is_err_and(|failure| REFUSALS.contains(&&*failure.code)) {
@@ -55,7 +56,8 @@ async fn try_command(scene: &Scene<'_>, verb: &str, args: Value, expected: &str)
 #[test]
 fn no_command_serves_a_member_a_guest_or_another_workspaces_owner() {
     let table = std::fs::read_to_string(repository_path(TABLE)).unwrap();
-    let (mut missing, mut faults) = (verbs(true), Vec::new());
+    let mut missing = verbs(true);
+    let mut faults = Vec::new();
     LocalNode::paused(MemoryStore::new(), async |node| {
         scene::start_services(&node.context);
         for (number, line) in
@@ -81,7 +83,8 @@ fn no_command_serves_a_member_a_guest_or_another_workspaces_owner() {
 #[test]
 fn an_owner_cannot_run_the_commands_of_operators() {
     LocalNode::acme(async |node| {
-        let (owner, verbs) = (Caller::new(node, "acme", "owner").await, verbs(false));
+        let owner = Caller::new(node, "acme", "owner").await;
+        let verbs = verbs(false);
         assert!(verbs.contains("workspace.list"));
         node.admin("workspace.list", json!({})).await;
         for verb in verbs {

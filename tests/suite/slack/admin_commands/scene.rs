@@ -27,7 +27,8 @@ impl Runner for Sink {
 
 /// Gives the node the services without which some commands fail for every caller.
 pub(super) fn start_services(context: &Context) {
-    let (outbox, delay) = (Arc::new(Outbox::default()), Duration::ZERO);
+    let outbox = Arc::new(Outbox::default());
+    let delay = Duration::ZERO;
     let settings = Settings { mailer: Some(outbox), mail_delay: delay, pusher: None, push_delay: delay };
     Notifier::start(context, settings, false);
     context.router.extensions().insert::<SharedRunner>(Arc::new(Sink));
@@ -68,11 +69,13 @@ pub(super) struct Scene<'a> {
 
 impl<'a> Scene<'a> {
     pub(super) async fn new(node: &'a LocalNode, number: usize, verb: &str) -> Self {
-        let (name, other) = (format!("{MARKER}-{number}"), format!("other-{number}"));
+        let name = format!("{MARKER}-{number}");
+        let other = format!("other-{number}");
         let id = text(&node.admin("workspace.create", json!({ "name": name })).await["id"]);
         node.admin("workspace.create", json!({ "name": other })).await;
         let caller = async |workspace: &str, role: &str| Box::pin(Caller::new(node, workspace, role)).await;
-        let (owner, person) = (caller(&id, "owner").await, node.member(&id, MARKER, json!({})).await);
+        let owner = caller(&id, "owner").await;
+        let person = node.member(&id, MARKER, json!({})).await;
         let mut variables = Box::pin(create_objects(&owner, &person)).await;
         Box::pin(store_credentials(node, &person, verb == "sso.end_sessions")).await;
         variables["session"] = owner.ok("session.list", json!({})).await["sessions"][0]["id"].take();
@@ -98,7 +101,8 @@ impl<'a> Scene<'a> {
 
     /// Returns whether a result has a name, a text or an id of the workspace.
     pub(super) fn is_shown_in(&self, result: &Value) -> bool {
-        let (result, ids) = (result.to_string(), ["user", "bot", "channel", "file", "usergroup", "archive"]);
+        let result = result.to_string();
+        let ids = ["user", "bot", "channel", "file", "usergroup", "archive"];
         ids.iter().any(|name| result.contains(&text(&self.variables[name])))
             || [MARKER, self.workspace.as_str()].iter().any(|part| result.contains(part))
     }

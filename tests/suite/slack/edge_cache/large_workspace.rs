@@ -40,7 +40,8 @@ async fn add_users(context: &Context, ann: &Login) {
 }
 
 async fn check_start_sizes(node: &LocalNode, person: &SlackUser, ann: &Login) {
-    let (context, accounts) = (&node.context, Accounts::default());
+    let context = &node.context;
+    let accounts = Accounts::default();
     let screen = Box::pin(first_screen::native(context, ann, "")).await.unwrap();
     assert_eq!(screen.conversations.len(), CHANNELS + DIRECTS);
     assert_eq!(screen.users.len(), 1 + first_screen::PARTNERS_MAX);
@@ -56,7 +57,8 @@ async fn check_start_sizes(node: &LocalNode, person: &SlackUser, ann: &Login) {
     let bytes = boot.to_string().len();
     assert!(bytes <= START_BYTES_MAX, "the web client's start has {bytes} bytes");
 
-    let (mut after, mut handles) = (Value::Null, Vec::new());
+    let mut after = Value::Null;
+    let mut handles = Vec::new();
     for _ in 0..2 {
         let page = request("people", json!({ "after": after })).await;
         handles.extend(page["users"].array().iter().map(|user| user["name"].to_string()));
@@ -68,7 +70,8 @@ async fn check_start_sizes(node: &LocalNode, person: &SlackUser, ann: &Login) {
 
 /// Finds the last user and a channel by every kind of name.
 async fn look_up_everything(node: &LocalNode, ann: &SlackUser) {
-    let (id, name) = (user(USERS - 1).to_string(), format!("user{}", USERS - 1));
+    let id = user(USERS - 1).to_string();
+    let name = format!("user{}", USERS - 1);
     let email = format!("{name}@EXAMPLE.org");
     assert_eq!(node.ok(ann, "users.lookupByEmail", json!({ "email": email })).await["user"]["id"], id);
     let bot = node.ok(ann, "bots.info", json!({ "bot": "B0000000001" })).await;
@@ -90,7 +93,8 @@ async fn look_up_everything(node: &LocalNode, ann: &SlackUser) {
 fn a_start_is_small_and_no_look_up_scans_the_users() {
     let reads = ReadCounter::default();
     LocalNode::acme_with_hook(&reads, async |node| {
-        let (context, person) = (&node.context, node.person("ann").await);
+        let context = &node.context;
+        let person = node.person("ann").await;
         let ann = login(node, &person).await;
         assert_eq!(found(node, &person, prefix("")).await, "@ann");
         add_users(context, &ann).await;

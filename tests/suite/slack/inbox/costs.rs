@@ -8,7 +8,8 @@ use actors_notifications::inbox::references::{self, MENTIONS_MAX, THREADS_MAX};
 fn the_first_screen_costs_the_same_with_ten_times_the_threads() {
     let reads = ReadCounter::default();
     LocalNode::acme_with_hook(&reads, async |node| {
-        let (team, mut costs) = (Team::new(node).await, Vec::new());
+        let team = Team::new(node).await;
+        let mut costs = Vec::new();
         for added in [32, 288] {
             let mut parents = Vec::new();
             for _ in 0..added {
@@ -60,7 +61,8 @@ fn trimming_never_makes_a_read_mention_unread() {
     LocalNode::acme(async |node| {
         let team = Team::new(node).await;
         let Team { ann, bob, .. } = &team;
-        let (read, unread) = (team.say("read").await, team.say("unread").await);
+        let read = team.say("read").await;
+        let unread = team.say("unread").await;
         team.reply(ann, &read, "@bob").await;
         // The reference of a mention that an edit adds does not record its thread.
         let edited = [team.reply(ann, &unread, "soon").await, team.reply(ann, &read, "soon").await];

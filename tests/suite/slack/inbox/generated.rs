@@ -92,7 +92,8 @@ impl Run<'_> {
     }
 
     async fn perform(&self, step: Step) {
-        let (times, post_of) = (&self.times, |at: usize| self.model.messages[at].post);
+        let times = &self.times;
+        let post_of = |at: usize| self.model.messages[at].post;
         let thread = |post: Post| post.parent.map(|at| &times[at]);
         let (author, method, args) = match step {
             Step::Post(post) => {
@@ -191,7 +192,8 @@ fn check_seeds(is_direct: bool) {
     for seed in (0..seeds).map(|number| 2 * number + u64::from(is_direct)) {
         println!("seed {seed}");
         run(is_direct, async |run| {
-            let (random, mut parents) = (Entropy::from_u64(seed), Vec::new());
+            let random = Entropy::from_u64(seed);
+            let mut parents = Vec::new();
             for _ in 0..ROUNDS {
                 parents.push(run.times.len());
                 for _ in 0..STEPS {

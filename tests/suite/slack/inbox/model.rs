@@ -111,7 +111,8 @@ impl Model {
     }
 
     fn post(&mut self, post: Post) {
-        let (at, text) = (self.messages.len(), post.text);
+        let at = self.messages.len();
+        let text = post.text;
         self.messages.push(Message {
             post,
             text,

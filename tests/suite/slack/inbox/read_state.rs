@@ -98,7 +98,8 @@ fn receipts_are_mutual_and_only_for_small_conversations() {
         };
         // Bob reads a new message. Returns its `ts`, and whether Ann's clients were told.
         let read = async || {
-            let (before, ts) = (team.stored(ann, Role::Receipt).await, team.say("news").await);
+            let before = team.stored(ann, Role::Receipt).await;
+            let ts = team.say("news").await;
             team.call(bob, "conversations.mark", json!({ "ts": ts })).await;
             (ts, team.stored(ann, Role::Receipt).await != before)
         };
@@ -123,7 +124,8 @@ fn posts_in_a_users_name_read_nothing_and_do_not_count() {
     LocalNode::paused(MemoryStore::new(), async |node| {
         node.admin("workspace.create", json!({ "name": "acme" })).await;
         let team = Team::new(node).await;
-        let (bob, host) = (&team.bob, &node.context.host);
+        let bob = &team.bob;
+        let host = &node.context.host;
         let mention = team.say("@bob").await;
         for expected in [1, 1 + 3 + COUNTED_MAX as u64] {
             let soon = host.now_us() / 1_000_000 + 5;
@@ -159,7 +161,8 @@ fn posts_in_a_users_name_read_nothing_and_do_not_count() {
 fn rtm_counts_follow_the_same_rule() {
     LocalNode::acme(async |node| {
         let team = Team::new(node).await;
-        let (bob, first) = (&team.bob, team.say("first").await);
+        let bob = &team.bob;
+        let first = team.say("first").await;
         let mut socket = node.rtm(bob).await;
         team.reply(bob, &Value::Null, "own").await;
         team.say("second").await;

@@ -31,10 +31,12 @@ fn a_post_of_a_day_costs_at_most_five_reads_and_its_marks_cost_none() {
                 people.push(team.node.person(&format!("person{number}")).await);
                 team.invite(&people[number]).await;
             }
-            let (mut parent, mut total) = (Value::Null, 0);
+            let mut parent = Value::Null;
+            let mut total = 0;
             reads.take();
             for number in 0..POSTS {
-                let (author, other) = (&people[number % members], &people[(number + 3) % members]);
+                let author = &people[number % members];
+                let other = &people[(number + 3) % members];
                 let text = if number % 20 < 3 { format!("<@{}>", other.id) } else { "text".to_owned() };
                 let thread = if number % 4 == 1 { parent.clone() } else { Value::Null };
                 let ts = team.reply(author, &thread, &text).await;
@@ -73,8 +75,8 @@ fn badges_cost_no_read_and_follow_deletions_and_removals_at_once() {
     run(async |team, reads| {
         let own = team.reply(&team.bob, &Value::Null, "question").await;
         team.reply(&team.ann, &own, "answer").await;
-        let (mention, reaction) =
-            (team.say("secret for @bob").await, json!({ "timestamp": own, "name": "eyes" }));
+        let mention = team.say("secret for @bob").await;
+        let reaction = json!({ "timestamp": own, "name": "eyes" });
         team.call(&team.ann, "reactions.add", reaction.clone()).await;
         pass(team, 1).await;
         team.call(&team.bob, "conversations.mark", json!({ "ts": own })).await;
@@ -101,12 +103,14 @@ fn badges_cost_no_read_and_follow_deletions_and_removals_at_once() {
 #[test]
 fn the_cursors_of_a_slot_share_an_item_and_a_new_consumer_continues_at_them() {
     run(async |team, reads| {
-        let (context, workspace) = (&team.node.context, team.ann.workspace.parse::<WorkspaceId>().unwrap());
+        let context = &team.node.context;
+        let workspace = team.ann.workspace.parse::<WorkspaceId>().unwrap();
         let slot = |id: &ConversationId| Router::slot(&LogId::of_conversation(&workspace, id));
         let ids = (0..u32::MAX).map(|number| format!("C{number}").parse::<ConversationId>().unwrap());
         let ids: Vec<_> = ids.filter(|id| slot(id) == slot(&team.tea.parse().unwrap())).take(39).collect();
         for channel in ids.iter().cloned() {
-            let (name, members) = (channel.as_str().to_lowercase(), vec![team.ann.id.parse().unwrap()]);
+            let name = channel.as_str().to_lowercase();
+            let members = vec![team.ann.id.parse().unwrap()];
             let plan = NewConversation { channel, name, kind: ConversationKind::Public, members };
             Box::pin(create_conversation::open(context, &workspace, None, plan)).await.unwrap();
         }
@@ -134,7 +138,8 @@ fn the_cursors_of_a_slot_share_an_item_and_a_new_consumer_continues_at_them() {
 #[test]
 fn badges_read_no_message_for_mentions_that_were_read_and_a_large_inbox_stays_current() {
     run(async |team, reads| {
-        let (parent, mut last) = (team.say("question").await, [Value::Null, Value::Null]);
+        let parent = team.say("question").await;
+        let mut last = [Value::Null, Value::Null];
         for _ in 0..55 {
             last = [team.say("@bob").await, team.reply(&team.ann, &parent, "@bob").await];
             pass(team, 2).await;

@@ -23,7 +23,8 @@ impl Team<'_> {
 #[test]
 fn a_call_gets_a_new_room_and_its_message_follows_it() {
     Team::test(async |team| {
-        let (node, here) = (team.node, json!({ "channel": team.tea }));
+        let node = team.node;
+        let here = json!({ "channel": team.tea });
         assert_eq!(team.method(&team.guest, "calls.start", here.clone()).await, "calls_not_configured");
         for value in ["https://meet.example/", "javascript:{room}", "https://meet.example/{room}><!here"] {
             let change = json!({ "setting": "call_url", "value": value });
@@ -31,8 +32,10 @@ fn a_call_gets_a_new_room_and_its_message_follows_it() {
         }
         team.set("call_url", PATTERN).await;
         team.set("edit_window", "never").await;
-        let (earlier, started) = (team.start_call(&team.guest).await, team.start_call(&team.guest).await);
-        let (id, url) = (&started["call"]["id"], started["call"]["join_url"].str());
+        let earlier = team.start_call(&team.guest).await;
+        let started = team.start_call(&team.guest).await;
+        let id = &started["call"]["id"];
+        let url = started["call"]["join_url"].str();
         assert_eq!(url.strip_prefix("https://meet.example/").map(str::len), Some(32));
         assert_ne!(earlier["call"]["join_url"], url);
 
@@ -44,7 +47,8 @@ fn a_call_gets_a_new_room_and_its_message_follows_it() {
             assert_eq!(team.method(&team.member, method, of(&team.admin)).await, "not_allowed");
         }
         node.ok(&team.guest, "calls.end", json!({ "id": id, "duration": 60 })).await;
-        let (message, call) = (team.newest().await, team.shown_call().await);
+        let message = team.newest().await;
+        let call = team.shown_call().await;
         assert_fields(&message, json!({ "text": format!("Started a call: <{url}>"), "edited": null }));
         assert_eq!(json!([call["has_ended"], call["active_participants"]]), json!([true, []]));
         assert_eq!(call["date_end"], call["date_start"].as_u64().unwrap() + 60);
@@ -60,7 +64,8 @@ fn a_call_gets_a_new_room_and_its_message_follows_it() {
 #[test]
 fn only_its_owner_shows_a_call_and_a_retried_post_stays_one() {
     Team::test(async |team| {
-        let (node, users) = (team.node, json!([{ "external_id": "7", "display_name": "Kim" }]));
+        let node = team.node;
+        let users = json!([{ "external_id": "7", "display_name": "Kim" }]);
         let add = |url: &str| json!({ "external_unique_id": "x", "join_url": url, "users": users });
         assert_eq!(team.method(&team.bot, "calls.add", add("javascript:1")).await, "invalid_arguments");
         let id = node.ok(&team.bot, "calls.add", add("https://meet.example/x")).await["call"]["id"].take();
@@ -86,7 +91,8 @@ fn only_its_owner_shows_a_call_and_a_retried_post_stays_one() {
 fn erasing_a_person_ends_and_erases_their_calls() {
     Team::test(async |team| {
         team.set("call_url", PATTERN).await;
-        let (context, id) = (&team.node.context, team.start_call(&team.member).await["call"]["id"].take());
+        let context = &team.node.context;
+        let id = team.start_call(&team.member).await["call"]["id"].take();
         let log = team.member.log();
         let has_room =
             async || format!("{:?}", context.store.log(&log, 0, 100).await).contains("meet.example");
@@ -105,7 +111,8 @@ fn erasing_a_person_ends_and_erases_their_calls() {
 fn people_leave_and_end_a_call_after_leaving_its_public_channel() {
     Team::test(async |team| {
         team.set("call_url", PATTERN).await;
-        let (node, id) = (team.node, team.start_call(&team.member).await["call"]["id"].take());
+        let node = team.node;
+        let id = team.start_call(&team.member).await["call"]["id"].take();
         let admin = json!({ "id": id, "users": [{ "slack_id": team.admin.id }] });
         node.ok(&team.admin, "calls.participants.add", admin.clone()).await;
         for user in [&team.member, &team.admin] {
@@ -121,7 +128,8 @@ fn people_leave_and_end_a_call_after_leaving_its_public_channel() {
 #[test]
 fn a_call_goes_with_the_last_channel_that_shows_it() {
     Team::test(async |team| {
-        let (node, bot) = (team.node, &team.bot);
+        let node = team.node;
+        let bot = &team.bot;
         let add = json!({ "external_unique_id": "x", "join_url": "https://meet.example/merger", "title": "merger" });
         let id = node.ok(bot, "calls.add", add).await["call"]["id"].take();
         for channel in [&team.tea, &node.channel(bot, "plans").await] {

@@ -6,7 +6,8 @@ use actors_files::download::Download;
 
 /// Follows a list to its end, as the administrator.
 async fn list(team: &Team<'_>, verb: &str, field: &str) -> Vec<Value> {
-    let (mut rows, mut after) = (Vec::new(), Value::Null);
+    let mut rows = Vec::new();
+    let mut after = Value::Null;
     loop {
         let mut page = team.run(&team.admin, verb, json!({ "after": after })).await;
         rows.append(page[field].as_array_mut().unwrap());
@@ -24,12 +25,15 @@ fn a_moderators_deletion_is_audited_once_on_every_surface() {
         let own = node.post(admin, tea, "mine").await;
         node.ok(admin, "chat.delete", json!({ "channel": tea, "ts": own })).await;
         let post = async || json!({ "channel": tea, "ts": node.post(member, tea, "rude").await });
-        let (first, second, third) = (post().await, post().await, post().await);
+        let first = post().await;
+        let second = post().await;
+        let third = post().await;
         assert_eq!(team.method(admin, "chat.delete", first.clone()).await, "ok");
         node.ok(member, "conversations.archive", json!({ "channel": tea })).await;
         assert_eq!(team.method(admin, "chat.delete", first).await, "message_not_found");
         assert_eq!(team.command(admin, "message.delete", second).await, "ok");
-        let (mut socket, us) = (team.socket(admin).await, third["ts"].str().replace('.', ""));
+        let mut socket = team.socket(admin).await;
+        let us = third["ts"].str().replace('.', "");
         for _ in 0..2 {
             let delete = json!({ "delete": { "channel": tea, "target_us": us, "key": "k" } });
             assert_eq!(frame(&mut socket, delete).await, "ok");

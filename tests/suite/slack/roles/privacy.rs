@@ -7,11 +7,12 @@ use crate::slack::apps::{app, manifest_named, next_envelope, next_event};
 #[test]
 fn outsiders_lose_a_channel_at_once_and_never_learn_its_new_name() {
     Team::test(async |team| {
-        let (node, owner) = (team.node, &team.owner);
+        let node = team.node;
+        let owner = &team.owner;
         let plans = node.channel(owner, "plans").await;
         node.post(owner, &plans, "merger").await;
-        let (here, search) =
-            (json!({ "channel": plans }), json!({ "query": "merger", "include_public": true }));
+        let here = json!({ "channel": plans });
+        let search = json!({ "query": "merger", "include_public": true });
         let state = async || {
             let found = node.ok(&team.member, "search.messages", search.clone()).await;
             let exported = node.operate("archive.list", json!({})).await;
@@ -19,7 +20,8 @@ fn outsiders_lose_a_channel_at_once_and_never_learn_its_new_name() {
             json!([found["messages"]["total"], exported.to_string().contains(&plans), history])
         };
         assert_eq!(Box::pin(state()).await, json!([1, true, "ok"]));
-        let (mut member, mut guest) = (team.socket(&team.member).await, team.socket(&team.guest).await);
+        let mut member = team.socket(&team.member).await;
+        let mut guest = team.socket(&team.guest).await;
         team.set("default_channels", "plans").await;
         for (user, code) in [(&team.member, "not_admin"), (&team.admin, "ok"), (owner, "ok")] {
             assert_eq!(team.command(user, "channel.make_private", here.clone()).await, code);
@@ -41,7 +43,9 @@ fn outsiders_lose_a_channel_at_once_and_never_learn_its_new_name() {
 #[test]
 fn an_app_needs_the_scope_of_private_channels_from_then_on() {
     Team::test(async |team| {
-        let (node, owner, mut manifest) = (team.node, &team.owner, manifest_named("reader"));
+        let node = team.node;
+        let owner = &team.owner;
+        let mut manifest = manifest_named("reader");
         manifest["oauth_config"] = json!({ "scopes": { "bot": ["channels:history", "reactions:read"] } });
         let (bot, token) = app(node, manifest).await;
         node.invite(owner, &team.tea, &bot.id).await;
@@ -59,8 +63,8 @@ fn an_app_needs_the_scope_of_private_channels_from_then_on() {
 #[test]
 fn an_administrator_cannot_return_through_the_bot_that_created_the_channel() {
     Team::test(async |team| {
-        let (here, bot) =
-            (json!({ "channel": team.node.channel(&team.bot, "plans").await }), json!({ "user": "bot" }));
+        let here = json!({ "channel": team.node.channel(&team.bot, "plans").await });
+        let bot = json!({ "user": "bot" });
         assert_eq!(team.command(&team.admin, "token.create", bot.clone()).await, "ok");
         assert_eq!(team.command(&team.admin, "channel.make_private", here).await, "ok");
         assert_eq!(team.command(&team.admin, "token.create", bot).await, "invalid_arguments");
@@ -70,13 +74,12 @@ fn an_administrator_cannot_return_through_the_bot_that_created_the_channel() {
 #[test]
 fn an_app_hears_the_archiving_under_the_name_to_which_it_subscribes() {
     Team::test(async |team| {
-        let (node, here) = (team.node, json!({ "channel": team.tea }));
+        let node = team.node;
+        let here = json!({ "channel": team.tea });
         node.operate("channel.make_private", here.clone()).await;
         for prefix in ["group", "channel"] {
-            let (mut manifest, events) = (
-                manifest_named(&format!("{prefix}bot")),
-                ["archive", "unarchive"].map(|what| format!("{prefix}_{what}")),
-            );
+            let mut manifest = manifest_named(&format!("{prefix}bot"));
+            let events = ["archive", "unarchive"].map(|what| format!("{prefix}_{what}"));
             manifest["oauth_config"] = json!({ "scopes": { "bot": ["groups:read"] } });
             manifest["settings"]["event_subscriptions"] = json!({ "bot_events": events });
             let (bot, token) = app(node, manifest).await;

@@ -33,8 +33,8 @@ fn settings_are_validated_and_reach_clients() {
 fn the_edit_window_closes_but_not_for_a_retry_or_a_deletion() {
     Team::test(async |team| {
         let Team { node, member, tea, .. } = team;
-        let (us, mut socket) =
-            (node.post(member, tea, "a").await.replace('.', ""), team.socket(member).await);
+        let us = node.post(member, tea, "a").await.replace('.', "");
+        let mut socket = team.socket(member).await;
         let edit =
             |to| json!({ "edit": { "channel": tea, "target_us": us, "key": to, "content": { "text": to } } });
         team.set("edit_window", "1h").await;
@@ -51,7 +51,8 @@ fn the_edit_window_closes_but_not_for_a_retry_or_a_deletion() {
 fn no_form_of_a_mention_of_everyone_passes_the_setting() {
     Team::test(async |team| {
         let Team { node, admin, member, guest, tea, .. } = team;
-        let (loud, quiet) = (node.post(guest, tea, "<!here>").await, node.post(guest, tea, "a").await);
+        let loud = node.post(guest, tea, "<!here>").await;
+        let quiet = node.post(guest, tea, "a").await;
         team.set("mention_everyone", "members").await;
         let section =
             json!({ "type": "rich_text_section", "elements": [{ "type": "broadcast", "range": "here" }] });
@@ -64,7 +65,8 @@ fn no_form_of_a_mention_of_everyone_passes_the_setting() {
             json!({ "text": "a", "blocks": [{ "type": "section", "text": mrkdwn }] }),
             json!({ "text": "a", "attachments": [{ "text": "<!channel>" }] }),
         ] {
-            (message["channel"], message["ts"]) = (json!(tea), json!(quiet));
+            message["channel"] = json!(tea);
+            message["ts"] = json!(quiet);
             for method in ["chat.postMessage", "chat.update"] {
                 node.refuses(guest, method, message.clone(), "restricted_action").await;
             }
@@ -92,7 +94,8 @@ fn an_announcement_channel_can_allow_threads_and_named_bots() {
         let Team { node, admin, member, guest, tea, .. } = team;
         let (bot, token) = app(node, deploy_manifest()).await;
         let hook = node.webhook(&bot.id, tea).await;
-        let (mut app_socket, mut socket) = (node.app(&token).await, team.socket(member).await);
+        let mut app_socket = node.app(&token).await;
+        let mut socket = team.socket(member).await;
         let asked = deploy(node, member, tea, &mut app_socket).await;
         let ts = node.post(admin, tea, "news").await;
         let reply =
@@ -121,7 +124,8 @@ fn an_announcement_channel_can_allow_threads_and_named_bots() {
 #[test]
 fn members_install_an_app_once_the_setting_allows_it() {
     Team::test(async |team| {
-        let (node, mut manifest) = (team.node, manifest_named("shared"));
+        let node = team.node;
+        let mut manifest = manifest_named("shared");
         manifest["oauth_config"] = json!({ "redirect_urls": ["https://app.example/"] });
         let home = node.admin("workspace.create", json!({ "name": "home" })).await;
         let made = node.admin("app.create", json!({ "workspace": "home", "manifest": manifest })).await;
@@ -142,7 +146,8 @@ fn members_install_an_app_once_the_setting_allows_it() {
 fn the_audit_log_keeps_no_name_of_a_deleted_default_channel() {
     use actors_audit::appender::{Appender, Write};
     Team::test(async |team| {
-        let (node, wombat) = (team.node, team.node.channel(&team.owner, "wombat").await);
+        let node = team.node;
+        let wombat = team.node.channel(&team.owner, "wombat").await;
         team.set("default_channels", "tea, #wombat").await;
         // Release 0.2.0 stored the names.
         let old = json!({ "verb": "settings.set", "args": { "setting": "default_channels", "value": "tea,wombat" } });

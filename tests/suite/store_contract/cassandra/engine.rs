@@ -28,7 +28,8 @@ impl Connection {
     }
     pub(super) async fn stored(&self, table: Table, scope: &str, part: u64) -> Vec<Row> {
         let partition = Partition { table, scope: scope.into(), part };
-        let (from, before) = (KEY_MIN.into(), KEY_END.into());
+        let from = KEY_MIN.into();
+        let before = KEY_END.into();
         self.select(Select { partition, from, before, descending: false, limit: 9999 }).await.expect("rows")
     }
     /// Returns the head of [`LOG`], with its redo record.
@@ -49,7 +50,8 @@ fn newest(limit: usize) -> MessageRange {
 #[test]
 fn an_abandoned_append_is_completed_by_the_next_owner() {
     on_connection(async |connection| {
-        let (owner, successor) = (connection.engine(), connection.another().engine());
+        let owner = connection.engine();
+        let successor = connection.another().engine();
         let mut log = LogBuilder::new("C1");
         let append = log.posts_with_rows(&["one", "two"]);
         connection.observed().fault = Fault::DownAfterSwap;
@@ -65,7 +67,8 @@ fn an_abandoned_append_is_completed_by_the_next_owner() {
 #[test]
 fn a_repair_waits_for_a_redo_record_that_read_repair_left_behind() {
     on_connection(async |connection| {
-        let (other, mut log) = (connection.another(), LogBuilder::new("C1"));
+        let other = connection.another();
+        let mut log = LogBuilder::new("C1");
         connection.observed().fault = Fault::DownAfterSwap;
         connection.engine().append(log.posts(&["one"])).await.expect_err("its writes fail");
         other.observed().fault = Fault::RedoNotReplicated;
@@ -76,7 +79,8 @@ fn a_repair_waits_for_a_redo_record_that_read_repair_left_behind() {
 #[test]
 fn an_append_on_a_guessed_tail_completes_its_predecessor_first() {
     on_connection(async |connection| {
-        let (owner, successor) = (connection.engine(), connection.another().engine());
+        let owner = connection.engine();
+        let successor = connection.another().engine();
         let mut log = LogBuilder::new("C1");
         let append = log.posts_with_rows(&["one"]);
         log.advance(&append);
@@ -90,7 +94,8 @@ fn an_append_on_a_guessed_tail_completes_its_predecessor_first() {
 #[test]
 fn a_swap_without_a_response_is_unknown_and_takes_effect_once() {
     on_connection(async |connection| {
-        let (store, mut log) = (connection.engine(), LogBuilder::new("C1"));
+        let store = connection.engine();
+        let mut log = LogBuilder::new("C1");
         let append = log.posts_with_rows(&["one"]);
         connection.observed().fault = Fault::SwapResponseLost;
         assert!(matches!(store.append(append.clone()).await, Err(StoreError::Unknown(_))));
@@ -106,7 +111,8 @@ fn a_swap_without_a_response_is_unknown_and_takes_effect_once() {
 #[test]
 fn an_open_breaker_refuses_without_statements_and_closes_by_itself() {
     on_connection(async |connection| {
-        let (store, mut log) = (connection.engine(), LogBuilder::new("C1"));
+        let store = connection.engine();
+        let mut log = LogBuilder::new("C1");
         connection.observed().fault = Fault::Down;
         for _ in 0..3 {
             store.member(&log.id, &user("U1")).await.expect_err("the database is down");
@@ -129,8 +135,10 @@ fn an_open_breaker_refuses_without_statements_and_closes_by_itself() {
 #[test]
 fn equal_reads_share_a_query_that_starts_after_all_of_them() {
     on_connection(async |connection| {
-        let (reader, writer) = (connection.engine(), connection.another().engine());
-        let (mut log, id) = (LogBuilder::new("C1"), LogBuilder::new("C1").id);
+        let reader = connection.engine();
+        let writer = connection.another().engine();
+        let mut log = LogBuilder::new("C1");
+        let id = LogBuilder::new("C1").id;
         let member = ViewWrite::Member { user: user("U1"), row: MemberRow::default() };
         let delay = connection.results.write().await;
         let late = async {
@@ -155,7 +163,8 @@ fn equal_reads_share_a_query_that_starts_after_all_of_them() {
 #[test]
 fn a_thousand_equal_history_reads_cost_one_read() {
     on_connection(async |connection| {
-        let (store, mut log) = (connection.engine(), LogBuilder::new("C1"));
+        let store = connection.engine();
+        let mut log = LogBuilder::new("C1");
         log.fill(&store, 60).await;
         connection.reset();
         let reads: Vec<_> = (0..1000).map(|_| store.messages(&log.id, newest(50))).collect();
@@ -172,7 +181,8 @@ fn a_thousand_equal_history_reads_cost_one_read() {
 #[test]
 fn appends_and_history_pages_cost_the_same_in_a_long_log() {
     on_connection(async |connection| {
-        let (store, mut log) = (connection.engine(), LogBuilder::new("C1"));
+        let store = connection.engine();
+        let mut log = LogBuilder::new("C1");
         for _ in 0..12 {
             log.fill(&store, 5).await;
             log.roll();
@@ -197,7 +207,8 @@ fn appends_and_history_pages_cost_the_same_in_a_long_log() {
 #[test]
 fn deletions_are_live_rows_that_lists_skip() {
     on_connection(async |connection| {
-        let (store, mut log) = (connection.engine(), LogBuilder::new("C1"));
+        let store = connection.engine();
+        let mut log = LogBuilder::new("C1");
         let id = |n: usize| user(&format!("U{n:04}"));
         let joins = (0..=500).map(|n| ViewWrite::Member { user: id(n), row: MemberRow::default() });
         log.view(&store, joins.collect()).await;
@@ -214,7 +225,8 @@ fn deletions_are_live_rows_that_lists_skip() {
 #[test]
 fn retention_empties_whole_partitions_and_the_redo_record() {
     on_connection(async |connection| {
-        let (store, mut log) = (connection.engine(), LogBuilder::new("C1"));
+        let store = connection.engine();
+        let mut log = LogBuilder::new("C1");
         log.fill(&store, BUCKET_ROWS as usize).await;
         log.roll();
         log.post(&store, &["last"]).await;
@@ -236,7 +248,8 @@ fn retention_empties_whole_partitions_and_the_redo_record() {
 #[test]
 fn damaged_rows_are_named_and_left_unchanged() {
     on_connection(async |connection| {
-        let (store, mut log) = (connection.engine(), LogBuilder::new("C1"));
+        let store = connection.engine();
+        let mut log = LogBuilder::new("C1");
         log.post(&store, &["one", "two", "three"]).await;
         let assert_damaged = |error: StoreError, table: &str| {
             let StoreError::Damaged(why) = error else { panic!("{error}") };
@@ -268,7 +281,8 @@ fn damaged_rows_are_named_and_left_unchanged() {
 #[test]
 fn an_append_that_the_database_would_reject_is_refused_whole() {
     on_connection(async |connection| {
-        let (store, mut log) = (connection.engine(), LogBuilder::new("C1"));
+        let store = connection.engine();
+        let mut log = LogBuilder::new("C1");
         let huge = log.posts_with_rows(&[&"x".repeat(4 << 20)]);
         assert!(matches!(store.append(huge).await, Err(StoreError::Full(_))));
         assert_eq!(store.token(&"a".repeat(100_000)).await, Ok(None));

@@ -24,7 +24,8 @@ async fn owner_of(connection: &Connection, count: usize) -> (CassandraStore, Vec
 
 /// Returns the redo records of all heads and journals, as lossy text.
 async fn redo_records(connection: &Connection) -> String {
-    let (connection, mut all) = (connection.another(), Vec::new());
+    let connection = connection.another();
+    let mut all = Vec::new();
     for register in [Register::Head, Register::Cell] {
         for key in connection.list(register, None, 99).await.unwrap() {
             let get = Get { register, key, mode: ReadMode::WithRedo };
@@ -62,7 +63,8 @@ fn concurrent_appends_share_swaps_and_take_one_write_each() {
 #[test]
 fn another_process_reads_across_buckets_without_closing_the_journal() {
     on_connection(async |connection| {
-        let ((store, mut logs), other) = (owner_of(&connection, 2).await, connection.another());
+        let (store, mut logs) = owner_of(&connection, 2).await;
+        let other = connection.another();
         let reader = other.engine();
         for step in 0..6 {
             if step % 2 == 1 {
@@ -83,9 +85,11 @@ fn another_process_reads_across_buckets_without_closing_the_journal() {
 #[test]
 fn a_log_is_taken_from_a_busy_owner_that_keeps_its_other_logs() {
     on_connection(async |connection| {
-        let ((owner, mut logs), is_taken) = (owner_of(&connection, 2).await, Cell::new(false));
-        let (mut kept, mut moved, successor) =
-            (logs.remove(0), logs.remove(0), connection.another().engine());
+        let (owner, mut logs) = owner_of(&connection, 2).await;
+        let is_taken = Cell::new(false);
+        let mut kept = logs.remove(0);
+        let mut moved = logs.remove(0);
+        let successor = connection.another().engine();
         let mut stale = moved.clone().posts(&["stale"]);
         stale.batch.0.reverse();
         let busy = async {
@@ -116,7 +120,8 @@ fn a_log_is_taken_from_a_busy_owner_that_keeps_its_other_logs() {
 fn the_next_append_completes_an_abandoned_batch_and_removes_its_text() {
     for fault in [Fault::None, Fault::NoSetVersion] {
         on_connection(async |connection| {
-            let ((owner, mut logs), other) = (owner_of(&connection, 1).await, connection.another());
+            let (owner, mut logs) = owner_of(&connection, 1).await;
+            let other = connection.another();
             abandon(&connection, &owner, &mut logs[0]).await;
             other.observed().fault = fault;
             logs[0].post(&other.engine(), &["next"]).await;
@@ -130,7 +135,8 @@ fn the_next_append_completes_an_abandoned_batch_and_removes_its_text() {
 fn retention_and_a_reset_remove_the_text_from_a_dead_owners_journal() {
     for resets in [false, true] {
         on_connection(async |connection| {
-            let ((owner, mut logs), store) = (owner_of(&connection, 1).await, connection.another().engine());
+            let (owner, mut logs) = owner_of(&connection, 1).await;
+            let store = connection.another().engine();
             let log = &mut logs[0];
             abandon(&connection, &owner, log).await;
             match resets {
@@ -148,7 +154,8 @@ fn retention_and_a_reset_remove_the_text_from_a_dead_owners_journal() {
 fn a_cancelled_append_is_not_overwritten_by_the_next() {
     on_connection(async |connection| {
         let (store, mut logs) = owner_of(&connection, 1).await;
-        let (first, mut second) = (logs[0].clone().posts(&["first"]), logs[0].posts(&["second"]));
+        let first = logs[0].clone().posts(&["first"]);
+        let mut second = logs[0].posts(&["second"]);
         second.batch.0.reverse();
         // The journal's task reports an append just before it frees the log's turn. On the only worker, it has done
         // both, so one poll queues the first append.
@@ -168,7 +175,8 @@ fn a_log_leaves_a_batch_whose_other_append_cannot_be_written() {
     on_connection(async |connection| {
         let (store, mut logs) = owner_of(&connection, 2).await;
         connection.observed().fault = Fault::Denied(Table::Member);
-        let (blocked, written) = (logs[0].with(vec![member("U1", 3)]), logs[1].posts(&["written"]));
+        let blocked = logs[0].with(vec![member("U1", 3)]);
+        let written = logs[1].posts(&["written"]);
         logs[1].advance(&written);
         let (appends, outcomes) = join(store.append(blocked.clone()), store.append(written)).remote_handle();
         super::SERVER.machine.host().spawn("appenders", appends);

@@ -21,7 +21,8 @@ async fn replace(store: &dyn Store, log: &LogId, rows: &[Row]) -> Result<(), Sto
 #[test]
 fn a_repair_fills_the_outbox_of_the_largest_append() {
     on_connection(async |connection| {
-        let (other, mut log) = (connection.another(), LogBuilder::new("C1"));
+        let other = connection.another();
+        let mut log = LogBuilder::new("C1");
         let mut append = log.posts_with_rows(&["x".repeat(128 * 1024).as_str(); 16]);
         append.views.push(ViewWrite::Redact { rows: vec![(0, 1)] });
         connection.observed().fault = Fault::DownAfterSwap;
@@ -38,7 +39,8 @@ fn a_repair_fills_the_outbox_of_the_largest_append() {
 #[test]
 fn an_outbox_spans_buckets_and_readers_skip_the_dropped_ones() {
     on_connection(async |connection| {
-        let (store, mut log) = (connection.engine(), LogBuilder::new("C1"));
+        let store = connection.engine();
+        let mut log = LogBuilder::new("C1");
         while log.tail <= BUCKET_ROWS {
             log.bucket = (log.tail / BUCKET_ROWS) as u32;
             let append = with_outbox(log.posts(&["x"; 128]));
@@ -57,7 +59,9 @@ fn an_outbox_spans_buckets_and_readers_skip_the_dropped_ones() {
 #[test]
 fn a_copy_outlasts_interruptions_late_writes_and_cached_heads() {
     on_connection(async |connection| {
-        let (owner, source, mut log) = (connection.engine(), MemoryStore::new(), LogBuilder::new("C1"));
+        let owner = connection.engine();
+        let source = MemoryStore::new();
+        let mut log = LogBuilder::new("C1");
         log.post(&source, &["kept"]).await;
         let copy = rows(&source, &log.id).await;
         LogBuilder::new("C1").post(&owner, &["kept"]).await;
@@ -76,7 +80,8 @@ fn a_copy_outlasts_interruptions_late_writes_and_cached_heads() {
             crashing.observed().batches = Some(Vec::new());
             crashing.observed().statements_left = Some(statements);
             let is_complete = replace(&crashing.engine(), &log.id, &copy).await.is_ok();
-            let (other, store) = (connection.another(), connection.another().engine());
+            let other = connection.another();
+            let store = connection.another().engine();
             replace(&store, &log.id, &copy).await.expect("the second attempt");
             for late in [&connection, &crashing] {
                 let batches = late.observed().batches.replace(Vec::new()).expect("they are recorded");
@@ -99,10 +104,12 @@ fn a_copy_outlasts_interruptions_late_writes_and_cached_heads() {
 #[test]
 fn a_conversation_that_was_reset_is_created_again() {
     on_connection(async |connection| {
-        let (team, channel) = (workspace("T1"), conversation("D1"));
+        let team = workspace("T1");
+        let channel = conversation("D1");
         for _ in 0..2 {
-            let (store, mut listing, mut own) =
-                (connection.engine(), LogBuilder::new("ws:T1"), LogBuilder::new("D1"));
+            let store = connection.engine();
+            let mut listing = LogBuilder::new("ws:T1");
+            let mut own = LogBuilder::new("D1");
             for (log, members) in [(&mut listing, 0), (&mut own, 2)] {
                 let row = proto::v1::ConversationRow { members, ..Default::default() };
                 let view = ViewWrite::Conversation { channel: channel.clone(), row: row.clone() };

@@ -11,7 +11,8 @@ const MINUTE_US: u64 = 60_000_000;
 #[test]
 fn an_append_is_two_statements_and_one_watermark_covers_all_complete_ones() {
     on_connection(async |connection| {
-        let (store, other) = (connection.engine(), connection.another());
+        let store = connection.engine();
+        let other = connection.another();
         let mut logs: Vec<_> = (0..10).map(|number| LogBuilder::new(&format!("C{number}"))).collect();
         let delay = connection.watermarks.write().await;
         for log in &mut logs {
@@ -45,7 +46,9 @@ fn an_append_is_two_statements_and_one_watermark_covers_all_complete_ones() {
 #[test]
 fn a_log_with_an_outdated_head_is_not_activated() {
     on_connection(async |connection| {
-        let (store, mut log, key) = (connection.engine(), LogBuilder::new("C1"), "T1/0000/00000000/C1");
+        let store = connection.engine();
+        let mut log = LogBuilder::new("C1");
+        let key = "T1/0000/00000000/C1";
         log.post(&store, &["one"]).await;
         let to = connection.stored_head().await;
         log.post(&store, &["two"]).await;
@@ -59,7 +62,9 @@ fn a_log_with_an_outdated_head_is_not_activated() {
 #[test]
 fn a_busy_slot_overflows_into_hourly_partitions_once_the_keyspace_is_migrated() {
     on_connection(async |connection| {
-        let (store, memory, start) = (connection.engine(), MemoryStore::new(), START_US / MINUTE_US);
+        let store = connection.engine();
+        let memory = MemoryStore::new();
+        let start = START_US / MINUTE_US;
         let fill = async |minute: u64, logs: u32| {
             for number in 0..logs {
                 let mut log = LogBuilder::new(&format!("C{minute}X{number}"));
@@ -83,14 +88,18 @@ fn a_busy_slot_overflows_into_hourly_partitions_once_the_keyspace_is_migrated() 
             fill(minute, logs).await;
         }
         assert_eq!(rows().await, [12 + 3 * 9 + 2, 8, 2]);
-        let (reader, slots) = (connection.engine(), [slot(7)].into());
+        let reader = connection.engine();
+        let slots = [slot(7)].into();
         assert_eq!(reader.last_active(&slots, None, 99).await, memory.last_active(&slots, None, 99).await);
         for (first, limit) in [(0, 3), (2, 7), (0, 99)] {
-            let (from, mut after, mut more) = ([(slot(7), start + first)].into(), None, true);
+            let from = [(slot(7), start + first)].into();
+            let mut after = None;
+            let mut more = true;
             while more {
                 let page = reader.changed_logs(&from, after.clone(), limit).await.expect("a page");
                 assert_eq!(Ok(&page), memory.changed_logs(&from, after, limit).await.as_ref());
-                (after, more) = (page.rows.last().cloned(), page.more);
+                after = page.rows.last().cloned();
+                more = page.more;
             }
         }
         fill(ACTIVE_MINUTES_MAX + 100, 1).await;

@@ -35,11 +35,11 @@ fn simulate<F: Future<Output = ()> + Send + 'static>(
     test: impl FnOnce(Site) -> F + Send + 'static,
 ) {
     let report = World::simulate(seed, TraceLevel::Silent, |world| async move {
-        let (machine, simulated) =
-            (world.machine("node", Hardware::default()), SimDatabase::new(&world, "database"));
+        let machine = world.machine("node", Hardware::default());
+        let simulated = SimDatabase::new(&world, "database");
         let host = world.boot(machine);
-        let (older, nodes) =
-            (simulated.engine(&host, machine), [(); 2].map(|()| simulated.engine(&host, machine)));
+        let older = simulated.engine(&host, machine);
+        let nodes = [(); 2].map(|()| simulated.engine(&host, machine));
         older.build_indexes().await.unwrap();
         older.enable_journals().await.unwrap();
         let databases = nodes.clone().map(|node| Database::on_cassandra(&host, node));
@@ -76,7 +76,8 @@ impl Site {
 
 /// Asserts that a copy holds exactly the first appends of a history. Returns their number.
 async fn assert_prefix(copy: &RedbStore, history: &RandomWrites, applied: &[Append]) -> usize {
-    let (memory, mut count) = (MemoryStore::new(), 0);
+    let memory = MemoryStore::new();
+    let mut count = 0;
     for append in applied {
         if copy.head(&append.log).await.unwrap().is_none_or(|(_, head)| head.tail <= append.tail) {
             break;
@@ -95,7 +96,8 @@ fn a_backup_is_a_prefix_of_the_writes_to_all_logs() {
         (0..).zip([Condition::Healthy, Condition::Healthy, Condition::Flaky, Condition::Flaky])
     {
         simulate(seed, move |site| async move {
-            let (mut history, mut applied) = (RandomWrites::new(seed), Vec::new());
+            let mut history = RandomWrites::new(seed);
+            let mut applied = Vec::new();
             for (n, log) in history.logs.iter().enumerate() {
                 site.nodes[n % 2].activation_snapshot(&log.id).await.unwrap();
             }
@@ -105,7 +107,8 @@ fn a_backup_is_a_prefix_of_the_writes_to_all_logs() {
             site.simulated.set_condition(condition);
             let mut staging = site.staging(0);
             for delay in [BEFORE_READING, Duration::ZERO] {
-                let (before, is_done) = (applied.len(), AtomicBool::new(false));
+                let before = applied.len();
+                let is_done = AtomicBool::new(false);
                 let writing = async {
                     site.host.sleep(delay).await;
                     while !is_done.load(Relaxed) {
@@ -129,7 +132,8 @@ fn a_backup_is_a_prefix_of_the_writes_to_all_logs() {
 #[test]
 fn retention_resets_claims_and_uncaptured_appends_reach_the_backup() {
     simulate(1, |site| async move {
-        let (node, mut staging) = (&site.nodes[1], site.staging(0));
+        let node = &site.nodes[1];
+        let mut staging = site.staging(0);
         let mut logs = ["C1", "C2", "C3", "C4", "C5"].map(LogBuilder::new);
         for log in &mut logs[..4] {
             log.post(node, &["first", "second"]).await;
@@ -166,7 +170,8 @@ fn retention_resets_claims_and_uncaptured_appends_reach_the_backup() {
 #[test]
 fn an_outage_during_the_reading_does_not_end_the_backup() {
     simulate(1, |site| async move {
-        let (mut log, mut staging) = (LogBuilder::new("C1"), site.staging(0));
+        let mut log = LogBuilder::new("C1");
+        let mut staging = site.staging(0);
         log.fill(&site.nodes[1], 1100).await;
         let outage = async {
             while site.simulated.take_reads(&[cells_store_cassandra::statement::Table::Message]).1 == 0 {
@@ -186,8 +191,9 @@ fn an_outage_during_the_reading_does_not_end_the_backup() {
 #[test]
 fn a_busy_node_of_an_earlier_release_fails_the_backup() {
     simulate(1, |site| async move {
-        let (mut log, mut staging, is_done) =
-            (LogBuilder::new("C1"), site.staging(0), AtomicBool::new(false));
+        let mut log = LogBuilder::new("C1");
+        let mut staging = site.staging(0);
+        let is_done = AtomicBool::new(false);
         let writing = async {
             site.host.sleep(BEFORE_READING).await;
             while !is_done.load(Relaxed) {
@@ -245,7 +251,8 @@ fn an_engine_with_snapshots_is_read_anew_for_each_moment() {
         let take = move || std::future::ready(Ok(snapshot.clone())).boxed();
         let database = Database::with_snapshots(Arc::new(site.older.clone()), take);
         let mut staging = Staging::new(site.host.clone(), &database, site.data.path());
-        let (mut history, mut applied) = (RandomWrites::new(1), Vec::new());
+        let mut history = RandomWrites::new(1);
+        let mut applied = Vec::new();
         for count in [30, 60] {
             while applied.len() < count {
                 applied.extend(site.write(&mut history).await);

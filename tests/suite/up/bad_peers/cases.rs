@@ -96,7 +96,9 @@ pub(super) fn calls(seq: u64, service: u32, body: Bytes) -> Result<Bytes> {
 
 /// Builds the first message of a client that supports only TLS 1.2 (RFC 5246, 7.4.1.2).
 fn hello_of_tls_1_2() -> Bytes {
-    let (session, ciphers, compression) = ([0], [0, 2, 0xc0, 0x2f], [1, 0]);
+    let session = [0];
+    let ciphers = [0, 2, 0xc0, 0x2f];
+    let compression = [1, 0];
     let hello = [&[3, 3][..], &[7; 32], &session, &ciphers, &compression].concat();
     let length = hello.len() as u8;
     [&[22, 3, 1, 0, length + 4, 1, 0, 0, length], &hello[..]].concat().into()
@@ -104,12 +106,14 @@ fn hello_of_tls_1_2() -> Bytes {
 
 /// Returns the peers that are rejected during the handshake.
 pub(super) fn handshake_failures(own: &Path, other_ca: &Path, now: Micros) -> Result<Vec<BadPeer>> {
-    let (refused, unproved) = ("waggle_links_refused_total", "cannot authenticate the peer");
+    let refused = "waggle_links_refused_total";
+    let unproved = "cannot authenticate the peer";
     let tls = |folder, made_us| anyhow::Ok(PeerTransport::Tls(credentials(folder, "gateway", made_us)?));
     let sent = hello::hello(&me()?, now);
     let later = encode(&LinkHello { version: 9, ..sent.clone() });
     let apart = encode(&LinkHello { cell: "cell-2".into(), ..sent });
-    let (expired, http) = (tls(own, now - 365 * DAY_US)?, Bytes::from_static(b"GET / HTTP/1.1\r\n\r\n"));
+    let expired = tls(own, now - 365 * DAY_US)?;
+    let http = Bytes::from_static(b"GET / HTTP/1.1\r\n\r\n");
     let valid = || tls(own, now);
     let cases = [
         ("of another cluster", tls(other_ca, now)?, Bytes::new(), "other_authority", "\"other_authority\""),
@@ -121,7 +125,8 @@ pub(super) fn handshake_failures(own: &Path, other_ca: &Path, now: Micros) -> Re
         ("with a malformed hello", valid()?, MALFORMED.into(), "codec", "first message is not a valid hello"),
     ];
     let bad_peer = |(what, by, sends, reason, expected_log)| {
-        let (sends, counted) = (vec![sends], (refused, reason));
+        let sends = vec![sends];
+        let counted = (refused, reason);
         BadPeer { what, by, sends, counted, expected_log }
     };
     Ok(cases.into_iter().map(bad_peer).collect())
@@ -143,8 +148,8 @@ pub(super) fn link_violations(own: &Path, now: Micros) -> Result<Vec<BadPeer>> {
         ),
     ];
     let bad_peer = |(what, sends, counted, expected_log)| {
-        let (by, hello) =
-            (PeerTransport::Tls(credentials(own, "store", now)?), encode(&hello::hello(&me()?, now)));
+        let by = PeerTransport::Tls(credentials(own, "store", now)?);
+        let hello = encode(&hello::hello(&me()?, now));
         Ok(BadPeer { what, by, sends: vec![hello, sends], counted, expected_log })
     };
     cases.into_iter().map(bad_peer).collect()

@@ -39,7 +39,8 @@ pub(crate) async fn follow(cells: &Node, client: &Client, number: usize) -> Resu
 #[tokio::test]
 async fn clients_of_every_kind_follow_their_workspace_and_readiness_follows_the_drain() -> Result<()> {
     let cells = Node::cells(3, 2).await?;
-    let (front, (ann, channel)) = (&cells.base_url, cells.person_in("ann", "tea").await?);
+    let front = &cells.base_url;
+    let (ann, channel) = cells.person_in("ann", "tea").await?;
     let app = cells.operate("app create greeter").await?;
     let app_token = app.split(['=', '\n']).find(|word| word.starts_with("xapp-")).context("an app token")?;
     let home = cells.home_of("tea").await?;

@@ -70,7 +70,8 @@ async fn pages_are_bounded_and_join_without_gaps() -> Result<()> {
 async fn workspaces_and_their_users_cannot_see_the_log() -> Result<()> {
     let (node, ann) = Node::with_person("ann", &[]).await?;
     let log = actors_admin::audit::log_id();
-    let (workspace, channel) = (log.workspace.to_string(), log.channel.to_string());
+    let workspace = log.workspace.to_string();
+    let channel = log.channel.to_string();
     for method in ["conversations.history", "conversations.info", "conversations.join"] {
         let answer =
             node.api(method, &ann.token, json!({ "channel": channel, "team_id": workspace })).await?;
@@ -117,7 +118,8 @@ async fn an_import_is_recorded_per_kind_of_batch_and_its_dry_run_not_at_all() ->
 #[tokio::test]
 async fn every_node_records_and_lists_while_the_others_are_frozen_or_dead() -> Result<()> {
     let node = Node::up(3, &[]).await?;
-    let (cluster, names) = (&node, ["node-1", "node-2", "node-3"]);
+    let cluster = &node;
+    let names = ["node-1", "node-2", "node-3"];
     let sockets = Vec::from_iter(cluster.members().into_iter().map(|member| member.operator));
     cluster.until_healthy().await?;
     let create = async |n: usize| {

@@ -49,7 +49,8 @@ async fn console_entries(node: &Node) -> Result<Vec<String>> {
 #[tokio::test]
 async fn only_an_operator_on_the_consoles_own_page_is_served() -> Result<()> {
     let node = Node::acme(&[]).await?;
-    let (url, ann) = (node.base_url.as_str(), node.person("ann").await?);
+    let url = node.base_url.as_str();
+    let ann = node.person("ann").await?;
     assert!(node.get("console/").await?.text().contains("/console.js"));
     let user_link = node.operate("user link ann").await?;
     let code = user_link.rsplit('/').next().context("a code")?;
@@ -67,11 +68,13 @@ async fn only_an_operator_on_the_consoles_own_page_is_served() -> Result<()> {
     assert_eq!(use_link(url, &format!("{entry}-{:064}", 0)).await?.status, 401);
 
     let signed_in = use_link(url, &key).await?;
-    let (attributes, cookie) = (signed_in.header("set-cookie").unwrap_or_default(), cookie_of(&signed_in)?);
+    let attributes = signed_in.header("set-cookie").unwrap_or_default();
+    let cookie = cookie_of(&signed_in)?;
     assert!(attributes.contains("HttpOnly") && attributes.contains("SameSite=Strict"), "{attributes}");
     let session = cookie.trim_start_matches("waggle_console=");
     assert_eq!([use_link(url, &key).await?.status, use_link(url, session).await?.status], [401, 401]);
-    let (sign_out, with_cookie) = (format!("{url}web/console/sign-out"), ("cookie", cookie.as_str()));
+    let sign_out = format!("{url}web/console/sign-out");
+    let with_cookie = ("cookie", cookie.as_str());
     for headers in [vec![with_cookie], vec![with_cookie, ("origin", "http://127.0.0.1:1")]] {
         assert_eq!(http::send("POST", &sign_out, &headers, b"{}".to_vec()).await?.status, 403);
     }
@@ -94,7 +97,8 @@ async fn only_an_operator_on_the_consoles_own_page_is_served() -> Result<()> {
 async fn a_session_outlasts_a_restart_until_it_is_revoked_and_sees_no_message_text() -> Result<()> {
     let (node, ann, channel) = Node::with_channel(serve_options(&[])).await?;
     let ts = node.post(&ann.token, &channel, "confidential").await?["ts"].take();
-    let (ada, bo) = (sign_in(&node, "ada").await?, sign_in(&node, "bo").await?);
+    let ada = sign_in(&node, "ada").await?;
+    let bo = sign_in(&node, "bo").await?;
     let node = node.restart().await?;
     let url = node.base_url.as_str();
     let shown =

@@ -6,7 +6,8 @@ use crate::prelude::*;
 async fn a_busy_channel_is_named_by_every_node_and_a_quiet_cluster_has_no_hot_spot() -> Result<()> {
     let node = Node::up(2, &[]).await?;
     let ann = node.person("ann").await?;
-    let (busy, quiet) = (node.channel("busy", &[&ann]).await?, node.channel("quiet", &[&ann]).await?);
+    let busy = node.channel("busy", &[&ann]).await?;
+    let quiet = node.channel("quiet", &[&ann]).await?;
     node.admin(&["workspace", "create", "other"]).await?;
     node.until_healthy().await?;
     let client = node.client(&ann).await?;

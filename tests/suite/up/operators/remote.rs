@@ -94,7 +94,8 @@ async fn commands_work_remotely_and_are_recorded_under_each_operators_name() -> 
 async fn unusable_certificates_exit_with_7_and_change_nothing() -> Result<()> {
     let (cluster, remote) = start().await?;
     let root = cluster.data.root();
-    let (foreign, mixed) = (root.join("foreign"), root.join("mixed"));
+    let foreign = root.join("foreign");
+    let mixed = root.join("mixed");
     for folder in [&foreign, &mixed] {
         for verb in ["init", "cert eve --role operator"] {
             let line = format!("admin cluster {verb} --credentials {}", arg(folder));
@@ -155,7 +156,9 @@ async fn a_response_that_never_arrives_is_an_unknown_outcome() -> Result<()> {
     let withhold_response = async {
         let mut command = proxy.accept().await?.0;
         let mut node = tokio::net::TcpStream::connect(&remote.endpoint).await?;
-        let (mut sent, mut up, mut down) = (0, vec![0; 4096], vec![0; 4096]);
+        let mut sent = 0;
+        let mut up = vec![0; 4096];
+        let mut down = vec![0; 4096];
         loop {
             tokio::select! {
                 count = command.read(&mut up) => match count? {
@@ -186,7 +189,8 @@ async fn the_33rd_connection_is_told_that_the_node_is_busy() -> Result<()> {
     let (cluster, remote) = start().await?;
     let socket = cluster.process("node-1")?.operator;
     let connector = operators::connector(&read_identity(remote.certificate.as_ref())?)?;
-    let (mut local, mut distant) = (Vec::new(), Vec::new());
+    let mut local = Vec::new();
+    let mut distant = Vec::new();
     for _ in 0..CONNECTIONS_MAX {
         let mut stream = UnixStream::connect(&socket).await?;
         stream.write_all(b"{\"verb\":\"workspace.list\"}\n").await?;

@@ -6,7 +6,8 @@ use crate::prelude::*;
 #[tokio::test]
 async fn a_revoked_certificate_fails_on_every_node_and_no_other_one_does() -> Result<()> {
     let cluster = Node::serve(serve_options(&[]).up(2)).await?;
-    let (ada, bo) = (Operator::new(&cluster, "ada").await?, Operator::new(&cluster, "bo").await?);
+    let ada = Operator::new(&cluster, "ada").await?;
+    let bo = Operator::new(&cluster, "bo").await?;
     let nodes = [cluster.process("node-1")?.address, cluster.process("node-2")?.address];
     let list = "admin workspace list";
     ada.at(&nodes[1]).ok(list).await?;

@@ -42,9 +42,11 @@ fn stage(log: &mut LogWriter, key: &str, bytes: usize, now: Micros) -> u64 {
 fn stage_as(log: &mut LogWriter, key: &str, draft: EventDraft, now: Micros) -> u64 {
     let command = command(key);
     let event = log.sequence(&command, draft, 7, now);
-    let (seq, views) = (event.seq, vec![ViewWrite::MessageGone { bucket: 0, us: event.us }]);
+    let seq = event.seq;
+    let views = vec![ViewWrite::MessageGone { bucket: 0, us: event.us }];
     let reply = PendingReply::new(Box::new(tokio::sync::oneshot::channel().0), None);
-    let (event_context, at) = (EventContext::default(), Duration::ZERO);
+    let event_context = EventContext::default();
+    let at = Duration::ZERO;
     log.stage(StagedEvent {
         command,
         reply,

@@ -63,7 +63,8 @@ impl GatewaySink {
 
 impl Topic {
     fn new(entropy: &Entropy, used_at: Duration) -> Self {
-        let (number, mut key) = (entropy.next_u64(), Key::default());
+        let number = entropy.next_u64();
+        let mut key = Key::default();
         entropy.fill(&mut key);
         let seal = Seal::new(&[key], BootId(number));
         Self { number, key, seal, members: FastMap::default(), used_at, published: 0, held: 0, announced: 0 }
@@ -136,7 +137,8 @@ impl Topics {
                 topic.members.retain(|_, member| !member.sink.is_closed());
                 topic.joined().for_each(|sink| sink.record_tail(log.clone(), topic.held));
             }
-            (topic.announced, topic.held) = (topic.held, topic.published);
+            topic.announced = topic.held;
+            topic.held = topic.published;
             topic.announced < topic.published || now < topic.used_at + IDLE_MAX
         });
     }
@@ -165,7 +167,8 @@ pub(super) fn publish(
     if !is_wide || !matches!(log.channel, ChannelId::Conversation(_)) || !bus.outbox.is_connected() {
         return None;
     }
-    let (bytes, now) = (batch.bytes(), bus.host.monotonic());
+    let bytes = batch.bytes();
+    let now = bus.host.monotonic();
     let mut topics = bus.topics.by_log.lock();
     if topics.len() >= TOPICS_MAX && !topics.contains_key(log) {
         metrics::counter!("waggle_bus_fallbacks_total", "why" => "full").increment(1);
@@ -175,7 +178,8 @@ pub(super) fn publish(
     if !bus.outbox.push(Request::Publish(topic.number, topic.seal.seal(&bytes))) {
         return None;
     }
-    (topic.published, topic.used_at) = (tail.max(topic.published), now);
+    topic.published = tail.max(topic.published);
+    topic.used_at = now;
     let direct: Vec<_> = sinks.iter().filter(|sink| !topic.reaches(bus, log, sink, now)).cloned().collect();
     bus.topics.published.increment(batch.events.len() as u64);
     bus.topics.copies.increment(((sinks.len() - direct.len()) * batch.events.len()) as u64);

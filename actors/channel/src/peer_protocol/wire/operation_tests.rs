@@ -12,12 +12,15 @@ use proto::v1::{VerbCreate, VerbEdit, VerbInvite, VerbIssueToken, VerbMark, Verb
 /// Enumerates the operations. The match is exhaustive, so a new variant must be added here. No two fields of an
 /// operation have the same value.
 fn next(verb: &Operation) -> Option<Operation> {
-    let (name, hash, scopes) =
-        ("general".to_owned(), "ab12".to_owned(), vec!["chat:write".into(), "b".into()]);
+    let name = "general".to_owned();
+    let hash = "ab12".to_owned();
+    let scopes = vec!["chat:write".into(), "b".into()];
     let user = UserId::parse("U061F7AUR").expect("a user");
     let members = vec![user.clone(), UserId::parse("W2").expect("a user")];
     let channel = ConversationId::parse("C0EAQDV4Z").expect("a conversation");
-    let (target_us, seq, kind) = (1_795_305_169_000_043, 300, ConversationKind::Mpim);
+    let target_us = 1_795_305_169_000_043;
+    let seq = 300;
+    let kind = ConversationKind::Mpim;
     let content = Content { text: "Grüße 👋".into(), blocks: "[]".into(), ..Content::default() };
     let [domain, real_name, email, bot_id, client_msg_id] =
         ["domain", "Ann B", "ann@example.org", "B1", "id"].map(str::to_owned);
@@ -60,12 +63,15 @@ fn next(verb: &Operation) -> Option<Operation> {
             Operation::Whisper { channel, sender: user, content, thread_us: target_us }
         }
         Operation::Whisper { .. } => {
-            let (user, channel, payload) = (user.to_string(), channel.to_string(), "{}".into());
+            let user = user.to_string();
+            let channel = channel.to_string();
+            let payload = "{}".into();
             Operation::Ask(Asked { user, channel, kind: 2, payload, secret: hash, url: "x".into() })
         }
         Operation::Ask(_) => Operation::Ring,
         Operation::Ring => {
-            let (refused, channel) = ("is_archived".into(), channel.to_string());
+            let refused = "is_archived".into();
+            let channel = channel.to_string();
             Operation::Settle { what: Settled { seq, refused, channel, content: Some(content) } }
         }
         Operation::Settle { .. } => {

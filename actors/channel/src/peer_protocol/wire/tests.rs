@@ -22,8 +22,10 @@ use std::fmt::Debug;
 
 /// Returns a log id whose fields differ from each other and from their defaults.
 fn log(channel: &str) -> LogId {
-    let (workspace, channel) = (WorkspaceId::parse("T024BE7LD"), ChannelId::parse(channel));
-    let (workspace, channel) = (workspace.expect("a workspace"), channel.expect("a channel"));
+    let workspace = WorkspaceId::parse("T024BE7LD");
+    let channel = ChannelId::parse(channel);
+    let workspace = workspace.expect("a workspace");
+    let channel = channel.expect("a channel");
     LogId { workspace, region: u16::MAX, generation: u32::MAX - 1, channel }
 }
 
@@ -51,8 +53,12 @@ fn events(channel: &str) -> Vec<Arc<Delivery>> {
 }
 
 fn call(call: Option<&PeerCall>) -> Option<PeerCall> {
-    let (log, epoch, hops) = (log("C0EAQDV4Z"), 1 << 40, 3);
-    let (attempt, reach, verb) = (2, v1::Reach::Anywhere, Arc::new(Operation::Leave));
+    let log = log("C0EAQDV4Z");
+    let epoch = 1 << 40;
+    let hops = 3;
+    let attempt = 2;
+    let reach = v1::Reach::Anywhere;
+    let verb = Arc::new(Operation::Leave);
     let command =
         Command { sender: Some(ann()), key: "key".into(), after: "before".into(), attempt, reach, verb };
     match call {
@@ -75,7 +81,8 @@ fn call(call: Option<&PeerCall>) -> Option<PeerCall> {
 }
 
 fn answer(answer: Option<&PeerAnswer>) -> Option<PeerAnswer> {
-    let (id, cell) = (NodeId::parse("n-1").expect("a node"), CellId::parse("eu").expect("a cell"));
+    let id = NodeId::parse("n-1").expect("a node");
+    let cell = CellId::parse("eu").expect("a cell");
     let owner = Some(Owner { node: Arc::new(Node { id, boot: BootId(9), cell }), epoch: 17 });
     let slot = Slot::new(4095).expect("a slot");
     let event = Some(Arc::new(Event { seq: 5, fingerprint: u64::MAX, ..Event::default() }));
@@ -100,7 +107,8 @@ fn answer(answer: Option<&PeerAnswer>) -> Option<PeerAnswer> {
 }
 
 fn notice(notice: Option<&PeerNotice>) -> Option<PeerNotice> {
-    let (log, other) = (log("user:U061F7AUR"), log("G1"));
+    let other = log("G1");
+    let log = log("user:U061F7AUR");
     match notice {
         None => Some(PeerNotice::Deliver(events("ws:T024BE7LD").into())),
         Some(PeerNotice::Deliver(_)) => Some(PeerNotice::Beacon([(log, 8), (other, 9)].into())),

@@ -51,7 +51,8 @@ fn files_survive_edits_until_deleted() {
 fn file_list_tracks_posts_and_deletions() {
     let mut fixture = ConversationFixture::public();
     let views = |fixture: &mut ConversationFixture, body: Body| {
-        let (seq, us) = (fixture.seq + 1, 2_000_000);
+        let seq = fixture.seq + 1;
+        let us = 2_000_000;
         let event = Event { seq, us, sender: "UANN".into(), body: Some(body), ..Event::default() };
         let items = fixture.conversation.apply(&event).views.into_iter().filter_map(|view| match view {
             ViewWrite::Item { id, .. } => Some(format!("+{id}")),

@@ -266,7 +266,8 @@ fn of_setting<'a>(log: &LogId, id: &str, personal: Action<'a>) -> Decision<'a> {
 
 /// A removal is repeated, unless the item's absence is what grants access.
 pub(super) fn of_dropped<'a>(log: &LogId, dropped: &'a v1::ItemDropped) -> Decision<'a> {
-    let (v1::ItemDropped { kind: _, id }, kind) = (dropped, dropped.kind());
+    let v1::ItemDropped { kind: _, id } = dropped;
+    let kind = dropped.kind();
     let remove = |is_final| Restrict(Restriction::Drop { kind, id, is_final });
     let start = id.split(':').next().unwrap_or_default();
     match kind {

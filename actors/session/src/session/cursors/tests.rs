@@ -8,7 +8,8 @@ fn channel(name: &str) -> ChannelId {
 
 #[test]
 fn live_events_pass_in_order_and_once() {
-    let (mut cursors, c) = (Cursors::default(), channel("C0000000001"));
+    let mut cursors = Cursors::default();
+    let c = channel("C0000000001");
     cursors.follow(&c, 5, 5);
     assert_eq!(
         [6, 6, 7, 3].map(|seq| cursors.live(&c, seq)),
@@ -19,7 +20,8 @@ fn live_events_pass_in_order_and_once() {
 
 #[test]
 fn accepts_any_cursor_ahead_of_the_tail() {
-    let (mut cursors, c) = (Cursors::default(), channel("C0000000001"));
+    let mut cursors = Cursors::default();
+    let c = channel("C0000000001");
     cursors.follow(&c, 7, 5);
     assert_eq!(
         [6, 7, 8].map(|seq| cursors.live(&c, seq)),
@@ -34,7 +36,8 @@ fn accepts_any_cursor_ahead_of_the_tail() {
 
 #[test]
 fn replay_and_live_meet_without_a_gap() {
-    let (mut cursors, c) = (Cursors::default(), channel("C0000000001"));
+    let mut cursors = Cursors::default();
+    let c = channel("C0000000001");
     cursors.follow(&c, 2, 4);
     assert_eq!(cursors.next_behind(), Some((c.clone(), 2)));
     assert_eq!(cursors.live(&c, 5), LiveEventAction::Drop, "live may not overtake the replay");
@@ -48,7 +51,8 @@ fn replay_and_live_meet_without_a_gap() {
 
 #[test]
 fn a_missing_event_makes_the_log_be_read_from_the_cursor() {
-    let (mut cursors, c) = (Cursors::default(), channel("C0000000001"));
+    let mut cursors = Cursors::default();
+    let c = channel("C0000000001");
     cursors.follow(&c, 0, 0);
     assert_eq!((cursors.live(&c, 2), cursors.live(&c, 1)), (LiveEventAction::Drop, LiveEventAction::Drop));
     assert_eq!(cursors.next_behind(), Some((c.clone(), 0)));
@@ -69,7 +73,8 @@ fn dropped_queue_marks_every_log_behind() {
 
 #[test]
 fn empty_read_is_retried_on_new_event_or_tick() {
-    let (mut cursors, c) = (Cursors::default(), channel("C0000000001"));
+    let mut cursors = Cursors::default();
+    let c = channel("C0000000001");
     cursors.follow(&c, 5, 9);
     let no_progress = |cursors: &mut Cursors| {
         assert_eq!(cursors.next_behind(), Some((c.clone(), 5)));
@@ -92,7 +97,8 @@ fn empty_read_is_retried_on_new_event_or_tick() {
 
 #[test]
 fn event_during_read_triggers_another_read() {
-    let (mut cursors, c) = (Cursors::default(), channel("C0000000001"));
+    let mut cursors = Cursors::default();
+    let c = channel("C0000000001");
     cursors.follow(&c, 5, 5);
     cursors.lagged();
     for seq in [6, 7] {
@@ -105,7 +111,8 @@ fn event_during_read_triggers_another_read() {
 
 #[test]
 fn queue_drop_during_read_triggers_another_read() {
-    let (mut cursors, c) = (Cursors::default(), channel("C0000000001"));
+    let mut cursors = Cursors::default();
+    let c = channel("C0000000001");
     cursors.follow(&c, 5, 5);
     cursors.lagged();
     assert_eq!(cursors.next_behind(), Some((c.clone(), 5)));
@@ -120,7 +127,9 @@ fn queue_drop_during_read_triggers_another_read() {
 
 #[test]
 fn remembers_position_until_next_follow_or_unfollow() {
-    let (mut cursors, left, other) = (Cursors::default(), channel("C0000000001"), channel("C0000000002"));
+    let mut cursors = Cursors::default();
+    let left = channel("C0000000001");
+    let other = channel("C0000000002");
     cursors.follow(&left, 5, 7);
     cursors.leave(&other);
     cursors.leave(&left);
@@ -150,7 +159,9 @@ fn forgets_oldest_left_conversation() {
 
 #[test]
 fn unsubscribe_lasts_until_rejoin_or_follow() {
-    let (mut cursors, c, other) = (Cursors::default(), channel("C0000000001"), channel("C0000000002"));
+    let mut cursors = Cursors::default();
+    let c = channel("C0000000001");
+    let other = channel("C0000000002");
     let unsubscribed =
         |cursors: &Cursors, joined: [u64; 3]| joined.map(|joined| cursors.was_unsubscribed(&c, joined));
     cursors.unsubscribe(&c);
@@ -168,7 +179,8 @@ fn unsubscribe_lasts_until_rejoin_or_follow() {
 
 #[test]
 fn deferred_follow_uses_last_requested_cursor() {
-    let (mut cursors, c) = (Cursors::default(), channel("C0000000001"));
+    let mut cursors = Cursors::default();
+    let c = channel("C0000000001");
     cursors.follow(&c, 83, 83);
     cursors.unsubscribe(&c);
     assert_eq!((cursors.request_from(&c, 83), cursors.was_unsubscribed(&c, 68)), (83, false));
@@ -203,7 +215,8 @@ fn logs_that_are_behind_take_turns() {
 
 #[test]
 fn skips_to_first_retained_event() {
-    let (mut cursors, c) = (Cursors::default(), channel("C0000000001"));
+    let mut cursors = Cursors::default();
+    let c = channel("C0000000001");
     cursors.follow(&c, 10, 5000);
     assert!(cursors.skip_to(&c, 4097));
     assert!(!cursors.skip_to(&c, 4097));

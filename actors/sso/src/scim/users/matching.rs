@@ -64,7 +64,8 @@ pub(super) async fn find_for_creation(tenant: Tenant<'_>, wanted: &Value) -> Res
 
 /// Finds an active account that the directory has never written to, and that its search by user name does not find.
 async fn unmanaged_by_address(tenant: Tenant<'_>, wanted: &Value) -> Result<Option<User>, Failure> {
-    let (Tenant { context, workspace }, address) = (tenant, email(wanted));
+    let Tenant { context, workspace } = tenant;
+    let address = email(wanted);
     let Some(id) = people::by_address(context, workspace, address).await? else { return Ok(None) };
     let Some(user) = read(tenant, id).await? else { return Ok(None) };
     // An administrator can put any address into a profile. This one is verified, or is that of the account's creation.

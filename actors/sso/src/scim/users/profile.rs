@@ -41,7 +41,9 @@ pub(super) async fn copy(
     before: &Value,
     wanted: &Value,
 ) -> Result<(), Error> {
-    let (context, person, address) = (tenant.context, (tenant.workspace, &user.id), email(wanted));
+    let context = tenant.context;
+    let person = (tenant.workspace, &user.id);
+    let address = email(wanted);
     let is_moved = address != email(before) && address != user.row.email;
     if is_moved {
         account::pin(context, person, &user.row).await?;
@@ -61,7 +63,8 @@ pub(super) async fn copy(
 /// Takes the address from a deleted user, so that another one can have it. If the account is ever reactivated, its
 /// sign-in links must not go to that other person.
 pub(super) async fn release_address(tenant: Tenant<'_>, user: &User) -> Result<(), Error> {
-    let (context, person) = (tenant.context, (tenant.workspace, &user.id));
+    let context = tenant.context;
+    let person = (tenant.workspace, &user.id);
     tenant.audit("scim.user.update", json!({ "user": user.id.as_str() })).await?;
     let mail_to = Box::pin(account::address(context, person, &user.row)).await?.text;
     if names::fold(&mail_to) == names::fold(&user.row.email) {

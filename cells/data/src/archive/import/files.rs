@@ -155,7 +155,8 @@ impl Import<'_> {
             let ids = |files: &[Value]| -> BTreeSet<String> {
                 files.iter().filter_map(|file| file["id"].as_str().map(str::to_owned)).collect()
             };
-            let (wanted, mut open) = (ids(&answer.wanted), ids(&answer.unfinished));
+            let wanted = ids(&answer.wanted);
+            let mut open = ids(&answer.unfinished);
             for file in batch.iter().filter(|file| wanted.contains(&file.id)) {
                 match self.send_content(source, channel, file)? {
                     Some(why) => self.report_file(&file.id, &why),
@@ -175,7 +176,8 @@ impl Import<'_> {
         file: &Attachment,
     ) -> Result<Option<String>, ArchiveError> {
         let Some(entry) = file.entry else { return Ok(Some("file_no_link".to_owned())) };
-        let (mut offset, mut failed) = (0, None);
+        let mut offset = 0;
+        let mut failed = None;
         let send = |offset: usize, piece: &[u8]| -> Result<Option<String>, ArchiveError> {
             let content = BASE64_STANDARD.encode(piece);
             let args =

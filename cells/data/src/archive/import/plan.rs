@@ -27,7 +27,8 @@ pub(super) struct PlannedConversation {
 impl PlannedConversation {
     /// Returns the first entry without its members, and the members of all entries.
     pub(super) fn metadata(&self) -> (Value, Vec<Value>) {
-        let (mut first, mut members) = (None, Vec::new());
+        let mut first = None;
+        let mut members = Vec::new();
         for mut entry in self.entries.iter().filter_map(|entry| serde_json::from_str::<Value>(entry).ok()) {
             match entry.as_object_mut().and_then(|entry| entry.remove("members")) {
                 Some(Value::Array(listed)) => members.extend(listed),
@@ -66,7 +67,8 @@ impl Import<'_> {
         source: &mut ArchiveReader,
         layout: &Layout,
     ) -> Result<(Vec<PlannedConversation>, ConversationIndex), ArchiveError> {
-        let (mut planned, mut index) = (Vec::<PlannedConversation>::new(), ConversationIndex::default());
+        let mut planned = Vec::<PlannedConversation>::new();
+        let mut index = ConversationIndex::default();
         let mut bytes = 0;
         for &(scope, list, entry) in &layout.lists {
             let problem = source.each(entry, |metadata| {

@@ -26,7 +26,8 @@ pub(super) fn listed_ids(
 ) -> Result<BTreeSet<String>, ArchiveError> {
     let mut ids = BTreeSet::new();
     for entry in lists {
-        let (mut position, mut without_id) = (0, None);
+        let mut position = 0;
+        let mut without_id = None;
         let problem = source.each(*entry, |user| {
             position += 1;
             match user["id"].as_str().filter(|id| !id.is_empty()) {
@@ -75,7 +76,8 @@ impl Import<'_> {
         lists: &[usize],
         listed: BTreeSet<String>,
     ) -> Result<(), ArchiveError> {
-        let (mut batch, mut unsent) = (Batch::default(), listed.clone());
+        let mut batch = Batch::default();
+        let mut unsent = listed.clone();
         self.taken_users = listed;
         for turn in 0..PRIORITIES {
             for entry in lists {

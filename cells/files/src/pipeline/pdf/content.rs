@@ -75,7 +75,10 @@ impl State<'_> {
             "Tw" => self.word_spacing = number(0),
             "TL" => self.leading = number(0),
             "TD" => self.leading = -number(1),
-            "\"" => (self.word_spacing, self.character_spacing) = (number(0), number(1)),
+            "\"" => {
+                self.word_spacing = number(0);
+                self.character_spacing = number(1);
+            }
             _ => {}
         }
         match operator {
@@ -92,8 +95,11 @@ impl State<'_> {
         let scaled = Matrix([self.size * self.horizontal_scale, 0.0, 0.0, self.size, 0.0, 0.0]);
         let [a, b, c, d, x, y] = scaled.then(self.position).then(self.to_page).0;
         let length = a.hypot(b).max(f32::MIN_POSITIVE);
-        let (cos, sin) = (a / length, b / length);
-        let (start, baseline, size) = (x * cos + y * sin, y * cos - x * sin, c.hypot(d) * height);
+        let cos = a / length;
+        let sin = b / length;
+        let start = x * cos + y * sin;
+        let baseline = y * cos - x * sin;
+        let size = c.hypot(d) * height;
         Glyph { text, start, end: start + width * length, baseline, size, direction: (cos, sin) }
     }
 }
@@ -122,7 +128,8 @@ impl<'a> Reader<'a> {
 
     /// Reads a page, and the filled-in fields and notes that are drawn on it.
     pub(super) fn read_page(&mut self, id: ObjectId) -> Result<()> {
-        let (document, page) = (self.document, self.document.get_dictionary(id)?);
+        let document = self.document;
+        let page = self.document.get_dictionary(id)?;
         let parent = |node: &&'a Dictionary| look_up(document, node, &[b"Parent"])?.as_dict().ok();
         self.resources = std::iter::successors(Some(page), parent).take(DEPTH_MAX).collect();
         self.resources.reverse();
@@ -158,10 +165,12 @@ impl<'a> Reader<'a> {
     }
 
     fn run(&mut self, content: &[u8], mut state: State<'a>) -> Result<()> {
-        let (mut saved, mut spans) = (Vec::new(), Vec::new());
+        let mut saved = Vec::new();
+        let mut spans = Vec::new();
         for operation in Content::decode_iter(content) {
             let operation = operation?;
-            let (operator, operands) = (operation.operator.as_str(), &operation.operands);
+            let operator = operation.operator.as_str();
+            let operands = &operation.operands;
             state.apply(operator, operands);
             match operator {
                 "q" => saved.push(state.clone()),

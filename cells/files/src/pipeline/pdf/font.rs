@@ -39,7 +39,8 @@ impl<'a> Font<'a> {
         let name =
             |key| String::from_utf8_lossy(get(key).and_then(|name| name.as_name().ok()).unwrap_or(b""));
         let descendant = elements(document, get(b"DescendantFonts")).find_map(|font| font.as_dict().ok());
-        let (cmap, has_map) = (name(b"Encoding"), matches!(get(b"ToUnicode"), Some(Object::Stream(_))));
+        let cmap = name(b"Encoding");
+        let has_map = matches!(get(b"ToUnicode"), Some(Object::Stream(_)));
         let codes = match LEGACY_CMAPS.iter().find(|(part, _)| cmap.contains(part)) {
             _ if descendant.is_none() => Codes::OneByte,
             _ if cmap.starts_with("Uni") || name(b"ToUnicode").starts_with("Identity") => Codes::Utf16,
@@ -146,7 +147,8 @@ impl<'a> Font<'a> {
 /// Reads the glyph names of a font's encoding, or else those in its Type 1 program. lopdf reads only the former, and
 /// discards them all if it does not know one.
 fn named_texts(document: &Document, font: &Dictionary) -> BTreeMap<u8, String> {
-    let (mut texts, mut code) = (BTreeMap::new(), 0_u8);
+    let mut texts = BTreeMap::new();
+    let mut code = 0_u8;
     if !font.has(b"Encoding")
         && let Some(Object::Stream(program)) = look_up(document, font, &[b"FontDescriptor", b"FontFile"])
         && let Ok(program) = program.get_plain_content_with_limit(PART_BYTES_MAX)

@@ -111,7 +111,8 @@ fn line_text(line: &mut [Glyph]) -> String {
     let mut runs: Vec<&[Glyph]> = line.chunk_by(|a, b| a.touches(b) && a.start <= b.start).collect();
     runs.sort_by(|a, b| a[0].start.total_cmp(&b[0].start));
     runs.dedup_by(|a, b| a.len() == b.len() && a.iter().zip(*b).all(|(a, b)| a.is_doubled_by(b)));
-    let (mut pieces, mut last) = (Vec::new(), None::<&Glyph>);
+    let mut pieces = Vec::new();
+    let mut last = None::<&Glyph>;
     for glyph in runs.into_iter().flatten() {
         if last.replace(glyph).is_some_and(|last| !last.touches(glyph)) {
             pieces.push(" ");

@@ -39,7 +39,8 @@ fn file(content: &str) -> Vec<u8> {
     let form = document.add_object(Stream::new(form, b"BT (stamp) Tj ET /Form Do".to_vec()));
     let resources = dictionary! { "Font" => fonts, "XObject" => dictionary! { "Form" => form } };
     let content = Stream::new(dictionary! {}, format!("BT /Plain 10 Tf 12 TL {content} ET").into_bytes());
-    let (content, pages) = (document.add_object(content), document.new_object_id());
+    let content = document.add_object(content);
+    let pages = document.new_object_id();
     let page =
         document.add_object(dictionary! { "Type" => "Page", "Parent" => pages, "Contents" => content });
     let tree = dictionary! { "Type" => "Pages", "Kids" => vec![page.into()], "Resources" => resources };

@@ -60,7 +60,8 @@ pub(super) fn text(bytes: &[u8]) -> anyhow::Result<String> {
         );
     }
     parts.sort_unstable();
-    let (mut text, mut failure) = (String::new(), None);
+    let mut text = String::new();
+    let mut failure = None;
     for (.., entry) in parts {
         if text.len() >= TEXT_BYTES_MAX {
             break;
@@ -74,7 +75,8 @@ pub(super) fn text(bytes: &[u8]) -> anyhow::Result<String> {
 }
 
 fn add_part(part: impl Read, text: &mut String) -> anyhow::Result<()> {
-    let (mut reader, mut buffer) = (Reader::from_reader(BufReader::new(part)), Vec::new());
+    let mut reader = Reader::from_reader(BufReader::new(part));
+    let mut buffer = Vec::new();
     // The depth within a hidden element. A cell that refers to a shared string holds only that string's number.
     let mut hidden = 0_usize;
     while text.len() < TEXT_BYTES_MAX {

@@ -44,7 +44,8 @@ impl Tokens {
 
     /// Returns a token for an endpoint, or `None` if the key is invalid.
     pub(super) fn get(&self, key: &[u8; 32], endpoint: &Url, now_s: u64) -> Option<String> {
-        let (id, mut kept) = ((*key, endpoint.origin().ascii_serialization()), self.kept.lock());
+        let id = (*key, endpoint.origin().ascii_serialization());
+        let mut kept = self.kept.lock();
         if let Some(token) = kept.get(&id)
             && (token.signed_s..token.signed_s + RENEWAL_S).contains(&now_s)
         {

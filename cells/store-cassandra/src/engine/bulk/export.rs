@@ -46,17 +46,20 @@ impl Export {
     }
 
     async fn shared(&mut self) -> Result<()> {
-        let (mut after, mut more) = (None, true);
+        let mut after = None;
+        let mut more = true;
         while more {
             let page = self.store.tokens(after, READ_ROWS_MAX).await?;
-            (after, more) = (page.rows.last().map(|(hash, _)| hash.clone()), page.more);
+            after = page.rows.last().map(|(hash, _)| hash.clone());
+            more = page.more;
             for (hash, row) in page.rows {
                 self.push(Row::Token(hash, row)).await?;
             }
         }
         for partition in 0..Slot::all().count() as u16 / SLOTS_PER_PARTITION {
             let used = self.store.used_slots(partition).await?;
-            let (from, mut after) = (used.into_iter().map(|(slot, _)| (slot, 0)).collect(), None);
+            let from = used.into_iter().map(|(slot, _)| (slot, 0)).collect();
+            let mut after = None;
             loop {
                 let page = self.store.changed_logs(&from, after, usize::MAX).await?;
                 after = page.rows.last().cloned();

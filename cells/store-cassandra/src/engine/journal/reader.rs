@@ -45,7 +45,8 @@ impl CassandraStore {
 
     /// Returns the appends of a batch, or none if it was replaced, which implies that they were applied.
     pub(super) async fn read_entries(&self, id: u64, number: u64) -> Result<Vec<JournalEntry>, StoreError> {
-        let (key, mut is_committed) = (key_of(id), false);
+        let key = key_of(id);
+        let mut is_committed = false;
         loop {
             let stored = self.get(Register::Cell, &key, ReadMode::WithRedo).await?.unwrap_or_default();
             if Register::Cell.open::<JournalBatch>(&key, &stored.record)?.number > number {
@@ -64,7 +65,8 @@ impl CassandraStore {
 
     /// Writes the rows and the head of a committed append.
     pub(super) async fn apply_entry(&self, entry: &JournalEntry) -> Result<(), StoreError> {
-        let (head, mut writes) = (&entry.head, Writes::default());
+        let head = &entry.head;
+        let mut writes = Writes::default();
         let damaged = |why: String| Register::Cell.damaged(&key_of(head.journal), why);
         let log = keys::parse_log(&entry.log).ok_or_else(|| damaged(format!("{} is no log", entry.log)))?;
         let redo = open_at(&keys::redo_location(&entry.log, head.position()), &entry.redo);
@@ -119,7 +121,8 @@ impl CassandraStore {
 
     /// Returns a log's newest head. It is settled unless the log has moved to another journal.
     async fn head_in(&self, log: &LogId, known: &LogHead, journal: Journal) -> Result<LogHead, StoreError> {
-        let (id, number) = (known.journal, journal.batch.number);
+        let id = known.journal;
+        let number = journal.batch.number;
         if journal.batch.may_hold(log)
             && let Some(head) = self.complete_in(log, id, number).await?
         {
@@ -154,7 +157,8 @@ impl CassandraStore {
         if let Some(head) = self.cached_in(log, id).filter(|head| head.batch >= number) {
             return Ok(Some(head));
         }
-        let (name, entries) = (keys::log_name(log), self.read_entries(id, number).await?);
+        let name = keys::log_name(log);
+        let entries = self.read_entries(id, number).await?;
         let Some(entry) = entries.into_iter().find(|entry| entry.log == name) else { return Ok(None) };
         if !planted!(RepairSkipped) {
             self.apply_entry(&entry).boxed().await?;

@@ -65,7 +65,8 @@ pub struct Writer {
 impl Writer {
     /// Starts a new journal. Its first batch creates its row.
     pub(super) fn start(store: &CassandraStore) -> Self {
-        let (host, (queue, requests)) = (&store.0.host, mpsc::channel(QUEUE_MAX));
+        let host = &store.0.host;
+        let (queue, requests) = mpsc::channel(QUEUE_MAX);
         let id = host.entropy().next_u64().max(1);
         metrics::counter!("waggle_cassandra_journals_opened_total").increment(1);
         host.spawn("database journal", run(host.clone(), Arc::downgrade(&store.0), id, requests));
@@ -97,7 +98,9 @@ impl Writer {
 }
 
 async fn run(host: Host, shared: Weak<Shared>, id: u64, mut requests: mpsc::Receiver<Request>) {
-    let (mut number, mut is_empty, mut due) = (0, true, Duration::ZERO);
+    let mut number = 0;
+    let mut is_empty = true;
+    let mut due = Duration::ZERO;
     loop {
         let first = match is_empty {
             true => requests.recv().await,
@@ -111,7 +114,8 @@ async fn run(host: Host, shared: Weak<Shared>, id: u64, mut requests: mpsc::Rece
             batch.entries.iter_mut().for_each(|entry| entry.head.batch = number + 1);
             match store.swap_batch(id, number + 1, &batch).boxed().await {
                 Ok(Swapped::Committed) => {
-                    (number, is_empty) = (number + 1, waiters.is_empty());
+                    number += 1;
+                    is_empty = waiters.is_empty();
                     let steps =
                         batch.entries.iter().zip(waiters).map(|(entry, waiter)| store.finish(entry, waiter));
                     is_usable = !join_all(steps.collect::<Vec<_>>()).await.contains(&false);
@@ -169,8 +173,11 @@ async fn take_batch(
     requests: &mut mpsc::Receiver<Request>,
     due: Duration,
 ) -> (JournalEntries, Vec<Waiter>) {
-    let (mut entries, mut waiters, mut bytes) = (Vec::new(), Vec::new(), 0);
-    let (mut next, mut may_wait) = (first, true);
+    let mut entries = Vec::new();
+    let mut waiters = Vec::new();
+    let mut bytes = 0;
+    let mut next = first;
+    let mut may_wait = true;
     while let Some((entry, waiter)) = next {
         bytes += entry.redo.len();
         may_wait &= waiter.may_wait;
@@ -193,7 +200,8 @@ async fn take_batch(
 impl CassandraStore {
     /// Swaps in a batch. Every error after the swap was sent is `Unknown`.
     async fn swap_batch(&self, id: u64, number: u64, batch: &JournalEntries) -> Result<Swapped, StoreError> {
-        let (key, logs) = (key_of(id), batch.entries.iter().map(|entry| hash_of(&entry.log)).collect());
+        let key = key_of(id);
+        let logs = batch.entries.iter().map(|entry| hash_of(&entry.log)).collect();
         let record = seal_at(key.as_bytes(), &JournalBatch { number, logs });
         let to =
             Versioned { version: number, record, redo: seal_at(&keys::redo_location(&key, number), batch) };

@@ -28,7 +28,8 @@ impl Mock {
     }
 
     async fn answer(self, stream: TcpStream, requests: Arc<AtomicUsize>) {
-        let (mut stream, mut head) = (BufReader::new(stream), String::new());
+        let mut stream = BufReader::new(stream);
+        let mut head = String::new();
         while stream.read_line(&mut head).await.is_ok_and(|bytes| bytes > 2) {}
         let status = match self {
             Self::Answers(_) if head.contains("/readyz") => Some(&200),

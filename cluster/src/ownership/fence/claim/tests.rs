@@ -32,7 +32,8 @@ fn allowed<'a>(me: &'a Node, owner: Option<&'a Owner>) -> ClaimView<'a> {
 
 #[test]
 fn a_confirmed_loss_is_claimed_by_the_successor() {
-    let (me, dead) = (node("n", 1), owned(&node("m", 1), 8));
+    let me = node("n", 1);
+    let dead = owned(&node("m", 1), 8);
     let claim = forced_claim(&allowed(&me, Some(&dead))).unwrap();
     assert_eq!((claim.slot, claim.from_epoch, claim.to.epoch), (slot(), 8, 9));
     assert_eq!((claim.to.node.as_str(), claim.to.boot, claim.to.cell.as_str()), ("n", 1, "a"));
@@ -48,7 +49,9 @@ fn a_confirmed_loss_is_claimed_by_the_successor() {
 
 #[test]
 fn each_condition_alone_denies_the_claim_with_its_message() {
-    let (me, other, dead) = (node("n", 1), node("p", 1), owned(&node("m", 1), 8));
+    let me = node("n", 1);
+    let other = node("p", 1);
+    let dead = owned(&node("m", 1), 8);
     let base = || allowed(&me, Some(&dead));
     let table = [
         (
@@ -81,7 +84,8 @@ fn each_condition_alone_denies_the_claim_with_its_message() {
 
 #[test]
 fn in_a_cell_of_one_or_two_the_store_is_the_witness() {
-    let (me, dead) = (node("n", 1), owned(&node("m", 1), 8));
+    let me = node("n", 1);
+    let dead = owned(&node("m", 1), 8);
     for members in [1, 2] {
         let alone =
             ClaimView { second_observer: false, members, members_linked: 1, ..allowed(&me, Some(&dead)) };
@@ -93,7 +97,8 @@ fn in_a_cell_of_one_or_two_the_store_is_the_witness() {
 
 #[test]
 fn a_restarted_node_takes_its_own_slots_back_without_asking_anyone() {
-    let (before, now) = (owned(&node("n", 1), 8), node("n", 2));
+    let before = owned(&node("n", 1), 8);
+    let now = node("n", 2);
     let cut_off = ClaimView {
         owner_seen: OwnerStatus::Rebooted,
         second_observer: false,
@@ -118,8 +123,10 @@ fn own_slot_is_not_reclaimed_and_unowned_slot_needs_no_observers() {
 
 #[test]
 fn only_the_owner_moves_a_slot_and_not_again_within_ten_seconds() {
-    let (me, to) = (node("n", 1), node("p", 4));
-    let (mine, earlier) = (owned(&me, 8), owned(&node("n", 0), 8));
+    let me = node("n", 1);
+    let to = node("p", 4);
+    let mine = owned(&me, 8);
+    let earlier = owned(&node("n", 0), 8);
     let held = HOLD_MIN;
     let base =
         MoveView { me: &me, slot: slot(), owner: Some(&mine), to: &to, held, reason: MoveReason::Balance };
@@ -148,7 +155,8 @@ proptest! {
         seen in 0u8..4, second: bool, next: bool, members in 1usize..9, up in 1usize..9, lag in 0u64..200,
         owner in 0u8..4,
     ) {
-        let (me, other) = (node("n", 2), node("p", 1));
+        let me = node("n", 2);
+        let other = node("p", 1);
         let owner = [None, Some(owned(&me, 3)), Some(owned(&node("n", 1), 3)), Some(owned(&other, 3))]
             [usize::from(owner)].clone();
         let view = ClaimView {

@@ -260,7 +260,8 @@ proptest! {
         let mut log = Log { head: ObservedHead { tail: 0, epoch: 0, last_us: 0, batch: [0; 16] }, rows: vec![] };
         let mut writers = [Writer::new(101, 1), Writer::new(102, 2)];
         let mut frozen: Vec<Attempt> = Vec::new();
-        let (mut acked, mut given_up) = (Vec::new(), Vec::new());
+        let mut acked = Vec::new();
+        let mut given_up = Vec::new();
         for (who, what, pick) in steps {
             let attempt = *writers[who].flight.attempt();
             let outcome = match what {

@@ -27,7 +27,8 @@ fn batches() -> impl Strategy<Value = Vec<LinkBatch>> {
 }
 /// Feeds the bytes in chunks and collects the batches, up to the first error.
 fn read(bytes: &[u8], piece: usize) -> (Vec<LinkBatch>, Option<CodecError>) {
-    let (mut decoder, mut found) = (Decoder::new(&config()), Vec::new());
+    let mut decoder = Decoder::new(&config());
+    let mut found = Vec::new();
     for piece in bytes.chunks(piece) {
         decoder.buffer().extend_from_slice(piece);
         loop {
@@ -138,7 +139,9 @@ fn decodes_the_largest_legal_batch() {
 
 #[test]
 fn a_hello_comes_first_and_is_short() {
-    let (node, cell, most) = ("n".repeat(64), "c".repeat(64), u64::MAX);
+    let node = "n".repeat(64);
+    let cell = "c".repeat(64);
+    let most = u64::MAX;
     let hello = LinkHello { version: 1, node, boot: most, cell, asks: true, ..LinkHello::default() };
     let hello = LinkHello { started_us: most, holder: most, holder_started_us: most, ..hello };
     let mut decoder = Decoder::new(&config());

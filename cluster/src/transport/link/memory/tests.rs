@@ -20,7 +20,8 @@ impl Rig {
         rig
     }
     fn boot(&self, at: usize, boot: u64) {
-        let (id, cell) = (NodeId::parse(&format!("n{at}")).unwrap(), CellId::parse("a").unwrap());
+        let id = NodeId::parse(&format!("n{at}")).unwrap();
+        let cell = CellId::parse("a").unwrap();
         let node = Node { id, boot: BootId(boot), cell };
         let endpoint: (Node, Arc<dyn Links>) = (node.clone(), Arc::new(self.network.join(node)));
         let mut nodes = self.nodes.lock();

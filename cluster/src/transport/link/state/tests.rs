@@ -28,7 +28,8 @@ fn batch(seq: u64) -> LinkBatch {
 
 #[test]
 fn a_queue_refuses_at_its_limit_of_frames_and_of_credits() {
-    let (mut many, mut large) = (lane(), lane());
+    let mut many = lane();
+    let mut large = lane();
     let taken = (0..60).filter(|_| many.push(Priority::Normal, frame(0)).is_ok()).count();
     assert_eq!((taken, many.queued(Priority::Normal)), (50, 50));
     let taken = (0..60).filter(|_| large.push(Priority::Normal, frame(100)).is_ok()).count();
@@ -40,7 +41,8 @@ fn a_queue_refuses_at_its_limit_of_frames_and_of_credits() {
 
 #[test]
 fn full_window_blocks_one_priority_until_credit_returns() {
-    let (mut a, mut b) = (lane(), lane());
+    let mut a = lane();
+    let mut b = lane();
     (0..5).for_each(|_| a.push(Priority::Normal, frame(100)).unwrap());
     let first = a.fill(MS).unwrap();
     assert_eq!(first.envelopes.len(), 2, "400 credits allow two frames of 164");
@@ -135,9 +137,12 @@ proptest! {
     fn frames_arrive_once_in_order_within_windows_at_any_pace(
         steps in prop::collection::vec((0u8..4, 0usize..=100, any::<bool>()), 1..400),
     ) {
-        let (mut a, mut b) = (lane(), lane());
-        let (mut now, mut unread) = (Duration::ZERO, VecDeque::new());
-        let (mut sent, mut got) = ([vec![], vec![]], [vec![], vec![]]);
+        let mut a = lane();
+        let mut b = lane();
+        let mut now = Duration::ZERO;
+        let mut unread = VecDeque::new();
+        let mut sent = [vec![], vec![]];
+        let mut got = [vec![], vec![]];
         let mut next = 0u8;
         let mut turn = |a: &mut LinkState, b: &mut LinkState, unread: &mut VecDeque<_>, what: u8, now: Duration| {
             match what {
