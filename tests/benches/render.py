@@ -6,11 +6,10 @@
 | `FIGURE.median`, `FIGURE.max` | One number |
 | `FIGURE / FIGURE`, `FIGURE / 1024` | The ratio of the medians, with the range of the samples' ratios |
 | `A, B` | Both, with a slash between them |
-| `faults(FIGURE)` | How often a year 99.99 % allows an outage of the figure's longest time, in seconds |
 | `origins` | A table of each benchmark's build and machine |
-| `FIGURE <= 4`, `FIGURE >= 4` | In targets.txt: the figure and a verdict |
+| `FIGURE <= 4`, `FIGURE >= 4` | In targets.txt: a `Comparison` of the median |
 
-An expression uses one benchmark. pages/figures.json keeps its published text, until that benchmark is measured again.
+A template's expression uses one benchmark. pages/figures.json keeps its text, until that benchmark is measured again.
 """
 
 import dataclasses
@@ -32,29 +31,31 @@ TEMPLATES = {page: (HERE / f"pages/{name}.md.in").read_text() for name, page in 
 EXPRESSION = re.compile(r"\{\{(.+?)\}\}")
 FIGURES = "tests/benches/pages/figures.json"
 NOT_MEASURED = "not measured"
-OUTAGE_SECONDS_PER_YEAR = 365.25 * 86_400 * 0.0001
 # The samples of each figure of a benchmark.
 Measured = dict[str, list[float]]
 
 
 class Published(TypedDict):
-    """A benchmark's commit, profile and machine, and the text of each of its expressions."""
+    """A benchmark's build and machine, and the text of each of its expressions."""
 
     origin: dict[str, str]
     texts: dict[str, str]
 
 
+def benchmarks_of(expression: str) -> set[str]:
+    return {name.replace("_", "-") for name in re.findall(r"(?<![\w.])([a-z_]+)\.", expression)}
+
+
 def benchmark_of(expression: str) -> str:
-    names = set(re.findall(r"(?<![\w.])([a-z_]+)\.", expression))
+    names = benchmarks_of(expression)
     if len(names) != 1:
         raise ValueError(f"`{expression}` must use exactly one benchmark")
-    return names.pop().replace("_", "-")
+    return names.pop()
 
 
 EXPRESSIONS = [found for found in EXPRESSION.findall("".join(TEMPLATES.values())) if found != "origins"]
 # The benchmarks that the templates use, in the order of their first use.
 BENCHMARKS = list(dict.fromkeys(map(benchmark_of, EXPRESSIONS)))
-TARGETS = [line for line in (HERE / "targets.txt").read_text().splitlines() if not line.startswith("#")]
 
 
 def number(value: float) -> str:
@@ -90,18 +91,21 @@ class Figure:
     def __rtruediv__(self, dividend: float) -> "Figure":
         return Figure(dividend / self.value, [dividend / sample for sample in self.samples])
 
-    def __le__(self, target: float) -> str:
-        return self.judged(self.value <= target, max(self.samples) <= target)
+    def __le__(self, target: float) -> "Comparison":
+        return Comparison(self, self.value <= target)
 
-    def __ge__(self, target: float) -> str:
-        return self.judged(self.value >= target, min(self.samples) >= target)
-
-    def judged(self, is_met: bool, is_always_met: bool) -> str:
-        return f"{self}: {'met' if is_always_met else 'met by the median' if is_met else 'MISSED'}"
+    def __ge__(self, target: float) -> "Comparison":
+        return Comparison(self, self.value >= target)
 
     def __str__(self) -> str:
         low, high = number(min(self.samples)), number(max(self.samples))
         return number(self.value) + (f" ({low}-{high})" if low != high else "")
+
+
+@dataclasses.dataclass
+class Comparison:
+    figure: Figure
+    is_met: bool
 
 
 @dataclasses.dataclass
@@ -120,13 +124,13 @@ class Benchmark:
         raise KeyError(key)
 
 
-def faults(seconds: Figure) -> str:
-    return f"{int(OUTAGE_SECONDS_PER_YEAR / max(seconds.samples)):,}"
+def value_of(expression: str, results: dict[str, Measured]) -> object:
+    return eval(expression, {name.replace("-", "_"): Benchmark(figures) for name, figures in results.items()})
 
 
 def evaluate(expression: str, figures: Measured) -> str:
     try:
-        value = eval(expression, {benchmark_of(expression).replace("-", "_"): Benchmark(figures), "faults": faults})
+        value = value_of(expression, {benchmark_of(expression): figures})
     except Exception as error:
         raise ValueError(f"cannot evaluate `{expression}`: {error!r}") from error
     return " / ".join(map(str, value)) if isinstance(value, tuple) else str(value)
@@ -136,19 +140,17 @@ def texts(benchmark: str, figures: Measured) -> dict[str, str]:
     return {used: evaluate(used, figures) for used in EXPRESSIONS if benchmark_of(used) == benchmark}
 
 
-def verdicts(benchmark: str, figures: Measured) -> list[str]:
-    """A run of part of a benchmark lacks some figures, so that is no error."""
-    lines = []
-    for target in (target for target in TARGETS if benchmark_of(target) == benchmark):
-        try:
-            lines.append(f"target {target}: {evaluate(target, figures)}")
-        except ValueError:
-            lines.append(f"target {target}: {NOT_MEASURED}")
-    return lines
-
-
 def load() -> dict[str, Published]:
     return json.loads((HERE.parents[1] / FIGURES).read_text())
+
+
+def builds(published: dict[str, Published]) -> list[list[str]]:
+    """Groups the benchmarks by the build and the machine that they were measured with."""
+    groups: dict[tuple[str | None, ...], list[str]] = {}
+    for name, benchmark in sorted(published.items()):
+        key = tuple(benchmark["origin"].get(part) for part in ("commit", "binary", "profile", "machine"))
+        groups.setdefault(key, []).append(name)
+    return list(groups.values())
 
 
 def origins(published: dict[str, Published]) -> str:
@@ -158,6 +160,8 @@ def origins(published: dict[str, Published]) -> str:
         label = f"`{name}`" + (f" with `{options}`" if options else "")
         groups.setdefault("| `{commit}` | `{profile}` | {machine} |".format(**benchmark["origin"]), []).append(label)
     rows = [f"{origin} {', '.join(labels)} |" for origin, labels in groups.items()]
+    if (count := len(builds(published))) > 1:
+        rows += ["", f"The figures come from {count} builds or machines. Compare only those from the same one."]
     return "\n".join(["| Commit | Profile | Machine | Benchmarks |", "|---|---|---|---|", *rows])
 
 

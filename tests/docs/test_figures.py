@@ -1,18 +1,23 @@
-"""Checks how tests/benches/publish turns samples into pages."""
+"""Checks how tests/benches/publish turns samples into pages, and how the targets judge them."""
 
+import contextlib
 import importlib
+import io
 import json
 import pathlib
 import re
+import runpy
 import subprocess
 import sys
 import tempfile
 import unittest
+from unittest import mock
 
 BENCHES = pathlib.Path(__file__).resolve().parents[1] / "benches"
 ROOT = BENCHES.parents[1]
 sys.path.append(str(BENCHES))
 render = importlib.import_module("render")
+targets = importlib.import_module("targets")
 
 SAMPLES = {"ms": [3, 1, 2], "rate.ours": [4000, 6000, 9000], "rate.peer": [2000, 1000, 3000]}
 RISES = {"day.waggle_us": [9], "alone.waggle_us": [2], "day.database_us": [4], "alone.database_us": [1]}
@@ -28,12 +33,6 @@ class Templates(unittest.TestCase):
             "a_b.rate.ours.median, a_b.ms.max": "6,000 / 3",
             "a_b.rate.ours / a_b.rate.peer": "3 (2-6)",
             "1 / a_b.ms": "0.5 (0.333-1)",
-            "a_b.ms <= 3": "2 (1-3): met",
-            "a_b.ms <= 2": "2 (1-3): met by the median",
-            "a_b.ms / 10 <= 0.1": "0.2 (0.1-0.3): MISSED",
-            "a_b.ms >= 1": "2 (1-3): met",
-            "a_b.ms >= 2.5": "2 (1-3): MISSED",
-            "faults(a_b.ms)": "1,051",
         }.items():
             with self.subTest(expression):
                 self.assertEqual(render.evaluate(expression, SAMPLES), expected)
@@ -43,7 +42,6 @@ class Templates(unittest.TestCase):
             render.evaluate("a_b.rate.other", SAMPLES)
 
     def test_targets_are_judged_outside_the_pages(self) -> None:
-        self.assertEqual(render.verdicts("ready", {"ready_ms": [400]}), ["target ready.ready_ms <= 300: 400: MISSED"])
         self.assertNotRegex(" ".join(render.EXPRESSIONS), "[<>]=", "move the target to tests/benches/targets.txt")
 
     def test_the_pages_show_the_published_figures(self) -> None:
@@ -59,6 +57,60 @@ class Templates(unittest.TestCase):
             page = render.render(template, {})
             for table in re.findall(r"(?:^\|.*\n)+", page, re.MULTILINE):
                 self.assertEqual(len({row.count("|") for row in table.splitlines()}), 1, table)
+
+
+class Targets(unittest.TestCase):
+    def test_verdicts(self) -> None:
+        results = {"a-b": SAMPLES | {"zero": [0]}, "c": {"ms": [4], "baseline.ms": [2]}}
+        for line, full, trial in [
+            ("a_b.ms <= 2", "MET", "TRIAL"),
+            ("a_b.ms >= 2.5", "MISSED", "TRIAL"),
+            ("a_b.ms <= 1  # known miss: 2", "KNOWN_MISS", "TRIAL"),
+            ("a_b.ms <= 3  # known miss: 4", "NOW_MET", "TRIAL"),
+            ("1 / a_b.zero <= 1", "MISSED", "TRIAL"),
+            ("c.ms / c.baseline.ms <= 1", "MISSED", "TRIAL"),
+            ("a_b.ms.median / c.ms <= 0.5", "MET", "TRIAL"),
+            ("a_b.ms / d.ms <= 1", "NOT_CHECKED", "NOT_CHECKED"),
+            ("a_b.ms / a_b.baseline.ms <= 0.5", "NOT_CHECKED", "NOT_CHECKED"),
+            ("a_b.ms / a_b.baseline.typo <= 1", "INVALID", "INVALID"),
+            ("a_b.typo <= 1  # known miss: 2", "INVALID", "INVALID"),
+            ("a_b.rate <= 1", "INVALID", "INVALID"),
+            ("a_b.ms == 2", "INVALID", "INVALID"),
+        ]:
+            with self.subTest(line):
+                (target,) = targets.parse(f"# A comment\n\n{line}\n")
+                outcomes = [targets.verdict(target, results, is_trial).outcome.name for is_trial in (False, True)]
+                self.assertEqual(outcomes, [full, trial])
+
+    def test_each_target_names_its_benchmarks(self) -> None:
+        benchmarks = runpy.run_path(str(BENCHES / "run"))["ROWS"]
+        typos = targets.parse("raedy.ready_ms <= 1\nready_ms <= 1")
+        self.assertEqual(targets.without_benchmark(targets.ALL + typos, benchmarks), typos)
+
+    def test_run_saves_the_samples_and_fails_on_a_miss(self) -> None:
+        script = runpy.run_path(str(BENCHES / "run"))
+        saved = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "samples.json")
+        self.enterContext(mock.patch.multiple(script["machine"], WAGGLE=sys.executable, compile_c=mock.DEFAULT))
+        self.enterContext(mock.patch("signal.signal"))
+        self.enterContext(mock.patch("resource.setrlimit"))
+        self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+        for figures, scale, status in [
+            ({"ready_ms": [1]}, "1", 0),
+            ({"ready_ms": [9999]}, "1", 3),
+            ({"ready_ms": [9999]}, "0.1", 0),
+            ({"renamed_ms": [1]}, "0.1", 3),
+        ]:
+            samples = script["rows"].Samples("ready")
+            samples.update(figures)
+            script["ROWS"]["ready"] = mock.Mock(return_value=samples)
+            with mock.patch("sys.argv", ["run", "ready", "--scale", scale, "--save", str(saved)]):
+                self.assertEqual(script["main"](), status, figures)
+            self.assertEqual(json.loads(saved.read_text()), {"ready": figures})
+
+    def test_publish_tells_a_miss_from_a_failed_benchmark(self) -> None:
+        run = runpy.run_path(str(BENCHES / "publish"))["run"]
+        log = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "log")
+        self.assertEqual([run(["sh", "-c", f"exit {status}"], log) for status in (0, 3, 1)], [True, True, False])
 
 
 class WorkingDay(unittest.TestCase):
@@ -79,7 +131,7 @@ class SavedSamples(unittest.TestCase):
     def publish(self, **difference: str) -> tuple[subprocess.CompletedProcess, pathlib.Path]:
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         for name, identity, figures in [
-            ("kills", IDENTITY | difference, {"any_s": [400], "connected_s": [1], "caught_up_s": [1]}),
+            ("kills", IDENTITY | difference, {"any_s": [400], "connected_s": [400], "caught_up_s": [1]}),
             ("workday-rates", IDENTITY, RISES),
         ]:
             record = {"identity": identity, "commit": "abc", "figures": figures}
@@ -102,6 +154,13 @@ class SavedSamples(unittest.TestCase):
         post_us = round(5000 - 20 * float(old["DELIVERY_US"]), -1)
         self.assertEqual(old.keys(), new.keys())
         self.assertEqual(changed, {"DAY_US": 7, "EMBEDDED_DAY_US": 3, "POST_US": post_us, "PROCESS_CORES": 2})
+
+    def test_misses_and_other_builds_are_reported(self) -> None:
+        result, page = self.publish()
+        self.assertRegex(result.stdout, r"kills\.connected_s\.max <= \S+: MISSED: 400\n")
+        self.assertRegex(result.stdout, r"published, although targets failed\nWARNING: .* come from \d+ builds")
+        self.assertIn("  abc: kills, workday-rates\n", result.stdout)
+        self.assertRegex(page.read_text(), r"The figures come from \d+ builds")
 
     def test_binaries_and_machines_are_not_mixed(self) -> None:
         for key in ("binary", "machine"):

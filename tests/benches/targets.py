@@ -1,0 +1,102 @@
+"""Judges the samples of benchmarks by the lines of targets.txt."""
+
+import dataclasses
+import enum
+import re
+from collections.abc import Collection, Iterable
+
+import render
+
+# The exit status of `run` after it has measured everything, if a verdict is a failure.
+FAILURE_STATUS = 3
+KNOWN_MISS = "# known miss"
+BASELINE = "baseline."
+
+
+class Outcome(enum.Enum):
+    MET = "met"
+    NOW_MET = "met, so its mark as a known miss can go"
+    KNOWN_MISS = "known miss"
+    TRIAL = "not judged in a trial run"
+    NOT_CHECKED = "not checked"
+    MISSED = "MISSED"
+    INVALID = "INVALID"
+
+
+@dataclasses.dataclass(frozen=True)
+class Target:
+    expression: str
+    is_known_miss: bool = False
+
+    @property
+    def benchmarks(self) -> set[str]:
+        return render.benchmarks_of(self.expression)
+
+
+@dataclasses.dataclass(frozen=True)
+class Verdict:
+    target: Target
+    outcome: Outcome
+    # The figure, or the reason why there is none.
+    detail: str
+
+    @property
+    def is_failure(self) -> bool:
+        return self.outcome in (Outcome.MISSED, Outcome.INVALID)
+
+    def __str__(self) -> str:
+        return f"target {self.target.expression}: {self.outcome.value}: {self.detail}"
+
+
+def parse(text: str) -> list[Target]:
+    lines = (line.strip() for line in text.splitlines())
+    return [Target(line.split("#")[0].strip(), KNOWN_MISS in line) for line in lines if re.match("[^#]", line)]
+
+
+ALL = parse((render.HERE / "targets.txt").read_text())
+
+
+def without_benchmark(targets: Iterable[Target], benchmarks: Collection[str]) -> list[Target]:
+    """Returns the targets that no run would judge."""
+    return [target for target in targets if not target.benchmarks or not target.benchmarks.issubset(benchmarks)]
+
+
+def compare(expression: str, results: dict[str, render.Measured]) -> render.Comparison:
+    value = render.value_of(expression, results)
+    if not isinstance(value, render.Comparison):
+        raise TypeError("a target compares a figure with <= or >=")
+    return value
+
+
+def verdict(target: Target, results: dict[str, render.Measured], is_trial: bool) -> Verdict:
+    if absent := sorted(target.benchmarks - results.keys()):
+        return Verdict(target, Outcome.NOT_CHECKED, f"it also needs {', '.join(absent)}")
+    has_baseline = any(figure.startswith(BASELINE) for name in target.benchmarks for figure in results[name])
+    # A baseline has the same figures as the build, so the target's names can be checked without it.
+    expression = target.expression if has_baseline else target.expression.replace(f".{BASELINE}", ".")
+    try:
+        comparison = compare(expression, results)
+        is_met, detail = comparison.is_met, str(comparison.figure)
+    except ZeroDivisionError:
+        is_met, detail = False, "its divisor is 0"
+    except KeyError as error:
+        return Verdict(target, Outcome.INVALID, f"the benchmark produced no figure {error}")
+    except (AttributeError, NameError, SyntaxError, TypeError, ValueError) as error:
+        return Verdict(target, Outcome.INVALID, str(error))
+    if expression != target.expression:
+        return Verdict(target, Outcome.NOT_CHECKED, "it needs WAGGLE_BASELINE")
+    if is_trial:
+        return Verdict(target, Outcome.TRIAL, detail)
+    if target.is_known_miss:
+        return Verdict(target, Outcome.NOW_MET if is_met else Outcome.KNOWN_MISS, detail)
+    return Verdict(target, Outcome.MET if is_met else Outcome.MISSED, detail)
+
+
+def report(targets: Iterable[Target], results: dict[str, render.Measured], is_trial: bool) -> int:
+    """Prints the verdicts on these benchmarks, with the failures last. Returns the exit status."""
+    verdicts = [verdict(target, results, is_trial) for target in targets if target.benchmarks & results.keys()]
+    for found in sorted(verdicts, key=lambda found: list(Outcome).index(found.outcome)):
+        print(found)
+    if failures := sum(found.is_failure for found in verdicts):
+        print(f"{failures} of {len(verdicts)} targets failed; see tests/benches/targets.txt")
+    return FAILURE_STATUS if failures else 0
