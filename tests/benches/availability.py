@@ -1,4 +1,4 @@
-"""The time for which posts are refused or delayed when a replica of the store fails, and during an upgrade."""
+"""The time for which posts are refused or delayed during an upgrade."""
 
 import contextlib
 import http.client
@@ -7,7 +7,6 @@ import os
 import select
 import signal
 import subprocess
-import tempfile
 import threading
 import time
 import uuid
@@ -15,13 +14,12 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 import machine
-from node import PLAIN, Cluster, Node, Town, port_of
+from node import PLAIN, Cluster, Town, port_of
 from rows import Samples, rounded
-from servers import Cassandra
 
 WORKSPACES = 12
 PAUSE_SECONDS, DELAYED_SECONDS, POST_SECONDS_MAX = 0.1, 0.25, 60
-FREEZE_SECONDS, AFTER_FAULT_SECONDS = 20, 2
+AFTER_FAULT_SECONDS = 2
 
 
 def new_key() -> str:
@@ -71,35 +69,8 @@ def observe(name: str, port: int, towns: list[Town], fault: Callable[[], object]
     return rounded({f"{name}.{figure}": value for figure, value in figures.items()})
 
 
-def workspaces(server: Node | Cluster) -> list[Town]:
+def workspaces(server: Cluster) -> list[Town]:
     return [Town(server, 1, [[0]], name=f"team{number}") for number in range(WORKSPACES)]
-
-
-def replica(_repeats: int, scale: float) -> Samples:
-    """One of three Cassandra nodes is frozen and resumed, and then killed. Each fault has one sample."""
-    samples = Samples("replica")
-    with Cassandra(nodes=3) as server, tempfile.TemporaryDirectory(dir=machine.OUT) as data:
-        settings = {**PLAIN, "cassandra.url": server.url("faults")}
-        with Node(None, settings | {"cassandra.timeout_ms": 20000}, data) as node:
-            towns = workspaces(node)
-            node.child.terminate()
-            node.child.wait(machine.STEP_S)
-
-        def freeze() -> None:
-            server.run("pause", "3")
-            time.sleep(FREEZE_SECONDS * scale)
-            server.run("resume", "3")
-
-        with Node(None, settings, data) as node:
-            for name, fault in {
-                "warm_up": lambda: time.sleep(FREEZE_SECONDS * scale / 2),
-                "calm": lambda: None,
-                "freeze": freeze,
-                "resumed": lambda: time.sleep(AFTER_FAULT_SECONDS),
-                "kill": lambda: (server.run("kill", "3"), time.sleep(AFTER_FAULT_SECONDS)),
-            }.items():
-                samples.add(**observe(name, node.port, towns, fault))
-    return samples
 
 
 def restart(cluster: Cluster, name: str) -> None:
@@ -130,4 +101,4 @@ def upgrade(repeats: int, _scale: float) -> Samples:
     return samples
 
 
-ROWS = {"replica": replica, "upgrade": upgrade}
+ROWS = {"upgrade": upgrade}

@@ -28,9 +28,6 @@ def browser(repeats: int, scale: float) -> Samples:
     for line in result.stdout.splitlines():
         if line.startswith("SAMPLE "):
             samples.add(**json.loads(line.removeprefix("SAMPLE ")))
-    for size in ("small", "large"):
-        heaps = [values[0] for name, values in samples.items() if name.startswith(f"{size}_heap_kib_at_")]
-        samples.add(**{f"{size}_heap_early_kib": heaps[1], f"{size}_heap_late_kib": heaps[-1]})
     return samples
 
 

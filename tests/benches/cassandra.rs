@@ -1,7 +1,7 @@
 //! Benchmark of the Cassandra engine, beside the bare driver running the same statements on the same server.
 //!
 //! Run `tests/benches/run cassandra`. This program takes the database's URL, the number of repeats and a scale, and
-//! prints one JSON line per repeat. Given the database's process id too, it compares the CPU cost of commit protocols.
+//! prints one JSON line per repeat.
 
 use actors_store::row_keys::bucket_of;
 use actors_store::{Append, Appended, BatchId, LogId, MessageRange, Store, ViewWrite};
@@ -30,8 +30,6 @@ const BATCH_ROWS: u64 = 128;
 const PAGE_ROWS: usize = 100;
 /// The number of pages that are read from each channel in one measurement.
 const PAGES: usize = 300;
-/// The numbers of concurrent logs, and of appends to each, in one measurement of the commit protocols.
-const PROTOCOL_LOADS: [(u64, f64); 2] = [(1, 400.0), (128, 48.0)];
 const START_US: u64 = 1_800_000_000_000_000;
 
 fn log_id(channel: &str) -> Result<LogId> {
@@ -195,30 +193,6 @@ impl Bench {
         Ok(())
     }
 
-    /// Returns the appends per CPU second of the database and the time of one, with and without a journal.
-    async fn protocols(&self, repeat: usize, scale: f64, pid: &str) -> Result<Map<String, Value>> {
-        let mut out = Map::new();
-        for (count, appends) in PROTOCOL_LOADS {
-            let appends = (appends * scale).ceil() as u64;
-            for (name, letter) in [("head", 'H'), ("journal", 'J')] {
-                let logs = (0..count).map(|number| log_id(&format!("C{letter}{repeat}X{count}X{number}")));
-                let logs = logs.collect::<Result<Vec<_>>>()?;
-                if name == "journal" {
-                    try_join_all(logs.iter().map(|log| self.store.activation_snapshot(log))).await?;
-                }
-                // The first append opens a log, and the second attaches it.
-                try_join_all(logs.iter().map(|log| fill(&self.store, log, 0..2, 1))).await?;
-                let before = cpu_seconds(pid)?;
-                let work = try_join_all(logs.iter().map(|log| fill(&self.store, log, 2..appends + 2, 1)));
-                let ms = self.seconds(work).await? * 1000.0 / appends as f64;
-                let rate = (count * appends) as f64 / (cpu_seconds(pid)? - before);
-                out.insert(format!("{name}_{count}_per_cpu_s"), rate.into());
-                out.insert(format!("{name}_{count}_ms"), ms.into());
-            }
-        }
-        Ok(out)
-    }
-
     /// Returns the median times of the newest page of each log, in ms. The logs are read in turn.
     async fn pages(&self, logs: &[LogId; 2]) -> Result<[f64; 2]> {
         let range = MessageRange { from_us: 0, to_us: u64::MAX, newest_first: true, limit: PAGE_ROWS };
@@ -237,57 +211,21 @@ impl Bench {
     }
 }
 
-fn resident_kib() -> Result<f64> {
-    let status = std::fs::read_to_string("/proc/self/status")?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).context("VmRSS")?;
-    Ok(line.trim_end_matches("kB").trim().parse()?)
-}
-
-/// Returns a JVM's user and system time, without that of its compilers.
-fn cpu_seconds(pid: &str) -> Result<f64> {
-    let seconds = |stat: &str| {
-        let fields: Vec<&str> = stat.rsplit_once(')').context("a name")?.1.split_whitespace().collect();
-        // Linux reports hundredths of a second.
-        anyhow::Ok((fields[11].parse::<f64>()? + fields[12].parse::<f64>()?) / 100.0)
-    };
-    let mut total = seconds(&std::fs::read_to_string(format!("/proc/{pid}/stat"))?)?;
-    for thread in std::fs::read_dir(format!("/proc/{pid}/task"))? {
-        let stat = std::fs::read_to_string(thread?.path().join("stat")).unwrap_or_default();
-        if stat.contains("CompilerThre") {
-            total -= seconds(&stat)?;
-        }
-    }
-    Ok(total)
-}
-
-async fn run(host: Host, url: String, repeats: usize, scale: f64, pid: Option<String>) -> Result<()> {
+async fn run(host: Host, url: String, repeats: usize, scale: f64) -> Result<()> {
     let config = Config { url, timeout_ms: 60_000, ..Config::default() };
     let driver = Database::connect(&host, &config).await?.open().await?;
     let store = CassandraStore::new(host.clone(), driver.clone(), config.limits());
     let bench = Bench { host, config, driver, store };
-    if let Some(pid) = pid {
-        for repeat in 0..repeats {
-            println!("{}", Value::Object(bench.protocols(repeat, scale, &pid).await?));
-        }
-        return Ok(());
-    }
     // The new channel is filled last, so that both pages are equally recent in the database.
     let logs = [log_id("CLONG")?, log_id("CNEW")?];
     let batches = (LONG_MESSAGES * scale / BATCH_ROWS as f64).ceil() as u64;
     fill(&bench.store, &log_id("CWARM")?, 0..batches / 20 + 1, BATCH_ROWS).await?;
-    let before = resident_kib()?;
     fill(&bench.store, &logs[0], 0..batches, BATCH_ROWS).await?;
-    let growth = resident_kib()? - before;
     fill(&bench.store, &logs[1], 0..1, BATCH_ROWS).await?;
     for repeat in 0..repeats {
         let mut out = Map::new();
         let [long, new] = bench.pages(&logs).await?;
-        for (name, value) in [
-            ("page_long_ms", long),
-            ("page_new_ms", new),
-            ("long_to_new", long / new),
-            ("fill_growth_kib", growth),
-        ] {
+        for (name, value) in [("page_long_ms", long), ("page_new_ms", new), ("long_to_new", long / new)] {
             out.insert(name.to_owned(), value.into());
         }
         bench.appends(repeat, scale, &mut out).await?;
@@ -298,10 +236,10 @@ async fn run(host: Host, url: String, repeats: usize, scale: f64, pid: Option<St
 
 fn main() -> Result<()> {
     let mut words = std::env::args().skip(1);
-    let mut next = || words.next().context("usage: URL REPEATS SCALE [DATABASE_PID]");
+    let mut next = || words.next().context("usage: URL REPEATS SCALE");
     let url = next()?;
     let repeats = next()?.parse()?;
     let scale = next()?.parse()?;
     let machine = Machine::start(Threads::default())?;
-    machine.block_on(Box::pin(run(machine.host(), url, repeats, scale, words.next())))
+    machine.block_on(Box::pin(run(machine.host(), url, repeats, scale)))
 }

@@ -1,20 +1,17 @@
 """Rows of clusters: nodes and a store as processes of this machine. Both cores are shared by all of them and the load."""
-import json
-import os
 import time
 
 import machine
-from machine import Meter, Watch, deliveries, ideal_queue, last_pushes, post, settle
-from node import PLAIN, Cluster, Node, Town, counted, write_lines
-from rows import Samples, crowd, fan_figures, floor_sample, idle, load_phase, wait_until_quiet
+from machine import Meter, Watch, deliveries, last_pushes, post, settle
+from node import PLAIN, Cluster, Node, Town, write_lines
+from rows import Samples, crowd, idle, load_phase, wait_until_quiet
 
 
 def relayed(repeats, scale):
     """cross-node: send to last push in channels of 20 that two nodes share, stored durably, at half load.
 
     Half load is half of the core's time (`cores`). The same at half of the posts that they can take (`half_peak`), which is
-    most of the core's time, since frames and commits are shared by fewer posts then. The floor is a queue that uses as much
-    of the core a post, on the same schedule, right after the sample, and does nothing else.
+    most of the core's time, since frames and commits are shared by fewer posts then.
     """
     samples, users, channels = Samples("cross-node"), 1000, 100
     with Cluster(2, core=0, settings=PLAIN) as cluster:
@@ -32,19 +29,15 @@ def relayed(repeats, scale):
                 """Posts at this rate: what became of them, and the core's time a post."""
                 one.reset()
                 two.reset()
-                written = "waggle_store_appends_total", "waggle_store_commits_total"
-                before, meter = counted(cluster.store, *written), Meter(cluster, one, two)
+                meter = Meter(cluster, one, two)
                 sent = send(32, rate, rate * seconds)
                 seen = settle([one, two], 20 * sent["acked"])
                 used, last = meter.stop(), last_pushes([one, two])
                 cpu_s = used["server_cpu_s"] / sent["acked"]
-                floor = ideal_queue(rate, 1e6 * cpu_s, seconds * scale)
-                appends, commits = (after - start for after, start in zip(counted(cluster.store, *written), before))
                 figures = {"per_s": round(rate), "cores": round(rate * cpu_s, 2), "last_push_p99_ms": last[len(last) * 99 // 100],
                            "last_push_p50_ms": last[len(last) // 2], "push_p99_ms": max(s["p99_ms"] for s in seen),
                            "ack_p99_ms": sent["p99_ms"], "refused": sent["refused"],
-                           "missing": 20 * sent["acked"] - deliveries(seen), "appends_a_commit": round(appends / commits, 2),
-                           "floor_p99_ms": floor["p99_ms"], "foreign_core": used["foreign_core"]}
+                           "missing": 20 * sent["acked"] - deliveries(seen), "foreign_core": used["foreign_core"]}
                 return figures, cpu_s
 
             for _ in range(repeats):
@@ -62,14 +55,12 @@ def relayed(repeats, scale):
 def last_push(repeats, scale):
     """last-delivery: from one post in a channel with 10,000 listeners to the last of them; a node on one core."""
     samples, sockets = Samples("last-delivery"), int(10_000 * scale)
-    with crowd(sockets) as (floor, _, watch, publish):
+    with crowd(sockets) as (_, watch, publish):
         for _ in range(5 * repeats):
-            _, rate = floor.broadcast(1, 1)
             watch.reset()
             sent = publish(1, 1, 1)
             seen = watch.settle(sockets)
-            samples.add(last_push_ms=seen["max_ms"], median_push_ms=seen["p50_ms"], floor_ms=round(1e3 * sockets / rate, 1),
-                        missing=sockets - seen["deliveries"], refused=sent["refused"])
+            samples.add(last_push_ms=seen["max_ms"], missing=sockets - seen["deliveries"], refused=sent["refused"])
     return samples
 
 
@@ -106,36 +97,15 @@ def everybody(repeats, scale):
 
 
 def growth(repeats, scale):
-    """listener-scaling: server CPU of a delivery in one channel with 1,000 to 16,000 listeners, each beside the floor's."""
+    """listener-scaling: server CPU of a delivery in one channel with 1,000 to 16,000 listeners."""
     samples = Samples("listener-scaling")
     for size in (1000, 4000, 16_000):
         sockets, posts = int(scale * size), 2_000_000 // size
-        with crowd(sockets) as (floor, node, watch, publish):
+        with crowd(sockets) as (node, watch, publish):
             for _ in range(repeats):
-                floor_us = floor_sample(floor, samples, sockets)
-                seen, meter, sent = load_phase(node, watch, posts * sockets, lambda: publish(32, 0, posts))
-                figures = fan_figures("all", floor_us, seen, meter, sent, posts * sockets)
-                samples.add(**{f"us_{size}": figures["all_us"], f"x_floor_{size}": figures["all_x_floor"],
-                               f"missing_{size}": figures["all_missing"]})
-    return samples
-
-
-def growth_of_channels(_repeats, scale):
-    """channel-scaling: server CPU of a post with 1,000 to 100,000 channels, each with one member who listens to nothing; the first
-    post of each channel, which wakes it, and the next ones."""
-    samples = Samples("channel-scaling")
-    for count in [int(scale * 1000 * 10 ** power) for power in range(3)]:
-        users = min(100, count)
-        with Node(0, PLAIN) as node:
-            town = Town(node, users, [[c % users] for c in range(count)])
-            lines = [" ".join(town.channels[u::users]) for u in range(users)]
-            channels, manual = write_lines("channels.txt", lines), town.hellos(manual=True)
-            for name, posts in [("first", count), ("next", max(count, 40_000))]:
-                meter = Meter(node)
-                sent = post(node.port, users, manual, channels, 4, 0, posts)
-                used = meter.stop()
-                samples.add(**{f"{name}_us_{count}": round(1e6 * used["server_cpu_s"] / posts, 1),
-                               f"{name}_refused_{count}": sent["refused"], f"rss_mib_{count}": machine.rss_kib(node.pid) // 1024})
+                seen, meter, _ = load_phase(node, watch, posts * sockets, lambda: publish(32, 0, posts))
+                us = 1e6 * meter["server_cpu_s"] / max(1, seen["deliveries"])
+                samples.add(**{f"us_{size}": round(us, 3), f"missing_{size}": posts * sockets - seen["deliveries"]})
     return samples
 
 
@@ -174,35 +144,6 @@ def among_a_million(repeats, scale):
     return samples
 
 
-def kills(repeats, _scale):
-    """failover: how long the slowest of some 700 posts waited at a node that was well while another one was killed."""
-    samples, users, channels = Samples("failover"), 100, 300
-    rate, seconds = 200, 4
-    with Cluster(3, settings=PLAIN) as cluster:
-        # A workspace's channels are on one block of slots by default, and a node may own none of them. That node would
-        # load no channel and export no load time, and killing it would measure nothing. Use all 256 blocks.
-        town = Town(cluster, users, [[c % users] for c in range(channels)], spread=256)
-        lines = write_lines("channels.txt", [" ".join(town.channels[u::users]) for u in range(users)])
-        manual, names = town.hellos(manual=True), list(cluster.gateways)
-        for number in range(repeats):
-            time.sleep(16)  # slots go back to a node that has been there for 10 s
-            killed, well = names[number % 3], names[(number + 1) % 3]
-            command = [os.path.join(machine.OUT, "load"), "post", str(cluster.gateways[well]), str(users), manual, lines,
-                       "64", str(rate), str(rate * seconds)]
-            with machine.Process(command, None, "post") as publisher:
-                publisher.line()
-                time.sleep(0.7)
-                cluster.crash(killed)
-                sent = json.loads(publisher.line())
-            # Of all loads of that node so far: what a channel needs before its first command is read as one.
-            loads = [f'waggle_channel_load_seconds{{quantile="{quantile}"}}' for quantile in ("0.5", "0.99")]
-            load_p50_ms, load_p99_ms = (round(1e3 * load_s, 2) for load_s in counted(cluster.gateways[well], *loads))
-            samples.add(longest_wait_ms=sent["max_ms"], load_p50_ms=load_p50_ms, load_p99_ms=load_p99_ms, p50_ms=sent["p50_ms"], acked=sent["acked"],
-                        refused=sent["refused"], missing=rate * seconds - sent["acked"] - sent["refused"])
-            cluster.start(killed)
-    return samples
-
-
 def at_rest(repeats, _scale):
     """CPU of six nodes and a store that have nothing to do."""
     samples = Samples("idle-cluster")
@@ -218,8 +159,6 @@ ROWS = {
     "last-delivery": last_push,
     "many-gateways": everybody,
     "listener-scaling": growth,
-    "channel-scaling": growth_of_channels,
     "million-channels": among_a_million,
-    "failover": kills,
     "idle-cluster": at_rest,
 }

@@ -1,22 +1,13 @@
-"""The comparison rows: the same workloads on Waggle, nats-server, Centrifugo and the C floor, interleaved.
-
-WAGGLE_BASELINE may name the binary of an earlier release, which is then measured too. A row prints Waggle's ratios to
-the others, and draws them in target/benches/ROW.svg. COMPARE_ONLY may list workloads, and COMPARE_SUBJECTS servers,
-with commas between them.
-"""
+"""The same workloads on Waggle, nats-server, Centrifugo and the C floor, interleaved."""
 
 import contextlib
 import dataclasses
-import os
-import statistics
 import time
-from pathlib import Path
 
-import chart
 import machine
 from machine import Floor, Meter
 from rows import Samples, rounded
-from subjects import UNINDEXED, Centrifugo, Members, Nats, Subject, Template, Tls, Waggle
+from subjects import UNINDEXED, Centrifugo, Members, Nats, Subject, Template, Waggle
 
 FIGURES = {
     "fan_out_us": "One channel of 10,000, saturated: CPU per delivery, µs",
@@ -30,10 +21,6 @@ FIGURES = {
 SMALL_CACHES = {"storage.cache_bytes": 4 << 20, "actors.channel_idle_ms": 2000}
 
 
-def is_selected(variable: str, name: str) -> bool:
-    return name in (os.environ.get(variable) or name).split(",")
-
-
 @dataclasses.dataclass
 class Comparison:
     """One run of a row. Its stack removes the servers' data."""
@@ -41,38 +28,29 @@ class Comparison:
     samples: Samples
     repeats: int
     scale: float
-    tls: Tls | None
     stack: contextlib.ExitStack
     templates: dict[tuple, Template] = dataclasses.field(default_factory=dict)
 
-    def includes(self, name: str) -> bool:
-        if name == "baseline" and not os.environ.get("WAGGLE_BASELINE"):
-            return False
-        if self.tls and name in ("unindexed", "centrifugo", "floor"):
-            return False
-        return is_selected("COMPARE_SUBJECTS", name)
-
-    def template(self, binary: str, users: int, members: Members) -> Template:
-        key = (binary, users, *map(tuple, members))
+    def template(self, users: int, members: Members) -> Template:
+        key = (users, *map(tuple, members))
         if key not in self.templates:
-            self.templates[key] = self.stack.enter_context(contextlib.closing(Template(binary, users, members)))
+            self.templates[key] = self.stack.enter_context(contextlib.closing(Template(users, members)))
         return self.templates[key]
 
     def subjects(self, users: int, members: Members, settings: dict, *extra: str) -> dict[str, Subject]:
         """Prepares the servers that all workloads measure, and the extra ones, with the same users and channels."""
 
-        def waggle(binary: str, own_settings: dict) -> Waggle:
-            return Waggle(binary, settings | own_settings, self.template(binary, users, members), self.tls)
+        def waggle(own_settings: dict) -> Waggle:
+            return Waggle(settings | own_settings, self.template(users, members))
 
         makers = {
-            "waggle": lambda: waggle(machine.WAGGLE, {}),
-            "unindexed": lambda: waggle(machine.WAGGLE, UNINDEXED),
-            "baseline": lambda: waggle(os.environ["WAGGLE_BASELINE"], {}),
-            "nats": lambda: Nats(False, users, members, self.tls),
-            "jetstream": lambda: Nats(True, users, members, self.tls),
+            "waggle": lambda: waggle({}),
+            "unindexed": lambda: waggle(UNINDEXED),
+            "nats": lambda: Nats(False, users, members),
+            "jetstream": lambda: Nats(True, users, members),
             "centrifugo": lambda: Centrifugo(users, members),
         }
-        names = filter(self.includes, ["waggle", "baseline", "nats", "centrifugo", *extra])
+        names = ["waggle", "nats", "centrifugo", *extra]
         return {name: self.stack.enter_context(contextlib.closing(makers[name]())) for name in names}
 
     def add(self, name: str, **figures: float) -> None:
@@ -101,9 +79,8 @@ def one_channel(run: Comparison) -> None:
     sockets, users, quiet_posts, saturated_posts = int(10_000 * run.scale), 100, 10, 64
     subjects = run.subjects(users, [list(range(users))], {})
     for _ in range(run.repeats):
-        if run.includes("floor"):
-            with Floor(sockets) as floor:
-                run.add("floor", fan_out_us=floor.broadcast(16, 8)[0], quiet_us=floor.broadcast(1, quiet_posts, 500)[0])
+        with Floor(sockets) as floor:
+            run.add("floor", fan_out_us=floor.broadcast(16, 8)[0], quiet_us=floor.broadcast(1, quiet_posts, 500)[0])
         for name, subject in subjects.items():
             with subject.start(0) as server, subject.watch(sockets, range(users), 1) as watch:
                 # At a log's first post, a consumer may read the events of earlier runs again.
@@ -120,16 +97,15 @@ def small_channels(run: Comparison) -> None:
     targets = members[:100]
     subjects = run.subjects(users, members, {}, "unindexed", "jetstream")
     for _ in range(run.repeats):
-        if run.includes("floor"):
-            with Floor(users) as floor:
-                run.add("floor", chat_us=floor.broadcast(1, 160)[0])
+        with Floor(users) as floor:
+            run.add("floor", chat_us=floor.broadcast(1, 160)[0])
         for name, subject in subjects.items():
             if name != "jetstream":
                 with subject.start(0) as server, subject.watch(users, range(users), 1) as watch:
                     run_load(subject, server, watch, (targets, (4, 0, 2 * users), 1), 10)
                     chat_us, rate = run_load(subject, server, watch, (targets, (4, 0, posts), 1), 10)
                     run.add(name, chat_us=chat_us, chat_per_s=rate)
-            if name in ("waggle", "baseline", "jetstream"):
+            if name in ("waggle", "jetstream"):
                 with subject.start(None) as server, subject.watch(users, range(users), None) as watch:
                     run_load(subject, server, watch, (targets[:32], (1, 0, users), None), 10)
                     _, rate = run_load(subject, server, watch, (targets[:32], (1, 0, posts // 2), None), 10)
@@ -177,36 +153,13 @@ def connections(run: Comparison) -> None:
             run.add(name, idle_kib=(after_kib - before_kib) / len(rest))
 
 
-def report(samples: Samples) -> None:
-    panels: dict[str, dict[str, float]] = {}
-    for key, values in samples.items():
-        figure, name = key.split(".")
-        # Resident memory can fall while clients connect, if the server is still freeing what its start needed.
-        if figure in FIGURES and (name == "waggle" or statistics.median(values) > 0):
-            panels.setdefault(FIGURES[figure], {})[name] = statistics.median(values)
-    for title, medians in panels.items():
-        if "waggle" not in medians:
-            continue
-        others = {name: value for name, value in medians.items() if name != "waggle"}
-        ratios = ", ".join(f"{medians['waggle'] / value:.2f} x {name}" for name, value in others.items())
-        print(f"{title}: {medians['waggle']:.4g} = {ratios}")
-    Path(machine.OUT, f"{samples.row}.svg").write_text(chart.bars(panels, ours=("waggle", "unindexed")))
-
-
-def compare(repeats: int, scale: float, tls: Tls | None = None) -> Samples:
-    samples = Samples("compare-tls" if tls else "compare")
+def compare(repeats: int, scale: float) -> Samples:
+    samples = Samples("compare")
     with contextlib.ExitStack() as stack:
-        run = Comparison(samples, repeats, scale, tls, stack)
+        run = Comparison(samples, repeats, scale, stack)
         for workload in (one_channel, small_channels, connects, connections):
-            if is_selected("COMPARE_ONLY", workload.__name__):
-                workload(run)
-    report(samples)
+            workload(run)
     return samples
 
 
-def compare_tls(repeats: int, scale: float) -> Samples:
-    """Waggle and nats-server over TLS 1.3, with one certificate. The load program chooses the cipher."""
-    return compare(repeats, scale, Tls())
-
-
-ROWS = {"compare": compare, "compare-tls": compare_tls}
+ROWS = {"compare": compare}

@@ -1,7 +1,6 @@
 """Measures unit costs of the capacity planner, and derives the others from `compare` and the working day."""
 
 import contextlib
-import os
 import re
 import statistics
 import subprocess
@@ -11,13 +10,12 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import machine
-from archive import admin
 from machine import Watch, rss_kib
 from node import PLAIN, Node, Operator, Town, write_lines
 from office import MEMBERS
 from rows import Samples, rounded
 from scale import cost_ms, cpu_ms, post_all
-from search import CHANNELS, wait_until_indexed, write_archive
+from search import CHANNELS, timed_import, wait_until_indexed, write_archive
 from servers import fetch_json, opensearch
 from subjects import UNINDEXED, connect
 from workday_costs import STORE_CACHE_MIB
@@ -96,7 +94,7 @@ def disk_bytes(paths: Iterable[Path]) -> int:
 
 def import_archive(node: Node, archive: str) -> None:
     Operator(node.operator).ask("workspace.create", name="bench")
-    admin(node, "import", archive)
+    timed_import(node, archive)
 
 
 def index_ms(node: Node, archive: str) -> float:
@@ -215,8 +213,6 @@ def measure(repeats: int, scale: float) -> Samples:
             samples.add(**rounded(costs))
         for costs in on_opensearch(archive, messages, repeats):
             samples.add(**rounded(costs))
-    if os.environ.get("WAGGLE_COSTS") == "write":
-        Path(machine.ROOT, SOURCE).write_text(source({"costs": samples}))
     return samples
 
 

@@ -73,7 +73,7 @@ def device_bytes() -> int:
 class Deployment:
     server: Node | Cluster
     ports: list[int]
-    # Waggle's processes. The last one has the embedded store, if there is one.
+    # Waggle's processes.
     pids: list[int]
     # Each returns CPU seconds.
     clocks: dict[str, Callable[[], float]]
@@ -97,18 +97,9 @@ class Deployment:
     def memory_mib(self) -> float:
         return sum(map(machine.rss_kib, self.pids)) / 1024
 
-    def sleeps(self) -> Counter[str]:
-        """Returns how often each living thread has gone to sleep."""
-        counts: Counter[str] = Counter()
-        for thread in (thread for pid in self.pids for thread in Path(f"/proc/{pid}/task").iterdir()):
-            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-                counts[thread.name] = field(thread / "status", "voluntary_ctxt_switches")
-        return counts
-
     def counts(self) -> Counter[str]:
         counts = store_counts(self.ports)
-        counts.update(written_bytes=field(Path(f"/proc/{self.pids[-1]}/io"), "write_bytes"))
-        counts.update(device_bytes=device_bytes(), reads=counts["calls"] - counts["calls_append"])
+        counts.update(device_bytes=device_bytes())
         return counts
 
     def pace(self, mix: Mix, speed: float = 1, heartbeat_speed: float = 1) -> None:
@@ -148,19 +139,16 @@ class Deployment:
 
     def sample(self, seconds: float, wait: Callable[[float], None] = time.sleep) -> Figures:
         """Returns the cores in use, rates, and costs per post. These include the idle time and the heartbeats."""
-        counts, sleeps, clocks = self.counts(), self.sleeps(), self.clocks | {"client": self.office.cpu_s}
+        counts, clocks = self.counts(), self.clocks | {"client": self.office.cpu_s}
         self.report()
         meter, before = machine.Meter(self, self.office), {name: clock() for name, clock in clocks.items()}
         wait(seconds)
         report, used = self.report(), meter.stop()
         cpu_s = {name: clock() - before[name] for name, clock in clocks.items()} | {"total": used["server_cpu_s"]}
-        totals = {"sleeps": (self.sleeps() - sleeps).total(), "received": report["received"]}
-        totals |= {name: count - counts[name] for name, count in sorted(self.counts().items())}
-        totals |= {f"{name}_us": 1e6 * value for name, value in cpu_s.items()} | {"sent": sum(report["sent"].values())}
-        totals |= {"sent_" + re.sub(r"\W", "_", name): count for name, count in report["sent"].items()}
+        totals = {name: count - counts[name] for name, count in sorted(self.counts().items())}
+        totals |= {f"{name}_us": 1e6 * value for name, value in cpu_s.items()}
         rates = {f"{name}_cores": value for name, value in cpu_s.items()}
-        rates |= {"posts_per_s": report["posts"], "actions_per_s": sum(report["actions"].values())}
-        rates |= {f"{name}_per_s": totals.get(name, 0) for name in ("sent", "received", "sent_mark", "sleeps")}
+        rates |= {"posts_per_s": report["posts"]}
         figures = {name: value / used["wall_s"] for name, value in rates.items()}
         if report["posts"]:
             figures |= {name: total / report["posts"] for name, total in totals.items()}

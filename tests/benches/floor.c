@@ -4,7 +4,6 @@
 //   floor PORT N      prints `ready` when it listens and `open` when all N are there, then reads lines of stdin:
 //     b K M P         M rounds over all sockets, K frames a write, P milliseconds from the start of one round to the
 //                     next (0: at once); prints {"deliveries","cpu_s","wall_s"}
-//     r               reads each socket without waiting; prints the microseconds of CPU time per read
 //     q               ends; so does the end of stdin
 #define _GNU_SOURCE
 #include <arpa/inet.h>
@@ -18,7 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { PAYLOAD = 128, FRAME = PAYLOAD + 4, FRAMES_MAX = 64, BACKLOG = 4096, READ_ROUNDS = 50 };
+enum { PAYLOAD = 128, FRAME = PAYLOAD + 4, FRAMES_MAX = 64, BACKLOG = 4096 };
 
 static const char SWITCH[] = "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"
                              "Connection: Upgrade\r\nSec-WebSocket-Accept: x\r\n\r\n";
@@ -86,14 +85,6 @@ static void broadcast(const int *sockets, int count, const unsigned char *frames
   fflush(stdout);
 }
 
-static void read_all(const int *sockets, int count) {
-  char frame[FRAME];
-  double from = cpu();
-  for (int i = 0; i < READ_ROUNDS * count; i++) recv(sockets[i % count], frame, sizeof frame, MSG_DONTWAIT);
-  printf("%.3f\n", 1e6 * (cpu() - from) / (READ_ROUNDS * count));
-  fflush(stdout);
-}
-
 int main(int argc, char **argv) {
   if (argc != 3) {
     fprintf(stderr, "usage: floor PORT SOCKETS\n");
@@ -114,9 +105,7 @@ int main(int argc, char **argv) {
   fflush(stdout);
   char line[64];
   while (fgets(line, sizeof line, stdin) && line[0] != 'q')
-    if (line[0] == 'r')
-      read_all(sockets, count);
-    else if (sscanf(line, "b %d %d %d", &k, &rounds, &pause_ms) == 3 && k >= 1 && k <= FRAMES_MAX)
+    if (sscanf(line, "b %d %d %d", &k, &rounds, &pause_ms) == 3 && k >= 1 && k <= FRAMES_MAX)
       broadcast(sockets, count, frames, k, rounds, pause_ms);
   return 0;
 }

@@ -1,9 +1,7 @@
 """The growth row: the cost of a post with ten times the channels, the members and the stored messages."""
 
 import contextlib
-import statistics
 
-import machine
 from compare import run_load
 from rows import Samples, wait_until_quiet
 from subjects import Template, Waggle
@@ -27,8 +25,8 @@ def targets(subject: Waggle) -> list[list[int]]:
 
 def prepare(channels: int, size: int, stored: int) -> Waggle:
     members = [[(channel + USERS // size * step) % USERS for step in range(size)] for channel in range(channels)]
-    with contextlib.closing(Template(machine.WAGGLE, USERS, members)) as template:
-        subject = Waggle(machine.WAGGLE, SETTINGS, template)
+    with contextlib.closing(Template(USERS, members)) as template:
+        subject = Waggle(SETTINGS, template)
     with subject.start(None) as node:
         subject.post(targets(subject), (32, 0, stored), None)
         wait_until_quiet(node)
@@ -50,9 +48,6 @@ def growth(repeats: int, scale: float) -> Samples:
                     run_load(subject, server, watch, (targets(subject), (WINDOW, 0, 2 * channels), 1), size)
                     cost_us, _rate = run_load(subject, server, watch, (targets(subject), (WINDOW, 0, posts), 1), size)
                     samples.add(**{f"{name}_us": round(cost_us, 2)})
-    for name in CASES:
-        ratio = statistics.median(samples[f"{name}_us"]) / statistics.median(samples["base_us"])
-        print(f"{name}: {ratio:.2f} x base")
     return samples
 
 

@@ -17,17 +17,13 @@
 // With LOAD_PROTOCOL=nats or jetstream, it speaks the NATS protocol instead. A first frame must then end with PING, and a
 // channel is a subject. With JetStream, connection i must subscribe to `ack.i`. With LOAD_PROTOCOL=centrifugo, it speaks
 // Centrifugo's protobuf protocol without its pings, and a first frame is a connect command.
-//
-// With LOAD_CERTIFICATE, which names the server's certificate, it connects with TLS.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <openssl/ssl.h>
 #include <poll.h>
-#include <signal.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -44,8 +40,7 @@ static const uint64_t STALL_NS = 20000000000ull; // a publisher that hears nothi
 
 typedef struct {
   int fd;
-  SSL *tls;
-  enum { TLS_HANDSHAKE, SHAKING, WELCOME, OPEN, CLOSED } state;
+  enum { SHAKING, WELCOME, OPEN, CLOSED } state;
   uint8_t *rest; // bytes of a frame that is not complete yet
   uint32_t held, room;
   uint64_t *due; // times of unacknowledged posts: a ring by frame id
@@ -60,7 +55,7 @@ typedef struct {
 } Blob;
 
 static struct {
-  uint64_t deliveries, frames, reads, bytes, closed, lagging, skips, pings, first, last;
+  uint64_t deliveries, closed, lagging, first, last;
   uint64_t acked, refused;
   uint64_t histogram[BUCKETS], measured, worst;
   char refusal[64];
@@ -75,7 +70,6 @@ static struct {
 static Conn *conns;
 static int count, port, epoll, opened, ready, publishing, plain;
 static enum { WAGGLE, NATS, JETSTREAM, CENTRIFUGO } protocol;
-static SSL_CTX *tls_settings;
 static uint32_t window = 1;
 static Blob *hellos;
 static int hello_count;
@@ -94,7 +88,6 @@ static void die(const char *what) {
 
 #include "load_encoding.h"
 #include "load_files.h"
-#include "load_tls.h"
 
 // ---- latencies: buckets of 1/32 of a power of two of nanoseconds ----
 
@@ -122,7 +115,7 @@ static double quantile_ms(double q) {
 
 static void write_all(Conn *c, const uint8_t *bytes, size_t size) {
   while (size) {
-    ssize_t sent = c->tls ? tls_result(c->tls, SSL_write(c->tls, bytes, size)) : send(c->fd, bytes, size, MSG_NOSIGNAL);
+    ssize_t sent = send(c->fd, bytes, size, MSG_NOSIGNAL);
     if (sent < 0 && errno != EAGAIN) return; // the next read finds the connection closed
     if (sent < 0 && poll(&(struct pollfd){.fd = c->fd, .events = POLLOUT}, 1, 5000) <= 0) die("server reads nothing");
     if (sent > 0) bytes += sent, size -= sent;
@@ -173,9 +166,7 @@ static void post(Conn *c, uint64_t due) {
 
 // ---- connecting ----
 
-// Asks for a WebSocket, as soon as any TLS handshake is complete.
 static void request_upgrade(Conn *c) {
-  if (c->tls && !tls_handshake(c->tls)) return;
   c->state = SHAKING;
   char request[512];
   int size = snprintf(request, sizeof request,
@@ -198,7 +189,6 @@ static void connect_one(int i) {
   setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &(struct linger){1, 0}, sizeof(struct linger));
   fcntl(c->fd, F_SETFL, O_NONBLOCK);
   if (epoll_ctl(epoll, EPOLL_CTL_ADD, c->fd, &(struct epoll_event){.events = EPOLLIN, .data.u32 = i})) die("epoll");
-  if (tls_settings && !((c->tls = SSL_new(tls_settings)) && SSL_set_fd(c->tls, c->fd))) tls_die("cannot start TLS");
   request_upgrade(c);
 }
 
@@ -273,7 +263,6 @@ static void centrifugo_frame(Conn *c, const uint8_t *at, const uint8_t *frame_en
 
 // One ServerFrame (proto/schema/session.proto gives the numbers).
 static void server_frame(Conn *c, const uint8_t *at, const uint8_t *end, uint64_t t) {
-  seen.frames++;
   if (plain) {
     seen.deliveries++;
     if (!seen.first) seen.first = t;
@@ -298,7 +287,6 @@ static void server_frame(Conn *c, const uint8_t *at, const uint8_t *end, uint64_
     if (re) answered(c, re, t);
     break;
   case 5: delivered(at, end, t); break;
-  case 7: seen.skips++; break;
   case 9: seen.lagging++; break;
   }
 }
@@ -321,7 +309,7 @@ static size_t frames(Conn *c, const uint8_t *bytes, size_t size, uint64_t t) {
     if (left < header + length) return used;
     used += header + length;
     switch (at[0] & 15) {
-    case 9: seen.pings++, send_frame(c, 10, at + header, length); break;
+    case 9: send_frame(c, 10, at + header, length); break;
     case 8:
       if (seen.closed < 3) fprintf(stderr, "load: closed by the server: %.*s\n", (int)length - 2, at + header + 2);
       break;
@@ -350,49 +338,36 @@ static void keep(Conn *c, const uint8_t *bytes, size_t size) {
   c->held = size;
 }
 
-// Reads once, and returns whether any bytes came.
-static int receive(Conn *c) {
+static void receive(Conn *c) {
   size_t held = c->held;
   memcpy(read_buffer, c->rest, held);
-  ssize_t got = c->tls ? tls_result(c->tls, SSL_read(c->tls, read_buffer + held, READ_BYTES - held))
-                       : recv(c->fd, read_buffer + held, READ_BYTES - held, 0);
-  if (got < 0 && errno == EAGAIN) return 0;
+  ssize_t got = recv(c->fd, read_buffer + held, READ_BYTES - held, 0);
+  if (got < 0 && errno == EAGAIN) return;
   if (got <= 0) {
     close(c->fd);
     if (c->state != OPEN) errno = 0, die("closed before it was open");
     c->state = CLOSED, c->waiting = 0, seen.closed++;
-    return 0;
+    return;
   }
   uint64_t t = now();
-  seen.reads++, seen.bytes += got;
   size_t size = held + got, used = 0;
   if (c->state == SHAKING) {
     uint8_t *end = memmem(read_buffer, size, "\r\n\r\n", 4);
-    if (!end) return keep(c, read_buffer, size), 1;
+    if (!end) return keep(c, read_buffer, size);
     used = end + 4 - read_buffer;
     shaken(c, read_buffer, used);
   }
   used += frames(c, read_buffer + used, size - used, t);
   keep(c, read_buffer + used, size - used);
-  return 1;
-}
-
-static void readable(Conn *c) {
-  if (c->state == TLS_HANDSHAKE) return request_upgrade(c);
-  // epoll does not report the records that OpenSSL has read ahead.
-  while (receive(c) && c->tls && SSL_has_pending(c->tls)) {
-  }
 }
 
 // ---- the loop ----
 
 static void report(double span_s) {
-  printf("{\"deliveries\":%lu,\"frames\":%lu,\"reads\":%lu,\"bytes\":%lu,\"closed\":%lu,\"lagging\":%lu,\"skips\":%lu,"
-         "\"pings\":%lu,\"acked\":%lu,\"refused\":%lu,\"refusal\":\"%s\",\"span_s\":%.6f,"
-         "\"p50_ms\":%.3f,\"p95_ms\":%.3f,\"p99_ms\":%.3f,\"p999_ms\":%.3f,\"p9995_ms\":%.3f,\"max_ms\":%.3f}\n",
-         seen.deliveries, seen.frames, seen.reads, seen.bytes, seen.closed, seen.lagging, seen.skips, seen.pings,
-         seen.acked, seen.refused, seen.refusal, span_s, quantile_ms(.5), quantile_ms(.95), quantile_ms(.99),
-         quantile_ms(.999), quantile_ms(.9995), seen.worst / 1e6);
+  printf("{\"deliveries\":%lu,\"closed\":%lu,\"lagging\":%lu,\"acked\":%lu,\"refused\":%lu,\"refusal\":\"%s\","
+         "\"span_s\":%.6f,\"p50_ms\":%.3f,\"p95_ms\":%.3f,\"p99_ms\":%.3f,\"max_ms\":%.3f}\n",
+         seen.deliveries, seen.closed, seen.lagging, seen.acked, seen.refused, seen.refusal, span_s, quantile_ms(.5),
+         quantile_ms(.95), quantile_ms(.99), seen.worst / 1e6);
   fflush(stdout);
 }
 
@@ -421,7 +396,7 @@ static int turn(int wait_ms) {
   for (int i = 0; i < some; i++) {
     if (events[i].data.u32 == UINT32_MAX) {
       if (!asked()) return 0;
-    } else if (conns[events[i].data.u32].state != CLOSED) readable(&conns[events[i].data.u32]);
+    } else if (conns[events[i].data.u32].state != CLOSED) receive(&conns[events[i].data.u32]);
   }
   return 1;
 }
@@ -461,8 +436,6 @@ int main(int argc, char **argv) {
   const char *spoken = getenv("LOAD_PROTOCOL") ?: "";
   protocol = !strcmp(spoken, "nats") ? NATS : !strcmp(spoken, "jetstream") ? JETSTREAM : WAGGLE;
   if (!strcmp(spoken, "centrifugo")) protocol = CENTRIFUGO;
-  const char *certificate = getenv("LOAD_CERTIFICATE") ?: "";
-  if (*certificate) tls_settings = tls_context(certificate);
   port = atoi(argv[2]), count = atoi(argv[3]);
   conns = calloc(count, sizeof *conns);
   epoll = epoll_create1(0);

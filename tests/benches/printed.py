@@ -15,11 +15,9 @@ SECONDS = {"s": 1, "ms": 1e-3, "µs": 1e-6, "ns": 1e-9}
 
 
 def links(repeats: int, _scale: float) -> Samples:
-    """A process measures latency and memory only once, so each repeat has its own."""
     samples = Samples("links")
-    for _ in range(repeats):
-        for line in programs.output("LINKS_BENCH", 1).splitlines():
-            samples.add(**json.loads(line))
+    for line in programs.output("LINKS_BENCH", repeats).splitlines():
+        samples.add(**json.loads(line))
     return samples
 
 

@@ -12,7 +12,6 @@ import machine
 BUILDS = {
     "--release -p cells": {
         "WAGGLE": "--bin=waggle",
-        "BARE_BENCH": "--bench=bare",
         "COMMIT_BENCH": "--bench=commit",
         "LINKS_BENCH": "--bench=links",
         "WAGGLE_OLD_LOGS": "--example=old_logs",

@@ -5,8 +5,6 @@ from node import PLAIN, Cluster, Town, write_lines
 from rows import Samples
 
 ROUND_TRIP_MS = 100
-# The target is a p99 within the round trip plus this time.
-MARGIN_MS = 50
 CHANNELS, MEMBERS = 10, 20
 POSTS_PER_S, SECONDS = 200, 5
 
@@ -40,9 +38,7 @@ def remote_delivery(repeats: int, scale: float) -> Samples:
                 }
 
             for _ in range(repeats):
-                figures = measure("node-3", "from_remote") | measure("node-1", "from_home")
-                excess_ms = round(figures["from_remote_p99_ms"] - ROUND_TRIP_MS, 1)
-                samples.add(round_trip_ms=ROUND_TRIP_MS, over_round_trip_ms=excess_ms, target_ms=MARGIN_MS, **figures)
+                samples.add(**measure("node-3", "from_remote"), **measure("node-1", "from_home"))
     return samples
 
 

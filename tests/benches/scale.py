@@ -2,7 +2,6 @@
 
 import http.client
 import json
-import statistics
 import tempfile
 import time
 from collections.abc import Callable
@@ -99,9 +98,6 @@ def compare(samples: Samples, repeats: int, workspaces: int, url_of: Callable[[s
         for _ in range(repeats):
             for size, installation in installations.items():
                 samples.add(**rounded({f"{name}_{size}": value for name, value in installation.measure().items()}))
-    medians = {name: statistics.median(values) for name, values in samples.items()}
-    names = [name.removesuffix("_small") for name in medians if name.endswith("_small")]
-    samples.add(**rounded({f"{name}_x": medians[f"{name}_large"] / medians[f"{name}_small"] for name in names}, 2))
     return samples
 
 

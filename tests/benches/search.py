@@ -5,6 +5,7 @@ import itertools
 import json
 import random
 import re
+import subprocess
 import tempfile
 import threading
 import time
@@ -13,10 +14,10 @@ import zipfile
 from pathlib import Path
 
 import machine
-from archive import BEGAN_S, admin
 from node import PLAIN, Node, Operator, Town, write_lines
 from rows import Samples, restarts, rounded, under_load
 
+BEGAN_S = 1_600_000_000
 CHANNELS = 20
 USERS = 50
 VOCABULARY = [f"w{number}q" for number in range(50_000)]
@@ -52,6 +53,14 @@ def write_archive(path: str, first: int, end: int) -> None:
 
 def status(operator: Operator) -> dict:
     return operator.ask("search.status")["nodes"][0]
+
+
+def timed_import(node: Node, archive: str) -> float:
+    """Imports the archive into the workspace `bench`, and returns the seconds that it took."""
+    began = time.monotonic()
+    command = [machine.WAGGLE, "admin", "--json", "--node", node.operator, "import", archive, "--workspace", "bench"]
+    subprocess.run(command, check=True, capture_output=True)
+    return time.monotonic() - began
 
 
 def wait_until_indexed(operator: Operator) -> None:
@@ -96,7 +105,7 @@ def measure_queries(samples: Samples, repeats: int, scale: float) -> None:
             end = int(size * scale) // CHANNELS * CHANNELS
             write_archive(path, first, end)
             Operator(node.operator).ask("search.pause")
-            import_s, _ = admin(node, "import", path)
+            import_s = timed_import(node, path)
             import_per_s = (end - first) / import_s
             first = end
             operator, began, before_mib = Operator(node.operator), time.monotonic(), heap_mib(node.pid)
@@ -113,7 +122,6 @@ def measure_queries(samples: Samples, repeats: int, scale: float) -> None:
                 common = latencies_ms(node.port, token, [{"query": VOCABULARY[0]}] * 9)
                 figures = {"p50_ms": took[QUERIES // 2], "p99_ms": took[QUERIES * 99 // 100], "commonest_ms": common[4]}
                 samples.add(**{f"{name}_{key}": value for key, value in rounded(figures).items()})
-        # This is the figure of `ready-million`, which would have to store a million messages again.
         town = Town(node, 100, [[user] for user in range(100)], name="load")
         load = town.hellos(manual=True), write_lines("channels.txt", town.channels)
         under_load(node, *load)

@@ -1,4 +1,4 @@
-"""Cassandra, Valkey and OpenSearch for one benchmark. Each runs on loopback and ends with its `with` block."""
+"""Cassandra and OpenSearch for one benchmark. Each runs on loopback and ends with its `with` block."""
 
 import contextlib
 import json
@@ -26,8 +26,8 @@ WARM_UP_POSTS, WARM_UP_CHANNELS = 20_000, 32
 
 
 class Cassandra:
-    def __init__(self, nodes: int = 1) -> None:
-        self.nodes, self.jmx_port = nodes, machine.free_port()
+    def __init__(self) -> None:
+        self.jmx_port = machine.free_port()
 
     def __enter__(self) -> "Cassandra":
         self.data = Path(tempfile.mkdtemp(prefix="cassandra-", dir=machine.OUT))
@@ -44,9 +44,9 @@ class Cassandra:
         self.run("wipe")
 
     def run(self, *words: str) -> str:
-        jmx = f" -Dcassandra.jmx.local.port={self.jmx_port}" if self.nodes == 1 else ""
+        jmx = f" -Dcassandra.jmx.local.port={self.jmx_port}"
         own = {"CASSANDRA_DATA": str(self.data), "CASSANDRA_PORT": "auto", "CASSANDRA_HEAP": "2G"}
-        own |= {"CASSANDRA_NODES": str(self.nodes), "CASSANDRA_JVM_FLAGS": JVM_FLAGS + jmx}
+        own |= {"CASSANDRA_NODES": "1", "CASSANDRA_JVM_FLAGS": JVM_FLAGS + jmx}
         command = [SCRIPTS / "cassandra/cassandra.sh", *words]
         return subprocess.check_output(command, env=os.environ | own, text=True).strip()
 
@@ -92,16 +92,6 @@ def wait_until_listening(server: machine.Process, port: int) -> None:
 def fetch_json(url: str, method: str = "GET") -> Any:
     with urllib.request.urlopen(urllib.request.Request(url, method=method), timeout=machine.STEP_S) as reply:
         return json.load(reply)
-
-
-@contextlib.contextmanager
-def valkey() -> Iterator[tuple[machine.Process, int]]:
-    """Yields the server and its port."""
-    script, port = str(SCRIPTS / "valkey"), machine.free_port()
-    subprocess.run([script, "fetch"], check=True)
-    with machine.Process([script, "run", "--port", str(port)], None, "valkey") as server:
-        wait_until_listening(server, port)
-        yield server, port
 
 
 @contextlib.contextmanager

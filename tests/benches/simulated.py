@@ -9,7 +9,6 @@ from rows import Samples
 STORM_CLIENTS, CLIENTS_PER_WORKSPACE = 100_000, 1000
 MESH_NODES, GOSSIP_NODES = {"small": 30, "large": 300}, {"small": 10, "large": 300}
 MESH_NODES_MIN = 12
-WATCH_SECONDS = 60
 Figures = dict[str, float]
 
 
@@ -23,7 +22,7 @@ def membership(*arguments: object) -> list[list[str]]:
     return [line.strip("| ").split(" | ") for line in lines]
 
 
-def mesh(_repeats: int, scale: float) -> Figures:
+def mesh(scale: float) -> Figures:
     figures = {}
     for size, nodes in MESH_NODES.items():
         found = counts("mesh", "--nodes", max(MESH_NODES_MIN, int(nodes * scale)))
@@ -31,7 +30,7 @@ def mesh(_repeats: int, scale: float) -> Figures:
     return figures
 
 
-def storm(_repeats: int, scale: float) -> Figures:
+def storm(scale: float) -> Figures:
     workspaces = max(1, int(STORM_CLIENTS * scale) // CLIENTS_PER_WORKSPACE)
     found = counts("reconnect-storm", "--clients", workspaces * CLIENTS_PER_WORKSPACE)
     figures = {name: count for name, count in found.items() if name.startswith("storm.")}
@@ -40,7 +39,7 @@ def storm(_repeats: int, scale: float) -> Figures:
     return figures | {"storm.logs": found["storm.channels"] + workspaces}
 
 
-def gossip(_repeats: int, scale: float) -> Figures:
+def gossip(scale: float) -> Figures:
     figures = {}
     for size, nodes in GOSSIP_NODES.items():
         (row,) = membership("--gossip", "--nodes", max(5, int(nodes * scale)), "--seeds", 1, "--watch-s", 20)
@@ -48,21 +47,11 @@ def gossip(_repeats: int, scale: float) -> Figures:
     return figures
 
 
-def detection(repeats: int, scale: float) -> Figures:
-    """Each repeat adds a seed. Of the timings that the simulator compares, `quick` is the one that nodes use."""
-    figures, rows = {}, membership("--nodes", 12, "--seeds", repeats, "--watch-s", max(1, int(WATCH_SECONDS * scale)))
-    for _nodes, loss, timing, signal, _by_one, false_per_hour, seconds, *_ in rows:
-        if timing == "quick":
-            figures[f"{signal}.false_{loss}"] = float(false_per_hour)
-            figures[f"{signal}.s_{loss}"] = float(seconds.split(",")[0])
-    return figures
-
-
-def simulated(repeats: int, scale: float) -> Samples:
+def simulated(_repeats: int, scale: float) -> Samples:
     samples = Samples("simulated")
     programs.build(["WAGGLE_SIM"])
     with ThreadPoolExecutor(2) as pool:
-        for figures in pool.map(lambda part: part(repeats, scale), (storm, mesh, gossip, detection)):
+        for figures in pool.map(lambda part: part(scale), (storm, mesh, gossip)):
             samples.add(**figures)
     return samples
 

@@ -10,7 +10,6 @@ import socket
 import subprocess
 import tempfile
 import time
-import tomllib
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -18,7 +17,7 @@ from pathlib import Path
 import edge
 import machine
 from machine import Process
-from node import OPERATORS, PLAIN, RATES, Node, Town, field, metrics, varint, write_lines
+from node import OPERATORS, PLAIN, Node, Town, field, metrics, varint, write_lines
 
 NATS_VERSION = "2.15.2"
 CENTRIFUGO_VERSION = "6.9.1"
@@ -48,16 +47,6 @@ def connect(port: int) -> socket.socket:
             time.sleep(0.05)
 
 
-class Tls:
-    """The files of a new self-signed ECDSA P-256 certificate for loopback."""
-
-    def __init__(self) -> None:
-        self.certificate, self.key = f"{machine.OUT}/compare-certificate.pem", f"{machine.OUT}/compare-key.pem"
-        command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
-        command += ["-subj", "/CN=127.0.0.1", "-addext", "subjectAltName=IP:127.0.0.1"]
-        subprocess.run([*command, "-out", self.certificate, "-keyout", self.key], check=True, capture_output=True)
-
-
 class Subject:
     """A server with users and channels. `start` returns its process, whose `port` takes the load program's sockets."""
 
@@ -65,7 +54,6 @@ class Subject:
     protocol = "waggle"
     channels: list[str]
     port: int
-    tls: Tls | None = None
 
     def start(self, core: int | None) -> Process:
         raise NotImplementedError
@@ -94,7 +82,7 @@ class Subject:
         raise RuntimeError(f"{self.protocol} is still busy or behind after {machine.STEP_S} s")
 
     def load_environment(self) -> dict[str, str]:
-        return {"LOAD_PROTOCOL": self.protocol, "LOAD_CERTIFICATE": self.tls.certificate if self.tls else ""}
+        return {"LOAD_PROTOCOL": self.protocol}
 
     def watch(self, sockets: int, users: range, core: int | None) -> machine.Watch:
         return machine.Watch(self.port, sockets, self.hellos(users, is_listener=True), core, self.load_environment())
@@ -106,21 +94,12 @@ class Subject:
         return machine.post(self.port, len(targets), hellos, lines, *load, core, self.load_environment())
 
 
-def start_node(binary: str, core: int | None, settings: dict, data: str) -> Node:
-    """Starts a node of this binary. An earlier release starts without the settings that it does not know."""
-    if binary != machine.WAGGLE:
-        sections = tomllib.loads(subprocess.check_output([binary, "config", "--explain"], text=True))
-        known = {f"{section}.{key}" for section, keys in sections.items() for key in keys}
-        settings = settings | dict.fromkeys((RATES | settings).keys() - known)
-    return Node(core, settings, data, binary)
-
-
 class Template:
-    """A data directory with users and channels, of which each subject with this binary gets a copy."""
+    """A data directory with users and channels, of which each subject gets a copy."""
 
-    def __init__(self, binary: str, users: int, members: Members) -> None:
+    def __init__(self, users: int, members: Members) -> None:
         self.data = tempfile.mkdtemp(prefix="data-", dir=machine.OUT)
-        with start_node(binary, None, {**PLAIN, **UNINDEXED, "actors.overload_delay_ms": 0}, self.data) as node:
+        with Node(None, {**PLAIN, **UNINDEXED, "actors.overload_delay_ms": 0}, self.data) as node:
             self.town = Town(node, users, [own[:1] for own in members])
             with ThreadPoolExecutor(OPERATORS) as pool:
                 list(pool.map(self.invite, self.town.channels, members))
@@ -138,16 +117,14 @@ class Template:
 
 
 class Waggle(Subject):
-    """A node of this binary. Every start is a new process on the same data."""
+    """A node. Every start is a new process on the same data."""
 
     # The number of acknowledged posts, over all starts.
     posted = 0
     checkpoint_at = 0.0
 
-    def __init__(self, binary: str, settings: dict, template: Template, tls: Tls | None = None) -> None:
-        self.binary, self.settings, self.tls = binary, {**PLAIN, **settings}, tls
-        if tls:
-            self.settings |= {"gateway.tls_cert": tls.certificate, "gateway.tls_key": tls.key}
+    def __init__(self, settings: dict, template: Template) -> None:
+        self.settings = {**PLAIN, **settings}
         self.town, self.channels = template.town, template.town.channels
         self.data = tempfile.mkdtemp(prefix="data-", dir=machine.OUT)
         shutil.copytree(template.data, self.data, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.sock"))
@@ -157,11 +134,8 @@ class Waggle(Subject):
         os.sync()
 
     def start(self, core: int | None) -> Node:
-        plain_port = machine.free_port()
-        if self.tls:
-            self.settings["gateway.metrics_listen"] = f"127.0.0.1:{plain_port}"
-        node = start_node(self.binary, core, self.settings, self.data)
-        self.node, self.port, self.metrics_port = node, node.port, plain_port if self.tls else node.port
+        node = Node(core, self.settings, self.data)
+        self.node, self.port = node, node.port
         # The start commits too.
         self.checkpoint_at = time.monotonic() + CHECKPOINT_SECONDS
         return node
@@ -176,7 +150,7 @@ class Waggle(Subject):
     def has_backlog(self) -> bool:
         if time.monotonic() < self.checkpoint_at:
             return True
-        values, gauge = metrics(self.metrics_port), "waggle_consumer_logs_behind"
+        values, gauge = metrics(self.port), "waggle_consumer_logs_behind"
         if any(logs for name, logs in values.items() if name.startswith(gauge)):
             return True
         if gauge + '{consumer="search"}' not in values:
@@ -230,18 +204,15 @@ class Peer(Subject):
 class Nats(Peer):
     """nats-server over WebSocket. With JetStream, it syncs each message to disk before it acknowledges it."""
 
-    def __init__(self, is_durable: bool, users: int, members: Members, tls: Tls | None = None) -> None:
+    def __init__(self, is_durable: bool, users: int, members: Members) -> None:
         super().__init__(go_install("nats", "github.com/nats-io/nats-server/v2", NATS_VERSION), users, members)
-        self.protocol, self.tls = "jetstream" if is_durable else "nats", tls
+        self.protocol = "jetstream" if is_durable else "nats"
 
     def start(self, core: int | None) -> Process:
         port, self.port, config = machine.free_port(), machine.free_port(), self.data / "nats.conf"
         shutil.rmtree(self.data / "jetstream", ignore_errors=True)
         lines = [f"listen: 127.0.0.1:{port}", 'ping_interval: "600s"', "max_connections: 100000"]
-        tls = "no_tls: true"
-        if self.tls:
-            tls = f'tls {{ cert_file: "{self.tls.certificate}", key_file: "{self.tls.key}" }}'
-        lines.append(f'websocket {{ listen: "127.0.0.1:{self.port}", {tls}, compression: false }}')
+        lines.append(f'websocket {{ listen: "127.0.0.1:{self.port}", no_tls: true, compression: false }}')
         if self.protocol == "jetstream":
             lines.append(f'jetstream {{ store_dir: "{self.data}", sync_interval: always }}')
         config.write_text("\n".join(lines))

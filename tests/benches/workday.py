@@ -1,4 +1,4 @@
-"""The cost of a post with the rest of a working day, the people that one core carries, and the cost of each action.
+"""The cost of a post with the rest of a working day, and the people that one core carries.
 
 | Variable | Default | Meaning |
 |---|---|---|
@@ -53,28 +53,22 @@ DELIVERY_P99_MS_MAX = 100
 LIMIT_FIRST_STEP, LIMIT_STEP = 1.5, 1.15
 LIMIT_FIRST_SPEED, LIMIT_SPEED_MIN = 2, 0.25
 LIMIT_SECONDS_MIN = 6 * SECONDS
-# The rate of each action when it is measured alone, over that of the day's posts. Those with deferred work are last.
-ACTION_SPEEDS = {"activity": 100, "ping": 100, "typing": 20, "first_visit": 2, "search": 1, "reconnect": 3}
-ACTION_SPEEDS |= {"mark": 8, "draft": 3, "reaction": 3, "post": 4, "mention": 3, "reply": 2, "direct": 2}
-# Pings depend on the other traffic, so they are rare while an action is measured.
-QUIET_HEARTBEATS = 0.1
-FLOOR_ROUNDS, FLOOR_PAUSE_MS = 10, 100
 
 
 def add(samples: Samples, prefix: str, figures: Figures) -> None:
     samples.add(**rounded({prefix + name: value for name, value in figures.items()}, 4))
 
 
-def phase(deployment: Deployment, mix: Mix, seconds: float, speed: float = 1, heartbeat_speed: float = 1) -> Figures:
-    deployment.pace(mix, speed, heartbeat_speed)
+def phase(deployment: Deployment, mix: Mix, seconds: float, speed: float = 1) -> Figures:
+    deployment.pace(mix, speed)
     figures = deployment.sample(seconds)
     deployment.finish()
     return figures
 
 
-def at_rest(deployment: Deployment, heartbeat_speed: float = 1) -> Figures:
+def at_rest(deployment: Deployment) -> Figures:
     """Returns a sample without actions, after the deferred work. It covers a whole cycle of the heartbeats."""
-    deployment.pace(IDLE, heartbeat_speed=heartbeat_speed)
+    deployment.pace(IDLE)
     time.sleep(SETTLE_SECONDS)
     used = deployment.sample(HEARTBEAT_SECONDS)
     deployment.finish()
@@ -259,30 +253,5 @@ def limit(repeats: int, scale: float) -> Samples:
     return samples
 
 
-def action_cost(deployment: Deployment, action: str, idle: Figures, floor: Figures) -> Figures:
-    """Returns the costs of one action with all that follows from it, above those of the idle node."""
-    used = phase(deployment, Mix(0, {action: 1}), SECONDS / 4, ACTION_SPEEDS[action], QUIET_HEARTBEATS)
-    rate = used["sent_mark_per_s" if action == "mark" else "actions_per_s"]
-    cpu_s, reads, writes = ((used[key] - idle[key]) / rate for key in ("total_cores", "sent_per_s", "received_per_s"))
-    reads, writes = round(reads, 1), max(0, round(writes, 1))
-    floor_us = reads * floor["read_us"] + writes * floor["write_us"]
-    return {"us": 1e6 * cpu_s, "reads": reads, "writes": writes, "floor_us": floor_us}
-
-
-def actions(_repeats: int, scale: float) -> Samples:
-    """One sample of each action alone, on one core."""
-    samples, seed = Samples("workday-actions"), Seed(scale)
-    with machine.Floor(seed.people) as bare:
-        floor = {"write_us": bare.broadcast(1, FLOOR_ROUNDS, FLOOR_PAUSE_MS)[0], "read_us": float(bare.ask("r\n"))}
-    add(samples, "", floor)
-    for build in BUILDS:
-        with one_node(seed, build, {}, is_pinned=True) as deployment:
-            deployment.warm_up(SECONDS)
-            idle = at_rest(deployment, QUIET_HEARTBEATS)
-            for action in ACTION_SPEEDS:
-                add(samples, f"{build.prefix}{action}.", action_cost(deployment, action, idle, floor))
-    return samples
-
-
 ROWS = {"workday": embedded, "workday-cluster": in_cluster, "workday-cassandra": on_cassandra}
-ROWS |= {"workday-limit": limit, "workday-actions": actions}
+ROWS |= {"workday-limit": limit}

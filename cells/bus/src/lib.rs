@@ -7,7 +7,7 @@ pub use client::Valkey;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
-/// The default of `bus.gateways_min`. `tests/benches/run bus` measures the number from which the bus pays.
+/// The default of `bus.gateways_min`.
 const GATEWAYS_MIN: usize = 8;
 
 /// The settings of the bus. Unknown keys are errors.
