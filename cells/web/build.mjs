@@ -85,7 +85,9 @@ async function clientScripts() {
 }
 
 /** The files that a start without a network needs, apart from the page. */
-const OFFLINE_FILES = /^(app\.|RichInput-|chunk-|emoji\.json|locale-|icon.*\.svg)/;
+const OFFLINE_FILES = /^(app\.|RichInput-|chunk-|emoji\.json|icon.*\.svg)/;
+/** The worker caches these when a page first asks for them. */
+const CATALOGUES = /^locale-/;
 
 /**
  * Builds the service worker. It has the hashes of its files, so browsers see a new worker when any of them changes.
@@ -94,9 +96,13 @@ const OFFLINE_FILES = /^(app\.|RichInput-|chunk-|emoji\.json|locale-|icon.*\.svg
  */
 async function serviceWorker(built) {
   const hash = (content) => createHash("sha256").update(content).digest("base64");
-  const names = [...built.keys()].filter((name) => OFFLINE_FILES.test(name)).sort();
-  const files = Object.fromEntries(names.map((name) => [`/${name}`, `sha256-${hash(built.get(name))}`]));
-  const define = { RELEASE: JSON.stringify({ name: hash(JSON.stringify(files) + built.get("index.html")), files }) };
+  const hashesOf = (pattern) => {
+    const names = [...built.keys()].filter((name) => pattern.test(name)).sort();
+    return Object.fromEntries(names.map((name) => [`/${name}`, `sha256-${hash(built.get(name))}`]));
+  };
+  const hashes = { files: hashesOf(OFFLINE_FILES), catalogues: hashesOf(CATALOGUES) };
+  const name = hash(JSON.stringify(hashes) + built.get("index.html"));
+  const define = { RELEASE: JSON.stringify({ name, ...hashes }) };
   const { outputFiles } = await build({ ...BUNDLING, entryPoints: ["worker/main.ts"], format: "iife", define });
   return outputFiles[0].text;
 }

@@ -26,8 +26,54 @@ export function englishTexts() {
   return Object.fromEntries([...texts].sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-/** @type {(entry: Texts[string]) => string} */
-const placeholders = (entry) => [...new Set(JSON.stringify(entry).match(/\{\w+\}/g))].sort().join();
+/** @type {(text: string) => string} */
+const placeholders = (text) => [...new Set(text.match(/\{\w+\}/g))].sort().join();
+
+/** Each plural category of a count below this needs a form. The `many` of round millions may be left to `other`. */
+const COUNTS_CHECKED = 1000;
+
+/**
+ * Returns what is wrong with the forms of a text that has a count.
+ * @param {string} language
+ * @param {Record<string, string>} forms
+ * @param {Record<string, string>} english
+ * @returns {string | undefined}
+ */
+function pluralProblem(language, forms, english) {
+  const rules = new Intl.PluralRules(language);
+  const selected = Array.from({ length: COUNTS_CHECKED }, (_, count) => rules.select(count));
+  const missing = selected.find((category) => !forms[category]);
+  if (missing) return `lacks the form "${missing}"`;
+  for (const [category, form] of Object.entries(forms)) {
+    if (!rules.resolvedOptions().pluralCategories.includes(category)) return `has the unknown form "${category}"`;
+    // A form for a single number may spell it out. In French and Portuguese, `one` also serves 0.
+    const count = selected.filter((one) => one === category).length === 1 ? "{count}" : "";
+    if (placeholders(form + count) !== placeholders(english.other + count)) {
+      return `has other placeholders in the form "${category}"`;
+    }
+  }
+}
+
+/**
+ * Returns a sentence about each translated text that the client cannot use.
+ * @param {string} language
+ * @param {Texts} texts
+ * @param {Texts} english
+ * @returns {string[]}
+ */
+export function problems(language, texts, english) {
+  const problemOf = (entry, original) => {
+    if (original === undefined) return "is unused";
+    if (typeof entry !== typeof original) return "differs from the English in having plural forms";
+    if (typeof entry === "object") return pluralProblem(language, entry, original);
+    if (!entry) return "is empty";
+    return placeholders(entry) === placeholders(original) ? undefined : "has other placeholders";
+  };
+  return Object.entries(texts).flatMap(([key, entry]) => {
+    const problem = problemOf(entry, english[key]);
+    return problem ? `"${key}" ${problem}` : [];
+  });
+}
 
 /**
  * Returns the translations as files of the bundle. A text may lack a translation; the client then shows it in English.
@@ -38,11 +84,8 @@ export function translations(english) {
   const names = readdirSync("client/locales").filter((name) => name !== "en.json");
   return names.map((name) => {
     const { texts } = JSON.parse(readFileSync(`client/locales/${name}`, "utf8"));
-    for (const [key, entry] of Object.entries(texts)) {
-      if (typeof entry !== typeof english[key] || placeholders(entry) !== placeholders(english[key])) {
-        throw new Error(`client/locales/${name}: "${key}" is unused or has other placeholders. Correct or remove it.`);
-      }
-    }
+    const found = problems(name.replace(".json", ""), texts, english);
+    if (found.length > 0) throw new Error(`Correct or remove in client/locales/${name}:\n${found.join("\n")}`);
     return [`locale-${name}`, JSON.stringify({ texts })];
   });
 }

@@ -18,13 +18,16 @@ interface Push {
   team?: string;
   more?: number;
   call?: boolean;
+  /** The user's language and the texts that the worker adds, unless they are English. */
+  translated?: { lang: string; more: string; missed_call: string };
 }
 
-export async function showPush({ title, body, path, tag, team, more = 0, call }: Push): Promise<void> {
-  const earlier = more ? `\nand ${more} earlier ${more === 1 ? "message" : "messages"}` : "";
+export async function showPush({ title, body, path, tag, team, more = 0, call, translated }: Push): Promise<void> {
+  const earlier = translated?.more ?? `and ${more} earlier ${more === 1 ? "message" : "messages"}`;
   const isMissed = call && Date.now() - Number(tag.split("/")[1]) / 1000 >= RING_MS;
   const options = {
-    body: (isMissed ? "Missed call" : body) + earlier,
+    body: (isMissed ? (translated?.missed_call ?? "Missed call") : body) + (more ? `\n${earlier}` : ""),
+    lang: translated?.lang,
     tag,
     icon: "/icon-192.png",
     data: { path, team, more },

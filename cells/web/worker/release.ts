@@ -1,7 +1,7 @@
 // The cached files of the client. A release is installed completely or not at all. No user's data is cached here.
 
 /** The build supplies the release's name, and the integrity hash of each file by its path. */
-declare const RELEASE: { name: string; files: Record<string, string> };
+declare const RELEASE: { name: string; files: Record<string, string>; catalogues: Record<string, string> };
 
 const PREFIX = "release-";
 const CACHE = PREFIX + RELEASE.name;
@@ -27,10 +27,22 @@ export async function removeOldReleases(): Promise<void> {
 /** Returns the path under which the answer to a request may be cached. */
 export function cachedPath(path: string): string | undefined {
   if (PAGE.test(path)) return "/";
-  return path in RELEASE.files || HASHED_SCRIPT.test(path) ? path : undefined;
+  return path in RELEASE.files || path in RELEASE.catalogues || HASHED_SCRIPT.test(path) ? path : undefined;
+}
+
+/** Caches this release's catalogue. Another release's is better than none, because a text's key is its English form. */
+async function loadCatalogue(path: string, request: Request): Promise<Response> {
+  try {
+    const response = await fetch(path, { integrity: RELEASE.catalogues[path], cache: "no-cache" });
+    await (await caches.open(CACHE)).put(path, response.clone());
+    return response;
+  } catch {
+    return (await caches.match(path, { ignoreVary: true }).catch(() => undefined)) ?? fetch(request);
+  }
 }
 
 export async function serve(path: string, request: Request): Promise<Response> {
   const cacheName = HASHED_SCRIPT.test(path) ? undefined : CACHE;
-  return (await caches.match(path, { cacheName, ignoreVary: true }).catch(() => undefined)) ?? fetch(request);
+  const cached = await caches.match(path, { cacheName, ignoreVary: true }).catch(() => undefined);
+  return cached ?? (path in RELEASE.catalogues ? loadCatalogue(path, request) : fetch(request));
 }

@@ -9,7 +9,7 @@ import { usergroup } from "../state/usergroups";
 import { displayName, user } from "../state/users";
 import { Button, IconButton } from "../ui/controls";
 import { Icon } from "../ui/Icon";
-import { t, tn } from "../ui/i18n";
+import { locale, t, tn } from "../ui/i18n";
 import { reporting, toast } from "../ui/overlay";
 
 /** The server checks this many people at once. */
@@ -35,7 +35,7 @@ async function absent(channel: string, named: string[]): Promise<string[]> {
 
 function nameList(users: string[]): string {
   const more = users.length > NAMES_MAX ? [tn("{count} other", "{count} others", users.length - NAMES_MAX)] : [];
-  return new Intl.ListFormat().format([...users.slice(0, NAMES_MAX).map(displayName), ...more]);
+  return new Intl.ListFormat(locale).format([...users.slice(0, NAMES_MAX).map(displayName), ...more]);
 }
 
 /** Adds those of these people who are not members yet. */

@@ -29,6 +29,7 @@ import { ChangeStatus, Reactions, SavedFlag, SendFailure, ThreadSummary } from "
 import { MessageBody } from "./MessageBody";
 import { ParentLink } from "./ParentLink";
 import { linksElsewhere, PageCards } from "./Previews";
+import { systemText } from "./systemText";
 
 interface MessageRowProps {
   timeline: Timeline;
@@ -98,7 +99,7 @@ function SystemRow({ timeline, message }: { timeline: Timeline; message: Message
     <article class="message system" tabIndex={-1} data-us={message.us}>
       <Avatar id={message.user} size={20} />
       <p>
-        <InlineMrkdwn text={message.text} /> <Time timeline={timeline} message={message} />
+        <InlineMrkdwn text={systemText(message.text)} /> <Time timeline={timeline} message={message} />
       </p>
     </article>
   );

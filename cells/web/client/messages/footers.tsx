@@ -12,7 +12,7 @@ import { displayName } from "../state/users";
 import { EmojiGlyph } from "../text/inline";
 import { shortTime } from "../ui/format";
 import { Icon } from "../ui/Icon";
-import { t, tn } from "../ui/i18n";
+import { locale, t, tn } from "../ui/i18n";
 import { Avatar } from "./Avatar";
 import { toggleReaction } from "./actions";
 import { pickEmoji } from "./EmojiPicker";
@@ -28,7 +28,7 @@ interface Props {
 let listFormat: Intl.ListFormat | undefined;
 
 export function names(users: string[]): string {
-  listFormat ??= new Intl.ListFormat();
+  listFormat ??= new Intl.ListFormat(locale);
   return listFormat.format(users.map(displayName));
 }
 

@@ -19,7 +19,7 @@ import { refreshUser, user } from "../state/users";
 import { Button, Field, Form, Tabs } from "../ui/controls";
 import { dateAndTime, hourCycle } from "../ui/format";
 import { Icon } from "../ui/Icon";
-import { LANGUAGES, language, setLanguage, t } from "../ui/i18n";
+import { t } from "../ui/i18n";
 import { closer, confirmThen, Dialog, reporting, toast } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 import { setTheme, THEME_LABELS, THEMES, theme } from "../ui/theme";
@@ -27,6 +27,7 @@ import { CurrentPassword, NewPassword } from "./accountFields";
 import { PersonalExport } from "./archives";
 import { DirectorySettings } from "./DirectorySettings";
 import { EmailSettings } from "./EmailSettings";
+import { LanguageSetting } from "./languages";
 import { NotificationSettings } from "./NotificationSettings";
 import { SsoSettings } from "./SingleSignOn";
 import { TimeZoneSetting } from "./TimeZoneSetting";
@@ -124,7 +125,7 @@ function Preferences() {
           </label>
         ))}
       </fieldset>
-      <SelectField label={t("Language")} options={Object.entries(LANGUAGES)} value={language} onSelect={setLanguage} />
+      <LanguageSetting />
       <TimeZoneSetting />
       <SelectField
         label={t("Clock")}

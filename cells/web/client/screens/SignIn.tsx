@@ -79,7 +79,10 @@ export function PasswordSignIn() {
   const [workspace, setWorkspace] = useState("");
   if (!value) return <Card>{placeholder}</Card>;
   return (
-    <Card title={value.workspace ? t("Sign in to {workspace}", { workspace: value.workspace }) : t("Sign in")}>
+    <Card
+      title={value.workspace ? t("Sign in to {workspace}", { workspace: value.workspace }) : t("Sign in")}
+      offersLanguages
+    >
       {value.workspace && <SsoButton workspace="" />}
       <Form submit={t("Sign in")} onSubmit={(values) => web("signin", values).then(proceed)}>
         {!value.workspace && (
@@ -121,7 +124,7 @@ export function LinkSignIn({ code }: { code: string }) {
     );
   }
   return (
-    <Card title={t("Welcome to {name}", { name: value.team.name })}>
+    <Card title={t("Welcome to {name}", { name: value.team.name })} offersLanguages>
       <p class="muted">{tx("This link signs you in as {name}. It works once.", { name: <Name of={value.user} /> })}</p>
       <Form submit={t("Sign in")} onSubmit={() => web("link/confirm", { code }).then(proceed)} />
     </Card>
@@ -161,7 +164,7 @@ export function AcceptInvitation({ code }: { code: string }) {
   if (value.sso_required)
     return <Notice title={title} text={t("This workspace now uses single sign-on instead of invitations.")} />;
   return (
-    <Card title={title}>
+    <Card title={title} offersLanguages>
       <p class="muted">
         {tx("{inviter} has invited {email}.", {
           inviter: value.inviter ? <Name of={value.inviter} /> : t("An administrator"),

@@ -10,13 +10,20 @@ import { Button, Form } from "../ui/controls";
 import { t, tx } from "../ui/i18n";
 import { useLoaded } from "../ui/states";
 import { CodeField, NewPassword } from "./accountFields";
+import { DeviceLanguage } from "./languages";
 import { Enrolment, type Offer, RecoveryCodes } from "./TwoFactor";
 
 type Admission = (Session & { recovery_codes?: string[] }) | { two_factor: "code" | "setup"; challenge?: string };
 
 export const display = (screen: ComponentChild) => render(screen, document.getElementById("app") ?? document.body);
 
-export function Card({ title, children }: { title?: string; children: ComponentChildren }) {
+interface CardProps {
+  title?: string;
+  offersLanguages?: boolean;
+  children: ComponentChildren;
+}
+
+export function Card({ title, offersLanguages, children }: CardProps) {
   return (
     <main class="entrance">
       <div class="brand">
@@ -26,6 +33,7 @@ export function Card({ title, children }: { title?: string; children: ComponentC
         {title && <h1>{title}</h1>}
         {children}
       </div>
+      {offersLanguages && <DeviceLanguage />}
     </main>
   );
 }

@@ -2,6 +2,7 @@
 
 import { signal, untracked } from "@preact/signals";
 import { Backoff, newKey } from "@waggle/client";
+import { language } from "../ui/i18n";
 import { forgetCopy } from "./copies";
 import { checkRegion, inRegion, learnRegions, requestSignal } from "./regions";
 import { chooseWorkspace, tabWorkspace } from "./tab";
@@ -95,7 +96,7 @@ export const workspaceHeader = (team = tabWorkspace()) => ({ "waggle-workspace":
 /** Calls a cookie route, by default in this tab's workspace. */
 export function web<Result>(route: string, body: object = {}, team?: string): Promise<Result> {
   return post(`/web/${route}`, {
-    headers: { "content-type": "application/json", ...workspaceHeader(team) },
+    headers: { "content-type": "application/json", "accept-language": language, ...workspaceHeader(team) },
     body: JSON.stringify(body),
     credentials: "include",
   });

@@ -1,6 +1,7 @@
 // The installed app: its service worker, new releases, and the badge on its icon.
 
 import { signal } from "@preact/signals";
+import { fetchCatalogue } from "../ui/i18n";
 import { client } from "./connection";
 import { conversation } from "./conversations";
 import { navigate } from "./router";
@@ -18,6 +19,8 @@ export function keepInstalled(): void {
   serviceWorker.addEventListener("controllerchange", () => {
     hasNewRelease.value = hadWorker;
     hadWorker = true;
+    // A worker caches only the catalogues that it is asked for.
+    void fetchCatalogue();
   });
   // The worker passes on the path of a clicked notification, which may belong to another workspace.
   serviceWorker.onmessage = ({ data: path }: MessageEvent<string>) =>

@@ -22,6 +22,7 @@ import { applyToDrafts, startDrafts } from "./drafts";
 import { refreshCustomEmoji } from "./emoji";
 import { bootWith, hasBooted, isSigningOut, myId, RequestError, retrying, session, token, webSession } from "./http";
 import { applyToBadges, startInbox } from "./inbox";
+import { followLanguage, reportLanguage } from "./language";
 import { startLater } from "./later";
 import { marked } from "./marks";
 import { outdateMembers } from "./members";
@@ -155,7 +156,10 @@ function resume(client: Client, boot: Boot, copied?: Boot): void {
   keepCopy(client, boot);
   const current = new Set([boot.user, ...boot.users].map(({ id }) => id));
   inBackground(renewUsers(copied?.users.map(({ id }) => id).filter((id) => !current.has(id)) ?? []));
-  inBackground(loadPrefs().then(reportZone));
+  followLanguage(Boolean(copied));
+  const loading = loadPrefs();
+  inBackground(loading.then(reportZone));
+  inBackground(loading.then(reportLanguage));
   inBackground(renewPush());
 }
 

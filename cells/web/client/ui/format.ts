@@ -1,8 +1,8 @@
-// Times and quantities in the browser's locale.
+// Times and quantities in the user's locale.
 
 import { computed } from "@preact/signals";
 import { prefs } from "../state/prefs";
-import { t } from "./i18n";
+import { locale, t } from "./i18n";
 
 const DAY_MS = 86_400_000;
 
@@ -14,7 +14,7 @@ export const hourCycle = computed(() => {
 
 /** Creating a format is slow, so each is created on its first use. */
 function formatter(options: Intl.DateTimeFormatOptions) {
-  const format = computed(() => new Intl.DateTimeFormat(undefined, { ...options, hourCycle: hourCycle.value }));
+  const format = computed(() => new Intl.DateTimeFormat(locale, { ...options, hourCycle: hourCycle.value }));
   return (us: number) => format.value.format(us / 1000);
 }
 

@@ -1,46 +1,50 @@
 // Looks up the client's texts in the catalogue of the user's language. A text's key is its English form.
 
 import type { ComponentChild } from "preact";
+import { attempt } from "../state/copies";
+import { languageOf, wantedLanguage } from "../state/languageChoice";
 
 type Forms = Partial<Record<Intl.LDMLPluralRule, string>>;
 type Catalogue = Record<string, string | Forms>;
 type Values = Record<string, string | number | undefined>;
 
 const PLACEHOLDER = /\{(\w+)\}/g;
-const LANGUAGE_KEY = "waggle:language";
 const CATALOGUE_TIMEOUT_MS = 10_000;
 
-/** The languages that have a catalogue, each under its own name. */
-export const LANGUAGES: Record<string, string> = { en: "English", de: "Deutsch (maschinell übersetzt)" };
+/** The operator console shares some components, but has no translation. */
+export const requestedLanguage: string = globalThis.location?.pathname?.startsWith("/console")
+  ? "en"
+  : wantedLanguage();
 
-async function loadCatalogue(): Promise<[string, Catalogue]> {
+/** Returns the texts of the requested language, or nothing if they are English or cannot be loaded. */
+export async function fetchCatalogue(): Promise<Catalogue | undefined> {
+  if (requestedLanguage === "en") return undefined;
   try {
-    const chosen = localStorage.getItem(LANGUAGE_KEY) ?? "en";
-    // The operator console shares some components, but has no translation.
-    if (chosen === "en" || !LANGUAGES[chosen] || location.pathname.startsWith("/console")) return ["en", {}];
-    const response = await fetch(`/locale-${chosen}.json`, { signal: AbortSignal.timeout(CATALOGUE_TIMEOUT_MS) });
-    if (!response.ok) return ["en", {}];
-    const { texts } = (await response.json()) as { texts: Catalogue };
-    document.documentElement.lang = chosen;
-    return [chosen, texts];
+    const signal = AbortSignal.timeout(CATALOGUE_TIMEOUT_MS);
+    return (await (await fetch(`/locale-${requestedLanguage}.json`, { signal })).json()).texts;
   } catch {
-    // Without storage or the catalogue, the client still works in English.
-    return ["en", {}];
+    return undefined;
   }
 }
 
 // Modules look up texts while they load, so they wait for the catalogue.
-const [loadedLanguage, catalogue] = await loadCatalogue();
-export const language: string = loadedLanguage;
+const loaded = await fetchCatalogue();
+const catalogue = loaded ?? {};
+export const language: string = loaded ? requestedLanguage : "en";
+if (loaded) document.documentElement.lang = language;
 
-/** Stores this device's language, and loads the page again. */
-export function setLanguage(chosen: string): void {
-  localStorage.setItem(LANGUAGE_KEY, chosen);
-  location.reload();
+/** The locale of dates and lists, which have words. In English it is undefined, which stands for the browser's. */
+export const locale: string | undefined = loaded
+  ? (attempt(() => Intl.getCanonicalLocales(navigator.languages).find((tag) => languageOf(tag) === language)) ??
+    language)
+  : undefined;
+
+/** Returns a label as a part of a sentence. German capitalises its nouns, and other scripts have no case. */
+export function midSentence(label: string): string {
+  if (language === "en") return label.toLowerCase();
+  const hasSentenceCase = ["es", "fr", "pt-BR"].includes(language);
+  return hasSentenceCase ? label.replace(/^\p{Lu}(?!\p{Lu})/u, (first) => first.toLowerCase()) : label;
 }
-
-/** Returns a label as a part of a sentence. Other languages may capitalise their nouns. */
-export const midSentence = (label: string): string => (language === "en" ? label.toLowerCase() : label);
 
 let pluralRules: Intl.PluralRules | undefined;
 
