@@ -35,7 +35,12 @@ pub use compat::*;
 /// destructors of all their states. A boxed call costs one allocation instead, so the path of a message stays plain.
 ///
 /// The body becomes an `async move` block. An argument that it never names, such as a guard, is dropped at the call.
-pub use async_recursion::async_recursion as boxed;
+pub use cluster_boxed::boxed;
+
+// The code that `boxed` writes names this, also within this crate.
+#[doc(hidden)]
+pub use async_recursion::async_recursion;
+extern crate self as cluster;
 
 /// A hash map for lookups on the path of every message. Its order depends only on the insertions and removals, so
 /// simulations repeat.

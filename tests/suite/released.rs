@@ -10,6 +10,7 @@ mod engines;
 mod http;
 mod metrics;
 mod rust_paths;
+mod rust_signatures;
 mod settings;
 mod simulator;
 
