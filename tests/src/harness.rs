@@ -210,8 +210,18 @@ impl StartingNode {
         let base_url = of("base_url")?;
         let api_url = of("api_url")?;
         let operator = of("operator")?;
-        let (frozen, restarted) = Default::default();
-        Ok(Node { frozen, child, restarted, started_with, pid, base_url, api_url, operator, ready, data })
+        Ok(Node {
+            frozen: Default::default(),
+            child,
+            restarted: Default::default(),
+            started_with,
+            pid,
+            base_url,
+            api_url,
+            operator,
+            ready,
+            data,
+        })
     }
 }
 

@@ -134,8 +134,14 @@ impl World {
     async fn start_with(regions: usize, configure: fn(&mut Config, &mut Peering)) -> Self {
         let names = &["a", "b", "c"][..regions];
         let stores = names.iter().map(|name| (region(name), MemoryStore::new())).collect();
-        let (running, network, boots) = Default::default();
-        let world = Self { started: Instant::now(), stores, running, network, boots, configure };
+        let world = Self {
+            started: Instant::now(),
+            stores,
+            running: Default::default(),
+            network: Default::default(),
+            boots: Default::default(),
+            configure,
+        };
         for name in names {
             world.restart(name).await;
         }

@@ -62,17 +62,16 @@ impl EventFilter {
     pub async fn open(context: Context, login: Login) -> Result<Self, StoreError> {
         let is_uninstalled = is_uninstalled(&context, &Context::user(&login.workspace, &login.user)).await?;
         let event_ids = EventIds::read(&*context.store).await?;
-        let (app, warned, kinds, announced) = Default::default();
         let stored_json = StoredJson::Parsed;
         let mut filter = Self {
             stored_json,
             context,
             login,
-            app,
+            app: Default::default(),
             app_read_us: 0,
-            warned,
-            kinds,
-            announced,
+            warned: Default::default(),
+            kinds: Default::default(),
+            announced: Default::default(),
             is_uninstalled,
             event_ids,
         };

@@ -97,8 +97,8 @@ pub struct AppDispatchers {
 impl AppDispatchers {
     /// Creates an empty registry.
     pub fn new(others: Option<Rpc>) -> Self {
-        let (running, posted) = Default::default();
-        Self { running, http_apps: posted, remotes: others.map(RemoteConnections::new) }
+        let posted = Default::default();
+        Self { running: Default::default(), http_apps: posted, remotes: others.map(RemoteConnections::new) }
     }
 
     /// Returns the state that the node stored in its context at start-up.

@@ -235,7 +235,6 @@ impl Consumer {
     ) -> Self {
         let host = router.host().clone();
         let backlog = router.changes().subscribe(scope);
-        let (is_paused, broker, undelivered_since_us, round, error) = Default::default();
         let this = Self(Arc::new(Shared {
             purpose,
             scope,
@@ -243,11 +242,11 @@ impl Consumer {
             store,
             sink,
             backlog,
-            is_paused,
-            broker,
-            undelivered_since_us,
-            round,
-            error,
+            is_paused: Default::default(),
+            broker: Default::default(),
+            undelivered_since_us: Default::default(),
+            round: Default::default(),
+            error: Default::default(),
         }));
         this.job("consumer").spawn(&host, Rounds(this.clone()));
         check::start(&this);

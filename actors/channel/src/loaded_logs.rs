@@ -49,8 +49,12 @@ pub(crate) struct LoadedLog {
 
 impl LoadedLogs {
     pub(crate) fn new(host: Host) -> Self {
-        let (entries, uses, is_unloading) = Default::default();
-        Self(Arc::new(Shared { host, entries, uses, is_unloading }))
+        Self(Arc::new(Shared {
+            host,
+            entries: Default::default(),
+            uses: Default::default(),
+            is_unloading: Default::default(),
+        }))
     }
 
     /// Adds the log of an actor that is starting.

@@ -110,11 +110,18 @@ impl Overload {
         for step in Shed::ALL {
             metrics::counter!("waggle_shed_total", "step" => step.name()).increment(0);
         }
-        let (level, is_adjusting, measured) = Default::default();
         let limit = Duration::from_millis(delay_ms);
         let peak = HighWaterMark::of("backlog");
         let held = Arc::new(Semaphore::new(HELD_MAX));
-        Self(Arc::new(Shared { host, limit, level, is_adjusting, measured, peak, held }))
+        Self(Arc::new(Shared {
+            host,
+            limit,
+            level: Default::default(),
+            is_adjusting: Default::default(),
+            measured: Default::default(),
+            peak,
+            held,
+        }))
     }
 
     /// Returns a permit to delay a command on purpose, unless too many are delayed.

@@ -82,16 +82,15 @@ pub struct WatchedUser {
 impl WatchedUser {
     /// Creates the state, without watchers.
     pub fn new(is_connected: bool, now: Duration) -> Self {
-        let (watchers, is_away, check_at) = Default::default();
         Self {
             is_connected,
             is_moving: false,
             moving_until: now,
-            is_away,
+            is_away: Default::default(),
             active_until: now,
             takeover_grace_until: now + TAKEOVER_GRACE,
-            watchers,
-            check_at,
+            watchers: Default::default(),
+            check_at: Default::default(),
         }
     }
 

@@ -190,9 +190,16 @@ impl Actor for SlotActor {
         myself: ActorRef<SlotMsg>,
         args: SlotSetup,
     ) -> Result<OwnedSlot, ActorProcessingErr> {
-        let (channels, running, departures) = Default::default();
         let quiet = IdleTailCache::new(args.host().clone(), args.config.dormant_after_ms);
-        Ok(OwnedSlot { args, myself, channels, running, departures, idle_tails: quiet, generation: 0 })
+        Ok(OwnedSlot {
+            args,
+            myself,
+            channels: Default::default(),
+            running: Default::default(),
+            departures: Default::default(),
+            idle_tails: quiet,
+            generation: 0,
+        })
     }
 
     async fn handle(

@@ -101,7 +101,8 @@ fn log_hash(log: &LogId) -> u64 {
 impl TraceBuffer {
     /// Creates a buffer for at most `spans_max` spans.
     pub fn new(spans_max: usize) -> Self {
-        let (ordered, handed) = Default::default();
+        let ordered = Default::default();
+        let handed = Default::default();
         Self(Arc::new(Shared {
             stripes: Default::default(),
             sampler: OnceLock::new(),

@@ -178,7 +178,6 @@ impl Gateway {
         let region = "0";
         let gateway = node.to_owned();
         let active = metrics::gauge!("ws_connections_active", "region" => region, "gateway_id" => gateway);
-        let (next, closed, suspended) = Default::default();
         let node = node.into();
         crate::write_behind::other_region::serve(&context);
         Self(Arc::new(GatewayInner {
@@ -195,9 +194,9 @@ impl Gateway {
             users: Mutex::default(),
             write_behind: OnceLock::new(),
             active,
-            next,
-            closed,
-            suspended,
+            next: Default::default(),
+            closed: Default::default(),
+            suspended: Default::default(),
             disconnects: Disconnects::default(),
         }))
     }

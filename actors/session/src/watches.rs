@@ -106,8 +106,13 @@ impl PresenceWatches {
     /// Creates the watch list for a session in this workspace. It is initially empty.
     pub fn session(&self, workspace: WorkspaceId, listener: MailboxSender) -> SessionWatches {
         let number = self.0.next.fetch_add(1, Relaxed);
-        let (updates, is_asking) = Default::default();
-        let pending = Arc::new(PendingPresence { number, listener, updates, is_querying: is_asking });
+        let is_asking = Default::default();
+        let pending = Arc::new(PendingPresence {
+            number,
+            listener,
+            updates: Default::default(),
+            is_querying: is_asking,
+        });
         SessionWatches { watches: self.clone(), workspace, pending, users: BTreeSet::new() }
     }
 

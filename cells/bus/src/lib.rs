@@ -30,8 +30,13 @@ pub struct Config {
 
 impl Default for Config {
     fn default() -> Self {
-        let (url, username, password_file, ca_file) = Default::default();
-        Self { url, gateways_min: GATEWAYS_MIN, username, password_file, ca_file }
+        Self {
+            url: Default::default(),
+            gateways_min: GATEWAYS_MIN,
+            username: Default::default(),
+            password_file: Default::default(),
+            ca_file: Default::default(),
+        }
     }
 }
 

@@ -33,15 +33,14 @@ pub struct Config {
 
 impl Default for Config {
     fn default() -> Self {
-        let (proxy_url, proxy_username, proxy_password_file, ca_file) = Default::default();
         let no_proxy = ["localhost", "127.0.0.0/8", "::1"].map(String::from).into();
         Self {
-            proxy_url,
-            proxy_username,
-            proxy_password_file,
+            proxy_url: Default::default(),
+            proxy_username: Default::default(),
+            proxy_password_file: Default::default(),
             no_proxy,
             proxy_resolves_names: false,
-            ca_file,
+            ca_file: Default::default(),
         }
     }
 }

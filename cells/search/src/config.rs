@@ -22,7 +22,12 @@ pub struct Config {
 
 impl Default for Config {
     fn default() -> Self {
-        let (url, username, password_file) = Default::default();
-        Self { enabled: true, url, index: "waggle".to_owned(), username, password_file }
+        Self {
+            enabled: true,
+            url: Default::default(),
+            index: "waggle".to_owned(),
+            username: Default::default(),
+            password_file: Default::default(),
+        }
     }
 }

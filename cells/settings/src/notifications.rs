@@ -29,12 +29,11 @@ pub struct Config {
 
 impl Default for Config {
     fn default() -> Self {
-        let (smtp_url, smtp_username, smtp_password_file, from) = Default::default();
         Self {
-            smtp_url,
-            smtp_username,
-            smtp_password_file,
-            from,
+            smtp_url: Default::default(),
+            smtp_username: Default::default(),
+            smtp_password_file: Default::default(),
+            from: Default::default(),
             mail_delay_ms: 600_000,
             push: true,
             push_delay_ms: 5000,

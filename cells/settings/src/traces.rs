@@ -29,8 +29,13 @@ pub struct Config {
 
 impl Default for Config {
     fn default() -> Self {
-        let (endpoint, headers_file) = Default::default();
-        Self { endpoint, sample_one_in: 1000, per_second_max: 100, timeout_ms: 5000, headers_file }
+        Self {
+            endpoint: Default::default(),
+            sample_one_in: 1000,
+            per_second_max: 100,
+            timeout_ms: 5000,
+            headers_file: Default::default(),
+        }
     }
 }
 

@@ -242,7 +242,6 @@ impl Engine {
             closed: false,
         };
         let wal_has_erased = (path.is_some() && wal.as_ref().is_some_and(Wal::has_content)).into();
-        let (writes, long_snapshots, in_place_from) = Default::default();
         let state = RwLock::new(state);
         Ok(Self {
             host,
@@ -251,9 +250,9 @@ impl Engine {
             wal,
             wal_has_erased,
             config,
-            writes,
-            long_snapshots,
-            in_place_from,
+            writes: Default::default(),
+            long_snapshots: Default::default(),
+            in_place_from: Default::default(),
             state,
         })
     }

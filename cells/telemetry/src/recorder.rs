@@ -70,13 +70,12 @@ impl SplitRecorder {
             .expect("there are buckets");
         let summaries =
             catalogue().filter(|(_, kind, _)| *kind == "summary").map(|(name, ..)| name).collect();
-        let (counters, distributions) = Default::default();
         Self {
             plain: described(plain),
             histograms: described(histograms),
             summaries,
-            counters,
-            distributions,
+            counters: Default::default(),
+            distributions: Default::default(),
         }
     }
 

@@ -166,8 +166,18 @@ impl LocalCluster {
         let ready =
             ReadyInfo::of_nodes(regions.ready[0].base_url.clone(), operator.display().to_string(), all);
         let drain = options.drain + EXIT_GRACE;
-        let (others, _proxies) = Default::default();
-        Ok(Self { ready, host, store, nodes, regions, balancer_stop, drain, others, _proxies, directory })
+        Ok(Self {
+            ready,
+            host,
+            store,
+            nodes,
+            regions,
+            balancer_stop,
+            drain,
+            others: Default::default(),
+            _proxies: Default::default(),
+            directory,
+        })
     }
 
     /// Returns the regions, the home region first.

@@ -69,8 +69,15 @@ impl AutoDrain {
     /// Creates the state of a node in `own_cell`. A cell is drained when it has been gray for `drain_after`, and
     /// undrained when it has been healthy for `undrain_after`.
     pub fn new(own_cell: CellId, drain_after: Duration, undrain_after: Duration) -> Self {
-        let (last_round, trends, orders, drains) = Default::default();
-        Self { own_cell, drain_after, undrain_after, last_round, trends, orders, drains }
+        Self {
+            own_cell,
+            drain_after,
+            undrain_after,
+            last_round: Default::default(),
+            trends: Default::default(),
+            orders: Default::default(),
+            drains: Default::default(),
+        }
     }
 
     /// Takes the verdicts on all cells, and returns the order that is due. A node gives no order about its own cell,

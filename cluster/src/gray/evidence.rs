@@ -75,8 +75,14 @@ pub struct Evidence {
 impl Evidence {
     /// Returns the evidence of a node that has observed nothing.
     pub fn empty(cell: CellId) -> Self {
-        let (commands, store, late_seconds) = Default::default();
-        Self { cell, commands, store, late_seconds, lag_seconds: 0, work: 0 }
+        Self {
+            cell,
+            commands: Default::default(),
+            store: Default::default(),
+            late_seconds: Default::default(),
+            lag_seconds: 0,
+            work: 0,
+        }
     }
 
     /// Converts the evidence to the form that is sent to peers.

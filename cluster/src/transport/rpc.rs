@@ -150,16 +150,15 @@ impl Rpc {
     /// Like [`Self::start`], for a node that has settings about regions.
     pub fn start_in_region(host: &Host, links: Arc<dyn Links>, regions: RegionTracker) -> Self {
         let numbers = AtomicU64::new(host.entropy().next_u64() >> 1);
-        let (waiting, registry, breakers, traffic) = Default::default();
         let evidence = Arc::new(EvidenceRecorder::new(host.clone()));
         let shared = Shared {
             host: host.clone(),
             links,
             numbers,
-            waiting,
-            registry,
-            breakers,
-            traffic,
+            waiting: Default::default(),
+            registry: Default::default(),
+            breakers: Default::default(),
+            traffic: Default::default(),
             evidence,
             regions,
         };

@@ -59,9 +59,18 @@ impl NodeSlot {
     /// Creates a node slot on these machines, with nothing running.
     pub fn new(world: &World, is_for: NodeSlotKind, id: NodeId, machines: [MachineId; 2]) -> Self {
         let address = Arc::new(AtomicU32::new(machines[0].0));
-        let (running, repairing, failed_starts, crash_point) = Default::default();
         let world = world.clone();
-        Self { world, is_for, id, address, machines, running, repairing, failed_starts, crash_point }
+        Self {
+            world,
+            is_for,
+            id,
+            address,
+            machines,
+            running: Default::default(),
+            repairing: Default::default(),
+            failed_starts: Default::default(),
+            crash_point: Default::default(),
+        }
     }
 
     /// Returns the node's address, which follows the node if it is replaced.

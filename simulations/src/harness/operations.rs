@@ -39,8 +39,14 @@ pub(crate) fn reply(text: impl Into<String>, thread_us: u64) -> Operation {
 }
 
 pub(crate) fn add_user(user: UserId, name: String) -> Operation {
-    let (real_name, email, bot_id) = Default::default();
-    Operation::AddUser { user, name, real_name, email, bot_id, admin: false }
+    Operation::AddUser {
+        user,
+        name,
+        real_name: Default::default(),
+        email: Default::default(),
+        bot_id: Default::default(),
+        admin: false,
+    }
 }
 
 /// Creates the public channel that has this log, while no fault is active.

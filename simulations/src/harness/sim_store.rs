@@ -38,8 +38,15 @@ pub struct SimStore {
 impl SimStore {
     /// Creates a store with an empty disk, on its own machine if one is given.
     pub fn new(world: &World, machine: Option<MachineId>, rng: Entropy) -> Self {
-        let (disk, open, faults) = Default::default();
-        Self { world: world.clone(), machine, rng, disk, open, moods: faults }
+        let faults = Default::default();
+        Self {
+            world: world.clone(),
+            machine,
+            rng,
+            disk: Default::default(),
+            open: Default::default(),
+            moods: faults,
+        }
     }
 
     /// Returns the store's own machine, if it has one.

@@ -49,10 +49,15 @@ impl Network {
             gateway.open(world.node(name));
             (region(name), gateway)
         };
-        let (sent, loses_next_response, cut) = Default::default();
         let host = world.context("a").host;
         let gateways = names.iter().map(gateway).collect();
-        let network = Arc::new(Self { host, gateways, sent, loses_next_response, cut });
+        let network = Arc::new(Self {
+            host,
+            gateways,
+            sent: Default::default(),
+            loses_next_response: Default::default(),
+            cut: Default::default(),
+        });
         for (own, gateway) in &network.gateways {
             let peers = network.gateways.keys().filter(|other| *other != own).cloned().collect();
             gateway.forward_to(peers, Arc::new(Link(network.clone())));

@@ -66,8 +66,13 @@ impl LargeChannel {
         let listeners = stream::iter(0..sockets).map(listen).buffer_unordered(AT_ONCE).try_collect().await?;
         let sender =
             connected(ClientOptions { backoff_base_ms: BACKOFF_MS, ..node.options(&speaker) }).await?;
-        let (tail, is_over) = Default::default();
-        let speaker = Arc::new(Publisher { sender, channel, recorder: recorder.clone(), tail, is_over });
+        let speaker = Arc::new(Publisher {
+            sender,
+            channel,
+            recorder: recorder.clone(),
+            tail: Default::default(),
+            is_over: Default::default(),
+        });
         let (sender, spoken) = oneshot::channel();
         let mut speaking = JoinSet::new();
         let speaks = speaker.clone();

@@ -29,8 +29,11 @@ pub(super) struct Subscriptions {
 
 impl Subscriptions {
     pub(super) fn new() -> Self {
-        let (by_topic, topics) = Default::default();
-        Self { by_topic, topics, received: metrics::counter!("waggle_bus_received_total") }
+        Self {
+            by_topic: Default::default(),
+            topics: Default::default(),
+            received: metrics::counter!("waggle_bus_received_total"),
+        }
     }
 }
 

@@ -94,10 +94,16 @@ impl GatewaySink {
         bridge: Option<BridgeState>,
         copies: metrics::Counter,
     ) -> Self {
-        let (pending_tails, is_closed, activity) = Default::default();
         Self {
-            gateway: Arc::new(Gateway { name, target, pending_tails, is_closed, bridge, copies }),
-            activity,
+            gateway: Arc::new(Gateway {
+                name,
+                target,
+                pending_tails: Default::default(),
+                is_closed: Default::default(),
+                bridge,
+                copies,
+            }),
+            activity: Default::default(),
         }
     }
     /// Returns the gateway's name.

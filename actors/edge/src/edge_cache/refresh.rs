@@ -27,8 +27,12 @@ pub struct Snapshot(Arc<Cached>);
 
 impl Snapshot {
     pub(super) fn new(workspace: WorkspaceId) -> Self {
-        let (directory, is_loaded, updates) = Default::default();
-        Self(Arc::new(Cached { log: LogId::of_workspace(&workspace), directory, is_loaded, updates }))
+        Self(Arc::new(Cached {
+            log: LogId::of_workspace(&workspace),
+            directory: Default::default(),
+            is_loaded: Default::default(),
+            updates: Default::default(),
+        }))
     }
 
     /// Reads the directory. Updates wait meanwhile, so `read` must be short.

@@ -57,16 +57,15 @@ pub(crate) struct Recorder<'a> {
 
 impl<'a> Recorder<'a> {
     pub(crate) fn new(context: &'a Context, log: &'a LogId, tail: u64) -> Self {
-        let (users, new_followers, broadcasts, authors, places) = Default::default();
         Self {
             context,
             log,
             conversation: context.views().as_of(tail),
-            users,
-            new_followers,
-            broadcasts,
-            authors,
-            places,
+            users: Default::default(),
+            new_followers: Default::default(),
+            broadcasts: Default::default(),
+            authors: Default::default(),
+            places: Default::default(),
         }
     }
 

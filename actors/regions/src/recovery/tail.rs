@@ -47,11 +47,22 @@ pub(super) struct Tail<'a> {
 impl<'a> Tail<'a> {
     pub(super) async fn open(recovery: &'a Recovery<'a>, log: LogId) -> Result<Self> {
         let (cut, end) = bounds(recovery, &log).boxed().await?;
-        let (keys, last, new_times, old_times, contested) = Default::default();
+        let last = Default::default();
         let first_us = Micros::MAX;
         let scanned = cut;
-        let mut tail =
-            Self { recovery, log, cut, end, first_us, keys, last, scanned, new_times, old_times, contested };
+        let mut tail = Self {
+            recovery,
+            log,
+            cut,
+            end,
+            first_us,
+            keys: Default::default(),
+            last,
+            scanned,
+            new_times: Default::default(),
+            old_times: Default::default(),
+            contested: Default::default(),
+        };
         let mut after = cut;
         while after < end {
             for event in tail.page(&mut after).await? {

@@ -59,15 +59,14 @@ pub(super) struct FanOuts {
 
 impl FanOuts {
     pub(super) fn new() -> Self {
-        let (by_log, turns, cpu) = Default::default();
         Self {
-            by_log,
-            turns,
+            by_log: Default::default(),
+            turns: Default::default(),
             count: 0,
             peak: HighWaterMark::of("fan_out"),
             workspaces: 0,
             overload: None,
-            cpu,
+            cpu: Default::default(),
         }
     }
 

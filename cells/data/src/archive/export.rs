@@ -111,8 +111,15 @@ fn write(
     progress: &mut dyn FnMut(String),
 ) -> Result<ArchiveSummary, ArchiveError> {
     let zip = ZipWriter::new(BufWriter::new(file));
-    let (summary, written_files) = Default::default();
-    let mut export = Export { client, options, zip, day, written_files, summary, progress };
+    let mut export = Export {
+        client,
+        options,
+        zip,
+        day,
+        written_files: Default::default(),
+        summary: Default::default(),
+        progress,
+    };
     match export.options.user.clone() {
         Some(user) => export.person(&user)?,
         None => export.list(USERS, "users", |after| {

@@ -32,8 +32,14 @@ pub(super) struct Positions {
 
 impl Positions {
     pub(super) fn start(topics: Topics, stored: StoredCursors) -> Self {
-        let (all, unsaved, copied) = Default::default();
-        Self { recent: Cursors::follow(&topics, Some(RECENT_RECORDS)), topics, stored, all, unsaved, copied }
+        Self {
+            recent: Cursors::follow(&topics, Some(RECENT_RECORDS)),
+            topics,
+            stored,
+            all: Default::default(),
+            unsaved: Default::default(),
+            copied: Default::default(),
+        }
     }
 
     async fn until_loaded(&self, cursors: &Cursors) -> Result<(), ConsumerError> {

@@ -56,8 +56,15 @@ impl Topics {
         node: String,
         history: Option<String>,
     ) -> Self {
-        let (readers, creation) = Default::default();
-        let topics = Self { host, config, node, history, readers, security, creation };
+        let topics = Self {
+            host,
+            config,
+            node,
+            history,
+            readers: Default::default(),
+            security,
+            creation: Default::default(),
+        };
         let this = topics.clone();
         topics.host.spawn_critical("kafka topics", async move {
             while let Err(error) = this.create().await {

@@ -57,8 +57,14 @@ impl TlsTransport {
     }
 
     fn without_listener(host: &Host, sides: Arc<Mutex<TlsEndpoints>>) -> Self {
-        let (operators, rejection) = Default::default();
-        Self { host: host.clone(), listener: None, sides, clients: None, operators, rejection }
+        Self {
+            host: host.clone(),
+            listener: None,
+            sides,
+            clients: None,
+            operators: Default::default(),
+            rejection: Default::default(),
+        }
     }
 
     /// Like [`Self::new`], for peers in other storing regions.

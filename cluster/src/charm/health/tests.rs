@@ -32,13 +32,12 @@ impl Cell {
     fn of(gateways: &[&str], cuts: &[(&'static str, &'static str)]) -> Self {
         let members = ids(&["a", "b", "c", "d"]);
         let stores = ids(&["store"]);
-        let (late, store_ms, member_gateways, bad) = Default::default();
         Self {
             cuts: cuts.to_vec(),
-            bad,
-            late,
-            store_ms,
-            member_gateways,
+            bad: Default::default(),
+            late: Default::default(),
+            store_ms: Default::default(),
+            member_gateways: Default::default(),
             members,
             stores,
             gateways: ids(gateways),

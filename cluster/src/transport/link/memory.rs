@@ -116,8 +116,12 @@ pub struct MemoryNetwork(Arc<Mutex<Network>>);
 impl MemoryNetwork {
     /// Creates a network without nodes.
     pub fn new(config: LinkConfig) -> Self {
-        let (ends, sides, cuts) = Default::default();
-        Self(Arc::new(Mutex::new(Network { config, ends, sides, cuts })))
+        Self(Arc::new(Mutex::new(Network {
+            config,
+            ends: Default::default(),
+            sides: Default::default(),
+            cuts: Default::default(),
+        })))
     }
     /// Adds this incarnation of a node and connects it to all reachable nodes. It replaces any earlier incarnation.
     pub fn join(&self, node: Node) -> MemoryLinks {

@@ -90,10 +90,11 @@ impl LinkState {
         let largest = config.payload_bytes_max as u64 + FRAME_CREDITS;
         assert!(config.window_credits >= 2 * largest, "half a window must hold the largest frame");
         assert!(config.queue_credits_max >= largest, "a queue must hold the largest frame");
-        let (out, inward, rounds) = Default::default();
+        let inward = Default::default();
+        let rounds = Default::default();
         Self {
             config,
-            out,
+            out: Default::default(),
             inbound: inward,
             seq_out: 0,
             seq_in: 0,

@@ -47,8 +47,14 @@ pub async fn run(world: World, settings: Settings) -> Checked {
     let rng = world.entropy(INVARIANT.name);
     world.sleep(ROUND).await;
     for number in 0..rounds {
-        let (changed, removed) = Default::default();
-        let round = Round { fixture: &fixture, rng: &rng, log: &log, number, changed, removed };
+        let round = Round {
+            fixture: &fixture,
+            rng: &rng,
+            log: &log,
+            number,
+            changed: Default::default(),
+            removed: Default::default(),
+        };
         Box::pin(round.run()).await?;
         world.heal_all();
     }

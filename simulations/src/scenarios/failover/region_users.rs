@@ -26,8 +26,7 @@ pub(super) struct Users {
 
 impl Users {
     pub(super) fn new(fixture: &Arc<FailoverCluster>) -> Self {
-        let (gateways, reconnect) = Default::default();
-        Self { fixture: fixture.clone(), gateways, reconnect }
+        Self { fixture: fixture.clone(), gateways: Default::default(), reconnect: Default::default() }
     }
 
     /// Connects all users. From then on, no user may see another as away.

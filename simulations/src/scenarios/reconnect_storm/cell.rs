@@ -65,8 +65,13 @@ impl StormCell {
         let neighbours = CellNetwork::new(world, "storm", cast);
         let reads = ReadCounter::default();
         neighbours.serve_store(&store_host, Arc::new(HookedStore::new(MemoryStore::new(), reads.clone())));
-        let (nodes, tails) = Default::default();
-        let cell = Arc::new(Self { world: world.clone(), network: neighbours, nodes, reads, tails });
+        let cell = Arc::new(Self {
+            world: world.clone(),
+            network: neighbours,
+            nodes: Default::default(),
+            reads,
+            tails: Default::default(),
+        });
         cell.start().await;
         cell
     }

@@ -65,8 +65,15 @@ impl Worker {
         let join = SlackApiConversationsJoinRequest::new(channel.clone());
         let session = slack.open_session(&token);
         with_retries(|| session.conversations_join(&join)).await?;
-        let (posted, shared, unanswered) = Default::default();
-        Ok(Self { slack, token, name, channel, posted, shared, unanswered })
+        Ok(Self {
+            slack,
+            token,
+            name,
+            channel,
+            posted: Default::default(),
+            shared: Default::default(),
+            unanswered: Default::default(),
+        })
     }
 
     /// Returns the worker's channel.

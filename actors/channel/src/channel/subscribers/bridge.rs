@@ -31,8 +31,12 @@ pub(super) struct BridgeState {
 
 impl BridgeState {
     pub(super) fn new(cell: CellId) -> Self {
-        let (held_tails, direct_beacons, is_late) = Default::default();
-        Self { cell, held_tails, direct_beacons, is_late }
+        Self {
+            cell,
+            held_tails: Default::default(),
+            direct_beacons: Default::default(),
+            is_late: Default::default(),
+        }
     }
 
     fn held_tails(&self) -> MutexGuard<'_, BTreeMap<LogId, u64>> {

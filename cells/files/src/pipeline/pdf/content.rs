@@ -117,8 +117,13 @@ pub(super) struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     pub(super) fn new(document: &'a Document) -> Self {
-        let (fonts, skipped_forms, resources, glyphs) = Default::default();
-        Self { document, fonts, skipped_forms, resources, glyphs }
+        Self {
+            document,
+            fonts: Default::default(),
+            skipped_forms: Default::default(),
+            resources: Default::default(),
+            glyphs: Default::default(),
+        }
     }
 
     /// Returns the glyphs of the last page in drawing order. After a failure, they are the ones before it.
