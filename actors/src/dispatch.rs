@@ -7,6 +7,7 @@ use actors_api::{ApiResult, Call, Request, Response, add_warnings, args, respond
 use actors_context::Context;
 use actors_context::changes;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::refusal::Refusal;
 use proto::v1::TokenKind;
 
@@ -16,7 +17,7 @@ pub async fn call(context: &Context, request: Request) -> Response {
     let method = methods::find(&request.method);
     let mut scopes = None;
     let answer = match method {
-        None => Err(Failure::named("unknown_method").with("req_method", request.method.as_str())),
+        None => Err(Failure::named(code::UNKNOWN_METHOD).with("req_method", request.method.as_str())),
         Some(method) => match changes::track(run(context, method, &request, &mut scopes)).await {
             (Err(failure), true) if failure.is_retryable() => Err(Refusal::Unknown.into()),
             (answer, _) => answer,
@@ -26,7 +27,7 @@ pub async fn call(context: &Context, request: Request) -> Response {
     let name = method.map_or("unknown", |method| method.name);
     let ok = if error.is_empty() { "true" } else { "false" };
     metrics::counter!("waggle_api_calls_total", "method" => name, "ok" => ok).increment(1);
-    if matches!(error, "service_unavailable" | "internal_error") {
+    if matches!(error, code::SERVICE_UNAVAILABLE | code::INTERNAL_ERROR) {
         metrics::counter!("waggle_api_failures_total").increment(1);
     }
     tracing::debug!(request_id = %request.request_id, method = name, error, "api call");
@@ -55,7 +56,7 @@ async fn run(
         MethodHandler::Known(handler) => handler,
     };
     let token = request.bearer.clone().or_else(|| args::text(&request.args, "token"));
-    let token = token.ok_or_else(|| Failure::named("not_authed"))?;
+    let token = token.ok_or_else(|| Failure::named(code::NOT_AUTHED))?;
     let me = auth::identify(context, &token).await?;
     *scopes = Some(me.login.scopes.joined());
     if token.starts_with(session_key::TOKEN_PREFIX) {
@@ -64,7 +65,7 @@ async fn run(
         context.rates.call(method, &me.login, args::text(&request.args, "channel").as_deref())?;
     }
     if me.kind == TokenKind::App && !method.apps {
-        return Err(Failure::named("not_allowed_token_type"));
+        return Err(Failure::named(code::NOT_ALLOWED_TOKEN_TYPE));
     }
     let mut call = Call::new(context, me, request.args.clone()).with_verbatim_json();
     if let Some(key) = &request.key {

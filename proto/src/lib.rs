@@ -8,6 +8,8 @@
 
 pub mod activity;
 pub mod close;
+#[doc(hidden)]
+pub mod code;
 pub mod frame;
 pub mod id;
 pub mod key;

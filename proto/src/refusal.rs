@@ -1,5 +1,7 @@
 //! Refusals: the closed list of errors that a user can receive, and what each implies about the command's effect.
 
+use crate::code;
+
 /// The reason why a command did not succeed. [`Refusal::code`] returns Slack's error code, which the native protocol
 /// uses too.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -34,24 +36,24 @@ pub enum Refusal {
 impl Refusal {
     /// All codes except those carried by [`Self::Named`].
     pub const CODES: [&'static str; 6] = [
-        "ratelimited",
-        "service_unavailable",
-        "internal_error",
-        "idempotency_key_reused",
-        "invalid_idempotency_key",
-        "idempotency_key_too_old",
+        code::RATELIMITED,
+        code::SERVICE_UNAVAILABLE,
+        code::INTERNAL_ERROR,
+        code::IDEMPOTENCY_KEY_REUSED,
+        code::INVALID_IDEMPOTENCY_KEY,
+        code::IDEMPOTENCY_KEY_TOO_OLD,
     ];
 
     /// Returns the error code. It is Slack's code where Slack has one.
     pub fn code(&self) -> &'static str {
         match self {
             Self::Named(code) => code,
-            Self::Busy { .. } => "ratelimited",
-            Self::Unavailable(_) | Self::OutOfReach(_) => "service_unavailable",
-            Self::Unknown => "internal_error",
-            Self::KeyReused => "idempotency_key_reused",
-            Self::BadKey(crate::key::KeyError::Malformed) => "invalid_idempotency_key",
-            Self::BadKey(crate::key::KeyError::TooOld) => "idempotency_key_too_old",
+            Self::Busy { .. } => code::RATELIMITED,
+            Self::Unavailable(_) | Self::OutOfReach(_) => code::SERVICE_UNAVAILABLE,
+            Self::Unknown => code::INTERNAL_ERROR,
+            Self::KeyReused => code::IDEMPOTENCY_KEY_REUSED,
+            Self::BadKey(crate::key::KeyError::Malformed) => code::INVALID_IDEMPOTENCY_KEY,
+            Self::BadKey(crate::key::KeyError::TooOld) => code::IDEMPOTENCY_KEY_TOO_OLD,
         }
     }
     /// Returns what is known about the command's effect: `not_applied` or `unknown`.

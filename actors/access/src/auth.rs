@@ -10,6 +10,7 @@ use actors_model::access;
 use actors_model::login::{Login, app_id, refusal};
 use actors_model::scopes::Scopes;
 use actors_store::{LoginSnapshot, MembershipSnapshot};
+use proto::code;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::{TokenKind, TokenRow, UserRow};
@@ -23,9 +24,9 @@ const TOKEN_RANDOM_BYTES: usize = 24;
 const WEBHOOK_TOKEN_CHARS: usize = 24;
 
 /// The refusal for an unknown token.
-pub(crate) const INVALID_AUTH: Refusal = Refusal::Named("invalid_auth");
+pub(crate) const INVALID_AUTH: Refusal = Refusal::Named(code::INVALID_AUTH);
 /// The refusal for a revoked token.
-pub const REVOKED: Refusal = Refusal::Named("token_revoked");
+pub const REVOKED: Refusal = Refusal::Named(code::TOKEN_REVOKED);
 
 /// An authenticated caller.
 #[derive(Debug, Clone, PartialEq)]
@@ -131,7 +132,7 @@ async fn check_home(context: &Context, workspace: &str) -> Result<(), Refusal> {
 /// Checks a token's format and returns the hash under which its row is stored.
 pub fn hash_of(context: &Context, token: &str) -> Result<String, Refusal> {
     if token.is_empty() {
-        return Err(Refusal::Named("not_authed"));
+        return Err(Refusal::Named(code::NOT_AUTHED));
     }
     if token.starts_with(session_key::TOKEN_PREFIX) && token.len() <= TOKEN_BYTES_MAX {
         return session_key::verify(context, token);
@@ -199,7 +200,7 @@ pub async fn login_with_source(context: &Context, token: &str) -> Result<(Login,
     let login = identity(hash, token, user)?.login;
     Dormancy::of(context).record_use(&login.workspace);
     if !login.scopes.has(SOCKET_SCOPE) {
-        return Err(Refusal::Named("missing_scope"));
+        return Err(Refusal::Named(code::MISSING_SCOPE));
     }
     if !stays.more {
         let position =

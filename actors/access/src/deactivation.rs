@@ -11,6 +11,7 @@ use actors_model::item_table::PutCondition;
 use actors_model::login::refusal;
 use actors_model::workspace_log::profile::{CREDENTIALS_SINCE, DEACTIVATED, LAST_OWNER};
 use actors_store::LogId;
+use proto::code;
 use proto::id::{ChannelId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -178,7 +179,7 @@ async fn items(context: &Context, log: &LogId, kind: ItemKind) -> Result<Vec<(St
 /// Changes an item, unless it has been removed since it was read.
 async fn change_item(context: &Context, log: &LogId, command: Command) -> Result<(), Refusal> {
     match context.execute(log.clone(), command).await {
-        Ok(_) | Err(Refusal::Named("item_not_found")) => Ok(()),
+        Ok(_) | Err(Refusal::Named(code::ITEM_NOT_FOUND)) => Ok(()),
         Err(refusal) => Err(refusal),
     }
 }

@@ -9,6 +9,7 @@ use actors_model::access::InWorkspace;
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::login::refusal;
 use actors_store::LogId;
+use proto::code;
 use proto::refusal::Refusal;
 use proto::ts;
 use proto::v1::{MessageKind, Reach};
@@ -16,7 +17,7 @@ use serde_json::json;
 
 /// Returns whether a moderator may override this refusal of a deletion. A hidden conversation never gives one of these.
 pub fn can_override(refused: &Refusal) -> bool {
-    matches!(refused, Refusal::Named("cant_delete_message" | "not_in_channel" | "is_archived"))
+    matches!(refused, Refusal::Named(code::CANT_DELETE_MESSAGE | code::NOT_IN_CHANNEL | code::IS_ARCHIVED))
 }
 
 /// Records a refused deletion in the audit log and repeats it, if its sender is a moderator. Otherwise returns the
@@ -37,7 +38,7 @@ pub async fn override_refusal(
     }
     let message = context.store.message(&log, target_us).await.map_err(refusal)?;
     let author = message.filter(|row| row.kind() != MessageKind::Tombstone).map(|row| row.sender);
-    let author = author.ok_or(Refusal::Named("message_not_found"))?;
+    let author = author.ok_or(Refusal::Named(code::MESSAGE_NOT_FOUND))?;
     let args = json!({ "channel": log.channel.to_string(), "ts": ts::format(target_us), "user": author });
     actors_audit::record(context, &log.workspace, sender, "message.delete", args).await.map_err(refusal)?;
     context.execute(log, Command { reach: Reach::Anywhere, after: String::new(), ..command }).await

@@ -13,6 +13,7 @@ use aws_lc_rs::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
 use cluster::cache::{FastCache, Sweep, Swept};
 use cluster::host::Entropy;
+use proto::code;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use sha2::{Digest, Sha256};
@@ -26,7 +27,7 @@ pub const TOKEN_TTL: Duration = Duration::from_secs(600);
 /// How far the clock of the node that signed a token may be ahead of the node that verifies it.
 const CLOCK_SKEW_MAX: Duration = Duration::from_secs(300);
 /// The refusal for a token that is past its own expiry or its session's.
-pub const EXPIRED: Refusal = Refusal::Named("token_expired");
+pub const EXPIRED: Refusal = Refusal::Named(code::TOKEN_EXPIRED);
 
 /// Maximum number of tokens whose valid signatures a node remembers.
 const VERIFIED_MAX: usize = 65_536;

@@ -12,6 +12,7 @@ use actors_model::access::{Actor, InWorkspace};
 use actors_model::idempotency::Args;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
+use proto::code;
 use proto::id::WorkspaceId;
 use proto::v1::UserRow;
 use serde::Deserialize;
@@ -54,7 +55,7 @@ pub(crate) async fn refuse_if_sso(
     workspace: &WorkspaceId,
     row: Option<&UserRow>,
 ) -> Result<(), Failure> {
-    if needs_sso(context, workspace, row).await? { Err(Failure::named("sso_required")) } else { Ok(()) }
+    if needs_sso(context, workspace, row).await? { Err(Failure::named(code::SSO_REQUIRED)) } else { Ok(()) }
 }
 
 /// Returns the row of a person who may sign in by this method.
@@ -65,7 +66,7 @@ pub(crate) async fn check_method(
 ) -> Result<UserRow, Failure> {
     let row = active_person(context, person.0, person.1)
         .await?
-        .ok_or_else(|| Failure::named("account_inactive"))?;
+        .ok_or_else(|| Failure::named(code::ACCOUNT_INACTIVE))?;
     if method != SSO {
         refuse_if_sso(context, person.0, Some(&row)).await?;
     }

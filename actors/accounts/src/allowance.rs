@@ -8,6 +8,7 @@ use crate::sessions::Person;
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::refusal::Refusal;
 use proto::v1::Credential;
 use std::time::Duration;
@@ -45,7 +46,7 @@ pub async fn take(context: &Context, person: Person<'_>, allowance: Allowance) -
         let used = Credential { until_us, ..Credential::default() };
         match uses.put(&number.to_string(), used, PutCondition::Absent).await {
             Ok(()) => return Ok(uses.remove_expired(&all).await?),
-            Err(Refusal::Named("item_exists")) => {}
+            Err(Refusal::Named(code::ITEM_EXISTS)) => {}
             Err(refusal) => return Err(refusal.into()),
         }
     }

@@ -12,6 +12,7 @@ use actors_model::item_table::{DRAFT_PREFIX, PutCondition};
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_store::LogId;
+use proto::code;
 use proto::id::ConversationId;
 use proto::v1::item_row::What;
 use proto::v1::{FileRecord, ItemKind, ItemRow};
@@ -73,7 +74,7 @@ pub(crate) async fn save(call: &Call) -> ApiResult {
     let version = version.map_err(|_| Failure::argument("version", "must be a whole number"))?;
     let text = json!(Written { content: args.content, saves: args.saves.read()? }).to_string();
     if text.len() > DRAFT_BYTES_MAX {
-        return Err(Failure::named("draft_too_long"));
+        return Err(Failure::named(code::DRAFT_TOO_LONG));
     }
     if version == 0 {
         Box::pin(make_room(call, &id)).await?;
@@ -90,7 +91,7 @@ async fn make_room(call: &Call, new_id: &str) -> Result<(), Failure> {
     let excess = (others.len() + 1).saturating_sub(DRAFTS_MAX);
     others.retain(|draft| draft.written.content.is_empty());
     others.sort_by_key(|draft| draft.version);
-    for draft in others.get(..excess).ok_or_else(|| Failure::named("too_many_drafts"))? {
+    for draft in others.get(..excess).ok_or_else(|| Failure::named(code::TOO_MANY_DRAFTS))? {
         replace(call, item_id(&draft.id)?, draft.version, String::new()).await?;
     }
     Ok(())
@@ -101,7 +102,7 @@ async fn replace(call: &Call, id: String, version: u64, text: String) -> Result<
     let record = FileRecord { text, text_seq: version, ..FileRecord::default() };
     let command = Command::by(call.user(), items::keep(id, What::FileRecord(record), PutCondition::Either));
     match call.execute(log(call), command).await {
-        Err(failure) if failure.code != "item_exists" => Err(failure),
+        Err(failure) if failure.code != code::ITEM_EXISTS => Err(failure),
         _ => Ok(()),
     }
 }

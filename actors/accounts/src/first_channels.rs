@@ -7,6 +7,7 @@ use actors_model::access::settings::DEFAULT_CHANNELS_ITEM_ID;
 use actors_model::access::{GENERAL, InConversation, Place};
 use actors_slack::failure::Failure;
 use actors_store::StoreError;
+use proto::code;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::v1::{ConversationKind, ConversationRow};
 use std::collections::BTreeSet;
@@ -45,7 +46,7 @@ async fn find_public(
 }
 
 pub(crate) fn invalid(why: String) -> Failure {
-    Failure::named("invalid_channels").with("message", why)
+    Failure::named(code::INVALID_CHANNELS).with("message", why)
 }
 
 pub(crate) fn check_count(count: usize) -> Result<(), Failure> {

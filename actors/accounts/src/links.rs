@@ -13,6 +13,7 @@ use actors_model::login::refusal;
 use actors_notifications::account as mail;
 use actors_slack::failure::Failure;
 use actors_slack::json;
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::UserRow;
@@ -74,7 +75,7 @@ fn url(context: &Context, (workspace, user): sessions::Person<'_>, secret: &str)
 }
 
 fn invalid() -> Failure {
-    Failure::named("invalid_link")
+    Failure::named(code::INVALID_LINK)
 }
 
 /// Splits a code into its workspace, its user and the hash of its secret.

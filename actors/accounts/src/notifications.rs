@@ -6,6 +6,7 @@ use actors_notifications::inbox::Inbox;
 use actors_notifications::{Notifier, account, devices, threads};
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
+use proto::code;
 use proto::ts::{self, Micros};
 use serde_json::json;
 
@@ -24,14 +25,14 @@ pub(crate) async fn call(call: &Call, action: &str) -> ApiResult {
             devices::subscribe(context, login, &args.endpoint, &args.p256dh, &args.auth).await?;
         }
         "unsubscribe" => devices::unsubscribe(context, login, &args.endpoint).await?,
-        _ => return Err(Failure::named("not_found")),
+        _ => return Err(Failure::named(code::NOT_FOUND)),
     }
     Ok(Object::new())
 }
 
 /// Describes the means by which the server can notify the caller.
 async fn info(call: &Call) -> ApiResult {
-    let notifier = Notifier::of(&call.context).ok_or_else(|| Failure::named("service_unavailable"))?;
+    let notifier = Notifier::of(&call.context).ok_or_else(|| Failure::named(code::SERVICE_UNAVAILABLE))?;
     let push_key = notifier.push_key_of(call.workspace()).await?;
     let devices = devices::list(&call.context, call.workspace(), call.user()).await?.len();
     // A browser needs the key to subscribe, so a damaged address must not fail this call.
@@ -70,7 +71,7 @@ async fn thread(call: &Call) -> ApiResult {
     let args = args::Thread::parse(&call.args);
     let conversation = access::channel(call, args.channel.get()?).await?;
     access::require_readable(call, &conversation)?;
-    let thread_us = args.thread_ts.get("thread_not_found")?.unwrap_or(0);
+    let thread_us = args.thread_ts.get(code::THREAD_NOT_FOUND)?.unwrap_or(0);
     let followers = threads::followers(&call.context, &call.log(&conversation.id), thread_us).await?;
     let after = unread_after(call, &args, conversation.id.as_str(), thread_us).await?.map(ts::format);
     Ok(json::object(json!({ "following": followers.contains(call.user()), "unread_after": after })))

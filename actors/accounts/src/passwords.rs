@@ -13,6 +13,7 @@ use actors_model::names;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use actors_store::StoreError;
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::Credential;
@@ -51,16 +52,16 @@ pub(crate) async fn store(
 
 pub(crate) fn check_length(password: &str) -> Result<(), Failure> {
     match password.chars().count() {
-        ..PASSWORD_CHARS_MIN => Err(Failure::named("password_too_short")),
+        ..PASSWORD_CHARS_MIN => Err(Failure::named(code::PASSWORD_TOO_SHORT)),
         PASSWORD_CHARS_MIN..=PASSWORD_CHARS_MAX => Ok(()),
-        _ => Err(Failure::named("password_too_long")),
+        _ => Err(Failure::named(code::PASSWORD_TOO_LONG)),
     }
 }
 
 /// Starts a session for a name or email address and its password. An unknown name, a deactivated user, a user without
 /// a password and a wrong password all take the same steps and get the same failure.
 pub(crate) async fn sign_in(accounts: &Accounts, context: &Context, request: &Request<'_>) -> Reply {
-    let invalid = || Failure::named("invalid_credentials");
+    let invalid = || Failure::named(code::INVALID_CREDENTIALS);
     let permit = accounts.hasher.admit()?;
     let name = typed_name(request);
     let workspace = find_workspace(context, request.text("workspace").trim()).await?;
@@ -155,7 +156,7 @@ pub(crate) async fn confirm(accounts: &Accounts, call: &Call, candidates: &[Stri
             return Ok(());
         }
     }
-    Err(Failure::named("wrong_password"))
+    Err(Failure::named(code::WRONG_PASSWORD))
 }
 
 /// Sets or changes the caller's password, and ends the caller's links and other sessions.
@@ -165,7 +166,7 @@ pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
     let person = sessions::caller(call);
     let new = args.password;
     if directory::has_password_of(context, person).await? {
-        return Err(Failure::named("password_in_directory"));
+        return Err(Failure::named(code::PASSWORD_IN_DIRECTORY));
     }
     check_length(&new)?;
     // A load balancer may repeat a change that has taken effect. The new password is then the current one.

@@ -18,6 +18,7 @@ use actors_model::scopes::Scopes;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use futures::future::{try_join_all, try_join3};
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::{Credential, TokenKind};
@@ -49,7 +50,7 @@ pub(crate) fn caller(call: &Call) -> Person<'_> {
 }
 
 pub(crate) fn not_signed_in() -> Failure {
-    Failure::named("not_signed_in")
+    Failure::named(code::NOT_SIGNED_IN)
 }
 
 /// Returns the user of a session. Fails with `not_signed_in` only if the session is known to be invalid, and not
@@ -107,7 +108,7 @@ pub(crate) async fn start(
     // The user's log orders this session and any concurrent sign-in.
     if must_be_first && Box::pin(FirstUse::read(context, person)).await? != FirstUse::Token(key.hash()) {
         discard(context, person, &key).await;
-        return Err(Failure::named("account_used"));
+        return Err(Failure::named(code::ACCOUNT_USED));
     }
     tracing::info!(workspace = %person.0, user = %person.1, method, "signed in");
     Ok(key)
@@ -118,7 +119,7 @@ pub(crate) async fn end(context: &Context, person: Person<'_>, hash: &str) -> Re
     let sessions = sessions(context, person);
     let revoke = Command::system("", Operation::RevokeToken { hash: hash.to_owned() });
     match context.execute(sessions.log.clone(), revoke).await {
-        Ok(_) | Err(Refusal::Named("token_not_found")) => {
+        Ok(_) | Err(Refusal::Named(code::TOKEN_NOT_FOUND)) => {
             sessions.remove(hash).await.map(drop).map_err(|_| Refusal::Unknown)
         }
         Err(refusal) => Err(refusal),
@@ -270,7 +271,7 @@ pub(crate) async fn revoke(call: &Call) -> ApiResult {
     let args = args::Id::parse(&call.args);
     let id = args.id;
     if !sessions(&call.context, caller(call)).all().await?.iter().any(|session| session.name == id) {
-        return Err(Failure::named("session_not_found"));
+        return Err(Failure::named(code::SESSION_NOT_FOUND));
     }
     end(&call.context, caller(call), &id).await?;
     Ok(Object::new())

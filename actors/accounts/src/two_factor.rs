@@ -16,6 +16,7 @@ use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
+use proto::code;
 use proto::refusal::Refusal;
 use proto::v1::{Credential, UserRow};
 use serde::{Deserialize, Serialize};
@@ -56,7 +57,7 @@ fn used<'a>(context: &'a Context, person: Person<'_>) -> Credentials<'a> {
 }
 
 fn wrong_code() -> Failure {
-    Failure::named("wrong_code")
+    Failure::named(code::WRONG_CODE)
 }
 
 /// Returns whether a person has set up a second factor.
@@ -86,7 +87,7 @@ async fn spend(context: &Context, person: Person<'_>, stored: &Factor, code: &st
     let used = used(context, person);
     used.remove_expired(&used.all().await?).await?;
     match used.put(&name, Credential { until_us, ..Credential::default() }, PutCondition::Absent).await {
-        Err(Refusal::Named("item_exists")) => return Err(wrong_code()),
+        Err(Refusal::Named(code::ITEM_EXISTS)) => return Err(wrong_code()),
         stored => stored?,
     }
     GUESSES.uses(context, person).clear().await.map_err(after_change)
@@ -94,7 +95,8 @@ async fn spend(context: &Context, person: Person<'_>, stored: &Factor, code: &st
 
 /// Uses up one of an enrolled person's codes, and returns the factor.
 async fn verify(context: &Context, person: Person<'_>, code: &str) -> Result<Factor, Failure> {
-    let stored = factor(context, person).read("").await?.ok_or_else(|| Failure::named("two_factor_off"))?;
+    let stored =
+        factor(context, person).read("").await?.ok_or_else(|| Failure::named(code::TWO_FACTOR_OFF))?;
     Box::pin(spend(context, person, &stored, code)).await?;
     Ok(stored)
 }
@@ -139,7 +141,7 @@ async fn enrol(
     when: PutCondition,
 ) -> ApiResult {
     let offer = offered(context, person).read::<Offer>("").await?.filter(|offer| offer.holder == holder);
-    let key = offer.ok_or_else(|| Failure::named("setup_expired"))?.key;
+    let key = offer.ok_or_else(|| Failure::named(code::SETUP_EXPIRED))?.key;
     Box::pin(spend(context, person, &Factor { key: key.clone(), recovery: Vec::new() }, code)).await?;
     audit(context, person, "two_factor.enable", json!({})).await?;
     offered(context, person).remove("").await?;
@@ -186,7 +188,7 @@ pub(crate) async fn call(accounts: &Accounts, call: &Call, action: &str) -> ApiR
         }
         "two-factor/disable" => {
             if policy::is_required(context, person.0).await? {
-                return Err(Failure::named("two_factor_required"));
+                return Err(Failure::named(code::TWO_FACTOR_REQUIRED));
             }
             verify(context, person, &code).await?;
             audit(context, person, "two_factor.disable", json!({})).await?;
@@ -194,7 +196,7 @@ pub(crate) async fn call(accounts: &Accounts, call: &Call, action: &str) -> ApiR
             email::announce(context, person, "Two-factor sign-in was turned off").await;
             Ok(Object::new())
         }
-        _ => Err(Failure::named("not_found")),
+        _ => Err(Failure::named(code::NOT_FOUND)),
     }
 }
 
@@ -202,7 +204,7 @@ pub(crate) async fn call(accounts: &Accounts, call: &Call, action: &str) -> ApiR
 #[cluster::boxed]
 pub async fn reset<'a>(context: &'a Context, person: Person<'a>) -> Result<(), Failure> {
     if !is_enrolled(context, person).await? {
-        return Err(Failure::named("two_factor_off"));
+        return Err(Failure::named(code::TWO_FACTOR_OFF));
     }
     sessions::end_all(context, person).await?;
     GUESSES.uses(context, person).clear().await?;

@@ -7,6 +7,7 @@ use actors_accounts::two_factor::{self, policy};
 use actors_accounts::{recovery, sessions};
 use actors_context::Context;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use serde::Serialize;
@@ -99,7 +100,7 @@ arguments! {
 pub(crate) fn explained(failure: Failure) -> AdminError {
     match (failure.detail.get("message").and_then(Value::as_str), &*failure.code) {
         (Some(message), _) => AdminError::Usage(message.to_owned()),
-        (_, "internal_error") => Refusal::Unknown.into(),
+        (_, code::INTERNAL_ERROR) => Refusal::Unknown.into(),
         _ if failure.is_retryable() => Refusal::Unavailable(failure.to_string()).into(),
         (_, code) => AdminError::Usage(actors_accounts::message(code).to_owned()),
     }

@@ -11,6 +11,7 @@ use actors_context::rate_limits::{RateLimited, Tier};
 use actors_context::{Context, changes};
 use actors_model::access::InWorkspace;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::refusal::Refusal;
 use serde_json::Value;
 
@@ -20,7 +21,7 @@ use serde_json::Value;
 pub async fn run(context: &Context, me: &Identity, verb: &str, args: Value) -> Result<Value, Failure> {
     let command = crate::commands().find(|command| command.description.verb == verb);
     let open = command.and_then(|command| Some((command, command.description.administrators?)));
-    let (command, action) = open.ok_or_else(|| Failure::named("not_found"))?;
+    let (command, action) = open.ok_or_else(|| Failure::named(code::NOT_FOUND))?;
     actors_access::settings::require(context, &me.login.workspace, me.actor(), action).await?;
     let description = &command.description;
     let workspace = &me.login.workspace;
@@ -61,8 +62,8 @@ impl From<AdminError> for Failure {
         let code = match &error {
             AdminError::Refused(refusal) => return refusal.clone().into(),
             AdminError::NotFound { kind, .. } => format!("{}_not_found", kind.replace(' ', "_")),
-            AdminError::Usage(_) => "invalid_arguments".to_owned(),
-            AdminError::UnknownVerb(_) | AdminError::Forgotten(_) => "not_found".to_owned(),
+            AdminError::Usage(_) => code::INVALID_ARGUMENTS.to_owned(),
+            AdminError::UnknownVerb(_) | AdminError::Forgotten(_) => code::NOT_FOUND.to_owned(),
         };
         Self::named(code).with("message", error.to_string())
     }

@@ -7,6 +7,7 @@ use crate::{AdminError, find, regions};
 use actors_context::Context;
 use actors_model::login::Login;
 use actors_model::scopes::Scopes;
+use proto::code;
 use proto::id::{Spread, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::TokenKind;
@@ -57,14 +58,14 @@ pub async fn bootstrap(context: &Context) -> Result<Option<Bootstrap>, AdminErro
     }
     let user = NewUser { name: ADMIN.to_owned(), email: String::new(), bot: false, admin: true };
     let admin = match create_user(context, &workspace, &user).await {
-        Err(AdminError::Refused(Refusal::Named("name_taken"))) => {
+        Err(AdminError::Refused(Refusal::Named(code::NAME_TAKEN))) => {
             find::user(context, &workspace, ADMIN).await?
         }
         made => made?,
     };
     for name in CHANNELS {
         match create_channel(context, &workspace, name, false, Some(&admin)).await {
-            Err(AdminError::Refused(Refusal::Named("name_taken"))) => {}
+            Err(AdminError::Refused(Refusal::Named(code::NAME_TAKEN))) => {}
             made => drop(made?),
         }
     }

@@ -11,6 +11,7 @@ use actors_context::{Context, workspaces};
 use actors_deletion::Subject;
 use actors_model::access::{GENERAL, Role};
 use actors_model::deletion::WORKSPACE_NAME_ITEM_ID;
+use proto::code;
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use proto::v1::{ConversationKind, Deletion};
@@ -205,8 +206,11 @@ impl DeleteChannel {
         let context = manager.context;
         let workspace = manager.workspace.clone();
         let id = manager.channel(self.channel.expose()).await?;
-        let row =
-            context.store.conversation(&workspace, &id).await?.ok_or(Refusal::Named("channel_not_found"))?;
+        let row = context
+            .store
+            .conversation(&workspace, &id)
+            .await?
+            .ok_or(Refusal::Named(code::CHANNEL_NOT_FOUND))?;
         match row.kind() {
             ConversationKind::Public if row.name == GENERAL => return usage("#general cannot be deleted"),
             ConversationKind::Public | ConversationKind::Private => {}
@@ -237,7 +241,7 @@ impl EraseUser {
 impl DeleteWorkspace {
     async fn apply(self, context: &Context) -> Result<Planned, AdminError> {
         let workspace = find::workspace(context, self.workspace.expose()).await?;
-        let row = workspaces::row(context, &workspace).await?.ok_or(Refusal::Named("team_not_found"))?;
+        let row = workspaces::row(context, &workspace).await?.ok_or(Refusal::Named(code::TEAM_NOT_FOUND))?;
         let plan =
             Plan { workspace, subject: Subject::Workspace, name: row.name, other_names: vec![row.domain] };
         plan.run(context, self.dry_run, self.confirm).await
@@ -302,7 +306,7 @@ impl Rename {
             let with_id = workspaces::with_id(context, &text.to_uppercase()).await?;
             let named = context.store.workspaces_named(text).await?;
             if named.iter().map(|(id, _)| id).chain(&with_id).any(|id| *id != workspace) {
-                return Err(Refusal::Named("name_taken").into());
+                return Err(Refusal::Named(code::NAME_TAKEN).into());
             }
             crate::regions::check_name(context, text).await?;
         }

@@ -12,6 +12,7 @@ use actors_model::command::Operation;
 use actors_model::item_table::{ITEM_ID_BYTES_MAX, PutCondition};
 use actors_model::names;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
 use proto::v1::{Emoji, ItemKind, ItemRow};
@@ -209,7 +210,7 @@ async fn all(manager: &Manager<'_>) -> Result<BTreeMap<String, Emoji>, AdminErro
 
 async fn insert(manager: &Manager<'_>, id: &str, emoji: Emoji) -> Result<(), Refusal> {
     match manager.put(id, What::Emoji(emoji), PutCondition::Absent).await {
-        Err(Refusal::Named("item_exists")) => Err(Refusal::Named("name_taken")),
+        Err(Refusal::Named(code::ITEM_EXISTS)) => Err(Refusal::Named(code::NAME_TAKEN)),
         result => result,
     }
 }
@@ -217,7 +218,7 @@ async fn insert(manager: &Manager<'_>, id: &str, emoji: Emoji) -> Result<(), Ref
 async fn remove(manager: &Manager<'_>, id: &str) -> Result<(), AdminError> {
     match manager.execute(Operation::Drop { kind: ItemKind::Emoji, id: id.to_owned() }).await {
         Ok(_) => Ok(()),
-        Err(Refusal::Named("item_not_found")) => {
+        Err(Refusal::Named(code::ITEM_NOT_FOUND)) => {
             Err(AdminError::NotFound { kind: "emoji", name: id.to_owned() })
         }
         Err(refusal) => Err(refusal.into()),
@@ -226,8 +227,8 @@ async fn remove(manager: &Manager<'_>, id: &str) -> Result<(), AdminError> {
 
 fn image_error(failure: &Failure) -> AdminError {
     AdminError::Usage(match failure.code.as_ref() {
-        "bad_image" => "the image is not a valid PNG, JPEG or GIF file".to_owned(),
-        "too_large" => {
+        code::BAD_IMAGE => "the image is not a valid PNG, JPEG or GIF file".to_owned(),
+        code::TOO_LARGE => {
             format!("the image is too large; use a small one of at most {} KiB", images::BYTES_MAX / 1024)
         }
         _ if failure.is_retryable() => {

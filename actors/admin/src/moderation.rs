@@ -8,6 +8,7 @@ use actors_context::Context;
 use actors_files::access;
 use actors_model::command::{Command as LogCommand, Operation};
 use actors_store::LogId;
+use proto::code;
 use proto::id::{FileId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::{self, Micros};
@@ -133,7 +134,7 @@ impl DeleteFile {
         access::stored_metadata(context, workspace, &id).await?.ok_or_else(|| no_file(&self.file))?;
         match removal::delete_file(context, workspace, &id).await {
             Ok(()) => Ok(Changed { id: self.file }),
-            Err(failure) if failure.code == "file_not_found" => Err(no_file(&self.file)),
+            Err(failure) if failure.code == code::FILE_NOT_FOUND => Err(no_file(&self.file)),
             Err(failure) if failure.code == Refusal::Unknown.code() => Err(Refusal::Unknown.into()),
             Err(failure) => Err(Refusal::Unavailable(format!("cannot delete the file: {failure}")).into()),
         }

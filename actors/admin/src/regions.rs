@@ -6,6 +6,7 @@ use actors_context::Context;
 use actors_store::StoreError;
 use cluster::node::RegionId;
 use futures::future::BoxFuture;
+use proto::code;
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use std::sync::Arc;
@@ -64,7 +65,7 @@ pub async fn workspace_of_token(context: &Context, key: &str) -> Result<Option<W
 /// Refuses a name that leads to a workspace of another region.
 pub(crate) async fn check_name(context: &Context, name: &str) -> Result<(), Refusal> {
     let Some(directory) = directory(context) else { return Ok(()) };
-    directory.find_in_peers(name).await.map_or(Ok(()), |_| Err(Refusal::Named("name_taken")))
+    directory.find_in_peers(name).await.map_or(Ok(()), |_| Err(Refusal::Named(code::NAME_TAKEN)))
 }
 
 /// Returns whether an empty store belongs to an installation that is in use, as after its last workspace has moved.
@@ -82,7 +83,7 @@ pub(crate) async fn apply_default(context: &Context, id: &WorkspaceId) -> Result
 #[cluster::boxed]
 pub async fn create_here(context: &Context, name: &str, id: &WorkspaceId) -> Result<(), AdminError> {
     if context.store.workspaces_named(name).await?.iter().any(|(_, row)| row.name == name) {
-        return Err(Refusal::Named("name_taken").into());
+        return Err(Refusal::Named(code::NAME_TAKEN).into());
     }
     check_name(context, name).await?;
     create_workspace(context, name, id.clone()).await.map(drop)

@@ -15,6 +15,7 @@ use actors_context::Context;
 use actors_model::access::InConversation;
 use actors_model::item_table::PutCondition;
 use actors_store::{LogId, StoreError};
+use proto::code;
 use proto::id::{ConversationId, UserId};
 use proto::refusal::Refusal;
 use proto::ts::{self, Micros};
@@ -118,7 +119,7 @@ async fn put(
 ) -> Result<(), Refusal> {
     let what = What::Credential(Credential { data: json!(data).to_string(), ..Credential::default() });
     match context.put_item(&log, &format!("{PREFIX}{id}"), what, when).await {
-        Err(Refusal::Named("item_exists")) => Err(Refusal::Named("already_reported")),
+        Err(Refusal::Named(code::ITEM_EXISTS)) => Err(Refusal::Named(code::ALREADY_REPORTED)),
         done => done,
     }
 }
@@ -172,12 +173,12 @@ impl Create {
         let us = message_time(&self.ts)?;
         let channel = find::channel_for(context, me, &self.channel).await?;
         let reported = message(context, &Context::conversation(workspace, &channel), us).await?;
-        let author = reported.ok_or(Refusal::Named("message_not_found"))?.sender;
+        let author = reported.ok_or(Refusal::Named(code::MESSAGE_NOT_FOUND))?.sender;
         let log = Context::workspace(workspace);
         let own = format!("{PREFIX}{reporter}");
         let open = context.store.items(&log, ItemKind::Credential, Some(own.clone()), OPEN_MAX).await?;
         if open.rows.iter().filter(|(id, _)| id.starts_with(&own)).count() == OPEN_MAX {
-            return Err(Refusal::Named("too_many_reports").into());
+            return Err(Refusal::Named(code::TOO_MANY_REPORTS).into());
         }
         let hash = auth::hash(&format!("{channel}:{us}"));
         let id = format!("{reporter}{}", hash[..HASH_CHARS].to_uppercase());
@@ -278,11 +279,11 @@ impl Resolve {
         if self.delete {
             let report = Report::of(&self.id, &row)?;
             if !report.is_readable(context, manager.admin).await? {
-                return Err(Refusal::Named("channel_not_found").into());
+                return Err(Refusal::Named(code::CHANNEL_NOT_FOUND).into());
             }
             let log = Context::conversation(workspace, &report.channel);
             match delete_message(context, log, manager.sender(), report.stored.us).await {
-                Err(Refusal::Named("message_not_found")) => {}
+                Err(Refusal::Named(code::MESSAGE_NOT_FOUND)) => {}
                 done => done?,
             }
         }

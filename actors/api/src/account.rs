@@ -8,6 +8,7 @@ use actors_model::login;
 use actors_model::login::Login;
 use actors_slack::failure::Failure;
 use actors_slack::json;
+use proto::code;
 use proto::id::WorkspaceId;
 use proto::v1::{TokenKind, WorkspaceRow};
 use serde_json::json;
@@ -74,11 +75,11 @@ pub async fn auth_revoke(call: &Call) -> ApiResult {
 pub async fn team_info(call: &Call) -> ApiResult {
     let args = TeamInfo::parse(&call.args);
     if args.team.is_some_and(|team| team != call.workspace().as_str()) {
-        return Err(Failure::named("team_not_found"));
+        return Err(Failure::named(code::TEAM_NOT_FOUND));
     }
     let row = workspace(call).await?;
     if args.domain.is_some_and(|domain| domain != row.domain) {
-        return Err(Failure::named("team_not_found"));
+        return Err(Failure::named(code::TEAM_NOT_FOUND));
     }
     let team = json::team(call.workspace(), &row, &base_url(&call.context));
     Ok(json::object(json!({ "team": team })))
@@ -131,5 +132,7 @@ pub async fn workspace(call: &Call) -> Result<WorkspaceRow, Failure> {
 
 /// Reads a workspace, or fails with `team_not_found`.
 pub async fn workspace_of(context: &Context, workspace: &WorkspaceId) -> Result<WorkspaceRow, Failure> {
-    actors_context::workspaces::row(context, workspace).await?.ok_or_else(|| Failure::named("team_not_found"))
+    actors_context::workspaces::row(context, workspace)
+        .await?
+        .ok_or_else(|| Failure::named(code::TEAM_NOT_FOUND))
 }

@@ -9,6 +9,7 @@ use actors_model::login;
 use actors_slack::failure::Failure;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_slack::json::{Object, view_without_app};
+use proto::code;
 use proto::id::{UserId, mint};
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, UserRow, View};
@@ -42,7 +43,7 @@ pub async fn bot_in_conversation(
 
 /// Returns the active bot with this id, or fails with `app_not_found`.
 pub async fn active_bot(call: &Call, id: &str) -> Result<(UserId, UserRow), Failure> {
-    let app_not_found = || Failure::named("app_not_found");
+    let app_not_found = || Failure::named(code::APP_NOT_FOUND);
     let id = UserId::parse(id).map_err(|_| app_not_found())?;
     let row = call.context.store.user(call.workspace(), &id).await?;
     let row = row

@@ -3,6 +3,7 @@
 use crate::{ApiResult, Call};
 use actors_slack::failure::Failure;
 use actors_slack::json;
+use proto::code;
 use proto::refusal::Refusal;
 use proto::v1::TokenKind;
 use serde_json::json;
@@ -12,7 +13,7 @@ use serde_json::json;
 pub async fn connections_open(call: &Call) -> ApiResult {
     let login = &call.me.login;
     if call.me.kind != TokenKind::App || login.bot_id.is_empty() {
-        return Err(Failure::named("not_allowed_token_type"));
+        return Err(Failure::named(code::NOT_ALLOWED_TOKEN_TYPE));
     }
     let ticket = call.context.tickets.issue(login.clone());
     let path =

@@ -16,6 +16,7 @@ use actors_model::nesting;
 use actors_slack::failure::Failure;
 use encoding_rs::{Encoding, UTF_8};
 use percent_encoding::percent_decode;
+use proto::code;
 use proto::ts::{self, Micros};
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -79,17 +80,17 @@ pub fn parse(
 ) -> Result<Args, &'static str> {
     let mut args = form(query.unwrap_or_default().as_bytes(), UTF_8)?;
     let (kind, label) = media_type(content_type.unwrap_or_default());
-    let encoding = charset::for_web_api(label.as_deref()).ok_or("invalid_charset")?;
+    let encoding = charset::for_web_api(label.as_deref()).ok_or(code::INVALID_CHARSET)?;
     match kind.as_str() {
         MULTIPART => args.extend(text_fields(fields)),
         // SDKs often send an empty body, with any content type, for a call without arguments.
         _ if body.trim_ascii().is_empty() => {}
         "application/json" => {
-            args.extend(object(&charset::decode_document(body, encoding).ok_or("invalid_json")?)?);
+            args.extend(object(&charset::decode_document(body, encoding).ok_or(code::INVALID_JSON)?)?);
         }
         FORM => args.extend(form(body, encoding)?),
-        "" => return Err("missing_post_type"),
-        _ => return Err("invalid_post_type"),
+        "" => return Err(code::MISSING_POST_TYPE),
+        _ => return Err(code::INVALID_POST_TYPE),
     }
     Ok(args)
 }
@@ -115,7 +116,7 @@ fn form(bytes: &[u8], encoding: &'static Encoding) -> Result<Args, &'static str>
     let decode = |field: &[u8]| {
         let spaced: Vec<u8> = field.iter().map(|byte| if *byte == b'+' { b' ' } else { *byte }).collect();
         let bytes: Vec<u8> = percent_decode(&spaced).collect();
-        charset::decode(&bytes, encoding).map(String::from).ok_or("invalid_form_data")
+        charset::decode(&bytes, encoding).map(String::from).ok_or(code::INVALID_FORM_DATA)
     };
     let mut args = Args::new();
     for pair in bytes.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty()) {
@@ -129,7 +130,7 @@ fn form(bytes: &[u8], encoding: &'static Encoding) -> Result<Args, &'static str>
 fn object(text: &str) -> Result<Args, &'static str> {
     let Ok(fields) = serde_json::from_str::<BTreeMap<String, &RawValue>>(text) else {
         let is_other = !text.trim_start().starts_with('{') && serde_json::from_str::<&RawValue>(text).is_ok();
-        return Err(if is_other { "json_not_object" } else { "invalid_json" });
+        return Err(if is_other { code::JSON_NOT_OBJECT } else { code::INVALID_JSON });
     };
     let mut args = Args::new();
     let mut budget = TREE_BYTES_MAX;
@@ -138,7 +139,7 @@ fn object(text: &str) -> Result<Args, &'static str> {
         let value = match budget.checked_sub(tree_bytes) {
             Some(left) => {
                 budget = left;
-                serde_json::from_str(raw.get()).map_err(|_| "invalid_json")?
+                serde_json::from_str(raw.get()).map_err(|_| code::INVALID_JSON)?
             }
             None => Value::from(raw.get()),
         };

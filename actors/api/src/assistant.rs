@@ -13,6 +13,7 @@ use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
+use proto::code;
 use proto::id::{ConversationId, UserId};
 use proto::ts;
 use proto::v1::{Asked, AskedKind, MessageKind, MessageRow};
@@ -21,7 +22,7 @@ pub use thread::AgentThread;
 pub(crate) use thread::SessionStatus;
 use thread::{Look, Part};
 
-const INVALID_THREAD: &str = "invalid_thread_ts";
+const INVALID_THREAD: &str = code::INVALID_THREAD_TS;
 /// Maximum length of each text, in characters.
 const TEXT_CHARS_MAX: usize = 1000;
 /// Maximum numbers of prompts and loading messages, and the lifetime of a status in seconds (Slack's limits).
@@ -188,7 +189,7 @@ fn look(call: &Call, args: &Identity<'_>) -> Result<Look, Failure> {
 }
 
 fn require_bot(call: &Call) -> Result<(), Failure> {
-    if call.is_bot() { Ok(()) } else { Err(Failure::named("not_allowed_token_type")) }
+    if call.is_bot() { Ok(()) } else { Err(Failure::named(code::NOT_ALLOWED_TOKEN_TYPE)) }
 }
 
 async fn named_thread(call: &Call, args: &Place<'_>) -> Result<AgentThread, Failure> {

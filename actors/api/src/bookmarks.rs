@@ -8,13 +8,15 @@ use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
 use actors_slack::json::conversation::VisibleConversation;
+use proto::code;
 use proto::v1::item_row::What;
 use proto::v1::{Bookmark, ItemKind, ItemRow};
 use serde_json::{Value, json};
 
 pub use crate::compat::bookmarks::*;
 
-const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "invalid_bookmark_id", missing: "invalid_bookmark_id" };
+const ITEM_ERRORS: ItemErrors =
+    ItemErrors { exists: code::INVALID_BOOKMARK_ID, missing: code::INVALID_BOOKMARK_ID };
 /// Maximum title length, in characters.
 const TITLE_CHARS_MAX: usize = 255;
 /// Maximum link length, in bytes.
@@ -57,9 +59,9 @@ pub async fn add(call: &Call) -> ApiResult {
     let args = Add::parse(&call.args);
     let kind = args.r#type.get()?.to_owned();
     if kind != "link" {
-        return Err(Failure::named("invalid_bookmark_type"));
+        return Err(Failure::named(code::INVALID_BOOKMARK_TYPE));
     }
-    let link = args.link.ok_or_else(|| Failure::named("invalid_link"))?;
+    let link = args.link.ok_or_else(|| Failure::named(code::INVALID_LINK))?;
     let bookmark = Bookmark {
         title: args.title.get()?.to_owned(),
         link,
@@ -128,7 +130,7 @@ async fn store_bookmark(
 fn check(bookmark: &Bookmark) -> Result<(), Failure> {
     let web = ["https://", "http://"].iter().any(|scheme| bookmark.link.starts_with(scheme));
     if !web || bookmark.link.len() > LINK_BYTES_MAX {
-        return Err(Failure::named("invalid_link"));
+        return Err(Failure::named(code::INVALID_LINK));
     }
     if bookmark.title.chars().count() > TITLE_CHARS_MAX {
         return Err(Failure::argument("title", "must be no more than 255 characters"));

@@ -14,6 +14,7 @@ use actors_model::conversation::calls;
 use actors_model::markup;
 use actors_slack::failure::Failure;
 use actors_slack::{json, rtm};
+use proto::code;
 use proto::id::ConversationId;
 use proto::ts::{self, Micros};
 use proto::v1::Content;
@@ -95,7 +96,10 @@ pub async fn start(call: &Call) -> ApiResult {
     let conversation = access::writable_conversation(call, args.channel.get()?).await?;
     access::check_post(call, &conversation, false, &Content::default()).await?;
     let pattern = room_url::pattern(&call.context, call.workspace()).await?.ok_or_else(|| {
-        Failure::validation("calls_not_configured", &["an administrator must set call_url first".to_owned()])
+        Failure::validation(
+            code::CALLS_NOT_CONFIGURED,
+            &["an administrator must set call_url first".to_owned()],
+        )
     })?;
     let join_url = room_url::generate(&call.context, &pattern);
     let active = vec![Participant::of(call.user())];
@@ -210,11 +214,15 @@ fn join(record: &mut Record, people: &[Participant]) -> Result<(), Failure> {
 }
 
 fn check_size(participants: &str) -> Result<(), Failure> {
-    if participants.len() > PARTICIPANTS_BYTES_MAX { Err(Failure::named("too_many_users")) } else { Ok(()) }
+    if participants.len() > PARTICIPANTS_BYTES_MAX {
+        Err(Failure::named(code::TOO_MANY_USERS))
+    } else {
+        Ok(())
+    }
 }
 
 fn require_running(record: &Record) -> Result<(), Failure> {
-    if record.date_end.is_some() { Err(Failure::named("inactive_call")) } else { Ok(()) }
+    if record.date_end.is_some() { Err(Failure::named(code::INACTIVE_CALL)) } else { Ok(()) }
 }
 
 fn is_owner(call: &Call, id: &str) -> bool {
@@ -231,7 +239,7 @@ async fn change(
 ) -> ApiResult {
     let id = requested(call, id, action).await?.id;
     if !is_owner(call, &id) && concerned != [Participant::of(call.user())] {
-        return Err(Failure::named("not_allowed"));
+        return Err(Failure::named(code::NOT_ALLOWED));
     }
     Ok(Record::change(call, &id, change).await?.answer())
 }

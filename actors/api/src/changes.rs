@@ -13,6 +13,7 @@ use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
 use actors_slack::json::conversation::VisibleConversation;
+use proto::code;
 use serde_json::json;
 
 crate::api_args! {
@@ -64,7 +65,7 @@ pub async fn unarchive(call: &Call) -> ApiResult {
 /// `conversations.rename`: the workspace log checks that the name is free, and a follow-up renames the conversation.
 pub async fn rename(call: &Call) -> ApiResult {
     let args = Rename::parse(&call.args);
-    let name = args.name.ok_or_else(|| Failure::named("invalid_name_required"))?;
+    let name = args.name.ok_or_else(|| Failure::named(code::INVALID_NAME_REQUIRED))?;
     let name = names::compose(&name);
     let conversation =
         managed_channel(call, args.channel.get()?, InWorkspace::RenameChannels, InConversation::Rename)
@@ -98,11 +99,11 @@ pub async fn kick(call: &Call) -> ApiResult {
         managed_channel(call, args.channel.get()?, InWorkspace::RemoveMembers, InConversation::Kick).await?;
     let (user, _) = users::require_user(call, args.user.get()?).await?;
     if user == *call.user() {
-        return Err(Failure::named("cant_kick_self"));
+        return Err(Failure::named(code::CANT_KICK_SELF));
     }
     let done = call.execute_in(&conversation.id, Operation::Kick { user }).await?;
     if done.seq == 0 {
-        return Err(Failure::named("not_in_channel"));
+        return Err(Failure::named(code::NOT_IN_CHANNEL));
     }
     // A gateway resumes a session from its cache until the user's log shows the removal.
     create_conversation::run_follow_ups(&call.context, call.log(&conversation.id), done).await?;

@@ -21,6 +21,7 @@ use draft::{Draft, Parts};
 pub(crate) use draft::{MARKDOWN_CHARS_MAX, file_comment};
 pub(crate) use link_names::Linking;
 pub use link_names::escape_command;
+use proto::code;
 use proto::id::{ConversationId, UserId};
 use proto::ts::{self, Micros};
 use proto::v1::{Content, MessageRow};
@@ -83,7 +84,7 @@ impl Post<'_> {
 pub async fn post_message(call: &Call) -> ApiResult {
     let args = Post::parse(&call.args);
     let content = Draft::read(call, &args.parts).await?.content(call)?;
-    let thread_us = args.reply.thread_ts.get("invalid_thread_ts")?.unwrap_or(0);
+    let thread_us = args.reply.thread_ts.get(code::INVALID_THREAD_TS)?.unwrap_or(0);
     let reply_broadcast = args.reply.reply_broadcast.get()?;
     let channel = access::destination(call, args.channel.get()?).await?;
     let client_msg_id = args.client_msg_id;
@@ -133,7 +134,7 @@ async fn execute_message_command(
 /// retrieved later.
 pub async fn post_ephemeral(call: &Call) -> ApiResult {
     let args = Ephemeral::parse(&call.args);
-    let not_in_channel = || Failure::named("user_not_in_channel");
+    let not_in_channel = || Failure::named(code::USER_NOT_IN_CHANNEL);
     let user = UserId::parse(args.user.get()?).map_err(|_| not_in_channel())?;
     let channel = access::destination(call, args.channel.get()?).await?;
     let conversation = call.visible(channel.clone()).await?.ok_or_else(Failure::channel_not_found)?;
@@ -156,7 +157,7 @@ async fn show_ephemeral(
     user: &UserId,
 ) -> ApiResult {
     let content = Draft::read(call, &args.parts).await?.content(call)?;
-    let thread_us = args.thread_ts.get("invalid_thread_ts")?.unwrap_or(0);
+    let thread_us = args.thread_ts.get(code::INVALID_THREAD_TS)?.unwrap_or(0);
     attach::share_ephemeral(call, &channel, &content, user).await?;
     // As for a post, a reply stands for its thread.
     let named = if thread_us == 0 {
@@ -189,7 +190,7 @@ pub async fn has_message(call: &Call) -> Result<bool, Failure> {
     let args = Parts::parse(&call.args);
     match Draft::read(call, &args).await.and_then(|draft| draft.content(call)) {
         Ok(_) => Ok(true),
-        Err(failure) if failure.code == "no_text" => Ok(false),
+        Err(failure) if failure.code == code::NO_TEXT => Ok(false),
         Err(failure) => Err(failure),
     }
 }
@@ -200,7 +201,7 @@ async fn edit(call: &Call, args: &Update<'_>, cleared: u32) -> ApiResult {
     let file_ids = args.file_ids.read()?;
     let broadcast_by_edit = args.reply_broadcast.get()?;
     if draft.is_empty() && file_ids.is_empty() && !broadcast_by_edit {
-        return Err(Failure::named("no_text"));
+        return Err(Failure::named(code::NO_TEXT));
     }
     let (channel, us) = target_message(&args.message)?;
     // The stored message only supplies the omitted parts. The channel actor decides whether the caller may edit it.
@@ -254,9 +255,9 @@ pub async fn get_permalink(call: &Call) -> ApiResult {
     let args = Permalink::parse(&call.args);
     let conversation = access::channel(call, args.channel.get()?).await?;
     access::require_readable(call, &conversation)?;
-    let us = args.message_ts.get("message_not_found")?.unwrap_or(0);
+    let us = args.message_ts.get(code::MESSAGE_NOT_FOUND)?.unwrap_or(0);
     let row = call.context.store.message(&call.log(&conversation.id), us).await?;
-    let row = row.ok_or_else(|| Failure::named("message_not_found"))?;
+    let row = row.ok_or_else(|| Failure::named(code::MESSAGE_NOT_FOUND))?;
     let channel = conversation.id.as_str();
     Ok(json::object(json!({ "channel": channel, "permalink": permalink(call, &conversation.id, &row) })))
 }
@@ -273,7 +274,7 @@ pub fn permalink(call: &Call, channel: &ConversationId, row: &MessageRow) -> Str
 
 /// Returns the message identified by `channel` and `ts`.
 fn target_message(message: &args::Message<'_>) -> Result<(ConversationId, Micros), Failure> {
-    Ok((access::id(message.channel.get()?)?, message.ts.get("message_not_found")?.unwrap_or(0)))
+    Ok((access::id(message.channel.get()?)?, message.ts.get(code::MESSAGE_NOT_FOUND)?.unwrap_or(0)))
 }
 
 /// Renders the stored message. The command's result normally contains the row; after a retry it may have to be read
@@ -288,7 +289,7 @@ async fn stored_message(
         Some(row) => row.as_ref().clone(),
         None => {
             let row = call.context.store.message(&call.log(channel), us).await?;
-            row.ok_or_else(|| Failure::named("message_not_found"))?
+            row.ok_or_else(|| Failure::named(code::MESSAGE_NOT_FOUND))?
         }
     };
     let mut shape = call.message_json(call.stored_json(), channel.as_str(), &row);

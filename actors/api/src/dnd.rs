@@ -11,6 +11,7 @@ use actors_notifications::prefs::Prefs;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
+use proto::code;
 use proto::id::UserId;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
@@ -19,7 +20,7 @@ use serde_json::{Value, json};
 
 /// The item id of the snooze. A user has at most one.
 const SNOOZE: &str = prefs::SNOOZE;
-const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "snooze_failed", missing: "snooze_not_active" };
+const ITEM_ERRORS: ItemErrors = ItemErrors { exists: code::SNOOZE_FAILED, missing: code::SNOOZE_NOT_ACTIVE };
 /// Maximum snooze, in minutes: one year.
 const MINUTES_MAX: u64 = 525_600;
 /// Maximum number of users in one request (Slack's limit).
@@ -40,16 +41,16 @@ crate::api_args! {
 /// `dnd.setSnooze`.
 pub async fn set_snooze(call: &Call) -> ApiResult {
     let args = SetSnooze::parse(&call.args);
-    let minutes = args.num_minutes.ok_or_else(|| Failure::named("missing_duration"))?;
-    let minutes: u64 = minutes.parse().map_err(|_| Failure::named("snooze_failed"))?;
+    let minutes = args.num_minutes.ok_or_else(|| Failure::named(code::MISSING_DURATION))?;
+    let minutes: u64 = minutes.parse().map_err(|_| Failure::named(code::SNOOZE_FAILED))?;
     if minutes > MINUTES_MAX {
-        return Err(Failure::named("too_long"));
+        return Err(Failure::named(code::TOO_LONG));
     }
     let duration_us = minutes * 60_000_000;
     let snooze = What::Snooze(Snooze { until_us: call.context.called_us() + duration_us });
     let log = Context::user(call.workspace(), call.user());
     let What::Snooze(Snooze { until_us }) = put_timed(call, log, SNOOZE.to_owned(), snooze).await? else {
-        return Err(Failure::named("snooze_failed"));
+        return Err(Failure::named(code::SNOOZE_FAILED));
     };
     actors_notifications::wake(&call.context, call.workspace(), call.user()).await;
     Ok(snooze_json(until_us - duration_us, until_us))
@@ -109,7 +110,7 @@ pub async fn team_info(call: &Call) -> ApiResult {
     let args = TeamInfo::parse(&call.args);
     let requested = args.users.read()?;
     if requested.len() > USERS_MAX {
-        return Err(Failure::named("too_many_users"));
+        return Err(Failure::named(code::TOO_MANY_USERS));
     }
     let mut users = Object::new();
     for user in requested.iter().filter_map(|user| UserId::parse(user).ok()) {

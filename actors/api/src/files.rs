@@ -24,12 +24,13 @@ use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::file::FileShare;
 use actors_slack::json::{Object, file};
+use proto::code;
 use proto::id::FileId;
 use proto::v1::item_row::What;
 use proto::v1::{ConversationKind, KeptFile};
 use serde_json::{Value, json};
 
-const ITEM_ERRORS: ItemNames = ItemNames { exists: "file_not_found", missing: "file_not_found" };
+const ITEM_ERRORS: ItemNames = ItemNames { exists: code::FILE_NOT_FOUND, missing: code::FILE_NOT_FOUND };
 /// Number of random bytes in a public URL.
 const SECRET_BYTES: usize = 16;
 
@@ -62,7 +63,7 @@ pub async fn get_upload_url_external(call: &Call) -> ApiResult {
     let length = args.length.get("must be a number")?.ok_or_else(|| Failure::missing("length"))?;
     let store = store(call)?;
     if length == 0 {
-        return Err(Failure::named("file_upload_size_zero"));
+        return Err(Failure::named(code::FILE_UPLOAD_SIZE_ZERO));
     }
     if length > store.limits.size_max {
         return Err(FileUploadError::TooLarge(store.limits.size_max).failure());
@@ -121,7 +122,7 @@ pub async fn shared_public_url(call: &Call) -> ApiResult {
     let (id, found) = file_for(call, args.file.get()?, OnFile::Publish).await?;
     call.require_setting(InWorkspace::PublishFiles).await?;
     if !found.public.is_empty() {
-        return Err(Failure::named("already_public"));
+        return Err(Failure::named(code::ALREADY_PUBLIC));
     }
     publish(call, &id, found, auth::secret::<SECRET_BYTES>(&call.context)).await
 }

@@ -14,6 +14,7 @@ use actors_slack::json::conversation::VisibleConversation;
 use actors_slack::json::stored::StoredJson;
 use actors_slack::json::{Object, message};
 use actors_store::{MessageRange, ReactionCount, message_pages};
+use proto::code;
 use proto::id::UserId;
 use proto::ts::Micros;
 use proto::v1::{ConversationKind, MessageRow};
@@ -75,8 +76,8 @@ struct TimeBounds {
 
 impl TimeBounds {
     fn read(args: &Bounds<'_>) -> Result<Self, Failure> {
-        let oldest = args.oldest.get("invalid_ts_oldest")?;
-        let latest = args.latest.get("invalid_ts_latest")?;
+        let oldest = args.oldest.get(code::INVALID_TS_OLDEST)?;
+        let latest = args.latest.get(code::INVALID_TS_LATEST)?;
         Ok(Self::new(oldest, latest, args.inclusive.get()?))
     }
     /// `oldest` and `latest` are exclusive unless `inclusive` is set. An `oldest` of 0 means no bound.
@@ -160,8 +161,8 @@ pub async fn history(call: &Call) -> ApiResult {
 /// assume that it does. For the `ts` of a reply, it returns only that reply.
 pub async fn replies(call: &Call) -> ApiResult {
     let args = Replies::parse(&call.args);
-    let not_found = || Failure::named("thread_not_found");
-    let us = args.ts.get("thread_not_found")?.ok_or_else(not_found)?;
+    let not_found = || Failure::named(code::THREAD_NOT_FOUND);
+    let us = args.ts.get(code::THREAD_NOT_FOUND)?.ok_or_else(not_found)?;
     let bounds = TimeBounds::read(&args.page.bounds)?;
     let cursor = args.page.cursor.map(|token| MessageCursor::read(&token)).transpose()?;
     let limit = args.limit.get()?;
@@ -324,7 +325,7 @@ pub async fn read_message(
     access::require_readable(call, conversation)?;
     let log = call.log(&conversation.id);
     let row = call.context.store.message(&log, us).await?;
-    let row = row.ok_or_else(|| Failure::named("message_not_found"))?;
+    let row = row.ok_or_else(|| Failure::named(code::MESSAGE_NOT_FOUND))?;
     let shape =
         Renderer::load(call, args, conversation, std::slice::from_ref(&row), form).await?.message(&row);
     Ok((row, shape.into()))

@@ -9,6 +9,7 @@ use actors_slack::failure::Failure;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_slack::json::stored::JsonList;
 use actors_slack::json::{self, Object};
+use proto::code;
 use proto::ts::{self, Micros};
 use serde_json::{Value, json};
 
@@ -66,7 +67,7 @@ fn has_scope(call: &Call, conversation: &VisibleConversation) -> bool {
 
 /// Returns the argument `ts`. It defaults to the present, and is never later.
 pub(crate) fn up_to_us(call: &Call, ts: Time) -> Result<Micros, Failure> {
-    Ok(ts.get("invalid_timestamp")?.unwrap_or(Micros::MAX).min(call.context.host.now_us()))
+    Ok(ts.get(code::INVALID_TIMESTAMP)?.unwrap_or(Micros::MAX).min(call.context.host.now_us()))
 }
 
 /// A page under construction.
@@ -202,7 +203,10 @@ pub async fn activity(call: &Call) -> ApiResult {
     let args = Items::parse(&call.args);
     let types = args.types.read()?;
     if types.iter().any(|name| !TYPES.contains(&name.as_str())) {
-        return Err(Failure::validation("invalid_types", &[format!("types can list {}", TYPES.join(", "))]));
+        return Err(Failure::validation(
+            code::INVALID_TYPES,
+            &[format!("types can list {}", TYPES.join(", "))],
+        ));
     }
     let is_wanted = |reason: &str| types.is_empty() || types.iter().any(|name| name == reason);
     let mut activity = Activity::open(Inbox::open(&call.context, &call.me.login).await?).await?;

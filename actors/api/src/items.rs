@@ -12,6 +12,7 @@ use actors_slack::json::Object;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError, key_hash};
 use prost::Message;
+use proto::code;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::event::Body;
@@ -70,8 +71,8 @@ pub struct ItemErrors {
 impl ItemErrors {
     fn translate(&self, failure: Failure) -> Failure {
         match failure.code.as_ref() {
-            "item_exists" => Failure::named(self.exists),
-            "item_not_found" | "invalid_item_id" => Failure::named(self.missing),
+            code::ITEM_EXISTS => Failure::named(self.exists),
+            code::ITEM_NOT_FOUND | code::INVALID_ITEM_ID => Failure::named(self.missing),
             _ => failure,
         }
     }
@@ -197,7 +198,7 @@ pub(crate) async fn linked_message(
             shape["permalink"] = chat::permalink(call, &conversation.id, &row).into();
             Ok(Some(shape))
         }
-        Err(failure) if failure.code == "message_not_found" => Ok(None),
+        Err(failure) if failure.code == code::MESSAGE_NOT_FOUND => Ok(None),
         Err(failure) => Err(failure),
     }
 }

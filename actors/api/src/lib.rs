@@ -62,6 +62,7 @@ use actors_slack::json::{self, Object, Viewer};
 use actors_slack::public_url::PublicUrl;
 use actors_store::LogId;
 use parking_lot::Mutex;
+use proto::code;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::{MessageRow, Reach, TokenKind, UserRow};
@@ -118,14 +119,14 @@ impl Response {
 
 fn plain_status(code: &str) -> u16 {
     match code {
-        "invalid_token"
+        code::INVALID_TOKEN
         | "action_prohibited"
-        | "restricted_action"
-        | "restricted_action_read_only_channel" => 403,
-        "channel_not_found" | "no_service" | "expired_url" | "used_url" => 404,
-        "channel_is_archived" => 410,
-        "ratelimited" => 429,
-        "service_unavailable" | "internal_error" => 500,
+        | code::RESTRICTED_ACTION
+        | code::RESTRICTED_ACTION_READ_ONLY_CHANNEL => 403,
+        code::CHANNEL_NOT_FOUND | code::NO_SERVICE | code::EXPIRED_URL | code::USED_URL => 404,
+        code::CHANNEL_IS_ARCHIVED => 410,
+        code::RATELIMITED => 429,
+        code::SERVICE_UNAVAILABLE | code::INTERNAL_ERROR => 500,
         _ => 400,
     }
 }
@@ -326,7 +327,7 @@ pub fn respond(answer: ApiResult, request_id: &str) -> Response {
             object
         }
         Err(failure) => {
-            if failure.code == "ratelimited" {
+            if failure.code == code::RATELIMITED {
                 status = 429;
                 headers.push(("Retry-After", failure.retry_after_ms.div_ceil(1000).max(1).to_string()));
             }

@@ -17,6 +17,7 @@ use actors_slack::json;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_store::MessageRange;
 use futures::future::try_join_all;
+use proto::code;
 use proto::id::{self, ConversationId, UserId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -28,9 +29,9 @@ pub use crate::compat::membership::*;
 
 /// Maximum number of users in one invitation (Slack's limit).
 const INVITED_MAX: usize = 1000;
-const CLOSED_ERRORS: ItemErrors = ItemErrors { exists: "already_closed", missing: "already_open" };
+const CLOSED_ERRORS: ItemErrors = ItemErrors { exists: code::ALREADY_CLOSED, missing: code::ALREADY_OPEN };
 /// The error code for a method that does not apply to this kind of conversation.
-const WRONG_KIND: &str = "method_not_supported_for_channel_type";
+const WRONG_KIND: &str = code::METHOD_NOT_SUPPORTED_FOR_CHANNEL_TYPE;
 
 crate::api_args! {
     /// The arguments of `conversations.create`.
@@ -71,7 +72,7 @@ crate::api_args! {
 pub async fn create(call: &Call) -> ApiResult {
     let args = Create::parse(&call.args);
     call.require_setting(InWorkspace::CreateChannels).await?;
-    let name = args.name.ok_or_else(|| Failure::named("invalid_name_required"))?;
+    let name = args.name.ok_or_else(|| Failure::named(code::INVALID_NAME_REQUIRED))?;
     let private = args.is_private.get()?;
     let kind = if private { ConversationKind::Private } else { ConversationKind::Public };
     access::may_change(call, kind, ChangeKind::Whole)?;
@@ -102,7 +103,7 @@ pub async fn open(call: &Call) -> ApiResult {
     }
     let users = user_ids(&args.users.read()?)?;
     if users.is_empty() {
-        return Err(Failure::named("users_list_not_supplied"));
+        return Err(Failure::named(code::USERS_LIST_NOT_SUPPLIED));
     }
     open_with(call, &users, is_lookup, return_im).await
 }
@@ -127,7 +128,7 @@ async fn open_with(call: &Call, users: &[UserId], is_lookup: bool, return_im: bo
 /// `im.open`: the older name of `conversations.open`, which takes one `user`.
 pub async fn open_im(call: &Call) -> ApiResult {
     let args = OpenIm::parse(&call.args);
-    let user = UserId::parse(args.user.get()?).map_err(|_| Failure::named("user_not_found"))?;
+    let user = UserId::parse(args.user.get()?).map_err(|_| Failure::named(code::USER_NOT_FOUND))?;
     open_with(call, &[user], false, args.return_im.get()?).await
 }
 
@@ -207,7 +208,7 @@ pub async fn join(call: &Call) -> ApiResult {
     .await?;
     let mut answer = channel_response(call, channel).await?;
     if done.seq == 0 {
-        let warning = "already_in_channel";
+        let warning = code::ALREADY_IN_CHANNEL;
         answer.insert("warning".into(), warning.into());
         answer.insert("response_metadata".into(), json!({ "warnings": [warning] }));
     }
@@ -223,13 +224,13 @@ pub async fn invite(call: &Call) -> ApiResult {
     let names = args.users.read()?;
     let force = args.force.get()?;
     if names.is_empty() {
-        return Err(Failure::named("no_user"));
+        return Err(Failure::named(code::NO_USER));
     }
     if names.len() > INVITED_MAX {
-        return Err(Failure::named("too_many_users"));
+        return Err(Failure::named(code::TOO_MANY_USERS));
     }
     if names == [call.user().as_str()] {
-        return Err(Failure::named("cant_invite_self"));
+        return Err(Failure::named(code::CANT_INVITE_SELF));
     }
     let channel = access::channel_for_change(call, args.channel.get()?, ChangeKind::Invites).await?.id;
     let mut users = Vec::new();
@@ -260,7 +261,7 @@ pub async fn invite(call: &Call) -> ApiResult {
         detail.insert("errors".into(), errors);
     }
     if !new {
-        return Err(Failure { detail, ..Failure::named("already_in_channel") });
+        return Err(Failure { detail, ..Failure::named(code::ALREADY_IN_CHANNEL) });
     }
     detail.extend(channel_response(call, channel).await?);
     Ok(detail)
@@ -268,12 +269,12 @@ pub async fn invite(call: &Call) -> ApiResult {
 
 /// Returns the user with this id. Refusals: `user_not_found`, `cant_invite`, `cant_invite_self`.
 async fn invitee(call: &Call, id: &str) -> Result<UserId, Refusal> {
-    let user = UserId::parse(id).map_err(|_| Refusal::Named("user_not_found"))?;
+    let user = UserId::parse(id).map_err(|_| Refusal::Named(code::USER_NOT_FOUND))?;
     if user == *call.user() {
-        return Err(Refusal::Named("cant_invite_self"));
+        return Err(Refusal::Named(code::CANT_INVITE_SELF));
     }
     match create_conversation::check_addable(&call.context, call.workspace(), &user).await {
-        Err(Refusal::Named("user_disabled")) => Err(Refusal::Named("cant_invite")),
+        Err(Refusal::Named(code::USER_DISABLED)) => Err(Refusal::Named(code::CANT_INVITE)),
         checked => checked.map(|()| user),
     }
 }
@@ -290,7 +291,7 @@ pub async fn leave(call: &Call) -> ApiResult {
 /// `conversations.mark`: moves the read position to the last message at or before `ts`.
 pub async fn mark(call: &Call) -> ApiResult {
     let args = Mark::parse(&call.args);
-    let us = args.ts.get("invalid_timestamp")?.unwrap_or(0);
+    let us = args.ts.get(code::INVALID_TIMESTAMP)?.unwrap_or(0);
     let id = access::id(args.channel.get()?)?;
     let login = &call.me.login;
     let us = read_state::limit_position(call, &id, us).await?;
@@ -314,6 +315,6 @@ async fn channel_response(call: &Call, channel: ConversationId) -> ApiResult {
 }
 
 fn user_ids(names: &[String]) -> Result<Vec<UserId>, Failure> {
-    let parse = |name: &String| UserId::parse(name).map_err(|_| Failure::named("user_not_found"));
+    let parse = |name: &String| UserId::parse(name).map_err(|_| Failure::named(code::USER_NOT_FOUND));
     names.iter().map(parse).collect()
 }

@@ -9,6 +9,7 @@ use actors_slack::json::{Object, object};
 use actors_store::{ListPage, StoreError, StoreFuture};
 use base64::Engine;
 use base64::prelude::{BASE64_STANDARD, BASE64_STANDARD_NO_PAD};
+use proto::code;
 use proto::ts::Micros;
 use serde_json::{Value, json};
 use std::fmt::Display;
@@ -72,7 +73,7 @@ pub fn position(kind: &str, token: &str) -> Option<String> {
 
 /// Decodes the id after which a listing continues.
 pub fn after<T: FromStr>(kind: &str, token: Option<&str>) -> Result<Option<T>, Failure> {
-    let invalid = || Failure::named("invalid_cursor");
+    let invalid = || Failure::named(code::INVALID_CURSOR);
     match token {
         None => Ok(None),
         Some(token) => position(kind, token).ok_or_else(invalid)?.parse().map(Some).map_err(|_| invalid()),
@@ -128,7 +129,7 @@ impl MessageCursor {
     pub fn read(token: &str) -> Result<Self, Failure> {
         let older = position("next_ts", token).and_then(|us| us.parse().ok()).map(Self::Older);
         let newer = || position("next_newer_ts", token).and_then(|us| us.parse().ok()).map(Self::Newer);
-        older.or_else(newer).ok_or_else(|| Failure::named("invalid_cursor"))
+        older.or_else(newer).ok_or_else(|| Failure::named(code::INVALID_CURSOR))
     }
 }
 

@@ -9,6 +9,7 @@ use actors_model::command::{Command, Operation};
 use actors_model::workspace_log::profile::PHOTO_URL;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
+use proto::code;
 use proto::id::FileId;
 use serde_json::json;
 
@@ -28,7 +29,7 @@ crate::api_args! {
 pub async fn set(call: &Call) -> ApiResult {
     let args = Set::parse(&call.args);
     let upload = args.file.and_then(|id| FileId::parse(&id).ok());
-    let upload = upload.ok_or_else(|| Failure::named("bad_image"))?;
+    let upload = upload.ok_or_else(|| Failure::named(code::BAD_IMAGE))?;
     let crop =
         Crop { x: args.crop_x.get(PIXELS)?, y: args.crop_y.get(PIXELS)?, side: args.crop_w.get(PIXELS)? };
     let path = photos::add(&call.context, &call.me.login, &upload, crop).await?;

@@ -7,12 +7,13 @@ use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use actors_slack::json::stored::{JsonList, StoredJson};
+use proto::code;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, ItemRow, MessageKind, Pin};
 use serde_json::json;
 
-const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "already_pinned", missing: "not_pinned" };
+const ITEM_ERRORS: ItemErrors = ItemErrors { exists: code::ALREADY_PINNED, missing: code::NOT_PINNED };
 /// The cursor kind passed to [`page::token`].
 const CURSOR_KIND: &str = "pin";
 
@@ -47,7 +48,7 @@ pub async fn add(call: &Call) -> ApiResult {
     let (row, _) =
         history::read_message(call, &args.rendering, StoredJson::Verbatim, &conversation, target_us).await?;
     if row.kind() != MessageKind::Plain {
-        return Err(Failure::named("not_pinnable"));
+        return Err(Failure::named(code::NOT_PINNABLE));
     }
     let log = call.log(&channel);
     items::check_capacity(call, &log, ItemKind::Pin).await?;

@@ -11,12 +11,13 @@ use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
 use actors_store::LogId;
+use proto::code;
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, ItemRow, Preference};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-const INVALID: &str = "invalid_prefs";
+const INVALID: &str = code::INVALID_PREFS;
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: INVALID, missing: INVALID };
 /// Maximum number of settings in one call.
 const PREFS_PER_CALL_MAX: usize = 50;
@@ -102,7 +103,7 @@ async fn check_capacity(call: &Call, log: &LogId, changes: &BTreeMap<String, Str
         let why = format!(
             "a user can have {ITEMS_MAX} settings with {PREFS_BYTES_MAX} bytes in all; none was changed"
         );
-        return Err(Failure::validation("limit_reached", &[why]));
+        return Err(Failure::validation(code::LIMIT_REACHED, &[why]));
     }
     Ok(())
 }

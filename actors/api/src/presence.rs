@@ -9,11 +9,12 @@ use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use actors_slack::{json, rtm};
+use proto::code;
 use proto::v1::item_row::What;
 use proto::v1::{Away, ItemKind, Presence};
 use serde_json::json;
 
-const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "presence_failed", missing: "not_away" };
+const ITEM_ERRORS: ItemErrors = ItemErrors { exists: code::PRESENCE_FAILED, missing: code::NOT_AWAY };
 
 crate::api_args! {
     /// The arguments of `users.setPresence`.
@@ -53,7 +54,7 @@ pub async fn set(call: &Call) -> ApiResult {
             Err(failure) if failure.code != ITEM_ERRORS.missing => return Err(failure),
             _ => {}
         },
-        _ => return Err(Failure::named("invalid_presence")),
+        _ => return Err(Failure::named(code::INVALID_PRESENCE)),
     }
     Ok(Object::new())
 }

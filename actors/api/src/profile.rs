@@ -10,6 +10,7 @@ use actors_notifications::account;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::{Object, Viewer};
+use proto::code;
 use proto::id::UserId;
 use proto::ts::Micros;
 use proto::v1::UserRow;
@@ -38,7 +39,8 @@ pub async fn set(call: &Call) -> ApiResult {
     fields.retain(|(name, value)| name != "email" || value.trim() != before.email);
     complete_status(&mut fields, &before, context.host.now_us());
     let zone = fields.iter().find(|(name, _)| name == actors_model::time_zone::FIELD);
-    let sets_zone = zone.map(|(_, name)| time_zone::check("invalid_profile", name)).transpose()?.is_some();
+    let sets_zone =
+        zone.map(|(_, name)| time_zone::check(code::INVALID_PROFILE, name)).transpose()?.is_some();
     let address = fields.iter().find(|(name, _)| name == "email").map(|(_, value)| value.trim().to_owned());
     if address.is_some() {
         call.me.actor().may(InWorkspace::Administer)?;
@@ -86,7 +88,7 @@ pub fn profile_json(call: &Call, id: &UserId, row: &UserRow) -> Object {
 /// Returns the supplied fields that profiles support. Others are ignored, because clients send back every field they
 /// received.
 fn fields(args: &Set<'_>) -> Result<Vec<(String, String)>, Failure> {
-    let invalid = || Failure::named("invalid_profile");
+    let invalid = || Failure::named(code::INVALID_PROFILE);
     let given = match args.profile.read().map_err(|_| invalid())? {
         Some(Value::Object(given)) => given,
         Some(_) => return Err(invalid()),

@@ -8,6 +8,7 @@ use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
 use actors_slack::json::stored::JsonList;
+use proto::code;
 use proto::id::ConversationId;
 use proto::ts::Micros;
 use proto::v1::MessageRow;
@@ -118,8 +119,8 @@ fn emoji(name: &str) -> String {
 
 /// Returns the message identified by `channel` and `timestamp`.
 pub(crate) fn target(item: &args::Item<'_>) -> Result<(ConversationId, Micros), Failure> {
-    let nothing = || Failure::named("no_item_specified");
-    let us = item.timestamp.get("bad_timestamp")?.ok_or_else(nothing)?;
+    let nothing = || Failure::named(code::NO_ITEM_SPECIFIED);
+    let us = item.timestamp.get(code::BAD_TIMESTAMP)?.ok_or_else(nothing)?;
     let channel = item.channel.as_deref().ok_or_else(nothing)?;
     Ok((access::id(channel)?, us))
 }

@@ -13,6 +13,7 @@ use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use actors_store::MessageRange;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
+use proto::code;
 use proto::id::ConversationId;
 use proto::refusal::Refusal;
 use proto::ts::{self, Micros};
@@ -102,7 +103,7 @@ async fn mark_up_to(call: &Call, entry: Entry, to_us: Micros) -> Result<(), Fail
     let range = MessageRange { from_us: entry.read.us + 1, to_us, newest_first: true, limit: 1 };
     let Some(last) = call.context.store.messages(&call.log(id), range).await?.pop() else { return Ok(()) };
     match read_marks::mark(&call.context, &call.me.login, id, String::new(), last.us).await {
-        Err(Refusal::Named("not_in_channel" | "message_not_found")) => return Ok(()),
+        Err(Refusal::Named(code::NOT_IN_CHANNEL | code::MESSAGE_NOT_FOUND)) => return Ok(()),
         result => result?,
     };
     call.mark_applied();
@@ -112,13 +113,13 @@ async fn mark_up_to(call: &Call, entry: Entry, to_us: Micros) -> Result<(), Fail
 /// `conversations.markUnread`: makes the message `ts` the first unread one.
 pub async fn mark_unread(call: &Call) -> ApiResult {
     let args = MarkUnread::parse(&call.args);
-    let us = args.ts.get("invalid_timestamp")?.unwrap_or(0);
+    let us = args.ts.get(code::INVALID_TIMESTAMP)?.unwrap_or(0);
     let conversation = access::channel_for_change(call, args.channel.get()?, ChangeKind::Whole).await?;
     call.require_in(&conversation, InConversation::Attend)?;
     let context = &call.context;
     let log = call.log(&conversation.id);
     let row = context.store.message(&log, us).await?.filter(|row| row.thread_us == 0 || row.reply_broadcast);
-    let row = row.ok_or_else(|| Failure::named("message_not_found"))?;
+    let row = row.ok_or_else(|| Failure::named(code::MESSAGE_NOT_FOUND))?;
     keep_unread(call, &conversation.id).await?;
     read_marks::mark_before(context, &call.me.login, &conversation.id, &row).await?;
     Ok(Object::new())

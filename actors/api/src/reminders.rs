@@ -21,12 +21,13 @@ use actors_slack::json::Object;
 use actors_slack::{json, rtm};
 use actors_store::LogId;
 use parse_time::Present;
+use proto::code;
 use proto::id::ConversationId;
 use proto::v1::item_row::What;
 use proto::v1::{Content, ItemKind, ItemRow, Reminder};
 use serde_json::{Value, json};
 
-const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "not_found", missing: "not_found" };
+const ITEM_ERRORS: ItemErrors = ItemErrors { exists: code::NOT_FOUND, missing: code::NOT_FOUND };
 /// The value of `time` which says that the text starts or ends with the time, as it does after `/remind`.
 const IN_TEXT: &str = "in_text";
 
@@ -51,10 +52,10 @@ crate::api_args! {
 pub async fn add(call: &Call) -> ApiResult {
     let args = Add::parse(&call.args);
     if call.is_bot() {
-        return Err(Failure::named("cannot_add_bot"));
+        return Err(Failure::named(code::CANNOT_ADD_BOT));
     }
     if args.user.as_deref().is_some_and(|user| user != call.user().as_str()) {
-        return Err(Failure::named("cannot_add_others"));
+        return Err(Failure::named(code::CANNOT_ADD_OTHERS));
     }
     let reminder = requested(call, &args)?;
     items::check_capacity(call, &user_log(call), ItemKind::Reminder).await?;
@@ -90,9 +91,9 @@ fn requested(call: &Call, args: &Add<'_>) -> Result<Reminder, Failure> {
     let text = markup::escaped(args.text.get()?);
     let time = args.time.get()?;
     if text.chars().count() > call.context.config.text_chars_max / 2 {
-        return Err(Failure::named("msg_too_long"));
+        return Err(Failure::named(code::MSG_TOO_LONG));
     }
-    let cannot_parse = || Failure::named("cannot_parse");
+    let cannot_parse = || Failure::named(code::CANNOT_PARSE);
     let now = Present { us: call.context.called_us(), zone: Zone::of(&call.me.user) };
     let (text, time) =
         if time == IN_TEXT { now.split(&text).ok_or_else(cannot_parse)? } else { (&*text, time) };
@@ -120,7 +121,7 @@ pub async fn complete(call: &Call) -> ApiResult {
     let row = ITEM_ERRORS.get(call, &user_log(call), ItemKind::Reminder, id).await?;
     let Some(What::Reminder(reminder)) = row.what else { return Err(Failure::named(ITEM_ERRORS.missing)) };
     if recurs(&reminder) {
-        return Err(Failure::named("cannot_complete_recurring"));
+        return Err(Failure::named(code::CANNOT_COMPLETE_RECURRING));
     }
     if reminder.complete_us == 0 {
         let reminder = Reminder { complete_us: call.context.host.now_us(), ..reminder };

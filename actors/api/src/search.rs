@@ -18,6 +18,7 @@ use actors_slack::json::Object;
 use actors_slack::json::stored::JsonList;
 use files::files_of;
 use futures::TryStreamExt;
+use proto::code;
 use serde_json::{Value, json};
 
 /// Maximum number of matches that are read from the store at a time.
@@ -88,7 +89,7 @@ async fn query(call: &Call, args: &Find<'_>) -> Result<(String, Resolved), Failu
     let include_public = args.include_public.get()?;
     let quoted = full_names::quoted(&call.context, call.workspace(), &text, include_public).await?;
     let query = Query::parse_in(&quoted, call.context.host.now_us(), &zone, language).map_err(|error| {
-        let code = if error == QueryError::TooLong { "query_too_long" } else { "invalid_query" };
+        let code = if error == QueryError::TooLong { code::QUERY_TOO_LONG } else { code::INVALID_QUERY };
         Failure::validation(code, &[error.to_string()])
     })?;
     let resolved =

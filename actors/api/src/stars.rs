@@ -7,13 +7,14 @@ use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use actors_slack::json::stored::{JsonList, StoredJson};
+use proto::code;
 use proto::id::ConversationId;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, ItemRow, Star};
 use serde_json::{Value, json};
 
-const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "already_starred", missing: "not_starred" };
+const ITEM_ERRORS: ItemErrors = ItemErrors { exists: code::ALREADY_STARRED, missing: code::NOT_STARRED };
 
 crate::api_args! {
     /// The arguments of `stars.add`.
@@ -101,8 +102,8 @@ async fn starred(call: &Call, args: &args::Rendering<'_>, row: &ItemRow) -> Resu
 
 /// Returns the requested conversation and message time. A time of 0 means the conversation itself.
 fn target(item: &args::Item<'_>) -> Result<(ConversationId, Micros), Failure> {
-    let channel = item.channel.as_deref().ok_or_else(|| Failure::named("no_item_specified"))?;
-    let us = item.timestamp.get("bad_timestamp")?.unwrap_or(0);
+    let channel = item.channel.as_deref().ok_or_else(|| Failure::named(code::NO_ITEM_SPECIFIED))?;
+    let us = item.timestamp.get(code::BAD_TIMESTAMP)?.unwrap_or(0);
     Ok((access::id(channel)?, us))
 }
 

@@ -9,12 +9,13 @@ use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
+use proto::code;
 use proto::v1::item_row::What;
 use proto::v1::{Thread, ThreadStep};
 
 /// The item id of the user's latest action on any thread. A user has only one such item.
 const THREAD: &str = "thread";
-const MISSING: &str = "thread_not_found";
+const MISSING: &str = code::THREAD_NOT_FOUND;
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: MISSING, missing: MISSING };
 
 crate::api_args! {
@@ -62,7 +63,7 @@ async fn record_step(call: &Call, args: &Parent<'_>, step: ThreadStep, read: Tim
     let conversation = access::history_in(call, args.channel.get()?, views).await?;
     access::require_readable(call, &conversation)?;
     let thread_us = args.thread_ts.get(MISSING)?.ok_or_else(missing)?;
-    let read_us = read.get("invalid_timestamp")?.unwrap_or(thread_us);
+    let read_us = read.get(code::INVALID_TIMESTAMP)?.unwrap_or(thread_us);
     let read_us = read_state::limit_position(call, &conversation.id, read_us).await?;
     let parent = views.outline(&call.log(&conversation.id), thread_us).await?;
     let parent = parent.filter(|row| row.thread_us == 0).ok_or_else(missing)?;

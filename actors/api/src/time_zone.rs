@@ -8,6 +8,7 @@ use actors_model::schedule::recurrence;
 use actors_model::time_zone::{self, Zone};
 use actors_notifications::prefs::DND_OFFSET;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::ItemKind;
@@ -49,7 +50,7 @@ pub async fn follow(context: &Context, workspace: &WorkspaceId, user: &UserId) -
     }
     for change in changes {
         match Box::pin(context.router.execute(log.clone(), Command::by(user, change))).await {
-            Ok(_) | Err(Refusal::Named("item_not_found")) => {}
+            Ok(_) | Err(Refusal::Named(code::ITEM_NOT_FOUND)) => {}
             Err(refusal) => return Err(refusal),
         }
     }

@@ -11,6 +11,7 @@ use actors_model::names;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_store::LogId;
+use proto::code;
 use proto::id::UserId;
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, ItemRow, Usergroup};
@@ -18,7 +19,8 @@ use serde_json::{Value, json};
 
 pub use crate::compat::usergroups::*;
 
-const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "name_already_exists", missing: "no_such_subteam" };
+const ITEM_ERRORS: ItemErrors =
+    ItemErrors { exists: code::NAME_ALREADY_EXISTS, missing: code::NO_SUCH_SUBTEAM };
 /// Maximum number of members in a group.
 pub const USERS_MAX: usize = 1000;
 
@@ -155,12 +157,12 @@ pub async fn users_update(call: &Call) -> ApiResult {
     let (id, mut group) = requested_group(call, args.usergroup.get()?).await?;
     let users = args.users.read()?;
     if users.is_empty() {
-        return Err(Failure::named("no_users_provided"));
+        return Err(Failure::named(code::NO_USERS_PROVIDED));
     }
     if users.len() > USERS_MAX {
-        return Err(Failure::named("too_many_users"));
+        return Err(Failure::named(code::TOO_MANY_USERS));
     }
-    let invalid = || Failure::named("invalid_users");
+    let invalid = || Failure::named(code::INVALID_USERS);
     // Clients send the whole list, so a member who has been deactivated may stay in it.
     for user in users.iter().filter(|user| !group.users.contains(user)) {
         let user = UserId::parse(user).map_err(|_| invalid())?;
@@ -200,7 +202,7 @@ fn apply_arguments(args: &Fields<'_>, mut group: Usergroup) -> Result<Usergroup,
     if !args.channels.is_blank() {
         group.channels = args.channels.read()?;
     }
-    if is_valid_handle(&group.handle) { Ok(group) } else { Err(Failure::named("invalid_handle")) }
+    if is_valid_handle(&group.handle) { Ok(group) } else { Err(Failure::named(code::INVALID_HANDLE)) }
 }
 
 /// Checks that no other group has this name or handle. Two concurrent calls may both pass.
@@ -257,5 +259,5 @@ pub fn is_valid_handle(handle: &str) -> bool {
 pub fn conflict(group: &Usergroup, other: &Usergroup) -> Option<&'static str> {
     let is_same_handle = !group.handle.is_empty() && other.handle == group.handle;
     let same_name = (other.name == group.name).then_some(ITEM_ERRORS.exists);
-    same_name.or(is_same_handle.then_some("handle_already_exists"))
+    same_name.or(is_same_handle.then_some(code::HANDLE_ALREADY_EXISTS))
 }

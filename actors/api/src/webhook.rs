@@ -10,6 +10,7 @@ use actors_context::Context;
 use actors_edge::edge_cache;
 use actors_model::idempotency::Args;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::id::{ConversationId, UserId};
 
 /// The scope of a webhook token. The token also has this scope suffixed with `:` and the target conversation's id.
@@ -57,18 +58,18 @@ async fn post(context: &Context, path: &str, args: Args) -> Result<(), Failure> 
     let (Some(workspace), Some(bot), Some(token), None) =
         (parts.next(), parts.next(), parts.next(), parts.next())
     else {
-        return Err(Failure::named("no_service"));
+        return Err(Failure::named(code::NO_SERVICE));
     };
     let me = auth::identify(context, token).await.map_err(|refusal| match refusal {
-        proto::refusal::Refusal::Named(_) => Failure::named("invalid_token"),
+        proto::refusal::Refusal::Named(_) => Failure::named(code::INVALID_TOKEN),
         refusal => refusal.into(),
     })?;
     if (me.login.workspace.as_str(), me.login.bot_id.as_str()) != (workspace, bot) {
-        return Err(Failure::named("invalid_token"));
+        return Err(Failure::named(code::INVALID_TOKEN));
     }
     let scopes = me.login.scopes.joined();
     let channel = scopes.split(',').find_map(|scope| scope.strip_prefix(SCOPE)?.strip_prefix(':'));
-    let channel = channel.ok_or_else(|| Failure::named("no_service"))?;
+    let channel = channel.ok_or_else(|| Failure::named(code::NO_SERVICE))?;
     context.rates.post("webhook", &me.login, channel)?;
     let args = args::unwrap_payload(args).map_err(Failure::named)?;
     // Many senders neither retry nor show the response, so only the log can tell that an alert is missing.
@@ -113,8 +114,8 @@ async fn deliver(context: &Context, me: Identity, own: &str, mut args: Args) -> 
     let call = Call::new(context, me, args);
     let posted = call.run_until_known("chat.postMessage", || Box::pin(chat::post_message(&call))).await;
     posted.map(drop).map_err(|failure| match failure.code.as_ref() {
-        "is_archived" => Failure::named("channel_is_archived"),
-        "not_in_channel" => Failure::named("channel_not_found"),
+        code::IS_ARCHIVED => Failure::named(code::CHANNEL_IS_ARCHIVED),
+        code::NOT_IN_CHANNEL => Failure::named(code::CHANNEL_NOT_FOUND),
         _ => failure,
     })
 }

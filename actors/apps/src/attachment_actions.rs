@@ -6,6 +6,7 @@ use actors_api::args::RequiredText;
 use actors_api::{ApiResult, Call, access, users};
 use actors_slack::failure::Failure;
 use actors_slack::json::{Object, object};
+use proto::code;
 use proto::ts;
 use proto::v1::{Asked, AskedKind};
 use serde_json::{Value, json};
@@ -34,7 +35,7 @@ struct Input {
 }
 
 fn not_found() -> Failure {
-    Failure::named("action_not_found")
+    Failure::named(code::ACTION_NOT_FOUND)
 }
 
 fn items(list: &Value) -> impl Iterator<Item = &Value> {

@@ -10,6 +10,7 @@ use actors_slack::json::Object;
 use actors_slack::json::message::content_fields;
 use actors_slack::json::stored::StoredJson;
 use actors_store::by_timestamp;
+use proto::code;
 use proto::id::{ConversationId, UserId};
 use proto::ts::{self, Micros};
 use proto::v1::event::Body;
@@ -47,7 +48,7 @@ pub async fn actions(call: &Call) -> ApiResult {
         ActionContainer::find(call, &args.container).await?;
     let now = ts::format(call.context.host.now_us());
     for action in &mut given {
-        *action = resolve_action(&shown, action).ok_or_else(|| Failure::named("action_not_found"))?;
+        *action = resolve_action(&shown, action).ok_or_else(|| Failure::named(code::ACTION_NOT_FOUND))?;
         action["action_ts"] = now.as_str().into();
     }
     let mut payload = interaction::base_payload(call, "block_actions", &profile).await?;
@@ -88,7 +89,7 @@ impl ActionContainer {
             return Self::view(call, text("view_id"), state).await;
         }
         let id = access::id(text("channel_id"))?;
-        let us = ts::parse(text("message_ts")).ok_or_else(|| Failure::named("message_not_found"))?;
+        let us = ts::parse(text("message_ts")).ok_or_else(|| Failure::named(code::MESSAGE_NOT_FOUND))?;
         Self::message(call, &args.rendering, id, us, container["is_ephemeral"] == true, state).await
     }
 
@@ -147,19 +148,19 @@ impl ActionContainer {
 async fn ephemeral_message(call: &Call, channel: &ConversationId, us: Micros) -> Result<Whispered, Failure> {
     let own = Context::user(call.workspace(), call.user());
     if !ephemeral::is_interactive(&call.context, &own, us).await? {
-        return Err(Failure::named("message_not_found"));
+        return Err(Failure::named(code::MESSAGE_NOT_FOUND));
     }
     let event = by_timestamp::find_event(&*call.context.store, &own, us).await?;
     match event.and_then(|event| event.body) {
         Some(Body::Whispered(message)) if message.channel == channel.as_str() => Ok(message),
-        _ => Err(Failure::named("message_not_found")),
+        _ => Err(Failure::named(code::MESSAGE_NOT_FOUND)),
     }
 }
 
 /// Checks a JSON argument. Returns null if it is absent.
 pub(super) fn checked_json(name: &str, given: serde_json::Result<Option<Value>>) -> Result<Value, Failure> {
-    let given = given.map_err(|_| Failure::named("invalid_arguments"))?.unwrap_or_default();
-    args::check_depth("invalid_arguments", name, &given.to_string())?;
+    let given = given.map_err(|_| Failure::named(code::INVALID_ARGUMENTS))?.unwrap_or_default();
+    args::check_depth(code::INVALID_ARGUMENTS, name, &given.to_string())?;
     Ok(given)
 }
 

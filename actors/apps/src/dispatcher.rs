@@ -28,6 +28,7 @@ use actors_slack::json::stored::StoredJson;
 use actors_slack::json::{Object, object};
 use actors_store::{LogId, StoreError};
 use proto::close::CloseCode;
+use proto::code;
 use proto::frame::{self, WireForm};
 use proto::id::ChannelId;
 use proto::refusal::Refusal;
@@ -47,7 +48,7 @@ const LINGER: Duration = Duration::from_secs(10);
 /// Maximum time that a connection waits for the dispatcher to subscribe. Clients expect a prompt `hello`.
 const JOIN_DELAY_MAX: Duration = Duration::from_secs(2);
 /// The error shown to a command's user when the app does not acknowledge in time (Slack's code).
-const TIMEOUT: &str = "operation_timeout";
+const TIMEOUT: &str = code::OPERATION_TIMEOUT;
 
 /// A message to a dispatcher.
 pub(crate) enum ToAppDispatcher {
@@ -208,7 +209,7 @@ impl AppDispatcher {
             ToAppDispatcher::Acked(id, payload) => self.acked(&id, payload),
             ToAppDispatcher::Rejected(id, why) => {
                 let given_up = self.outbox.rejected(&id, self.context.host.monotonic(), why);
-                self.give_up(given_up, if why == HTTP_TIMEOUT { TIMEOUT } else { "dispatch_failed" });
+                self.give_up(given_up, if why == HTTP_TIMEOUT { TIMEOUT } else { code::DISPATCH_FAILED });
             }
             ToAppDispatcher::Saved(is_done) => {
                 self.is_saving = false;

@@ -7,6 +7,7 @@ use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_store::LogId;
+use proto::code;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
@@ -26,7 +27,7 @@ pub(super) async fn reserve(context: &Context, bot: &LogId, id: &str, view: &Vie
         context.put_item(bot, &key(name), What::View(meant), when).await
     };
     match put(PutCondition::Absent).await {
-        Err(Refusal::Named("item_exists")) => {}
+        Err(Refusal::Named(code::ITEM_EXISTS)) => {}
         done => {
             done?;
             let until_us = context.router.clock().trusted_us().saturating_sub(EXTERNAL_ID_TTL_US);
@@ -36,7 +37,7 @@ pub(super) async fn reserve(context: &Context, bot: &LogId, id: &str, view: &Vie
     match resolve(context, bot, name).await {
         Ok(existing) if existing == id => Ok(()),
         Ok(existing) if find_open(context, &bot.workspace, &existing).await.is_ok() => {
-            Err(Failure::named("duplicate_external_id"))
+            Err(Failure::named(code::DUPLICATE_EXTERNAL_ID))
         }
         _ => Ok(put(PutCondition::Either).await?),
     }
@@ -46,7 +47,7 @@ pub(super) async fn reserve(context: &Context, bot: &LogId, id: &str, view: &Vie
 pub(super) async fn resolve(context: &Context, bot: &LogId, name: &str) -> Result<String, Failure> {
     match context.item(bot, ItemKind::View, &key(name)).await? {
         Some(What::View(View { root, .. })) => Ok(root),
-        _ => Err(Failure::named("not_found")),
+        _ => Err(Failure::named(code::NOT_FOUND)),
     }
 }
 

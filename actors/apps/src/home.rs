@@ -8,6 +8,7 @@ use actors_api::args::{Flag, RequiredText};
 use actors_api::{ApiResult, Call, access};
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
+use proto::code;
 use proto::ts::{self, Micros};
 use proto::v1::{Asked, AskedKind, ConversationKind};
 use serde_json::{Value, json};
@@ -31,7 +32,7 @@ pub async fn open(call: &Call) -> ApiResult {
     let id = access::id(args.id.get()?)?;
     let conversation = call.visible(id).await?.ok_or_else(Failure::channel_not_found)?;
     let (bot, profile) =
-        bot_in_conversation(call, &conversation).await?.ok_or_else(|| Failure::named("app_not_found"))?;
+        bot_in_conversation(call, &conversation).await?.ok_or_else(|| Failure::named(code::APP_NOT_FOUND))?;
     let tab = args.r#type.filter(|tab| tab == "messages").unwrap_or_else(|| "home".into());
     let mut event = json::object(json!({
         "type": "app_home_opened",

@@ -11,6 +11,7 @@ use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_model::names;
 use actors_store::{LogId, READ_ROWS_MAX};
+use proto::code;
 use proto::id::{UserId, WorkspaceId, mint};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
@@ -102,7 +103,7 @@ async fn check_commands(
 ) -> Result<(), Refusal> {
     for (word, _) in commands {
         if is_taken(context, workspace, bot, word).await? {
-            return Err(Refusal::Named("command_taken"));
+            return Err(Refusal::Named(code::COMMAND_TAKEN));
         }
     }
     Ok(())
@@ -168,7 +169,7 @@ pub(super) async fn put_item(
     when: PutCondition,
 ) -> Result<(), Refusal> {
     match context.put_item(log, id, what, when).await {
-        Err(Refusal::Named("item_exists")) => Ok(()),
+        Err(Refusal::Named(code::ITEM_EXISTS)) => Ok(()),
         stored => stored,
     }
 }

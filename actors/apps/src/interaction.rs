@@ -21,6 +21,7 @@ use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::stored::{self, StoredJson};
 use actors_store::{LogId, StoreError};
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
@@ -62,7 +63,7 @@ pub async fn command(call: &Call) -> ApiResult {
     let item = call.context.item(&Context::workspace(call.workspace()), ItemKind::Command, &word).await?;
     let known = match item {
         Some(What::Command(known)) if known.callback_id.is_empty() => known,
-        _ => return Err(Failure::named("command_not_found")),
+        _ => return Err(Failure::named(code::COMMAND_NOT_FOUND)),
     };
     let team = account::workspace(call).await?;
     let bot = active_bot(call, &known.bot).await?;
@@ -157,7 +158,7 @@ pub async fn submit(call: &Call, bot: &UserId, asked: Asked) -> Result<CommandRe
 pub(crate) async fn triggered(call: &Call, args: &Trigger<'_>) -> Result<Asked, Failure> {
     let id = args.trigger_id.as_deref().or(args.interactivity_pointer.as_deref());
     let id = id.ok_or_else(|| Failure::missing("trigger_id"))?;
-    let unknown = || Failure::named("invalid_trigger_id");
+    let unknown = || Failure::named(code::INVALID_TRIGGER_ID);
     let parts: Vec<&str> = id.split('.').collect();
     let [_, seq, secret] = parts[..] else { return Err(unknown()) };
     let seq = seq.parse().map_err(|_| unknown())?;
@@ -165,7 +166,7 @@ pub(crate) async fn triggered(call: &Call, args: &Trigger<'_>) -> Result<Asked, 
         .await?
         .ok_or_else(unknown)?;
     if interaction.age > TRIGGER_TTL {
-        Err(Failure::named("expired_trigger_id"))
+        Err(Failure::named(code::EXPIRED_TRIGGER_ID))
     } else {
         Ok(interaction.asked)
     }

@@ -21,6 +21,7 @@ use actors_model::idempotency::Args;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use form_urlencoded::Serializer;
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
@@ -74,7 +75,7 @@ impl OauthClient {
     /// Finds the app with this client id. Errors: `invalid_client_id`.
     #[cluster::boxed]
     pub async fn find(context: &Context, client_id: &str) -> Result<Self, Failure> {
-        let unknown = || Failure::named("invalid_client_id");
+        let unknown = || Failure::named(code::INVALID_CLIENT_ID);
         let (workspace, bot) = client_id.split_once('.').ok_or_else(unknown)?;
         let ids = (WorkspaceId::parse(workspace), UserId::parse(bot));
         let (Ok(workspace), Ok(bot)) = ids else { return Err(unknown()) };
@@ -138,7 +139,7 @@ impl OauthClient {
             && !other_installations(context, &self.workspace, &self.bot).await?.contains(workspace)
         {
             // The workspace has the app from elsewhere, or has created it. A copy must not replace its settings.
-            return Err(Refusal::Named("invalid_client_id"));
+            return Err(Refusal::Named(code::INVALID_CLIENT_ID));
         }
         let was_uninstalled = is_uninstalled(context, &log).await?;
         let definition = Definition::read(context, &self.workspace, &self.bot, self.app.clone()).await?;
@@ -201,14 +202,14 @@ impl AuthorizationRequest {
         let known = &client.app.redirect_urls;
         let redirect_url = args.redirect_uri.or_else(|| known.first().cloned());
         let redirect_url = redirect_url.filter(|url| known.iter().any(|known| is_at_or_below(url, known)));
-        let redirect_url = redirect_url.ok_or_else(|| Failure::named("bad_redirect_uri"))?;
+        let redirect_url = redirect_url.ok_or_else(|| Failure::named(code::BAD_REDIRECT_URI))?;
         let scopes = scope_list(&args.scope.read()?);
         let user_scopes = scope_list(&args.user_scope.read()?);
         let among =
             |requested: &[String], known: &[String]| requested.iter().all(|scope| known.contains(scope));
         let is_known = among(&scopes, &client.app.scopes) && among(&user_scopes, &client.app.user_scopes);
         if !is_known || (scopes.is_empty() && user_scopes.is_empty()) {
-            return Err(Failure::named("invalid_scope"));
+            return Err(Failure::named(code::INVALID_SCOPE));
         }
         Ok(Self { client, scopes, user_scopes, redirect_url, state: args.state })
     }
@@ -226,7 +227,7 @@ impl AuthorizationRequest {
         let token = args.token;
         let me = auth::identify(context, &token).await?;
         if me.kind != TokenKind::User || me.user.bot || me.login.scopes.has(OAUTH_TOKEN_SCOPE) {
-            return Err(Failure::named("not_allowed_token_type"));
+            return Err(Failure::named(code::NOT_ALLOWED_TOKEN_TYPE));
         }
         // Users cannot grant scopes that their own token lacks. An administrator's browser session can administer.
         let administers =

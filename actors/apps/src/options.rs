@@ -16,6 +16,7 @@ use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_slack::json::{Object, object};
 use actors_store::LogId;
+use proto::code;
 use proto::id::UserId;
 use proto::v1::item_row::What;
 use proto::v1::{Answered, Asked, AskedKind, ItemKind};
@@ -50,7 +51,7 @@ pub async fn suggest(call: &Call) -> ApiResult {
     let ActionContainer { content: shown, bot, profile, channel, payload_fields: fields, .. } =
         ActionContainer::find(call, &args.container).await?;
     let is_external = |menu: &&Value| menu["type"].as_str().is_some_and(|kind| kind.contains("external"));
-    element(&shown, &named).filter(is_external).ok_or_else(|| Failure::named("action_not_found"))?;
+    element(&shown, &named).filter(is_external).ok_or_else(|| Failure::named(code::ACTION_NOT_FOUND))?;
     let mut payload = interaction::base_payload(call, "block_suggestion", &profile).await?;
     payload.extend(fields);
     payload.extend(object(named));
@@ -68,7 +69,7 @@ pub(super) async fn request(call: &Call, bot: &UserId, channel: String, payload:
         interaction::submit(call, bot, Asked { kind, channel, payload, url, ..Asked::default() }).await?;
     let answer =
         call.context.host.timeout(OPTIONS_TIMEOUT, wait_for_options(call, &log, submitted.seq)).await;
-    answer.unwrap_or_else(|_| Err(Failure::named("operation_timeout")))
+    answer.unwrap_or_else(|_| Err(Failure::named(code::OPERATION_TIMEOUT)))
 }
 
 /// Waits for the app's response to the interaction at this seq of the bot's log. It polls the store, because the
@@ -101,7 +102,7 @@ pub(super) async fn handle_response(
     let lists = [("options", reply.options.read()), ("option_groups", reply.option_groups.read())];
     let lists = lists.into_iter().filter_map(|(name, list)| Some((name.to_owned(), list.ok()??)));
     let options = Value::Object(lists.filter(|(_, list)| list.is_array()).collect()).to_string();
-    args::check_depth("invalid_arguments", "options", &options)?;
+    args::check_depth(code::INVALID_ARGUMENTS, "options", &options)?;
     if options.len() > OPTIONS_BYTES_MAX {
         return Err(Failure::argument("options", "must be no more than 64 KiB"));
     }

@@ -16,6 +16,7 @@ use actors_model::login::Login;
 use actors_model::scopes::Scopes;
 use actors_slack::failure::Failure;
 use actors_store::LogId;
+use proto::code;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts;
@@ -55,7 +56,7 @@ pub(super) async fn respond(
     args: Args,
     is_counted: bool,
 ) -> Result<(), Failure> {
-    let expired = || Failure::named("expired_url");
+    let expired = || Failure::named(code::EXPIRED_URL);
     let parts: Vec<&str> = path.split('/').collect();
     let [workspace, bot, seq, secret] = parts[..] else { return Err(expired()) };
     let (Ok(workspace), Ok(bot), Ok(seq)) =
@@ -115,11 +116,11 @@ async fn count_response(context: &Context, log: &LogId, seq: u64) -> Result<(), 
             // Expired response URLs no longer need their counts.
             Ok(()) if number == 1 => return Ok(remove_expired_responses(context, log).await?),
             Ok(()) => return Ok(()),
-            Err(Refusal::Named("item_exists")) => {}
+            Err(Refusal::Named(code::ITEM_EXISTS)) => {}
             Err(refusal) => return Err(refusal.into()),
         }
     }
-    Err(Failure::named("used_url"))
+    Err(Failure::named(code::USED_URL))
 }
 
 /// Posts the response to the user or conversation that the interaction came from.
@@ -134,7 +135,7 @@ async fn post_response(
     if let Some(app) = app_settings(context, &Context::user(workspace, bot)).await? {
         login.scopes = Scopes::of(TokenKind::Bot, app.scopes);
     }
-    let asker = UserId::parse(&asked.user).map_err(|_| Failure::named("user_not_found"))?;
+    let asker = UserId::parse(&asked.user).map_err(|_| Failure::named(code::USER_NOT_FOUND))?;
     let payload: Value = serde_json::from_str(&asked.payload).unwrap_or_default();
     let reply = Reply::parse(&args);
     let deletes = reply.delete_original.get()?;
@@ -151,7 +152,7 @@ async fn post_response(
     // Validate the new message first, so that an invalid one does not cost the original.
     let has_message = chat::has_message(&call).await?;
     if !has_message && !deletes {
-        return Err(Failure::named("no_text"));
+        return Err(Failure::named(code::NO_TEXT));
     }
     match button["message_ts"].as_str().and_then(ts::parse) {
         // An ephemeral message cannot be edited. Its replacement is sent as a new message.

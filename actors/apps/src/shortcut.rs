@@ -11,6 +11,7 @@ use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
 use actors_slack::json::stored::StoredJson;
+use proto::code;
 use proto::ts;
 use proto::v1::item_row::What;
 use proto::v1::{Asked, AskedKind, ItemKind, SlashCommand, UserRow};
@@ -84,7 +85,7 @@ pub async fn run(call: &Call) -> ApiResult {
     let item = call.context.item(&Context::workspace(call.workspace()), ItemKind::Command, id).await?;
     let known = match item {
         Some(What::Command(known)) if !known.callback_id.is_empty() => known,
-        _ => return Err(Failure::named("action_not_found")),
+        _ => return Err(Failure::named(code::ACTION_NOT_FOUND)),
     };
     let (bot, profile) = app_home::active_bot(call, &known.bot).await?;
     let kind = if known.of_message { "message_action" } else { "shortcut" };
@@ -110,7 +111,7 @@ async fn message(call: &Call, args: &Run<'_>) -> Result<(String, Object), Failur
         call.visible(access::id(text("channel_id"))?).await?.ok_or_else(Failure::channel_not_found)?;
     call.require_in(&conversation, InConversation::Attend)?;
     call.require_scope(&access::scope(conversation.row.kind(), "history"))?;
-    let us = ts::parse(text("message_ts")).ok_or_else(|| Failure::named("message_not_found"))?;
+    let us = ts::parse(text("message_ts")).ok_or_else(|| Failure::named(code::MESSAGE_NOT_FOUND))?;
     let (_, message) =
         history::read_message(call, &args.rendering, StoredJson::Parsed, &conversation, us).await?;
     let channel = conversation.id.to_string();

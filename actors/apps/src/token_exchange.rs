@@ -10,6 +10,7 @@ use actors_model::idempotency::Args;
 use actors_model::login;
 use actors_slack::failure::Failure;
 use actors_slack::json::object;
+use proto::code;
 use proto::id::ConversationId;
 use proto::v1::TokenKind;
 use serde_json::{Value, json};
@@ -33,20 +34,20 @@ pub async fn v2_access(context: &Context, args: &Args) -> ApiResult {
     let client = OauthClient::find(context, &args.client_id).await?;
     let secret = &client.app.client_secret;
     if secret.is_empty() || !bool::from(secret.as_bytes().ct_eq(args.client_secret.as_bytes())) {
-        return Err(Failure::named("bad_client_secret"));
+        return Err(Failure::named(code::BAD_CLIENT_SECRET));
     }
     // Tokens do not expire, so there is no refresh grant.
     if !["", "authorization_code"].contains(&args.grant_type.as_str()) {
-        return Err(Failure::named("invalid_grant_type"));
+        return Err(Failure::named(code::INVALID_GRANT_TYPE));
     }
     let allowed = redeem(context, &args.code, &args.client_id).await?;
-    let allowed = allowed.ok_or_else(|| Failure::named("invalid_code"))?;
+    let allowed = allowed.ok_or_else(|| Failure::named(code::INVALID_CODE))?;
     // An approval reinstalls the app, so this code is from before the app was uninstalled.
     if is_uninstalled(context, &Context::user(&allowed.workspace, &client.bot)).await? {
-        return Err(Failure::named("invalid_code"));
+        return Err(Failure::named(code::INVALID_CODE));
     }
     if args.redirect_uri.is_some_and(|url| url != allowed.grant.redirect_url) {
-        return Err(Failure::named("bad_redirect_uri"));
+        return Err(Failure::named(code::BAD_REDIRECT_URI));
     }
     issue_tokens(context, &client, allowed).await
 }

@@ -18,6 +18,7 @@ use actors_model::login::refusal;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use actors_store::{LogId, READ_ROWS_MAX};
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::event::Body;
@@ -46,12 +47,12 @@ pub async fn uninstall(call: &Call) -> ApiResult {
     let client = OauthClient::find(context, args.client_id.get()?).await?;
     let secret = args.client_secret.get()?;
     if !bool::from(client.app.client_secret.as_bytes().ct_eq(secret.as_bytes())) {
-        return Err(Failure::named("bad_client_secret"));
+        return Err(Failure::named(code::BAD_CLIENT_SECRET));
     }
     let log = Context::user(workspace, &client.bot);
     let is_own_token = *call.user() == client.bot || call.has(&app_scope(&client.bot));
     let app = app_settings(context, &log).await?.filter(|_| is_own_token);
-    let app = app.ok_or_else(|| Failure::named("client_id_token_mismatch"))?;
+    let app = app.ok_or_else(|| Failure::named(code::CLIENT_ID_TOKEN_MISMATCH))?;
     put_item(context, &log, UNINSTALLED, What::App(App::default()), PutCondition::Absent).await?;
     call.mark_applied();
     // The commands in the original workspace are part of the app's definition. Elsewhere their names become free.
@@ -107,7 +108,7 @@ async fn leave_channels(context: &Context, workspace: &WorkspaceId, bot: &UserId
         match context.execute(Context::conversation(workspace, &channel), remove).await {
             Ok(_) => {}
             // A direct conversation keeps its members.
-            Err(refusal) if refusal.code() == "method_not_supported_for_channel_type" => {}
+            Err(refusal) if refusal.code() == code::METHOD_NOT_SUPPORTED_FOR_CHANNEL_TYPE => {}
             Err(refusal) => return Err(refusal),
         }
     }

@@ -13,6 +13,7 @@ use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
+use proto::code;
 use proto::id::{ID_RANDOM_CHARS, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
@@ -81,7 +82,7 @@ pub async fn push(call: &Call) -> ApiResult {
     let payload: Value = serde_json::from_str(&asked.payload).unwrap_or_default();
     let below =
         Some(&payload["view"]).filter(|view| view["type"] == "modal").and_then(|view| view["id"].as_str());
-    let below = below.ok_or_else(|| Failure::named("no_view"))?;
+    let below = below.ok_or_else(|| Failure::named(code::NO_VIEW))?;
     let (id, _, below) = find_open(&call.context, call.workspace(), below).await?;
     show(call, *args.view, &asked, stack_on(id, &below)?).await
 }
@@ -89,7 +90,7 @@ pub async fn push(call: &Call) -> ApiResult {
 /// Returns a view stacked on this one. As in Slack, a stack holds at most three views.
 fn stack_on(id: String, below: &View) -> Result<View, Failure> {
     if below.previous != below.root {
-        return Err(Failure::named("push_limit_reached"));
+        return Err(Failure::named(code::PUSH_LIMIT_REACHED));
     }
     let root = if below.root.is_empty() { id.clone() } else { below.root.clone() };
     Ok(View { previous: id, root, ..View::default() })
@@ -103,7 +104,7 @@ async fn show(call: &Call, view: Json<'_>, asked: &Asked, stacking: View) -> Api
     let shown =
         store_view(call, &user, &view_id(&asked.secret, &user), view, PutCondition::Absent, None).await;
     shown.map_err(|failure| match failure.code.as_ref() {
-        "item_exists" => Failure::named("exchanged_trigger_id"),
+        code::ITEM_EXISTS => Failure::named(code::EXCHANGED_TRIGGER_ID),
         _ => failure,
     })
 }
@@ -119,7 +120,7 @@ pub async fn update(call: &Call) -> ApiResult {
     };
     let (id, user, existing) = find_open(&call.context, call.workspace(), &id).await?;
     if existing.bot != call.user().as_str() {
-        return Err(Failure::named("not_found"));
+        return Err(Failure::named(code::NOT_FOUND));
     }
     let body = view_argument(*args.view, "modal")?;
     let view = View { body, errors: String::new(), ..existing };
@@ -135,7 +136,7 @@ pub async fn publish(call: &Call) -> ApiResult {
         .store
         .user(call.workspace(), &user)
         .await?
-        .ok_or_else(|| Failure::named("user_not_found"))?;
+        .ok_or_else(|| Failure::named(code::USER_NOT_FOUND))?;
     let view = View { bot: call.user().to_string(), body, ..View::default() };
     let id = view_id(call.user().as_str(), &user);
     store_view(call, &user, &id, view, PutCondition::Either, args.hash).await
@@ -202,14 +203,14 @@ pub(super) async fn handle_response(
         let view = View { hash: hash(&view), ..view };
         match context.put_item(&log, id, What::View(view), when).await {
             // The response to another submission has closed the view in the meantime.
-            Ok(_) | Err(Refusal::Named("item_not_found")) => Ok(()),
+            Ok(_) | Err(Refusal::Named(code::ITEM_NOT_FOUND)) => Ok(()),
             Err(refusal) => Err(Failure::from(refusal)),
         }
     };
     match args.response_action.as_deref() {
         Some("errors") => {
             let errors = args.errors.map(Value::to_string).unwrap_or_default();
-            args::check_depth("invalid_arguments", "errors", &errors)?;
+            args::check_depth(code::INVALID_ARGUMENTS, "errors", &errors)?;
             put(&sent, View { errors, ..existing }, PutCondition::Present).await?;
         }
         Some("update") => {
@@ -243,7 +244,7 @@ pub(super) async fn handle_response(
 
 /// Validates the `view` argument, completes its blocks and returns its JSON text.
 fn view_argument(given: Json<'_>, kind: &str) -> Result<String, Failure> {
-    let mut view = given.read().ok().flatten().ok_or_else(|| Failure::named("invalid_arguments"))?;
+    let mut view = given.read().ok().flatten().ok_or_else(|| Failure::named(code::INVALID_ARGUMENTS))?;
     let blocks = view["blocks"].as_array();
     if blocks.is_none_or(|blocks| blocks.len() > BLOCKS_MAX || !blocks.iter().all(|b| b["type"].is_string()))
     {
@@ -258,8 +259,8 @@ fn view_argument(given: Json<'_>, kind: &str) -> Result<String, Failure> {
     actors_slack::blocks::link_urls(&mut view["blocks"]);
     actors_slack::blocks::add_ids("/view/blocks", &mut view["blocks"]);
     let text = view.to_string();
-    args::check_depth("invalid_arguments", "view", &text)?;
-    if text.len() > VIEW_BYTES_MAX { Err(Failure::named("view_too_large")) } else { Ok(text) }
+    args::check_depth(code::INVALID_ARGUMENTS, "view", &text)?;
+    if text.len() > VIEW_BYTES_MAX { Err(Failure::named(code::VIEW_TOO_LARGE)) } else { Ok(text) }
 }
 
 /// Stores a view, unless the stored one has another hash than `known_hash`. The user's log checks the version again, so
@@ -282,7 +283,11 @@ async fn store_view(
     {
         if stored.hash != known_hash {
             // A retry finds the view that its first attempt stored.
-            return if stored.hash == view.hash { Ok(answer) } else { Err(Failure::named("hash_conflict")) };
+            return if stored.hash == view.hash {
+                Ok(answer)
+            } else {
+                Err(Failure::named(code::HASH_CONFLICT))
+            };
         }
         replaced_us = updated_us;
     }
@@ -293,8 +298,8 @@ async fn store_view(
     let item = ItemRow { what: Some(What::View(view)), updated_us: replaced_us, ..ItemRow::default() };
     let keep = Command::system("", Operation::Keep { id: id.to_owned(), item, when });
     match call.execute(log, keep).await {
-        Err(failure) if replaced_us != 0 && failure.code == "item_exists" => {
-            Err(Failure::named("hash_conflict"))
+        Err(failure) if replaced_us != 0 && failure.code == code::ITEM_EXISTS => {
+            Err(Failure::named(code::HASH_CONFLICT))
         }
         done => done.map(|_| answer),
     }
@@ -306,7 +311,7 @@ pub(super) async fn find_open(
     workspace: &WorkspaceId,
     id: &str,
 ) -> Result<(String, UserId, View), Failure> {
-    let missing = || Failure::named("not_found");
+    let missing = || Failure::named(code::NOT_FOUND);
     let user = id.get(1 + ID_RANDOM_CHARS..).map(|rest| format!("U{rest}")).ok_or_else(missing)?;
     let user = UserId::parse(&user).map_err(|_| missing())?;
     match context.item(&Context::user(workspace, &user), ItemKind::View, id).await? {
@@ -318,7 +323,7 @@ pub(super) async fn find_open(
 /// Finds an open view that belongs to the caller.
 pub(super) async fn find_own(call: &Call, id: &str) -> Result<(String, UserId, View), Failure> {
     let shown = find_open(&call.context, call.workspace(), id).await?;
-    if shown.1 == *call.user() { Ok(shown) } else { Err(Failure::named("not_found")) }
+    if shown.1 == *call.user() { Ok(shown) } else { Err(Failure::named(code::NOT_FOUND)) }
 }
 
 fn hash(view: &View) -> String {
@@ -327,5 +332,5 @@ fn hash(view: &View) -> String {
 }
 
 fn user(id: &str) -> Result<UserId, Failure> {
-    UserId::parse(id).map_err(|_| Failure::named("user_not_found"))
+    UserId::parse(id).map_err(|_| Failure::named(code::USER_NOT_FOUND))
 }

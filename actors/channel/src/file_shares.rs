@@ -15,6 +15,7 @@ use actors_model::item_table::PutCondition;
 use actors_model::login;
 use actors_store::erasure::deletion_mark_id;
 use actors_store::{LogId, Store};
+use proto::code;
 use proto::id::{ConversationId, FileId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -56,7 +57,7 @@ fn update(id: String, what: What) -> Operation {
 /// Changes an item as the system. Returns false if the item is gone.
 async fn change(router: &Router, log: &LogId, verb: Operation) -> Result<bool, Refusal> {
     match Box::pin(router.execute(log.clone(), Command::system("", verb))).await {
-        Err(Refusal::Named("item_not_found")) => Ok(false),
+        Err(Refusal::Named(code::ITEM_NOT_FOUND)) => Ok(false),
         done => done.map(|_| true),
     }
 }

@@ -5,6 +5,7 @@ use actors_model::command::{Command, Operation};
 use actors_model::conversation::calls;
 use actors_model::item_table::{CALL_PREFIX, PutCondition};
 use actors_store::{LogId, StoreError};
+use proto::code;
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, ItemRow, Preference};
@@ -73,7 +74,7 @@ impl Context {
     #[cluster::boxed]
     pub async fn remove_item(&self, log: &LogId, kind: ItemKind, id: String) -> Result<bool, Refusal> {
         match self.execute(log.clone(), Command::system("", Operation::Drop { kind, id })).await {
-            Err(Refusal::Named("item_not_found")) => Ok(false),
+            Err(Refusal::Named(code::ITEM_NOT_FOUND)) => Ok(false),
             removed => removed.map(|_| true),
         }
     }

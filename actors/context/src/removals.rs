@@ -6,6 +6,7 @@ use actors_model::command::{Command, Operation};
 use actors_model::conversation::import::after_history;
 use actors_store::{LogId, Store, StoreError};
 use futures::future::BoxFuture;
+use proto::code;
 use proto::refusal::Refusal;
 
 /// Returns whether a log's last event was imported.
@@ -36,7 +37,7 @@ impl<'a> Removals<'a> {
             if let Some(dated) = after_history(&verb).filter(|_| self.follow_import) {
                 match execute(dated).await {
                     // An owner of 0.3.0 does not know this form.
-                    Err(Refusal::Named("method_not_supported_for_channel_type")) => {}
+                    Err(Refusal::Named(code::METHOD_NOT_SUPPORTED_FOR_CHANNEL_TYPE)) => {}
                     done => return done.map(drop),
                 }
             }

@@ -12,6 +12,7 @@ use actors_model::follow_ups;
 use actors_model::login::{Login, refusal};
 use actors_model::names;
 use actors_store::LogId;
+use proto::code;
 use proto::id::{self, ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::ConversationKind;
@@ -103,7 +104,7 @@ pub async fn open_direct(
     members.sort_unstable();
     members.dedup();
     if members.len() > DIRECT_MEMBERS_MAX {
-        return Err(Refusal::Named("too_many_users"));
+        return Err(Refusal::Named(code::TOO_MANY_USERS));
     }
     let channel = id::direct(workspace, &members);
     let log = Context::conversation(workspace, &channel);
@@ -114,7 +115,7 @@ pub async fn open_direct(
         return if same {
             Ok(OpenedConversation { channel, already: true })
         } else {
-            Err(Refusal::Named("id_collision"))
+            Err(Refusal::Named(code::ID_COLLISION))
         };
     }
     for user in members.iter().filter(|user| *user != me) {
@@ -129,7 +130,7 @@ pub async fn open_direct(
 #[cluster::boxed]
 pub async fn check_addable(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<(), Refusal> {
     let actor = auth::actor(context, workspace, user).await.map_err(refusal)?;
-    actor.ok_or(Refusal::Named("user_not_found"))?.may(InWorkspace::BeAdded)
+    actor.ok_or(Refusal::Named(code::USER_NOT_FOUND))?.may(InWorkspace::BeAdded)
 }
 
 /// Refuses with `user_not_visible` if the login is a guest who may not start a conversation with these users.
@@ -154,7 +155,7 @@ async fn check_shared_conversations(
     for user in others.iter().filter(|user| **user != guest.user) {
         let members = store.memberships(workspace, user, conversations.clone()).await.map_err(refusal)?;
         if members.iter().all(Option::is_none) {
-            return Err(Refusal::Named("user_not_visible"));
+            return Err(Refusal::Named(code::USER_NOT_VISIBLE));
         }
     }
     Ok(())

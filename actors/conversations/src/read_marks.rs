@@ -10,6 +10,7 @@ use actors_model::login::Login;
 use actors_model::message_text::Mentions;
 use actors_model::unread::counts_in_conversation;
 use actors_store::{LogId, MessageRange, READ_ROWS_MAX, Store, StoreError};
+use proto::code;
 use proto::id::ConversationId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -34,6 +35,7 @@ pub async fn mark(
     key: String,
     us: Micros,
 ) -> Result<CommandResult, Refusal> {
+    // An overloaded node refuses the mark before it has cost any read.
     if context.router.overload().sheds(Shed::Unread) {
         return Err(OVERLOADED);
     }
@@ -66,6 +68,7 @@ impl Target {
         let views = context.views();
         let log = Context::conversation(&login.workspace, channel);
         let (mut membership, mark) = views.membership_and_mark(&log, &login.user, us).await?;
+        // A cached answer may be older than a join that the user has just made.
         if !membership.is_member {
             membership = views.uncached().membership(&log, &login.user).await?;
         }
@@ -95,14 +98,14 @@ impl Target {
     async fn store(self, context: &Context, login: &Login, key: String) -> Result<CommandResult, Refusal> {
         let Self { channel, us, membership, mark } = self;
         if !membership.is_member {
-            return Err(Refusal::Named("not_in_channel"));
+            return Err(Refusal::Named(code::NOT_IN_CHANNEL));
         }
         let mark = match mark {
             Some(mark) => mark,
             None => {
                 let log = Context::conversation(&login.workspace, &channel);
                 let row = context.store.message(&log, us).await.map_err(unavailable)?;
-                let row = row.ok_or(Refusal::Named("message_not_found"))?;
+                let row = row.ok_or(Refusal::Named(code::MESSAGE_NOT_FOUND))?;
                 mark_at(&*context.store, &log, &row).await.map_err(unavailable)?
             }
         };
@@ -125,7 +128,8 @@ pub async fn mark_before(
     row: &MessageRow,
 ) -> Result<CommandResult, Refusal> {
     let log = Context::conversation(&login.workspace, channel);
-    let member = context.store.member(&log, &login.user).await?.ok_or(Refusal::Named("not_in_channel"))?;
+    let member =
+        context.store.member(&log, &login.user).await?.ok_or(Refusal::Named(code::NOT_IN_CHANNEL))?;
     let before =
         MessageRow { us: row.us.saturating_sub(1), seq: row.seq.saturating_sub(1), ..MessageRow::default() };
     let (countable, broadcast) = counts_at(&*context.store, &log, &before).await?;
@@ -144,10 +148,12 @@ async fn store_mark(
     receipts: Option<Receipts<'_>>,
 ) -> Result<CommandResult, Refusal> {
     let MarkRow { us, seq, countable, broadcast } = mark;
+    // The authors are those between the old mark and the new one, so they are found before the mark moves.
     let authors = if let Some(receipts) = &receipts { receipts.authors_up_to(us).await? } else { Vec::new() };
     let verb = Operation::Mark { channel: channel.clone(), target_us: us, seq, countable, broadcast };
     let user = Context::user(&login.workspace, &login.user);
     let done = context.execute(user, Command::by(&login.user, verb).keyed(key)).await?;
+    // Their clients then read the mark, so it must be durable first.
     if let Some(receipts) = receipts.filter(|_| !done.retried) {
         receipts.announce(authors, us).await;
     }

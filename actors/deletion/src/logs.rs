@@ -10,6 +10,7 @@ use actors_store::{LogId, READ_ROWS_MAX};
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, TryStreamExt};
+use proto::code;
 use proto::id::ChannelId;
 use proto::refusal::Refusal;
 use proto::v1::event::Body;
@@ -44,7 +45,8 @@ pub(crate) fn remove_with(removals: Removals<'_>, verb: Operation) -> BoxFuture<
 }
 
 fn unless_gone(done: Result<(), Refusal>) -> StepResult {
-    const GONE: [&str; 4] = ["item_not_found", "message_not_found", "channel_not_found", "team_not_found"];
+    const GONE: [&str; 4] =
+        [code::ITEM_NOT_FOUND, code::MESSAGE_NOT_FOUND, code::CHANNEL_NOT_FOUND, code::TEAM_NOT_FOUND];
     match done {
         Err(Refusal::Named(code)) if GONE.contains(&code) => Ok(()),
         result => Ok(result?),

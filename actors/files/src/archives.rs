@@ -13,6 +13,7 @@ use actors_model::access::InWorkspace;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_store::{READ_ROWS_MAX, StoreError};
+use proto::code;
 use proto::id::{FileId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -227,7 +228,7 @@ impl Job {
             auth::actor(context, &self.workspace, &self.user).await.map_err(actors_model::login::refusal)?;
         let action =
             if self.status.kind == Kind::Personal { InWorkspace::SignIn } else { InWorkspace::Administer };
-        actor.ok_or(Refusal::Named("user_not_found"))?.may(action)
+        actor.ok_or(Refusal::Named(code::USER_NOT_FOUND))?.may(action)
     }
 
     /// Stores the job as queued on this node. An earlier attempt stops at its next heartbeat.
@@ -309,7 +310,7 @@ impl Job {
 
 /// Returns a finished export of the caller, and records its download.
 pub(super) async fn for_download(context: &Context, me: &Identity, id: &FileId) -> Result<Job, Failure> {
-    let not_found = || Failure::named("file_not_found");
+    let not_found = || Failure::named(code::FILE_NOT_FOUND);
     let job = Job::find(context, &me.login.workspace, id).await?;
     let job =
         job.filter(|job| job.user == me.login.user && job.download_path().is_some()).ok_or_else(not_found)?;

@@ -17,6 +17,7 @@ use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_store::erasure::deletion_mark_id;
 use actors_store::{LogId, StoreError};
+use proto::code;
 use proto::id::{ConversationId, FileId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -24,7 +25,8 @@ use proto::v1::item_row::What;
 use proto::v1::{FileRecord, ItemKind};
 
 /// The refusals which mean that an item, or the place that had it, no longer exists.
-const GONE: [&str; 4] = ["item_not_found", "message_not_found", "channel_not_found", "team_not_found"];
+const GONE: [&str; 4] =
+    [code::ITEM_NOT_FOUND, code::MESSAGE_NOT_FOUND, code::CHANNEL_NOT_FOUND, code::TEAM_NOT_FOUND];
 
 /// Deletes a file, and makes its messages show it as deleted. The event has this sender, or else none. Returns false if
 /// the file was already gone. After a failure, a repeated call or the sweep completes the deletion.

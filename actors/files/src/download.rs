@@ -8,6 +8,7 @@ use actors_slack::failure::Failure;
 use actors_slack::file_type;
 use bytes::Bytes;
 use futures::{StreamExt, stream};
+use proto::code;
 use proto::v1::File;
 use sha2::{Digest, Sha256};
 use std::ops::Range;
@@ -50,12 +51,12 @@ impl Download {
     /// other way to open a file, it fails with the errors of [`scan::check`].
     #[cluster::boxed]
     pub async fn open(context: &Context, token: &str, address: &str) -> Result<Self, Failure> {
-        let store = context.files.store().ok_or_else(|| Failure::named("file_not_found"))?;
+        let store = context.files.store().ok_or_else(|| Failure::named(code::FILE_NOT_FOUND))?;
         let me = auth::identify(context, token).await?;
         if !me.login.scopes.has(SCOPE) {
             return Err(Failure::scope(SCOPE, &me.login.scopes));
         }
-        let not_found = || Failure::named("file_not_found");
+        let not_found = || Failure::named(code::FILE_NOT_FOUND);
         let names = address.split('/').next().unwrap_or_default();
         let (workspace, id) = BlobNames::parse(names).ok_or_else(not_found)?;
         if workspace != me.login.workspace {
@@ -96,7 +97,7 @@ impl Download {
             None => Self::new(source(names.content(&file)), file.name, &file.mimetype, file.size),
             Some(side) => {
                 let there = store.blobs.read(&names.thumb(side), Some(0..MAGIC_BYTES)).await?;
-                let there = there.ok_or_else(|| Failure::named("file_not_found"))?;
+                let there = there.ok_or_else(|| Failure::named(code::FILE_NOT_FOUND))?;
                 let size = there.size;
                 let kind = file_type::detect("", "", &there.read_to_end().await?);
                 let is_converted = kind.filetype != file.filetype;
@@ -108,7 +109,7 @@ impl Download {
     }
     /// Opens a path below [`cdn::PATH_PREFIX`]. Fails with `invalid_signature` or `url_expired`.
     async fn open_signed(context: &Context, store: &FileStore, path: &str) -> Result<Self, Failure> {
-        let not_found = || Failure::named("file_not_found");
+        let not_found = || Failure::named(code::FILE_NOT_FOUND);
         let cdn = store.options().cdn.as_ref().ok_or_else(not_found)?;
         let signed = cdn.verify(path, context.host.now_us())?;
         let (workspace, id) = BlobNames::parse(signed.names).ok_or_else(not_found)?;
@@ -145,7 +146,7 @@ impl Download {
     /// Profile photos, emoji and signed URLs are served there too.
     #[cluster::boxed]
     pub async fn open_public(context: &Context, address: &str) -> Result<Self, Failure> {
-        let not_found = || Failure::named("file_not_found");
+        let not_found = || Failure::named(code::FILE_NOT_FOUND);
         let store = context.files.store().ok_or_else(not_found)?;
         if let Some(path) = address.strip_prefix(cdn::PATH_PREFIX) {
             return Box::pin(Self::open_signed(context, store, path)).await;
@@ -191,7 +192,7 @@ impl Download {
                 blob,
                 "a file's content is missing from storage; check that all nodes share the same storage"
             );
-            Failure::named("file_not_found")
+            Failure::named(code::FILE_NOT_FOUND)
         })
     }
 }

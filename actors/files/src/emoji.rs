@@ -9,6 +9,7 @@ use actors_context::Context;
 use actors_slack::failure::Failure;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use image::ImageFormat;
+use proto::code;
 use proto::id::WorkspaceId;
 use std::io::Cursor;
 
@@ -36,15 +37,15 @@ pub fn encode(image: &[u8]) -> String {
 pub async fn add(context: &Context, workspace: &WorkspaceId, encoded: &str) -> Result<String, Failure> {
     let store = context.files.store().ok_or_else(|| FileUploadError::Off.failure())?;
     let encoded = encoded.split_once(";base64,").map_or(encoded, |(_, data)| data);
-    let bytes = BASE64_STANDARD.decode(encoded).map_err(|_| Failure::named("bad_image"))?;
+    let bytes = BASE64_STANDARD.decode(encoded).map_err(|_| Failure::named(code::BAD_IMAGE))?;
     if bytes.len() > BYTES_MAX {
-        return Err(Failure::named("too_large"));
+        return Err(Failure::named(code::TOO_LARGE));
     }
     let rendered = {
         let _worker = Pipeline::of(store).thumbnails.worker().await;
         context.host.blocking(move || render(bytes)).await
     };
-    let (bytes, format) = rendered.ok_or_else(|| Failure::named("bad_image"))??;
+    let (bytes, format) = rendered.ok_or_else(|| Failure::named(code::BAD_IMAGE))??;
     let id = auth::secret::<ID_BYTES>(context);
     let folder = folder(workspace, &id);
     let blob = format!("{folder}/{format}");
@@ -97,10 +98,13 @@ fn render(bytes: Vec<u8>) -> Result<(Vec<u8>, &'static str), Failure> {
     let picture = photos::decode(&bytes)?;
     let side = picture.width().max(picture.height());
     if image::guess_format(&bytes).is_ok_and(|format| format == ImageFormat::Gif) {
-        return if side > GIF_SIDE_MAX { Err(Failure::named("too_large")) } else { Ok((bytes, "gif")) };
+        return if side > GIF_SIDE_MAX { Err(Failure::named(code::TOO_LARGE)) } else { Ok((bytes, "gif")) };
     }
     let picture = if side > SIDE { picture.thumbnail(SIDE, SIDE) } else { picture };
     let mut encoded = Cursor::new(Vec::new());
-    picture.to_rgba8().write_to(&mut encoded, ImageFormat::Png).map_err(|_| Failure::named("bad_image"))?;
+    picture
+        .to_rgba8()
+        .write_to(&mut encoded, ImageFormat::Png)
+        .map_err(|_| Failure::named(code::BAD_IMAGE))?;
     Ok((encoded.into_inner(), "png"))
 }

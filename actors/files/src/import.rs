@@ -16,6 +16,7 @@ use actors_store::StoreError;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use futures::StreamExt;
 use parking_lot::Mutex;
+use proto::code;
 use proto::id::{ConversationId, FileId, UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::item_row::What;
@@ -111,7 +112,7 @@ pub async fn advance(
     }
     let log = Context::conversation(&link.workspace, &link.channel);
     let Some((shown, sender)) = link.message(context).await? else {
-        return Ok(Progress::Skipped("message_not_found".into()));
+        return Ok(Progress::Skipped(code::MESSAGE_NOT_FOUND.into()));
     };
     let linked = shown.iter().find(|file| file.id == link.id);
     if linked.is_some() && shares::get(&*context.store, &log, &link.id, link.us).await?.is_some() {
@@ -129,10 +130,10 @@ pub async fn advance(
         return Ok(Progress::Skipped("file_deleted".into()));
     }
     let Some(owner) = link.owner(context, &linked, &sender).await? else {
-        return Ok(Progress::Skipped("file_no_owner".into()));
+        return Ok(Progress::Skipped(code::FILE_NO_OWNER.into()));
     };
     if context.store.user(&link.workspace, &owner).await?.is_some_and(|row| row.erased) {
-        return Ok(Progress::Skipped("user_erased".into()));
+        return Ok(Progress::Skipped(code::USER_ERASED.into()));
     }
     Box::pin(quota::check(context, &link.workspace, &owner, linked.size, None)).await?;
     if is_in_archive {
@@ -201,7 +202,7 @@ pub async fn was_deleted(context: &Context, workspace: &WorkspaceId, id: &str) -
 
 fn upload_failure(error: FileUploadError) -> Failure {
     match error {
-        FileUploadError::TooLarge(_) => Failure::named("file_too_large"),
+        FileUploadError::TooLarge(_) => Failure::named(code::FILE_TOO_LARGE),
         error => Failure::named(error.to_string()),
     }
 }
@@ -273,7 +274,7 @@ impl Link {
             && linked.mimetype != "text/html"
             && linked.filetype != "html"
         {
-            return Err(Failure::named("file_is_page"));
+            return Err(Failure::named(code::FILE_IS_PAGE));
         }
         let mut upload = Box::pin(self.begin(context, owner, linked)).await?;
         while let Some(piece) =
@@ -298,7 +299,7 @@ impl Link {
         let file = pipeline::prepare(context, store, &self.workspace, &id, arrived).await?;
         let file = Some(File { created_us: linked.created_us.max(1), user: linked.user.clone(), ..file });
         // The record comes first, so that a repeated import finds the file. It is pending until the file exists, so
-        // that an interruption is not taken for a deletion.
+        // that an interruption does not count as a deletion.
         Box::pin(self.record(context, &id, true)).await?;
         let kept = KeptFile { file, channels: vec![self.channel.to_string()], public: String::new() };
         Box::pin(self.write(context, &id, kept, PutCondition::Absent)).await?;
@@ -318,7 +319,7 @@ impl Link {
         kept: KeptFile,
         when: PutCondition,
     ) -> Result<(), Failure> {
-        let owner = id.owner().ok_or_else(|| Failure::named("file_no_owner"))?;
+        let owner = id.owner().ok_or_else(|| Failure::named(code::FILE_NO_OWNER))?;
         let command = Command::by(&owner, items::keep(id.as_str(), What::KeptFile(kept), when));
         context.execute(Context::user(&self.workspace, &owner), command).await?;
         Ok(())

@@ -11,6 +11,7 @@ use actors_slack::failure::Failure;
 use actors_slack::json::PHOTO_SIDES;
 use image::metadata::Orientation;
 use image::{DynamicImage, ImageError, ImageFormat};
+use proto::code;
 use proto::id::{FileId, UserId, WorkspaceId};
 use proto::v1::{Upload, UserRow};
 use sha2::{Digest, Sha256};
@@ -66,14 +67,14 @@ async fn from_upload(
     crop: Crop,
 ) -> Result<String, Failure> {
     let store = context.files.store().ok_or_else(|| FileUploadError::Off.failure())?;
-    let bad_image = || Failure::named("bad_image");
+    let bad_image = || Failure::named(code::BAD_IMAGE);
     let names = BlobNames::new(workspace, upload);
     let arrived = store.read_record(&names.arrival_record()).await?;
     let Upload { bytes: blob, .. } =
         arrived.filter(|_| upload.owner().as_ref() == Some(user)).ok_or_else(bad_image)?;
     let reading = store.blobs.read(&blob, None).await?.ok_or_else(bad_image)?;
     if reading.size > UPLOAD_BYTES_MAX {
-        return Err(Failure::named("too_large"));
+        return Err(Failure::named(code::TOO_LARGE));
     }
     Box::pin(super::scan::check_photo(context, store, &blob)).await?;
     let images = {
@@ -175,7 +176,7 @@ fn decode_turned(bytes: &[u8], orientation: Option<Orientation>) -> Result<Dynam
 }
 
 fn image_failure(error: ImageError) -> Failure {
-    Failure::named(if matches!(error, ImageError::Limits(_)) { "too_large" } else { "bad_image" })
+    Failure::named(if matches!(error, ImageError::Limits(_)) { code::TOO_LARGE } else { code::BAD_IMAGE })
 }
 
 #[cfg(test)]

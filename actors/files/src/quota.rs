@@ -4,10 +4,11 @@ use super::{access, usage::Counts};
 use actors_context::Context;
 use actors_slack::failure::Failure;
 use actors_store::StoreError;
+use proto::code;
 use proto::id::{FileId, UserId, WorkspaceId};
 
 /// Slack's error code for an upload that does not fit.
-pub const EXCEEDED: &str = "storage_limit_reached";
+pub const EXCEEDED: &str = code::STORAGE_LIMIT_REACHED;
 /// The stored value of a quota that allows any amount.
 pub const UNLIMITED: u64 = u64::MAX;
 

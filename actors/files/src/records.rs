@@ -9,6 +9,7 @@ use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_store::system_logs::SystemLog;
 use actors_store::{LogId, Store, StoreError};
+use proto::code;
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
@@ -173,7 +174,7 @@ pub(super) fn execute<'a>(
     Box::pin(async move {
         match context.router.execute(log, command).await {
             Ok(_) => Ok(true),
-            Err(Refusal::Named("item_exists" | "item_not_found")) => Ok(false),
+            Err(Refusal::Named(code::ITEM_EXISTS | code::ITEM_NOT_FOUND)) => Ok(false),
             Err(refusal) => Err(refusal),
         }
     })

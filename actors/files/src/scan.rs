@@ -6,6 +6,7 @@ use super::FileStore;
 use super::pipeline::Pipeline;
 use actors_context::Context;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::refusal::Refusal;
 use proto::v1::{File, FileScan};
 use std::time::Duration;
@@ -14,8 +15,10 @@ use std::time::Duration;
 pub fn check(file: &File) -> Result<(), Failure> {
     match FileScan::try_from(file.scan) {
         Ok(FileScan::Unknown | FileScan::Clean) => Ok(()),
-        Ok(FileScan::Pending) => Err(Failure::named("file_scan_pending")),
-        Ok(FileScan::Infected | FileScan::Unscannable) | Err(_) => Err(Failure::named("file_quarantined")),
+        Ok(FileScan::Pending) => Err(Failure::named(code::FILE_SCAN_PENDING)),
+        Ok(FileScan::Infected | FileScan::Unscannable) | Err(_) => {
+            Err(Failure::named(code::FILE_QUARANTINED))
+        }
     }
 }
 
@@ -53,7 +56,7 @@ pub(super) async fn check_photo(context: &Context, store: &FileStore, blob: &str
     let _worker = Pipeline::of(store).scans.worker().await;
     match scan_blob(context, store, blob, store.options().scan_timeout).await {
         Ok(Verdict::Clean) => Ok(()),
-        Ok(Verdict::Infected(_) | Verdict::Unscannable(_)) => Err(Failure::named("bad_image")),
+        Ok(Verdict::Infected(_) | Verdict::Unscannable(_)) => Err(Failure::named(code::BAD_IMAGE)),
         Err(error) => Err(Refusal::Unavailable(error.to_string()).into()),
     }
 }

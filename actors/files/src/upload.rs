@@ -8,6 +8,7 @@ use actors_context::Context;
 use actors_slack::failure::Failure;
 use actors_slack::file_type;
 use bytes::Bytes;
+use proto::code;
 use proto::id::{FileId, UserId, WorkspaceId};
 use proto::v1::{File, Upload};
 use sha2::{Digest, Sha256};
@@ -50,9 +51,9 @@ impl FileUploadError {
     /// Converts the error to a Web API failure with Slack's error code.
     pub fn failure(self) -> Failure {
         match self {
-            Self::Off => Failure::named("file_uploads_disabled"),
-            Self::Unknown => Failure::named("file_not_found"),
-            Self::TooLarge(_) => Failure::named("file_upload_size_restricted"),
+            Self::Off => Failure::named(code::FILE_UPLOADS_DISABLED),
+            Self::Unknown => Failure::named(code::FILE_NOT_FOUND),
+            Self::TooLarge(_) => Failure::named(code::FILE_UPLOAD_SIZE_RESTRICTED),
             Self::Blobs(error) => error.into(),
             Self::Refused(failure) => failure,
         }

@@ -13,6 +13,7 @@ pub mod settings;
 pub use role::Role;
 
 use crate::login::Login;
+use proto::code;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::{ConversationKind, ConversationRow, Reach, UserRow};
@@ -193,26 +194,29 @@ impl Actor {
     /// Decides an action on a workspace with these settings.
     pub fn may_under(self, settings: &Settings, action: InWorkspace) -> Verdict {
         use InWorkspace::*;
-        require(self.is_active, if action == BeAdded { "user_disabled" } else { "account_inactive" })?;
+        require(
+            self.is_active,
+            if action == BeAdded { code::USER_DISABLED } else { code::ACCOUNT_INACTIVE },
+        )?;
         let is_full = self.role >= Role::Member;
         let is_admin = self.role >= Role::Admin;
         let is_permitted = || settings.audience(action).is_some_and(|audience| audience.includes(self.role));
-        let permitted = || require(is_permitted(), "restricted_action");
+        let permitted = || require(is_permitted(), code::RESTRICTED_ACTION);
         match action {
             Explore if cluster::planted!(GuestExplores) => Ok(()),
             SeeEmail if cluster::planted!(GuestSeesEmail) => Ok(()),
             Own if cluster::planted!(AdminOwns) && is_admin => Ok(()),
             Act | BeAdded => Ok(()),
-            SignIn | BeNotified => require(!self.is_bot, "user_is_bot"),
-            Explore | ManageChannels | SeeEmail | UseUsergroups => require(is_full, "user_is_restricted"),
+            SignIn | BeNotified => require(!self.is_bot, code::USER_IS_BOT),
+            Explore | ManageChannels | SeeEmail | UseUsergroups => require(is_full, code::USER_IS_RESTRICTED),
             CreateChannels | RenameChannels | ArchiveChannels | RemoveMembers | EditUsergroups
-            | PublishFiles => require(is_full, "user_is_restricted").and(permitted()),
-            InvitePeople => require(is_full && !self.is_bot, "not_allowed").and(permitted()),
+            | PublishFiles => require(is_full, code::USER_IS_RESTRICTED).and(permitted()),
+            InvitePeople => require(is_full && !self.is_bot, code::NOT_ALLOWED).and(permitted()),
             MentionEveryone | SeeLinkPreviews => permitted(),
-            EditEmoji | InstallApps => require(is_admin || (is_permitted() && !self.is_bot), "not_admin"),
-            Administer => require(is_admin, "not_admin"),
-            Moderate => require(is_admin && !self.is_bot, "not_admin"),
-            Own => require(is_admin, "not_admin").and(require(self.role == Role::Owner, "not_owner")),
+            EditEmoji | InstallApps => require(is_admin || (is_permitted() && !self.is_bot), code::NOT_ADMIN),
+            Administer => require(is_admin, code::NOT_ADMIN),
+            Moderate => require(is_admin && !self.is_bot, code::NOT_ADMIN),
+            Own => require(is_admin, code::NOT_ADMIN).and(require(self.role == Role::Owner, code::NOT_OWNER)),
         }
     }
 
@@ -231,15 +235,15 @@ impl Actor {
         use InConversation::*;
         self.may(InWorkspace::Act)?;
         let is_open = place.kind == ConversationKind::Public && self.may(InWorkspace::Explore).is_ok();
-        require(place.is_member || is_open || action == Write(Reach::Anywhere), "channel_not_found")?;
+        require(place.is_member || is_open || action == Write(Reach::Anywhere), code::CHANNEL_NOT_FOUND)?;
         let is_direct = matches!(place.kind, ConversationKind::Im | ConversationKind::Mpim);
         let manage = |general: &'static str| {
             self.may(InWorkspace::ManageChannels)?;
-            require(!is_direct, "method_not_supported_for_channel_type")?;
+            require(!is_direct, code::METHOD_NOT_SUPPORTED_FOR_CHANNEL_TYPE)?;
             require(!place.is_general, general)
         };
-        let member = || require(place.is_member, "not_in_channel");
-        let writable = || require(!place.is_archived, "is_archived");
+        let member = || require(place.is_member, code::NOT_IN_CHANNEL);
+        let writable = || require(!place.is_archived, code::IS_ARCHIVED);
         match action {
             See => Ok(()),
             Read if self.is_bot => member(),
@@ -248,10 +252,10 @@ impl Actor {
             Moderate => self.may(InWorkspace::Moderate),
             Write(Reach::Unknown) | Change => member().and(writable()),
             Write(_) | Join => writable(),
-            Leave => require(!place.is_general, "cant_leave_general"),
-            Kick => manage("cant_kick_from_general").and(member()).and(writable()),
-            Rename => manage("not_authorized").and(member()),
-            Archive => manage("cant_archive_general").and(member()),
+            Leave => require(!place.is_general, code::CANT_LEAVE_GENERAL),
+            Kick => manage(code::CANT_KICK_FROM_GENERAL).and(member()).and(writable()),
+            Rename => manage(code::NOT_AUTHORIZED).and(member()),
+            Archive => manage(code::CANT_ARCHIVE_GENERAL).and(member()),
         }
     }
 
@@ -259,8 +263,8 @@ impl Actor {
     pub fn may_with_message(self, is_author: bool, action: OnMessage) -> Verdict {
         self.may(InWorkspace::Act)?;
         match action {
-            OnMessage::Edit => require(is_author, "cant_update_message"),
-            OnMessage::Delete => require(is_author, "cant_delete_message"),
+            OnMessage::Edit => require(is_author, code::CANT_UPDATE_MESSAGE),
+            OnMessage::Delete => require(is_author, code::CANT_DELETE_MESSAGE),
         }
     }
 
@@ -269,11 +273,11 @@ impl Actor {
         self.may(InWorkspace::Act)?;
         let may_remove = is_owner || self.may(InWorkspace::Moderate).is_ok();
         match action {
-            OnFile::Read { is_shared } => require(is_owner || is_shared, "file_not_found"),
-            OnFile::Share => require(is_owner, "file_not_found"),
-            OnFile::Delete => require(may_remove, "cant_delete_file"),
-            OnFile::Publish => require(is_owner, "not_allowed").and(self.may(InWorkspace::PublishFiles)),
-            OnFile::Unpublish => require(may_remove, "not_allowed"),
+            OnFile::Read { is_shared } => require(is_owner || is_shared, code::FILE_NOT_FOUND),
+            OnFile::Share => require(is_owner, code::FILE_NOT_FOUND),
+            OnFile::Delete => require(may_remove, code::CANT_DELETE_FILE),
+            OnFile::Publish => require(is_owner, code::NOT_ALLOWED).and(self.may(InWorkspace::PublishFiles)),
+            OnFile::Unpublish => require(may_remove, code::NOT_ALLOWED),
         }
     }
 }
@@ -281,7 +285,7 @@ impl Actor {
 /// Decides whether a token or URL that was issued to a user at this time still acts for the user.
 pub fn may_use_credential(user: &UserRow, issued_us: Micros) -> Verdict {
     Actor::of(user).may(InWorkspace::Act)?;
-    require(issued_us >= user.credentials_since_us, "token_revoked")
+    require(issued_us >= user.credentials_since_us, code::TOKEN_REVOKED)
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ pub mod days;
 pub mod ids;
 pub mod order;
 
+use proto::code;
 use proto::ts::{self, Micros};
 use proto::v1::ConversationKind;
 use serde_json::Value;
@@ -99,31 +100,31 @@ pub fn is_change_notice(message: &Value) -> bool {
 /// Returns a readable explanation for the error code with which an entry was skipped.
 pub fn reason(why: &str) -> &str {
     match why {
-        "bad_timestamp" => "the timestamp is invalid, before 2010 or in the future",
+        code::BAD_TIMESTAMP => "the timestamp is invalid, before 2010 or in the future",
         "changed_locally" => "users have changed the conversation since its import",
         "duplicate" => "the archive has it twice",
-        "email_taken" => "another user has the address, so this user has none",
+        code::EMAIL_TAKEN => "another user has the address, so this user has none",
         "folder_ambiguous" => "the folder's name fits several conversations",
         "folder_not_listed" => "no list of conversations names the folder, so its members are unknown",
         "file_deleted" => "it has been deleted here",
-        "file_is_page" => "its link leads to a web page, probably because the export's token has expired",
+        code::FILE_IS_PAGE => "its link leads to a web page, probably because the export's token has expired",
         "file_no_link" => "the archive has neither its content nor a link to it",
-        "file_no_owner" => "neither its uploader nor any member of the conversation is a user here",
-        "file_too_large" => "it is larger than files.size_max",
-        "history_is_newer" => "the conversation already has newer messages",
-        "internal_error" => "the node could not confirm that it is stored; run the import again",
-        "invalid_name" => "the name has characters that are not allowed",
-        "message_not_found" => "the message it refers to was skipped",
-        "msg_blocks_too_long" => "the blocks are too long",
-        "msg_too_long" => "the text is too long",
+        code::FILE_NO_OWNER => "neither its uploader nor any member of the conversation is a user here",
+        code::FILE_TOO_LARGE => "it is larger than files.size_max",
+        code::HISTORY_IS_NEWER => "the conversation already has newer messages",
+        code::INTERNAL_ERROR => "the node could not confirm that it is stored; run the import again",
+        code::INVALID_NAME => "the name has characters that are not allowed",
+        code::MESSAGE_NOT_FOUND => "the message it refers to was skipped",
+        code::MSG_BLOCKS_TOO_LONG => "the blocks are too long",
+        code::MSG_TOO_LONG => "the text is too long",
         "no_message" => "it only reports a change to another message",
         "unknown_file" => "it is not a list of users, conversations or messages",
         "same_timestamp" => "another message of the conversation has the same timestamp",
-        "too_many_files" => "a message keeps its first 100 files",
+        code::TOO_MANY_FILES => "a message keeps its first 100 files",
         "truncated" => "the text after 250 characters",
-        "user_erased" => "it belongs to a person who has been erased here",
+        code::USER_ERASED => "it belongs to a person who has been erased here",
         "user_not_named" => "the archive counts the reaction but does not name its user",
-        "user_not_found" => "a user is missing from the archive's user list",
+        code::USER_NOT_FOUND => "a user is missing from the archive's user list",
         other => other,
     }
 }

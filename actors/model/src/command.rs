@@ -4,6 +4,7 @@ mod fingerprint;
 
 use crate::item_table::PutCondition;
 use fingerprint::Fingerprint;
+use proto::code;
 use proto::id::{ConversationId, UserId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -33,9 +34,9 @@ pub struct Command {
 
 impl Command {
     /// The command arrived before its predecessor and had no effect. The session handles this; clients never see it.
-    pub const OUT_OF_ORDER: Refusal = Refusal::Named("out_of_turn");
+    pub const OUT_OF_ORDER: Refusal = Refusal::Named(code::OUT_OF_TURN);
     /// Like [`Command::OUT_OF_ORDER`], but for a retry, so an earlier attempt may still be in flight.
-    pub const RESENT_OUT_OF_ORDER: Refusal = Refusal::Named("resent_out_of_turn");
+    pub const RESENT_OUT_OF_ORDER: Refusal = Refusal::Named(code::RESENT_OUT_OF_TURN);
 
     /// Returns whether a result is one of the two out-of-order refusals.
     pub fn is_out_of_order(answer: &Result<CommandResult, Refusal>) -> bool {

@@ -25,6 +25,7 @@ use crate::{item_table, markup, names};
 use actors_store::row_keys::kind_of;
 use actors_store::thread_items::thread_of;
 use message_cache::MessageCache;
+use proto::code;
 use proto::id::UserId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -148,7 +149,7 @@ impl Conversation {
         if let Operation::Import { at_us, after_us, what } = &*command.verb {
             return self.import(command, (*at_us, *after_us), what);
         }
-        let Some(row) = &self.row else { return Decision::refuse("channel_not_found") };
+        let Some(row) = &self.row else { return Decision::refuse(code::CHANNEL_NOT_FOUND) };
         let kind = row.kind();
         if let Err(refusal) = self.check_access(command, row) {
             return Decision::Refuse(refusal);
@@ -191,9 +192,9 @@ impl Conversation {
                 let old_name = row.name.clone();
                 append_silent(Body::Renamed(v1::Renamed { name, old_name, by }))
             }
-            Operation::Archive if row.archived => Decision::refuse("already_archived"),
+            Operation::Archive if row.archived => Decision::refuse(code::ALREADY_ARCHIVED),
             Operation::Archive => append_silent(Body::Archived(v1::Archived {})),
-            Operation::Unarchive if !row.archived => Decision::refuse("not_archived"),
+            Operation::Unarchive if !row.archived => Decision::refuse(code::NOT_ARCHIVED),
             Operation::Unarchive => append_silent(Body::Unarchived(v1::Unarchived {})),
             Operation::Drop { kind: ItemKind::SharedFile, id } => self.drop_file(command, id),
             Operation::Keep { id, item, .. } if files::is_update(command, item) => self.update_file(id, item),
@@ -247,19 +248,19 @@ impl Conversation {
     fn react(&mut self, command: &Command, target_us: Micros, name: &str, add: bool) -> Decision {
         let name = names::compose(name);
         if !is_reaction_name(&name) {
-            return Decision::refuse("invalid_name");
+            return Decision::refuse(code::INVALID_NAME);
         }
-        let Some(user) = &command.sender else { return Decision::refuse("no_permission") };
+        let Some(user) = &command.sender else { return Decision::refuse(code::NO_PERMISSION) };
         let is_new = match self.rows.find(target_us) {
             message_cache::MessageLookup::Unknown => return Decision::Need(MissingRow::Message(target_us)),
-            message_cache::MessageLookup::Absent => return Decision::refuse("message_not_found"),
+            message_cache::MessageLookup::Absent => return Decision::refuse(code::MESSAGE_NOT_FOUND),
             message_cache::MessageLookup::Row(row) if row.kind() == v1::MessageKind::Tombstone => {
-                return Decision::refuse("message_not_found");
+                return Decision::refuse(code::MESSAGE_NOT_FOUND);
             }
             message_cache::MessageLookup::Row(row) => {
                 let is_new = !row.emoji.contains(&name);
                 if add && is_new && row.emoji.len() >= EMOJI_MAX {
-                    return Decision::refuse("too_many_emoji");
+                    return Decision::refuse(code::TOO_MANY_EMOJI);
                 }
                 is_new
             }
@@ -267,17 +268,17 @@ impl Conversation {
         // The message lists every emoji that it has ever had, so a first reaction needs no read.
         match (self.rows.reacted(target_us, &name, user).or(is_new.then_some(false)), add) {
             (None, _) => Decision::Need(MissingRow::Reaction(target_us, name, user.clone())),
-            (Some(true), true) => Decision::refuse("already_reacted"),
-            (Some(false), false) => Decision::refuse("no_reaction"),
+            (Some(true), true) => Decision::refuse(code::ALREADY_REACTED),
+            (Some(false), false) => Decision::refuse(code::NO_REACTION),
             (_, true) => append_silent(Body::Reacted(v1::Reacted { target_us, name })),
             (_, false) => append_silent(Body::Unreacted(v1::Unreacted { target_us, name })),
         }
     }
 
     fn join(&self, user: Option<&UserId>, inviter: &str, kind: ConversationKind) -> Decision {
-        let Some(user) = user else { return Decision::refuse("user_not_found") };
+        let Some(user) = user else { return Decision::refuse(code::USER_NOT_FOUND) };
         if matches!(kind, ConversationKind::Im | ConversationKind::Mpim) {
-            return Decision::refuse("method_not_supported_for_channel_type");
+            return Decision::refuse(code::METHOD_NOT_SUPPORTED_FOR_CHANNEL_TYPE);
         }
         if self.members.contains(user) {
             return Decision::Nothing(None);
@@ -289,9 +290,9 @@ impl Conversation {
     }
 
     fn leave(&self, user: Option<&UserId>, by: &str, kind: ConversationKind) -> Decision {
-        let Some(user) = user else { return Decision::refuse("user_not_found") };
+        let Some(user) = user else { return Decision::refuse(code::USER_NOT_FOUND) };
         if matches!(kind, ConversationKind::Im | ConversationKind::Mpim) {
-            return Decision::refuse("method_not_supported_for_channel_type");
+            return Decision::refuse(code::METHOD_NOT_SUPPORTED_FOR_CHANNEL_TYPE);
         }
         if !self.members.contains(user) {
             return Decision::Nothing(None);
@@ -306,8 +307,8 @@ fn append_silent(body: Body) -> Decision {
 
 fn set_description(kind: ConversationKind, text: &str, body: impl FnOnce(String) -> Body) -> Decision {
     match kind {
-        ConversationKind::Im => Decision::refuse("method_not_supported_for_channel_type"),
-        _ if text.chars().count() > TOPIC_CHARS_MAX => Decision::refuse("too_long"),
+        ConversationKind::Im => Decision::refuse(code::METHOD_NOT_SUPPORTED_FOR_CHANNEL_TYPE),
+        _ if text.chars().count() > TOPIC_CHARS_MAX => Decision::refuse(code::TOO_LONG),
         _ => append_silent(body(text.to_owned())),
     }
 }
@@ -322,14 +323,14 @@ pub fn check_content(content: &Content, limits: &ConversationLimits) -> Result<(
     let json = [&content.blocks, &content.attachments, &content.metadata];
     let is_silent = content.text.is_empty() && content.blocks.is_empty() && content.attachments.is_empty();
     if is_silent && content.files.is_empty() && !content.streamed {
-        return Err(Refusal::Named("no_text"));
+        return Err(Refusal::Named(code::NO_TEXT));
     }
     let is_long = |text: &str| markup::unescaped(text).chars().count() > limits.text_chars_max;
     if content.text.len() > limits.text_chars_max && is_long(&content.text) {
-        return Err(Refusal::Named("msg_too_long"));
+        return Err(Refusal::Named(code::MSG_TOO_LONG));
     }
     if json.iter().any(|json| json.len() > limits.json_bytes_max) {
-        return Err(Refusal::Named("msg_blocks_too_long"));
+        return Err(Refusal::Named(code::MSG_BLOCKS_TOO_LONG));
     }
     Ok(())
 }

@@ -11,6 +11,7 @@ use actors_store::ViewWrite;
 use actors_store::row_keys::kind_of;
 pub use drafts::{CALL_PREFIX, DRAFT_PREFIX};
 use prost::Message;
+use proto::code;
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
 use proto::v1::{Event, ItemDropped, ItemKept, ItemKind, ItemRow};
@@ -109,16 +110,16 @@ impl ItemTable {
         let (kind, id) = match &*command.verb {
             Operation::Keep { id, item, .. } => (kind_of(item), id),
             Operation::Drop { kind, id } => (*kind, id),
-            _ => return Decision::refuse("method_not_supported_for_channel_type"),
+            _ => return Decision::refuse(code::METHOD_NOT_SUPPORTED_FOR_CHANNEL_TYPE),
         };
         if !self.kinds.contains(&kind) {
-            return Decision::refuse("method_not_supported_for_channel_type");
+            return Decision::refuse(code::METHOD_NOT_SUPPORTED_FOR_CHANNEL_TYPE);
         }
         // The id of an emoji or a command is its name, which may be in any script.
         let is_name = matches!(kind, ItemKind::Emoji | ItemKind::Command);
         let is_allowed = |c: char| c.is_ascii_graphic() || (is_name && crate::names::is_word_char(c));
         if id.is_empty() || id.chars().count() > ITEM_ID_BYTES_MAX || !id.chars().all(is_allowed) {
-            return Decision::refuse("invalid_item_id");
+            return Decision::refuse(code::INVALID_ITEM_ID);
         }
         let Some(existing) = self.get(kind, id) else {
             return Decision::Need(MissingRow::Item(kind, id.clone()));
@@ -131,7 +132,7 @@ impl ItemTable {
                 let merged = files::merged(command, item, existing);
                 decide_put(id, merged.as_ref().unwrap_or(item), *when, existing)
             }
-            (_, None) => Decision::refuse("item_not_found"),
+            (_, None) => Decision::refuse(code::ITEM_NOT_FOUND),
             (_, Some(_)) => append(Body::ItemDropped(ItemDropped { kind: kind.into(), id: id.clone() })),
         }
     }
@@ -188,14 +189,14 @@ fn is_stale_view(item: &ItemRow, existing: &ItemRow) -> bool {
 
 fn decide_put(id: &str, item: &ItemRow, when: PutCondition, existing: Option<&ItemRow>) -> Decision {
     match (when, existing) {
-        (PutCondition::Absent, Some(_)) => return Decision::refuse("item_exists"),
-        (PutCondition::Present, None) => return Decision::refuse("item_not_found"),
+        (PutCondition::Absent, Some(_)) => return Decision::refuse(code::ITEM_EXISTS),
+        (PutCondition::Present, None) => return Decision::refuse(code::ITEM_NOT_FOUND),
         (_, Some(existing)) if existing.what == item.what => return Decision::Nothing(None),
-        (_, Some(existing)) if is_stale_view(item, existing) => return Decision::refuse("item_exists"),
+        (_, Some(existing)) if is_stale_view(item, existing) => return Decision::refuse(code::ITEM_EXISTS),
         _ => {}
     }
     if item.encoded_len() > ITEM_BYTES_MAX {
-        return Decision::refuse("item_too_large");
+        return Decision::refuse(code::ITEM_TOO_LARGE);
     }
     let (creator, created_us) =
         existing.map_or_else(Default::default, |existing| (existing.creator.clone(), existing.created_us));

@@ -8,12 +8,12 @@ use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::peer_verb::Verb as Wire;
 use proto::v1::{
-    ConversationKind, Event, ItemKind, ItemRow, PeerVerb, TokenKind, VerbAddConversation, VerbAddUser,
-    VerbArchive, VerbChangeUser, VerbCreate, VerbCreateWorkspace, VerbDelete, VerbDrop, VerbEdit, VerbField,
-    VerbImport, VerbInvite, VerbIssueToken, VerbJoin, VerbKeep, VerbKeepWhen, VerbKick, VerbLeave, VerbMark,
-    VerbNoteJoined, VerbNoteLeft, VerbNoteMention, VerbPost, VerbReact, VerbRename, VerbRenameConversation,
-    VerbRevokeToken, VerbRing, VerbSetPurpose, VerbSetTopic, VerbSettle, VerbUnarchive, VerbUnfurl,
-    VerbUnreact, VerbWhisper,
+    Content, ConversationKind, Event, ItemKind, ItemRow, PeerVerb, TokenKind, VerbAddConversation,
+    VerbAddUser, VerbArchive, VerbChangeUser, VerbCreate, VerbCreateWorkspace, VerbDelete, VerbDrop,
+    VerbEdit, VerbField, VerbImport, VerbInvite, VerbIssueToken, VerbJoin, VerbKeep, VerbKeepWhen, VerbKick,
+    VerbLeave, VerbMark, VerbNoteJoined, VerbNoteLeft, VerbNoteMention, VerbPost, VerbReact, VerbRename,
+    VerbRenameConversation, VerbRevokeToken, VerbRing, VerbSetPurpose, VerbSetTopic, VerbSettle,
+    VerbUnarchive, VerbUnfurl, VerbUnreact, VerbWhisper,
 };
 
 impl From<&Operation> for PeerVerb {
@@ -52,10 +52,7 @@ fn encode(verb: Operation) -> Wire {
             Wire::AddUser(VerbAddUser { user, name, real_name, email, bot_id, admin })
         }
         Operation::AddConversation { channel, name, kind, members } => {
-            let channel = channel.to_string();
-            let kind = kind.into();
-            let members = texts(&members);
-            Wire::AddConversation(VerbAddConversation { channel, name, kind, members })
+            encode_add_conversation(&channel, name, kind, &members)
         }
         Operation::RenameConversation { channel, name } => {
             Wire::RenameConversation(VerbRenameConversation { channel: channel.to_string(), name })
@@ -82,10 +79,7 @@ fn encode(verb: Operation) -> Wire {
         }
         Operation::RevokeToken { hash } => Wire::RevokeToken(VerbRevokeToken { hash }),
         Operation::Whisper { channel, sender, content, thread_us } => {
-            let channel = channel.to_string();
-            let sender = sender.to_string();
-            let content = Some(content);
-            Wire::Whisper(VerbWhisper { channel, sender, content, thread_us })
+            encode_whisper(&channel, &sender, content, thread_us)
         }
         Operation::Ask(asked) => Wire::Ask(asked),
         Operation::Ring => Wire::Ring(VerbRing {}),
@@ -94,6 +88,21 @@ fn encode(verb: Operation) -> Wire {
         Operation::Drop { kind, id } => Wire::Drop(VerbDrop { kind: kind.into(), id }),
         Operation::Import { at_us, after_us, what } => encode_import(at_us, after_us, *what),
     }
+}
+
+fn encode_add_conversation(
+    channel: &ConversationId,
+    name: String,
+    kind: ConversationKind,
+    members: &[UserId],
+) -> Wire {
+    let channel = channel.to_string();
+    Wire::AddConversation(VerbAddConversation { channel, name, kind: kind.into(), members: texts(members) })
+}
+
+fn encode_whisper(channel: &ConversationId, sender: &UserId, content: Content, thread_us: Micros) -> Wire {
+    let channel = channel.to_string();
+    Wire::Whisper(VerbWhisper { channel, sender: sender.to_string(), content: Some(content), thread_us })
 }
 
 fn encode_import(at_us: Micros, after_us: Micros, body: Body) -> Wire {

@@ -14,6 +14,7 @@ use crate::item_table;
 use crate::item_table::ItemTable;
 use crate::schedule::Schedule;
 use actors_store::ViewWrite;
+use proto::code;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::event::Body;
@@ -58,7 +59,7 @@ impl UserLog {
     /// Decides the outcome of a command. Only the user and the system may change a user's log.
     pub fn decide(&mut self, command: &Command, now: Micros) -> Decision {
         if command.sender.as_ref().is_some_and(|sender| *sender != self.user) {
-            return Decision::refuse("no_permission");
+            return Decision::refuse(code::NO_PERMISSION);
         }
         match &*command.verb {
             Operation::NoteJoined { channel, seq, kind } => match self.joined.get(channel) {
@@ -119,7 +120,7 @@ impl UserLog {
         broadcast: u64,
     ) -> Decision {
         if self.joined.get(channel).is_none_or(|row| row.left) {
-            return Decision::refuse("not_in_channel");
+            return Decision::refuse(code::NOT_IN_CHANNEL);
         }
         if self.marks.get(channel).is_some_and(|mark| mark.us == target_us) {
             return Decision::Nothing(None);
@@ -136,7 +137,7 @@ impl UserLog {
             Some(None) => {
                 // Do not cache the miss: the token may still be issued, and the number of possible hashes is unbounded.
                 self.tokens.remove(hash);
-                Decision::refuse("token_not_found")
+                Decision::refuse(code::TOKEN_NOT_FOUND)
             }
             Some(Some(_)) => append(Body::TokenRevoked(v1::TokenRevoked { hash: hash.to_owned() })),
         }

@@ -16,6 +16,7 @@ use crate::names;
 use crate::partial::WantedRows;
 use crate::privacy;
 use actors_store::ViewWrite;
+use proto::code;
 use proto::id::{ConversationId, UserId};
 use proto::v1::event::Body;
 use proto::v1::{self, ConversationKind, ConversationRow, Event, UserRow, WorkspaceRow};
@@ -86,7 +87,7 @@ impl WorkspaceLog {
                     domain: domain.clone(),
                 })),
             },
-            _ if self.workspace.is_none() => Decision::refuse("team_not_found"),
+            _ if self.workspace.is_none() => Decision::refuse(code::TEAM_NOT_FOUND),
             Operation::AddUser { user, name, real_name, email, bot_id, admin } => {
                 if self.users.contains_key(user) {
                     return Decision::Nothing(None);
@@ -109,7 +110,7 @@ impl WorkspaceLog {
                 self.add_conversation(command, channel, name, *kind, members)
             }
             Operation::RenameConversation { channel, name } => match self.conversations.get(channel) {
-                None => Decision::refuse("channel_not_found"),
+                None => Decision::refuse(code::CHANNEL_NOT_FOUND),
                 Some((old, _)) if old == name => Decision::Nothing(None),
                 Some((_, kind)) => match self.check_conversation_name(name, *kind) {
                     Err(code) => Decision::refuse(code),
@@ -136,7 +137,7 @@ impl WorkspaceLog {
         match what {
             Body::ConversationAdded(added) => {
                 let Ok(channel) = ConversationId::parse(&added.channel) else {
-                    return Decision::refuse("channel_not_found");
+                    return Decision::refuse(code::CHANNEL_NOT_FOUND);
                 };
                 let members: Vec<UserId> =
                     added.members.iter().filter_map(|user| UserId::parse(user).ok()).collect();
@@ -150,7 +151,7 @@ impl WorkspaceLog {
             }
             Body::UserChanged(changed) => {
                 let known = UserId::parse(&changed.user).ok().and_then(|user| self.users.get(&user));
-                let Some(row) = known else { return Decision::refuse("user_not_found") };
+                let Some(row) = known else { return Decision::refuse(code::USER_NOT_FOUND) };
                 append(Body::UserChanged(change_user::imported(row, changed)))
             }
             _ => self.items.decide(command),
@@ -184,7 +185,7 @@ impl WorkspaceLog {
             return Decision::refuse(code);
         }
         if members.iter().any(|user| !self.users.contains_key(user)) {
-            return Decision::refuse("user_not_found");
+            return Decision::refuse(code::USER_NOT_FOUND);
         }
         append(Body::ConversationAdded(v1::ConversationAdded {
             channel: channel.to_string(),
@@ -198,13 +199,13 @@ impl WorkspaceLog {
 
     fn check_user_name(&self, name: &str, email: &str) -> Result<(), &'static str> {
         if name.is_empty() || name.chars().count() > NAME_CHARS_MAX || name.chars().any(char::is_control) {
-            return Err("invalid_name");
+            return Err(code::INVALID_NAME);
         }
         if self.user_names.contains_key(&name.to_lowercase()) {
-            return Err("name_taken");
+            return Err(code::NAME_TAKEN);
         }
         if !email.is_empty() && self.emails.contains_key(&email.to_lowercase()) {
-            return Err("email_taken");
+            return Err(code::EMAIL_TAKEN);
         }
         Ok(())
     }
@@ -216,18 +217,18 @@ impl WorkspaceLog {
             return Ok(());
         }
         if name.is_empty() {
-            return Err("invalid_name_required");
+            return Err(code::INVALID_NAME_REQUIRED);
         }
         if name.chars().count() > NAME_CHARS_MAX {
-            return Err("invalid_name_maxlength");
+            return Err(code::INVALID_NAME_MAXLENGTH);
         }
         if !names::is_plain(name, "-_") {
-            return Err("invalid_name_specials");
+            return Err(code::INVALID_NAME_SPECIALS);
         }
         if !name.chars().any(char::is_alphanumeric) {
-            return Err("invalid_name_punctuation");
+            return Err(code::INVALID_NAME_PUNCTUATION);
         }
-        if self.names.contains_key(name) { Err("name_taken") } else { Ok(()) }
+        if self.names.contains_key(name) { Err(code::NAME_TAKEN) } else { Ok(()) }
     }
 
     /// Applies an event to the state.

@@ -6,6 +6,7 @@ use actors_model::item_table::PutCondition;
 use actors_model::login::Login;
 use actors_store::{READ_ROWS_MAX, StoreError};
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
@@ -15,7 +16,7 @@ use proto::v1::{ItemKind, ItemRow, PushDevice};
 const DEVICES_MAX: usize = 10;
 /// Maximum length of an endpoint, in bytes.
 const ENDPOINT_BYTES_MAX: usize = 2048;
-const INVALID: Refusal = Refusal::Named("invalid_subscription");
+const INVALID: Refusal = Refusal::Named(code::INVALID_SUBSCRIPTION);
 
 /// Stores a subscription, whose keys are in URL-safe Base64. Refusals: `push_disabled`, `invalid_subscription`.
 #[cluster::boxed]
@@ -27,7 +28,7 @@ pub async fn subscribe(
     auth: &str,
 ) -> Result<(), Refusal> {
     let pusher = Notifier::of(context).and_then(|notifier| notifier.0.settings.pusher.clone());
-    let pusher = pusher.ok_or(Refusal::Named("push_disabled"))?;
+    let pusher = pusher.ok_or(Refusal::Named(code::PUSH_DISABLED))?;
     let decode = |text: &str| BASE64.decode(text.trim_end_matches('=')).map_err(|_| INVALID);
     let public_key = decode(public_key)?;
     let auth = decode(auth)?;

@@ -9,6 +9,7 @@ use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_store::LogId;
 use actors_store::system_logs::SystemLog;
+use proto::code;
 use proto::id::{ChannelId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
@@ -71,7 +72,7 @@ pub(super) async fn put(
 ) -> Result<(), Refusal> {
     let command = Command::system("", items::keep(id, what, when));
     match Box::pin(context.router.execute(log.clone(), command)).await {
-        Ok(_) | Err(Refusal::Named("item_exists")) => Ok(()),
+        Ok(_) | Err(Refusal::Named(code::ITEM_EXISTS)) => Ok(()),
         Err(refusal) => Err(refusal),
     }
 }
@@ -80,7 +81,7 @@ pub(super) async fn put(
 pub(super) async fn remove(context: &Context, log: &LogId, kind: ItemKind, id: &str) -> Result<(), Refusal> {
     let command = Command::system("", Operation::Drop { kind, id: id.to_owned() });
     match Box::pin(context.router.execute(log.clone(), command)).await {
-        Ok(_) | Err(Refusal::Named("item_not_found")) => Ok(()),
+        Ok(_) | Err(Refusal::Named(code::ITEM_NOT_FOUND)) => Ok(()),
         Err(refusal) => Err(refusal),
     }
 }

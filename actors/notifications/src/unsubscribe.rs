@@ -4,6 +4,7 @@ use super::{Notifier, prefs};
 use actors_context::{Context, items};
 use actors_model::command::Command;
 use actors_model::item_table::PutCondition;
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::Preference;
@@ -11,7 +12,7 @@ use proto::v1::item_row::What;
 use subtle::ConstantTimeEq;
 
 /// The refusal for a link that this cluster did not make.
-pub const INVALID_LINK: Refusal = Refusal::Named("invalid_link");
+pub const INVALID_LINK: Refusal = Refusal::Named(code::INVALID_LINK);
 /// Number of bytes of a link's signature.
 const SIGNATURE_BYTES: usize = 16;
 

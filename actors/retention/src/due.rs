@@ -11,6 +11,7 @@ use actors_store::system_logs::SystemLog;
 use actors_store::{LogId, StoreError};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use proto::code;
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -136,7 +137,7 @@ pub(crate) async fn put(context: &Context, log: LogId, id: &str, value: String) 
 pub(crate) async fn remove(context: &Context, log: LogId, id: &str) -> Result<bool, Refusal> {
     let drop = Command::system("", Operation::Drop { kind: ItemKind::Preference, id: id.to_owned() });
     match context.router.execute(log, drop).boxed().await {
-        Err(Refusal::Named("item_not_found")) => Ok(false),
+        Err(Refusal::Named(code::ITEM_NOT_FOUND)) => Ok(false),
         result => result.map(|_| true),
     }
 }

@@ -11,6 +11,7 @@ use actors_model::command::Operation;
 use actors_model::deletion::erase;
 use actors_store::{LogId, MessageRange};
 use futures::{StreamExt, TryStreamExt, stream};
+use proto::code;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::{Erased, MessageKind, MessageRow};
@@ -103,7 +104,7 @@ async fn delete(context: &Context, log: &LogId, rows: &[MessageRow]) -> PassResu
     let delete_one = |target_us| async move {
         match removals.run(Operation::Delete { target_us }).await {
             Ok(()) => metrics::counter!("waggle_retention_deleted_total", "kind" => "message").increment(1),
-            Err(Refusal::Named("message_not_found")) => {}
+            Err(Refusal::Named(code::MESSAGE_NOT_FOUND)) => {}
             Err(refusal) => return Err(refusal),
         }
         Ok(())

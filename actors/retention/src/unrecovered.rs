@@ -12,6 +12,7 @@ use actors_store::live::with_deleted;
 use actors_store::system_logs::SystemLog;
 use actors_store::{LogId, StoreError, key_hash};
 use futures::FutureExt;
+use proto::code;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -244,7 +245,7 @@ pub async fn purge(context: &Context, workspace: &WorkspaceId) -> PassResult<Opt
             }
             let drop = Command::system("", Operation::Drop { kind: ItemKind::FileRecord, id });
             match context.router.execute(log.clone(), drop).boxed().await {
-                Ok(_) | Err(Refusal::Named("item_not_found")) => {}
+                Ok(_) | Err(Refusal::Named(code::ITEM_NOT_FOUND)) => {}
                 Err(refusal) => return Err(refusal.into()),
             }
         }

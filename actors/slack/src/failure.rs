@@ -2,6 +2,7 @@
 
 use actors_model::scopes::Scopes;
 use actors_store::StoreError;
+use proto::code;
 use proto::refusal::Refusal;
 use serde_json::{Map, Value, json};
 use std::borrow::Cow;
@@ -32,12 +33,12 @@ impl Failure {
     /// SDKs log.
     pub fn argument(name: &str, why: &str) -> Self {
         let line = format!("[ERROR] {why} [json-pointer:/{name}]");
-        Self::named("invalid_arguments").with("response_metadata", json!({ "messages": [line] }))
+        Self::named(code::INVALID_ARGUMENTS).with("response_metadata", json!({ "messages": [line] }))
     }
     /// Returns `invalid_arguments` for a missing argument.
     pub fn missing(name: &str) -> Self {
         let line = format!("[ERROR] missing required field: {name}");
-        Self::named("invalid_arguments").with("response_metadata", json!({ "messages": [line] }))
+        Self::named(code::INVALID_ARGUMENTS).with("response_metadata", json!({ "messages": [line] }))
     }
     /// Returns a failure with one message per validation error, in the format that Slack's SDKs log.
     pub fn validation(code: &'static str, faults: &[String]) -> Self {
@@ -46,7 +47,7 @@ impl Failure {
     }
     /// Returns `missing_scope` with the needed scope and the token's scopes.
     pub fn scope(needed: &str, provided: &Scopes) -> Self {
-        Self::named("missing_scope").with("needed", needed).with("provided", provided.joined())
+        Self::named(code::MISSING_SCOPE).with("needed", needed).with("provided", provided.joined())
     }
     /// Returns whether the failure is temporary and means that nothing was applied.
     pub fn is_retryable(&self) -> bool {
@@ -55,7 +56,7 @@ impl Failure {
     }
     /// Returns `channel_not_found`, which also hides conversations that the caller may not know about.
     pub fn channel_not_found() -> Self {
-        Self::named("channel_not_found")
+        Self::named(code::CHANNEL_NOT_FOUND)
     }
 }
 

@@ -13,21 +13,22 @@ use actors_model::access::InWorkspace;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use futures::future::{self, BoxFuture};
+use proto::code;
 use proto::v1::TokenKind;
 use serde_json::{Value, json};
 
 /// The start of a command's verb, its error, and Slack's name for that error.
 const ERRORS: [(&str, &str, &str); 10] = [
-    ("", "not_admin", "not_an_admin"),
-    ("app.", "user_not_found", "app_not_found"),
-    ("channel.", "invalid_name_maxlength", "invalid_name"),
-    ("channel.", "invalid_name_punctuation", "invalid_name"),
-    ("channel.", "invalid_name_specials", "invalid_name"),
-    ("channel.", "method_not_supported_for_channel_type", "channel_type_not_supported"),
-    ("channel.", "not_archived", "channel_not_archived"),
-    ("channel.", "not_authorized", "could_not_rename_channel"),
-    ("emoji.", "name_taken", "error_name_taken"),
-    ("usergroup.", "usergroup_not_found", "no_such_subteam"),
+    ("", code::NOT_ADMIN, code::NOT_AN_ADMIN),
+    ("app.", code::USER_NOT_FOUND, code::APP_NOT_FOUND),
+    ("channel.", code::INVALID_NAME_MAXLENGTH, code::INVALID_NAME),
+    ("channel.", code::INVALID_NAME_PUNCTUATION, code::INVALID_NAME),
+    ("channel.", code::INVALID_NAME_SPECIALS, code::INVALID_NAME),
+    ("channel.", code::METHOD_NOT_SUPPORTED_FOR_CHANNEL_TYPE, code::CHANNEL_TYPE_NOT_SUPPORTED),
+    ("channel.", code::NOT_ARCHIVED, code::CHANNEL_NOT_ARCHIVED),
+    ("channel.", code::NOT_AUTHORIZED, code::COULD_NOT_RENAME_CHANNEL),
+    ("emoji.", code::NAME_TAKEN, code::ERROR_NAME_TAKEN),
+    ("usergroup.", code::USERGROUP_NOT_FOUND, code::NO_SUCH_SUBTEAM),
 ];
 /// Maximum number of ids in one argument (Slack's limit).
 const IDS_MAX: usize = 1000;
@@ -117,12 +118,12 @@ pub(super) fn checked<'a>(
 fn check_caller(call: &Call) -> Result<(), Failure> {
     let args = Teams::parse(&call.args);
     if call.me.kind != TokenKind::User {
-        return Err(Failure::named("not_allowed_token_type"));
+        return Err(Failure::named(code::NOT_ALLOWED_TOKEN_TYPE));
     }
     call.require(InWorkspace::Administer).map_err(|failure| translate("", failure))?;
     let teams = [args.team_id.read()?, args.team_ids.read()?].concat();
     if teams.iter().any(|team| team != call.workspace().as_str()) {
-        return Err(Failure::named("team_not_found"));
+        return Err(Failure::named(code::TEAM_NOT_FOUND));
     }
     Ok(())
 }
@@ -142,7 +143,7 @@ async fn for_each_user(call: &Call, user_ids: TextList<'_>, verb: &str, mut give
     for user in bounded("user_ids", user_ids.read()?)? {
         given["user"] = user.as_str().into();
         match run(call, verb, given.clone()).await {
-            Err(failure) if failure.code.starts_with("user_") || failure.code == "not_owner" => {
+            Err(failure) if failure.code.starts_with("user_") || failure.code == code::NOT_OWNER => {
                 failed.insert(user, failure.code.into());
             }
             result => drop(result?),
@@ -151,7 +152,7 @@ async fn for_each_user(call: &Call, user_ids: TextList<'_>, verb: &str, mut give
     if failed.is_empty() {
         return Ok(Object::new());
     }
-    Err(Failure::named("failed_for_some_users").with("failed_user_ids", failed))
+    Err(Failure::named(code::FAILED_FOR_SOME_USERS).with("failed_user_ids", failed))
 }
 
 /// Runs a command that lists a page. Returns the rows in its field `name`, and `response_metadata` with the cursor.

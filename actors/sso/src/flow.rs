@@ -9,6 +9,7 @@ use crate::settings::Settings;
 use actors_access::auth;
 use actors_context::Context;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::ts::Micros;
 use serde_json::json;
@@ -34,7 +35,7 @@ pub(crate) struct Flow {
 
 pub(crate) fn invalid() -> Failure {
     failure(
-        "invalid_sso_state",
+        code::INVALID_SSO_STATE,
         "This sign-in has expired, has been used, or began in another browser. Start again.",
     )
 }
@@ -80,7 +81,7 @@ impl Flow {
             }
         }
         if count >= FINISHED_MAX {
-            return Err(Failure::named("ratelimited"));
+            return Err(Failure::named(code::RATELIMITED));
         }
         if finished.add(&auth::hash(&self.text()), &self.until_us).await? { Ok(()) } else { Err(invalid()) }
     }

@@ -12,6 +12,7 @@ use actors_access::auth;
 use actors_context::Context;
 use actors_model::login::refusal;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::UserRow;
@@ -122,7 +123,10 @@ pub(crate) async fn link_as(
 ) -> Result<(), Failure> {
     let (workspace, id) = person;
     let taken = || {
-        failure("sso_identity_taken", "This identity is linked to another account. Unlink it there first.")
+        failure(
+            code::SSO_IDENTITY_TAKEN,
+            "This identity is linked to another account. Unlink it there first.",
+        )
     };
     let Links { by_hash, by_user } = Links::of(context, workspace, &identity.issuer);
     let links = Links { by_hash: by_hash.about(id), by_user: by_user.about(id) };

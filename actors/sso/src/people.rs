@@ -8,6 +8,7 @@ use actors_model::names;
 use actors_model::workspace_log::profile;
 use actors_slack::failure::Failure;
 use actors_store::StoreError;
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::UserRow;
@@ -114,7 +115,7 @@ pub(crate) async fn add(
         };
         match context.execute(Context::workspace(workspace), Command::system("", add)).await {
             Ok(_) => return actors_accounts::join_default_channel(context, workspace, user).await,
-            Err(Refusal::Named("name_taken")) => {}
+            Err(Refusal::Named(code::NAME_TAKEN)) => {}
             Err(refusal) => return Err(refusal.into()),
         }
     }

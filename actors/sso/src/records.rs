@@ -4,6 +4,7 @@ use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_model::login::refusal;
 use actors_store::LogId;
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
@@ -87,7 +88,7 @@ impl<'a, T: Serialize + DeserializeOwned> Records<'a, T> {
     /// Adds a record unless its name is taken. Of concurrent calls, exactly one returns true.
     pub(crate) async fn add(&self, name: &str, record: &T) -> Result<bool, Refusal> {
         match self.keep(name, record, PutCondition::Absent).await {
-            Err(Refusal::Named("item_exists")) => Ok(false),
+            Err(Refusal::Named(code::ITEM_EXISTS)) => Ok(false),
             kept => kept.map(|()| true),
         }
     }

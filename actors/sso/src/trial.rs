@@ -8,6 +8,7 @@ use crate::{flow, people, sign_in};
 use actors_accounts::{Request, signed_in};
 use actors_context::Context;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::id::WorkspaceId;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -41,7 +42,7 @@ async fn owned_workspace(context: &Context, request: &Request<'_>) -> Result<Wor
     if people::is_owner(&call.me.user) {
         Ok(call.workspace().clone())
     } else {
-        Err(Failure::named("not_owner"))
+        Err(Failure::named(code::NOT_OWNER))
     }
 }
 
@@ -52,7 +53,7 @@ pub(crate) async fn start(context: &Context, request: &Request<'_>) -> Result<Va
 pub(crate) async fn finish(context: &Context, request: &Request<'_>) -> Result<Value, Failure> {
     let workspace = &owned_workspace(context, request).await?;
     let refused = |failure: Failure| match failure.code.as_ref() {
-        "sso_failed" | "invalid_sso_state" => {
+        code::SSO_FAILED | code::INVALID_SSO_STATE => {
             Ok(json!(Report { cause: Some(sign_in::cause(&failure).to_owned()), ..Report::default() }))
         }
         _ => Err(failure),

@@ -3,6 +3,7 @@
 //! A round of attempts starts at the program's own URL, and then tries each region once.
 
 use super::transport::keeps_tls;
+use proto::code;
 use proto::v1::server_frame::Frame as Answer;
 use std::time::Duration;
 
@@ -33,7 +34,7 @@ impl Regions {
     pub(super) fn heard(&mut self, answer: &Answer) {
         let is_progress = match answer {
             Answer::Refused(refused) => {
-                !matches!(refused.code.as_str(), "service_unavailable" | "internal_error")
+                !matches!(refused.code.as_str(), code::SERVICE_UNAVAILABLE | code::INTERNAL_ERROR)
             }
             _ => matches!(answer, Answer::Welcome(_) | Answer::Ack(_) | Answer::Accepted(_)),
         };

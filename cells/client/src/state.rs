@@ -7,6 +7,7 @@ use super::receiver::{Receiver, ReceiverStep};
 use super::regions::Regions;
 use super::watchdog::Watchdog;
 use super::{ClientError, ClientOptions, ClientStats, QUEUED_EVENTS_MAX};
+use proto::code;
 use proto::v1;
 use proto::v1::client_frame::Frame as Command;
 use proto::v1::server_frame::Frame as Answer;
@@ -242,7 +243,7 @@ impl ClientState {
             return Some(Effect::Unpark(re, refused.retry_after_ms));
         }
         // The server can no longer look up an earlier attempt under such a key.
-        if refused.code == "idempotency_key_too_old" {
+        if refused.code == code::IDEMPOTENCY_KEY_TOO_OLD {
             "unknown".clone_into(&mut refused.state);
         }
         let Some(answered) = self.outbox.complete(re) else {

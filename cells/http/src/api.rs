@@ -17,6 +17,7 @@ use hyper::{
     Request, Response, StatusCode,
     header::{self, HeaderName, HeaderValue},
 };
+use proto::code;
 use proto::refusal::Refusal;
 use serde_json::json;
 use std::{borrow::Cow, time::Duration};
@@ -131,8 +132,8 @@ pub(super) async fn handle_post(
     });
     Box::pin(answer).await.unwrap_or_else(|why| {
         let (status, error) = match why.error() {
-            "internal_error" => (StatusCode::INTERNAL_SERVER_ERROR, "internal_error"),
-            _ => (StatusCode::BAD_REQUEST, "invalid_payload"),
+            code::INTERNAL_ERROR => (StatusCode::INTERNAL_SERVER_ERROR, code::INTERNAL_ERROR),
+            _ => (StatusCode::BAD_REQUEST, code::INVALID_PAYLOAD),
         };
         why.finish(page::answer(status, "text/plain; charset=utf-8", error)).closing()
     })
@@ -146,11 +147,11 @@ pub(super) async fn run_call(
     handler: impl AsyncFnOnce(&Context, Args) -> HttpResponse,
 ) -> Result<HttpResponse, RequestRefusal> {
     let Some(node) = gateway.node() else {
-        return Ok(page::refusal(StatusCode::SERVICE_UNAVAILABLE, "service_unavailable", Some(1)));
+        return Ok(page::refusal(StatusCode::SERVICE_UNAVAILABLE, code::SERVICE_UNAVAILABLE, Some(1)));
     };
     let Ok(_permit) = gateway.0.calls.try_acquire() else {
         count_refusal("calls_max");
-        return Ok(page::refusal(StatusCode::TOO_MANY_REQUESTS, "ratelimited", Some(1)));
+        return Ok(page::refusal(StatusCode::TOO_MANY_REQUESTS, code::RATELIMITED, Some(1)));
     };
     let parent =
         request.headers().get("traceparent").and_then(|value| TraceParent::parse(value.to_str().ok()?));
@@ -159,7 +160,7 @@ pub(super) async fn run_call(
     let late = "the call timed out; its outcome is unknown";
     let answer =
         gateway.0.host.timeout(limit, TraceParent::scope(parent, handler(&node.context, args))).await;
-    answer.map_err(|_| RequestRefusal::limit("internal_error", "call_timeout_ms", late.into()))
+    answer.map_err(|_| RequestRefusal::limit(code::INTERNAL_ERROR, "call_timeout_ms", late.into()))
 }
 
 /// Merges the arguments from the query and the body. A file in the body is not an argument; it is uploaded if one is
@@ -176,7 +177,7 @@ async fn arguments(
     let query = head.uri.query();
     let kind = match head.headers.get(header::CONTENT_TYPE) {
         Some(kind) if expected == BodyKind::Payload => kind.to_str().ok(),
-        Some(kind) => Some(kind.to_str().map_err(|_| RequestRefusal::named("invalid_post_type"))?),
+        Some(kind) => Some(kind.to_str().map_err(|_| RequestRefusal::named(code::INVALID_POST_TYPE))?),
         None => None,
     };
     let kind_is =
@@ -192,7 +193,7 @@ async fn arguments(
     let many = |count: usize| {
         let message = format!("more than {max} arguments");
         if count > max {
-            Err(RequestRefusal::limit("invalid_arguments", "args_max", message))
+            Err(RequestRefusal::limit(code::INVALID_ARGUMENTS, "args_max", message))
         } else {
             Ok(())
         }
@@ -226,7 +227,7 @@ pub(super) async fn read(gateway: &Gateway, body: RequestBody) -> Result<Bytes, 
     let max = config.body_bytes_max;
     let too_large = || {
         RequestRefusal::limit(
-            "invalid_arguments",
+            code::INVALID_ARGUMENTS,
             "body_bytes_max",
             format!("the body is larger than {max} bytes"),
         )
@@ -238,10 +239,10 @@ pub(super) async fn read(gateway: &Gateway, body: RequestBody) -> Result<Bytes, 
     match gateway.0.host.timeout(limit, Limited::new(body, max).collect()).await {
         Ok(Ok(full_body)) => Ok(full_body.to_bytes()),
         Ok(Err(error)) if error.is::<LengthLimitError>() => Err(too_large()),
-        Ok(Err(_)) => Err(RequestRefusal::named("request_timeout")), // the body was truncated
+        Ok(Err(_)) => Err(RequestRefusal::named(code::REQUEST_TIMEOUT)), // the body was truncated
         Err(_) => {
             let message = format!("the body did not arrive within {} ms", config.body_timeout_ms);
-            Err(RequestRefusal::limit("request_timeout", "body_timeout_ms", message))
+            Err(RequestRefusal::limit(code::REQUEST_TIMEOUT, "body_timeout_ms", message))
         }
     }
 }
@@ -253,7 +254,7 @@ fn refusal(why: &RequestRefusal) -> HttpResponse {
         body["response_metadata"] = json!({ "messages": [format!("[ERROR] {}", why.message)] });
     }
     let answer = match why.error.as_ref() {
-        "ratelimited" => page::refusal(StatusCode::TOO_MANY_REQUESTS, "ratelimited", Some(1)),
+        code::RATELIMITED => page::refusal(StatusCode::TOO_MANY_REQUESTS, code::RATELIMITED, Some(1)),
         _ => page::json(StatusCode::OK, &body),
     };
     why.finish(answer)

@@ -14,6 +14,7 @@ use hyper::{
     body::Frame,
     header::{self, HeaderMap, HeaderValue},
 };
+use proto::code;
 use std::{fmt::Write, ops::Range, sync::Arc, time::Duration};
 
 /// Prevents a browser that renders a file from running scripts or loading resources.
@@ -22,11 +23,11 @@ const POLICY: &str = "sandbox; default-src 'none'";
 /// Serves a file, or the requested range of it. Requires a token or session with access to it, or its public URL.
 pub(super) async fn download<B>(gateway: &Gateway, route: Route<'_>, request: &Request<B>) -> HttpResponse {
     let Some(node) = gateway.node() else {
-        return page::refusal(StatusCode::SERVICE_UNAVAILABLE, "service_unavailable", Some(1));
+        return page::refusal(StatusCode::SERVICE_UNAVAILABLE, code::SERVICE_UNAVAILABLE, Some(1));
     };
     let Ok(permit) = Arc::clone(&gateway.0.transfers).try_acquire_owned() else {
         count_refusal("transfers_max");
-        return page::refusal(StatusCode::SERVICE_UNAVAILABLE, "ratelimited", Some(1));
+        return page::refusal(StatusCode::SERVICE_UNAVAILABLE, code::RATELIMITED, Some(1));
     };
     let limit = Duration::from_millis(gateway.0.config.call_timeout_ms);
     let opening = async {
@@ -37,7 +38,7 @@ pub(super) async fn download<B>(gateway: &Gateway, route: Route<'_>, request: &R
                 let token = session_token(gateway, request.headers(), address)?;
                 Download::open(&node.context, &token, address).await
             }
-            _ => Err(Failure::named("not_authed")),
+            _ => Err(Failure::named(code::NOT_AUTHED)),
         }
     };
     let file = match gateway.0.host.timeout(limit, opening).await {
@@ -45,7 +46,7 @@ pub(super) async fn download<B>(gateway: &Gateway, route: Route<'_>, request: &R
         Ok(Err(failure)) => return refusal(&failure),
         Err(_) => {
             count_refusal("call_timeout_ms");
-            return page::refusal(StatusCode::SERVICE_UNAVAILABLE, "service_unavailable", Some(1));
+            return page::refusal(StatusCode::SERVICE_UNAVAILABLE, code::SERVICE_UNAVAILABLE, Some(1));
         }
     };
     if let Some(url) =
@@ -85,7 +86,7 @@ async fn respond(
 ) -> HttpResponse {
     let etag = file.etag();
     if lists_tag(request_headers, header::IF_MATCH, |tag| tag == etag) == Some(false) {
-        return page::refusal(StatusCode::PRECONDITION_FAILED, "precondition_failed", None);
+        return page::refusal(StatusCode::PRECONDITION_FAILED, code::PRECONDITION_FAILED, None);
     }
     let is_cached =
         lists_tag(request_headers, header::IF_NONE_MATCH, |tag| tag.trim_start_matches("W/") == etag)
@@ -95,7 +96,7 @@ async fn respond(
         RequestedRange::All => (StatusCode::OK, 0..file.size),
         RequestedRange::Part(range) => (StatusCode::PARTIAL_CONTENT, range),
         RequestedRange::Unsatisfiable => {
-            let mut answer = page::refusal(StatusCode::RANGE_NOT_SATISFIABLE, "invalid_range", None);
+            let mut answer = page::refusal(StatusCode::RANGE_NOT_SATISFIABLE, code::INVALID_RANGE, None);
             set(answer.headers_mut(), header::CONTENT_RANGE, format!("bytes */{}", file.size));
             return answer;
         }
@@ -137,10 +138,10 @@ async fn respond(
 fn session_token(gateway: &Gateway, headers: &HeaderMap, address: &str) -> Result<String, Failure> {
     let site = Site::of(gateway);
     if !site.is_own_fetch(headers) {
-        return Err(Failure::named("bad_origin"));
+        return Err(Failure::named(code::BAD_ORIGIN));
     }
     let workspace = address.split('-').next().unwrap_or_default();
-    let key = site.session_key_for(headers, workspace).ok_or_else(|| Failure::named("not_authed"))?;
+    let key = site.session_key_for(headers, workspace).ok_or_else(|| Failure::named(code::NOT_AUTHED))?;
     Ok(key.token(gateway.0.host.now_us()))
 }
 
@@ -186,13 +187,15 @@ fn disposition(name: &str) -> String {
 
 fn refusal(failure: &Failure) -> HttpResponse {
     let status = match failure.code.as_ref() {
-        "not_authed" | "invalid_auth" | "token_revoked" | "token_expired" | "account_inactive" => {
-            StatusCode::UNAUTHORIZED
-        }
-        "missing_scope" | "bad_origin" => StatusCode::FORBIDDEN,
-        "file_quarantined" | "invalid_signature" | "url_expired" => StatusCode::FORBIDDEN,
-        "file_scan_pending" => return page::refusal(StatusCode::CONFLICT, &failure.code, Some(1)),
-        "file_not_found" => StatusCode::NOT_FOUND,
+        code::NOT_AUTHED
+        | code::INVALID_AUTH
+        | code::TOKEN_REVOKED
+        | code::TOKEN_EXPIRED
+        | code::ACCOUNT_INACTIVE => StatusCode::UNAUTHORIZED,
+        code::MISSING_SCOPE | code::BAD_ORIGIN => StatusCode::FORBIDDEN,
+        code::FILE_QUARANTINED | code::INVALID_SIGNATURE | code::URL_EXPIRED => StatusCode::FORBIDDEN,
+        code::FILE_SCAN_PENDING => return page::refusal(StatusCode::CONFLICT, &failure.code, Some(1)),
+        code::FILE_NOT_FOUND => StatusCode::NOT_FOUND,
         _ => StatusCode::SERVICE_UNAVAILABLE,
     };
     let answer = page::refusal(status, &failure.code, None);

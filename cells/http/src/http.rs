@@ -20,6 +20,7 @@ use hyper::{
 };
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
+use proto::code;
 use std::{
     convert::Infallible,
     future::{Future, poll_fn},
@@ -211,7 +212,7 @@ async fn handle_request(http_conn: &Arc<HttpConnection>, request: Request<Reques
         Ok(()) => serve_admitted(http_conn, route, request, &id).instrument(span).await,
         Err(full) => {
             count_refusal(full.limit());
-            page::refusal(StatusCode::SERVICE_UNAVAILABLE, "too_many_connections", Some(1)).closing()
+            page::refusal(StatusCode::SERVICE_UNAVAILABLE, code::TOO_MANY_CONNECTIONS, Some(1)).closing()
         }
     };
     if let Some(origin) = origin {
@@ -325,6 +326,6 @@ async fn serve_route(
         Route::Health => page::health(),
         Route::Ready => gateway.ready(),
         Route::Metrics => gateway.metrics(),
-        Route::Unknown => page::refusal(StatusCode::NOT_FOUND, "not_found", None),
+        Route::Unknown => page::refusal(StatusCode::NOT_FOUND, code::NOT_FOUND, None),
     }
 }

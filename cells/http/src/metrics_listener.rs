@@ -6,6 +6,7 @@ use cluster::host::Host;
 use futures::future::{BoxFuture, FutureExt};
 use hyper::{Method, Request, StatusCode, body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
+use proto::code;
 use std::{convert::Infallible, sync::Arc, time::Duration};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
@@ -57,13 +58,13 @@ async fn respond(
     request: Request<Incoming>,
 ) -> Result<HttpResponse, Infallible> {
     if !matches!(Route::of(request.uri().path()), Route::Metrics) {
-        return Ok(page::refusal(StatusCode::NOT_FOUND, "not_found", None));
+        return Ok(page::refusal(StatusCode::NOT_FOUND, code::NOT_FOUND, None));
     }
     if ![Method::GET, Method::HEAD].contains(request.method()) {
         return Ok(page::wrong_method("GET"));
     }
     Ok(match host.blocking(move || metrics()).await {
         Some(text) => page::answer(StatusCode::OK, page::METRICS_TYPE, text),
-        None => page::refusal(StatusCode::SERVICE_UNAVAILABLE, "service_unavailable", None),
+        None => page::refusal(StatusCode::SERVICE_UNAVAILABLE, code::SERVICE_UNAVAILABLE, None),
     })
 }

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use futures::{Stream, StreamExt, future::ready, stream};
 use hyper::header::{self, HeaderMap};
 use multer::Multipart;
+use proto::code;
 
 /// Maximum length of the white space that is ignored after the last delimiter, in bytes.
 const PADDING_BYTES_MAX: usize = 64;
@@ -42,14 +43,14 @@ pub(super) async fn text_fields(
     body: Bytes,
     max: usize,
 ) -> Result<Vec<(String, String)>, RequestRefusal> {
-    let malformed = |_| RequestRefusal::named("invalid_form_data");
+    let malformed = |_| RequestRefusal::named(code::INVALID_FORM_DATA);
     let boundary = multer::parse_boundary(kind).map_err(malformed)?;
     let mut parts = open(stream::iter([Ok(body)]), boundary);
     let mut fields = Vec::new();
     while let Some(part) = parts.next_field().await.map_err(malformed)? {
         if fields.len() == max {
             let message = format!("more than {max} parts");
-            return Err(RequestRefusal::limit("invalid_arguments", "args_max", message));
+            return Err(RequestRefusal::limit(code::INVALID_ARGUMENTS, "args_max", message));
         }
         let name = part.name().unwrap_or_default().to_owned();
         let is_file = part.file_name().is_some();

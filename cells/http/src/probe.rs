@@ -11,6 +11,7 @@ use actors::node::Node;
 use http_body_util::{BodyExt, Limited};
 use hyper::header::{AUTHORIZATION, COOKIE, HeaderMap, HeaderName};
 use hyper::{Request, StatusCode};
+use proto::code;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::net::IpAddr;
@@ -68,7 +69,7 @@ pub(crate) async fn answer(
         Some(())
     };
     if !matches!(gateway.0.host.timeout(BODY_TIMEOUT, discard).await, Ok(Some(()))) {
-        return page::refusal(StatusCode::REQUEST_TIMEOUT, "request_timeout", None).closing();
+        return page::refusal(StatusCode::REQUEST_TIMEOUT, code::REQUEST_TIMEOUT, None).closing();
     }
     let mut answer = page::json(StatusCode::OK, &serde_json::json!(arrival));
     // At a file's path, a cache must get the instructions that a real file has.

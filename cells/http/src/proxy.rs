@@ -15,6 +15,7 @@ use cluster::host::Host;
 use futures::FutureExt;
 use http_body_util::{BodyExt, Either};
 use hyper::{StatusCode, header::HeaderValue, http::request::Parts};
+use proto::code;
 use std::time::Duration;
 
 /// A longer response is no refusal, and is not parsed.
@@ -36,16 +37,16 @@ impl SendError {
         let body = whole_body(response).filter(|body| body.len() <= REFUSAL_BYTES_MAX).unwrap_or_default();
         let body: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
         match (response.status().as_u16(), body["error"].as_str()) {
-            (421 | 429 | 503, _) | (_, Some("service_unavailable")) => Some(Self::NotApplied),
-            (500, _) | (_, Some("internal_error")) => Some(Self::Unknown),
+            (421 | 429 | 503, _) | (_, Some(code::SERVICE_UNAVAILABLE)) => Some(Self::NotApplied),
+            (500, _) | (_, Some(code::INTERNAL_ERROR)) => Some(Self::Unknown),
             _ => None,
         }
     }
 
     pub(crate) fn status_and_code(self) -> (StatusCode, &'static str) {
         match self {
-            Self::NotApplied => (StatusCode::SERVICE_UNAVAILABLE, "service_unavailable"),
-            Self::Unknown => (StatusCode::INTERNAL_SERVER_ERROR, "internal_error"),
+            Self::NotApplied => (StatusCode::SERVICE_UNAVAILABLE, code::SERVICE_UNAVAILABLE),
+            Self::Unknown => (StatusCode::INTERNAL_SERVER_ERROR, code::INTERNAL_ERROR),
         }
     }
 

@@ -6,6 +6,7 @@ use crate::{Gateway, HttpResponse, api, count_refusal, page};
 use actors_sso::scim::{self, Response};
 use hyper::header::{self, HeaderValue};
 use hyper::{Request, StatusCode};
+use proto::code;
 use std::time::Duration;
 
 /// Returns the rest of a path that belongs to SCIM.
@@ -27,7 +28,7 @@ pub(super) async fn serve(gateway: &Gateway, request: Request<RequestBody>) -> H
     let (head, body) = request.into_parts();
     let body = match api::read(gateway, body).await {
         Ok(body) => body,
-        Err(why) if why.error() == "request_timeout" => {
+        Err(why) if why.error() == code::REQUEST_TIMEOUT => {
             return why
                 .finish(to_http(&Response::error(408, "The body is incomplete. Nothing was changed.")));
         }

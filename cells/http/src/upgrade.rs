@@ -14,6 +14,7 @@ use actors_session::gateway::SessionPermit;
 use actors_session::session;
 use bytes::Bytes;
 use hyper::{Request, StatusCode, header};
+use proto::code;
 use proto::{
     frame::{SUBPROTOCOLS, WireForm},
     refusal::Refusal,
@@ -144,7 +145,7 @@ async fn native_login<B>(
     let query = request.uri().query().unwrap_or_default();
     let ticket = form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == "ticket");
     let login = if let Some((_, ticket)) = ticket {
-        node.context.tickets.redeem(&ticket).await.ok_or(Refusal::Named("invalid_ticket"))
+        node.context.tickets.redeem(&ticket).await.ok_or(Refusal::Named(code::INVALID_TICKET))
     } else if let Some(token) = bearer(request) {
         auth::login_by_token(&node.context, token).await
     } else {
@@ -173,11 +174,11 @@ fn refusal_response(refusal: &Refusal) -> HttpResponse {
 }
 
 fn no_ticket() -> Box<HttpResponse> {
-    Box::new(refusal_response(&Refusal::Named("invalid_ticket")))
+    Box::new(refusal_response(&Refusal::Named(code::INVALID_TICKET)))
 }
 
 fn unavailable() -> Box<HttpResponse> {
-    Box::new(page::refusal(StatusCode::SERVICE_UNAVAILABLE, "service_unavailable", Some(1)))
+    Box::new(page::refusal(StatusCode::SERVICE_UNAVAILABLE, code::SERVICE_UNAVAILABLE, Some(1)))
 }
 
 impl PendingUpgrade {

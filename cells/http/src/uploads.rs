@@ -12,6 +12,7 @@ use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use hyper::{Request, StatusCode, body::Body, header};
 use multer::Field;
+use proto::code;
 use std::{
     future::Future,
     pin::Pin,
@@ -67,11 +68,11 @@ impl Stream for BodyChunks {
 /// Handles a request to an upload URL. Responds with "OK" and the size in bytes, or with an error message.
 pub(super) async fn upload(gateway: &Gateway, address: &str, request: Request<RequestBody>) -> HttpResponse {
     let Some(node) = gateway.node() else {
-        return page::refusal(StatusCode::SERVICE_UNAVAILABLE, "service_unavailable", Some(1)).closing();
+        return page::refusal(StatusCode::SERVICE_UNAVAILABLE, code::SERVICE_UNAVAILABLE, Some(1)).closing();
     };
     let Ok(_place) = gateway.0.transfers.try_acquire() else {
         count_refusal("transfers_max");
-        return page::refusal(StatusCode::SERVICE_UNAVAILABLE, "ratelimited", Some(1)).closing();
+        return page::refusal(StatusCode::SERVICE_UNAVAILABLE, code::RATELIMITED, Some(1)).closing();
     };
     let (status, message) = match receive_file(gateway, &node.context, address, request).await {
         Ok(size) => return page::answer(StatusCode::OK, TEXT, format!("OK - {size}")),
@@ -184,12 +185,12 @@ pub(super) async fn fields(
 ) -> Result<Vec<(String, String)>, RequestRefusal> {
     let Ok(_place) = gateway.0.transfers.try_acquire() else {
         return Err(RequestRefusal::limit(
-            "ratelimited",
+            code::RATELIMITED,
             "transfers_max",
             "too many concurrent file transfers".into(),
         ));
     };
-    let invalid = |_| RequestRefusal::named("invalid_form_data");
+    let invalid = |_| RequestRefusal::named(code::INVALID_FORM_DATA);
     let boundary = multer::parse_boundary(kind).map_err(invalid)?;
     let mut parts = multipart::open(BodyChunks { body, should_yield: false }, boundary);
     let mut fields = Vec::new();
@@ -200,7 +201,7 @@ pub(super) async fn fields(
         let config = &gateway.0.config;
         if fields.len() == config.args_max {
             let message = format!("more than {} parts", config.args_max);
-            return Err(RequestRefusal::limit("invalid_arguments", "args_max", message));
+            return Err(RequestRefusal::limit(code::INVALID_ARGUMENTS, "args_max", message));
         }
         let name = part.name().unwrap_or_default().to_owned();
         if !is_argument(&part) {
@@ -208,7 +209,7 @@ pub(super) async fn fields(
                 name: part.file_name().unwrap_or_default().to_owned(),
                 ..file_metadata(&fields)
             };
-            let token = token.as_deref().ok_or_else(|| RequestRefusal::named("not_authed"))?;
+            let token = token.as_deref().ok_or_else(|| RequestRefusal::named(code::NOT_AUTHED))?;
             let bring = async {
                 let mut file_upload = FileUpload::by_token(context, token, metadata).await?;
                 fill(gateway, &mut file_upload, part).await?;
@@ -226,7 +227,7 @@ pub(super) async fn fields(
             if bytes > config.body_bytes_max {
                 let message =
                     format!("more than {} bytes of fields other than the file", config.body_bytes_max);
-                return Err(RequestRefusal::limit("invalid_arguments", "body_bytes_max", message));
+                return Err(RequestRefusal::limit(code::INVALID_ARGUMENTS, "body_bytes_max", message));
             }
             text.extend_from_slice(&piece);
         }
@@ -257,10 +258,10 @@ fn call_refusal(error: UploadError) -> RequestRefusal {
     let text = error.to_string();
     match error {
         UploadError::Intake(FileUploadError::TooLarge(_)) => {
-            RequestRefusal::limit("file_upload_size_restricted", "size_max", text)
+            RequestRefusal::limit(code::FILE_UPLOAD_SIZE_RESTRICTED, "size_max", text)
         }
-        UploadError::TimedOut(_) => RequestRefusal::limit("request_timeout", "body_timeout_ms", text),
+        UploadError::TimedOut(_) => RequestRefusal::limit(code::REQUEST_TIMEOUT, "body_timeout_ms", text),
         UploadError::Intake(error) => RequestRefusal::named(error.failure().code),
-        UploadError::Malformed(_) | UploadError::NoFile => RequestRefusal::named("invalid_form_data"),
+        UploadError::Malformed(_) | UploadError::NoFile => RequestRefusal::named(code::INVALID_FORM_DATA),
     }
 }

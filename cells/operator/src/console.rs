@@ -14,6 +14,7 @@ use cluster::host::Host;
 use futures::FutureExt;
 use hyper::StatusCode;
 use parking_lot::Mutex;
+use proto::code;
 use serde_json::{Value, json};
 use std::{sync::Arc, time::Duration};
 use tokio::sync::{Semaphore, oneshot};
@@ -105,7 +106,7 @@ impl Server {
             "run" => Box::pin(self.run(&caller(&grant, &from), &request.body)).await,
             _ => ConsoleResponse::Refused(
                 StatusCode::NOT_FOUND,
-                "not_found",
+                code::NOT_FOUND,
                 "there is no such action".to_owned(),
             ),
         })
@@ -115,7 +116,7 @@ impl Server {
         let verb = body["verb"].as_str().unwrap_or_default();
         let Some(command) = describe(verb).filter(|command| RIGHTS.contains(&command.right)) else {
             let why = "the console cannot run this request; use `waggle admin` or `waggle cluster`";
-            return ConsoleResponse::Refused(StatusCode::FORBIDDEN, "not_allowed", why.to_owned());
+            return ConsoleResponse::Refused(StatusCode::FORBIDDEN, code::NOT_ALLOWED, why.to_owned());
         };
         let args = body["args"].as_object().cloned().unwrap_or_default().into();
         let request = Request { verb: verb.to_owned(), args };
@@ -150,12 +151,12 @@ impl Server {
 
 fn not_signed_in(why: &str) -> ConsoleResponse {
     let why = format!("{why}; run `waggle admin console link` for a new sign-in link");
-    ConsoleResponse::Refused(StatusCode::UNAUTHORIZED, "not_signed_in", why)
+    ConsoleResponse::Refused(StatusCode::UNAUTHORIZED, code::NOT_SIGNED_IN, why)
 }
 
 /// The caller may be anyone, so only the node's log gets the cause.
 fn store_failure(error: &StoreError) -> ConsoleResponse {
     tracing::warn!(%error, "cannot check or change a console session");
     let why = "the store cannot confirm the sign-in or sign-out; try again, or run `waggle cluster health`";
-    ConsoleResponse::Refused(StatusCode::INTERNAL_SERVER_ERROR, "store_unavailable", why.to_owned())
+    ConsoleResponse::Refused(StatusCode::INTERNAL_SERVER_ERROR, code::STORE_UNAVAILABLE, why.to_owned())
 }

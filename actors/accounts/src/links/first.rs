@@ -9,6 +9,7 @@ use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::id::UserId;
 use proto::v1::{Credential, UserRow};
 use std::time::Duration;
@@ -40,9 +41,9 @@ pub(crate) async fn require_eligible(
     row: &UserRow,
 ) -> Result<(), Failure> {
     if !is_candidate(row) {
-        return Err(Failure::named("no_first_link"));
+        return Err(Failure::named(code::NO_FIRST_LINK));
     }
-    if is_unused(context, person).await? { Ok(()) } else { Err(Failure::named("account_used")) }
+    if is_unused(context, person).await? { Ok(()) } else { Err(Failure::named(code::ACCOUNT_USED)) }
 }
 
 /// Creates a link in place of the person's earlier one, and returns its URL. `issuer` is `None` for an operator.
@@ -52,7 +53,8 @@ pub async fn create<'a>(
     person: Person<'a>,
     issuer: Option<&'a UserId>,
 ) -> Result<String, Failure> {
-    let row = context.store.user(person.0, person.1).await?.ok_or_else(|| Failure::named("no_first_link"))?;
+    let row =
+        context.store.user(person.0, person.1).await?.ok_or_else(|| Failure::named(code::NO_FIRST_LINK))?;
     require_eligible(context, person, &row).await?;
     admission::refuse_if_sso(context, person.0, Some(&row)).await?;
     let links = links(context, person);

@@ -13,6 +13,7 @@ use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::v1::{Credential, UserRow};
 use std::time::Duration;
@@ -37,7 +38,7 @@ pub(crate) fn of<'a>(context: &'a Context, person: Person<'_>) -> Credentials<'a
 }
 
 fn invalid() -> Failure {
-    Failure::named("invalid_challenge")
+    Failure::named(code::INVALID_CHALLENGE)
 }
 
 /// Stores a challenge and returns its secret.

@@ -20,6 +20,7 @@ use actors_files::archives::{Job, Kind};
 use actors_files::import;
 use actors_model::archive::RESERVED_ID_SUFFIX;
 use actors_store::system_logs::SystemLog;
+use proto::code;
 use proto::id::{ConversationId, ID_RANDOM_CHARS, UserId};
 use proto::refusal::Refusal;
 use proto::v1::ConversationKind;
@@ -248,7 +249,9 @@ impl Confined<'_> {
 /// Returns whether an error is about a request's content, which an import may leave out. Any other stops the job.
 pub fn is_about_content(error: &AdminError) -> bool {
     match error {
-        AdminError::Refused(Refusal::Named(code)) => !["not_admin", "account_inactive"].contains(code),
+        AdminError::Refused(Refusal::Named(code)) => {
+            ![code::NOT_ADMIN, code::ACCOUNT_INACTIVE].contains(code)
+        }
         AdminError::Refused(_) => false,
         _ => true,
     }

@@ -19,6 +19,7 @@ use actors_model::command::{Command, Operation};
 use actors_model::workspace_log::NAME_CHARS_MAX;
 use actors_model::{follow_ups, names};
 use actors_store::{LogId, live::with_deleted};
+use proto::code;
 use proto::id::{self, ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::{ID_EPOCH_US, Micros};
@@ -94,10 +95,10 @@ pub(super) async fn import_conversation(
     let is_direct = matches!(kind, ConversationKind::Im | ConversationKind::Mpim);
     if is_direct && !all_found(&members, &source["members"]) {
         // With a member missing, this would be a different direct conversation.
-        return Err(Refusal::Named("user_not_found").into());
+        return Err(Refusal::Named(code::USER_NOT_FOUND).into());
     }
     if is_direct && members.len() == 1 && users.erasure(members.first()).is_some() {
-        return Err(Refusal::Named("user_erased").into());
+        return Err(Refusal::Named(code::USER_ERASED).into());
     }
     let members =
         members.into_iter().filter(|user| is_direct || users.erasure(Some(user)).is_none()).collect();
@@ -166,7 +167,7 @@ async fn find_destination(
     let id = imported.id()?;
     let is_public = imported.kind == ConversationKind::Public;
     // Nothing more goes into a channel that was made private, because the archive would add its members too.
-    let made_private = Refusal::Named("channel_made_private");
+    let made_private = Refusal::Named(code::CHANNEL_MADE_PRIVATE);
     if let Some((channel, row)) = destinations::find(context, workspace, &id).await? {
         return match row.kind() {
             kind if kind == imported.kind => {
@@ -174,18 +175,18 @@ async fn find_destination(
                 let unlisted = imported.unlisted_readers(context, &log).await?;
                 // Only an invitation after the creation proves that no import added the member.
                 if unlisted.iter().any(|member| member.inviter.is_empty() || member.seq <= 1) {
-                    return Err(Refusal::Named("member_not_listed").into());
+                    return Err(Refusal::Named(code::MEMBER_NOT_LISTED).into());
                 }
                 Ok(Destination { channel, name: row.name, action: Action::Reuse, namesake: None })
             }
             ConversationKind::Private if is_public => Err(made_private.into()),
-            ConversationKind::Public => Err(Refusal::Named("channel_is_public_here").into()),
-            _ => Err(Refusal::Named("method_not_supported_for_channel_type").into()),
+            ConversationKind::Public => Err(Refusal::Named(code::CHANNEL_IS_PUBLIC_HERE).into()),
+            _ => Err(Refusal::Named(code::METHOD_NOT_SUPPORTED_FOR_CHANNEL_TYPE).into()),
         };
     }
     if with_deleted(&*context.store).conversation(workspace, &id).await?.is_some_and(|row| row.deleted) {
         // Another channel may have the name by now.
-        return Err(Refusal::Named("channel_deleted").into());
+        return Err(Refusal::Named(code::CHANNEL_DELETED).into());
     }
     if is_public && destinations::is_private_history(context, workspace, imported.first_us).await? {
         return Err(made_private.into());
@@ -281,7 +282,7 @@ async fn create(
                 }
                 return Ok((added.name, done.event.is_some()));
             }
-            Err(Refusal::Named("name_taken")) => {
+            Err(Refusal::Named(code::NAME_TAKEN)) => {
                 let end = if other == 1 {
                     IMPORTED_SUFFIX.to_owned()
                 } else {
@@ -292,7 +293,7 @@ async fn create(
             Err(refusal) => return Err(refusal.into()),
         }
     }
-    Err(Refusal::Named("name_taken").into())
+    Err(Refusal::Named(code::NAME_TAKEN).into())
 }
 
 /// Applies a conversation's final state after its last message: members, topic, purpose, pins and archived status.

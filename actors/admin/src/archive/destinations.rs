@@ -12,6 +12,7 @@ use actors_context::{Context, items};
 use actors_model::archive::{DESTINATION_PREFIX, DIRECT_DESTINATION_PREFIX};
 use actors_model::privacy;
 use actors_store::{READ_ROWS_MAX, live::with_deleted};
+use proto::code;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -92,9 +93,9 @@ pub(super) async fn find(
     let Some(local) = context.value(&Context::workspace(workspace), &item_id(source)).await? else {
         return Ok(context.store.conversation(workspace, source).await?.map(|row| (source.clone(), row)));
     };
-    let local = ConversationId::parse(&local).map_err(|_| Refusal::Named("channel_not_found"))?;
+    let local = ConversationId::parse(&local).map_err(|_| Refusal::Named(code::CHANNEL_NOT_FOUND))?;
     let row = context.store.conversation(workspace, &local).await?;
-    Ok(Some((local, row.ok_or(Refusal::Named("channel_deleted"))?)))
+    Ok(Some((local, row.ok_or(Refusal::Named(code::CHANNEL_DELETED))?)))
 }
 
 /// Returns whether a channel that was made private has a message with this time. That recognises the destination of an

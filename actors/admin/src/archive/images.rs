@@ -17,6 +17,7 @@ use actors_model::workspace_log::profile::PHOTO_URL;
 use actors_slack::failure::Failure;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use futures::StreamExt;
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
@@ -112,14 +113,14 @@ impl Image {
         let user = self.photo_of.as_deref().and_then(|user| UserId::parse(user).ok());
         let name = self.emoji.as_deref().and_then(|name| crate::emoji::stored_name(name).ok());
         let Some(subject) = user.map(Subject::Photo).or(name.map(Subject::Emoji)) else {
-            return Ok(skipped("invalid_name"));
+            return Ok(skipped(code::INVALID_NAME));
         };
         let exists = match &subject {
             Subject::Emoji(name) => context.store.item(&log, ItemKind::Emoji, name).await?.is_some(),
             Subject::Photo(user) => match context.store.user(&workspace, user).await? {
-                Some(row) if row.erased => return Ok(skipped("user_erased")),
+                Some(row) if row.erased => return Ok(skipped(code::USER_ERASED)),
                 Some(row) => photos::hash(&row).is_some(),
-                None if mode == Mode::Write => return Ok(skipped("user_not_found")),
+                None if mode == Mode::Write => return Ok(skipped(code::USER_NOT_FOUND)),
                 None => false,
             },
         };
@@ -155,7 +156,7 @@ impl Image {
             }
             (Subject::Emoji(name), Some(other)) => {
                 let alias_for = crate::emoji::stored_name(other).ok().filter(|other| other != name);
-                let alias_for = alias_for.ok_or_else(|| Failure::named("invalid_name"))?;
+                let alias_for = alias_for.ok_or_else(|| Failure::named(code::INVALID_NAME))?;
                 keep(name, Emoji { url: String::new(), alias_for })
             }
             (Subject::Emoji(name), None) => {
@@ -171,7 +172,7 @@ impl Image {
     async fn bytes(&self, context: &Context) -> Result<Vec<u8>, Failure> {
         let Some(url) = self.url.as_str().filter(|_| self.content.is_null()) else {
             let content = self.content.as_str().unwrap_or_default();
-            return BASE64_STANDARD.decode(content).map_err(|_| Failure::named("bad_image"));
+            return BASE64_STANDARD.decode(content).map_err(|_| Failure::named(code::BAD_IMAGE));
         };
         let downloaded = context.host.timeout(DOWNLOAD_TIMEOUT, Box::pin(download(context, url))).await;
         downloaded.map_err(|_| download_failure("it took too long"))?
@@ -193,7 +194,7 @@ async fn download(context: &Context, url: &str) -> Result<Vec<u8>, Failure> {
     while let Some(piece) = remote.pieces.next().await {
         image.extend_from_slice(&piece.map_err(download_failure)?);
         if image.len() > DOWNLOAD_BYTES_MAX {
-            return Err(Failure::named("too_large"));
+            return Err(Failure::named(code::TOO_LARGE));
         }
     }
     Ok(image)
@@ -201,10 +202,10 @@ async fn download(context: &Context, url: &str) -> Result<Vec<u8>, Failure> {
 
 fn explain(failure: &Failure) -> &str {
     match failure.code.as_ref() {
-        "bad_image" => "it is not a valid PNG, JPEG or GIF image",
-        "too_large" => TOO_LARGE,
-        "file_uploads_disabled" => "the node has no file storage",
-        _ if failure.is_retryable() => "internal_error",
+        code::BAD_IMAGE => "it is not a valid PNG, JPEG or GIF image",
+        code::TOO_LARGE => TOO_LARGE,
+        code::FILE_UPLOADS_DISABLED => "the node has no file storage",
+        _ if failure.is_retryable() => code::INTERNAL_ERROR,
         code => code,
     }
 }
@@ -217,7 +218,7 @@ pub(super) async fn refusal(
     args: &Value,
 ) -> Result<Option<&'static str>, AdminError> {
     if let Some(user) = args["photo_of"].as_str().filter(|user| !user.is_empty()) {
-        let user = UserId::parse(user).map_err(|_| Refusal::Named("user_not_found"))?;
+        let user = UserId::parse(user).map_err(|_| Refusal::Named(code::USER_NOT_FOUND))?;
         let is_foreign = context.store.user(&job.workspace, &user).await?.is_some()
             && !job.has_created(context, user.as_str()).await?;
         return Ok(is_foreign.then_some("the user was already here, and keeps their profile"));

@@ -5,6 +5,7 @@ use actors_channel::config::Config;
 use actors_model::archive::is_change_notice;
 use actors_model::markup;
 use actors_slack::json::Object;
+use proto::code;
 use proto::id::UserId;
 use proto::ts::Micros;
 use proto::v1::{Content, File, MessageKind, MessageRow, Origin, Posted};
@@ -121,14 +122,14 @@ fn parse_content(message: &Value, config: &Config) -> Result<Content, &'static s
     let text = text.or(message["comment"]["comment"].as_str()).unwrap_or_default();
     let posted_us = time(&message["ts"]).unwrap_or_default();
     if text.len() > config.text_chars_max && markup::unescaped(text).chars().count() > config.text_chars_max {
-        return Err("msg_too_long");
+        return Err(code::MSG_TOO_LONG);
     }
     let part = |name: &str| match &message[name] {
         Value::Null => Ok(String::new()),
         Value::Array(items) if items.is_empty() => Ok(String::new()),
         value => Some(value.to_string())
             .filter(|json| json.len() <= config.json_bytes_max)
-            .ok_or("msg_blocks_too_long"),
+            .ok_or(code::MSG_BLOCKS_TOO_LONG),
     };
     let username = match short(&message["username"]) {
         name if name.is_empty() && author(message).is_empty() => short(&message["bot_profile"]["name"]),

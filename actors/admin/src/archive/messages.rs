@@ -12,6 +12,7 @@ use actors_model::conversation::is_reaction_name;
 use actors_model::names;
 use actors_store::{LogId, MessageRange, READ_ROWS_MAX, message_pages};
 use futures::{StreamExt, stream};
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -45,7 +46,7 @@ pub(super) async fn import_messages(
     let mut pending: Vec<ImportedMessage> = Vec::with_capacity(batch.len());
     for message in batch {
         let Some(us) = time(&message["ts"]).filter(|us| *us <= now_us) else {
-            counts.skip("bad_timestamp");
+            counts.skip(code::BAD_TIMESTAMP);
             continue;
         };
         if there.contains(&us) {
@@ -85,7 +86,7 @@ pub(super) async fn import_messages(
 fn without_erased(mut posted: Posted, source: &Value, erasure: Erasure) -> Result<Posted, &'static str> {
     if erasure.messages {
         let tombstone = Posted { kind: MessageKind::Tombstone.into(), ..Posted::default() };
-        return (super::number(&source["reply_count"]) > 0.0).then_some(tombstone).ok_or("user_erased");
+        return (super::number(&source["reply_count"]) > 0.0).then_some(tombstone).ok_or(code::USER_ERASED);
     }
     if erasure.files {
         for file in posted.content.iter_mut().flat_map(|content| &mut content.files) {
@@ -129,7 +130,7 @@ async fn predict(
         } else if context.store.message(log, message.us).await?.is_some() {
             counts.known += 1;
         } else {
-            counts.skip("history_is_newer");
+            counts.skip(code::HISTORY_IS_NEWER);
         }
     }
     Ok(())
@@ -206,7 +207,7 @@ pub(super) async fn import_reactions(
     let mut commands = Vec::new();
     for message in items(&args.messages) {
         let Some(target_us) = time(&message["ts"]) else {
-            counts.skip("bad_timestamp");
+            counts.skip(code::BAD_TIMESTAMP);
             continue;
         };
         // Do not restore reactions that users have removed since the import.
@@ -215,11 +216,11 @@ pub(super) async fn import_reactions(
             let name = names::fold(reaction["name"].as_str().unwrap_or_default().trim().trim_matches(':'));
             for user in items(&reaction["users"]) {
                 let Some(by) = user_lookup.find(user.as_str().unwrap_or_default()).await? else {
-                    counts.skip("user_not_found");
+                    counts.skip(code::USER_NOT_FOUND);
                     continue;
                 };
                 if !is_reaction_name(&name) {
-                    counts.skip("invalid_name");
+                    counts.skip(code::INVALID_NAME);
                 } else if mode == Mode::Write && !is_in_use {
                     let what = Body::Reacted(Reacted { target_us, name: name.clone() });
                     commands.push(import_command(Some(by), 0, 0, what));
@@ -228,7 +229,7 @@ pub(super) async fn import_reactions(
                 } else if is_in_use && context.store.message(&log, target_us).await?.is_some() {
                     counts.skip("changed_locally");
                 } else if mode == Mode::Write {
-                    counts.skip("message_not_found");
+                    counts.skip(code::MESSAGE_NOT_FOUND);
                 } else {
                     counts.new += 1;
                 }

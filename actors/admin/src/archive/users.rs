@@ -14,6 +14,7 @@ use actors_model::access::Role;
 use actors_model::command::{Command, Operation};
 use actors_model::workspace_log::NAME_CHARS_MAX;
 use actors_store::system_logs::SystemLog;
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::event::Body;
@@ -255,8 +256,8 @@ async fn create(
         };
         match execute_with_retry(context, &log, Command::system("", add)).await {
             Ok(_) => return import_profile(context, workspace, id, user, email).await,
-            Err(Refusal::Named("name_taken")) if attempt < NAME_ATTEMPTS_MAX => attempt += 1,
-            Err(Refusal::Named("email_taken")) if !email.is_empty() => {
+            Err(Refusal::Named(code::NAME_TAKEN)) if attempt < NAME_ATTEMPTS_MAX => attempt += 1,
+            Err(Refusal::Named(code::EMAIL_TAKEN)) if !email.is_empty() => {
                 email.clear();
                 counts.skip("email addresses: email_taken");
             }

@@ -2,6 +2,7 @@
 
 use super::media_type;
 use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
+use proto::code;
 use std::borrow::Cow;
 
 /// Returns the encoding with this name. As in browsers, ISO-8859-1 stands for its superset Windows-1252. ASCII stands
@@ -32,6 +33,6 @@ pub(super) fn decode_document<'a>(bytes: &'a [u8], declared: &'static Encoding) 
 /// Decodes a text part of a multipart body, in the charset of the part's content type or else of the request's.
 pub fn part_text(request_type: &str, part_type: Option<&str>, bytes: &[u8]) -> Result<String, &'static str> {
     let label = part_type.and_then(|kind| media_type(kind).1).or_else(|| media_type(request_type).1);
-    let encoding = named(label.as_deref()).ok_or("invalid_charset")?;
-    decode(bytes, encoding).map(Cow::into_owned).ok_or("invalid_form_data")
+    let encoding = named(label.as_deref()).ok_or(code::INVALID_CHARSET)?;
+    decode(bytes, encoding).map(Cow::into_owned).ok_or(code::INVALID_FORM_DATA)
 }

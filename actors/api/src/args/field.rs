@@ -3,6 +3,7 @@
 use super::Entry;
 use actors_model::idempotency::Args;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::ts::Micros;
 use serde_json::Value;
 use std::borrow::Cow;
@@ -135,7 +136,7 @@ impl Number<usize> {
         match self.0 {
             Ok(None | Some(0)) => Ok(default),
             Ok(Some(limit)) => Ok(limit.min(max)),
-            Err(_) => Err(Failure::named("invalid_limit")),
+            Err(_) => Err(Failure::named(code::INVALID_LIMIT)),
         }
     }
 }
@@ -214,7 +215,7 @@ impl TextList<'_> {
     pub fn read(self) -> Result<Vec<String>, Failure> {
         let text = text(self.0).unwrap_or_default();
         if text.starts_with('[') {
-            return serde_json::from_str(&text).map_err(|_| Failure::named("invalid_array_arg"));
+            return serde_json::from_str(&text).map_err(|_| Failure::named(code::INVALID_ARRAY_ARG));
         }
         Ok(text.split(',').map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect())
     }

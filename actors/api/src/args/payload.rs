@@ -4,9 +4,10 @@
 use super::{FORM, MULTIPART, charset, form, media_type, object, text, text_fields};
 use actors_model::idempotency::Args;
 use encoding_rs::{Encoding, UTF_8};
+use proto::code;
 use std::fmt::Write;
 
-const INVALID: &str = "invalid_payload";
+const INVALID: &str = code::INVALID_PAYLOAD;
 
 /// Returns whether a body starts like a JSON object, in UTF-8 or UTF-16.
 pub fn is_json(body: &[u8]) -> bool {

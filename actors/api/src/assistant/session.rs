@@ -18,6 +18,7 @@ use actors_model::scopes::Scopes;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use actors_store::{MessageRange, message_pages};
+use proto::code;
 use proto::id::{ConversationId, UserId};
 use proto::ts::{self, Micros};
 use proto::v1::{Content, ItemKind, ThreadStep, TokenKind};
@@ -51,7 +52,7 @@ crate::api_args! {
 impl SessionStatus {
     /// Parses an argument, or fails with `invalid_status`.
     pub(crate) fn parse(text: String) -> Result<Self, Failure> {
-        serde_json::from_value(text.into()).map_err(|_| Failure::named("invalid_status"))
+        serde_json::from_value(text.into()).map_err(|_| Failure::named(code::INVALID_STATUS))
     }
 }
 
@@ -116,12 +117,12 @@ pub async fn rename(call: &Call) -> ApiResult {
     let args = Rename::parse(&call.args);
     let title = checked_title(args.title.get()?)?;
     if title.is_empty() {
-        return Err(Failure::named("invalid_name"));
+        return Err(Failure::named(code::INVALID_NAME));
     }
     let thread = named_thread(call, &args.place).await?;
     let sessions = Sessions::read(call, &thread).await?;
     if !call.is_bot() && sessions.by_bot.is_empty() && sessions.title.is_empty() {
-        return Err(Failure::named("session_not_found"));
+        return Err(Failure::named(code::SESSION_NOT_FOUND));
     }
     let conversation = access::channel(call, thread.channel.as_str()).await?;
     access::check_post(call, &conversation, true, &Content::default()).await?;
@@ -184,7 +185,10 @@ async fn close_streams(call: &Call, thread: &AgentThread, bot: &UserId) -> Resul
             Ok(()) => closed.push(ts::format(target_us)),
             // The app has stopped or deleted the stream in the meantime.
             Err(failure)
-                if matches!(&*failure.code, "message_not_in_streaming_state" | "message_not_found") => {}
+                if matches!(
+                    &*failure.code,
+                    code::MESSAGE_NOT_IN_STREAMING_STATE | code::MESSAGE_NOT_FOUND
+                ) => {}
             Err(failure) => return Err(failure),
         }
     }
@@ -216,7 +220,7 @@ pub(crate) async fn is_stopped(
     us: Micros,
     refusal: &Failure,
 ) -> Result<bool, Failure> {
-    Ok(refusal.code == "message_not_in_streaming_state"
+    Ok(refusal.code == code::MESSAGE_NOT_IN_STREAMING_STATE
         && call.context.value(&call.log(channel), &stopped_id(us)).await?.is_some())
 }
 
@@ -276,7 +280,7 @@ pub(super) fn expiry(call: &Call) -> u64 {
 /// Makes a member follow the thread. The parent's author and those who have replied keep their own choice.
 #[cluster::boxed]
 async fn follow(call: &Call, thread: &AgentThread, user: &str) -> Result<(), Failure> {
-    let not_found = || Failure::named("user_not_found");
+    let not_found = || Failure::named(code::USER_NOT_FOUND);
     let log = call.log(&thread.channel);
     let id = UserId::parse(user).map_err(|_| not_found())?;
     if !is_member(call, thread, &id).await? {
@@ -306,7 +310,7 @@ async fn is_member(call: &Call, thread: &AgentThread, user: &UserId) -> Result<b
 /// Returns the thread that the arguments name. Slack's sessions of a whole channel do not exist here.
 async fn named_thread(call: &Call, args: &Place<'_>) -> Result<AgentThread, Failure> {
     let thread = super::named_thread(call, args).await?;
-    if thread.us == 0 { Err(Failure::named("thread_ts_required")) } else { Ok(thread) }
+    if thread.us == 0 { Err(Failure::named(code::THREAD_TS_REQUIRED)) } else { Ok(thread) }
 }
 
 fn checked_title(title: &str) -> Result<String, Failure> {

@@ -12,6 +12,7 @@ use crate::{Call, access};
 use actors_context::items::value_of;
 use actors_slack::failure::Failure;
 use actors_store::{MessageRange, READ_ROWS_MAX, message_pages};
+use proto::code;
 use proto::id::{ConversationId, UserId};
 use proto::ts::{self, Micros};
 use proto::v1::item_row::What;
@@ -143,7 +144,7 @@ impl AgentThread {
     #[cluster::boxed]
     pub(super) async fn has_lost(&self, call: &Call, bot: &str) -> Result<bool, Failure> {
         let bot = match active_bot(call, bot).await {
-            Err(failure) if failure.code == "app_not_found" => return Ok(true),
+            Err(failure) if failure.code == code::APP_NOT_FOUND => return Ok(true),
             found => found?.0,
         };
         Ok(call.context.store.member(&call.log(&self.channel), &bot).await?.is_none())

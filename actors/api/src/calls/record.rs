@@ -9,6 +9,7 @@ use actors_model::item_table::{CALL_PREFIX, PutCondition};
 use actors_slack::failure::Failure;
 use actors_slack::json::{Object, object};
 use actors_store::LogId;
+use proto::code;
 use proto::id::{ConversationId, ID_RANDOM_CHARS, UserId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -83,7 +84,7 @@ pub(super) struct Record {
 }
 
 pub(super) fn not_found() -> Failure {
-    Failure::named("not_found")
+    Failure::named(code::NOT_FOUND)
 }
 
 pub(super) fn owner(id: &str) -> Option<UserId> {
@@ -133,7 +134,7 @@ impl Record {
             FileRecord { text: json!(self).to_string(), text_seq: self.version, ..FileRecord::default() };
         let keep = Command::system("", items::keep(id, What::FileRecord(stored), PutCondition::Either));
         match call.execute(log, keep).await {
-            Err(failure) if failure.code == "item_exists" => Ok(false),
+            Err(failure) if failure.code == code::ITEM_EXISTS => Ok(false),
             done => done.map(|_| true),
         }
     }

@@ -8,6 +8,7 @@ use actors_model::conversation::omitted;
 use actors_model::{login, markup};
 use actors_slack::blocks;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::v1::Content;
 use serde_json::Value;
 use std::borrow::Cow;
@@ -55,17 +56,17 @@ pub(super) struct ListArgument {
 
 pub(super) const BLOCKS: ListArgument = ListArgument {
     name: "blocks",
-    malformed: "invalid_blocks_format",
-    invalid: "invalid_blocks",
-    too_long: "msg_blocks_too_long",
+    malformed: code::INVALID_BLOCKS_FORMAT,
+    invalid: code::INVALID_BLOCKS,
+    too_long: code::MSG_BLOCKS_TOO_LONG,
     validate: |blocks| blocks::validate("/blocks", blocks),
     block_lists: |blocks| vec![("/blocks".to_owned(), blocks)],
 };
 pub(super) const ATTACHMENTS: ListArgument = ListArgument {
     name: "attachments",
-    malformed: "invalid_attachments",
-    invalid: "invalid_attachments",
-    too_long: "attachment_payload_limit_exceeded",
+    malformed: code::INVALID_ATTACHMENTS,
+    invalid: code::INVALID_ATTACHMENTS,
+    too_long: code::ATTACHMENT_PAYLOAD_LIMIT_EXCEEDED,
     validate: validate_attachments,
     block_lists: attached_blocks,
 };
@@ -114,7 +115,7 @@ impl Draft {
         let limits = &call.context.config;
         let text = match text(args)? {
             Some(text) if text.chars().count() > limits.text_chars_max => {
-                return Err(Failure::named("msg_too_long"));
+                return Err(Failure::named(code::MSG_TOO_LONG));
             }
             Some(text) => Some(stored_text(call, args, text).await?),
             None => None,
@@ -172,7 +173,7 @@ impl Draft {
     pub(super) fn content(self, call: &Call) -> Result<Content, Failure> {
         let content = self.merge_over(call, None)?;
         if content.text.is_empty() && content.blocks.is_empty() && content.attachments.is_empty() {
-            return Err(Failure::named("no_text"));
+            return Err(Failure::named(code::NO_TEXT));
         }
         Ok(content)
     }
@@ -297,7 +298,7 @@ pub(super) fn list_argument(
         return Ok(Some(String::new()));
     }
     if part.name == ATTACHMENTS.name && items.len() > ATTACHMENTS_MAX {
-        return Err(Failure::named("too_many_attachments"));
+        return Err(Failure::named(code::TOO_MANY_ATTACHMENTS));
     }
     args::check_depth(part.invalid, part.name, &bounded(&value, bytes_max, part.too_long)?)?;
     let faults = (part.validate)(&value);
@@ -317,24 +318,24 @@ fn text(args: &Parts<'_>) -> Result<Option<String>, Failure> {
     let markdown = args.markdown_text.as_deref();
     match markdown {
         Some(_) if text.is_some() || args.blocks.text().is_some() => {
-            Err(Failure::named("markdown_text_conflict"))
+            Err(Failure::named(code::MARKDOWN_TEXT_CONFLICT))
         }
-        Some(long) if long.chars().count() > MARKDOWN_CHARS_MAX => Err(Failure::named("msg_too_long")),
+        Some(long) if long.chars().count() > MARKDOWN_CHARS_MAX => Err(Failure::named(code::MSG_TOO_LONG)),
         _ => Ok(text.or(markdown).map(str::to_owned)),
     }
 }
 
 pub(super) fn metadata(given: Json<'_>, bytes_max: usize) -> Result<Option<String>, Failure> {
-    let malformed = |_| Failure::named("invalid_metadata_format");
+    let malformed = |_| Failure::named(code::INVALID_METADATA_FORMAT);
     let Some(value) = given.read().map_err(malformed)? else { return Ok(None) };
     if value.as_object().is_some_and(serde_json::Map::is_empty) {
         return Ok(Some(String::new()));
     }
     if !value["event_type"].is_string() || !value["event_payload"].is_object() {
-        return Err(Failure::named("invalid_metadata_schema"));
+        return Err(Failure::named(code::INVALID_METADATA_SCHEMA));
     }
-    let text = bounded(&value, bytes_max, "metadata_too_large")?;
-    args::check_depth("invalid_metadata_format", "metadata", &text)?;
+    let text = bounded(&value, bytes_max, code::METADATA_TOO_LARGE)?;
+    args::check_depth(code::INVALID_METADATA_FORMAT, "metadata", &text)?;
     Ok(Some(text))
 }
 

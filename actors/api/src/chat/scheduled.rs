@@ -15,13 +15,14 @@ use actors_slack::json;
 use actors_slack::json::Object;
 use actors_slack::json::message::content_fields_as;
 use actors_store::LogId;
+use proto::code;
 use proto::id::ConversationId;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{Content, ItemKind, ItemRow, Scheduled};
 use serde_json::json;
 
-const UNKNOWN: &str = "invalid_scheduled_message_id";
+const UNKNOWN: &str = code::INVALID_SCHEDULED_MESSAGE_ID;
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: UNKNOWN, missing: UNKNOWN };
 /// How far ahead a message may be scheduled: 120 days (Slack's limit).
 const AHEAD_MAX_US: Micros = 120 * 24 * 3600 * 1_000_000;
@@ -68,7 +69,7 @@ pub async fn schedule(call: &Call) -> ApiResult {
     let args = Schedule::parse(&call.args);
     let content = Draft::read(call, &args.parts).await?.content(call)?;
     let post_at_us = post_time(call, *args.post_at)?;
-    let thread_us = args.reply.thread_ts.get("invalid_thread_ts")?.unwrap_or(0);
+    let thread_us = args.reply.thread_ts.get(code::INVALID_THREAD_TS)?.unwrap_or(0);
     let reply_broadcast = args.reply.reply_broadcast.get()?;
     let conversation = access::writable_conversation(call, args.channel.get()?).await?;
     access::check_post(call, &conversation, thread_us != 0 && !reply_broadcast, &content).await?;
@@ -107,7 +108,7 @@ pub async fn update(call: &Call) -> ApiResult {
     let conversation = access::writable_conversation(call, &message.channel).await?;
     access::check_post(call, &conversation, message.thread_us != 0 && !message.reply_broadcast, &content)
         .await?;
-    match args.post_at.get("invalid_time")? {
+    match args.post_at.get(code::INVALID_TIME)? {
         None => {}
         Some(Micros::MAX) => message.post_at_us = call.context.host.now_us(),
         Some(_) => {
@@ -133,21 +134,21 @@ fn without_file_names(mut content: Content) -> Content {
 }
 
 fn post_time(call: &Call, post_at: Time) -> Result<Micros, Failure> {
-    let post_at_us = post_at.get("invalid_time")?.unwrap_or(0);
+    let post_at_us = post_at.get(code::INVALID_TIME)?.unwrap_or(0);
     let now = call.context.host.now_us();
     // The time may have passed since the first attempt scheduled the message.
     if post_at_us <= now.min(call.context.called_us()) {
-        return Err(Failure::named("time_in_past"));
+        return Err(Failure::named(code::TIME_IN_PAST));
     }
     if post_at_us > now + AHEAD_MAX_US {
-        return Err(Failure::named("time_too_far"));
+        return Err(Failure::named(code::TIME_TOO_FAR));
     }
     Ok(post_at_us)
 }
 
 async fn store(call: &Call, id: String, message: Scheduled, when: PutCondition) -> Result<(), Failure> {
     match Box::pin(ITEM_ERRORS.put(call, user_log(call), (id, What::Scheduled(message)), when)).await {
-        Err(failure) if failure.code == "item_too_large" => Err(Failure::named("msg_too_long")),
+        Err(failure) if failure.code == code::ITEM_TOO_LARGE => Err(Failure::named(code::MSG_TOO_LONG)),
         kept => kept.map(drop),
     }
 }
@@ -172,10 +173,10 @@ pub async fn delete(call: &Call) -> ApiResult {
 pub async fn list(call: &Call) -> ApiResult {
     let args = List::parse(&call.args);
 
-    let wrong = |_| Failure::named("invalid_channel");
+    let wrong = |_| Failure::named(code::INVALID_CHANNEL);
     let channel = args.channel.map(|id| ConversationId::parse(&id)).transpose().map_err(wrong)?;
-    let oldest = args.oldest.get("invalid_ts_oldest")?.unwrap_or(0);
-    let latest = args.latest.get("invalid_ts_latest")?.unwrap_or(Micros::MAX);
+    let oldest = args.oldest.get(code::INVALID_TS_OLDEST)?.unwrap_or(0);
+    let latest = args.latest.get(code::INVALID_TS_LATEST)?.unwrap_or(Micros::MAX);
     let limit = args.limit.get()?;
     let time = |row: &ItemRow| {
         let is_in_channel =
@@ -241,7 +242,7 @@ async fn check_capacity(
     };
     items::each(call, &user_log(call), ItemKind::Scheduled, count).await?;
     let has_capacity = total < ITEMS_MAX && in_window < WINDOW_MESSAGES_MAX;
-    if has_capacity { Ok(()) } else { Err(Failure::named("restricted_too_many")) }
+    if has_capacity { Ok(()) } else { Err(Failure::named(code::RESTRICTED_TOO_MANY)) }
 }
 
 /// Renders the message as it will be posted.

@@ -10,6 +10,7 @@ use actors_model::command::{CommandResult, Operation};
 use actors_model::conversation::stream::extended;
 use actors_slack::failure::Failure;
 use actors_slack::json;
+use proto::code;
 use proto::id::ConversationId;
 use proto::ts::{self, Micros};
 use proto::v1::Content;
@@ -58,7 +59,7 @@ pub async fn start(call: &Call) -> ApiResult {
         blocks.insert(0, json!({ "type": "plan", "title": "Plan" }));
     }
     let content = extended(Draft::author(call, &args.appearance)?, &piece(blocks, true));
-    let thread_us = args.thread_ts.get("invalid_thread_ts")?.unwrap_or(0);
+    let thread_us = args.thread_ts.get(code::INVALID_THREAD_TS)?.unwrap_or(0);
     let channel = access::destination(call, args.channel.get()?).await?;
     let post = Operation::Post { content, thread_us, reply_broadcast: false, client_msg_id: String::new() };
     let done = execute_message_command(call, &channel, post, String::new()).await?;
@@ -74,7 +75,7 @@ pub async fn append(call: &Call) -> ApiResult {
     let edit = Operation::Edit { target_us, content };
     if let Err(refusal) = execute_message_command(call, &channel, edit, String::new()).await {
         let is_stopped = session::is_stopped(call, &channel, target_us, &refusal).await?;
-        return Err(if is_stopped { Failure::named("stopped_by_user") } else { refusal });
+        return Err(if is_stopped { Failure::named(code::STOPPED_BY_USER) } else { refusal });
     }
     Ok(json::object(json!({ "channel": channel.as_str(), "ts": ts::format(target_us) })))
 }
@@ -140,7 +141,7 @@ fn new_blocks(call: &Call, args: &Piece<'_>) -> Result<Vec<Value>, Failure> {
 
 fn markdown(text: &str) -> Result<Option<Value>, Failure> {
     if text.chars().count() > MARKDOWN_CHARS_MAX {
-        return Err(Failure::named("msg_too_long"));
+        return Err(Failure::named(code::MSG_TOO_LONG));
     }
     Ok((!text.is_empty()).then(|| json!({ "type": "markdown", "text": text })))
 }
@@ -164,7 +165,7 @@ fn task_card(chunk: &Value) -> Result<Value, Failure> {
         card[name] = chunk[name].clone();
     }
     // The card may end up in the tasks of a plan.
-    args::check_depth("invalid_chunks", "chunks", &format!("[[[{card}]]]"))?;
+    args::check_depth(code::INVALID_CHUNKS, "chunks", &format!("[[[{card}]]]"))?;
     Ok(card)
 }
 
@@ -180,5 +181,5 @@ fn required_text<'a>(chunk: &'a Value, name: &str) -> Result<&'a str, Failure> {
 }
 
 fn invalid_chunks(why: &str) -> Failure {
-    Failure::validation("invalid_chunks", &[format!("{why} [json-pointer:/chunks]")])
+    Failure::validation(code::INVALID_CHUNKS, &[format!("{why} [json-pointer:/chunks]")])
 }

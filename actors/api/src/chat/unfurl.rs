@@ -10,6 +10,7 @@ use actors_model::markup;
 use actors_slack::failure::Failure;
 use actors_slack::json::{Object, real_name};
 use actors_slack::rtm;
+use proto::code;
 use proto::id::{ConversationId, UserId};
 use proto::ts::{self, Micros};
 use proto::v1::{Content, MessageRow, Reach};
@@ -49,9 +50,9 @@ pub async fn unfurl(call: &Call) -> ApiResult {
         Some(Value::Object(unfurls)) => unfurls,
         Some(_) => return Err(malformed()),
         None if prompt.is_some() => Object::new(),
-        None => return Err(Failure::named("missing_unfurls")),
+        None => return Err(Failure::named(code::MISSING_UNFURLS)),
     };
-    let cannot = || Failure::named("cannot_unfurl_url");
+    let cannot = || Failure::named(code::CANNOT_UNFURL_URL);
     let is_member = call.visible(channel.clone()).await?.ok_or_else(cannot)?.member;
     let row = call.context.store.message(&call.log(&channel), us).await?.ok_or_else(cannot)?;
     let content = row.content.as_ref().ok_or_else(cannot)?;
@@ -84,19 +85,19 @@ fn malformed() -> Failure {
 /// Returns the message that `channel` and `ts` name, or else `unfurl_id` and `source`.
 fn target(args: &Unfurl<'_>) -> Result<(ConversationId, Micros), Failure> {
     if let Some(channel) = &args.channel
-        && let Some(us) = args.ts.get("message_not_found")?
+        && let Some(us) = args.ts.get(code::MESSAGE_NOT_FOUND)?
     {
         return Ok((access::id(channel)?, us));
     }
     match (args.unfurl_id.as_deref(), args.source.as_deref()) {
         (None, None) => Err(Failure::missing(if args.channel.is_some() { "ts" } else { "channel" })),
-        (None, Some(_)) => Err(Failure::named("missing_unfurl_id")),
-        (Some(_), None) => Err(Failure::named("missing_source")),
-        (Some(_), Some(source)) if source != SOURCE => Err(Failure::named("invalid_source")),
+        (None, Some(_)) => Err(Failure::named(code::MISSING_UNFURL_ID)),
+        (Some(_), None) => Err(Failure::named(code::MISSING_SOURCE)),
+        (Some(_), Some(source)) if source != SOURCE => Err(Failure::named(code::INVALID_SOURCE)),
         (Some(id), Some(_)) => id
             .split_once('.')
             .and_then(|(channel, time)| ConversationId::parse(channel).ok().zip(ts::parse(time)))
-            .ok_or_else(|| Failure::named("invalid_unfurl_id")),
+            .ok_or_else(|| Failure::named(code::INVALID_UNFURL_ID)),
     }
 }
 
@@ -140,7 +141,7 @@ fn sign_in_prompt(call: &Call, args: &Unfurl<'_>) -> Result<Option<Content>, Fai
         text = format!("{text} <{}|Sign in>", markup::literal(url.as_str()).replace('|', "%7C"));
     }
     if text.chars().count() > config.text_chars_max {
-        return Err(Failure::named("msg_too_long"));
+        return Err(Failure::named(code::MSG_TOO_LONG));
     }
     Ok(Some(Content { text, blocks, ..rtm::author(&call.me.login) }))
 }
@@ -152,7 +153,7 @@ async fn show_to_author(
     row: &MessageRow,
     content: Content,
 ) -> Result<(), Failure> {
-    let cannot = || Failure::named("cannot_auth_user");
+    let cannot = || Failure::named(code::CANNOT_AUTH_USER);
     let author = UserId::parse(&row.sender).map_err(|_| cannot())?;
     call.context.store.member(&call.log(&channel), &author).await?.ok_or_else(cannot)?;
     let verb = Operation::Whisper { channel, sender: call.user().clone(), content, thread_us: row.thread_us };

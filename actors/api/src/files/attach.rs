@@ -12,6 +12,7 @@ use actors_model::command::Operation;
 use actors_model::conversation::files::{CONVERSATIONS_MAX, FILES_MAX, references, share_id};
 use actors_model::conversation::stream;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::id::{ConversationId, FileId, UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::{Content, File, ItemKind, Reach};
@@ -54,12 +55,12 @@ pub(crate) async fn requested(
     ids: Vec<String>,
 ) -> Result<Vec<File>, Failure> {
     if ids.len() > FILES_MAX {
-        return Err(Failure::named("too_many_files"));
+        return Err(Failure::named(code::TOO_MANY_FILES));
     }
     if !ids.is_empty() && !has_file_scope(call) {
         call.require_scope("files:write")?;
     }
-    let not_found = || Failure::named("file_not_found");
+    let not_found = || Failure::named(code::FILE_NOT_FOUND);
     for id in &ids {
         let id = FileId::parse(id).map_err(|_| not_found())?;
         if !may_share(call, channel, &id).await? {
@@ -172,7 +173,7 @@ async fn check_write(call: &Call, channel: &ConversationId, verb: &Operation) ->
         }
         Operation::Edit { target_us, .. } => {
             let row = call.context.store.message(&call.log(channel), *target_us).await?;
-            let row = row.ok_or_else(|| Failure::named("message_not_found"))?;
+            let row = row.ok_or_else(|| Failure::named(code::MESSAGE_NOT_FOUND))?;
             Ok(call.me.actor().may_with_message(row.sender == call.user().as_str(), OnMessage::Edit)?)
         }
         _ => Ok(()),

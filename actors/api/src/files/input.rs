@@ -11,6 +11,7 @@ use actors_slack::blocks::find_element;
 use actors_slack::failure::Failure;
 use actors_slack::json::file;
 use actors_store::StoreError;
+use proto::code;
 use proto::id::{FileId, UserId};
 use proto::v1::File;
 use serde_json::{Value, json};
@@ -62,18 +63,18 @@ pub async fn submit(call: &Call, view: &Value, state: &mut Value, bot: &UserId) 
         let refusal = |code: &'static str| Failure::named(code).with("block_id", block_id);
         let limit = element["max_files"].as_u64().unwrap_or(INPUT_FILES_MAX).min(INPUT_FILES_MAX);
         if ids.len() as u64 > limit || start + ids.len() > FILES_MAX {
-            return Err(refusal("too_many_files"));
+            return Err(refusal(code::TOO_MANY_FILES));
         }
         for id in ids {
             call.require_scope("files:read")?;
             let id = id.filter(|id| id.owner().as_ref() == Some(call.user()));
-            let id = id.ok_or_else(|| refusal("file_not_found"))?;
+            let id = id.ok_or_else(|| refusal(code::FILE_NOT_FOUND))?;
             let stored = access::stored_metadata(&call.context, call.workspace(), &id).await?;
             if !has_type(
                 element,
-                &stored.and_then(|kept| kept.file).ok_or_else(|| refusal("file_not_found"))?,
+                &stored.and_then(|kept| kept.file).ok_or_else(|| refusal(code::FILE_NOT_FOUND))?,
             ) {
-                return Err(refusal("invalid_file_type"));
+                return Err(refusal(code::INVALID_FILE_TYPE));
             }
             accepted.push(id);
         }

@@ -12,6 +12,7 @@ use actors_slack::failure::Failure;
 use actors_slack::json::stored::JsonList;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
 use futures::stream::{self, StreamExt, TryStreamExt};
+use proto::code;
 use proto::id::{FileId, UserId};
 use proto::ts::Micros;
 use proto::v1::item_row::What;
@@ -48,14 +49,14 @@ struct FileFilter {
 impl FileFilter {
     fn read(args: &List<'_>) -> Result<Self, Failure> {
         let user = args.user.as_deref().map(UserId::parse);
-        let user = user.transpose().map_err(|_| Failure::named("user_not_found"))?;
+        let user = user.transpose().map_err(|_| Failure::named(code::USER_NOT_FOUND))?;
         let types = args.types.read()?;
         let known = ["all", "spaces", "snippets", "images", "gdocs", "zips", "pdfs"];
         if !types.iter().all(|file_filter| known.contains(&file_filter.as_str())) {
-            return Err(Failure::named("unknown_type"));
+            return Err(Failure::named(code::UNKNOWN_TYPE));
         }
-        let from_us = args.ts_from.get("invalid_arguments")?.unwrap_or(0);
-        let to_us = args.ts_to.get("invalid_arguments")?.unwrap_or(Micros::MAX);
+        let from_us = args.ts_from.get(code::INVALID_ARGUMENTS)?.unwrap_or(0);
+        let to_us = args.ts_to.get(code::INVALID_ARGUMENTS)?.unwrap_or(Micros::MAX);
         Ok(Self { user, from_us, to_us, types })
     }
     /// Returns the file id of an upload or a share that passes the filters.

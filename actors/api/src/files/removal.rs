@@ -6,12 +6,13 @@ use actors_files::{access, deletion};
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::id::{ConversationId, FileId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::KeptFile;
 use proto::v1::item_row::What;
 
-const NOT_FOUND: Refusal = Refusal::Named("file_not_found");
+const NOT_FOUND: Refusal = Refusal::Named(code::FILE_NOT_FOUND);
 
 /// Deletes a file. Messages that contained it then show it as deleted.
 #[cluster::boxed]
@@ -51,7 +52,7 @@ async fn as_owner(
 ) -> Result<(), Refusal> {
     let owner = id.owner().ok_or(NOT_FOUND)?;
     match context.execute(Context::user(workspace, &owner), Command::by(&owner, verb)).await {
-        Err(Refusal::Named("item_not_found")) => Err(NOT_FOUND),
+        Err(Refusal::Named(code::ITEM_NOT_FOUND)) => Err(NOT_FOUND),
         done => done.map(drop),
     }
 }

@@ -14,6 +14,7 @@ use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_slack::{json, rtm};
+use proto::code;
 use proto::id::FileId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -94,7 +95,7 @@ pub async fn upload(call: &Call) -> ApiResult {
             };
             uploaded.await.map_err(FileUploadError::failure)?.0
         }
-        (None, None) => return Err(Failure::named("no_file_data")),
+        (None, None) => return Err(Failure::named(code::NO_FILE_DATA)),
     };
     let title = args.title;
     let files = share(call, &args.sharing, vec![(id, title)], &args.sharing.channels.read()?, "").await?;
@@ -116,7 +117,7 @@ async fn share(
     let thread_us = thread(call, args, &to).await?;
     let text = args.initial_comment.clone();
     if text.chars().count() > call.context.config.text_chars_max {
-        return Err(Failure::named("msg_too_long"));
+        return Err(Failure::named(code::MSG_TOO_LONG));
     }
     let text = markup::escaped(&markup::linked(&text, call.context.config.text_chars_max));
     let (text, blocks) = Box::pin(chat::file_comment(call, &args.linking, text, args.blocks)).await?;
@@ -170,12 +171,12 @@ async fn destinations(call: &Call, channels: &[String]) -> Result<Vec<VisibleCon
 
 /// Returns the requested thread, or 0 for none. A thread requires exactly one target conversation.
 async fn thread(call: &Call, args: &Sharing<'_>, to: &[VisibleConversation]) -> Result<Micros, Failure> {
-    let Some(us) = args.thread_ts.get("invalid_thread_ts")? else { return Ok(0) };
+    let Some(us) = args.thread_ts.get(code::INVALID_THREAD_TS)? else { return Ok(0) };
     let [conversation] = to else {
         return Err(Failure::argument("thread_ts", "requires exactly one conversation"));
     };
     let parent = call.context.store.message(&call.log(&conversation.id), us).await?;
-    parent.map(|_| us).ok_or_else(|| Failure::named("thread_not_found"))
+    parent.map(|_| us).ok_or_else(|| Failure::named(code::THREAD_NOT_FOUND))
 }
 
 /// Turns an upload into a file of the caller. The content is moved first, so that a file never exists without it.

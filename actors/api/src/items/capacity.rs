@@ -7,6 +7,7 @@ use actors_model::access::InConversation;
 use actors_model::schedule;
 use actors_slack::failure::Failure;
 use actors_store::LogId;
+use proto::code;
 use proto::id::ConversationId;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
@@ -32,7 +33,7 @@ pub async fn check_capacity(call: &Call, log: &LogId, kind: ItemKind) -> Result<
             count
         }
     };
-    if count < ITEMS_MAX { Ok(()) } else { Err(Failure::named("limit_reached")) }
+    if count < ITEMS_MAX { Ok(()) } else { Err(Failure::named(code::LIMIT_REACHED)) }
 }
 
 /// A pin or a star.
@@ -72,7 +73,7 @@ async fn count_bound_to_messages(call: &Call, log: &LogId, kind: ItemKind) -> Re
                 "nothing was saved, because {HIDDEN_STARS_MAX} saved items are in conversations that you cannot \
                 read; join one of them again, and remove its items"
             );
-            return Err(Failure::validation("limit_reached", &[why]));
+            return Err(Failure::validation(code::LIMIT_REACHED, &[why]));
         }
     }
     count_without_orphans(call, log, kind, shown, ITEMS_MAX).await

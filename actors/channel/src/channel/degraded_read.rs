@@ -8,6 +8,7 @@ use super::{ActiveChannel, HotState};
 use crate::mailbox_limiter::Permit;
 use actors_model::aggregate::Aggregate;
 use actors_store::StoreError;
+use proto::code;
 use proto::id::UserId;
 use proto::refusal::Refusal;
 use proto::v1::Event;
@@ -91,7 +92,7 @@ impl ActiveChannel {
         };
         let forgotten =
             || Refusal::OutOfReach("the channel's owner does not have these events in memory".into());
-        let recalled = recalled.ok_or(Refusal::Named("not_in_channel"));
+        let recalled = recalled.ok_or(Refusal::Named(code::NOT_IN_CHANNEL));
         let _ = reply.send(Ok(recalled.and_then(|replay| replay.ok_or_else(forgotten))));
     }
 }

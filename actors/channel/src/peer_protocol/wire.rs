@@ -1,6 +1,5 @@
 //! Conversions between calls, responses and one-way messages and their schema (`peer.proto`).
 
-mod codes;
 mod events;
 mod refusal;
 

@@ -10,6 +10,7 @@ use actors_slack::json::Viewer;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_store::{READ_ROWS_MAX, StoreError};
 use futures::future::{try_join, try_join_all};
+use proto::code;
 use proto::id::ConversationId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -71,10 +72,14 @@ pub fn describe_channel(VisibleConversation { id, row, member }: VisibleConversa
 fn check_limits(query: &DirectoryQuery) -> Result<(), Refusal> {
     let exact = (query.ids.len() + query.names.len()) as u64;
     if exact + u64::from(query.users) + u64::from(query.channels) > RESULTS_MAX as u64 {
-        return Err(Refusal::Named("too_many_results"));
+        return Err(Refusal::Named(code::TOO_MANY_RESULTS));
     }
     let mut texts = query.ids.iter().chain(&query.names).chain([&query.text]);
-    if texts.any(|text| text.len() > TEXT_BYTES_MAX) { Err(Refusal::Named("query_too_long")) } else { Ok(()) }
+    if texts.any(|text| text.len() > TEXT_BYTES_MAX) {
+        Err(Refusal::Named(code::QUERY_TOO_LONG))
+    } else {
+        Ok(())
+    }
 }
 
 fn find_users(

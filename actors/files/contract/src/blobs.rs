@@ -5,6 +5,7 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
+use proto::code;
 use proto::refusal::Refusal;
 use std::ops::Range;
 
@@ -23,7 +24,7 @@ impl From<BlobError> for Failure {
     fn from(error: BlobError) -> Self {
         tracing::warn!(%error, "file storage operation failed");
         match error {
-            BlobError::Full(_) => Self::named("storage_limit_reached"),
+            BlobError::Full(_) => Self::named(code::STORAGE_LIMIT_REACHED),
             BlobError::Broken(why) => Refusal::Unavailable(why).into(),
         }
     }

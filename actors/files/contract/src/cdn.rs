@@ -6,6 +6,7 @@
 use super::BlobNames;
 use actors_slack::failure::Failure;
 use aws_lc_rs::hmac;
+use proto::code;
 use proto::ts::Micros;
 use subtle::ConstantTimeEq;
 
@@ -53,7 +54,7 @@ impl Cdn {
 
     /// Checks a path below [`PATH_PREFIX`].
     pub fn verify<'a>(&self, path: &'a str, now_us: Micros) -> Result<Signed<'a>, Failure> {
-        let invalid = || Failure::named("invalid_signature");
+        let invalid = || Failure::named(code::INVALID_SIGNATURE);
         let (path, signature) = path.rsplit_once('/').ok_or_else(invalid)?;
         if !bool::from(self.signature(path).as_bytes().ct_eq(signature.as_bytes())) {
             return Err(invalid());
@@ -62,7 +63,7 @@ impl Cdn {
         let [names, side, expires_s] = parts[..] else { return Err(invalid()) };
         let expires_s: u64 = expires_s.parse().map_err(|_| invalid())?;
         match expires_s.saturating_sub(now_us / 1_000_000) {
-            0 => Err(Failure::named("url_expired")),
+            0 => Err(Failure::named(code::URL_EXPIRED)),
             seconds_left => {
                 Ok(Signed { names, side: side.parse().ok().filter(|side| *side != 0), seconds_left })
             }

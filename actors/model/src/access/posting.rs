@@ -4,6 +4,7 @@
 use super::settings::{Audience, Settings};
 use super::{Actor, InWorkspace, Role, Verdict, require};
 use crate::message_text::Mentions;
+use proto::code;
 use proto::ts::Micros;
 use proto::v1::{Content, ConversationKind, ConversationRow, PostingRule};
 use serde_json::{Value, json};
@@ -100,9 +101,9 @@ impl Rights {
     /// Decides a contribution with these requirements.
     pub fn meet(&self, needs: Requirements) -> Verdict {
         let may_post = needs.audience.is_none_or(|audience| audience.includes(self.actor.role));
-        require(may_post, "restricted_action_read_only_channel")?;
+        require(may_post, code::RESTRICTED_ACTION_READ_ONLY_CHANNEL)?;
         if let (Some(age_us), Some(seconds)) = (needs.edit_after_us, self.settings.edit_window().seconds()) {
-            require(age_us < u64::from(seconds) * 1_000_000, "edit_window_closed")?;
+            require(age_us < u64::from(seconds) * 1_000_000, code::EDIT_WINDOW_CLOSED)?;
         }
         if needs.mentions_everyone {
             self.actor.may_under(&self.settings, InWorkspace::MentionEveryone)?;

@@ -4,6 +4,7 @@ use super::message_cache::MessageLookup;
 use super::{Conversation, append_silent, check_content};
 use crate::aggregate::{Decision, MissingRow};
 use crate::command::{Command, Operation};
+use proto::code;
 use proto::id::ConversationId;
 use proto::ts::Micros;
 use proto::v1::event::Body;
@@ -60,7 +61,7 @@ impl Conversation {
     pub(super) fn show_call(&self, target_us: Micros, call: &str) -> Decision {
         let row = match self.rows.find(target_us) {
             MessageLookup::Unknown => return Decision::Need(MissingRow::Message(target_us)),
-            MessageLookup::Absent => return Decision::refuse("message_not_found"),
+            MessageLookup::Absent => return Decision::refuse(code::MESSAGE_NOT_FOUND),
             MessageLookup::Row(row) => row,
         };
         let call: Value = serde_json::from_str(call).unwrap_or_default();

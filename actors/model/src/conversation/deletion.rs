@@ -6,6 +6,7 @@ use crate::aggregate::Decision;
 use crate::command::{Command, Operation};
 use crate::deletion::{append, carried, decide_erasure};
 use actors_store::ViewWrite;
+use proto::code;
 use proto::v1::event::Body;
 use proto::v1::{ConversationRow, Event, ItemDropped};
 
@@ -29,7 +30,7 @@ impl Conversation {
             (_, Operation::Drop { kind, id }, None) => {
                 Some(append(Body::ItemDropped(ItemDropped { kind: (*kind).into(), id: id.clone() })))
             }
-            _ => Some(Decision::refuse("channel_not_found")),
+            _ => Some(Decision::refuse(code::CHANNEL_NOT_FOUND)),
         }
     }
 

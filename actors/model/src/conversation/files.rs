@@ -9,6 +9,7 @@ use super::{Conversation, append_silent};
 use crate::aggregate::{Decision, EventEffects, MissingRow};
 use crate::command::{Command, EventContext};
 use actors_store::{ViewWrite, erasure};
+use proto::code;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::event::Body;
@@ -125,7 +126,7 @@ pub(super) fn follow_edit(content: &mut Content, added: &[File]) -> Result<(), R
     for id in Vec::from_iter(deleted.map(|file| file.id.clone())) {
         links::remove_name(content, &id);
     }
-    if count(&content.files) > limit { Err(Refusal::Named("too_many_files")) } else { Ok(()) }
+    if count(&content.files) > limit { Err(Refusal::Named(code::TOO_MANY_FILES)) } else { Ok(()) }
 }
 
 /// Returns a message's files, excluding deleted ones.
@@ -144,15 +145,15 @@ impl Conversation {
     /// message as edited. Any other item lists the file in the conversation.
     pub(super) fn update_file(&self, id: &str, item: &ItemRow) -> Decision {
         let (Some((file, us)), Some(What::SharedFile(update))) = (parse_share_id(id), &item.what) else {
-            return Decision::refuse("item_not_found");
+            return Decision::refuse(code::ITEM_NOT_FOUND);
         };
         let row = match self.rows.find(us) {
             MessageLookup::Unknown => return Decision::Need(MissingRow::Message(us)),
-            MessageLookup::Absent => return Decision::refuse("item_not_found"),
+            MessageLookup::Absent => return Decision::refuse(code::ITEM_NOT_FOUND),
             MessageLookup::Row(row) => row,
         };
         let Some(shown) = files(&row).find(|shown| shown.id == file) else {
-            return Decision::refuse("item_not_found");
+            return Decision::refuse(code::ITEM_NOT_FOUND);
         };
         let Some(new) = &update.file else {
             let filetype = shown.filetype.clone();
@@ -183,16 +184,16 @@ impl Conversation {
     /// Decides a file deletion. Only the system may send this command, after it has checked who owns the file.
     pub(super) fn drop_file(&self, command: &Command, id: &str) -> Decision {
         if command.sender.is_some() {
-            return Decision::refuse("no_permission");
+            return Decision::refuse(code::NO_PERMISSION);
         }
-        let Some((file, us)) = parse_share_id(id) else { return Decision::refuse("item_not_found") };
+        let Some((file, us)) = parse_share_id(id) else { return Decision::refuse(code::ITEM_NOT_FOUND) };
         match self.rows.find(us) {
             MessageLookup::Unknown => Decision::Need(MissingRow::Message(us)),
             MessageLookup::Row(row) if files(&row).any(|shown| shown.id == file) => {
                 let kind = ItemKind::SharedFile.into();
                 append_silent(Body::ItemDropped(ItemDropped { kind, id: id.to_owned() }))
             }
-            MessageLookup::Row(_) | MessageLookup::Absent => Decision::refuse("item_not_found"),
+            MessageLookup::Row(_) | MessageLookup::Absent => Decision::refuse(code::ITEM_NOT_FOUND),
         }
     }
 

@@ -9,6 +9,7 @@ use super::{Conversation, append_silent, set_description};
 use crate::aggregate::{Decision, EventDraft, MissingRow};
 use crate::command::{Command, Operation};
 use crate::item_table::PutCondition;
+use proto::code;
 use proto::id::UserId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -44,7 +45,7 @@ impl Conversation {
         self.ends_with_live_event = !event.past;
     }
 
-    /// Dates a removal directly after the history, unless somebody has written since its sender looked at the log.
+    /// Dates a removal directly after the history, unless an event was appended after its sender read the log.
     pub(super) fn date_removal(&self, decision: Decision) -> Decision {
         if self.ends_with_live_event { decision } else { with_import_time(AFTER_HISTORY, decision) }
     }
@@ -62,7 +63,7 @@ impl Conversation {
             let members: Vec<UserId> = members.collect();
             return with_import_time(at_us, self.create(&created.name, created.kind(), &members));
         }
-        let Some(row) = &self.row else { return Decision::refuse("channel_not_found") };
+        let Some(row) = &self.row else { return Decision::refuse(code::CHANNEL_NOT_FOUND) };
         if !self.created || after_us > self.last_us {
             return Decision::Refuse(Refusal::Busy { retry_after_ms: EARLY_RETRY_MS });
         }
@@ -96,7 +97,7 @@ impl Conversation {
                 let keep = Operation::Keep { id: id.clone(), item: item.clone(), when: PutCondition::Absent };
                 self.items.decide(&Command { verb: Arc::new(keep), ..command.clone() })
             }
-            _ => Decision::refuse("method_not_supported_for_channel_type"),
+            _ => Decision::refuse(code::METHOD_NOT_SUPPORTED_FOR_CHANNEL_TYPE),
         };
         if is_removal { self.date_removal(decision) } else { with_import_time(at_us, decision) }
     }
@@ -106,7 +107,7 @@ impl Conversation {
             return match self.rows.find(at_us) {
                 MessageLookup::Unknown => Decision::Need(MissingRow::Past(at_us)),
                 MessageLookup::Row(row) => Decision::Nothing(Some(row)),
-                MessageLookup::Absent => Decision::refuse("history_is_newer"),
+                MessageLookup::Absent => Decision::refuse(code::HISTORY_IS_NEWER),
             };
         }
         match self.root_of(posted.thread_us) {
@@ -137,7 +138,9 @@ impl Conversation {
 /// Adapts a decision for an import: a duplicate is a no-op instead of a refusal, and a new event gets the time `at_us`.
 fn with_import_time(at_us: Micros, decision: Decision) -> Decision {
     match decision {
-        Decision::Refuse(Refusal::Named("already_reacted" | "item_exists")) => Decision::Nothing(None),
+        Decision::Refuse(Refusal::Named(code::ALREADY_REACTED | code::ITEM_EXISTS)) => {
+            Decision::Nothing(None)
+        }
         Decision::Append(draft) => Decision::Append(Box::new(EventDraft { at_us: at_us.max(1), ..*draft })),
         other => other,
     }

@@ -9,6 +9,7 @@ use crate::access::{InConversation, Place};
 use crate::aggregate::Decision;
 use crate::command::{Command, Operation};
 use actors_store::row_keys::kind_of;
+use proto::code;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::event::Body;
@@ -32,7 +33,7 @@ impl Conversation {
             // A surface gives a moderator's deletion this reach once it has recorded it in the audit log.
             (
                 Operation::Delete { target_us },
-                Decision::Refuse(Refusal::Named("cant_delete_message" | "is_archived")),
+                Decision::Refuse(Refusal::Named(code::CANT_DELETE_MESSAGE | code::IS_ARCHIVED)),
             ) if command.reach == Reach::Anywhere => {
                 let place = Place::new(row, self.members.contains(sender));
                 if rights?.actor.may_in(place, InConversation::Moderate).is_ok() {

@@ -10,6 +10,7 @@ use crate::access::OnMessage;
 use crate::aggregate::{Decision, MissingRow};
 use crate::command::Command;
 use crate::markup;
+use proto::code;
 use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::{self, Content, MessageKind};
@@ -31,17 +32,19 @@ impl Conversation {
         let row = match self.rows.find(target_us) {
             MessageLookup::Unknown => return Decision::Need(MissingRow::Message(target_us)),
             MessageLookup::Row(row) if row.kind() == MessageKind::Plain => row,
-            MessageLookup::Absent | MessageLookup::Row(_) => return Decision::refuse("message_not_found"),
+            MessageLookup::Absent | MessageLookup::Row(_) => {
+                return Decision::refuse(code::MESSAGE_NOT_FOUND);
+            }
         };
         if super::write::may(command, &row, OnMessage::Edit).is_err() {
-            return Decision::refuse("message_not_owned_by_app");
+            return Decision::refuse(code::MESSAGE_NOT_OWNED_BY_APP);
         }
         let Some(before) = row.content.clone().filter(|content| content.streaming) else {
-            return Decision::refuse("message_not_in_streaming_state");
+            return Decision::refuse(code::MESSAGE_NOT_IN_STREAMING_STATE);
         };
         // A stream that has used up its edits can still be stopped.
         if piece.streaming && row.body_seqs.len() > self.limits.message_edits_max {
-            return Decision::refuse("edit_window_closed");
+            return Decision::refuse(code::EDIT_WINDOW_CLOSED);
         }
         let mut content = extended(before, piece);
         let attached = super::files::follow_edit(&mut content, &piece.files);

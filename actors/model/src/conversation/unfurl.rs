@@ -6,6 +6,7 @@ use crate::access::OnMessage;
 use crate::aggregate::{Decision, MissingRow};
 use crate::command::Command;
 use crate::markup;
+use proto::code;
 use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::{self, Content, MessageKind};
@@ -19,15 +20,17 @@ impl Conversation {
         let row = match self.rows.find(target_us) {
             MessageLookup::Unknown => return Decision::Need(MissingRow::Message(target_us)),
             MessageLookup::Row(row) if row.kind() == MessageKind::Plain => row,
-            MessageLookup::Absent | MessageLookup::Row(_) => return Decision::refuse("message_not_found"),
+            MessageLookup::Absent | MessageLookup::Row(_) => {
+                return Decision::refuse(code::MESSAGE_NOT_FOUND);
+            }
         };
         if row.body_seqs.len() > self.limits.message_edits_max {
-            return Decision::refuse("edit_window_closed");
+            return Decision::refuse(code::EDIT_WINDOW_CLOSED);
         }
         let mut content = row.content.clone().unwrap_or_default();
         if let Ok([link]) = serde_json::from_str::<[String; 1]>(attachments) {
             if write::may(command, &row, OnMessage::Edit).is_err() {
-                return Decision::refuse("cant_update_message");
+                return Decision::refuse(code::CANT_UPDATE_MESSAGE);
             }
             remove_unfurls(&mut content.attachments, |other| other == link);
             if !content.removed_previews.contains(&link) && markup::urls(&content.text).contains(&link) {

@@ -5,6 +5,7 @@
 
 use super::append;
 use crate::aggregate::Decision;
+use proto::code;
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
 use proto::v1::{FileRecord, ItemDropped, ItemKind, ItemRow};
@@ -19,7 +20,7 @@ pub const CALL_PREFIX: &str = "call:";
 pub(super) fn decide(id: &str, item: &ItemRow, existing: Option<&ItemRow>) -> Option<Decision> {
     let new = record(item).filter(|_| id.starts_with(DRAFT_PREFIX) || id.starts_with(CALL_PREFIX))?;
     if new.text_seq != existing.and_then(record).map_or(0, |stored| stored.text_seq) {
-        return Some(Decision::refuse("item_exists"));
+        return Some(Decision::refuse(code::ITEM_EXISTS));
     }
     let removal = || ItemDropped { kind: ItemKind::FileRecord.into(), id: id.to_owned() };
     (new.text.is_empty() && existing.is_some()).then(|| append(Body::ItemDropped(removal())))

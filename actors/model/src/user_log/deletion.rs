@@ -7,6 +7,7 @@ use crate::deletion::{carried, decide_erasure};
 use crate::item_table::PutCondition;
 use actors_store::ViewWrite;
 use actors_store::row_keys::kind_of;
+use proto::code;
 use proto::id::ConversationId;
 use proto::v1::event::Body;
 use proto::v1::{Event, ItemKind, MarkRow};
@@ -37,7 +38,7 @@ impl UserLog {
             | Operation::Ask(_) => true,
             _ => false,
         };
-        (adds_data && self.is_closed()).then(|| Decision::refuse("account_inactive"))
+        (adds_data && self.is_closed()).then(|| Decision::refuse(code::ACCOUNT_INACTIVE))
     }
 
     pub(crate) fn apply_deletion(&mut self, event: &Event) -> Option<Vec<ViewWrite>> {

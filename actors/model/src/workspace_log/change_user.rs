@@ -4,6 +4,7 @@
 use super::{WorkspaceLog, profile};
 use crate::access::{Actor, InWorkspace, Role, Verdict};
 use crate::command::Command;
+use proto::code;
 use proto::id::UserId;
 use proto::refusal::Refusal;
 use proto::v1::{UserChanged, UserRow, WorkspaceRole};
@@ -16,21 +17,21 @@ impl WorkspaceLog {
         user: &UserId,
         fields: &[(String, String)],
     ) -> Result<Option<UserChanged>, Refusal> {
-        let row = self.users.get(user).ok_or(Refusal::Named("user_not_found"))?;
+        let row = self.users.get(user).ok_or(Refusal::Named(code::USER_NOT_FOUND))?;
         let next = profile::with_fields(row, fields).map_err(Refusal::Named)?;
         if let Some(sender) = &command.sender {
             self.check_sender(sender, user, row, &next)?;
         }
         let assigns_role = next.role != row.role;
         if assigns_role && row.bot {
-            return Err(Refusal::Named("user_is_bot"));
+            return Err(Refusal::Named(code::USER_IS_BOT));
         }
         if fields.iter().any(|(name, _)| name == profile::ROLE) && Role::of(&next) == Role::Owner {
             Actor::of(&next).may(InWorkspace::BeAdded)?;
         }
         let is_exempt = command.sender.is_none() && lifts_owner_guard(fields, row);
         if is_active_owner(row) && !is_active_owner(&next) && !is_exempt && !self.has_owner_besides(user) {
-            return Err(Refusal::Named("last_owner"));
+            return Err(Refusal::Named(code::LAST_OWNER));
         }
         if next.name.to_lowercase() != row.name.to_lowercase() {
             self.check_user_name(&next.name, "").map_err(Refusal::Named)?;
@@ -38,7 +39,7 @@ impl WorkspaceLog {
         if !next.email.is_empty()
             && self.emails.get(&next.email.to_lowercase()).is_some_and(|owner| owner != user)
         {
-            return Err(Refusal::Named("email_taken"));
+            return Err(Refusal::Named(code::EMAIL_TAKEN));
         }
         let role = if assigns_role { next.role } else { WorkspaceRole::Unknown.into() };
         let name = if next.name == row.name { String::new() } else { next.name.clone() };

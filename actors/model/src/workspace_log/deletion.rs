@@ -8,6 +8,7 @@ use crate::deletion::{
     WORKSPACE_NAME_ITEM_ID, append, carried, decide_erasure, redaction, renamed_workspace,
 };
 use actors_store::ViewWrite;
+use proto::code;
 use proto::id::{ConversationId, UserId};
 use proto::v1::event::Body;
 use proto::v1::{ConversationKind, Event, ItemKind, WorkspaceRow};
@@ -32,28 +33,28 @@ impl WorkspaceLog {
             }
             (_, Operation::Import { what, .. }) => match &**what {
                 Body::UserChanged(changed) if self.is_erased(&changed.user) => Decision::Nothing(None),
-                _ if is_closed => Decision::refuse("team_not_found"),
+                _ if is_closed => Decision::refuse(code::TEAM_NOT_FOUND),
                 Body::ConversationAdded(added) if self.is_deleted(&added.channel) => {
-                    Decision::refuse("channel_deleted")
+                    Decision::refuse(code::CHANNEL_DELETED)
                 }
                 _ => return None,
             },
             (_, Operation::ChangeUser { user, fields }) if self.is_erased(user.as_str()) => {
                 match fields.iter().any(|(name, value)| name == DEACTIVATED && value == "true") {
                     true => Decision::Nothing(None),
-                    false => Decision::refuse("user_erased"),
+                    false => Decision::refuse(code::USER_ERASED),
                 }
             }
             (_, Operation::Drop { .. }) => return None,
-            _ if is_closed => Decision::refuse("team_not_found"),
+            _ if is_closed => Decision::refuse(code::TEAM_NOT_FOUND),
             // A late notice to an erased user must not open their conversation with themselves.
             (_, Operation::AddConversation { members, .. })
                 if members.len() == 1 && self.is_erased(members[0].as_str()) =>
             {
-                Decision::refuse("user_erased")
+                Decision::refuse(code::USER_ERASED)
             }
             (_, Operation::RenameConversation { channel, .. }) if self.is_deleted(channel.as_str()) => {
-                Decision::refuse("channel_not_found")
+                Decision::refuse(code::CHANNEL_NOT_FOUND)
             }
             _ => return None,
         })

@@ -2,6 +2,7 @@
 
 use crate::access::Role;
 use crate::time_zone::{self, Zone};
+use proto::code;
 use proto::ts::Micros;
 use proto::v1::{UserAdded, UserChanged, UserProfile, UserRow};
 
@@ -24,7 +25,7 @@ pub const ROLE: &str = "role";
 pub const HANDLE: &str = "handle";
 /// The field with which the system may remove the last owner: `any`, or `unassigned` for one whose role was never
 /// assigned.
-pub const LAST_OWNER: &str = "last_owner";
+pub const LAST_OWNER: &str = code::LAST_OWNER;
 
 /// The field that holds the URL of the profile photo. Only the photo methods set it.
 pub const PHOTO_URL: &str = "photo_url";
@@ -73,25 +74,29 @@ pub(super) fn with_fields(row: &UserRow, fields: &[(String, String)]) -> Result<
         let is_status = *name == "status_text";
         let chars_max = if is_status { STATUS_CHARS_MAX } else { FIELD_CHARS_MAX };
         match value.chars().count() > chars_max {
-            true if is_status => return Err("profile_status_set_failed_too_long"),
-            true => return Err("profile_too_long"),
+            true if is_status => return Err(code::PROFILE_STATUS_SET_FAILED_TOO_LONG),
+            true => return Err(code::PROFILE_TOO_LONG),
             false if name.ends_with("_name") && RESERVED_NAMES.contains(&value.to_lowercase().as_str()) => {
-                return Err("reserved_name");
+                return Err(code::RESERVED_NAME);
             }
-            false if value.chars().any(char::is_control) => return Err("invalid_profile"),
+            false if value.chars().any(char::is_control) => return Err(code::INVALID_PROFILE),
             false => value.clone_into(accessor(&mut next)),
         }
     }
     if let Some(until) = new(STATUS_EXPIRATION) {
-        let seconds: u64 = if until.is_empty() { Ok(0) } else { until.parse() }.or(Err("invalid_profile"))?;
+        let seconds: u64 =
+            if until.is_empty() { Ok(0) } else { until.parse() }.or(Err(code::INVALID_PROFILE))?;
         profile_mut(&mut next).status_until_us = seconds.saturating_mul(1_000_000);
     }
     if let Some(name) =
         new(time_zone::FIELD).filter(|name| !name.eq_ignore_ascii_case(time_zone::name_of(row)))
     {
         let zone = Zone::named(name);
-        let name =
-            if name.is_empty() { "" } else { zone.as_ref().and_then(Zone::name).ok_or("invalid_profile")? };
+        let name = if name.is_empty() {
+            ""
+        } else {
+            zone.as_ref().and_then(Zone::name).ok_or(code::INVALID_PROFILE)?
+        };
         let profile = profile_mut(&mut next);
         profile.tz = name.to_owned();
         profile.tz_label = String::new();
@@ -104,14 +109,14 @@ pub(super) fn with_fields(row: &UserRow, fields: &[(String, String)]) -> Result<
         *is = new(name).map_or(*is, |value| value == "true");
     }
     if let Some(role) = new(ROLE) {
-        Role::parse(role).ok_or("invalid_profile")?.assign_to(&mut next);
+        Role::parse(role).ok_or(code::INVALID_PROFILE)?.assign_to(&mut next);
     }
     if let Some(handle) = new(HANDLE) {
         handle.clone_into(&mut next.name);
     }
     if let Some(since_us) = new(CREDENTIALS_SINCE) {
         next.credentials_since_us =
-            row.credentials_since_us.max(since_us.parse().or(Err("invalid_profile"))?);
+            row.credentials_since_us.max(since_us.parse().or(Err(code::INVALID_PROFILE))?);
     }
     sync_names(row, &mut next);
     normalize_status(row, &mut next)?;
@@ -154,7 +159,7 @@ fn normalize_status(before: &UserRow, next: &mut UserRow) -> Result<(), &'static
     let name = emoji.strip_prefix(':').and_then(|rest| rest.strip_suffix(':'));
     match name {
         Some(name) if !name.is_empty() && !name.contains(char::is_whitespace) => Ok(()),
-        _ => Err("profile_status_set_failed_not_emoji_syntax"),
+        _ => Err(code::PROFILE_STATUS_SET_FAILED_NOT_EMOJI_SYNTAX),
     }
 }
 

@@ -8,6 +8,7 @@ use actors_model::unread::ReadPosition;
 use actors_model::user_log::reference::{Reference, Role};
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
 use futures::FutureExt;
+use proto::code;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -163,7 +164,7 @@ pub async fn set(
 /// Stores a reference unless a later one is stored, or the user is erased.
 pub(crate) async fn advance(context: &Context, log: &LogId, reference: Reference) -> Result<(), Refusal> {
     match Box::pin(context.router.execute(log.clone(), Command::system("", reference.keep()))).await {
-        Ok(_) | Err(Refusal::Named("account_inactive")) => Ok(()),
+        Ok(_) | Err(Refusal::Named(code::ACCOUNT_INACTIVE)) => Ok(()),
         Err(refusal) => Err(refusal),
     }
 }

@@ -8,6 +8,7 @@ use actors_model::archive::days::date;
 use actors_retention::unrecovered::{self, Source};
 use actors_store::live::with_deleted;
 use actors_store::{LogId, StoreError};
+use proto::code;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use std::collections::BTreeMap;
 
@@ -51,8 +52,12 @@ fn advice(reason: &str) -> Option<String> {
     let text = match reason {
         "superseded" | "no_effect" | "deleted" | "fired_again" => return None,
         // The result is already there, or another entry names the cause.
-        "item_not_found" | "item_exists" | "token_not_found" | "message_not_found" | "already_archived"
-        | "not_archived" => return None,
+        code::ITEM_NOT_FOUND
+        | code::ITEM_EXISTS
+        | code::TOKEN_NOT_FOUND
+        | code::MESSAGE_NOT_FOUND
+        | code::ALREADY_ARCHIVED
+        | code::NOT_ARCHIVED => return None,
         "grants_access" => "Not recovered, because it grants access. Repeat it if it is still wanted.",
         "not_repeatable" => "Not recovered. Repeat it, at once if it restricted access.",
         "conflict" => "The new home has changed the same thing, and its change stays. Check the result.",
@@ -66,15 +71,17 @@ fn advice(reason: &str) -> Option<String> {
         "join_lost" => "They had joined, and are not a member. Add them again.",
         "user_lost" => "This member's account is missing. Create a new one.",
         "log_lost" => "The conversation refuses commands until the lost region returns.",
-        "account_inactive" => "Not recovered, because the account is deactivated or missing. Tell its user.",
-        "user_not_found" => "Not recovered, because an account is missing. Create that, and repeat it.",
-        "not_in_channel" | "channel_not_found" => {
+        code::ACCOUNT_INACTIVE => {
+            "Not recovered, because the account is deactivated or missing. Tell its user."
+        }
+        code::USER_NOT_FOUND => "Not recovered, because an account is missing. Create that, and repeat it.",
+        code::NOT_IN_CHANNEL | code::CHANNEL_NOT_FOUND => {
             "Not recovered, because its sender is not in the conversation. Tell them."
         }
-        "is_archived" => "Not recovered, because the channel is archived. Tell its sender.",
-        "name_taken" => "Not recovered, because another channel has the name. Choose another one.",
-        "last_owner" => "Not recovered, because no owner would be left. Appoint one, and repeat it.",
-        "not_admin" | "not_owner" => {
+        code::IS_ARCHIVED => "Not recovered, because the channel is archived. Tell its sender.",
+        code::NAME_TAKEN => "Not recovered, because another channel has the name. Choose another one.",
+        code::LAST_OWNER => "Not recovered, because no owner would be left. Appoint one, and repeat it.",
+        code::NOT_ADMIN | code::NOT_OWNER => {
             "Not recovered, because its sender has lost the right. Repeat it if it is still wanted."
         }
         code => {

@@ -15,6 +15,7 @@ use actors_model::workspace_log::NAME_CHARS_MAX;
 use actors_retention::unrecovered;
 use actors_store::live::with_deleted;
 use futures::FutureExt;
+use proto::code;
 use proto::id::{ConversationId, FileId, UserId};
 use proto::ts::Micros;
 use proto::v1::item_row::What;
@@ -80,7 +81,7 @@ impl Tail<'_> {
             Action::Skip => Outcome::Skipped.into(),
             Action::Create(members) => self.create(members).await?,
             _ if lacks_log && self.is_deleted(&self.log.channel.text()).await? => DELETED,
-            _ if lacks_log => report("channel_not_found"),
+            _ if lacks_log => report(code::CHANNEL_NOT_FOUND),
             Action::Restrict(ref restriction) => self.restrict(event, restriction).boxed().await?,
             Action::AddUser { user, handle } => {
                 actors_deletion::forget_lost_account(context, workspace, &UserId::parse(user)?).await?;
@@ -100,7 +101,7 @@ impl Tail<'_> {
             _ if self.is_superseded(event) => SUPERSEDED,
             _ if self.is_contested(event) => CONFLICT,
             Action::Report(reason) => report(reason),
-            Action::Add(_) if self.is_inactive(&event.sender).await? => report("account_inactive"),
+            Action::Add(_) if self.is_inactive(&event.sender).await? => report(code::ACCOUNT_INACTIVE),
             Action::Add(ref addition) => self.add(event, addition).boxed().await?,
         })
     }
@@ -136,7 +137,7 @@ impl Tail<'_> {
                 let channel = ConversationId::parse(channel)?;
                 send(event, Operation::RenameConversation { channel, name: name.into() })
             }
-            Addition::Pin(us) => self.mapped(us).map_or(report("message_not_found"), |target_us| {
+            Addition::Pin(us) => self.mapped(us).map_or(report(code::MESSAGE_NOT_FOUND), |target_us| {
                 keep(event, &target_us.to_string(), What::Pin(v1::Pin { target_us }), PutCondition::Either)
             }),
             Addition::Keep(id, what, ref belongs_to) => {
@@ -250,7 +251,7 @@ impl Tail<'_> {
         us: Micros,
         verb: impl FnOnce(Micros) -> Operation,
     ) -> Plan {
-        self.mapped(us).map_or(report("message_not_found"), |us| send(event, verb(us)))
+        self.mapped(us).map_or(report(code::MESSAGE_NOT_FOUND), |us| send(event, verb(us)))
     }
 
     /// Returns a new conversation's members. A channel does without those whose accounts are gone.
@@ -291,20 +292,20 @@ impl Tail<'_> {
             let members = members.clone();
             let add = Command::system("", Operation::AddConversation { channel, name, kind, members });
             match self.send(event, Command { sender: sender.clone(), ..add }).await? {
-                Outcome::Reported("name_taken") => {}
+                Outcome::Reported(code::NAME_TAKEN) => {}
                 outcome @ (Outcome::Recovered
                 | Outcome::Skipped
                 | Outcome::Reported(_)
                 | Outcome::Lacking { .. }) => return Ok(outcome.into()),
             }
         }
-        Ok(report("name_taken"))
+        Ok(report(code::NAME_TAKEN))
     }
 
     /// Starts a conversation's log. The follow-up that does so may be in flight, or may count as done and be lost.
     async fn create(&self, members: &[String]) -> Result<Plan> {
         let Some(row) = self.conversation(&self.owner()).await? else {
-            return Ok(report("channel_not_found"));
+            return Ok(report(code::CHANNEL_NOT_FOUND));
         };
         let members = self.members(row.kind(), members).await?;
         let create = Operation::Create { kind: row.kind(), name: row.name, members };

@@ -8,6 +8,7 @@ use actors_conversations::unread::mark_at_join;
 use actors_model::command::{Command, Operation};
 use actors_store::{LogId, READ_ROWS_MAX};
 use futures::FutureExt;
+use proto::code;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::event::Body;
@@ -65,7 +66,7 @@ impl Check<'_> {
 
     async fn tell(&self, user: &UserId, command: Command) -> Result {
         match execute(self.context, &LogId::of_user(self.workspace, user), command).await {
-            Ok(_) | Err(Refusal::Named("not_in_channel")) => Ok(()),
+            Ok(_) | Err(Refusal::Named(code::NOT_IN_CHANNEL)) => Ok(()),
             Err(refusal) => Err(refusal.into()),
         }
     }

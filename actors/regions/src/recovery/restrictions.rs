@@ -13,6 +13,7 @@ use actors_model::follow_ups;
 use actors_model::item_table::PutCondition;
 use actors_store::live::with_deleted;
 use futures::FutureExt;
+use proto::code;
 use proto::id::{ChannelId, FileId, UserId};
 use proto::ts::Micros;
 use proto::v1::item_row::What;
@@ -110,7 +111,7 @@ impl Tail<'_> {
         must_exist: bool,
     ) -> Result<Plan> {
         if matches!(self.log.channel, ChannelId::User(_)) && self.is_inactive(&self.owner()).await? {
-            return Ok(report("account_inactive"));
+            return Ok(report(code::ACCOUNT_INACTIVE));
         }
         Ok(match self.recovery.context.store.item(&self.log, ItemKind::Credential, id).await? {
             Some(_) => keep(event, id, what.clone(), PutCondition::Present),
@@ -154,7 +155,7 @@ impl Tail<'_> {
             None if (1..self.first_us).contains(&created_us) || self.is_contested(event) => DELETED,
             None if self.is_superseded(event) => SUPERSEDED,
             None if self.is_only_in_deleted(orphaned).await? => DELETED,
-            None if self.is_inactive(&self.owner()).await? => report("account_inactive"),
+            None if self.is_inactive(&self.owner()).await? => report(code::ACCOUNT_INACTIVE),
             None => keep(event, id, private(orphaned.clone()), PutCondition::Absent),
             // A conversation in this list gives no access until its message is recovered too.
             Some(file)

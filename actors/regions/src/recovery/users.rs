@@ -10,6 +10,7 @@ use actors_model::access::Role;
 use actors_model::command::{Command, Operation};
 use actors_model::workspace_log::profile::{CREDENTIALS_SINCE, DEACTIVATED, GUEST, LAST_OWNER, ROLE};
 use actors_store::LogId;
+use proto::code;
 use proto::id::UserId;
 use proto::v1::{Event, UserChanged, UserProfile, UserRow};
 
@@ -24,8 +25,12 @@ pub(super) fn decide(changed: &UserChanged) -> Decision<'_> {
 
 /// Returns a profile without its status, which matters only at its time.
 fn lasting(profile: Option<&UserProfile>) -> UserProfile {
-    let (status_text, status_emoji, status_until_us) = Default::default();
-    UserProfile { status_text, status_emoji, status_until_us, ..profile.cloned().unwrap_or_default() }
+    UserProfile {
+        status_text: Default::default(),
+        status_emoji: Default::default(),
+        status_until_us: Default::default(),
+        ..profile.cloned().unwrap_or_default()
+    }
 }
 
 impl Tail<'_> {
@@ -47,7 +52,7 @@ impl Tail<'_> {
         let Some(row) = self.user(user).await? else {
             // The missing account has an entry of its own.
             let what = "a change of an account".to_owned();
-            return Ok(Outcome::Lacking { reason: "user_not_found", what, is_minor: true }.into());
+            return Ok(Outcome::Lacking { reason: code::USER_NOT_FOUND, what, is_minor: true }.into());
         };
         let mut fields = Vec::new();
         let since = credentials_since_us.to_string();

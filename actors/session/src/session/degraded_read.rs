@@ -10,6 +10,7 @@ use actors_context::Context;
 use actors_model::login::Login;
 use actors_store::LogId;
 use futures::future::try_join_all;
+use proto::code;
 use proto::id::{ChannelId, ConversationId};
 use proto::refusal::Refusal;
 use proto::v1::{Cursor, MemberRow};
@@ -40,7 +41,7 @@ pub(super) async fn read_range(
         };
     }
     let since = match row {
-        Some(None) => return Err(Refusal::Named("not_in_channel")),
+        Some(None) => return Err(Refusal::Named(code::NOT_IN_CHANNEL)),
         Some(Some(MemberRow { seq, .. })) => seq.saturating_sub(1),
         // Not a conversation, so no membership applies.
         None => 0,

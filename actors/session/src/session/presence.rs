@@ -8,6 +8,7 @@ use actors_channel::overload::Shed;
 use actors_context::Context;
 use actors_model::login::Login;
 use actors_slack::native;
+use proto::code;
 use proto::frame::{self, WireForm};
 use proto::id::UserId;
 use proto::refusal::Refusal;
@@ -43,7 +44,7 @@ impl Session {
     fn parse_user_ids(&self, users: &[String]) -> Result<BTreeSet<UserId>, Refusal> {
         if users.len() > self.context().config.watches_max {
             metrics::counter!("waggle_watches_refused_total").increment(1);
-            return Err(Refusal::Named("too_many_users"));
+            return Err(Refusal::Named(code::TOO_MANY_USERS));
         }
         Ok(users.iter().filter_map(|user| UserId::parse(user).ok()).collect())
     }

@@ -18,6 +18,7 @@ use actors_store::LogId;
 use bytes::Bytes;
 use prost::Message;
 use proto::close::CloseCode;
+use proto::code;
 use proto::frame::{self, WireForm};
 use proto::id::{ChannelId, ConversationId};
 use proto::refusal::Refusal;
@@ -79,7 +80,7 @@ impl Session {
                 Ok(client) => match client.frame {
                     Some(frame) => self.handle_frame(client.id, frame),
                     // A frame from a newer protocol version. Refuse it, but keep the connection open.
-                    None => self.refuse(client.id, &Refusal::Named("unknown_frame")),
+                    None => self.refuse(client.id, &Refusal::Named(code::UNKNOWN_FRAME)),
                 },
                 Err(error) => {
                     tracing::debug!(%error, "failed to decode client frame; closing the session");
@@ -198,7 +199,7 @@ impl Session {
                     self.refuse(re, &refusal);
                 }
             }
-            _ => self.refuse(re, &Refusal::Named("unknown_frame")),
+            _ => self.refuse(re, &Refusal::Named(code::UNKNOWN_FRAME)),
         }
     }
 
@@ -248,7 +249,7 @@ impl Session {
     fn range(&mut self, re: u64, channel: &str, after: u64, limit: u32) {
         let Some(channel) = ChannelId::parse(channel).ok().filter(|channel| self.cursors.follows(channel))
         else {
-            return self.refuse(re, &Refusal::Named("not_in_channel"));
+            return self.refuse(re, &Refusal::Named(code::NOT_IN_CHANNEL));
         };
         let limit = usize::try_from(limit).unwrap_or(usize::MAX).clamp(1, RANGE_EVENTS_MAX);
         let log = LogId::new(self.login.workspace.clone(), channel);
@@ -276,7 +277,7 @@ impl Session {
 
     fn mark(&mut self, re: u64, channel: &str, key: String, us: ts::Micros) {
         let Ok(channel) = ConversationId::parse(channel) else {
-            return self.refuse(re, &Refusal::Named("channel_not_found"));
+            return self.refuse(re, &Refusal::Named(code::CHANNEL_NOT_FOUND));
         };
         let context = self.context().clone();
         let login = self.login.clone();
@@ -285,6 +286,8 @@ impl Session {
             let result = actors_conversations::read_marks::mark(&context, &login, &channel, key, us).await;
             native::reply(re, channel.as_str(), &result, form)
         };
+        // If the client allows it, even the mark's reads wait for the tick. Room for the reply is reserved now, which
+        // also limits the waiting marks of a connection.
         if let Some(marks) = &mut self.marks
             && let Some(permit) = self.mailbox.reserve()
         {
@@ -299,7 +302,7 @@ impl Session {
         let login = self.login.clone();
         let form = self.form;
         let users: Result<Vec<_>, _> = users.iter().map(|user| user.parse()).collect();
-        let Ok(users) = users else { return self.refuse(re, &Refusal::Named("user_not_found")) };
+        let Ok(users) = users else { return self.refuse(re, &Refusal::Named(code::USER_NOT_FOUND)) };
         self.spawn_request(re, "session open", async move {
             match actors_conversations::create_conversation::open_direct(&context, &login, &users).await {
                 Err(refusal) => native::refuse(re, &refusal, form),
@@ -412,13 +415,13 @@ impl Session {
             return self.out.push(refuse(2, "message text is missing"));
         }
         let Ok(channel) = ConversationId::parse(&message.channel) else {
-            return self.out.push(refuse(-1, "channel_not_found"));
+            return self.out.push(refuse(-1, code::CHANNEL_NOT_FOUND));
         };
         let thread_us = match &message.thread_ts {
             None => 0,
             Some(text) => match ts::parse(text) {
                 Some(us) => us,
-                None => return self.out.push(refuse(-1, "thread_not_found")),
+                None => return self.out.push(refuse(-1, code::THREAD_NOT_FOUND)),
             },
         };
         let text = markup::escaped(&markup::linked(&message.text, self.context().config.text_chars_max));

@@ -5,6 +5,7 @@ use actors_api::args::{Flag, Json, Required, RequiredText, TextList};
 use actors_api::{ApiResult, Call, access};
 use actors_slack::failure::Failure;
 use actors_slack::json::object;
+use proto::code;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -78,7 +79,7 @@ pub(crate) async fn search(call: &Call) -> ApiResult {
             "exclude_archived" => ("state", "active"),
             // No channel is shared.
             "external_shared_exclude" | "exclude_org_shared" => continue,
-            _ => return Err(Failure::named("invalid_search_channel_type")),
+            _ => return Err(Failure::named(code::INVALID_SEARCH_CHANNEL_TYPE)),
         };
         given[name] = value.into();
     }

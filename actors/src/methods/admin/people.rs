@@ -6,6 +6,7 @@ use actors_api::args::{Flag, Number, Required, RequiredText, TextList};
 use actors_api::{ApiResult, Call};
 use actors_slack::failure::Failure;
 use actors_slack::json::{Object, object};
+use proto::code;
 use serde_json::{Value, json};
 
 actors_api::api_args! {
@@ -105,7 +106,7 @@ pub(crate) async fn invite(call: &Call) -> ApiResult {
         return Err(Failure::argument("guest_expiration_ts", "Waggle's guest accounts do not expire"));
     }
     if !actors_notifications::account::has_mail(&call.context) {
-        return Err(Failure::named("mail_disabled"));
+        return Err(Failure::named(code::MAIL_DISABLED));
     }
     let mut channels = Vec::new();
     for id in bounded("channel_ids", args.access.channel_ids.read()?)? {

@@ -3,6 +3,7 @@
 use super::Response;
 use actors_slack::failure::Failure;
 use actors_store::StoreError;
+use proto::code;
 use proto::refusal::Refusal;
 use serde_json::json;
 
@@ -44,13 +45,13 @@ impl Error {
 impl From<Failure> for Error {
     fn from(failure: Failure) -> Self {
         match failure.code.as_ref() {
-            "email_taken" => Self::taken("email address"),
-            "last_owner" => Self::invalid(
+            code::EMAIL_TAKEN => Self::taken("email address"),
+            code::LAST_OWNER => Self::invalid(
                 "mutability",
                 "The workspace's last owner cannot be deactivated. Make another person an owner first.",
             ),
-            "ratelimited" => Self::new(429, "The workspace is busy. Repeat the request in a moment."),
-            "internal_error" => Self::new(500, "The request may have taken effect in part. Repeat it."),
+            code::RATELIMITED => Self::new(429, "The workspace is busy. Repeat the request in a moment."),
+            code::INTERNAL_ERROR => Self::new(500, "The request may have taken effect in part. Repeat it."),
             _ if failure.is_retryable() => {
                 Self::new(503, "The server is unavailable. Repeat the request later.")
             }

@@ -16,6 +16,7 @@ use actors_access::{auth, deactivation};
 use actors_edge::edge_cache;
 use actors_model::names;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::id::UserId;
 use proto::ts::Micros;
 use proto::v1::UserRow;
@@ -214,7 +215,7 @@ async fn add(tenant: Tenant<'_>, wanted: &Value) -> Result<User, Error> {
     if let Err(failure) =
         Box::pin(people::add(context, (workspace, &id), user_name, &real_name, email(wanted))).await
     {
-        if failure.code == "email_taken" {
+        if failure.code == code::EMAIL_TAKEN {
             records(tenant).remove(id.as_str()).await?;
         }
         return Err(failure.into());
@@ -262,7 +263,7 @@ pub(super) async fn delete(tenant: Tenant<'_>, id: &str) -> Result<(), Error> {
 async fn deactivate(tenant: Tenant<'_>, user: &User, verb: &str) -> Result<(), Error> {
     // The workspace's log has the last word. This check keeps a refused request out of the audit log.
     if people::is_owner(&user.row) && people::owners(tenant.context, tenant.workspace).await?.len() == 1 {
-        return Err(Failure::named("last_owner").into());
+        return Err(Failure::named(code::LAST_OWNER).into());
     }
     tenant.audit(verb, json!({ "user": user.id.as_str() })).await?;
     Ok(deactivation::deactivate(tenant.context, tenant.workspace, &user.id).await?)

@@ -23,6 +23,7 @@ use actors_model::archive::ids::IdMap;
 use actors_model::archive::order::ReorderBuffer;
 use actors_model::archive::{ConversationList, is_change_notice, reason, time};
 use plan::PlannedConversation;
+use proto::code;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -279,7 +280,7 @@ impl<'a> Import<'a> {
         state.has_reactions |= !reactions_of(&message).is_empty();
         let fields = message.as_object_mut().ok_or("not a JSON object")?;
         REDUNDANT_FIELDS.iter().for_each(|name| _ = fields.remove(*name));
-        let us = time(&message["ts"]).ok_or("bad_timestamp")?;
+        let us = time(&message["ts"]).ok_or(code::BAD_TIMESTAMP)?;
         let original = identity(&message);
         self.ids.translate(&mut message);
         let text = message.to_string();
@@ -420,15 +421,15 @@ impl<'a> Import<'a> {
 /// Explains a refusal of a conversation that needs the operator's decision.
 fn explain(why: &str, has_ids: bool) -> &str {
     match why {
-        "member_not_listed" if !has_ids => {
+        code::MEMBER_NOT_LISTED if !has_ids => {
             "the private channel has a member here who has left it in the export; import this export into a new \
              workspace. After a removal of the member here, the channel would take none of the new messages"
         }
-        "member_not_listed" => {
+        code::MEMBER_NOT_LISTED => {
             "the private channel has a member here whom the archive does not list; give it another id in the \
              archive to import it separately"
         }
-        "channel_is_public_here" => {
+        code::CHANNEL_IS_PUBLIC_HERE => {
             "the channel is private in the archive, but its earlier history is still public here; hide that with \
              `waggle admin channel make-private`"
         }

@@ -9,6 +9,7 @@ use cluster::cache::{Cache, Expiring};
 use cluster::region::RegionId;
 use futures::{StreamExt, stream::FuturesUnordered};
 use parking_lot::Mutex;
+use proto::code;
 use proto::id::WorkspaceId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -107,7 +108,7 @@ impl Forwarder<'_> {
                 let found = Box::pin(self.search_home(&by_id)).await?;
                 // The home has deleted or lost the workspace. The local route would serve this region's copy.
                 if found.workspace.is_none() && self.context.store.workspace(workspace).await?.is_some() {
-                    return Err(Failure::named("service_unavailable"));
+                    return Err(Failure::named(code::SERVICE_UNAVAILABLE));
                 }
                 place = found;
                 is_new = true;
@@ -175,7 +176,7 @@ impl Forwarder<'_> {
     async fn matches_in(self, region: RegionId, key: &RoutingKey) -> Result<Vec<Place>, Failure> {
         let answer = Box::pin(self.ask(&region, &Question::Locate(key.clone()))).await?;
         let found: Vec<Match> =
-            serde_json::from_value(answer).map_err(|_| Failure::named("service_unavailable"))?;
+            serde_json::from_value(answer).map_err(|_| Failure::named(code::SERVICE_UNAVAILABLE))?;
         Ok(found.iter().map(|found| found.place(Home::Peer(region.clone()))).collect())
     }
 

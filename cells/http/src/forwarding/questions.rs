@@ -11,6 +11,7 @@ use actors_slack::failure::Failure;
 use actors_slack::json::{Object, object};
 use cluster::region::RegionId;
 use hyper::{Request, StatusCode};
+use proto::code;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -29,7 +30,7 @@ pub(super) enum Question {
 }
 
 fn unavailable() -> Failure {
-    Failure::named("service_unavailable")
+    Failure::named(code::SERVICE_UNAVAILABLE)
 }
 
 impl Forwarder<'_> {
@@ -49,7 +50,7 @@ impl Forwarder<'_> {
     pub(super) async fn answer(self, body: RequestBody) -> HttpResponse {
         let body = api::read(self.gateway, body).await.unwrap_or_default();
         let Ok(question) = serde_json::from_slice::<Question>(&body) else {
-            return page::refusal(StatusCode::BAD_REQUEST, "invalid_json", None);
+            return page::refusal(StatusCode::BAD_REQUEST, code::INVALID_JSON, None);
         };
         match Box::pin(self.evaluate(&question)).await {
             Ok(answer) => page::json(StatusCode::OK, &answer),

@@ -9,6 +9,7 @@ use hyper::{
     StatusCode,
     header::{self, HeaderMap, HeaderValue},
 };
+use proto::code;
 use sha2::{Digest, Sha256};
 use std::{io::Write, path::Path, sync::Arc};
 use tokio::sync::OnceCell;
@@ -99,7 +100,7 @@ impl Assets {
 
 /// Serves one file. Browsers revalidate it at each use, so an upgrade takes effect at the next reload.
 pub(crate) async fn serve(gateway: &Gateway, name: &str, request: &HeaderMap) -> HttpResponse {
-    let not_found = || page::refusal(StatusCode::NOT_FOUND, "not_found", None);
+    let not_found = || page::refusal(StatusCode::NOT_FOUND, code::NOT_FOUND, None);
     let Some(kind) = media_type(name) else { return not_found() };
     let Some(asset) = gateway.0.assets.find(&gateway.0.host, name).await else { return not_found() };
     let is_known = |tag: &str| tag == "*" || tag.trim_start_matches("W/") == &asset.etag[2..];

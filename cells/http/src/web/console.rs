@@ -9,6 +9,7 @@ use hyper::{
     Request, StatusCode,
     header::{self, HeaderValue},
 };
+use proto::code;
 use serde_json::{Value, json};
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
@@ -65,18 +66,19 @@ pub(super) async fn call(
     if !site.is_own_origin(request.headers()) {
         return refusal(
             StatusCode::FORBIDDEN,
-            "bad_origin",
+            code::BAD_ORIGIN,
             "the request did not come from the console's page",
         );
     }
     let Some(console) = gateway.0.console.get() else {
         let why = "this node is starting, or has only the role store; try again, or use another node";
-        return refusal(StatusCode::SERVICE_UNAVAILABLE, "service_unavailable", why);
+        return refusal(StatusCode::SERVICE_UNAVAILABLE, code::SERVICE_UNAVAILABLE, why);
     };
     let name = if site.is_secure { SECURE_COOKIE } else { COOKIE };
     let cookie = cookies(request.headers()).find(|cookie| cookie.name() == name);
     let key = cookie.map(|cookie| cookie.value().to_owned()).unwrap_or_default();
-    let invalid = || refusal(StatusCode::BAD_REQUEST, "invalid_body", "the body must be a small JSON object");
+    let invalid =
+        || refusal(StatusCode::BAD_REQUEST, code::INVALID_BODY, "the body must be a small JSON object");
     let body = match api::read(gateway, request.into_body()).await {
         Ok(body) => body,
         Err(why) => return why.finish(invalid()),
@@ -101,7 +103,7 @@ pub(super) async fn call(
 }
 
 fn refusal(status: StatusCode, code: &'static str, why: &str) -> HttpResponse {
-    let outcome = if matches!(code, "bad_origin" | "not_signed_in") { code } else { "refused" };
+    let outcome = if matches!(code, code::BAD_ORIGIN | code::NOT_SIGNED_IN) { code } else { "refused" };
     answer(status, outcome, &json!({ "ok": false, "kind": code, "error": why }))
 }
 

@@ -16,6 +16,7 @@ use hyper::header::HeaderValue;
 use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper::{Method, Request, StatusCode, http::request::Parts, server, service::service_fn};
 use hyper_util::rt::TokioIo;
+use proto::code;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{convert::Infallible, future::poll_fn, sync::Arc, time::Duration};
 use tokio::sync::{Mutex, OwnedSemaphorePermit};
@@ -113,7 +114,7 @@ impl ClientConnection<'_> {
         let (mut head, body) = request.into_parts();
         head.headers.append(cells_http::FORWARDED_FOR, self.address.clone());
         if self.balancer.hides_metrics && matches!(Route::of(head.uri.path()), Route::Metrics) {
-            return refusal(StatusCode::NOT_FOUND, "not_found", Some(1));
+            return refusal(StatusCode::NOT_FOUND, code::NOT_FOUND, Some(1));
         }
         let answer = match proxy::is_upgrade(&head) {
             true => self.upgrade(head).await,
@@ -130,7 +131,7 @@ impl ClientConnection<'_> {
         if room.is_some() {
             let read = body.read_ahead(BUFFERED_REQUEST_BYTES_MAX as usize);
             let Ok(Ok(())) = host.timeout(BODY_TIMEOUT, read).await else {
-                return refusal(StatusCode::REQUEST_TIMEOUT, "request_timeout", Some(1));
+                return refusal(StatusCode::REQUEST_TIMEOUT, code::REQUEST_TIMEOUT, Some(1));
             };
             proxy::ensure_key(host, &mut head);
         }
@@ -293,7 +294,7 @@ async fn is_alive(balancer: &LoadBalancer, backend: &Backend) -> bool {
 fn unknown_outcome(status: StatusCode) -> HttpResponse {
     match status {
         StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => SendError::Unknown.response(),
-        status => refusal(status, "internal_error", Some(1)),
+        status => refusal(status, code::INTERNAL_ERROR, Some(1)),
     }
 }
 

@@ -62,12 +62,7 @@ fn next(verb: &Operation) -> Option<Operation> {
         Operation::RevokeToken { .. } => {
             Operation::Whisper { channel, sender: user, content, thread_us: target_us }
         }
-        Operation::Whisper { .. } => {
-            let user = user.to_string();
-            let channel = channel.to_string();
-            let payload = "{}".into();
-            Operation::Ask(Asked { user, channel, kind: 2, payload, secret: hash, url: "x".into() })
-        }
+        Operation::Whisper { .. } => Operation::Ask(asked(&user, &channel, hash)),
         Operation::Ask(_) => Operation::Ring,
         Operation::Ring => {
             let refused = "is_archived".into();
@@ -85,6 +80,11 @@ fn next(verb: &Operation) -> Option<Operation> {
         }
         Operation::Import { .. } => return None,
     })
+}
+
+fn asked(user: &UserId, channel: &ConversationId, secret: String) -> Asked {
+    let user = user.to_string();
+    Asked { user, channel: channel.to_string(), kind: 2, payload: "{}".into(), secret, url: "x".into() }
 }
 
 /// Returns one of each operation.

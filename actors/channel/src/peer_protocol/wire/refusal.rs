@@ -1,7 +1,7 @@
 //! Encoding of refusals and store errors. Each is a kind from a closed list, plus a text.
 
-use super::codes;
 use actors_store::StoreError;
+use proto::code;
 use proto::key::KeyError;
 use proto::refusal::Refusal;
 use proto::v1::{PeerRefusalKind, PeerRefused, PeerStoreError, PeerStoreErrorKind};
@@ -28,7 +28,7 @@ pub fn refusal_message(refusal: &Refusal) -> PeerRefused {
 /// unknown kind guarantees nothing: the outcome is unknown, and a retry under the same key is safe.
 pub fn refusal(PeerRefused { kind, text, retry_after_ms }: PeerRefused) -> Refusal {
     match PeerRefusalKind::try_from(kind).unwrap_or_default() {
-        PeerRefusalKind::Named => match codes::known(&text) {
+        PeerRefusalKind::Named => match code::known(&text) {
             Some(code) => Refusal::Named(code),
             None => Refusal::Unavailable(format!(
                 "the channel's owner refused the command with the unknown error code {text:?}"
@@ -109,7 +109,7 @@ mod tests {
 
     #[test]
     fn channel_error_codes_round_trip() {
-        for code in codes::CODES {
+        for code in code::ALL.iter().copied() {
             assert_eq!(refusal(refusal_message(&Refusal::Named(code))), Refusal::Named(code));
         }
     }

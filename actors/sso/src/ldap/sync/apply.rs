@@ -17,6 +17,7 @@ use actors_model::item_table::PutCondition;
 use actors_model::names::fold;
 use actors_notifications::account;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::v1::Usergroup;
 use proto::v1::item_row::What;
 use serde_json::json;
@@ -82,7 +83,7 @@ pub(super) async fn all(
 fn skip_refusal<T>(result: Result<T, Failure>, name: &str, report: &mut Report) -> Result<Option<T>, Error> {
     match result {
         Ok(value) => Ok(Some(value)),
-        Err(failure) if failure.is_retryable() || failure.code == "internal_error" => Err(failure.into()),
+        Err(failure) if failure.is_retryable() || failure.code == code::INTERNAL_ERROR => Err(failure.into()),
         Err(failure) => {
             report.warn(format!(
                 "the workspace refused a change of {name}: {}",
@@ -115,7 +116,7 @@ async fn change_account(
     if row.is_none_or(|row| {
         Role::of(&row) != Role::of(&account.row) || row.deactivated != account.row.deactivated
     }) {
-        return Err(Failure::named("account_changed").with("message", "it changed during the sync"));
+        return Err(Failure::named(code::ACCOUNT_CHANGED).with("message", "it changed during the sync"));
     }
     records.put(user.as_str(), &marked).await?;
     for action in &plan.actions {
@@ -208,7 +209,7 @@ async fn change_group(
     managed: &BTreeSet<&str>,
     is_dry_run: bool,
 ) -> Result<Option<Action>, Failure> {
-    let refuse = |why: String| Err(Failure::named("invalid_arguments").with("message", why));
+    let refuse = |why: String| Err(Failure::named(code::INVALID_ARGUMENTS).with("message", why));
     let mut all = groups::all(tenant).await?;
     let (action, before) = match all.iter().position(|group| group.is_named(name)) {
         Some(at) if all[at].is_enabled() => (Action::UpdateGroup, all.swap_remove(at)),

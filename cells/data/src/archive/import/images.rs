@@ -14,6 +14,7 @@ use actors_admin::command::Command;
 use actors_model::archive::reason;
 use actors_model::names;
 use base64::{Engine, prelude::BASE64_STANDARD};
+use proto::code;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -125,7 +126,7 @@ impl Import<'_> {
             };
             let counts = match subject {
                 Subject::Photo(_) if self.ids.local_id(name) != name => Ok(known()),
-                _ if name.is_empty() || name.len() > NAME_BYTES_MAX => Err("invalid_name".to_owned()),
+                _ if name.is_empty() || name.len() > NAME_BYTES_MAX => Err(code::INVALID_NAME.to_owned()),
                 _ => self.image(source, args, origin)?,
             };
             match counts {
@@ -152,7 +153,7 @@ impl Import<'_> {
         match origin {
             Source::Missing => return left_out("the export does not contain the image"),
             Source::Alias(ref other) if other.is_empty() || other.len() > NAME_BYTES_MAX => {
-                return left_out("invalid_name");
+                return left_out(code::INVALID_NAME);
             }
             Source::Link(ref url) if url.len() > LINK_BYTES_MAX => return left_out("its link is too long"),
             _ if !self.stores_contents => return left_out("files are not stored in this import"),
