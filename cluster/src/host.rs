@@ -7,6 +7,7 @@ mod entropy;
 mod fault_point;
 #[cfg(test)]
 pub(crate) mod paused;
+mod task_group;
 
 pub use entropy::Entropy;
 pub use fault_point::{FaultPoint, FenceRule};
@@ -17,6 +18,7 @@ use futures::future::{BoxFuture, Either, FutureExt, select};
 use proto::ts::Micros;
 use proto::v1::JobStatus;
 use std::{fmt, future::Future, panic::AssertUnwindSafe, pin::pin, sync::Arc, time::Duration};
+use task_group::{InGroup, TaskGroup};
 
 #[doc(hidden)]
 pub use crate::compat::host::*;
@@ -90,6 +92,7 @@ pub struct Host {
     entropy: Entropy,
     jobs: Arc<Registry>,
     memory: Arc<Memory>,
+    tasks: Arc<TaskGroup>,
 }
 
 /// The time limit expired. The future was dropped, but work that it started may still take effect.
@@ -100,7 +103,28 @@ pub struct TimedOut;
 impl Host {
     /// Creates a host on `machine` that draws its randomness from `entropy`.
     pub fn new(machine: Arc<dyn Machine>, entropy: Entropy) -> Self {
-        Self { machine, entropy, jobs: Arc::default(), memory: Arc::default() }
+        Self { machine, entropy, jobs: Arc::default(), memory: Arc::default(), tasks: Arc::default() }
+    }
+    /// Returns a host on the same machine whose tasks can be stopped before those of this one.
+    #[doc(hidden)]
+    pub fn with_own_tasks(&self) -> Self {
+        Self { tasks: Arc::new(TaskGroup::part_of(self.tasks.clone())), ..self.clone() }
+    }
+    /// Begins a stop. From now on, background work that fails ends instead of retrying: the cause may be a peer that is
+    /// stopping too, and the next owner continues the work from the store.
+    #[doc(hidden)]
+    pub fn begin_drain(&self) {
+        self.tasks.begin_drain();
+    }
+    /// Returns whether [`Self::begin_drain`] or [`Self::cancel_tasks`] was called.
+    #[doc(hidden)]
+    pub fn is_draining(&self) -> bool {
+        self.tasks.is_draining()
+    }
+    /// Cancels the tasks of [`Self::spawn`], including later ones. None continues past its current or next await.
+    #[doc(hidden)]
+    pub fn cancel_tasks(&self) {
+        self.tasks.cancel();
     }
     /// Returns the wall clock in microseconds since 1970.
     pub fn now_us(&self) -> Micros {
@@ -139,7 +163,7 @@ impl Host {
     }
     /// Starts a task; it ends with the machine.
     pub fn spawn(&self, label: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-        self.machine.spawn(label, Box::pin(task));
+        self.machine.spawn(label, Box::pin(InGroup { task, group: self.tasks.clone() }));
     }
     /// Starts a critical task; see [`Self::critical`].
     pub fn spawn_critical(&self, label: &'static str, task: impl Future<Output = ()> + Send + 'static) {

@@ -1,7 +1,8 @@
 //! The runner of background jobs: retention, sweeps, timers, log consumers and the like.
 //!
 //! Owns: each job's task, and the status that `waggle cluster status` and the `waggle_job_*` metrics show.
-//! Promises: the runs of one job never overlap. A run that fails or panics is repeated, with backoff.
+//! Promises: the runs of one job never overlap. A run that fails or panics is repeated, with backoff, unless the
+//! node is stopping.
 //! May lose: the status, at a restart. A job keeps its progress in the store.
 //! Never does: cancel a run, or wake up for a job that waits for work.
 
@@ -100,6 +101,9 @@ impl Job {
             });
             let result = AssertUnwindSafe(turn).catch_unwind().await;
             let result = result.unwrap_or_else(|_| Err("it panicked; the node's log has the place".into()));
+            if let Some(error) = result.as_ref().err().filter(|_| host.is_draining()) {
+                return reporter.abandoned(error);
+            }
             reporter.finished(result.as_ref().err());
             let (first, max) = self.backoff;
             backoff = backoff.filter(|_| result.is_err());

@@ -1,4 +1,12 @@
-//! Per-node services of higher layers, which every holder of the node's router can look up by type.
+//! Per-node parts of higher layers, which every holder of the node's router can look up by type. There are two kinds:
+//!
+//! - A service is [registered](Extensions::register) during start-up, which fails if one is missing.
+//! - State that starts empty, such as a cache, is [created by its first use](Extensions::get_or_default).
+
+mod service;
+
+#[doc(hidden)]
+pub use service::Service;
 
 use crate::bus::Bus;
 use crate::router::homes::HomeState;
@@ -11,6 +19,7 @@ use std::sync::{Arc, OnceLock};
 #[derive(Default)]
 pub struct Extensions {
     values: RwLock<Vec<Box<dyn Any + Send + Sync>>>,
+    registered: RwLock<Vec<Service>>,
     /// Every append asks for the bus, so it is found without a lock.
     bus: OnceLock<Arc<Bus>>,
     pub(crate) homes: OnceLock<HomeState>,
@@ -18,6 +27,34 @@ pub struct Extensions {
 }
 
 impl Extensions {
+    /// Adds the value that implements a service.
+    #[doc(hidden)]
+    pub fn register<T: Any + Send + Sync>(&self, service: Service, value: T) {
+        self.insert(value);
+        self.registered.write().push(service);
+    }
+
+    /// Returns whether a service is registered.
+    #[doc(hidden)]
+    pub fn has(&self, service: Service) -> bool {
+        match service {
+            Service::Bus => self.bus.get().is_some(),
+            Service::ViewCache => self.views.get().is_some(),
+            _ => self.registered.read().contains(&service),
+        }
+    }
+
+    /// Panics if a service is missing. The features that use it would otherwise do nothing, without any error.
+    #[doc(hidden)]
+    pub fn assert_registered(&self, required: impl IntoIterator<Item = Service>) {
+        let missing: Vec<Service> = required.into_iter().filter(|service| !self.has(*service)).collect();
+        assert!(
+            missing.is_empty(),
+            "the node does not start, because it lacks the services {missing:?}. It has accepted no client. This is a \
+             bug in Waggle; use the previous release until it is fixed"
+        );
+    }
+
     /// Adds a value, replacing any earlier one of its type.
     pub fn insert<T: Any + Send + Sync>(&self, value: T) {
         let mut values = self.values.write();
@@ -30,13 +67,19 @@ impl Extensions {
         self.values.read().iter().find_map(|value| value.downcast_ref()).cloned()
     }
 
-    /// Like [`Self::get`], for a cache that starts empty. Of two concurrent first calls, one's value is kept.
+    /// Like [`Self::get`], for state that starts empty. Concurrent first calls get the same value.
     pub fn get_or_default<T: Any + Clone + Default + Send + Sync>(&self) -> T {
-        self.get().unwrap_or_else(|| {
-            let value = T::default();
-            self.insert(value.clone());
-            value
-        })
+        if let Some(value) = self.get() {
+            return value;
+        }
+        let mut values = self.values.write();
+        // Another task may have added it before this one got the lock.
+        if let Some(value) = values.iter().find_map(|value| value.downcast_ref::<T>()) {
+            return value.clone();
+        }
+        let value = T::default();
+        values.push(Box::new(value.clone()));
+        value
     }
 
     /// Returns the node's bus, if it has one.
@@ -46,5 +89,18 @@ impl Extensions {
 
     pub(crate) fn set_bus(&self, bus: Arc<Bus>) {
         assert!(self.bus.set(bus).is_ok(), "a node has at most one bus");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[should_panic(expected = "lacks the services [Notifier, Bus]")]
+    fn the_check_names_each_missing_service() {
+        let extensions = Extensions::default();
+        extensions.register(Service::Network, ());
+        extensions.assert_registered([Service::Network, Service::Notifier, Service::Bus]);
     }
 }

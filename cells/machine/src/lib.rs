@@ -140,6 +140,8 @@ impl Machine {
     /// if nothing was left running. Must not be called from a task.
     pub fn stop(mut self, limit: Duration) -> bool {
         let deadline = Instant::now() + limit;
+        // The runtimes drop their tasks one by one. None may run on, and report the end of another as a failure.
+        self.host.cancel_tasks();
         self.stopping.cancel();
         let (ended, end) = mpsc::channel();
         let shards = std::mem::take(&mut self.shards);

@@ -150,6 +150,9 @@ impl RegionLinks {
             let cause =
                 Box::pin(self.link(node)).await.err().unwrap_or_else(|| "the link went down".to_owned());
             let (_, previous) = std::mem::replace(&mut node.state.lock().failure, (began, cause.clone()));
+            if self.host.is_draining() {
+                return;
+            }
             if previous != cause {
                 tracing::warn!(region = %node.region, address = node.address, cause, "no link to a storing region");
             }

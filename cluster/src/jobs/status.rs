@@ -51,6 +51,12 @@ impl Reporter {
         self.status.lock().is_running = true;
     }
 
+    /// Records a failed run that is not repeated, because the node is stopping.
+    pub(super) fn abandoned(self, error: &JobError) {
+        let status = self.status.lock();
+        tracing::info!(job = status.name, %error, "a background job ends with the node; its next owner continues it");
+    }
+
     /// Records the end of a run. Only the first of consecutive failures is logged.
     pub(super) fn finished(&self, error: Option<&JobError>) {
         let mut status = self.status.lock();

@@ -64,3 +64,40 @@ async fn a_job_waits_for_work_except_for_a_retry_and_reports_its_error() {
     host.sleep(1000 * SECOND).await;
     assert_eq!((status(), starts.lock().clone()), (vec![(2, 1, String::new())], vec![50, 60]));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_draining_node_runs_a_job_until_it_fails() {
+    let (host, starts) = start(Job::every("test", 10 * SECOND), "f..f..", None);
+    host.sleep(5 * SECOND).await;
+    host.begin_drain();
+    host.sleep(1000 * SECOND).await;
+    assert_eq!(*starts.lock(), [0, 1, 11, 21]);
+    assert_eq!(host.jobs(), []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn cancelling_a_host_ends_its_jobs_and_those_of_its_parts_only() {
+    let machine = paused::host();
+    let node = machine.with_own_tasks();
+    let start_on = |host: &Host| {
+        let starts = Arc::<Mutex<Vec<u64>>>::default();
+        let script =
+            Script { host: host.clone(), letters: ".....".chars(), starts: starts.clone(), work: None };
+        Job::every("test", 10 * SECOND).spawn(host, script);
+        starts
+    };
+    let of_machine = start_on(&machine);
+    let of_node = start_on(&node);
+    let of_other_node = start_on(&machine.with_own_tasks());
+    machine.sleep(15 * SECOND).await;
+    node.cancel_tasks();
+    let too_late = start_on(&node);
+    machine.sleep(10 * SECOND).await;
+    machine.cancel_tasks();
+    machine.sleep(100 * SECOND).await;
+    assert_eq!(*of_node.lock(), [0, 10]);
+    assert!(too_late.lock().is_empty());
+    assert_eq!(*of_machine.lock(), [0, 10, 20]);
+    assert_eq!(*of_other_node.lock(), [0, 10, 20]);
+    assert_eq!(machine.jobs(), []);
+}

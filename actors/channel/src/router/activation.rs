@@ -78,6 +78,10 @@ impl Router {
         let activations = stream::iter(logs).map(async |log| {
             let error =
                 self.read(&log, NO_EVENTS, 1).await.err().filter(|error| !home::is_elsewhere_error(error))?;
+            if self.host().is_draining() {
+                // The node that takes the slot over activates its channels.
+                return None;
+            }
             tracing::warn!(?log, %error, "failed to activate the channel");
             // Damage is permanent, and is reported to any caller that needs the channel.
             (!matches!(error, StoreError::Damaged(_))).then_some(log)
