@@ -3,6 +3,7 @@
 mod durability;
 mod hosted_mail;
 mod inbox;
+mod languages;
 mod mail;
 mod message_text;
 mod push;

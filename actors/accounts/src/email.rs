@@ -12,9 +12,11 @@ use actors_api::{ApiResult, Call};
 use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
+use actors_model::language::Language;
 use actors_notifications::account as mail;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
+use proto::code;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -35,7 +37,7 @@ pub(crate) fn pending<'a>(context: &'a Context, person: Person<'_>) -> Credentia
 }
 
 pub(crate) fn require_mail(context: &Context) -> Result<(), Failure> {
-    if mail::has_mail(context) { Ok(()) } else { Err(Failure::named("mail_disabled")) }
+    if mail::has_mail(context) { Ok(()) } else { Err(Failure::named(code::MAIL_DISABLED)) }
 }
 
 pub(crate) fn is_domain(text: &str) -> bool {
@@ -55,7 +57,7 @@ pub(crate) fn checked(address: &str) -> Result<String, Failure> {
     if is_valid && address.len() <= ADDRESS_BYTES_MAX {
         Ok(address)
     } else {
-        Err(Failure::named("invalid_email"))
+        Err(Failure::named(code::INVALID_EMAIL))
     }
 }
 
@@ -83,14 +85,15 @@ pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
     pending(context, person)
         .put("", with_data(&wanted, expiry(context, LINK_TTL)), PutCondition::Either)
         .await?;
-    let text = format!(
-        "To use this address for the account {}, open this link within 24 hours:\n\n\
-         {}client/verify-email/{}-{secret}\n\nIf you did not ask for this, ignore this email.",
-        call.me.user.name,
-        base_url(context),
-        person.0,
+    let language = context.language(person).await;
+    let url = format!("{}client/verify-email/{}-{secret}", base_url(context), person.0);
+    let text = language.fill(
+        "To use this address for the account {name}, open this link within 24 hours:\n\n{url}\n\n\
+         If you did not ask for this, ignore this email.",
+        &[("name", &call.me.user.name), ("url", &url)],
     );
-    if let Err(refusal) = mail::send(context, person.0, &address, "Verify your email address", &text).await {
+    let subject = language.text("Verify your email address");
+    if let Err(refusal) = mail::send(context, person.0, &address, subject, &text).await {
         pending(context, person).remove("").await?;
         return Err(refusal.into());
     }
@@ -105,7 +108,7 @@ pub(crate) async fn confirm(call: &Call) -> ApiResult {
     let code = args.code;
     let hash = auth::hash(code.rsplit('-').next().unwrap_or_default());
     let wanted = pending(context, person).read::<Pending>("").await?.filter(|wanted| wanted.hash == hash);
-    let address = &*wanted.ok_or_else(|| Failure::named("invalid_verification"))?.email;
+    let address = &*wanted.ok_or_else(|| Failure::named(code::INVALID_VERIFICATION))?.email;
     let old = mail::address_if_intact(context, person, &call.me.user).await?.unwrap_or_default().text;
     audit(context, person, "user.verify_email", json!({})).await?;
     // If a later step fails, the repetition still finds the old address.
@@ -115,16 +118,19 @@ pub(crate) async fn confirm(call: &Call) -> ApiResult {
     context.execute(Context::workspace(person.0), change).await?;
     mail::mark_verified(context, person, address).await.map_err(after_change)?;
     if old.to_lowercase() != address {
-        let text = notice(&format!("The email address was changed to {address}"), &call.me.user.name);
-        mail::notify(context, person.0, &old, "Your email address was changed", &text);
+        let language = context.language(person).await;
+        let change = language.fill("The email address was changed to {address}", &[("address", address)]);
+        let text = notice(language, &change, &call.me.user.name);
+        mail::notify(context, person.0, &old, language.text("Your email address was changed"), &text);
     }
     pending(context, person).remove("").await.map_err(after_change)?;
     Ok(json::object(json!({ "email": address })))
 }
 
-fn notice(change: &str, name: &str) -> String {
-    format!(
-        "{change} for your account {name}.\n\nIf you did not expect this, tell an owner of the workspace at once."
+fn notice(language: Language, change: &str, name: &str) -> String {
+    language.fill(
+        "{change} for your account {name}.\n\nIf you did not expect this, tell an owner of the workspace at once.",
+        &[("change", change), ("name", name)],
     )
 }
 
@@ -136,7 +142,9 @@ pub(crate) async fn announce(context: &Context, person: Person<'_>, change: &str
     if let Ok(Some(row)) = context.store.user(person.0, person.1).await
         && let Ok(address) = mail::address(context, person, &row).await
     {
-        mail::notify(context, person.0, &address.text, change, &notice(change, &row.name));
+        let language = context.language(person).await;
+        let change = language.text(change);
+        mail::notify(context, person.0, &address.text, change, &notice(language, change, &row.name));
     } else {
         tracing::warn!(user = %person.1, change, "cannot read the address for a notice; it is not sent");
     }

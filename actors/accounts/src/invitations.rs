@@ -11,10 +11,12 @@ use actors_context::Context;
 use actors_edge::edge_cache;
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::item_table::PutCondition;
+use actors_model::language::Language;
 use actors_notifications::account as mail;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use actors_store::StoreError;
+use proto::code;
 use proto::id::{ConversationId, WorkspaceId};
 use proto::v1::{ConversationKind, Credential, UserRow};
 use serde::{Deserialize, Serialize};
@@ -77,12 +79,12 @@ impl Details {
         if !self.email.is_empty() {
             self.email = email::checked(email::without_name(&self.email))?;
             if self.reusable {
-                return Err(Failure::named("reusable_with_email"));
+                return Err(Failure::named(code::REUSABLE_WITH_EMAIL));
             }
         }
         self.domains = self.domains.iter().map(|domain| domain.to_lowercase()).collect();
         if self.domains.len() > DOMAINS_MAX || !self.domains.iter().all(|domain| email::is_domain(domain)) {
-            return Err(Failure::named("invalid_domain"));
+            return Err(Failure::named(code::INVALID_DOMAIN));
         }
         Ok(self)
     }
@@ -168,11 +170,11 @@ async fn open_invitations(
     invitations.remove_expired(&open).await?;
     open.retain(|stored| !stored.is_expired(context));
     if open.len() >= PER_WORKSPACE_MAX {
-        return Err(Failure::named("too_many_invitations"));
+        return Err(Failure::named(code::TOO_MANY_INVITATIONS));
     }
     let same =
         open.iter().filter(|one| !next.email.is_empty() && Details::of(&one.credential).email == next.email);
-    if same.count() >= PER_ADDRESS_MAX { Err(Failure::named("already_invited")) } else { Ok(open) }
+    if same.count() >= PER_ADDRESS_MAX { Err(Failure::named(code::ALREADY_INVITED)) } else { Ok(open) }
 }
 
 /// Stores an invitation under a hash of its secret, and either mails or returns its link.
@@ -182,6 +184,7 @@ async fn deliver(
     workspace: &WorkspaceId,
     mut invitation: Credential,
     details: &Details,
+    language: Language,
     opening: &str,
 ) -> Result<Issued, Failure> {
     let secret = auth::secret::<SECRET_BYTES>(context);
@@ -197,8 +200,10 @@ async fn deliver(
     if details.email.is_empty() {
         return Ok(Issued { id, expires_us, url: Some(url), path: Some(format!("/{path}")) });
     }
-    let text = format!("{opening}\n\n{url}\n\nIf you do not want to join, ignore this email.");
-    if let Err(refusal) = mail::send(context, workspace, &details.email, "Your invitation", &text).await {
+    let closing = language.text("If you do not want to join, ignore this email.");
+    let text = format!("{opening}\n\n{url}\n\n{closing}");
+    let subject = language.text("Your invitation");
+    if let Err(refusal) = mail::send(context, workspace, &details.email, subject, &text).await {
         invitations(context, workspace).remove(&id).await?;
         return Err(refusal.into());
     }
@@ -218,10 +223,10 @@ pub async fn issue(
     let mut details = details.checked(context)?;
     let days = days.unwrap_or(DAYS_DEFAULT);
     if note.chars().count() > NOTE_CHARS_MAX {
-        return Err(Failure::named("note_too_long"));
+        return Err(Failure::named(code::NOTE_TOO_LONG));
     }
     if !(1..=DAYS_MAX).contains(&days) {
-        return Err(Failure::named("invalid_expiry"));
+        return Err(Failure::named(code::INVALID_EXPIRY));
     }
     if let Some(me) = inviter {
         check_inviter(context, workspace, &me.user, &details).await?;
@@ -232,24 +237,29 @@ pub async fn issue(
     let id = inviter.map(|me| me.login.user.to_string()).unwrap_or_default();
     let own = open.iter().filter(|stored| stored.credential.inviter == id).count();
     if own >= PER_INVITER_MAX && !inviter.is_none_or(is_administrator) {
-        return Err(Failure::named("too_many_invitations"));
+        return Err(Failure::named(code::TOO_MANY_INVITATIONS));
     }
     if !details.email.is_empty() {
         if edge_cache::current(context, workspace)
             .await?
             .read(|all| !all.users_by_email(&details.email).is_empty())
         {
-            return Err(Failure::named("email_taken"));
+            return Err(Failure::named(code::EMAIL_TAKEN));
         }
         if let Some(me) = inviter {
             let limit = if is_administrator(me) { ADMINISTRATOR_MAILS } else { MEMBER_MAILS };
             allowance::take(context, (workspace, &me.login.user), limit).await?;
         }
     }
-    let opening = format!(
-        "{} has invited you to a workspace on Waggle, a team chat. To join, open this link within {}:",
-        inviter.map_or("An administrator", |me| json::real_name(&me.user)),
-        if days == 1 { "a day".to_owned() } else { format!("{days} days") },
+    // The invited person has no language yet, so the email is in the inviter's.
+    let language = match inviter.filter(|_| !details.email.is_empty()) {
+        Some(me) => context.language((workspace, &me.login.user)).await,
+        None => Language::English,
+    };
+    let name = inviter.map_or(language.text("An administrator"), |me| json::real_name(&me.user));
+    let opening = language.fill(
+        "{inviter} has invited you to a workspace on Waggle, a team chat. To join, open this link within {period}:",
+        &[("inviter", name), ("period", &language.plural(["a day", "{count} days"], days, &[]))],
     );
     let invitation = Credential {
         until_us: expiry(context, DAY * days as u32),
@@ -257,7 +267,7 @@ pub async fn issue(
         inviter: id,
         ..Credential::default()
     };
-    deliver(context, workspace, invitation, &details, &opening).await
+    deliver(context, workspace, invitation, &details, language, &opening).await
 }
 
 /// Like [`issue`], with the result as JSON.
@@ -336,7 +346,7 @@ pub async fn revoke(
     user: Option<&Identity>,
     id: &str,
 ) -> ApiResult {
-    let not_found = || Failure::named("invitation_not_found");
+    let not_found = || Failure::named(code::INVITATION_NOT_FOUND);
     if !managed_by(context, workspace, user).await?.iter().any(|stored| stored.name == id) {
         return Err(not_found());
     }
@@ -367,6 +377,6 @@ pub(crate) async fn call(call: &Call, action: &str) -> ApiResult {
         }
         "invitations/list" => list(context, workspace, me).await,
         "invitations/revoke" => revoke(context, workspace, me, &args::Id::parse(&call.args).id).await,
-        _ => Err(Failure::named("not_found")),
+        _ => Err(Failure::named(code::NOT_FOUND)),
     }
 }

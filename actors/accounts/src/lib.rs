@@ -36,6 +36,7 @@ use actors_api::{ApiResult, Call, account, previews};
 use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::idempotency::Args;
+use actors_model::language::Language;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 pub use admission::admit;
@@ -47,6 +48,7 @@ use invitations::joining;
 pub use invitations::joining::checked_names;
 pub use messages::message;
 pub use passwords::find_workspace;
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::v1::UserRow;
 use serde_json::{Value, json};
@@ -115,6 +117,11 @@ impl Request<'_> {
     pub fn text(&self, name: &str) -> String {
         actors_api::args::text(&self.args, name).unwrap_or_default()
     }
+
+    /// Returns the language in which to mail someone whose own is unknown.
+    fn language(&self) -> Language {
+        Language::named(&self.text("locale")).unwrap_or_default()
+    }
 }
 
 /// What a response does to the browser's cookie.
@@ -148,7 +155,7 @@ impl Accounts {
         request: &Request<'_>,
     ) -> Result<(Object, CookieChange), Failure> {
         match request.action {
-            action if !ACTIONS.contains(&action) => Err(Failure::named("not_found")),
+            action if !ACTIONS.contains(&action) => Err(Failure::named(code::NOT_FOUND)),
             "link/confirm" => Box::pin(links::confirm(context, request)).await,
             "signin" => Box::pin(passwords::sign_in(self, context, request)).await,
             "invitation/accept" => Box::pin(joining::accept(self, context, request)).await,
@@ -190,7 +197,11 @@ impl Accounts {
                 let call = match caller().await {
                     Err(failure) if failure == sessions::not_signed_in() => {
                         let must_enrol = Box::pin(challenges::find(context, request)).await.is_ok();
-                        return Err(if must_enrol { Failure::named("two_factor_required") } else { failure });
+                        return Err(if must_enrol {
+                            Failure::named(code::TWO_FACTOR_REQUIRED)
+                        } else {
+                            failure
+                        });
                     }
                     call => call?,
                 };
@@ -225,7 +236,7 @@ impl Accounts {
             action if action.starts_with(notifications::PREFIX) => {
                 Box::pin(notifications::call(&caller().await?, action)).await
             }
-            _ => Err(Failure::named("not_found")),
+            _ => Err(Failure::named(code::NOT_FOUND)),
         }
     }
 }

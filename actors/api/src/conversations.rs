@@ -9,7 +9,8 @@ use actors_slack::json::conversation::VisibleConversation;
 use actors_slack::json::{Object, conversation};
 use actors_store::ListPage;
 use futures::future::try_join_all;
-use proto::id::ConversationId;
+use proto::code;
+use proto::id::{ConversationId, UserId};
 use proto::v1::{ConversationKind, ConversationRow};
 use serde_json::json;
 
@@ -73,7 +74,7 @@ impl ConversationKinds {
             "private_channel" => Ok(ConversationKind::Private),
             "mpim" => Ok(ConversationKind::Mpim),
             "im" => Ok(ConversationKind::Im),
-            _ => Err(Failure::named("invalid_types")),
+            _ => Err(Failure::named(code::INVALID_TYPES)),
         };
         types.iter().map(kind).collect::<Result<_, _>>().map(Self)
     }
@@ -142,7 +143,7 @@ pub async fn of_user(call: &Call) -> ApiResult {
     let page = ListQuery::read(call, &args.list)?;
     let user = users::requested_id(call, args.user.as_deref())?;
     if user != *call.user() && call.context.store.user(call.workspace(), &user).await?.is_none() {
-        return Err(Failure::named("user_not_found"));
+        return Err(Failure::named(code::USER_NOT_FOUND));
     }
     // The cursor names a conversation, so the page must end at one that the caller can see.
     let mut wanted = Vec::new();
@@ -180,7 +181,10 @@ pub async fn info(call: &Call) -> ApiResult {
         channel.remove("num_members");
     }
     if args.include_locale.get()? {
-        channel.insert("locale".into(), users::LOCALE.into());
+        // An app asks for a direct message's locale to answer the other person in their language.
+        let other = channel.get("user").and_then(|user| UserId::parse(user.as_str()?).ok());
+        let locale = users::locale(call, other.as_ref().unwrap_or(call.user())).await?;
+        channel.insert("locale".into(), locale.into());
     }
     let mut answer = json::object(json!({ "channel": channel }));
     if args.return_app_home.get()?

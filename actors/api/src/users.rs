@@ -8,12 +8,14 @@ use actors_model::access::InWorkspace;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_store::READ_ROWS_MAX;
+use futures::future::try_join_all;
+use proto::code;
 use proto::id::UserId;
 use proto::v1::UserRow;
 use serde_json::{Value, json};
 
-/// The locale that is reported for every user and conversation.
-pub(crate) const LOCALE: &str = "en-US";
+/// Maximum number of users whose language one call reads at the same time.
+const LOCALE_READS_MAX: usize = 16;
 
 crate::api_args! {
     /// The arguments of `users.list`.
@@ -40,21 +42,27 @@ crate::api_args! {
     }
 }
 
+/// Returns a user's language as Slack's field `locale`.
+pub(crate) async fn locale(call: &Call, user: &UserId) -> Result<&'static str, Failure> {
+    Ok(call.context.stored_language(call.workspace(), user).await?.unwrap_or_default().locale())
+}
+
 /// `users.list`.
 pub async fn list(call: &Call) -> ApiResult {
     let args = List::parse(&call.args);
     let after = page::after("user", args.cursor.as_deref())?;
     let limit = args.limit.get()?;
     let listed = call.context.store.users(call.workspace(), after, limit).await?;
-    let has_locale = args.include_locale.get()?;
-    let shape = |(id, row): &(UserId, UserRow)| {
-        let mut user = call.user_json(id, row);
-        if has_locale {
-            user.insert("locale".into(), LOCALE.into());
+    let mut members: Vec<_> = listed.rows.iter().map(|(id, row)| call.user_json(id, row)).collect();
+    if args.include_locale.get()? {
+        for (users, rows) in members.chunks_mut(LOCALE_READS_MAX).zip(listed.rows.chunks(LOCALE_READS_MAX)) {
+            let reads: Vec<_> = rows.iter().map(|(id, _)| locale(call, id)).collect();
+            for (user, locale) in users.iter_mut().zip(try_join_all(reads).await?) {
+                user.insert("locale".into(), locale.into());
+            }
         }
-        Value::Object(user)
-    };
-    let members = listed.rows.iter().map(shape).collect();
+    }
+    let members = members.into_iter().map(Value::Object).collect();
     let last = listed.rows.last().filter(|_| listed.more).map(|(id, _)| page::token("user", id));
     let now = call.context.host.now_us() / 1_000_000;
     Ok(call.listing("members", members, json!({ "cache_ts": now, "response_metadata": page::next(last) })))
@@ -66,7 +74,7 @@ pub async fn info(call: &Call) -> ApiResult {
     let (id, row) = require_user(call, args.user.get()?).await?;
     let mut user = call.user_json(&id, &row);
     if args.include_locale.get()? {
-        user.insert("locale".into(), LOCALE.into());
+        user.insert("locale".into(), locale(call, &id).await?.into());
     }
     Ok(json::object(json!({ "user": user })))
 }
@@ -80,7 +88,7 @@ pub async fn lookup_by_email(call: &Call) -> ApiResult {
         directory.users_by_email(&email).into_iter().find(|(_, row)| row.email.to_lowercase() == email)
     });
     let found = found.await?;
-    let (id, row) = found.ok_or_else(|| Failure::named("users_not_found"))?;
+    let (id, row) = found.ok_or_else(|| Failure::named(code::USERS_NOT_FOUND))?;
     Ok(json::object(json!({ "user": call.user_json(&id, &row) })))
 }
 
@@ -113,7 +121,7 @@ pub async fn bots_info(call: &Call) -> ApiResult {
     let args = Bot::parse(&call.args);
     let bot = args.bot.unwrap_or_else(|| call.me.user.bot_id.clone());
     let found = find(call, |directory| directory.bot(&bot)).await?;
-    let (id, row) = found.ok_or_else(|| Failure::named("bot_not_found"))?;
+    let (id, row) = found.ok_or_else(|| Failure::named(code::BOT_NOT_FOUND))?;
     let mut bot = json::object(json::bot_profile(call.workspace(), &id, &row));
     bot.remove("team_id");
     Ok(json::object(json!({ "bot": bot })))
@@ -122,7 +130,7 @@ pub async fn bots_info(call: &Call) -> ApiResult {
 /// Returns the argument `user`, which defaults to the caller.
 pub(crate) fn requested_id(call: &Call, user: Option<&str>) -> Result<UserId, Failure> {
     let Some(user) = user else { return Ok(call.user().clone()) };
-    UserId::parse(user).map_err(|_| Failure::named("user_not_found"))
+    UserId::parse(user).map_err(|_| Failure::named(code::USER_NOT_FOUND))
 }
 
 /// Reads that user.
@@ -132,7 +140,7 @@ pub(crate) async fn requested(call: &Call, user: Option<&str>) -> Result<(UserId
 
 /// Reads a user of the caller's workspace, or fails with `user_not_found`.
 pub async fn require_user(call: &Call, user: &str) -> Result<(UserId, UserRow), Failure> {
-    let not_found = || Failure::named("user_not_found");
+    let not_found = || Failure::named(code::USER_NOT_FOUND);
     let id = UserId::parse(user).map_err(|_| not_found())?;
     let row = call.context.store.user(call.workspace(), &id).await?.ok_or_else(not_found)?;
     Ok((id, row))

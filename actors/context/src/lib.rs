@@ -11,6 +11,7 @@ mod file_store;
 pub mod http_client;
 pub mod identity_cache;
 pub mod items;
+mod language;
 mod lists;
 pub mod placement;
 pub mod rate_limits;

@@ -13,6 +13,8 @@ pub mod deletion;
 pub mod follow_ups;
 pub mod idempotency;
 pub mod item_table;
+#[doc(hidden)]
+pub mod language;
 pub mod limits;
 pub mod login;
 pub mod markup;

@@ -1,5 +1,6 @@
 //! A user's time zone. The rules come from the IANA database that is built into the binary, never from the machine.
 
+use crate::language::Language;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::{Offset, TimeZone, TimeZoneDatabase};
@@ -63,8 +64,14 @@ impl Zone {
 
     /// Formats a time for a reader in this zone: `Fri 18 Dec, 09:30 EST`.
     pub fn format(&self, us: Micros) -> String {
+        self.format_in(Language::English, us)
+    }
+
+    /// Like [`Self::format`], for a reader of this language.
+    #[doc(hidden)]
+    pub fn format_in(&self, language: Language, us: Micros) -> String {
         let info = self.0.to_offset_info(timestamp(us));
-        format!("{} {}", self.local(us).strftime("%a %-d %b, %H:%M"), info.abbreviation())
+        format!("{} {}", self.local(us).strftime(language.time_format()), info.abbreviation())
     }
 
     /// Returns the zone's English name at a time. The database has only abbreviations, so most zones are named after

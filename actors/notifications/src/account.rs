@@ -10,6 +10,7 @@ use actors_access::auth;
 use actors_access::deactivation::ADDRESS_ITEM_ID;
 use actors_context::{Context, workspaces};
 use actors_model::item_table::PutCondition;
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
@@ -101,16 +102,21 @@ pub async fn pin<'a>(context: &'a Context, person: Person<'a>, row: &UserRow) ->
 pub async fn announce_change(context: &Context, person: Person<'_>, before: &UserRow, new: &str) {
     let old = address_if_intact(context, person, before).await;
     let old = old.map_or_else(|_| before.email.clone(), |old| old.unwrap_or_default().text);
-    let change = if new.is_empty() { "removed".to_owned() } else { format!("changed to {}", one_line(new)) };
-    let text = format!(
-        "The email address in the profile of your account {} was {change} by an administrator.\n\n\
-         Sign in with your user name. Sign-in links still come to this address, and no email goes to another one \
-         until you verify it under Settings, Email:\n\n{}/client?team={}",
-        one_line(&before.name),
-        context.config.public_url.trim_end_matches('/'),
-        person.0,
+    let language = context.language(person).await;
+    let change = match new {
+        "" => "The email address in the profile of your account {name} was removed by an administrator.",
+        _ => {
+            "The email address in the profile of your account {name} was changed to {address} by an administrator."
+        }
+    };
+    let change = language.fill(change, &[("name", &one_line(&before.name)), ("address", &one_line(new))]);
+    let advice = language.text(
+        "Sign in with your user name. Sign-in links still come to this address, and no email goes to another one \
+         until you verify it under Settings, Email:",
     );
-    notify(context, person.0, &old, "Your email address was changed", &text);
+    let base = context.config.public_url.trim_end_matches('/');
+    let text = format!("{change}\n\n{advice}\n\n{base}/client?team={}", person.0);
+    notify(context, person.0, &old, language.text("Your email address was changed"), &text);
 }
 
 /// Returns whether the node has a mail server.
@@ -167,14 +173,15 @@ pub async fn send(
     subject: &str,
     text: &str,
 ) -> Result<(), Refusal> {
-    let notifier = Notifier::of(context).filter(Notifier::has_mail).ok_or(Refusal::Named("mail_disabled"))?;
+    let notifier =
+        Notifier::of(context).filter(Notifier::has_mail).ok_or(Refusal::Named(code::MAIL_DISABLED))?;
     let sent = deliver(&notifier, workspace, draft(context, to, subject, text), &SEND_PAUSES_S);
     match context.host.timeout(SEND_TIMEOUT, Box::pin(sent)).await {
         Ok(true) => Ok(()),
-        Ok(false) => Err(Refusal::Named("mail_failed")),
+        Ok(false) => Err(Refusal::Named(code::MAIL_FAILED)),
         Err(_) => {
             tracing::warn!(%workspace, "cannot send an email about an account: it was not accepted in time");
-            Err(Refusal::Named("mail_failed"))
+            Err(Refusal::Named(code::MAIL_FAILED))
         }
     }
 }

@@ -6,6 +6,7 @@ use super::unread::Unread;
 use super::{Notifier, logs, unsubscribe};
 use actors_context::Context;
 use actors_model::access::{Actor, InConversation, Place};
+use actors_model::language::Language;
 use actors_model::message_text::{Mentions, MessageText, linked_conversations, plain};
 use actors_model::time_zone::Zone;
 use actors_slack::json::real_name;
@@ -27,6 +28,14 @@ const PUSH_CHARS_MAX: usize = 300;
 const NAME_CHARS_MAX: usize = 80;
 /// Maximum number of linked conversations that are looked up for one message. Further ones appear as their ids.
 const LINKS_MAX: usize = 50;
+
+/// The user to whom a notification is written.
+#[derive(Clone, Copy)]
+pub(super) struct Recipient<'a> {
+    pub(super) user: &'a UserId,
+    pub(super) row: &'a UserRow,
+    pub(super) language: Language,
+}
 
 /// A message as a notification shows it.
 struct Shown {
@@ -58,15 +67,15 @@ fn name_of(row: &UserRow) -> String {
 async fn conversation_name(
     context: &Context,
     log: &LogId,
-    (user, row): (&UserId, &UserRow),
+    Recipient { user, row, language }: Recipient<'_>,
 ) -> Result<String, StoreError> {
     let found = context.views().uncached().membership(log, user).await?;
     let may_see =
         |one: &_| Actor::of(row).may_in(Place::new(one, found.is_member), InConversation::See).is_ok();
     Ok(match &found.conversation {
-        Some(one) if may_see(one) && is_direct(one) => "direct-message".to_owned(),
+        Some(one) if may_see(one) && is_direct(one) => language.text("direct-message").to_owned(),
         Some(one) if may_see(one) => one_line(&one.name),
-        _ => "private-channel".to_owned(),
+        _ => language.text("private-channel").to_owned(),
     })
 }
 
@@ -74,12 +83,13 @@ async fn conversation_name(
 async fn show(
     context: &Context,
     workspace: &WorkspaceId,
-    recipient: (&UserId, &UserRow),
+    recipient: Recipient<'_>,
     unread: &Unread,
     chars_max: usize,
     names: &mut BTreeMap<String, String>,
 ) -> Result<Shown, StoreError> {
     let Unread { channel, channel_name, row, .. } = unread;
+    let language = recipient.language;
     let content = row.content.clone().unwrap_or_default();
     let Mentions { mut users, groups, .. } = Mentions::of(&content);
     for id in groups {
@@ -99,7 +109,8 @@ async fn show(
         None => "Waggle".to_owned(),
     };
     if let Some(name) = channel_name {
-        heading = format!("{heading} in #{}", one_line(name));
+        heading =
+            language.fill("{sender} in #{channel}", &[("sender", &heading), ("channel", &one_line(name))]);
     }
     let preview = MessageText::of(&content).preview();
     let mut lookups = 0..LINKS_MAX;
@@ -114,8 +125,8 @@ async fn show(
     }
     let text = match content.files.iter().find(|file| !file.deleted) {
         _ if !preview.is_empty() => plain(&preview, names),
-        Some(file) => format!("Shared the file {}", file.name),
-        None => "Sent an attachment".to_owned(),
+        Some(file) => language.fill("Shared the file {name}", &[("name", &file.name)]),
+        None => language.text("Sent an attachment").to_owned(),
     };
     let mut path = format!("archives/{channel}/p{}", ts::format(row.us).replace('.', ""));
     if row.thread_us != 0 {
@@ -128,23 +139,34 @@ async fn show(
 pub(super) async fn push(
     context: &Context,
     workspace: &WorkspaceId,
-    recipient: (&UserId, &UserRow),
+    recipient: Recipient<'_>,
     unread: &[Unread],
 ) -> Result<String, Refusal> {
     let newest = unread.last().expect("an empty queue is not sent");
     let shown = show(context, workspace, recipient, newest, PUSH_CHARS_MAX, &mut BTreeMap::new()).await?;
-    let payload = json!({
+    let more = unread.len() - 1;
+    let mut payload = json!({
         "title": shown.heading,
         "body": shown.text,
         "path": format!("/{}", shown.path),
         "tag": format!("{}/{}", newest.channel, newest.row.us),
-        "more": unread.len() - 1,
+        "more": more,
         "team": workspace.as_str(),
         "channel": newest.channel.as_str(),
         "ts": ts::format(newest.row.us),
         "thread_ts": (newest.row.thread_us != 0).then(|| ts::format(newest.row.thread_us)),
         "call": newest.rings,
     });
+    // The service worker has these texts only in English.
+    let language = recipient.language;
+    if language != Language::English {
+        let earlier = ["and {count} earlier message", "and {count} earlier messages"];
+        payload["translated"] = json!({
+            "lang": language.tag(),
+            "more": language.plural(earlier, more as u64, &[]),
+            "missed_call": language.text("Missed call"),
+        });
+    }
     Ok(payload.to_string())
 }
 
@@ -152,9 +174,10 @@ pub(super) async fn push(
 pub(super) async fn mail(
     notifier: &Notifier,
     workspace: &WorkspaceId,
-    (user, row): (&UserId, &UserRow),
+    recipient: Recipient<'_>,
     unread: &[Unread],
 ) -> Result<Mail, Refusal> {
+    let Recipient { user, row, language } = recipient;
     let context = &notifier.0.context;
     let base = context.config.public_url.trim_end_matches('/');
     let omitted = unread.len().saturating_sub(QUOTED_MAX);
@@ -162,13 +185,14 @@ pub(super) async fn mail(
     let mut parts = Vec::new();
     let mut heading = String::new();
     if omitted > 0 {
-        parts.push(format!("{omitted} earlier messages are not shown here: {base}/"));
+        let forms = ["{count} earlier messages are not shown here: {url}"; 2];
+        parts.push(language.plural(forms, omitted as u64, &[("url", &format!("{base}/"))]));
     }
     for message in &unread[omitted..] {
-        let shown = show(context, workspace, (user, row), message, MAIL_CHARS_MAX, &mut names).await?;
+        let shown = show(context, workspace, recipient, message, MAIL_CHARS_MAX, &mut names).await?;
         parts.push(format!(
             "{}\n{}:\n> {}\n{base}/{}",
-            Zone::of(row).format(message.row.us),
+            Zone::of(row).format_in(language, message.row.us),
             shown.heading,
             shown.text.replace('\n', "\n> "),
             shown.path
@@ -177,20 +201,25 @@ pub(super) async fn mail(
     }
     let team = one_line(&actors_context::workspaces::row(context, workspace).await?.unwrap_or_default().name);
     let subject = match unread.len() {
-        1 => format!("[{team}] New message from {heading}"),
-        count => format!("[{team}] {count} new messages, the latest from {heading}"),
+        1 => language.fill("New message from {sender}", &[("sender", &heading)]),
+        count => {
+            let forms = ["{count} new messages, the latest from {sender}"; 2];
+            language.plural(forms, count as u64, &[("sender", &heading)])
+        }
     };
     let unsubscribe_url =
         format!("{base}/unsubscribe/{}", unsubscribe::link(notifier, workspace, user).await?);
-    parts.push(format!(
-        "-- \nYou get this email because you were away from {team}.\nUnsubscribe: {unsubscribe_url}\n"
-    ));
+    let footer = language.fill(
+        "You get this email because you were away from {workspace}.\nUnsubscribe: {url}",
+        &[("workspace", &team), ("url", &unsubscribe_url)],
+    );
+    parts.push(format!("-- \n{footer}\n"));
     let keys: Vec<String> =
         unread.iter().map(|message| format!("{}/{}", message.channel, message.row.us)).collect();
     Ok(Mail {
         name: one_line(real_name(row)),
         address: row.email.clone(),
-        subject,
+        subject: format!("[{team}] {subject}"),
         text: parts.join("\n\n"),
         unsubscribe_url,
         id: logs::short_hash(&format!("{workspace}/{user}/{}", keys.join(","))),

@@ -5,6 +5,7 @@ use super::facts::Facts;
 use super::quiet_hours::QuietHours;
 use actors_channel::views::Views;
 use actors_context::{Context, items};
+use actors_model::language::{self, Language};
 use actors_model::time_zone::Zone;
 use actors_model::words::keyword::Keyword;
 use actors_store::StoreError;
@@ -66,6 +67,7 @@ pub struct Prefs {
     keywords: Vec<(String, Keyword)>,
     ignores_threads: bool,
     quiet_hours: Option<QuietHours>,
+    pub(crate) language: Language,
     /// Whether the user has turned email off.
     pub refuses_mail: bool,
     /// A sentence about each setting that is ignored because it is invalid.
@@ -87,7 +89,7 @@ impl Prefs {
         let rows = views.items(&Context::user(workspace, user), ItemKind::Preference).await?;
         let mut values = Map::new();
         for (name, item) in rows {
-            if NAMES.contains(&name.as_str()) {
+            if NAMES.contains(&name.as_str()) || language::PREFERENCES.contains(&name.as_str()) {
                 let value = items::value_of(item).and_then(|value| serde_json::from_str(&value).ok());
                 values.insert(name, value.unwrap_or_default());
             }
@@ -102,6 +104,8 @@ impl Prefs {
     /// Parses an object of settings by name.
     fn parse(values: &Value) -> Self {
         let mut prefs = Self { refuses_mail: values[EMAIL] == "none", ..Self::default() };
+        let named = |name: &&str| values[*name].as_str().and_then(Language::named);
+        prefs.language = language::PREFERENCES.iter().find_map(named).unwrap_or_default();
         let all = unquoted(&values[ALL]);
         if !all.is_object() && !all.is_null() {
             prefs.problems.push(format!("{ALL} is not a JSON object, and is ignored"));

@@ -9,6 +9,7 @@ use actors_channel::router::back_off;
 use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::item_table::PutCondition;
+use actors_model::language::Language;
 use actors_store::LogId;
 use futures::future::BoxFuture;
 use proto::id::{UserId, WorkspaceId};
@@ -191,7 +192,7 @@ impl Attempt<'_> {
                 self.next_us = Some(now_us + until_us.saturating_sub(context.host.now_us()));
                 Ok(Some("throttled"))
             }
-            None => Box::pin(self.send(destination, &row, &unread)).await.map(|()| None),
+            None => Box::pin(self.send(destination, &row, prefs.language, &unread)).await.map(|()| None),
         }
     }
 
@@ -227,6 +228,7 @@ impl Attempt<'_> {
         &mut self,
         destination: Destination,
         row: &UserRow,
+        language: Language,
         unread: &[Unread],
     ) -> Result<(), Failed> {
         let notifier = self.notifier;
@@ -234,13 +236,14 @@ impl Attempt<'_> {
         let workspace = self.workspace;
         let user = self.user.clone();
         let settings = &notifier.0.settings;
+        let recipient = compose::Recipient { user: &user, row, language };
         let exchange: BoxFuture<'_, Result<(), SendError>> =
             match (destination, &settings.mailer, &settings.pusher) {
                 (Destination::DamagedAddress, ..) => {
                     return Err(Failed("address", "the stored email address is damaged".to_owned()));
                 }
                 (Destination::Mail, Some(mailer), _) => {
-                    let mail = compose::mail(notifier, workspace, (&user, row), unread).await?;
+                    let mail = compose::mail(notifier, workspace, recipient, unread).await?;
                     Box::pin(async move {
                         let _connection = notifier.0.mail_connections.acquire().await;
                         mailer.send(mail).await
@@ -248,7 +251,7 @@ impl Attempt<'_> {
                 }
                 (Destination::Push(device), _, Some(pusher)) => {
                     let key = notifier.key(Some(workspace), "vapid").await?;
-                    pusher.send(key, device, compose::push(context, workspace, (&user, row), unread).await?)
+                    pusher.send(key, device, compose::push(context, workspace, recipient, unread).await?)
                 }
                 _ => {
                     return Err(Failed(

@@ -14,6 +14,7 @@ use actors_context::Context;
 use actors_notifications::account;
 use actors_slack::failure::Failure;
 use actors_slack::json::{Object, object};
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -42,13 +43,9 @@ const CAUSE: &str = "cause";
 #[derive(Clone)]
 struct Exchanges(Arc<Semaphore>);
 
-impl Exchanges {
-    fn of(context: &Context) -> Self {
-        context.router.extensions().get().unwrap_or_else(|| {
-            let exchanges = Self(Arc::new(Semaphore::new(EXCHANGES_MAX)));
-            context.router.extensions().insert(exchanges.clone());
-            exchanges
-        })
+impl Default for Exchanges {
+    fn default() -> Self {
+        Self(Arc::new(Semaphore::new(EXCHANGES_MAX)))
     }
 }
 
@@ -59,7 +56,7 @@ pub async fn call(
     request: &Request<'_>,
 ) -> Result<(Object, CookieChange), Failure> {
     let answer = match request.action {
-        action if !ACTIONS.contains(&action) => return Err(Failure::named("not_found")),
+        action if !ACTIONS.contains(&action) => return Err(Failure::named(code::NOT_FOUND)),
         "sso/info" => Box::pin(info(context, request)).await?,
         "sso/start" => {
             Box::pin(start(context, request)).await.inspect_err(|why| log_refusal(request, why))?
@@ -76,13 +73,13 @@ pub async fn call(
         "sso/status" => Box::pin(status(context, request)).await?,
         "sso/link" => Box::pin(start_linking(accounts, context, request)).await?,
         "sso/unlink" => Box::pin(unlink(context, request)).await?,
-        _ => return Err(Failure::named("not_found")),
+        _ => return Err(Failure::named(code::NOT_FOUND)),
     };
     Ok((object(answer), CookieChange::Keep))
 }
 
 fn not_configured() -> Failure {
-    failure("sso_not_configured", "This workspace does not use single sign-on.")
+    failure(code::SSO_NOT_CONFIGURED, "This workspace does not use single sign-on.")
 }
 
 /// Returns the real cause of a failure.
@@ -101,11 +98,11 @@ fn log_refusal(request: &Request<'_>, failure: &Failure) {
 fn provider_failed(why: &str) -> Failure {
     let why = provider::one_line(why);
     let message = format!("The provider did not confirm the sign-in ({why}). Try again, or tell an owner.");
-    failure("sso_failed", message).with(CAUSE, why)
+    failure(code::SSO_FAILED, message).with(CAUSE, why)
 }
 
 pub(crate) fn inactive() -> Failure {
-    failure("account_inactive", "Your account in this workspace is deactivated.")
+    failure(code::ACCOUNT_INACTIVE, "Your account in this workspace is deactivated.")
 }
 
 pub(crate) async fn configured(context: &Context, workspace: &WorkspaceId) -> Result<Settings, Failure> {
@@ -173,10 +170,13 @@ async fn unlink(context: &Context, request: &Request<'_>) -> Result<Value, Failu
     let workspace = call.workspace();
     let user = call.user();
     if configured(context, workspace).await?.required {
-        return Err(failure("sso_required", "This workspace requires single sign-on, so the link stays."));
+        return Err(failure(
+            code::SSO_REQUIRED,
+            "This workspace requires single sign-on, so the link stays.",
+        ));
     }
     if !actors_accounts::passwords::exists(context, workspace, user).await? {
-        return Err(failure("no_password", "Set a password first, so that you can still sign in."));
+        return Err(failure(code::NO_PASSWORD, "Set a password first, so that you can still sign in."));
     }
     actors_audit::record(context, workspace, user, "sso.unlinked", json!({ "user": user.as_str() })).await?;
     identities::unlink(context, workspace, user).await?;
@@ -215,8 +215,9 @@ pub(crate) async fn redeem(
     if !error.is_empty() {
         return Err(provider_failed(format!("it answered {error} {description}").trim_end()));
     }
-    let exchanges = Exchanges::of(context);
-    let busy = |_| Failure::named("ratelimited").with(CAUSE, "too many sign-ins are waiting for providers");
+    let exchanges = context.router.extensions().get_or_default::<Exchanges>();
+    let busy =
+        |_| Failure::named(code::RATELIMITED).with(CAUSE, "too many sign-ins are waiting for providers");
     let _permit = exchanges.0.try_acquire().map_err(busy)?;
     let answer = Box::pin(provider::redeem(context, settings, flow, &request.text("code"))).await;
     answer.map_err(|why| provider_failed(&why))
@@ -260,7 +261,9 @@ async fn link_by_ticket(context: &Context, person: Person<'_>, identity: &Identi
     Box::pin(identities::link(context, person, identity, LINKED)).await?;
     let text = "Your account is now linked to single sign-on. If you did not do this, ask an owner of the workspace \
                 to unlink it and to end your sessions.\n";
-    account::notify(context, person.0, &to, "Your account is linked to single sign-on", text);
+    let language = context.language(person).await;
+    let subject = language.text("Your account is linked to single sign-on");
+    account::notify(context, person.0, &to, subject, language.text(text));
     Ok(())
 }
 
@@ -317,13 +320,19 @@ pub(crate) async fn create_account(
 
 /// The sentence is the same whether or not an account has the identity's address.
 fn not_linked(context: &Context, settings: &Settings) -> Failure {
-    let advice = match (account::has_mail(context), settings.required) {
-        (true, _) => "If you have an account with the same address, look for an email that links it.",
-        (false, false) => "If you have an account, sign in with your password and link it in Settings.",
-        (false, true) => "If you are still signed in on another device, link your account in Settings there.",
+    let message = match (account::has_mail(context), settings.required) {
+        (true, _) => {
+            "No account is linked to this identity. If you have an account with the same address, look for an email \
+             that links it. Otherwise, ask an owner."
+        }
+        (false, false) => {
+            "No account is linked to this identity. If you have an account, sign in with your password and link it in \
+             Settings. Otherwise, ask an owner."
+        }
+        (false, true) => {
+            "No account is linked to this identity. If you are still signed in on another device, link your account \
+             in Settings there. Otherwise, ask an owner."
+        }
     };
-    failure(
-        "sso_not_linked",
-        format!("No account is linked to this identity. {advice} Otherwise, ask an owner."),
-    )
+    failure(code::SSO_NOT_LINKED, message)
 }

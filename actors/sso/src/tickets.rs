@@ -10,6 +10,7 @@ use actors_context::Context;
 use actors_model::login::refusal;
 use actors_notifications::account;
 use actors_slack::failure::Failure;
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -71,21 +72,23 @@ pub(crate) async fn mail(context: &Context, person: Person<'_>) -> Result<(), Fa
     }
     match Box::pin(allowance::take(context, person, Allowance::new("sso-mail:", MAILS_MAX, TICKET_TTL))).await
     {
-        Err(failure) if failure.code == "ratelimited" => return Ok(()),
+        Err(failure) if failure.code == code::RATELIMITED => return Ok(()),
         taken => taken?,
     }
     let url = create(context, person.0, person.1).await?;
-    let text = format!(
+    let language = context.language(person).await;
+    let text = language.fill(
         "Someone tried to sign in to your account with single sign-on, which is not linked to it.\n\n\
          If that was you, open this link within an hour:\n\n{url}\n\n\
-         Otherwise, ignore this email. Do not forward it: the link gives access to your account.\n"
+         Otherwise, ignore this email. Do not forward it: the link gives access to your account.\n",
+        &[("url", &url)],
     );
-    account::notify(context, person.0, &to, "Link your account to single sign-on", &text);
+    account::notify(context, person.0, &to, language.text("Link your account to single sign-on"), &text);
     Ok(())
 }
 
 fn invalid() -> Failure {
-    failure("invalid_link", "This link has expired or has been used. Sign in again to get a new one.")
+    failure(code::INVALID_LINK, "This link has expired or has been used. Sign in again to get a new one.")
 }
 
 /// Returns the user of a valid ticket, and whether a session asked for it.

@@ -31,6 +31,7 @@ use hyper::header::{self, HeaderName, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{Request, StatusCode};
 use locator::{Home, Place, PlaceCache};
+use proto::code;
 use proto::id::WorkspaceId;
 use routing_key::RoutingKey;
 use std::net::{IpAddr, Ipv4Addr};
@@ -139,7 +140,7 @@ fn failure(head: &Parts, error: SendError) -> HttpResponse {
     let (_, code) = error.status_and_code();
     let mut response = match Route::of(head.uri.path()) {
         Route::Api(_) => page::refusal(StatusCode::OK, code, None),
-        Route::Web(_) => crate::web::failure(&Failure::named(code)),
+        Route::Web(_) => crate::web::failure(page::accepted_language(&head.headers), &Failure::named(code)),
         _ => error.response(),
     };
     response.extensions_mut().insert(awaiting::NoHome);
@@ -162,12 +163,12 @@ impl Forwarder<'_> {
         }
         let Ok(permit) = self.gateway.0.calls.try_acquire() else {
             count_refusal("calls_max");
-            return page::refusal(StatusCode::TOO_MANY_REQUESTS, "ratelimited", Some(1));
+            return page::refusal(StatusCode::TOO_MANY_REQUESTS, code::RATELIMITED, Some(1));
         };
         // A body that is too slow or too long is streamed, and its route applies the limits.
         let limit = Duration::from_millis(config.body_timeout_ms);
         if let Ok(Err(_)) = host.timeout(limit, body.read_ahead(config.body_bytes_max)).await {
-            return page::refusal(StatusCode::BAD_REQUEST, "request_timeout", None).closing();
+            return page::refusal(StatusCode::BAD_REQUEST, code::REQUEST_TIMEOUT, None).closing();
         }
         let key = Box::pin(self.routing_key(&head, &body.start)).await;
         drop(permit);
@@ -334,7 +335,7 @@ impl Policy for ToHome<'_, '_> {
 }
 
 fn misdirected() -> HttpResponse {
-    page::refusal(StatusCode::MISDIRECTED_REQUEST, "service_unavailable", None).with_header(MOVED, "1")
+    page::refusal(StatusCode::MISDIRECTED_REQUEST, code::SERVICE_UNAVAILABLE, None).with_header(MOVED, "1")
 }
 
 /// Replaces a header, including any that the client has sent.

@@ -1,8 +1,10 @@
 //! The gateway's own pages, for users, health probes and Prometheus.
 
 use crate::{Gateway, HttpResponse, Phase, ResponseExt, full_body};
+use actors_model::language::Language;
 use bytes::Bytes;
-use hyper::{Response, StatusCode, header};
+use hyper::{HeaderMap, Response, StatusCode, header};
+use proto::code;
 
 /// The pages contain only text, so the policy allows nothing else.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'";
@@ -33,13 +35,21 @@ pub fn refusal(status: StatusCode, error: &str, retry_after_s: Option<u32>) -> H
 
 /// Refuses a request whose method is not among the `allowed` ones.
 pub(super) fn wrong_method(allowed: &'static str) -> HttpResponse {
-    refusal(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", None).with_header(header::ALLOW, allowed)
+    refusal(StatusCode::METHOD_NOT_ALLOWED, code::METHOD_NOT_ALLOWED, None)
+        .with_header(header::ALLOW, allowed)
 }
 
-/// Builds a page of text and forms. `title` and `text` are HTML: see [`escaped`].
-pub(super) fn html(title: &str, text: &str) -> HttpResponse {
+/// Returns the language that a request asks for.
+pub(super) fn accepted_language(headers: &HeaderMap) -> Language {
+    let accepted = headers.get(header::ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok());
+    Language::accepted(accepted.unwrap_or_default())
+}
+
+/// Builds a page of text and forms. `title` and `text` are HTML in that language: see [`escaped`].
+pub(super) fn html(language: Language, title: &str, text: &str) -> HttpResponse {
+    let tag = language.tag();
     let body = format!(
-        "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\">\
+        "<!doctype html><html lang=\"{tag}\"><meta charset=\"utf-8\">\
          <meta name=\"viewport\" content=\"width=device-width\"><title>{title}</title>\
          <style>body{{font:16px/1.5 sans-serif;margin:10vh auto;max-width:40em;padding:0 1em}}</style>\
          <h1>{title}</h1>{text}</html>\n"
@@ -47,6 +57,7 @@ pub(super) fn html(title: &str, text: &str) -> HttpResponse {
     answer(StatusCode::OK, "text/html; charset=utf-8", body)
         .with_header(header::CONTENT_SECURITY_POLICY, POLICY)
         .with_header(header::REFERRER_POLICY, "no-referrer")
+        .with_header(header::VARY, "accept-language")
 }
 
 /// Escapes text for use in HTML, including attribute values.
@@ -92,7 +103,7 @@ impl Gateway {
     /// `/metrics`, unless it has a private address.
     pub(super) fn metrics(&self) -> HttpResponse {
         if !self.0.config.metrics_listen.is_empty() {
-            return refusal(StatusCode::NOT_FOUND, "not_found", None);
+            return refusal(StatusCode::NOT_FOUND, code::NOT_FOUND, None);
         }
         answer(StatusCode::OK, METRICS_TYPE, (self.0.metrics)())
     }

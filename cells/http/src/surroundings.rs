@@ -5,6 +5,7 @@ use crate::route::Route;
 use crate::{Gateway, HttpResponse, ResponseExt, page};
 use hyper::{HeaderMap, Request, StatusCode, header};
 use parking_lot::Mutex;
+use proto::code;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -123,18 +124,21 @@ pub(crate) fn refuse_large_headers(
     }
     metrics::counter!("waggle_http_errors_total", "kind" => "header_bytes_max").increment(1);
     report_large_headers(gateway, peer);
-    let message = format!(
+    let language = page::accepted_language(request.headers());
+    let message = language.fill(
         "The request's headers have {bytes} bytes, but the server accepts only {limit}. Delete this site's cookies, \
-         or ask its operator to raise gateway.header_bytes_max."
+         or ask its operator to raise gateway.header_bytes_max.",
+        &[("bytes", &bytes.to_string()), ("limit", &limit.to_string())],
     );
     let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
     let answer = match route {
         Route::Home | Route::SignIn(_) | Route::Authorize => {
-            page::html("The headers are too large", &format!("<p>{message}</p>")).with_status(status)
+            let title = language.text("The headers are too large");
+            page::html(language, title, &format!("<p>{message}</p>")).with_status(status)
         }
         _ => page::json(
             status,
-            &serde_json::json!({ "ok": false, "error": "headers_too_large", "message": message }),
+            &serde_json::json!({ "ok": false, "error": code::HEADERS_TOO_LARGE, "message": message }),
         ),
     };
     Some(answer.closing())

@@ -10,6 +10,7 @@ use crate::request_body::RequestBody;
 use crate::{Gateway, HttpResponse, api, page, surroundings};
 use actors_accounts::CookieChange;
 use actors_context::Context;
+use actors_model::language::Language;
 use actors_slack::failure::Failure;
 use actors_slack::json::{Object, object};
 use cookie::Site;
@@ -17,13 +18,17 @@ use hyper::{
     Request, StatusCode,
     header::{self, HeaderValue},
 };
+use proto::code;
 use serde_json::json;
 use std::net::IpAddr;
 
 /// The actions that take a secret from someone who is not signed in.
 const SIGN_INS: [&str; 4] = ["signin", "challenge/answer", "link/confirm", "invitation/accept"];
 /// Their failures that a guess causes.
-const WRONG_SECRETS: [&str; 4] = ["invalid_credentials", "wrong_code", "invalid_link", "invalid_invitation"];
+const WRONG_SECRETS: [&str; 4] =
+    [code::INVALID_CREDENTIALS, code::WRONG_CODE, code::INVALID_LINK, code::INVALID_INVITATION];
+/// The actions that mail someone who is not signed in. They get the request's language as the argument `locale`.
+const ANONYMOUS_MAILS: [&str; 2] = ["password/reset", "invitation/request"];
 
 /// Where a request comes from.
 #[derive(Clone, Copy)]
@@ -44,20 +49,24 @@ pub(super) async fn call(
     if let Some(action) = action.strip_prefix("console/") {
         return Box::pin(console::call(gateway, action, request, client.address)).await;
     }
+    let language = page::accepted_language(request.headers());
     if gateway.node().is_none() {
-        return failure(&Failure::named("service_unavailable"));
+        return failure(language, &Failure::named(code::SERVICE_UNAVAILABLE));
     }
     let site = Site::of(gateway);
     if !site.is_own_page(request.headers()) {
-        return failure(&Failure::named("bad_origin"));
+        return failure(language, &Failure::named(code::BAD_ORIGIN));
     }
     let headers = request.headers().clone();
     let user_agent = request.headers().get(header::USER_AGENT).map(HeaderValue::as_bytes);
     let user_agent = String::from_utf8_lossy(user_agent.unwrap_or_default()).into_owned();
-    let answer = api::run_call(gateway, request, api::BodyKind::Arguments, async |context, args| {
+    let answer = api::run_call(gateway, request, api::BodyKind::Arguments, async |context, mut args| {
+        if ANONYMOUS_MAILS.contains(&action) {
+            args.insert("locale".into(), language.locale().into());
+        }
         let key = match Box::pin(workspaces::select(context, &site, &headers)).await {
             Ok(key) => key,
-            Err(why) => return failure(&why),
+            Err(why) => return failure(language, &why),
         };
         let request =
             actors_accounts::Request { action, args, key, user_agent: &user_agent, address: client.limited };
@@ -79,7 +88,7 @@ pub(super) async fn call(
         };
         let (mut body, change) = match answer.inspect_err(|why| log_failed_sign_in(action, why, client)) {
             Ok(done) => done,
-            Err(why) => return failure(&why),
+            Err(why) => return failure(language, &why),
         };
         if action == "info" && has_other_workspaces(gateway).await {
             body.insert("workspace".into(), serde_json::Value::Null);
@@ -99,7 +108,7 @@ pub(super) async fn call(
         answer
     });
     let answer = Box::pin(answer).await;
-    answer.unwrap_or_else(|why| why.finish(failure(&Failure::named(why.error().to_owned()))))
+    answer.unwrap_or_else(|why| why.finish(failure(language, &Failure::named(why.error().to_owned()))))
 }
 
 /// Writes the record that the fail2ban filter in `docs/operating/one-server.md` matches. It has no text from the
@@ -138,20 +147,32 @@ async fn administer(
     Ok((object(result), CookieChange::Keep))
 }
 
-pub(super) fn failure(failure: &Failure) -> HttpResponse {
+/// Returns the sentence about a failure. One that names a value is not in the catalogues, except the time to wait.
+fn explanation(language: Language, failure: &Failure) -> String {
+    match failure.detail.get("message").and_then(|message| message.as_str()) {
+        None => language.text(actors_accounts::message(&failure.code)).to_owned(),
+        Some(_) if failure.code == code::RATELIMITED && language != Language::English => {
+            let minutes = (failure.retry_after_ms / 60_000 + 1).to_string();
+            language
+                .fill("There were too many attempts. Try again in {minutes} min.", &[("minutes", &minutes)])
+        }
+        Some(message) => language.text(message).to_owned(),
+    }
+}
+
+pub(super) fn failure(language: Language, failure: &Failure) -> HttpResponse {
     let status = match failure.code.as_ref() {
-        "not_signed_in" => StatusCode::UNAUTHORIZED,
-        "two_factor_required" | "sso_required" => StatusCode::FORBIDDEN,
-        "bad_origin" | "not_allowed" | "not_admin" | "not_owner" => StatusCode::FORBIDDEN,
-        "not_found" => StatusCode::NOT_FOUND,
-        "ratelimited" => StatusCode::TOO_MANY_REQUESTS,
-        "service_unavailable" => StatusCode::SERVICE_UNAVAILABLE,
+        code::NOT_SIGNED_IN => StatusCode::UNAUTHORIZED,
+        code::TWO_FACTOR_REQUIRED | code::SSO_REQUIRED => StatusCode::FORBIDDEN,
+        code::BAD_ORIGIN | code::NOT_ALLOWED | code::NOT_ADMIN | code::NOT_OWNER => StatusCode::FORBIDDEN,
+        code::NOT_FOUND => StatusCode::NOT_FOUND,
+        code::RATELIMITED => StatusCode::TOO_MANY_REQUESTS,
+        code::SERVICE_UNAVAILABLE => StatusCode::SERVICE_UNAVAILABLE,
         // Load balancers repeat a request after a 503, which is safe only if nothing was changed.
-        "internal_error" => StatusCode::INTERNAL_SERVER_ERROR,
+        code::INTERNAL_ERROR => StatusCode::INTERNAL_SERVER_ERROR,
         _ => StatusCode::BAD_REQUEST,
     };
-    let message = failure.detail.get("message").and_then(|message| message.as_str());
-    let message = message.unwrap_or_else(|| actors_accounts::message(&failure.code));
+    let message = explanation(language, failure);
     let mut answer = page::json(status, &json!({ "ok": false, "error": failure.code, "message": message }));
     if matches!(status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE) {
         answer.headers_mut().insert(header::RETRY_AFTER, failure.retry_after_ms.div_ceil(1000).max(1).into());

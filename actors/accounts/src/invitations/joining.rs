@@ -21,6 +21,7 @@ use actors_model::workspace_log::{NAME_CHARS_MAX, profile};
 use actors_notifications::account as mail;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::{ConversationKind, Credential};
@@ -40,7 +41,7 @@ struct OpenInvitation {
 }
 
 fn invalid() -> Failure {
-    Failure::named("invalid_invitation")
+    Failure::named(code::INVALID_INVITATION)
 }
 
 /// Finds an invitation by its code. It is valid only while its inviter could still make it.
@@ -81,7 +82,7 @@ pub(crate) async fn request_mail(accounts: &Accounts, context: &Context, request
     admission::refuse_if_sso(context, &workspace, None).await?;
     let email = email::checked(&request.text("email"))?;
     if !details.domains.iter().any(|domain| email.ends_with(&format!("@{domain}"))) {
-        return Err(Failure::named("domain_not_allowed"));
+        return Err(Failure::named(code::DOMAIN_NOT_ALLOWED));
     }
     accounts.count_attempt(context, &format!("join/{email}"), request.address)?;
     let details = Details { email, link: hash, reusable: false, domains: Vec::new(), ..details };
@@ -91,8 +92,9 @@ pub(crate) async fn request_mail(accounts: &Accounts, context: &Context, request
     }
     let invitation =
         Credential { until_us: expiry(context, HOUR), inviter: stored.inviter, ..Credential::default() };
-    let opening = "You asked to join a workspace on Waggle. Open this link within an hour:";
-    deliver(context, &workspace, invitation, &details, opening).await?;
+    let language = request.language();
+    let opening = language.text("You asked to join a workspace on Waggle. Open this link within an hour:");
+    deliver(context, &workspace, invitation, &details, language, opening).await?;
     Ok(Object::new())
 }
 
@@ -103,7 +105,7 @@ pub(crate) async fn accept(accounts: &Accounts, context: &Context, request: &Req
         find(context, &request.text("code")).await?;
     admission::refuse_if_sso(context, &workspace, None).await?;
     if !details.domains.is_empty() {
-        return Err(Failure::named("domain_not_allowed"));
+        return Err(Failure::named(code::DOMAIN_NOT_ALLOWED));
     }
     let (name, real_name) = checked_names(&request.text("name"), &request.text("real_name"))?;
     passwords::check_length(&request.text("password"))?;
@@ -134,7 +136,7 @@ pub(crate) async fn accept(accounts: &Accounts, context: &Context, request: &Req
         }
         Box::pin(join_channels(context, person, UserId::parse(&stored.inviter).ok(), &details)).await?;
         match passwords::store(context, person, password_hash, PutCondition::Absent).await {
-            Err(Refusal::Named("item_exists")) => return Err(invalid()),
+            Err(Refusal::Named(code::ITEM_EXISTS)) => return Err(invalid()),
             stored => stored?,
         }
         if !details.email.is_empty() {
@@ -154,12 +156,12 @@ pub fn checked_names(name: &str, real_name: &str) -> Result<(String, String), Fa
     let name = names::fold(name.trim());
     let is_plain = names::is_plain(&name, ".-_") && name.chars().any(char::is_alphanumeric);
     if !is_plain || name.chars().count() > NAME_CHARS_MAX || !profile::is_valid_real_name(&name) {
-        return Err(Failure::named("invalid_name"));
+        return Err(Failure::named(code::INVALID_NAME));
     }
     match real_name.trim() {
         "" => Ok((name.clone(), name)),
         real_name if profile::is_valid_real_name(real_name) => Ok((name, real_name.to_owned())),
-        _ => Err(Failure::named("invalid_real_name")),
+        _ => Err(Failure::named(code::INVALID_REAL_NAME)),
     }
 }
 

@@ -14,6 +14,7 @@ use actors_context::Context;
 use actors_notifications::account;
 use actors_slack::failure::Failure;
 use futures::future::BoxFuture;
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use serde::Serialize;
@@ -83,7 +84,7 @@ async fn confirm(
         answer.unwrap_or_else(|_| Err("it did not answer in time".to_owned())).map_err(|cause| {
             tracing::warn!(%workspace, cause, "cannot check a password with the LDAP directory");
             failure(
-                "directory_unavailable",
+                code::DIRECTORY_UNAVAILABLE,
                 "The directory cannot check your password now. Try again, or tell an owner.",
             )
         })?;
@@ -105,7 +106,7 @@ async fn account_for(
     let needs_sso = crate::settings::read(context, workspace).await?.is_some_and(|sso| sso.required);
     match Box::pin(linking::decide(tenant, settings, person, *is_address_unique)).await? {
         Decision::SignIn(user) => Ok(user),
-        _ if needs_sso => Err(Failure::named("sso_required")),
+        _ if needs_sso => Err(Failure::named(code::SSO_REQUIRED)),
         Decision::Link(user) => {
             Box::pin(identities::link(context, (workspace, &user), &identity, LINKED)).await?;
             Ok(user)
@@ -127,7 +128,7 @@ async fn account_for(
             Err(if matches!(denial, Denial::Inactive(_)) {
                 inactive()
             } else {
-                failure("directory_not_linked", advice)
+                failure(code::DIRECTORY_NOT_LINKED, advice)
             })
         }
     }
@@ -194,7 +195,7 @@ pub(crate) async fn link(
     let call = Box::pin(signed_in(context, request)).await?;
     let workspace = call.workspace();
     let me = (workspace, call.user());
-    let missing = || failure("directory_not_configured", "This workspace does not use a directory.");
+    let missing = || failure(code::DIRECTORY_NOT_CONFIGURED, "This workspace does not use a directory.");
     let settings = settings::read(context, workspace).await?.ok_or_else(missing)?;
     // Otherwise a leaver could move the link to an entry that stays.
     if identities::is_linked(context, me, &settings.issuer).await? {
@@ -206,12 +207,14 @@ pub(crate) async fn link(
     Box::pin(accounts.confirm_password(&call)).await?;
     accounts.count_attempt(context, &format!("ldap-link/{workspace}/{}", me.1), request.address)?;
     let confirmed = Box::pin(confirm(accounts, Tenant { context, workspace }, &settings, request)).await?;
-    let person = confirmed.ok_or_else(|| Failure::named("invalid_credentials"))?.person;
+    let person = confirmed.ok_or_else(|| Failure::named(code::INVALID_CREDENTIALS))?.person;
     let to = tickets::address(context, me).await?;
     Box::pin(identities::link(context, me, &person.identity(&settings.issuer), LINKED)).await?;
     let text = "Your account is now linked to your organisation's directory. If you did not do this, ask an owner of \
                 the workspace to unlink it and to end your sessions.\n";
-    account::notify(context, workspace, &to, "Your account is linked to the directory", text);
+    let language = context.language(me).await;
+    let subject = language.text("Your account is linked to the directory");
+    account::notify(context, workspace, &to, subject, language.text(text));
     directory::remove_own_password(context, me).await.map_err(|_| Refusal::Unknown)?;
     Ok(json!({}))
 }

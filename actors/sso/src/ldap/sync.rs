@@ -267,14 +267,14 @@ async fn record(tenant: Tenant<'_>, before: Status, outcome: Result<Size, &Error
     tracing::warn!(%workspace, problem, "cannot sync the LDAP directory");
     if before.problem.is_none() {
         audit(tenant, "ldap.sync.failed", json!({})).await?;
-        let text = format!(
-            "People who leave are not deactivated until the sync with the directory works again.\n\n{problem}\n\n\
-             Administration, Directory shows its status.\n"
-        );
+        let text = "People who leave are not deactivated until the sync with the directory works again.\n\n\
+                    {problem}\n\nAdministration, Directory shows its status.\n";
         for owner in people::owners(context, workspace).await? {
             // An owner whose address cannot be read must not keep the status from being stored.
             let to = tickets::address(context, (workspace, &owner)).await.unwrap_or_default();
-            account::notify(context, workspace, &to, "The sync with the directory has failed", &text);
+            let language = context.language((workspace, &owner)).await;
+            let subject = language.text("The sync with the directory has failed");
+            account::notify(context, workspace, &to, subject, &language.fill(text, &[("problem", &problem)]));
         }
     }
     Ok(stored_status(tenant).put("", &Status { finished_us, problem: Some(problem), ..before }).await?)
