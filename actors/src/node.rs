@@ -28,31 +28,22 @@ pub mod results;
 #[doc(hidden)]
 pub mod rollback;
 mod search;
+mod services;
 mod takeover;
 pub(crate) mod timers;
 pub mod trace;
 
 use actors_apps::AppDispatchers;
-use actors_apps::remote::{APP_CONNECTION_SERVICE, AppConnectionService};
 use actors_channel::channel::append::Appender;
 use actors_channel::config::Config;
 use actors_channel::ownership::OwnershipCheck;
 use actors_channel::peer_client::Peers;
 use actors_channel::router::Router;
-use actors_context::http_client::SharedHttpClient;
-use actors_context::placement::Placement;
-use actors_context::rate_limits::RateLimiter;
-use actors_context::resume_cache::ResumeCache;
-use actors_context::tickets::Tickets;
-use actors_context::{AppsHandle, Context};
-use actors_files::SharedFileStore;
+use actors_context::Context;
 use actors_replication::{Part, Peering, Replication};
 use actors_session::gateway::Gateway;
-use actors_session::relay::{Relay, RelayHandle};
-use actors_session::shard::{GoAway, SHARD_MAILBOX_MAX, Shard};
+use actors_session::shard::GoAway;
 use actors_store::Store;
-use actors_store::batcher::{Batcher, LOGIN_SNAPSHOTS};
-use cluster::charm::Charm;
 use cluster::host::{FaultPoint, Host};
 use cluster::node::Node as Me;
 use cluster::ownership::claimant::ClaimantError;
@@ -61,16 +52,14 @@ use cluster::ownership::slots::Slot;
 use cluster::ownership::slots::changed::ChangedSlots;
 use cluster::ownership::table::Table;
 use cluster::placement::AdvertisedEndpoint;
-use cluster::transport::link::roles::{Role, Roles};
 use clustered::{ClusterHandles, LeaveHandle};
 pub use inspect::register_node_stats;
-use inspect::{ClusterAccess, NODE_STATS_SERVICE, NodeStats};
+use inspect::{ClusterAccess, NodeStats};
 use ractor::{Actor, ActorCell, ActorProcessingErr, ActorRef, SupervisionEvent};
 use std::sync::Arc;
 use std::time::Duration;
 use takeover::{recover_lost_slots, take_over};
-use tokio::sync::{mpsc, watch};
-use trace::{TRACE_SERVICE, TraceService};
+use tokio::sync::watch;
 
 #[doc(hidden)]
 pub use crate::compat::node::*;
@@ -182,6 +171,7 @@ impl Node {
         mut handles: Option<ClusterHandles>,
         peering: Option<Peering>,
     ) -> Result<Self, StartError> {
+        // The clock is checked before the node can append, because the check may go by the store's last append.
         host.fault(FaultPoint::BeforeClaims);
         let (cell, layout) = clustered::initial_cell_view(handles.as_mut(), &*claims, &me, &host).await;
         let trusted_us = clock::check::at_start(&host, &store, handles.is_none()).await;
@@ -190,6 +180,8 @@ impl Node {
         let table = Arc::new(Table::new());
         table.apply(&claimed.rows);
         host.fault(FaultPoint::SlotsClaimed);
+
+        // The write path, from the store up to the router. No request can reach it yet.
         let root = Actor::spawn(None, Root, ()).await.map_err(|error| StartError::Root(error.to_string()))?;
         let root = root.0.get_cell();
         let config = Arc::new(config);
@@ -203,17 +195,15 @@ impl Node {
         let peers = handles.as_ref().map(|handles| Peers::new(handles.board.clone(), me.boot));
         let router = Router::new(appender.clone(), config.clone(), root.clone(), lost.clone(), peers.clone());
         router.clock().set_reference(trusted_us);
-        replication.inspect(|replication| replication.start(&router));
         let endpoint = AdvertisedEndpoint::new(&config.gateway_url);
         let charm = handles.as_ref().map(|handles| handles.charm(&appender, &endpoint, &layout));
         charm.iter().for_each(|charm| ownership.set_cell_view(charm.view_handle()));
-        let context = new_context(&appender, router, config, handles.as_ref(), charm.as_ref());
-        actors_edge::edge_cache::EdgeCache::of(&context);
-        let (shards, relay) = start_relay(&context, me.id.as_str());
-        let gateway = Gateway::new(context.clone(), shards, relay.watches.clone(), me.id.as_str(), me.boot.0);
-        let gossip = handles.as_ref().map(|handles| handles.gossip.clone());
-        let stats = NodeStats::new(&host, gossip, context.store.clone(), Some(gateway.clone()));
-        handles.iter().for_each(|handles| register_services(handles, &stats, &gateway));
+
+        let in_cluster = handles.as_ref().zip(charm.as_ref());
+        let (gateway, relay, stats) = services::start(&appender, router, config, in_cluster, replication);
+        let context = gateway.context().clone();
+
+        // Other nodes' commands and the takeovers activate channels, which need the services.
         let handles = handles.zip(charm).zip(peers.clone());
         let started = handles.map(|((handles, charm), peers)| {
             handles.start(charm, &context, peers, relay.clone(), &appender.claims)
@@ -222,6 +212,7 @@ impl Node {
         start_background_work(&gateway, others.as_ref(), &endpoint, appender.claims.is_exclusive());
         let recovery = recover_lost_slots(context.clone(), root.clone(), lost, (relay.mailbox, peers));
         host.spawn_critical("lost slots", recovery);
+
         let (replaced_sender, replaced) = watch::channel(false);
         let claimed = claimed.claimed;
         let node = Self {
@@ -379,98 +370,4 @@ fn start_background_work(
     };
     clustered::spawn_gateway_monitors(gateway, others.view.clone(), endpoint.clone());
     gateway_drain::spawn(gateway, others, endpoint);
-}
-
-/// Creates the state that API calls and sessions share. A standalone node has no handles and no ring manager.
-fn new_context(
-    appender: &Appender,
-    router: Router,
-    config: Arc<Config>,
-    handles: Option<&ClusterHandles>,
-    charm: Option<&Charm>,
-) -> Context {
-    let Appender { host, store, routes, .. } = appender;
-    let rpc = handles.map(|handles| handles.board.clone());
-    actors_deletion::install(&router);
-    router.extensions().insert::<actors_notifications::BatchHook>(actors_apps::shared_links::announce);
-    actors_context::identity_cache::IdentityCache::install(&router, rpc.as_ref());
-    actors_channel::history::HistoryCache::install(&router, store, rpc.as_ref());
-    actors_channel::views::ViewCache::install(&router, appender, &config, rpc.as_ref());
-    let is_url_for_all = handles.is_none_or(|handles| handles.shares_url);
-    Context {
-        feeds: AppsHandle::new(AppDispatchers::new(rpc.clone())),
-        tickets: Tickets::new(
-            host.clone(),
-            routes.me().id.clone(),
-            config.tickets_max,
-            config.ticket_ms,
-            rpc,
-        ),
-        arrivals: Batcher::new(host.clone(), store.clone(), LOGIN_SNAPSHOTS),
-        host: host.clone(),
-        store: actors_store::live::without_deleted(store.clone()),
-        router,
-        returns: ResumeCache::new(host.clone(), config.sessions_max),
-        files: SharedFileStore::new(actors_files::start_jobs),
-        rates: RateLimiter::new(host.clone(), config.api_rate_factor, config.api_rates_max),
-        placement: Placement::new(config.clone(), charm.map(Charm::view_handle), is_url_for_all)
-            .with_routes(routes.clone()),
-        courier: SharedHttpClient::default(),
-        config,
-        once: None,
-    }
-}
-
-/// Registers the RPC services for node statistics, trace spans, and the Socket Mode connections of apps.
-fn register_services(handles: &ClusterHandles, stats: &NodeStats, gateway: &Gateway) {
-    let rpc = &handles.board;
-    let router = gateway.context().router.clone();
-    rpc.traffic().classify(&[APP_CONNECTION_SERVICE], "apps");
-    rpc.register(NODE_STATS_SERVICE, Roles::ALL, Arc::new(stats.clone()));
-    activity::register(rpc, &router);
-    trace::sampled::register(rpc, &router);
-    rpc.register(TRACE_SERVICE, Roles::ALL, Arc::new(TraceService { router }));
-    if let Some(lines) = AppConnectionService::of(gateway) {
-        rpc.register(APP_CONNECTION_SERVICE, Roles::of(&[Role::Gateway, Role::Channels]), Arc::new(lines));
-    }
-}
-
-/// The senders to the shards.
-type Shards = Vec<mpsc::Sender<actors_session::shard::ShardMessage>>;
-
-/// Starts the relay and the shards, and returns their handles.
-fn start_relay(context: &Context, name: &str) -> (Shards, RelayHandle) {
-    let host = &context.host;
-    let config = &context.config;
-    let (relay_sender, relay_mailbox) = mpsc::channel(config.relay_mailbox_max);
-    let ping = Duration::from_millis(config.ping_interval_ms);
-    let shards: Vec<_> = (0..host.shards())
-        .map(|number| {
-            let (sender, mailbox) = mpsc::channel(SHARD_MAILBOX_MAX);
-            let shard = Shard::new(
-                number,
-                host.clone(),
-                relay_sender.clone(),
-                context.router.trace_buffer().clone(),
-                &sender,
-            )
-            .with_overload(context.router.overload().clone())
-            .with_coalescing(Duration::from_millis(config.coalesce_ms_max));
-            host.spawn_on(number, "shard", host.critical("shard", shard.run(mailbox, ping)));
-            sender
-        })
-        .collect();
-    let relay = Relay::new(host.clone(), context.router.clone(), name, relay_sender, shards.clone());
-    let handle = relay.handle();
-    let every = Duration::from_millis(config.beacon_interval_ms);
-    host.spawn_critical("relay", relay.run(relay_mailbox));
-    let beat = host.clone();
-    let sink = handle.sink.clone();
-    host.spawn_critical("tail beacons", async move {
-        loop {
-            beat.tick(every).await;
-            sink.beacon();
-        }
-    });
-    (shards, handle)
 }

@@ -13,6 +13,7 @@ mod name_check;
 mod peer_tracker;
 mod remote_region;
 mod scrape;
+mod services;
 pub(crate) mod sign_in;
 mod storing_regions;
 
@@ -21,7 +22,6 @@ use actors_store::link::{StoreLink, StoreServer};
 pub use cells_machine::data_directory::DataDirectory;
 use cells_machine::data_directory::STORE_FILE;
 use cells_operator::OperatorService;
-use cells_outbound::http_client::HyperHttpClient;
 pub use cells_telemetry::ready::ReadyInfo;
 use cluster_mode::ClusterMembership;
 pub use cluster_mode::JoinError;
@@ -37,7 +37,7 @@ use cells_store_redb::RedbStore;
 use cells_telemetry::Telemetry;
 use cluster::host::Host;
 use cluster::node::{BootId, CellId, Node as Me, NodeId};
-use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 use tokio_util::sync::CancellationToken;
 
 #[doc(hidden)]
@@ -72,7 +72,6 @@ pub struct RunningNode {
     /// Whether the node is in a cluster and needs no other node to reach its store.
     shares_own_store: bool,
     drain_window: Duration,
-    telemetry: Telemetry,
     /// Cancelled when another process takes over this node's name.
     name_lost: CancellationToken,
     /// The data directory lock. It is the last field, so it is released last.
@@ -99,13 +98,12 @@ impl RunningNode {
         let database = database::connect(&host, &config).await?;
         let me = this_node(&host, &config)?;
         let has = |role| config.node.has_role(role);
-        let store = match has("store") && database.is_none() {
-            true => Some(open_store(&host, &directory, config.storage.clone()).await?),
-            false => None,
-        };
+        let store = open_embedded_store(&host, &directory, &config, database.is_some()).await?;
         let for_backups = database.as_ref().map(|database| database.for_backups(&host));
         let own = database::engine(database.as_ref(), store.clone(), config.cluster.is_clustered());
         let facts = database::facts(&host, &config, database.as_ref(), own.as_ref()).await?;
+
+        // The store is open before the node joins, so that peers on another store can refuse it.
         let handles = Box::pin(cluster_mode::join_if_clustered(&host, &me, &config, &own_url, facts)).await?;
         if let (Some(handles), Some(store)) = (&handles, &store) {
             serve_store(handles, store, &config.cluster.members).await?;
@@ -115,26 +113,37 @@ impl RunningNode {
         gateway.set_phase(Phase::Claiming);
         let mut ready =
             ReadyInfo::of(&config, own_url.clone(), handles.as_ref().map(|handles| &handles.address));
-        let drain_window = Duration::from_millis(config.node.drain_window_ms);
+
         let mut node = None;
         let mut sign_in = None;
         if has("gateway") || has("channels") {
-            let starting =
-                start_and_bootstrap(&host, &config, &me, own, facts, handles.as_ref(), &gateway, network);
-            let (started, seeded) = Box::pin(starting).await?;
-            database::attach(&started, database.as_ref(), &config).await;
+            // The store and the links must outlast the node's tasks, which use them.
+            let node_host = host.with_own_tasks();
+            let starting = start_node(&node_host, &config, &me, own, facts, handles.as_ref(), &gateway);
+            // A node that has lost its name cannot reach any peer, so it would wait forever.
+            let started = name_lost.run_until_cancelled(Box::pin(starting)).await;
+            let (started, facts) = started.unwrap_or(Err(BootError::Replaced))?;
+            let parts = services::Parts {
+                facts,
+                network,
+                database: database.as_ref(),
+                blobs,
+                data: directory.path(),
+                own_url: &own_url,
+            };
+            let settled = Box::pin(settle(&started, &config, handles.is_some(), &name_lost));
+            let seeded = Box::pin(services::start(&started, &config, parts, settled)).await?;
+            database::watch(&started, database.as_ref(), &config).await;
             sign_in = sign_in::prepare(&started, directory.path(), &ready.base_url, seeded.is_some()).await;
-            files::attach(&started.context, &config, blobs);
-            attach_http_clients(&started, &config);
-            crate::doctor::attach(&started, &config, directory.path(), &own_url);
-            let operator = directory.path().join(cells_operator::SOCKET_FILE);
-            serve_operator_socket(&host, &operator, &started, &gateway, handles.as_ref())?;
+            let operator = serve_operator_socket(&host, &directory, &started, &gateway, handles.as_ref())?;
             ready.set_operator_socket(&operator);
             host.spawn_critical("name", step_down_on_name_loss(name_lost.clone(), started.clone()));
             node = Some(started);
         } else if let (Some(handles), Some(store)) = (&handles, &store) {
             actors::node::register_node_stats(&handles.rpc, &host, &handles.gossip, Arc::new(store.clone()));
         }
+
+        // Clients come last, when every service is there.
         Box::pin(storing_regions::start_witness(&host, &config, &me)).await?;
         scrape.attach(node.as_ref());
         open_gateway(&gateway, &me, node.clone().filter(|_| has("gateway")));
@@ -148,8 +157,7 @@ impl RunningNode {
             database,
             last_writes: database::last_writes(&config),
             shares_own_store: handles.is_some() && facts.is_some(),
-            drain_window,
-            telemetry: telemetry.clone(),
+            drain_window: Duration::from_millis(config.node.drain_window_ms),
             name_lost,
             _directory: directory,
         })
@@ -185,7 +193,7 @@ impl RunningNode {
     /// that completed within `limit`.
     pub async fn stop(self, limit: Duration) -> bool {
         let until = self.host.monotonic() + limit;
-        self.telemetry.note_drain();
+        self.node.iter().for_each(|node| node.context.host.begin_drain());
         self.gateway.drain();
         let window = self.drain_window.min(limit);
         let left = || until.saturating_sub(self.host.monotonic());
@@ -206,9 +214,10 @@ impl RunningNode {
             if let Some(last_writes) = &self.last_writes {
                 last_writes.save(node).await;
             }
+            // The tasks end first, or they would find the actors stopped and the store closed.
+            node.context.host.cancel_tasks();
+            node.stop_actors();
         }
-        self.telemetry.note_end_of_work();
-        self.node.iter().for_each(Node::stop_actors);
         let closed = match &self.store {
             Some(store) => self.host.timeout(left(), store.close()).await.is_ok(),
             None => true,
@@ -218,6 +227,19 @@ impl RunningNode {
         let _ = std::fs::remove_file(self._directory.path().join(cells_data::backup::SOCKET_FILE));
         drained && answered && closed
     }
+}
+
+/// Opens the embedded store, if the node has the store role and no database.
+async fn open_embedded_store(
+    host: &Host,
+    directory: &DataDirectory,
+    config: &Config,
+    has_database: bool,
+) -> Result<Option<RedbStore>, BootError> {
+    if has_database || !config.node.has_role("store") {
+        return Ok(None);
+    }
+    open_store(host, directory, config.storage.clone()).await.map(Some)
 }
 
 fn this_node(host: &Host, config: &Config) -> Result<Me, BootError> {
@@ -236,7 +258,8 @@ fn open_gateway(gateway: &Gateway, me: &Me, node: Option<Node>) {
     }
 }
 
-/// Claims the slots and starts the actors. In cluster mode, retries while the store is unreachable.
+/// Claims the slots and starts the actors. In cluster mode, retries while the store is unreachable. Also returns the
+/// store's facts, which a node without a store of its own reads from the store node.
 async fn start_node(
     host: &Host,
     config: &Settings,
@@ -245,7 +268,7 @@ async fn start_node(
     mut facts: Option<StoreFacts>,
     handles: Option<&ClusterMembership>,
     gateway: &Gateway,
-) -> Result<Node, BootError> {
+) -> Result<(Node, Option<StoreFacts>), BootError> {
     let (data_store, claims): database::Engine = match (&own, handles) {
         (None, Some(handles)) => {
             let link = StoreLink::new(handles.rpc.clone(), NodeId::parse(&config.cluster.store)?);
@@ -283,11 +306,7 @@ async fn start_node(
                 let why = || tracing::warn!(store, %error, "cannot claim slots yet; retrying");
                 attempts.wait(why).await;
             }
-            started => {
-                let node = started?;
-                facts.into_iter().for_each(|facts| facts.attach_to(&node));
-                return Ok(node);
-            }
+            started => return Ok((started?, facts)),
         }
     }
 }
@@ -310,79 +329,46 @@ async fn serve_store(
     Ok(())
 }
 
-/// Starts the actors, waits until all slot owners are known, and creates the initial workspace if configured.
-async fn start_and_bootstrap(
-    host: &Host,
+/// Waits until all slot owners are known, and creates the initial workspace if configured.
+async fn settle(
+    node: &Node,
     config: &Settings,
-    me: &Me,
-    own: Option<database::Engine>,
-    facts: Option<StoreFacts>,
-    handles: Option<&ClusterMembership>,
-    gateway: &Gateway,
-    network: cells_network::Network,
-) -> Result<(Node, Option<Bootstrap>), BootError> {
-    let name_lost = handles.map(|handles| handles.name_lost.clone()).unwrap_or_default();
-    // A node that has lost its name cannot reach any peer, so it would wait forever.
-    let starting =
-        name_lost.run_until_cancelled(Box::pin(start_node(host, config, me, own, facts, handles, gateway)));
-    let node = starting.await.unwrap_or(Err(BootError::Replaced))?;
-    node.context.router.extensions().insert(config.regions().map_err(JoinError::Region)?);
-    node.context.router.extensions().insert(network);
-    if handles.is_some() || config.database().is_some() || node.context.router.has_homes() {
-        node.watch_readiness();
-    }
+    is_clustered: bool,
+    name_lost: &CancellationToken,
+) -> Result<Option<Bootstrap>, BootError> {
+    let host = &node.context.host;
     let settling = async {
-        if handles.is_some() {
-            wait_for_owners(host, &node).await;
+        if is_clustered {
+            wait_for_owners(host, node).await;
             node.learn_drains().await;
         }
-        seed(host, config, &node, handles.is_some()).await
+        seed(host, config, node, is_clustered).await
     };
-    let seeded = tokio::select! {
-        seeded = settling => seeded?,
-        () = node.replaced() => return Err(BootError::Replaced),
+    tokio::select! {
+        seeded = settling => seeded,
+        () = node.replaced() => Err(BootError::Replaced),
         () = name_lost.cancelled() => {
             node.kill();
-            return Err(BootError::Replaced);
+            Err(BootError::Replaced)
         }
-    };
-    cells_outbound::traces::start(&node, &config.traces).map_err(BootError::Traces)?;
-    journal::open(&node, &config.node.data).await?;
-    let url = &config.actors.public_url;
-    let owns_channels = config.node.has_role("channels");
-    let base = &config.notifications;
-    let added = &config.added.notifications;
-    cells_outbound::notifications::start_with(&node, base, added, &config.courier, url, owns_channels)
-        .map_err(BootError::Notifications)?;
-    if config.bus.is_enabled() {
-        node.use_bus(cells_bus::Valkey::new(host.clone(), config.bus.clone()), config.bus.gateways_min);
     }
-    cells_kafka::start(&node, &config.events).map_err(BootError::Events)?;
-    crate::search::start(&node, config).map_err(BootError::Search)?;
-    Ok((node, seeded))
 }
 
-/// Gives the node its clients for previews, for directories, and for apps, single sign-on and imports.
-fn attach_http_clients(node: &Node, config: &Settings) {
-    cells_outbound::previews::attach(&node.context, &config.previews);
-    cells_outbound::ldap::attach(&node.context, &config.courier);
-    node.context.courier.set(Arc::new(HyperHttpClient::for_node(&node.context, config.courier.clone())));
-}
-
-/// Serves operator requests about the node, and about its own and its peers' certificates.
+/// Serves operator requests about the node, and about its own and its peers' certificates. Returns the socket's path.
 fn serve_operator_socket(
     host: &Host,
-    path: &Path,
+    directory: &DataDirectory,
     node: &Node,
     gateway: &Gateway,
     handles: Option<&ClusterMembership>,
-) -> Result<(), BootError> {
-    let socket = cells_operator::bind(path).map_err(|e| BootError::Operator(path.to_owned(), e))?;
+) -> Result<PathBuf, BootError> {
+    let path = directory.path().join(cells_operator::SOCKET_FILE);
+    let socket = cells_operator::bind(&path).map_err(|e| BootError::Operator(path.clone(), e))?;
     let certificates = handles.map(|handles| handles.certificates.clone());
     let operated = OperatorService { node: node.clone(), certificates };
     gateway.open_console(cells_operator::console::new(host, &operated));
     host.spawn_critical("operators", cells_operator::serve(socket, host.clone(), operated));
-    Ok(())
+    Ok(path)
 }
 
 /// Stops serving when another process takes over this node's name.

@@ -14,6 +14,7 @@ mod sizes;
 mod tables;
 pub(crate) mod tree;
 mod unit_tests;
+mod wiring;
 mod words;
 
 use std::path::Path;
@@ -35,6 +36,7 @@ fn rules() -> impl Iterator<Item = &'static Rule> {
         bindings::RULES,
         headers::RULES,
         words::RULES,
+        wiring::RULES,
         crates::RULES,
         tables::RULES,
         unit_tests::RULES,

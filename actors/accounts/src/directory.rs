@@ -2,11 +2,13 @@
 
 use crate::sessions::Person;
 use crate::{Accounts, Request, passwords};
+use actors_channel::extensions::Service;
 use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::names;
 use actors_slack::failure::Failure;
 use futures::future::BoxFuture;
+use proto::code;
 use proto::id::{UserId, WorkspaceId};
 use proto::v1::UserRow;
 use std::sync::Arc;
@@ -36,7 +38,7 @@ pub trait Directories: Send + Sync {
 
 /// Lets a node's sign-in form use directories.
 pub fn attach(context: &Context, directories: Arc<dyn Directories>) {
-    context.router.extensions().insert(directories);
+    context.router.extensions().register(Service::DirectorySignIn, directories);
 }
 
 fn attached(context: &Context) -> Option<Arc<dyn Directories>> {
@@ -59,7 +61,7 @@ pub(crate) async fn check(
     request: &Request<'_>,
     workspace: &WorkspaceId,
 ) -> Result<UserId, Failure> {
-    let invalid = || Failure::named("invalid_credentials");
+    let invalid = || Failure::named(code::INVALID_CREDENTIALS);
     let directories = attached(context).ok_or_else(invalid)?;
     directories.check(accounts, context, request, workspace).await?.ok_or_else(invalid)
 }

@@ -13,6 +13,7 @@ mod page;
 use crate::args::RequiredText;
 use crate::{ApiResult, Call, access, account, args};
 use actors_access::settings;
+use actors_channel::extensions::Service;
 use actors_context::Context;
 use actors_context::http_client::OutboundHttpClient;
 use actors_model::access::InWorkspace;
@@ -23,6 +24,7 @@ use actors_slack::json::{self, Object};
 use cache::{Cache, Lookup, Outcome};
 use fetch::Fetcher;
 use parking_lot::Mutex;
+use proto::code;
 use proto::id::ConversationId;
 use proto::v1::{Content, MessageKind, MessageRow};
 use serde::Serialize;
@@ -78,7 +80,10 @@ pub fn attach(context: &Context, client: Arc<dyn OutboundHttpClient>) {
 /// Lets the node fetch previews with this client. Until then, no message has any.
 pub fn attach_client(context: &Context, client: impl client::Client) {
     let fetcher = Fetcher::new(context.host.clone(), Box::new(client));
-    context.router.extensions().insert(Arc::new(Previews { fetcher, cache: Mutex::default() }));
+    context
+        .router
+        .extensions()
+        .register(Service::LinkPreviews, Arc::new(Previews { fetcher, cache: Mutex::default() }));
 }
 
 /// `/web/previews/list`: the previews of one message. `pending` means that a later call may return more.
@@ -132,10 +137,10 @@ async fn readable_message(
 ) -> Result<(ConversationId, MessageRow), Failure> {
     let conversation = access::channel(call, args.channel.get()?).await?;
     access::require_readable(call, &conversation)?;
-    let us = args.ts.get("message_not_found")?.unwrap_or(0);
+    let us = args.ts.get(code::MESSAGE_NOT_FOUND)?.unwrap_or(0);
     let row = call.context.store.message(&call.log(&conversation.id), us).await?;
     let row = row.filter(|row| row.kind() == MessageKind::Plain);
-    Ok((conversation.id, row.ok_or_else(|| Failure::named("message_not_found"))?))
+    Ok((conversation.id, row.ok_or_else(|| Failure::named(code::MESSAGE_NOT_FOUND))?))
 }
 
 /// Returns the outcome of a link's fetch, or `None` if a limit forbids starting it now.

@@ -134,12 +134,7 @@ impl Appender {
 
     /// Returns the node's appender for a log, so that concurrent writes share appends instead of competing.
     pub fn shared(context: &Context, log: LogId) -> Arc<Self> {
-        let extensions = context.router.extensions();
-        let in_use = extensions.get::<InUse>().unwrap_or_else(|| {
-            let first = InUse::default();
-            extensions.insert(first.clone());
-            first
-        });
+        let in_use: InUse = context.router.extensions().get_or_default();
         let appender = in_use.get(&context.host, &context.store, log);
         if context.router.has_homes()
             && let Some(Ok(workspace)) = appender.log.channel.text().strip_prefix('C').map(WorkspaceId::parse)

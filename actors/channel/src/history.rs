@@ -9,6 +9,7 @@
 mod window;
 
 use crate::channel::load;
+use crate::extensions;
 use crate::home;
 use crate::router::Router;
 use actors_store::peer_codec::decode_log;
@@ -85,7 +86,7 @@ impl HistoryCache {
         if let Some(bytes_max) = router.host().memory().limit(Share::History) {
             cache.windows.lock().by_log = FastCache::weighted(bytes_max, Window::bytes);
         }
-        router.extensions().insert(cache);
+        router.extensions().register(extensions::Service::HistoryCache, cache);
         if let Some(rpc) = rpc {
             let service = Arc::new(HistoryService { router: router.clone(), store: store.clone() });
             rpc.register(HISTORY_SERVICE, Roles::of(&[Role::Gateway, Role::Channels]), service);

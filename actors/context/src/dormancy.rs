@@ -7,6 +7,7 @@
 //! Never does: touch timers, logs or subscriptions, or run a timer while no workspace can become dormant.
 
 use crate::Context;
+use actors_channel::extensions::Service;
 use cluster::host::Host;
 use cluster::jobs::{Job, JobError, Next, Work};
 use parking_lot::{Mutex, RwLock};
@@ -96,8 +97,14 @@ impl Dormancy {
     fn start(context: &Context) -> Self {
         let host = context.host.clone();
         let after = Duration::from_millis(context.config.dormant_after_ms);
-        let (awake, changed, listeners, moved) = Default::default();
-        let this = Self(Arc::new(Shared { host, after, awake, changed, listeners, moved }));
+        let this = Self(Arc::new(Shared {
+            host,
+            after,
+            awake: Default::default(),
+            changed: Default::default(),
+            listeners: Default::default(),
+            moved: Default::default(),
+        }));
         let returns = context.returns.clone();
         let rates = context.rates.clone();
         let tickets = context.tickets.clone();
@@ -108,7 +115,7 @@ impl Dormancy {
             rates.forget_workspaces(dormant);
             tickets.forget_expired();
         });
-        context.router.extensions().insert(this.clone());
+        context.router.extensions().register(Service::Dormancy, this.clone());
         this.follow_homes(context);
         if !after.is_zero() {
             Job::on_demand("dormancy")

@@ -6,6 +6,7 @@
 //! May lose: invalidations, if a link or a node fails. The entries then expire.
 //! Never does: make a lookup wait for another node, or send anything to all nodes.
 
+use actors_channel::extensions;
 use actors_channel::router::Router;
 use actors_model::command::Operation;
 use actors_store::LogId;
@@ -129,7 +130,7 @@ impl IdentityCache {
             tables: Arc::default(),
             bearers: Arc::default(),
         });
-        router.extensions().insert(shared.clone());
+        router.extensions().register(extensions::Service::IdentityCache, shared.clone());
         let cache = Self { shared: shared.clone(), router: router.clone() };
         router.on_home_change(move |workspace, standing| {
             if standing.is_elsewhere() {

@@ -2,8 +2,10 @@
 
 use crate::Context;
 use actors_store::StoreError;
+use parking_lot::Mutex;
 use proto::id::WorkspaceId;
 use proto::v1::WorkspaceRow;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// With more workspaces than this, a node remembers for [`MANY_LIFETIME`] that there is no only one. Anonymous
@@ -12,8 +14,8 @@ const FEW_MAX: usize = 4;
 const MANY_LIFETIME: Duration = Duration::from_secs(5);
 
 /// The time until which the installation is known to have many workspaces.
-#[derive(Clone)]
-struct ManyUntil(Duration);
+#[derive(Clone, Default)]
+struct ManyUntil(Arc<Mutex<Duration>>);
 
 /// Returns a workspace's row, unless the workspace is deleted.
 #[cluster::boxed]
@@ -29,14 +31,14 @@ pub async fn with_id(context: &Context, text: &str) -> Result<Option<WorkspaceId
 
 /// Returns the installation's workspace, if it has exactly one.
 pub async fn only(context: &Context) -> Result<Option<(WorkspaceId, WorkspaceRow)>, StoreError> {
-    let extensions = context.router.extensions();
+    let ManyUntil(many_until) = context.router.extensions().get_or_default();
     let now = context.host.monotonic();
-    if extensions.get::<ManyUntil>().is_some_and(|until| now < until.0) {
+    if now < *many_until.lock() {
         return Ok(None);
     }
     let mut page = context.store.workspace_page(None, FEW_MAX + 1).await?;
     if page.rows.len() > FEW_MAX {
-        extensions.insert(ManyUntil(now + MANY_LIFETIME));
+        *many_until.lock() = now + MANY_LIFETIME;
     }
     Ok(page.rows.pop().filter(|_| page.rows.is_empty()))
 }

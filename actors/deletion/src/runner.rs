@@ -6,6 +6,7 @@
 //! Never does: let a deletion that fails hold up another.
 
 use crate::{StepResult, homes, records, steps};
+use actors_channel::extensions::Service;
 use actors_channel::router::Router;
 use actors_context::Context;
 use actors_model::deletion::unfinished;
@@ -34,7 +35,7 @@ struct State {
 
 /// Prepares a node for deletions. The job starts when it is first needed.
 pub fn install(router: &Router) {
-    router.extensions().insert(Arc::new(State::default()));
+    router.extensions().register(Service::Deletions, Arc::new(State::default()));
 }
 
 /// Lets a gateway delete files. Call it once its file storage is open, or is known to be turned off.

@@ -9,6 +9,7 @@ pub mod directory;
 pub mod query;
 mod refresh;
 
+use actors_channel::extensions::Service;
 use actors_context::Context;
 use actors_context::dormancy::Dormancy;
 use actors_store::{Store, StoreError};
@@ -85,7 +86,7 @@ impl EdgeCache {
             hit_rate: metrics::gauge!("edge_cache_hit_rate", "region" => "0"),
         }));
         this.0.hit_rate.set(1.0);
-        context.router.extensions().insert(this.clone());
+        context.router.extensions().register(Service::EdgeCache, this.clone());
         this
     }
 

@@ -1,6 +1,7 @@
 //! HEIC and AVIF images, which a program outside the node decodes.
 
 use crate::text::ExtractError;
+use actors_channel::extensions::Service;
 use actors_context::Context;
 use actors_slack::file_type;
 use bytes::Bytes;
@@ -30,7 +31,7 @@ pub trait ImageConverter: Send + Sync + 'static {
 
 /// Gives a node its converter.
 pub fn attach(context: &Context, converter: Arc<dyn ImageConverter>) {
-    context.router.extensions().insert(converter);
+    context.router.extensions().register(Service::ImageConverter, converter);
 }
 
 /// Returns whether files of this type need the converter.

@@ -26,6 +26,7 @@ pub mod unsubscribe;
 pub use logs::{of_user as user_log, shared_logs};
 
 use actors_channel::consumer::{Batch, Consumer, Scope};
+use actors_channel::extensions::Service;
 use actors_context::Context;
 use actors_model::command::CommandResult;
 use actors_model::item_table::PutCondition;
@@ -104,7 +105,7 @@ impl Notifier {
             push_attempts: Semaphore::new(PUSH_ATTEMPTS_MAX),
             waiting: Semaphore::new(WAITING_MAX),
         }));
-        context.router.extensions().insert(this.clone());
+        context.router.extensions().register(Service::Notifier, this.clone());
         if follows_logs {
             let sink = Arc::new(sink::NotificationSink::new(this));
             Consumer::start(

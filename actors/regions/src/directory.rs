@@ -5,15 +5,21 @@ use crate::plan::Home;
 use crate::region::Region;
 use actors_admin::AdminError;
 use actors_admin::regions::{Directory, create_here};
+use actors_channel::extensions::Service;
 use actors_store::StoreError;
 use cluster::node::RegionId;
 use futures::future::{BoxFuture, join_all};
+use proto::code;
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use std::sync::Arc;
 
 pub(crate) fn install(region: &Region) {
-    region.context.router.extensions().insert::<Arc<dyn Directory>>(Arc::new(region.clone()));
+    region
+        .context
+        .router
+        .extensions()
+        .register::<Arc<dyn Directory>>(Service::RegionDirectory, Arc::new(region.clone()));
 }
 
 impl Region {
@@ -75,7 +81,7 @@ impl Directory for Region {
             let request = Request::Create { workspace: id.to_string(), name: name.to_owned() };
             match self.ask::<Option<String>>(&peer, request).await.map_err(|_| Refusal::Unknown)? {
                 None => Ok(()),
-                Some(code) if code == "name_taken" => Err(Refusal::Named("name_taken").into()),
+                Some(code) if code == code::NAME_TAKEN => Err(Refusal::Named(code::NAME_TAKEN).into()),
                 Some(code) => {
                     Err(AdminError::Usage(format!("the region {peer} refused the workspace: {code}")))
                 }

@@ -6,6 +6,7 @@
 mod queue;
 mod transfer;
 
+use actors_channel::extensions::Service;
 use actors_context::Context;
 use actors_files::FILES_FOLDER;
 use actors_files::blobs::BlobStore;
@@ -79,7 +80,7 @@ pub fn attach(context: &Context, blobs: Arc<dyn BlobStore>) -> Arc<dyn BlobStore
     let host = context.host.clone();
     let sending = Arc::new(Semaphore::new(TRANSFERS_MAX));
     let storage = Storage { host, replication, blobs, sending, receiving: Arc::default() };
-    context.router.extensions().insert(storage.clone());
+    context.router.extensions().register(Service::RegionFiles, storage.clone());
     storage.serve();
     queue::start(storage)
 }

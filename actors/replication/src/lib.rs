@@ -28,6 +28,7 @@ pub use record::{Divergence, HomeRecord, Mode, Stage};
 pub use stores::StoreIds;
 pub use witness::{Term, Verdict, WitnessSettings, serve_witness};
 
+use actors_channel::extensions::Service;
 use actors_channel::router::Router;
 use actors_context::Context;
 use actors_store::{LogId, Store, StoreError, audit_log};
@@ -109,7 +110,7 @@ impl Replication {
 
     /// Tells the router where workspaces are homed, answers other regions, and starts the jobs.
     pub fn start(&self, router: &Router) {
-        router.extensions().insert(self.clone());
+        router.extensions().register(Service::Replication, self.clone());
         router.set_homes(Arc::new(self.clone()));
         self.start_polling(router);
         self.start_exchange();

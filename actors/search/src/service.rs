@@ -9,6 +9,7 @@ use crate::index::{Change, Hit, Hits, Index, Order, Request};
 use crate::language::Generation;
 use crate::language::indexer::StemmingIndexer;
 use actors_channel::consumer::{Consumer, ConsumerError, Scope};
+use actors_channel::extensions::Service;
 use actors_context::Context;
 use actors_store::{LogId, StoreError};
 use proto::id::{ConversationId, WorkspaceId};
@@ -74,7 +75,7 @@ impl Search {
         let consumer =
             Consumer::start("search", scope, context.router.clone(), context.store.clone(), indexer.clone());
         let search = Self(Some((Indexing { index, consumer }, indexer)));
-        context.router.extensions().insert(search.clone());
+        context.router.extensions().register(Service::SearchIndex, search.clone());
         search
     }
 

@@ -11,6 +11,7 @@ mod order;
 use crate::shard::ShardMessage;
 use crate::watches::PresenceWatches;
 use actors_channel::channel::subscribers::GatewaySink;
+use actors_channel::extensions::Service;
 use actors_channel::relay_message::{FollowReply, RelayMessage};
 use actors_channel::router::Router;
 use actors_channel::router::catch_up::CatchUp;
@@ -80,7 +81,7 @@ impl Relay {
     ) -> Self {
         let sink = GatewaySink::new(name, myself.clone());
         // A bus, which starts later, delivers to this sink.
-        router.extensions().insert(sink.clone());
+        router.extensions().register(Service::RelaySink, sink.clone());
         let watches = PresenceWatches::new(router.clone(), sink.clone());
         Self {
             host,
@@ -149,6 +150,7 @@ impl Relay {
             // The unsubscription was lost or has not reached the owner yet.
             return self.unsubscribe(&log);
         };
+        // Duplicates and gaps are handled here, once for the node instead of once for each session.
         let arrived = upstream.order.arrive(events);
         self.forward_and_repair(&log, arrived).await;
     }
@@ -167,6 +169,7 @@ impl Relay {
                 let _ = self.shards[shard].send(ShardMessage::Events(batch.clone())).await;
             }
         }
+        // The read runs in its own task, so that a gap in one log does not delay the others.
         if let Some(after) = arrived.missing_after {
             metrics::counter!("waggle_relay_gaps_total").increment(1);
             let router = self.router.clone();
@@ -211,6 +214,7 @@ impl Relay {
         });
         let alone = upstream.shards.is_empty() && upstream.waiting.is_empty();
         let first = alone || cluster::planted!(TwoCopies);
+        // The shard is listed before it learns the tail, so that it misses no event after that tail.
         if !upstream.shards.contains(&shard) {
             upstream.shards.push(shard);
         }

@@ -3,6 +3,7 @@
 
 use super::Node;
 use actors_admin::{AdminError, arguments, define_commands, define_results};
+use actors_channel::extensions::Service;
 use actors_store::identity::StoreIdentity;
 use futures::future::{BoxFuture, OptionFuture, join3};
 use serde::{Deserialize, Serialize};
@@ -103,7 +104,7 @@ impl Node {
     /// Gives `waggle doctor` its further checks.
     #[doc(hidden)]
     pub fn set_examiner(&self, examiner: Arc<dyn Examiner>) {
-        self.context.router.extensions().insert(examiner);
+        self.context.router.extensions().register(Service::Examiner, examiner);
     }
 
     /// Returns the number that identifies the node's store, if it has one.

@@ -5,6 +5,7 @@
 
 use super::Node;
 use super::inspect::{ClusterAccess, NODE_STATS_SERVICE, disk_full_issue};
+use actors_channel::extensions::Service;
 use actors_session::write_behind::WriteBehind;
 use cluster::node::NodeId;
 use cluster::ownership::claims::SLOTS_PER_PARTITION;
@@ -113,7 +114,7 @@ impl Node {
     /// only if it has peer regions.
     pub fn watch_readiness(&self) {
         let checks = Checks::default();
-        self.context.router.extensions().insert(checks.clone());
+        self.context.router.extensions().register(Service::Readiness, checks.clone());
         if self.context.router.has_homes() {
             self.context
                 .host

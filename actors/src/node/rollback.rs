@@ -1,6 +1,7 @@
 //! Tells the operator that the store has gone back in time, because access that was revoked since then works again.
 
 use super::Node;
+use actors_channel::extensions::Service;
 use actors_model::calendar::format_day;
 use actors_store::LogId;
 use actors_store::rollback::{Cause, Rollback};
@@ -26,7 +27,7 @@ impl Node {
     /// Sets the store's last rollback. Call it before the node takes clients.
     #[doc(hidden)]
     pub fn set_rollback(&self, rollback: Rollback) {
-        self.context.router.extensions().insert(rollback);
+        self.context.router.extensions().register(Service::Rollback, rollback);
         metrics::gauge!("waggle_store_rollback_timestamp_seconds").set((rollback.at_us / 1_000_000) as f64);
         if let Some(warning) = self.rollback_warning() {
             tracing::warn!("{warning}");

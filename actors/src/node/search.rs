@@ -3,6 +3,7 @@
 use super::Node;
 use super::results::SearchNodes;
 use actors_admin::{AdminError, arguments, define_commands};
+use actors_channel::extensions::Service;
 use actors_search::control::Control;
 use actors_search::history_check::CheckedIndex;
 use actors_search::home_index::HomeIndex;
@@ -65,7 +66,7 @@ impl Node {
         }
         let search = index.map(|index| Search::start(&self.context, index)).unwrap_or_default();
         let control = Control::start(self.me.id.clone(), search.clone(), rpc);
-        router.extensions().insert(control.clone());
+        router.extensions().register(Service::SearchControl, control.clone());
         if let Some(index) = shared {
             previous_format::start_removal(&self.context.host, index, control.clone());
         }

@@ -19,6 +19,7 @@ pub use linking::unlink;
 pub use sync::keep_deactivated;
 
 use crate::scim::Tenant;
+use actors_channel::extensions::Service;
 use actors_context::Context;
 use actors_slack::failure::Failure;
 use actors_store::StoreError;
@@ -54,7 +55,7 @@ impl From<Failure> for Error {
 
 /// Gives a node its client, lets its sign-in form use directories, and starts the periodic sync.
 pub fn attach(context: &Context, client: Arc<dyn client::Client>) {
-    context.router.extensions().insert(client);
+    context.router.extensions().register(Service::LdapClient, client);
     actors_accounts::directory::attach(context, Arc::new(sign_in::SignIn));
     job::start(context);
 }

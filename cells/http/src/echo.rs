@@ -9,15 +9,15 @@ use actors_session::session::{FrameSocket, Incoming};
 use proto::close::CloseCode;
 use proto::frame;
 
-/// Marks a node whose gateway is in echo mode.
-#[derive(Clone)]
+/// Exists on a node whose gateway is in echo mode.
+#[derive(Clone, Default)]
 struct EchoMode;
 
 impl Gateway {
     /// Like [`Gateway::open`], but WebSockets return each message instead of starting a session.
     #[doc(hidden)]
     pub fn open_in_echo_mode(&self, node: actors::node::Node) {
-        node.context.router.extensions().insert(EchoMode);
+        node.context.router.extensions().get_or_default::<EchoMode>();
         self.open(node);
     }
 }

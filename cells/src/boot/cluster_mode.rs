@@ -183,16 +183,8 @@ async fn join(
     let home_seeds =
         if is_remote { remote_region::find_seeds(&links, &config.seeds).await } else { Vec::new() };
     remote_region::check_seeds(me, &regions, &home_seeds)?;
-    let identity = Identity {
-        node: me.id.clone(),
-        boot: me.boot,
-        cell: me.cell.clone(),
-        gossip: address.clone(),
-        link: address.clone(),
-        rank: host.now_us(),
-    };
     let seeds = config.seeds.iter().map(Address::parse).collect::<Result<_, _>>()?;
-    let swim = Swim::new(identity, seeds, SwimConfig::default(), host.entropy());
+    let swim = Swim::new(gossip_identity(host, me, &address), seeds, SwimConfig::default(), host.entropy());
     let datagrams: Arc<dyn Datagrams> = if is_remote { Arc::new(NoDatagrams) } else { Arc::new(udp) };
     let gossip = Gossip::start(host, swim, &loaded.keys, datagrams);
     let rpc = Rpc::start_in_region(host, links.clone(), RegionTracker::new(me, regions));
@@ -201,25 +193,38 @@ async fn join(
         if config.advertise_remote.is_empty() { address.as_str() } else { &config.advertise_remote };
     let directory = Directory::register(&rpc, &me.id, address.to_string(), from_afar.to_owned());
     if is_remote {
-        let links = links.clone();
-        let rpc = rpc.clone();
         let seeds = config.seeds.clone();
-        let dialler = RemoteDialler { host: host.clone(), links, rpc, directory, seeds };
+        let dialler =
+            RemoteDialler { host: host.clone(), links: links.clone(), rpc: rpc.clone(), directory, seeds };
         host.spawn_critical("remote region", dialler.run(home_seeds));
     }
     let reloader = CredentialReloader::new(host, source, stamps, links.clone(), Some(gossip.clone()));
     host.spawn_critical("renewal", reloader.run());
-    let host_in = host.clone();
-    let links_in = links.clone();
-    let rpc_in = rpc.clone();
-    let certificates =
-        CertificateChecker { host: host_in, roles, links: links_in, board: rpc_in, gossip: gossip.clone() };
+    let certificates = CertificateChecker {
+        host: host.clone(),
+        roles,
+        links: links.clone(),
+        board: rpc.clone(),
+        gossip: gossip.clone(),
+    };
     host.spawn_critical(
         "acquaintance",
         peer_tracker::track_peers(host.clone(), links.clone(), gossip.clone()),
     );
     host.spawn_critical("name", watch_for_duplicate_name(links.clone(), gossip.clone(), name_lost.clone()));
     Ok(ClusterMembership { rpc, links, gossip, address, certificates, name_lost, shares_url })
+}
+
+/// Returns how gossip names this process. Its rank is the time, so that it replaces an earlier process of its name.
+fn gossip_identity(host: &Host, me: &Node, address: &Address) -> Identity {
+    Identity {
+        node: me.id.clone(),
+        boot: me.boot,
+        cell: me.cell.clone(),
+        gossip: address.clone(),
+        link: address.clone(),
+        rank: host.now_us(),
+    }
 }
 
 /// Runs both checks at once. A second store node has another store too, but its name is the cause to report.

@@ -4,7 +4,7 @@ use super::last_writes::LastWrites;
 use super::{BootError, STORE_FILE, StartupRetry};
 use actors::node::Node;
 use actors_admin::store_identity::establish_event_ids;
-use actors_store::identity::{StoreIdentity, WentBack};
+use actors_store::identity::StoreIdentity;
 use actors_store::rollback::Rollback;
 use actors_store::{Store, StoreError};
 use cells_config::{DatabaseConfig, Settings};
@@ -66,12 +66,9 @@ fn check_no_database_is_forgotten(config: &Settings) -> Result<(), DirectoryErro
     }
 }
 
-/// Tells a node's sessions when the database last went back in time, and keeps its health informed of unsafe settings.
-pub(super) async fn attach(node: &Node, database: Option<&OpenDatabase>, config: &Settings) {
+/// Keeps saving the node's latest writes, and keeps its health informed of the database's unsafe settings.
+pub(super) async fn watch(node: &Node, database: Option<&OpenDatabase>, config: &Settings) {
     let Some(database) = database.cloned() else { return };
-    if let Some(at_s) = database.went_back_at() {
-        node.context.router.extensions().insert(WentBack::at_second(at_s));
-    }
     last_writes(config).into_iter().for_each(|last_writes| last_writes.keep_saving(node.clone()));
     let host = node.context.host.clone();
     let node = node.clone();
@@ -112,18 +109,13 @@ pub(super) fn engine(
 #[derive(Clone, Copy)]
 pub(super) struct StoreFacts {
     pub(super) identity: StoreIdentity,
-    rollback: Option<Rollback>,
+    pub(super) rollback: Option<Rollback>,
 }
 
 impl StoreFacts {
     async fn with(identity: StoreIdentity, store: &dyn Store) -> Result<Self, StoreError> {
         let rollback = if identity.is_restored { Rollback::read(store).await? } else { None };
         Ok(Self { identity, rollback })
-    }
-
-    pub(super) fn attach_to(self, node: &Node) {
-        node.context.router.extensions().insert(self.identity);
-        self.rollback.into_iter().for_each(|rollback| node.set_rollback(rollback));
     }
 }
 

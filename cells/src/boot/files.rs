@@ -1,7 +1,6 @@
-//! Opens a node's file storage, and starts the background work on stored data: backups and retention.
+//! Opens a node's file storage, and serves backups.
 
 use super::BootError;
-use actors_context::Context;
 use actors_files::blobs::BlobStore;
 use cells_config::Config;
 use cells_data::backup;
@@ -47,20 +46,6 @@ pub(super) async fn open_for_node(
             Ok(None)
         }
     }
-}
-
-/// Enables uploads, exports and imports on a gateway, and starts retention.
-pub(super) fn attach(context: &Context, config: &Config, blobs: Option<Arc<dyn BlobStore>>) {
-    let blobs = blobs.map(|blobs| actors_regions::files::attach(context, blobs));
-    if let Some(blobs) = blobs.filter(|_| config.node.has_role("gateway")) {
-        actors_files::heif::attach(context, cells_files::pipeline::images::converter(&context.host));
-        context.files.open_with(context, blobs, config.files.limits(), config.files.pipeline(&context.host));
-    }
-    cells_data::archive::runner::enable(context, &config.node.data);
-    if config.node.has_role("gateway") {
-        actors_deletion::attach_file_storage(context);
-    }
-    context.host.spawn("retention", actors_retention::run_periodically(context.clone()));
 }
 
 /// Serves backups, if this node has the embedded store, or has a database and a role that opens the file storage.

@@ -108,8 +108,6 @@ fn serve(
             ),
         }
     });
-    // A node that was stopped during its start has not noted this.
-    telemetry.note_end_of_work();
     let ended = machine.stop(THREAD_STOP_TIMEOUT);
     let (drained, is_replaced) = drained?;
     let clean = drained && ended;

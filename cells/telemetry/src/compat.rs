@@ -10,6 +10,14 @@ impl crate::ready::ReadyInfo {
 }
 
 impl crate::Telemetry {
+    #[deprecated(
+        note = "has no effect: a stopping node ends its background work instead of hiding its warnings"
+    )]
+    #[doc(hidden)]
+    pub fn note_drain(&self) {}
+    #[deprecated(note = "has no effect: a stopping node cancels its tasks instead of hiding their warnings")]
+    #[doc(hidden)]
+    pub fn note_end_of_work(&self) {}
     #[deprecated(note = "renamed to `forward_record`")]
     #[doc(hidden)]
     pub fn pass_on(&self, line: &[u8]) {

@@ -5,7 +5,6 @@ mod log_filter;
 mod log_writer;
 pub mod ready;
 mod recorder;
-mod stop_filter;
 
 use cells_config::{Format, Log, Node};
 use cluster::host::Host;
@@ -16,10 +15,8 @@ pub use recorder::render_once;
 use std::{
     io::{IsTerminal, Write},
     panic,
-    sync::atomic::Ordering::Relaxed,
     time::Duration,
 };
-use stop_filter::StopFilter;
 use tracing_subscriber::{
     EnvFilter, fmt, fmt::MakeWriter, layer::SubscriberExt, registry, util::SubscriberInitExt,
 };
@@ -49,7 +46,6 @@ pub enum TelemetryError {
 pub struct Telemetry {
     metrics: [PrometheusHandle; 2],
     log_writer: LogWriter,
-    stop: StopFilter,
 }
 
 impl Telemetry {
@@ -70,8 +66,7 @@ impl Telemetry {
         };
         let lines = LogWriter::start(std::io::stderr())?;
         let layer = fmt::layer().with_writer(lines.clone()).with_ansi(terminal);
-        let stop = StopFilter::default();
-        let filtered = registry().with(filter).with(stop.clone());
+        let filtered = registry().with(filter);
         let started = if text {
             filtered.with(layer).try_init()
         } else {
@@ -86,15 +81,7 @@ impl Telemetry {
         let recorder = SplitRecorder::new(&node.cell, &node.region);
         let handles = recorder.handles();
         metrics::set_global_recorder(recorder).map_err(|_| TelemetryError::Twice)?;
-        Ok(Self { metrics: handles, log_writer: lines, stop })
-    }
-    /// Notes that the node has begun to stop. It no longer warns of background work that it would retry.
-    pub fn note_drain(&self) {
-        self.stop.is_draining.store(true, Relaxed);
-    }
-    /// Notes that the node's work has ended. From now on, only the store logs warnings.
-    pub fn note_end_of_work(&self) {
-        self.stop.has_ended.store(true, Relaxed);
+        Ok(Self { metrics: handles, log_writer: lines })
     }
     /// Renders the contents of `/metrics`.
     pub fn render(&self) -> String {

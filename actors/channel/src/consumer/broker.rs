@@ -5,6 +5,7 @@
 //! broker may therefore repeat, expire or lose events.
 
 use super::{Batch, Consumer, ConsumerError, ROUND_INTERVAL, Scope, Sink};
+use crate::extensions::Service;
 use crate::home;
 use crate::router::Router;
 use actors_store::{LogId, Store};
@@ -72,7 +73,7 @@ pub(super) struct Publisher(pub(super) Consumer);
 /// most once.
 pub fn connect(router: &Router, store: Arc<dyn Store>, publisher: Arc<dyn Sink>, broker: Arc<dyn Broker>) {
     let consumer = Consumer::start_on_store("kafka", Scope::Owned, router.clone(), store, publisher);
-    router.extensions().insert(Publisher(consumer));
+    router.extensions().register(Service::EventPublisher, Publisher(consumer));
     router.changes().set_broker(broker);
 }
 

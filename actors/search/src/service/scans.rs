@@ -85,12 +85,7 @@ fn weight(document: Option<&Document>) -> usize {
 
 impl<'a> Scan<'a> {
     pub(super) fn new(context: &'a Context, log: LogId, generation: Generation) -> Self {
-        let extensions = context.router.extensions();
-        let Current(current) = extensions.get().unwrap_or_else(|| {
-            let current = Current::default();
-            extensions.insert(current.clone());
-            current
-        });
+        let Current(current) = context.router.extensions().get_or_default();
         let start = || {
             let host = context.host.clone();
             let current = current.clone();

@@ -5,6 +5,7 @@ use super::export::ExportOptions;
 use super::import::ImportOptions;
 use super::worker::{Report, Task};
 use actors_admin::archive_confined as confined;
+use actors_channel::extensions::Service;
 use actors_context::Context;
 use actors_files::FileStore;
 use actors_files::archives::{HEARTBEAT, Job, Kind, Runner, SharedRunner, State, Status};
@@ -58,7 +59,7 @@ pub fn enable(context: &Context, data: &Path) {
     let running = Semaphore::new(RUNNING_MAX);
     let accepted = Semaphore::new(ACCEPTED_MAX);
     let runner = LocalRunner { store, scratch, running, accepted, started_us: context.host.now_us() };
-    context.router.extensions().insert::<SharedRunner>(Arc::new(runner));
+    context.router.extensions().register::<SharedRunner>(Service::ArchiveRunner, Arc::new(runner));
 }
 
 fn remove_folder(folder: &Path) {

@@ -1,0 +1,134 @@
+//! Registers the services that depend on the settings or the operating system, and then checks that the node has every
+//! service that it needs. The node has already started the others, in `actors/src/node/services.rs`.
+
+use super::database::StoreFacts;
+use super::{BootError, JoinError, journal};
+use actors::node::Node;
+use actors_admin::Bootstrap;
+use actors_channel::extensions::Service;
+use actors_files::blobs::BlobStore;
+use actors_store::identity::WentBack;
+use cells_config::Settings;
+use cells_data::database::OpenDatabase;
+use cells_network::Network;
+use cells_outbound::http_client::HyperHttpClient;
+use std::path::Path;
+use std::sync::Arc;
+
+/// What the process has opened or read before its node started.
+pub(super) struct Parts<'a> {
+    pub(super) facts: Option<StoreFacts>,
+    pub(super) network: Network,
+    pub(super) database: Option<&'a OpenDatabase>,
+    pub(super) blobs: Option<Arc<dyn BlobStore>>,
+    /// The data directory, as an absolute path.
+    pub(super) data: &'a Path,
+    /// The URL of this node's own listener.
+    pub(super) own_url: &'a str,
+}
+
+/// Starts the services. `settled` completes once the node can reach every log; its result is returned.
+pub(super) async fn start(
+    node: &Node,
+    config: &Settings,
+    parts: Parts<'_>,
+    settled: impl Future<Output = Result<Option<Bootstrap>, BootError>>,
+) -> Result<Option<Bootstrap>, BootError> {
+    let context = &node.context;
+    let extensions = context.router.extensions();
+    let is_gateway = config.node.has_role("gateway");
+
+    // Facts come first, because the services below read them as they start.
+    if let Some(facts) = parts.facts {
+        extensions.register(Service::StoreIdentity, facts.identity);
+        facts.rollback.into_iter().for_each(|rollback| node.set_rollback(rollback));
+    }
+    if let Some(at_s) = parts.database.and_then(OpenDatabase::went_back_at) {
+        extensions.register(Service::WentBack, WentBack::at_second(at_s));
+    }
+    extensions.register(Service::RegionSettings, config.regions().map_err(JoinError::Region)?);
+    extensions.register(Service::Network, parts.network.clone());
+    if needs_readiness_checks(node, config) {
+        node.watch_readiness();
+    }
+
+    // The remaining services read logs or write to them.
+    let seeded = settled.await?;
+    cells_outbound::traces::start(node, &config.traces).map_err(BootError::Traces)?;
+    journal::open(node, &config.node.data).await?;
+    cells_outbound::notifications::start_with(
+        node,
+        &config.notifications,
+        &config.added.notifications,
+        &config.courier,
+        &config.actors.public_url,
+        config.node.has_role("channels"),
+    )
+    .map_err(BootError::Notifications)?;
+    if config.bus.is_enabled() {
+        let server = cells_bus::Valkey::new(context.host.clone(), config.bus.clone());
+        node.use_bus(server, config.bus.gateways_min);
+    }
+    cells_kafka::start(node, &config.events).map_err(BootError::Events)?;
+    crate::search::start(node, config).map_err(BootError::Search)?;
+
+    // Uploads must use the storage that passes its changes on to the standbys. Imports and deletions need it open.
+    let blobs = parts.blobs.clone().map(|blobs| actors_regions::files::attach(context, blobs));
+    if let Some(blobs) = blobs.filter(|_| is_gateway) {
+        actors_files::heif::attach(context, cells_files::pipeline::images::converter(&context.host));
+        context.files.open_with(context, blobs, config.files.limits(), config.files.pipeline(&context.host));
+    }
+    cells_data::archive::runner::enable(context, &config.node.data);
+    if is_gateway {
+        actors_deletion::attach_file_storage(context);
+    }
+    context.host.spawn("retention", actors_retention::run_periodically(context.clone()));
+
+    cells_outbound::previews::attach(context, &config.previews);
+    cells_outbound::ldap::attach(context, &config.courier);
+    context.courier.set(Arc::new(HyperHttpClient::for_node(context, config.courier.clone())));
+    crate::doctor::attach(node, config, parts.data, parts.own_url);
+
+    let all = Service::ALL.iter().copied();
+    extensions.assert_registered(all.filter(|service| is_required(*service, node, config, &parts)));
+    Ok(seeded)
+}
+
+/// A standalone node on the embedded store is ready whenever it runs, unless it has peer regions.
+fn needs_readiness_checks(node: &Node, config: &Settings) -> bool {
+    node.cell_view().is_some() || config.database().is_some() || node.context.router.has_homes()
+}
+
+/// Returns whether a node with these settings must have a service.
+fn is_required(service: Service, node: &Node, config: &Settings, parts: &Parts<'_>) -> bool {
+    let is_gateway = config.node.has_role("gateway");
+    let has_peer_regions = config.peer_regions().is_ok_and(|peers| !peers.is_empty());
+    match service {
+        Service::IdentityCache
+        | Service::HistoryCache
+        | Service::ViewCache
+        | Service::Dormancy
+        | Service::EdgeCache
+        | Service::Deletions
+        | Service::SharedLinks
+        | Service::RelaySink
+        | Service::RegionSettings
+        | Service::Network
+        | Service::Notifier
+        | Service::LdapClient
+        | Service::DirectorySignIn
+        | Service::Examiner => true,
+        Service::Replication | Service::RegionDirectory => has_peer_regions,
+        Service::RegionFiles => has_peer_regions && parts.blobs.is_some(),
+        Service::ImageConverter | Service::ArchiveRunner => is_gateway && parts.blobs.is_some(),
+        Service::StoreIdentity => parts.facts.is_some(),
+        Service::Rollback => parts.facts.is_some_and(|facts| facts.rollback.is_some()),
+        Service::WentBack => parts.database.and_then(OpenDatabase::went_back_at).is_some(),
+        Service::Readiness => needs_readiness_checks(node, config),
+        Service::Bus => config.bus.is_enabled() && node.cell_view().is_some(),
+        Service::EventPublisher => !config.events.kafka.is_empty(),
+        Service::SearchControl => config.search.enabled,
+        Service::SearchIndex => config.search.enabled && (is_gateway || !config.search.url.is_empty()),
+        Service::LinkPreviews => config.previews.enabled,
+    }
+}
