@@ -10,13 +10,13 @@ use actors_api::{ApiResult, Call};
 use actors_context::Context;
 use actors_context::items::set_value;
 use actors_conversations::create_conversation::check_reachable;
-use actors_model::command::Operation;
 use actors_model::login::Login;
 use actors_model::message_text::ASSISTANT_PARENT_SUBTYPE;
 use actors_model::unread;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use actors_store::{LogId, MessageRange, StoreError};
+use proto::code;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::{self, Micros};
@@ -124,8 +124,7 @@ impl OpenView {
     async fn post_parent(&self, call: &Call) -> Result<Micros, Failure> {
         let origin = Some(Origin { subtype: ASSISTANT_PARENT_SUBTYPE.to_owned(), user: String::new() });
         let content = Content { text: "New conversation".to_owned(), origin, ..Content::default() };
-        let client_msg_id = unread::DEFERRED.to_owned();
-        let post = Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id };
+        let post = unread::deferred_post(content, 0, false);
         Ok(call.execute_in(&self.channel, post).await?.us)
     }
 
@@ -182,9 +181,10 @@ impl OpenView {
 /// `client.agentContext`: the caller has opened another conversation, or none, beside an agent's view.
 pub async fn change_context(call: &Call) -> ApiResult {
     let args = ChangeContext::parse(&call.args);
-    let no_agent = || Failure::named("app_not_found");
+    let no_agent = || Failure::named(code::APP_NOT_FOUND);
     let thread =
-        AgentThread::writable(call, args.channel_id.get()?, args.thread_ts.get("invalid_thread_ts")?).await?;
+        AgentThread::writable(call, args.channel_id.get()?, args.thread_ts.get(code::INVALID_THREAD_TS)?)
+            .await?;
     let direct = call.visible(thread.channel).await?.filter(|found| found.row.kind() == ConversationKind::Im);
     let direct = direct.ok_or_else(no_agent)?;
     let (bot, _) = bot_in_conversation(call, &direct).await?.ok_or_else(no_agent)?;
@@ -203,11 +203,11 @@ pub(crate) async fn offered(call: &Call) -> Result<Vec<Object>, Failure> {
     let mut agents = Vec::new();
     for (bot, declared) in view::all(&call.context, call.workspace()).await? {
         let (id, _) = match active_bot(call, &bot).await {
-            Err(failure) if failure.code == "app_not_found" => continue,
+            Err(failure) if failure.code == code::APP_NOT_FOUND => continue,
             found => found?,
         };
         match check_reachable(&call.context, &call.me.login, &[id]).await {
-            Err(Refusal::Named("user_not_visible")) => continue,
+            Err(Refusal::Named(code::USER_NOT_VISIBLE)) => continue,
             checked => checked?,
         }
         let mut agent = json::object(json!(declared));

@@ -6,6 +6,7 @@ use crate::item_table::PutCondition;
 use crate::message_text::Mentions;
 use crate::{privacy, unread};
 use actors_store::LogId;
+use proto::code;
 use proto::id::{self, ChannelId, ConversationId, UserId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -164,8 +165,7 @@ fn post_command(
     content: Content,
     (thread_us, reply_broadcast): (u64, bool),
 ) -> Command {
-    let verb =
-        Operation::Post { content, thread_us, reply_broadcast, client_msg_id: unread::DEFERRED.into() };
+    let verb = unread::deferred_post(content, thread_us, reply_broadcast);
     Command::system(timestamped_key(&format!("due:{}:{}", log.channel, event.seq), event), verb)
 }
 
@@ -173,7 +173,7 @@ fn not_posted_text(Settled { refused, channel, content, .. }: &Settled) -> Strin
     let text = content.as_ref().map_or("", |content| &content.text);
     let quoted: String = text.chars().take(QUOTED_CHARS_MAX).collect();
     match refused.as_str() {
-        "idempotency_key_too_old" => {
+        code::IDEMPOTENCY_KEY_TOO_OLD => {
             format!("It is not known whether your message for <#{channel}> was posted: {quoted}")
         }
         why => format!("Your message for <#{channel}> was not posted ({why}): {quoted}"),

@@ -2,14 +2,15 @@
 //!
 //! A message of another user is unread until the user marks it as read, or writes after it *in person*, in the same
 //! conversation or thread. The sender alone does not show that. If Bob schedules a message for 9:00 and Ann writes to
-//! him at 8:59, the newest message is Bob's although he has seen nothing. The server therefore labels the posts that
-//! it makes later in a user's name with [`DEFERRED`].
+//! him at 8:59, the newest message is Bob's although he has seen nothing. The server therefore sets
+//! `Content::deferred` in the posts that it makes later in a user's name.
 
+use crate::command::Operation;
 use proto::ts::Micros;
-use proto::v1::{MessageKind, MessageRow};
+use proto::v1::{Content, MessageKind, MessageRow};
 
-/// The start of the stored `client_msg_id` of a post from a timer or from the write-behind journal. Every release
-/// stores and forwards that field. A client cannot choose this value, because an idempotency key has no spaces.
+/// The start of a deferred post's stored `client_msg_id`. Nodes and clients up to 0.3.0 know only this label, and their
+/// posts have nothing else. A client cannot choose this value, because an idempotency key has no spaces.
 pub const DEFERRED: &str = "deferred ";
 /// Number of the newest messages of a conversation or thread to which readers apply the rule.
 pub const EXAMINED_MAX: usize = 100;
@@ -17,6 +18,21 @@ pub const EXAMINED_MAX: usize = 100;
 /// Returns a stored `client_msg_id` without the label [`DEFERRED`].
 pub fn unlabelled(client_msg_id: &str) -> &str {
     client_msg_id.strip_prefix(DEFERRED).unwrap_or(client_msg_id)
+}
+
+/// Returns a post that the server makes in a user's name, and that therefore reads nothing for that user.
+#[doc(hidden)]
+pub fn deferred_post(content: Content, thread_us: Micros, reply_broadcast: bool) -> Operation {
+    let content = Content { deferred: true, ..content };
+    Operation::Post { content, thread_us, reply_broadcast, client_msg_id: DEFERRED.into() }
+}
+
+fn is_deferred(row: &MessageRow) -> bool {
+    row.content.as_ref().is_some_and(|content| content.deferred) || has_released_label(row)
+}
+
+fn has_released_label(row: &MessageRow) -> bool {
+    row.client_msg_id.starts_with(DEFERRED)
 }
 
 /// Returns whether a message is of the kind that the running counts include: neither a system message nor imported.
@@ -29,7 +45,7 @@ pub fn can_be_unread(row: &MessageRow) -> bool {
 /// recovered post and the announcement of a reminder only have their name on them.
 pub fn is_in_person(row: &MessageRow) -> bool {
     can_be_unread(row)
-        && !row.client_msg_id.starts_with(DEFERRED)
+        && !is_deferred(row)
         && row.content.as_ref().is_some_and(|content| content.written_us == 0 && !content.reminder)
 }
 
@@ -83,5 +99,32 @@ impl ReadPosition {
     pub fn is_unread(&self, row: &MessageRow) -> bool {
         let is_kept = || row.us <= self.settled_us && (is_in_person(row) || row.us - 1 == self.read_us);
         can_be_unread(row) && row.us > self.read_us && (!self.is_own(row) || is_kept())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn stored(deferred: bool, client_msg_id: &str) -> MessageRow {
+        let content = Some(Content { deferred, ..Content::default() });
+        let kind = MessageKind::Plain.into();
+        MessageRow { kind, content, client_msg_id: client_msg_id.into(), ..MessageRow::default() }
+    }
+
+    #[test]
+    fn the_field_and_the_released_label_each_mark_a_deferred_post() {
+        assert!(is_in_person(&stored(false, "deferred")));
+        assert!(!is_in_person(&stored(true, "")));
+        assert!(!is_in_person(&stored(false, "deferred Q1")));
+    }
+
+    #[test]
+    fn a_retry_of_a_post_that_an_older_node_has_made_is_no_reuse_of_its_key() {
+        let content = Content { text: "at nine".into(), ..Content::default() };
+        let retry = deferred_post(content.clone(), 0, false);
+        let client_msg_id = DEFERRED.into();
+        let first = Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id };
+        assert_eq!(retry.fingerprint(), first.fingerprint());
     }
 }

@@ -315,12 +315,8 @@ fn queue_of(row: &JournalRow) -> Option<QueueId> {
 }
 
 fn command_of(sender: &UserId, row: &JournalRow) -> Command {
-    let post = Operation::Post {
-        content: row.content.clone().unwrap_or_default(),
-        thread_us: row.thread_us,
-        reply_broadcast: row.reply_broadcast,
-        client_msg_id: actors_model::unread::DEFERRED.into(),
-    };
+    let content = row.content.clone().unwrap_or_default();
+    let post = actors_model::unread::deferred_post(content, row.thread_us, row.reply_broadcast);
     // An earlier attempt may be in flight or applied.
     Command { attempt: 1, ..Command::by(sender, post).keyed(row.key.clone()) }
 }

@@ -24,12 +24,15 @@ impl Fingerprint {
         }
     }
     /// Leaves out the files that the content names, because a scan or a deletion can change them before a retry.
-    /// Also leaves out `omitted_parts`, which an older owner does not hash.
+    /// Also leaves out `omitted_parts` and `deferred`, which an older owner does not hash.
     pub(super) fn written(&mut self, content: &Content) -> &mut Self {
-        if content.omitted_parts == 0 && content.files.iter().all(|file| !file.referenced) {
+        if content.omitted_parts == 0
+            && !content.deferred
+            && content.files.iter().all(|file| !file.referenced)
+        {
             return self.message(content);
         }
-        let mut written = Content { omitted_parts: 0, ..content.clone() };
+        let mut written = Content { omitted_parts: 0, deferred: false, ..content.clone() };
         written.files.retain(|file| !file.referenced);
         self.message(&written)
     }

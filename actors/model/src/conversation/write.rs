@@ -7,6 +7,7 @@ use crate::aggregate::{Decision, EventDraft, MissingRow};
 use crate::command::Command;
 use crate::message_text::Mentions;
 use actors_store::INLINE_BODY_MAX;
+use proto::code;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::event::Body;
@@ -56,7 +57,7 @@ impl Conversation {
                 if row.thread_us == 0 { Ok(us) } else { self.parent_of(row.thread_us) }
             }
             MessageLookup::Absent | MessageLookup::Row(_) => {
-                Err(Box::new(Decision::refuse("thread_not_found")))
+                Err(Box::new(Decision::refuse(code::THREAD_NOT_FOUND)))
             }
         }
     }
@@ -64,14 +65,14 @@ impl Conversation {
     pub(super) fn edit(&mut self, command: &Command, target_us: Micros, content: &Content) -> Decision {
         match self.rows.find(target_us) {
             MessageLookup::Unknown => Decision::Need(MissingRow::Message(target_us)),
-            MessageLookup::Absent => Decision::refuse("message_not_found"),
+            MessageLookup::Absent => Decision::refuse(code::MESSAGE_NOT_FOUND),
             MessageLookup::Row(row)
                 if row.kind() != MessageKind::Plain || may(command, &row, OnMessage::Edit).is_err() =>
             {
-                Decision::refuse("cant_update_message")
+                Decision::refuse(code::CANT_UPDATE_MESSAGE)
             }
             MessageLookup::Row(row) if row.body_seqs.len() > self.limits.message_edits_max => {
-                Decision::refuse("edit_window_closed")
+                Decision::refuse(code::EDIT_WINDOW_CLOSED)
             }
             MessageLookup::Row(row) => match self.edited_content(&row, content) {
                 Err(refusal) => Decision::Refuse(refusal),
@@ -79,7 +80,7 @@ impl Conversation {
                     append_silent(Body::Edited(v1::Edited { target_us, content: Some(new), unfurled: false }))
                 }
                 Ok(_) if content.broadcast_by_edit && row.thread_us == 0 => {
-                    Decision::refuse("cant_broadcast_message")
+                    Decision::refuse(code::CANT_BROADCAST_MESSAGE)
                 }
                 Ok(_) => Decision::Nothing(Some(row)),
             },
@@ -94,6 +95,7 @@ impl Conversation {
             super::omitted::copy(sent.omitted_parts, before, &mut content);
             content.files.clone_from(&before.files);
             content.written_us = before.written_us;
+            content.deferred = before.deferred;
             content.broadcast_by_edit |= before.broadcast_by_edit;
             super::unfurl::follow_edit(before, &mut content);
         }
@@ -105,11 +107,11 @@ impl Conversation {
     pub(super) fn delete(&mut self, command: &Command, target_us: Micros) -> Decision {
         let row = match self.rows.find(target_us) {
             MessageLookup::Unknown => return Decision::Need(MissingRow::Message(target_us)),
-            MessageLookup::Absent => return Decision::refuse("message_not_found"),
+            MessageLookup::Absent => return Decision::refuse(code::MESSAGE_NOT_FOUND),
             MessageLookup::Row(row) => row,
         };
         if row.kind() == MessageKind::Tombstone {
-            return Decision::refuse("message_not_found");
+            return Decision::refuse(code::MESSAGE_NOT_FOUND);
         }
         if let (Some(_), Err(refusal)) = (&command.sender, may(command, &row, OnMessage::Delete)) {
             return Decision::Refuse(refusal);

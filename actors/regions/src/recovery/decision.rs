@@ -244,6 +244,7 @@ fn live(content: Option<&Content>) -> Option<&Content> {
         broadcast_by_edit: _,
         literal: _,
         omitted_parts: _,
+        deferred: _,
     } = content?;
     content.filter(|_| !redacted)
 }

@@ -6,6 +6,7 @@ use actors_model::command::{Command, Operation};
 use actors_model::login::Login;
 use actors_model::{markup, nesting};
 use actors_store::LogId;
+use proto::code;
 use proto::id::ConversationId;
 use proto::refusal::Refusal;
 use proto::v1::Content;
@@ -24,7 +25,7 @@ pub enum ClientRequest {
 /// Classifies a frame. The workspace always comes from the login, never from the frame.
 pub fn parse_request(login: &Login, frame: Frame) -> Result<ClientRequest, Refusal> {
     let command = |channel: &str, key: String, verb: Operation| {
-        let channel = ConversationId::parse(channel).map_err(|_| Refusal::Named("channel_not_found"))?;
+        let channel = ConversationId::parse(channel).map_err(|_| Refusal::Named(code::CHANNEL_NOT_FOUND))?;
         let log = Context::conversation(&login.workspace, &channel);
         Ok(ClientRequest::Command(log, Command::by(&login.user, verb).keyed(key)))
     };
@@ -69,9 +70,9 @@ pub fn parse_request(login: &Login, frame: Frame) -> Result<ClientRequest, Refus
 fn checked(content: Option<Content>) -> Result<Content, Refusal> {
     let content = content.unwrap_or_default();
     let parts = [
-        (&content.blocks, "invalid_blocks"),
-        (&content.attachments, "invalid_attachments"),
-        (&content.metadata, "invalid_metadata_format"),
+        (&content.blocks, code::INVALID_BLOCKS),
+        (&content.attachments, code::INVALID_ATTACHMENTS),
+        (&content.metadata, code::INVALID_METADATA_FORMAT),
     ];
     let code = parts.into_iter().find_map(|(json, code)| nesting::is_too_deep(json).then_some(code));
     code.map_or(Ok(content), |code| Err(Refusal::Named(code)))
@@ -99,6 +100,7 @@ pub fn stamp_author(command: &mut Command, login: &Login) {
         content.old_name.clear();
         content.origin = None;
         content.written_us = 0;
+        content.deferred = false;
         content.broadcast_by_edit = false;
         content.omitted_parts = 0;
         content.removed_previews.clear();
@@ -213,6 +215,7 @@ mod tests {
             files: vec![v1::File { id: "F1".into(), ..v1::File::default() }],
             reminder: true,
             written_us: 7,
+            deferred: true,
             broadcast_by_edit: true,
             omitted_parts: 1,
             old_name: "coffee".into(),

@@ -9,8 +9,10 @@ export const seenUs = ({ readUs, ownUs = 0 }: { readUs: number; ownUs?: number }
 /** Whether the user has just written this post. It mirrors `actors/model/src/unread.rs`. */
 export function isInPerson({ sender, past, posted }: LogEvent): boolean {
   if (!posted || past || sender !== myId()) return false;
-  const { writtenUs, reminder, redacted } = posted.content ?? {};
-  return !writtenUs && !reminder && !redacted && !posted.clientMsgId?.startsWith("deferred ");
+  const { deferred, writtenUs, reminder, redacted } = posted.content ?? {};
+  // A node of 0.3.0 marks a deferred post only with this prefix.
+  const isDeferred = deferred || posted.clientMsgId?.startsWith("deferred ");
+  return !isDeferred && !writtenUs && !reminder && !redacted;
 }
 
 /** Whether the user has just written this in the conversation, and not only in a thread. */

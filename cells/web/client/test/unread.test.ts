@@ -212,10 +212,11 @@ test("a post that the server makes in the user's name reads nothing and does not
   await page.deliver(GENERAL, nth(1));
   await page.deliver(MY_LOG, mention(10));
   const own = { sender: ME, broadcast: "1" };
-  const kinds = [{ clientMsgId: "deferred " }, { content: { reminder: true } }, { content: { writtenUs: "5" } }];
+  const contents = [{ deferred: true }, { reminder: true }, { writtenUs: "5" }];
+  const kinds = [{ clientMsgId: "deferred " }, ...contents.map((content) => ({ content }))];
   await page.deliver(GENERAL, ...kinds.map((posted, at) => nth(at + 2, { ...own, posted })));
   assert.deepEqual(counts(page), { unread: 1, mentions: 1 });
-  await page.deliver(GENERAL, nth(5, own));
+  await page.deliver(GENERAL, nth(6, own));
   await page.deliver(MY_LOG, mention(10));
   assert.deepEqual(counts(page), { unread: 0, mentions: 0 });
 });

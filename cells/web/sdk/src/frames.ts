@@ -40,6 +40,8 @@ export interface Content {
   streaming?: boolean;
   /** The original time of a message that was recovered from a lost region. */
   writtenUs?: Int64;
+  /** Whether the server has posted this later in its sender's name, as it does with a scheduled message. */
+  deferred?: boolean;
   /** Whether an edit has shown this reply in its channel too. */
   broadcastByEdit?: boolean;
   /** Whether the text has no formatting. */
