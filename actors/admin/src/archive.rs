@@ -12,6 +12,7 @@ mod export;
 mod files;
 #[doc(hidden)]
 pub mod images;
+mod items;
 pub(crate) mod jobs;
 mod local_changes;
 mod message;

@@ -14,17 +14,42 @@ use proto::v1::item_row::What;
 use proto::v1::{Credential, Event, ItemKind, ItemRow};
 use serde_json::Value;
 
-/// The kinds of a user's items that can be about a channel or about another user.
-const REFERRING_KINDS: &[ItemKind] = &[
-    ItemKind::Scheduled,
-    ItemKind::Reminder,
-    ItemKind::Star,
-    ItemKind::Thread,
-    ItemKind::Credential,
-    ItemKind::FileRecord,
-];
 /// The kinds of items in the logs that hold the notifications of a whole workspace.
 const NOTIFICATION_KINDS: &[ItemKind] = &[ItemKind::Listener, ItemKind::Preference, ItemKind::Thread];
+
+/// Returns whether a user's item of this kind is removed when a channel or another user that it is about is erased.
+/// [`Task::is_in_item`] must then recognise it.
+fn goes_with_its_subject(kind: ItemKind) -> bool {
+    use ItemKind as Kind;
+    match kind {
+        Kind::Scheduled
+        | Kind::Reminder
+        | Kind::Star
+        | Kind::Thread
+        | Kind::Credential
+        | Kind::FileRecord => true,
+        // These are about their owner or an app, or hold only the subject's id.
+        Kind::Snooze
+        | Kind::Away
+        | Kind::Preference
+        | Kind::Closed
+        | Kind::View
+        | Kind::App
+        | Kind::Heard
+        | Kind::Answered
+        | Kind::Grant => false,
+        // Other steps remove files, and what notifications keep. A deletion's own record stays.
+        Kind::File | Kind::NotificationQueue | Kind::PushDevice | Kind::Listener | Kind::Deletion => false,
+        // A user's log has none of these.
+        Kind::Unknown
+        | Kind::Pin
+        | Kind::Bookmark
+        | Kind::SharedFile
+        | Kind::Emoji
+        | Kind::Usergroup
+        | Kind::Command => false,
+    }
+}
 
 impl Task<'_> {
     pub(crate) async fn erase_in_logs_of(&self, owner: &UserId) -> StepResult {
@@ -33,7 +58,9 @@ impl Task<'_> {
             self.remove_calls(&log).await?;
         }
         if *self.subject != Subject::Workspace && self.record.subject != owner.as_str() {
-            return self.erase_references(&log, REFERRING_KINDS).await;
+            let kinds: Vec<ItemKind> =
+                USER_KINDS.iter().copied().filter(|kind| goes_with_its_subject(*kind)).collect();
+            return self.erase_references(&log, &kinds).await;
         }
         // The files that are left at this step are meant to stay.
         let kinds: Vec<ItemKind> =
@@ -134,19 +161,36 @@ impl Task<'_> {
     fn is_in_item(&self, id: &str, item: &ItemRow) -> bool {
         let subject = &self.record.subject;
         let is_in_id = id.split(':').any(|part| part == subject);
-        match &item.what {
-            Some(What::Scheduled(message)) => message.channel == *subject,
-            Some(What::Reminder(reminder)) => reminder.channel == *subject,
-            Some(What::Star(star)) => star.channel == *subject,
-            Some(What::Credential(credential)) => is_in_id || self.is_in_credential(id, credential),
-            Some(
-                What::Preference(_)
-                | What::Listener(_)
-                | What::Snooze(_)
-                | What::Thread(_)
-                | What::FileRecord(_),
-            ) => is_in_id,
-            _ => false,
+        let Some(what) = &item.what else { return false };
+        match what {
+            What::Scheduled(message) => message.channel == *subject,
+            What::Reminder(reminder) => reminder.channel == *subject,
+            What::Star(star) => star.channel == *subject,
+            What::Credential(credential) => is_in_id || self.is_in_credential(id, credential),
+            What::Preference(_)
+            | What::Listener(_)
+            | What::Snooze(_)
+            | What::Thread(_)
+            | What::FileRecord(_) => is_in_id,
+            // These go only with the log that holds them, or with their message or file.
+            What::Pin(_)
+            | What::Bookmark(_)
+            | What::SharedFile(_)
+            | What::KeptFile(_)
+            | What::Away(_)
+            | What::Closed(_)
+            | What::View(_)
+            | What::App(_)
+            | What::Heard(_)
+            | What::Answered(_)
+            | What::Grant(_)
+            | What::NotificationQueue(_)
+            | What::PushDevice(_)
+            | What::Deletion(_)
+            | What::Emoji(_)
+            | What::Command(_) => false,
+            // A group only loses the subject, in `leave_usergroups`.
+            What::Usergroup(_) => false,
         }
     }
 

@@ -49,7 +49,21 @@ pub fn redact(event: &mut Event) {
         },
         Body::ItemDropped(dropped) if !keeps_id(dropped.kind()) => dropped.id.clear(),
         Body::FellDue(fell) => fell.item.iter_mut().chain(&mut fell.left).for_each(redact_item),
-        _ => {}
+        // These hold only ids, times and hashes.
+        Body::Settled(_)
+        | Body::ItemDropped(_)
+        | Body::Deleted(_)
+        | Body::Joined(_)
+        | Body::Left(_)
+        | Body::Archived(_)
+        | Body::Unarchived(_)
+        | Body::ConversationJoined(_)
+        | Body::ConversationLeft(_)
+        | Body::Marked(_)
+        | Body::Mentioned(_)
+        | Body::TokenIssued(_)
+        | Body::TokenRevoked(_)
+        | Body::Erased(_) => {}
     }
 }
 
@@ -68,22 +82,66 @@ fn gone() -> Option<Content> {
 /// other items are removed whole, since even their ids can be names.
 fn keeps_id(kind: ItemKind) -> bool {
     use ItemKind as Kind;
-    matches!(kind, Kind::Pin | Kind::SharedFile | Kind::File | Kind::FileRecord)
-        || matches!(
-            kind,
-            Kind::Scheduled | Kind::Reminder | Kind::Snooze | Kind::NotificationQueue | Kind::Deletion
-        )
+    match kind {
+        Kind::Pin
+        | Kind::SharedFile
+        | Kind::File
+        | Kind::FileRecord
+        | Kind::Scheduled
+        | Kind::Reminder
+        | Kind::Snooze
+        | Kind::NotificationQueue
+        | Kind::Deletion => true,
+        Kind::Unknown
+        | Kind::Bookmark
+        | Kind::Star
+        | Kind::Away
+        | Kind::App
+        | Kind::Heard
+        | Kind::Answered
+        | Kind::View
+        | Kind::Closed
+        | Kind::Grant
+        | Kind::Preference
+        | Kind::Thread
+        | Kind::PushDevice
+        | Kind::Listener
+        | Kind::Credential
+        | Kind::Emoji
+        | Kind::Usergroup
+        | Kind::Command => false,
+    }
 }
 
 fn redact_item(item: &mut ItemRow) {
-    match &mut item.what {
-        Some(What::Scheduled(message)) => message.content = gone(),
-        Some(What::Reminder(reminder)) => reminder.text.clear(),
-        Some(What::FileRecord(record)) => (record.text, record.sha256) = Default::default(),
-        Some(What::Deletion(deletion)) => deletion.names.clear(),
-        Some(What::KeptFile(kept)) => {
+    let Some(what) = &mut item.what else { return };
+    match what {
+        What::Scheduled(message) => message.content = gone(),
+        What::Reminder(reminder) => reminder.text.clear(),
+        What::FileRecord(record) => (record.text, record.sha256) = Default::default(),
+        What::Deletion(deletion) => deletion.names.clear(),
+        What::KeptFile(kept) => {
             kept.file = kept.file.take().map(|file| File { id: file.id, deleted: true, ..File::default() });
         }
-        _ => {}
+        // These hold no names or text.
+        What::Pin(_) | What::SharedFile(_) | What::Snooze(_) | What::NotificationQueue(_) => {}
+        // These are removed whole; see `keeps_id`.
+        What::Bookmark(_)
+        | What::Star(_)
+        | What::Away(_)
+        | What::App(_)
+        | What::Heard(_)
+        | What::Answered(_)
+        | What::View(_)
+        | What::Closed(_)
+        | What::Grant(_)
+        | What::Preference(_)
+        | What::Thread(_)
+        | What::PushDevice(_)
+        | What::Listener(_)
+        | What::Credential(_)
+        | What::Emoji(_)
+        | What::Usergroup(_)
+        | What::Command(_) => {}
     }
 }

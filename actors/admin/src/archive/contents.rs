@@ -2,7 +2,7 @@
 
 use super::jobs::unavailable;
 use super::results::{FilePiece, FileRead, Listing};
-use super::{commands, export};
+use super::{commands, export, items};
 use crate::{AdminError, arguments, define_commands, find};
 use actors_context::Context;
 use actors_files::upload::FileUploadError;
@@ -10,9 +10,7 @@ use actors_files::{BlobNames, access, scan};
 use actors_slack::json::{self, Viewer};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use proto::id::{ConversationId, FileId, WorkspaceId};
-use proto::ts;
-use proto::v1::item_row::What;
-use proto::v1::{ItemKind, ItemRow};
+use proto::v1::ItemKind;
 use serde_json::{Value, json};
 
 define_commands! {
@@ -167,25 +165,10 @@ impl PersonalItems {
         let page = context.store.items(&log, kind, self.after, PAGE_ITEMS_MAX).await?;
         let next = page.rows.last().filter(|_| page.more).map(|(id, _)| id.clone());
         let public_url = context.public_url(&workspace);
-        let rows =
-            page.rows.into_iter().filter_map(|(id, row)| item(&id, public_url.item(&row).into_owned()));
+        let rows = page
+            .rows
+            .into_iter()
+            .filter_map(|(id, row)| items::exported(&id, public_url.item(&row).into_owned()));
         Ok(Listing { rows: rows.collect(), next }.named("items"))
     }
-}
-
-fn item(id: &str, row: ItemRow) -> Option<Value> {
-    Some(match row.what? {
-        What::KeptFile(kept) => json::file::file(&kept.file?).into(),
-        What::Preference(preference) => json!({ "name": id, "value": preference.value }),
-        What::Reminder(reminder) => json!({ "text": reminder.text, "time": reminder.at_us / 1_000_000 }),
-        What::Star(star) => {
-            json!({ "channel": star.channel, "ts": (star.target_us != 0).then(|| ts::format(star.target_us)) })
-        }
-        What::Scheduled(message) => {
-            let content = message.content?;
-            let post_at = message.post_at_us / 1_000_000;
-            json!({ "channel": message.channel, "post_at": post_at, "text": content.text, "blocks": content.blocks })
-        }
-        _ => return None,
-    })
 }

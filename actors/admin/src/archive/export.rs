@@ -2,7 +2,7 @@
 
 use super::commands;
 use super::results::{ListedConversation, Listing, MessageText};
-use super::{message, target};
+use super::{items, message, target};
 use crate::{AdminError, find};
 use actors_channel::channel::load;
 use actors_context::Context;
@@ -15,8 +15,7 @@ use actors_slack::json::{Viewer, message as shaped};
 use actors_store::{LogId, MessageRange, READ_ROWS_MAX, ReactionCount, message_pages};
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::{self, Micros};
-use proto::v1::item_row::What;
-use proto::v1::{ConversationKind, ConversationRow, ItemKind, MessageRow, Pin, UserRow};
+use proto::v1::{ConversationKind, ConversationRow, ItemKind, MessageRow, UserRow};
 use serde_json::{Value, json};
 
 /// Maximum number of users, conversations or messages in a page.
@@ -100,16 +99,7 @@ async fn conversation(
     }
     let log = Context::conversation(workspace, id);
     let pins = context.store.items(&log, ItemKind::Pin, None, READ_ROWS_MAX).await?;
-    let pins = pins.rows.into_iter().filter_map(|(_, item)| match item.what {
-        Some(What::Pin(Pin { target_us })) => Some(json!({
-            "id": ts::format(target_us),
-            "type": "C",
-            "created": item.created_us / 1_000_000,
-            "user": item.creator,
-        })),
-        _ => None,
-    });
-    let pins: Vec<Value> = pins.collect();
+    let pins: Vec<Value> = pins.rows.into_iter().filter_map(|(id, pin)| items::exported(&id, pin)).collect();
     if !pins.is_empty() {
         shape.insert("pins".into(), pins.into());
     }
