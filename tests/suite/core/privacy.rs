@@ -75,6 +75,53 @@ pub(super) async fn wait_for_leave(node: &LocalNode) -> (String, u64) {
     wait_for_membership(node, |row| row.left).await
 }
 
+/// Removes bob's member row with a post, so that the conversation's log has no event of his leave. A failover to a
+/// standby can leave a log like that.
+#[derive(Clone)]
+struct LeaveWithoutEvent;
+
+impl StoreHook for LeaveWithoutEvent {
+    fn append(
+        &self,
+        append: &Append,
+        store: &Arc<dyn Store>,
+    ) -> BoxFuture<'static, Option<Result<Appended, StoreError>>> {
+        let mut append = append.clone();
+        if append.events.iter().filter_map(content_of).any(|content| content.text == "bob is gone") {
+            append.views.push(ViewWrite::MemberGone { user: user_id("bob") });
+        }
+        store.append(append).map(Some).boxed()
+    }
+}
+
+#[test]
+fn a_leave_that_only_the_users_log_holds_ends_the_subscription() {
+    LocalNode::run_with_hook(LocalNode::config(), &LeaveWithoutEvent, async |node| {
+        let fence = node.channel_of("fence", &["ann", "bob"]).await;
+        // The session's cursor is either at the leave or beyond it.
+        for (name, posts_after_leave) in [("at", 0), ("beyond", 1)] {
+            let channel = node.channel_of(name, &["ann", "bob"]).await;
+            let mut ann = node.connect("ann", &[]).await;
+            let mut bob = node.connect("bob", &[]).await;
+            let seq = node.post_as("ann", &channel, "bob is gone").await.seq;
+            for _ in 0..posts_after_leave {
+                node.post_as("ann", &channel, "before the session can know").await;
+            }
+            let cursor = seq + posts_after_leave;
+            bob.events(&channel, cursor).await;
+
+            let own = node.user_log("bob");
+            let leave = Operation::NoteLeft { channel: channel.parse().unwrap(), seq };
+            let noted = node.context.execute(own.clone(), Command::system(name, leave)).await.unwrap();
+            bob.events(&own.channel.to_string(), noted.seq).await;
+
+            post_and_receive(node, &mut ann, &channel, "not for bob").await;
+            post_and_receive(node, &mut bob, &fence, "heard later than the other").await;
+            assert_eq!(bob.received(&channel).last().map(|event| event.seq), Some(cursor), "{name}");
+        }
+    });
+}
+
 #[test]
 fn former_member_replays_only_their_membership_period() {
     LocalNode::run(async |node| {
