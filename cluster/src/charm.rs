@@ -411,6 +411,7 @@ impl Charm {
 
     /// Submits claims and broadcasts the resulting rows. Returns how many of the rows were new to this node.
     async fn claim(&self, claims: Vec<Claim>) -> usize {
+        // The store decides first. Of two nodes that claim a slot, only one passes its compare-and-set.
         let asked = claims.clone();
         let outcomes = match self.claims.claim(claims).await {
             Ok(outcomes) => outcomes,
@@ -424,6 +425,7 @@ impl Charm {
         for (claim, outcome) in asked.into_iter().zip(outcomes) {
             let row = match outcome {
                 ClaimOutcome::Applied => claim.to,
+                // The loser learns the winner from the refusal.
                 ClaimOutcome::Refused(row) => row,
             };
             match Owner::from_row(claim.slot, &row) {
@@ -431,6 +433,7 @@ impl Charm {
                 Err(error) => tracing::error!(%error, "cannot parse a slot row"),
             }
         }
+        // The local table changes before peers hear of it, so that this node accepts the commands that they then send.
         let changed = self.routes.table().apply(&updates).len();
         if changed > 0 && !crate::planted!(NewsOfSlotsKept) {
             // Notify the new owner even without an open connection, because posts wait for that notice.

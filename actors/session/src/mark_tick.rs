@@ -44,6 +44,7 @@ impl MarkTick {
             let this = self.clone();
             self.host.spawn("mark tick", async move {
                 this.host.tick(WRITE_TICK).await;
+                // The flag is cleared first. A mark that arrives just after `start_all` must start a new timer.
                 this.waiting.lock().has_timer = false;
                 this.start_all();
             });

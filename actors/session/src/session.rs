@@ -240,6 +240,8 @@ impl Session {
         let mut mail_first = true;
         let mut pause = None;
         loop {
+            // All frames of the previous turn go out together, and before a close. While a slow client blocks this
+            // write, its mailbox fills up and overflows; no other session waits.
             if let Err(ending) = self.flush(socket).await {
                 return ending;
             }
@@ -265,6 +267,7 @@ impl Session {
                     return ending;
                 }
             }
+            // This ends before the next mail is taken, so no later event overtakes a check or a subscription.
             if self.has_deferred() {
                 Box::pin(self.run_deferred_showing_life(socket)).await;
             }

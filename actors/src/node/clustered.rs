@@ -280,11 +280,13 @@ async fn handle_slot_changes(context: Context, relay: mpsc::Sender<RelayMessage>
         let slots = context.router.table().changes().next().await;
         let (here, remote): (Vec<Slot>, Vec<Slot>) =
             slots.iter().partition(|slot| context.router.is_local(**slot));
+        // The lost slots' actors stop first, so that the renewed subscriptions reach the new owners.
         context.router.step_down(&remote);
         let slots = if cluster::planted!(NotRenewedOnMove) { BTreeSet::new() } else { slots };
         if relay.send(RelayMessage::Renew(slots)).await.is_err() {
             return;
         }
+        // Commands already activate channels on demand. This adds the work that no client would ask for.
         if !here.is_empty() && !cluster::planted!(ActiveNotLookedAt) {
             metrics::counter!("waggle_takeovers_total").increment(1);
             metrics::counter!("waggle_slots_taken_total").increment(here.len() as u64);

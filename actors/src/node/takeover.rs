@@ -71,11 +71,13 @@ async fn recover_channels(context: Context, slots: BTreeSet<Slot>, exclusive: bo
         // A subscriber may have read a tail before that read, and before a late append.
         tails.iter().for_each(|(log, tail)| context.router.tail_seen_local(log, *tail));
     }
+    // Loading a channel repeats the follow-ups that its previous owner may not have finished.
     context.router.activate_all(seed_tails_and_select_pending(&context, active)).await;
     // Reading a head may complete an unfinished append, whose schedule was not visible before.
     if !exclusive {
         context.router.timers().request_load(tails.keys().map(Router::slot));
     }
+
     let delays = if exclusive { &[] } else { &LATE_APPEND_CHECKS[..] };
     for wait in delays {
         context.host.sleep(*wait).await;

@@ -296,6 +296,7 @@ pub type WriteResults = Vec<Result<WriteOutcome, StoreError>>;
 impl GroupCommitter {
     async fn run(mut self, mut jobs: mpsc::Receiver<WriteJob>) {
         while let Some(first) = self.next_job(&mut jobs).await {
+            // There is no timer for batches. Tasks that are about to submit a job get one turn to share this sync.
             if jobs.is_empty() {
                 self.host.after_ready_tasks().await;
             }
@@ -308,6 +309,7 @@ impl GroupCommitter {
                     "the store's writer panicked; the outcome of one commit is unknown, and later commits continue"
                 );
             }
+            // The jobs before a close were committed above. Those after it are refused, and so certainly not applied.
             if let Some(closing) = closing {
                 let engine = self.engine.clone();
                 self.host.blocking_write(move || engine.close()).await;
@@ -358,6 +360,7 @@ impl GroupCommitter {
             batch.into_iter().map(|job| (job.work, job.reply)).unzip();
         let started = self.host.monotonic();
         let commits = self.counts.commits.load(Relaxed);
+        // Each attempt on a full disk would reopen the database, so attempts pause after one has failed.
         let refusal = self.full.take_if(|(until, _)| started < *until);
         self.host.fault(FaultPoint::StoreCommit);
         let answers = match &refusal {
@@ -378,6 +381,8 @@ impl GroupCommitter {
             self.engine.space.record_commit(full.is_some());
         }
         self.full = refusal.or(full.map(|why| (now + FULL_RETRY, why)));
+
+        // Only now, after the sync, does any caller hear of its write.
         for (answer, waiting) in answers.into_iter().zip(waiting) {
             let _ = waiting.send(answer); // the write remains even if the caller has stopped waiting
         }
@@ -398,6 +403,8 @@ fn admit_and_commit(
     let room = engine.space.check();
     let refused: Vec<usize> = (0..works.len()).filter(|index| !works[*index].fits(room)).collect();
     works.retain(|work| work.fits(room));
+
+    // The lock spans the commit and its record, so that a rewrite of the file misses no write.
     let mut backlog = engine.lock_writes();
     let mut results = if works.is_empty() { Vec::new() } else { commit(engine, counts, &works) };
     if works.iter().any(WriteOp::erases) {
@@ -410,6 +417,7 @@ fn admit_and_commit(
         Err(full @ StoreError::Full(_)) => Some(full.clone()),
         _ => None,
     });
+    // The results must be in the order of the jobs again.
     for index in refused {
         results.insert(index, Err(StoreError::Full(DISK_FULL.into())));
     }

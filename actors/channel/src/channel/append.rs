@@ -83,6 +83,7 @@ impl ActiveChannel {
                 guard.send(ChannelMsg::AppendFinished(AppendOutcome::NotWritten(error)));
                 return;
             }
+            // The redactions join the deletion's own append, so that no crash can separate the two.
             if item_erasure::has_deletion(&append)
                 && let Err(error) =
                     Box::pin(item_erasure::add_redactions(&*appender.store, &mut append)).await
@@ -90,6 +91,7 @@ impl ActiveChannel {
                 guard.send(ChannelMsg::AppendFinished(AppendOutcome::NotWritten(error)));
                 return;
             }
+
             let log = append.log.clone();
             let tail = append.tail;
             let turn = router.fairness().commits.enter(&append).await;
@@ -100,6 +102,7 @@ impl ActiveChannel {
             };
             match AssertUnwindSafe(appender.append_shared(append.clone(), stalled)).catch_unwind().await {
                 Ok(outcome) => {
+                    // The caches are updated before the acknowledgement, so that the sender reads its own write.
                     if outcome == AppendOutcome::Applied {
                         router.history().record(&append);
                         ViewCache::of(&router).inspect(|views| views.record(&append));
@@ -142,6 +145,8 @@ impl Appender {
         let open_since = self.host.monotonic();
         let mut stalled = Some(stalled);
         let (mut outcome, mut cause) = self.send(&append).await;
+
+        // The loop has no limit. While the outcome is unknown, neither a failure nor the next batch would be safe.
         loop {
             let next = pending.settle(outcome, claim);
             if is_overtaken_by_move(outcome, next, cause.as_ref()) {

@@ -60,12 +60,14 @@ impl ActiveChannel {
         let Some(staged) = hot.log.newest_pending() else { return };
         let Some(Body::Marked(mark)) = &staged.event.body else { return self.release_marks() };
         let run = hot.marks.get_or_insert_default();
+        // The node limits the held marks of all logs together. Without a permit, the mark is appended at once.
         let acquire = || self.args.router.overload().try_hold();
         let Some(permit) = run.admits(mark, staged.at).then(acquire).flatten() else {
             return self.release_marks();
         };
         run.held.push(permit);
         staged.reply.expect_delay();
+        // Only the first mark starts a timer, so that later ones cannot prolong its wait.
         if run.first.is_none() {
             let due = staged.at + HOLD;
             run.first = Some((staged.event.seq, due));

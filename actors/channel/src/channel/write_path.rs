@@ -40,6 +40,16 @@ pub struct UnconfirmedReply {
     tail: u64,
 }
 
+/// An acknowledged batch, ready for its fan-out.
+struct DurableBatch {
+    events: Vec<Arc<Delivery>>,
+    /// When each event was sequenced.
+    ordered: Vec<TraceSpan>,
+    /// The seq of each redacting event, and a seq that it redacts.
+    redacts: Vec<(u64, u64)>,
+    durable_us: Micros,
+}
+
 impl ActiveChannel {
     /// Handles a command: replies at once, parks it, or stages its event for the next batch.
     pub(crate) fn handle_command(&mut self, command: Command, reply: PendingReply) {
@@ -47,9 +57,11 @@ impl ActiveChannel {
         if let Some(lost) = &self.lost {
             return reply.answer(Err(command.refused(lost.clone().into())));
         }
+        // The log is being loaded. The command runs afterwards, in its order of arrival.
         if self.hot.is_none() {
             return self.waiting.push_back((command, reply));
         }
+        // Each event can add follow-ups, so a slow log elsewhere must slow this one down.
         if self.outbox.len() > PENDING_FOLLOW_UPS_MAX {
             return reply.answer(Err(command.refused(Refusal::Busy { retry_after_ms: 1000 })));
         }
@@ -57,7 +69,9 @@ impl ActiveChannel {
             self.lookups.waiting.push((command, reply));
             return self.start_lookup();
         }
+
         match parking_key_for(&command.verb) {
+            // A command must not overtake earlier ones on the same message, which wait for its row.
             Some(us) if self.parking.has_queue(us) => self.parking.push(us, command, reply),
             _ => {
                 if let Err(waits) = self.run(command, reply) {
@@ -89,8 +103,9 @@ impl ActiveChannel {
             return Ok(());
         };
         let now = self.args.host().now_us();
+
+        // The key comes before every rule: a retry gets its first result, even if the command would now be refused.
         let fingerprint = command.verb.fingerprint();
-        let clock = self.args.router.clock();
         match hot.log.look_up_key(&command, fingerprint, now) {
             KeyLookup::New => {}
             KeyLookup::Unread(_) => {
@@ -107,6 +122,7 @@ impl ActiveChannel {
             }
             KeyLookup::Retry { seq, us } => {
                 metrics::counter!("waggle_retries_found_total").increment(1);
+                // If the first attempt is not durable yet, the retry shares its outcome.
                 match hot.log.find_pending(seq) {
                     Some(_) if self.stalled.is_some() => reply.answer(Err(Refusal::Unknown)),
                     Some(staged) if !cluster::planted!(RetryAckedEarly) => staged.reply.join(reply),
@@ -118,12 +134,18 @@ impl ActiveChannel {
                 return Ok(());
             }
         }
+
+        // The command is new, so refusing it here certainly changes nothing.
         if let Some(refusal) = self.stalled.clone().or_else(|| hot.log.check_order(&command).err()) {
             reply.answer(Err(command.refused(refusal)));
             return Ok(());
         }
+
+        // Firing a timer cannot be undone, so it goes by the trusted time.
+        let clock = self.args.router.clock();
         let decided_at = if matches!(*command.verb, Operation::Ring) { clock.trusted_us() } else { now };
         let decision = hot.aggregate.decide(&command, decided_at);
+        // The sender's rights cost a read, so they are fetched only if the decision turns out to depend on them.
         let Some(decision) = hot.aggregate.review(&command, decision, reply.rights.as_deref(), now) else {
             self.read_rights(command, reply);
             return Ok(());
@@ -161,6 +183,7 @@ impl ActiveChannel {
         reply: PendingReply,
         answer: Result<CommandResult, Refusal>,
     ) {
+        // The reply may wait for pending events, and must not wait for the end of a hold too.
         self.release_marks();
         let Some(hot) = &mut self.hot else { return };
         if let Some(staged) = hot.log.newest_pending() {
@@ -210,6 +233,8 @@ impl ActiveChannel {
             return injected_bugs::forward_like_typing(&self.args, &command, reply, hot.log.durable(), now);
         }
         let at = self.args.host().monotonic();
+        // Memory changes before the store does, so that the next command is decided on top of this one and can share
+        // its append. If the append is refused, the channel discards its memory and reloads (invariant I7).
         hot.append(command, reply, draft, fingerprint, (now, at));
         let Some(staged) = hot.log.newest_pending() else { return };
         // Set the timer before the event is durable: an extra firing is harmless, but a missed one is not.
@@ -301,6 +326,7 @@ impl ActiveChannel {
         if hot.log.is_idle() || hot.marks.as_ref().is_some_and(|run| run.holds_all_after(hot.log.durable())) {
             return;
         }
+        // The id stays in the log's head, where it shows whether an append with an unknown outcome was applied.
         self.args.host().entropy().fill(&mut batch);
         let Some(append) = hot.log.take_batch(BatchId(batch)) else { return };
         self.args.router.changes().before_append(&append);
@@ -333,73 +359,102 @@ impl ActiveChannel {
     }
 
     /// Handles a durable batch: replies to the callers, fans out the events, and then starts the follow-ups.
+    ///
+    /// Nothing outside this actor may learn of an event before this point (invariants I2 and I3). A crash between the
+    /// steps loses nothing: subscribers read the gap from the log, and the next owner repeats the follow-ups.
     fn on_applied(&mut self) {
         let Some(hot) = &mut self.hot else { return };
         let staged = hot.log.mark_applied();
-        let mut stored = hot.take_sent_events().into_iter();
+        let durable = hot.log.durable();
+        let has_opened_bucket = bucket_of(durable) != bucket_of(durable - staged.len() as u64);
         self.args.router.fairness().limiter.record_audience(&self.args.id, hot.aggregate.size());
         report_events(&self.args, &staged);
-        let durable = hot.log.durable();
-        let rolled = bucket_of(durable) != bucket_of(durable - staged.len() as u64);
-        let mut events = Vec::with_capacity(staged.len());
-        let mut ordered = Vec::with_capacity(staged.len());
-        let now_us = self.args.host().now_us();
+
+        // The senders come first, so that an acknowledgement does not wait for a large fan-out.
+        let batch = self.acknowledge(staged);
+        self.args.host().fault(FaultPoint::BetweenAckAndFanOut);
+
+        // A gateway that finds a gap asks for a replay, which the cache can then answer.
+        cache_recent(&mut self.recent, &batch.events, &batch.redacts);
+        if !cluster::planted!(DeliverBeforeCommit) {
+            self.fan_out(batch, durable);
+        }
+        self.resume_after_commit(durable, has_opened_bucket);
+    }
+
+    /// Replies to the commands of a durable batch, and queues its follow-ups.
+    fn acknowledge(&mut self, staged: Vec<StagedEvent>) -> DurableBatch {
         let now = self.args.host().monotonic();
-        let persist = persist_histograms();
-        let mut redacts = Vec::new();
+        let mut batch = DurableBatch {
+            events: Vec::with_capacity(staged.len()),
+            ordered: Vec::with_capacity(staged.len()),
+            redacts: Vec::new(),
+            durable_us: self.args.host().now_us(),
+        };
+        let Some(hot) = &mut self.hot else { return batch };
+        // The append's copies of the events serve the replies, which saves cloning each.
+        let mut stored = hot.take_sent_events().into_iter();
         let has_only_posts = staged.iter().all(|staged| is_post(&staged.event));
-        for StagedEvent { reply, event, aside, at, idle, redacts: gone, .. } in staged {
-            redacts.extend(gone.into_iter().map(|seq| (event.seq, seq)));
+        let persist = persist_histograms();
+
+        for StagedEvent { reply, event, aside, at, idle, redacts, .. } in staged {
+            let Event { seq, us, .. } = event;
+            batch.redacts.extend(redacts.into_iter().map(|redacted| (seq, redacted)));
             let took = now.saturating_sub(at);
             persist.iter().for_each(|histogram| histogram.record(took));
-            let at_us = now_us.saturating_sub(u64::try_from(took.as_micros()).unwrap_or(u64::MAX));
-            ordered.push(TraceSpan {
-                us: event.us,
-                seq: event.seq,
-                hop: TraceStage::Ordered,
-                at_us,
-                count: 0,
-            });
+            let at_us = batch.durable_us.saturating_sub(u64::try_from(took.as_micros()).unwrap_or(u64::MAX));
+            batch.ordered.push(TraceSpan { us, seq, hop: TraceStage::Ordered, at_us, count: 0 });
+
             let follow_ups =
                 follow_ups::derive(&self.args.id, &event, |user| hot.aggregate.is_visible_to(user));
-            self.outbox.extend(follow_ups.into_iter().map(|(log, up)| (event.seq, log, up)));
+            self.outbox.extend(follow_ups.into_iter().map(|(log, command)| (seq, log, command)));
+
+            // Consumers such as search learn of the event before its sender does.
+            let for_reply = Arc::new(stored.next().unwrap_or_else(|| event.clone()));
+            self.args.router.changes().record_event(&self.args.id, &for_reply, has_only_posts);
             let message = aside.message.clone();
-            let event_for_reply = Arc::new(stored.next().unwrap_or_else(|| event.clone()));
-            self.args.router.changes().record_event(&self.args.id, &event_for_reply, has_only_posts);
-            let done = CommandResult {
-                seq: event.seq,
-                us: event.us,
-                retried: false,
-                event: Some(event_for_reply),
-                message,
-            };
-            reply.answer(Ok(done));
+            reply.answer(Ok(CommandResult { seq, us, retried: false, event: Some(for_reply), message }));
+            // These replies were decided from memory while this event was pending, and are now known to be right.
             idle.into_iter().for_each(|(_, reply, answer)| reply.answer(answer));
-            events.push(Arc::new(Delivery::new(self.args.id.clone(), event, aside)));
+
+            batch.events.push(Arc::new(Delivery::new(self.args.id.clone(), event, aside)));
         }
-        self.args.host().fault(FaultPoint::BetweenAckAndFanOut);
-        cache_recent(&mut self.recent, &events, &redacts);
-        if !cluster::planted!(DeliverBeforeCommit) {
-            let events: Arc<[_]> = events.into();
-            let bus = self.args.router.extensions().bus();
-            let copies = self.args.subscribers.fan_out_with(bus, &self.args.id, &events, durable);
-            record_fan_out(hot.aggregate.size(), copies, events.len());
-            let appended = TraceSpan::for_events(&events, TraceStage::Durable, now_us, copies);
-            self.args.router.trace_buffer().record(&self.args.id, ordered.into_iter().chain(appended));
-        }
+        batch
+    }
+
+    /// Sends one copy of the batch to each subscribed gateway node.
+    fn fan_out(&mut self, batch: DurableBatch, durable: u64) {
+        let Some(hot) = &self.hot else { return };
+        let events: Arc<[_]> = batch.events.into();
+        let bus = self.args.router.extensions().bus();
+        let copies = self.args.subscribers.fan_out_with(bus, &self.args.id, &events, durable);
+        record_fan_out(hot.aggregate.size(), copies, events.len());
+        let appended = TraceSpan::for_events(&events, TraceStage::Durable, batch.durable_us, copies);
+        self.args.router.trace_buffer().record(&self.args.id, batch.ordered.into_iter().chain(appended));
+    }
+
+    /// Continues the work that has waited for the log to become durable up to `durable`.
+    fn resume_after_commit(&mut self, durable: u64, has_opened_bucket: bool) {
+        let Some(hot) = &mut self.hot else { return };
+        // The store now has these rows, so memory may drop them.
         hot.aggregate.mark_durable(durable);
+        // The next append stores this position. A later owner repeats only the follow-ups of the events after it.
         if self.outbox.is_empty() {
             hot.log.set_followed(durable);
         }
-        if rolled {
+        // Retention drops whole buckets, so a new bucket is the moment at which an old one may go.
+        if has_opened_bucket {
             self.args.host().fault(FaultPoint::BucketOpened);
             self.apply_retention();
         }
         self.forget_old_keys();
+
+        // Parked commands run before the next batch is taken, so that they can join it.
         let due = self.parking.due(durable);
         due.into_iter().for_each(|need| self.fetch(need));
         let ahead = std::mem::take(&mut self.parking.ahead);
         ahead.into_iter().for_each(|(read, need, row)| self.row_loaded(read, need, row));
+
         self.resume_held_replays();
         self.run_follow_ups();
         self.flush_batch();

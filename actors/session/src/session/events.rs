@@ -68,6 +68,8 @@ impl Session {
     fn emit(&mut self, delivery: &Arc<Delivery>) {
         let native = self.form != WireForm::Rtm;
         let of_conversation = delivery.log.channel.conversation().is_some();
+
+        // The event is queued before its effects apply, so that a user still receives their own leave or revocation.
         if native || (of_conversation && !self.is_echo(delivery)) {
             self.pings.sent();
             let restricted = delivery.for_login(&self.login);
@@ -93,6 +95,8 @@ impl Session {
         {
             self.out.push(frame::text(text.as_bytes()));
         }
+
+        // Whatever ends access takes effect here, before the next event. Whatever must await is left to `run_deferred`.
         match &delivery.event.body {
             Some(Body::Left(_) | Body::ConversationLeft(_)) if cluster::planted!(LeftStillFollows) => {}
             Some(Body::Left(left)) if left.user == self.login.user.as_str() => {
@@ -368,6 +372,8 @@ impl Session {
             self.out.extend(texts.iter().map(|text| frame::text(text.as_bytes())));
         }
         self.push_profiles().await;
+
+        // A failed check adds a leave. Leaves precede joins, so that a rejoin is not removed by the leave before it.
         self.verify_memberships().await;
         self.check_login().await;
         self.resolve_unsubscriptions().await;

@@ -126,6 +126,7 @@ impl Engine {
                 return Ok(());
             };
             if !at.fits(&group.payload) {
+                // The switch overwrites the previous generation, so the database must have all of that first.
                 while state.progress().remaining.is_some() {
                     state.step(database)?;
                 }
@@ -150,6 +151,8 @@ impl Engine {
         (wal, at): (&Wal, Position),
         outcome: &mut Option<Option<Vec<Appended>>>,
     ) -> Result<()> {
+        // 1. Check every append's condition. An append that cannot be deferred is applied in a transaction, which stays
+        //    open. The write-ahead log must get only appends that have passed.
         let minutes = group.admit(state, database)?;
         let mut outcomes = vec![Appended::Applied; minutes.len()];
         let transaction = minutes.contains(&None).then(|| database.begin_write()).transpose()?;
@@ -164,11 +167,17 @@ impl Engine {
             .map(|index| group.encoded(index))
             .collect();
         let without_refused = (applied.len() < outcomes.len()).then(|| applied.concat());
+
+        // 2. Record the outcomes before any write. If the write fails, they show what to look for in the file.
         *outcome = Some(Some(outcomes));
         if applied.is_empty() {
             return Ok(transaction.map_or(Ok(()), redb::WriteTransaction::abort)?);
         }
+
+        // 3. Write and sync the log. From here on, the appends survive a crash.
         let next = wal.write(at, without_refused.as_ref().unwrap_or(&group.payload))?;
+
+        // 4. Only then let readers see them: in the database without a sync, or among the deferred appends.
         if let Some(mut transaction) = transaction {
             wal::commit_in_memory(&mut transaction);
             transaction.commit()?;
