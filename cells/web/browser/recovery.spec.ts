@@ -28,7 +28,7 @@ async function submit(page: Page, fields: Record<string, string>, action: string
 async function enrol(page: Page, name: string): Promise<string[]> {
   const key = await page.locator(".enrolment code").innerText();
   await inspect(page, `${name}-setup`);
-  await submit(page, { Code: totp(key) }, "Turn on");
+  await submit(page, { "One-time code": totp(key) }, "Turn on");
   const items = page.getByRole("list", { name: "Recovery codes" }).getByRole("listitem");
   await expect(items).toHaveCount(10);
   await inspect(page, `${name}-codes`);
@@ -88,8 +88,8 @@ test("a person joins by domain, must set up a second factor, and resets the pass
   await submit(laptop, { "User name or email": "ann@example.org" }, "Email me a link");
   await laptop.goto(await mail.link("ann@example.org", "Reset"));
   await button(laptop, "Sign in").click();
-  await expect(laptop.getByLabel("Code")).toBeFocused();
-  await submit(laptop, { Code: recoveryCode }, "Verify");
+  await expect(laptop.getByLabel("One-time code")).toBeFocused();
+  await submit(laptop, { "One-time code": recoveryCode }, "Verify");
   await submit(laptop, { "New password": "well remembered" }, "Save password");
   await expect(composer(laptop)).toBeVisible();
   await expect(ann.getByLabel("Password")).toBeVisible();

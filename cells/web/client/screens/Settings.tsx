@@ -106,7 +106,7 @@ function Profile() {
       </div>
       <Field label={t("Full name")} name="real_name" defaultValue={profile.real_name} autocomplete="name" />
       <Field label={t("Display name")} name="display_name" defaultValue={profile.display_name} />
-      <Field label={t("Title")} name="title" defaultValue={profile.title} />
+      <Field label={t("Job title")} name="title" defaultValue={profile.title} />
       <Field label={t("Pronouns")} name="pronouns" defaultValue={profile.pronouns} />
       <Field label={t("Phone")} name="phone" type="tel" defaultValue={profile.phone} autocomplete="tel" />
     </Form>

@@ -39,7 +39,7 @@ export function Enrolment({ offer, onCode }: { offer: Offer; onCode(values: obje
         </p>
       </div>
       <Field
-        label={t("Code")}
+        label={t("One-time code")}
         name="code"
         required
         inputMode="numeric"

@@ -48,7 +48,14 @@ export function CodeField() {
   const hint = t("The six digits from your authenticator app, or one of your recovery codes.");
   return (
     <div ref={focus}>
-      <Field label={t("Code")} name="code" required autocomplete="one-time-code" autocapitalize="none" hint={hint} />
+      <Field
+        label={t("One-time code")}
+        name="code"
+        required
+        autocomplete="one-time-code"
+        autocapitalize="none"
+        hint={hint}
+      />
     </div>
   );
 }
