@@ -329,7 +329,7 @@ impl Driver {
             }
         };
         progress.logs += page.len();
-        progress.pass = progress.pass + usize::from(next.is_none());
+        progress.pass += usize::from(next.is_none());
         progress.cursor = next.unwrap_or_default();
         Ok(match pass {
             _ if page.is_empty() => true,

@@ -79,7 +79,7 @@ pub(super) fn log(bodies: Vec<(&str, Body)>, counts: &[(u64, bool)]) -> Vec<Even
     let event = |((sender, body), seq): ((&str, Body), u64)| {
         if let Some((_, all)) = counts.iter().find(|(of, _)| *of == seq) {
             countable += 1;
-            broadcast = broadcast + u64::from(*all);
+            broadcast += u64::from(*all);
         }
         let sender = sender.to_owned();
         let body = Some(body);
