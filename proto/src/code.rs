@@ -68,6 +68,7 @@ codes! {
     COMMAND_NOT_FOUND = "command_not_found",
     COMMAND_TAKEN = "command_taken",
     COULD_NOT_RENAME_CHANNEL = "could_not_rename_channel",
+    DIRECTORY_LINKED = "directory_linked",
     DIRECTORY_NOT_CONFIGURED = "directory_not_configured",
     DIRECTORY_NOT_LINKED = "directory_not_linked",
     DIRECTORY_UNAVAILABLE = "directory_unavailable",

@@ -151,7 +151,8 @@ async fn check_store(node: &Node) -> Finding {
 async fn check_health(node: &Node) -> Vec<Finding> {
     let health = node.troubles().await;
     let finding = |status, detail: String| {
-        let (check, page) = if detail.contains("clock") { ("clock", "Clocks") } else { ("store", "Runbook") };
+        let (check, page) =
+            if detail.contains("clock") { ("clock", "\"A wrong clock\"") } else { ("store", "Runbook") };
         let remedy =
             format!("Follow the manual's page {page}, until `waggle cluster health` no longer reports this");
         Finding::new(check, status, detail, remedy)

@@ -340,7 +340,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, instance: "a:1", node: a, cell: c1, region: eu }
             exp_annotations:
-              summary: The clock of a has jumped, so its retention and scheduled messages wait.
+              summary: The clock of a has jumped. If it is ahead, its retention and scheduled messages wait.
               runbook_url: docs/operating/alerts.md#waggleclockjumped
       - { eval_time: 6m, alertname: WaggleClockJumped, exp_alerts: [] }
 

@@ -220,7 +220,7 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "The clock of {{ $labels.node }} has jumped, so its retention and scheduled messages wait."
+          summary: "The clock of {{ $labels.node }} has jumped. If it is ahead, its retention and scheduled messages wait."
           runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#waggleclockjumped"
 
       - alert: WaggleCertificateExpiring

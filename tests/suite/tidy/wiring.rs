@@ -7,8 +7,9 @@ use actors_channel::extensions::Service;
 /// The text that precedes an error code.
 const CODE_FORMS: [&str; 5] =
     ["Refusal::Named(", "Failure::named(", "Refusal::named(", "Decision::refuse(", "::validation("];
-/// The domain rules also return codes as plain errors.
-const MODEL_CODE_FORMS: [&str; 2] = ["Err(", "ok_or("];
+/// The same in one folder. The domain rules return codes as plain errors, and single sign-on has its own function.
+const FURTHER_CODE_FORMS: [(&str, &str); 3] =
+    [("actors/model/", "Err("), ("actors/model/", "ok_or("), ("actors/sso/", "failure(")];
 
 /// The rules for services and error codes.
 pub const RULES: &[Rule] = &[SERVICES, SERVICE_TABLE, CODES];
@@ -63,14 +64,19 @@ const CODES: Rule = Rule {
 fn literal_codes(tree: &Tree) -> Vec<RuleViolation> {
     let mut found = Vec::new();
     for (file, code) in product(tree) {
-        let further = if file.path.starts_with("actors/model/") { &MODEL_CODE_FORMS[..] } else { &[] };
-        // A line without code is a comment or a test.
-        let lines = file.lines().zip(code.lines()).filter(|(_, code)| !code.trim().is_empty());
-        for ((number, line), _) in lines {
-            let arguments = CODE_FORMS.iter().chain(further).flat_map(|form| line.split(form).skip(1));
-            let literals = arguments.filter_map(|argument| argument.strip_prefix('"')?.split('"').next());
-            found
-                .extend(literals.filter(|text| !text.contains(' ')).map(|text| file.violation(number, text)));
+        let further = FURTHER_CODE_FORMS.iter().filter(|(folder, _)| file.path.starts_with(folder));
+        // The code has no comments and tests, but no literals either. Those are at the same characters of the text.
+        let text: Vec<char> = file.text.chars().collect();
+        for form in CODE_FORMS.into_iter().chain(further.map(|(_, form)| *form)) {
+            for (at, _) in code.match_indices(form) {
+                let argument = text[code[..at].chars().count() + form.len()..].iter();
+                let mut argument = argument.skip_while(|c| c.is_whitespace());
+                let is_literal = argument.next() == Some(&'"');
+                let literal: String = argument.take_while(|c| is_literal && **c != '"').collect();
+                if is_literal && !literal.contains(' ') {
+                    found.push(file.violation(rust::line_of(&code, at), literal));
+                }
+            }
         }
     }
     found
@@ -94,8 +100,7 @@ fn finds_services_that_a_list_lacks() {
 
 #[test]
 fn finds_codes_that_are_written_as_literals() {
-    let text =
-        "Refusal::Named(\"no_tea\");\nRefusal::Named(code::NO_TEXT);\nErr(\"no_tea\");\nErr(\"no tea\");\n";
+    let text = "Refusal::Named(\"no_tea\");\nRefusal::Named(code::NO_TEXT);\nErr(\n \"no_tea\");\nErr(\"no tea\");\n";
     let files = [("actors/model/src/a.rs", text), ("cells/src/a.rs", text)];
     let expected = ["actors/model/src/a.rs:1", "actors/model/src/a.rs:3", "cells/src/a.rs:1"];
     assert_eq!(super::violations(&CODES, &files), expected);

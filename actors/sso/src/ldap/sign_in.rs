@@ -200,7 +200,7 @@ pub(crate) async fn link(
     // Otherwise a leaver could move the link to an entry that stays.
     if identities::is_linked(context, me, &settings.issuer).await? {
         return Err(failure(
-            "directory_linked",
+            code::DIRECTORY_LINKED,
             "Your account is already linked. Only an owner can unlink it.",
         ));
     }
