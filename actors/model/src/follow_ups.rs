@@ -378,6 +378,7 @@ mod tests {
         let due = fell_due_event(What::Scheduled(message));
         let [(to, post)] = &derive(&ann(), &due, |_| false)[..] else { panic!("one message") };
         assert_eq!((to, post.sender_str()), (&conversation(), "U0000000ANN"));
+        let content = Content { deferred: true, ..content };
         assert!(
             matches!(&*post.verb, Operation::Post { content: said, thread_us: 7, .. } if *said == content),
             "{post:?}"
