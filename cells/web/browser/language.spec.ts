@@ -50,6 +50,8 @@ test("the choice follows to a second device, and browsers do not overwrite each 
   const laptop = await visit(path, { as: ada, locale: "pt-PT" });
   await expectLanguage(laptop, "pt-BR");
   await expect.poll(stored).toMatchObject({ browser_locale: "pt-BR" });
+  await visit(path, { as: ada, locale: "it-IT" });
+  await expect.poll(stored).toMatchObject({ browser_locale: "en-US" });
   const phone = await visit(path, { as: ada, locale: "es-MX" });
   await expect.poll(stored).toMatchObject({ browser_locale: "es-ES" });
 
@@ -57,6 +59,8 @@ test("the choice follows to a second device, and browsers do not overwrite each 
   await laptop.evaluate(() => localStorage.setItem("waggle:language", "fr"));
   await laptop.reload();
   await expect.poll(stored).toMatchObject({ locale: "fr-FR", browser_locale: "es-ES" });
+  // It is used up, so it cannot become the next person's.
+  await expect.poll(() => laptop.evaluate(() => localStorage.getItem("waggle:language"))).toBeNull();
   await expectLanguage(await visit(path, { as: ada, locale: "en-US" }), "fr");
   // An open page is not reloaded while it may be in use.
   await expect.poll(() => phone.evaluate(() => Object.values(localStorage))).toContain("fr-FR");

@@ -28,7 +28,8 @@ async function submit(page: Page, fields: Record<string, string>, action: string
 async function enrol(page: Page, name: string): Promise<string[]> {
   const key = await page.locator(".enrolment code").innerText();
   await inspect(page, `${name}-setup`);
-  await submit(page, { "One-time code": totp(key) }, "Turn on");
+  const fullWidth = totp(key).replace(/\d/g, (digit) => String.fromCharCode(0xff10 + Number(digit)));
+  await submit(page, { "One-time code": fullWidth }, "Turn on");
   const items = page.getByRole("list", { name: "Recovery codes" }).getByRole("listitem");
   await expect(items).toHaveCount(10);
   await inspect(page, `${name}-codes`);

@@ -193,7 +193,7 @@ const COLUMNS = {
   [t("Name")]: (person: Person) => (
     <Named
       name={nameOf(person)}
-      detail={`@${person.name}${person.id === myId() ? " · you" : ""}`}
+      detail={person.id === myId() ? t("@{name} · you", { name: person.name }) : `@${person.name}`}
       picture={<Avatar id={person.id} size={32} />}
     />
   ),

@@ -5,7 +5,7 @@ import { Avatar } from "../messages/Avatar";
 import { displayName } from "../state/users";
 import { Button, Field } from "../ui/controls";
 import { fileSize } from "../ui/format";
-import { t, tn, tx } from "../ui/i18n";
+import { COMMA, t, tn, tx } from "../ui/i18n";
 import { admin, useAdmin } from "./commands";
 import { ask, Badge, Named, Progress, Section } from "./parts";
 import { Table } from "./Table";
@@ -71,7 +71,7 @@ export function Storage() {
             size: <strong>{fileSize(bytes)}</strong>,
             amount: tn("{count} file", "{count} files", files),
           })}
-          {quota === "unlimited" && `, ${t("with no quota")}`} <Warning bytes={bytes} quota={quota} />
+          {quota === "unlimited" && COMMA + t("with no quota")} <Warning bytes={bytes} quota={quota} />
         </p>
         {typeof quota === "number" && (
           <Progress

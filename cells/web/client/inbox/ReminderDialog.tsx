@@ -42,7 +42,7 @@ export function ReminderDialog({ text, replaces }: { text?: string; replaces?: s
   return (
     <Dialog label={t("Remind me")}>
       <Form submit={t("Set reminder")} onSubmit={submit}>
-        {!text && <Field label={t("About")} name="about" required autofocus autocomplete="off" />}
+        {!text && <Field label={t("Remind me about")} name="about" required autofocus autocomplete="off" />}
         <fieldset>
           <legend>{t("When")}</legend>
           {TIMES.map(([label, ms], index) => (

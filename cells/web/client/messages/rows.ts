@@ -4,7 +4,7 @@ import { myId } from "../state/http";
 import type { Message } from "../state/message";
 import type { Timeline } from "../state/timeline";
 import { runs } from "../text/lists";
-import { t, tn } from "../ui/i18n";
+import { COMMA, t, tn } from "../ui/i18n";
 
 const GROUPED_WITHIN_US = 5 * 60 * 1e6;
 
@@ -31,7 +31,7 @@ function joinText(users: string[]): string {
   const named = users.slice(0, JOINERS_NAMED_MAX).map((id) => `<@${id}>`);
   const rest = users.length - named.length;
   const last = rest > 0 ? tn("{count} other", "{count} others", rest) : named.pop();
-  return t("{people} and {last} have joined the channel", { people: named.join(", "), last });
+  return t("{people} and {last} have joined the channel", { people: named.join(COMMA), last });
 }
 
 /** Makes one row of each run of joins within a day. */

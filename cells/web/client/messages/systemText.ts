@@ -11,6 +11,7 @@ const SENTENCES: [RegExp, (parts: Parts) => string][] = [
   [/^has renamed the channel to "(.*)"$/s, (parts) => t("{name} has renamed the channel to “{value}”", parts)],
   [/^set the channel topic: (.*)$/s, (parts) => t("{name} set the channel topic: {value}", parts)],
   [/^set the channel purpose: (.*)$/s, (parts) => t("{name} set the channel purpose: {value}", parts)],
+  [/^pinned a message to this channel\.$/, (parts) => t("{name} pinned a message to this channel.", parts)],
   [/^archived the channel$/, (parts) => t("{name} archived the channel", parts)],
   [/^un-archived the channel$/, (parts) => t("{name} un-archived the channel", parts)],
 ];

@@ -198,7 +198,7 @@ function Sessions() {
   const { value, placeholder, reload } = useLoaded(() => web<{ sessions: Listed[] }>("sessions/list"), []);
   if (!value) return placeholder;
   return (
-    <ul class="list" aria-label={t("Sessions")}>
+    <ul class="list sessions" aria-label={t("Sessions")}>
       {value.sessions.map(({ id, current, created_us, method, user_agent, address }) => (
         <li key={id}>
           <span class="emblem">

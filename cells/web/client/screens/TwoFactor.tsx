@@ -7,7 +7,7 @@ import { Button, Field, Form } from "../ui/controls";
 import { Icon } from "../ui/Icon";
 import { midSentence, t, tn, tx } from "../ui/i18n";
 import { useLoaded } from "../ui/states";
-import { CodeField, CurrentPassword, useAccount } from "./accountFields";
+import { CodeField, CurrentPassword, toHalfWidth, useAccount } from "./accountFields";
 
 export interface Offer {
   secret: string;
@@ -44,6 +44,7 @@ export function Enrolment({ offer, onCode }: { offer: Offer; onCode(values: obje
         required
         inputMode="numeric"
         autocomplete="one-time-code"
+        onChange={toHalfWidth}
         hint={t("The six digits that the app shows. Your other devices will be signed out.")}
       />
     </Form>

@@ -44,6 +44,11 @@ export function NewPassword({ label = t("New password"), hint = t("Saving it sig
 
 const focus = (element: HTMLElement | null) => queueMicrotask(() => element?.querySelector("input")?.focus());
 
+/** Replaces the full-width digits and letters that a Japanese or Chinese keyboard types. */
+export function toHalfWidth({ currentTarget: input }: { currentTarget: HTMLInputElement }): void {
+  input.value = input.value.normalize("NFKC");
+}
+
 export function CodeField() {
   const hint = t("The six digits from your authenticator app, or one of your recovery codes.");
   return (
@@ -53,6 +58,7 @@ export function CodeField() {
         name="code"
         required
         autocomplete="one-time-code"
+        onChange={toHalfWidth}
         autocapitalize="none"
         hint={hint}
       />

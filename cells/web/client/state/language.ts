@@ -3,7 +3,15 @@
 
 import { requestedLanguage } from "../ui/i18n";
 import { attempt } from "./copies";
-import { browserLanguage, copyChoice, deviceChoice, LANGUAGES, languageOf, wantedLanguage } from "./languageChoice";
+import {
+  browserLanguage,
+  copyChoice,
+  deviceChoice,
+  forgetDeviceChoice,
+  LANGUAGES,
+  languageOf,
+  wantedLanguage,
+} from "./languageChoice";
 import { prefs, savePrefs } from "./prefs";
 import { load, save } from "./storage";
 
@@ -45,13 +53,15 @@ export function followLanguage(isFromCopy: boolean): void {
 export async function reportLanguage(): Promise<void> {
   const values = prefs.peek();
   const chosen = deviceChoice();
-  const language = browserLanguage();
-  if (!values || languageOf(values.locale)) return;
+  const language = browserLanguage() ?? "en";
+  if (!values) return;
   if (chosen && values.locale === undefined) {
     await savePrefs({ locale: LANGUAGES[chosen]?.locale });
-  } else if (language && load(REPORTED) !== language) {
+  } else if (!languageOf(values.locale) && load(REPORTED) !== language) {
     const isChanged = language !== (languageOf(values.browser_locale) ?? "en");
     if (isChanged) await savePrefs({ browser_locale: LANGUAGES[language]?.locale });
     save(REPORTED, language);
   }
+  // The choice was for one sign-in. It must not become that of the next person at this device.
+  forgetDeviceChoice();
 }

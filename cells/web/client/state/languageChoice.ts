@@ -12,7 +12,7 @@ export const LANGUAGES: Record<string, { name: string; locale: string }> = {
   de: { name: "Deutsch (maschinell übersetzt)", locale: "de-DE" },
   es: { name: "Español (traducción automática)", locale: "es-ES" },
   fr: { name: "Français (traduction automatique)", locale: "fr-FR" },
-  "pt-BR": { name: "Português do Brasil (tradução automática)", locale: "pt-BR" },
+  "pt-BR": { name: "Português do Brasil (trad. automática)", locale: "pt-BR" },
   ja: { name: "日本語（機械翻訳）", locale: "ja-JP" },
   "zh-CN": { name: "简体中文（机器翻译）", locale: "zh-CN" },
 };
@@ -30,6 +30,8 @@ export const browserLanguage = (): string | undefined =>
   attempt(() => navigator.languages.map(languageOf).find(Boolean));
 
 export const deviceChoice = (): string | undefined => languageOf(attempt(() => localStorage.getItem(KEY)));
+
+export const forgetDeviceChoice = (): void => attempt(() => localStorage.removeItem(KEY));
 
 const workspaceKey = (team = tabWorkspace()): string => `${KEY}:${team}`;
 

@@ -32,6 +32,7 @@ test("an address keeps the brackets that it has opened, and a final underscore",
     ["_see snake_case https://a.example/b_", "https://a.example/b"],
     ["_this_ https://a.example/b_", "https://a.example/b_"],
     ["|https://a.example/b|c|", "https://a.example/b"],
+    ["資料はhttps://a.example/東京。確認してください", "https://a.example/東京"],
     ["https://...", ""],
   ]) {
     const match = text.match(BARE_URL);

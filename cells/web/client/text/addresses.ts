@@ -8,8 +8,11 @@ const OPENING: Record<string, string> = { ")": "(", "]": "[" };
 const OPEN_ITALICS = /(?<![\p{L}\p{N}_])_(?!\s)(?:[^_\n]|(?<=[\p{L}\p{N}])_(?=[\p{L}\p{N}]))*$/u;
 const ITALICS_CHARS_MAX = 1000;
 
+/** Japanese and Chinese have no space after a sentence, so their punctuation ends an address. */
+const END = String.raw`\s<>\x60。、，！？「」`;
+
 /** A bar belongs to an address, unless one or a `<` comes before it: in a table's row, or in `<address|label>`. */
-const upToSpace = (start: string): string => String.raw`(?:(?<=[<|])${start}[^\s<>\x60|]+|${start}[^\s<>\x60]+)`;
+const upToSpace = (start: string): string => `(?:(?<=[<|])${start}[^${END}|]+|${start}[^${END}]+)`;
 
 /** The source of a pattern for a URL with the punctuation after it. `addressIn` removes that. */
 export const BARE_URL = upToSpace(SCHEME);

@@ -38,5 +38,6 @@ export const shortTime = (us: number) => (dayName(us) === t("Today") ? timeOfDay
 export function fileSize(bytes: number): string {
   // Each limit is the smallest size that would be rounded to 1000 of the smaller unit.
   const power = [1000, 999_950, 999_950_000].filter((limit) => bytes >= limit).length;
-  return `${Number((bytes / 1000 ** power).toFixed(1)).toLocaleString()} ${["B", "kB", "MB", "GB"][power]}`;
+  const size = Number((bytes / 1000 ** power).toFixed(1));
+  return `${size.toLocaleString()} ${[t("B"), t("kB"), t("MB"), t("GB")][power]}`;
 }

@@ -39,6 +39,9 @@ export const locale: string | undefined = loaded
     language)
   : undefined;
 
+/** Separates the items of a list within a sentence. */
+export const COMMA: string = ["ja", "zh-CN"].includes(language) ? "、" : ", ";
+
 /** Returns a label as a part of a sentence. German capitalises its nouns, and other scripts have no case. */
 export function midSentence(label: string): string {
   if (language === "en") return label.toLowerCase();
