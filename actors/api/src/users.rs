@@ -53,16 +53,22 @@ pub async fn list(call: &Call) -> ApiResult {
     let after = page::after("user", args.cursor.as_deref())?;
     let limit = args.limit.get()?;
     let listed = call.context.store.users(call.workspace(), after, limit).await?;
-    let mut members: Vec<_> = listed.rows.iter().map(|(id, row)| call.user_json(id, row)).collect();
+    // The locales are read first, so that only one user at a time exists as a JSON object.
+    let mut locales = Vec::new();
     if args.include_locale.get()? {
-        for (users, rows) in members.chunks_mut(LOCALE_READS_MAX).zip(listed.rows.chunks(LOCALE_READS_MAX)) {
+        for rows in listed.rows.chunks(LOCALE_READS_MAX) {
             let reads: Vec<_> = rows.iter().map(|(id, _)| locale(call, id)).collect();
-            for (user, locale) in users.iter_mut().zip(try_join_all(reads).await?) {
-                user.insert("locale".into(), locale.into());
-            }
+            locales.extend(try_join_all(reads).await?);
         }
     }
-    let members = members.into_iter().map(Value::Object).collect();
+    let shape = |(at, (id, row)): (usize, &(UserId, UserRow))| {
+        let mut user = call.user_json(id, row);
+        if let Some(locale) = locales.get(at) {
+            user.insert("locale".into(), (*locale).into());
+        }
+        Value::Object(user)
+    };
+    let members = listed.rows.iter().enumerate().map(shape).collect();
     let last = listed.rows.last().filter(|_| listed.more).map(|(id, _)| page::token("user", id));
     let now = call.context.host.now_us() / 1_000_000;
     Ok(call.listing("members", members, json!({ "cache_ts": now, "response_metadata": page::next(last) })))
