@@ -19,7 +19,8 @@ const NEVER_RETURNED: [(&str, &str); 5] = [
     (
         "another error covers the same case",
         "bad_token cannot_add_others_recurring cannot_add_slackbot cannot_complete_others cannot_find_service \
-         cannot_prompt invalid_user_combination is_inactive no_channel not_enough_users not_supported",
+         cannot_prompt file_deleted file_not_shared invalid_user_combination is_inactive no_channel not_enough_users \
+         not_supported",
     ),
     (
         "failures of components that Waggle does not have",
@@ -41,10 +42,14 @@ fn each_documented_slack_error_is_implemented_or_explained() {
     let of_server =
         |file: &File| ["actors", "cells", "proto"].contains(&file.top_dir()) && file.path.contains("/src/");
     let source: String = sources.filter(of_server).map(|file| file.text).collect();
+    // A declaration alone does not show that a code is returned.
+    let constants = source.split("code::").skip(1);
+    let names =
+        constants.filter_map(|rest| rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next());
+    let used: BTreeSet<String> = names.map(str::to_ascii_lowercase).collect();
     let never: BTreeSet<&str> =
         NEVER_RETURNED.iter().flat_map(|(_, errors)| errors.split_whitespace()).collect();
     let all: BTreeSet<&str> = documented.into_values().flatten().collect();
-    let silent: BTreeSet<&str> =
-        all.into_iter().filter(|error| !source.contains(&format!("\"{error}\""))).collect();
+    let silent: BTreeSet<&str> = all.into_iter().filter(|error| !used.contains(*error)).collect();
     assert_eq!(silent, never);
 }

@@ -14,12 +14,11 @@ const ONE_NAME: Rule = Rule { description: "Bind one name in each let", check: t
 fn tuples(tree: &Tree) -> Vec<RuleViolation> {
     let mut found = Vec::new();
     for file in tree.ending(".rs") {
-        let code = rust::code(&file.text);
-        for at in rust::words(&code, "let") {
+        let code = file.code();
+        for at in rust::words(code, "let") {
             if binds_unrelated_names(&code[at + "let".len()..]) == Some(true) {
-                found.push(
-                    file.violation(rust::line_of(&code, at), "a tuple is built only to be taken apart"),
-                );
+                found
+                    .push(file.violation(rust::line_of(code, at), "a tuple is built only to be taken apart"));
             }
         }
     }

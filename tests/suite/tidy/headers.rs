@@ -31,7 +31,7 @@ const HEADERS: Rule = Rule {
         let is_actor = |file: &&File| {
             let product = ["cluster", "actors", "cells"].contains(&file.top_dir());
             ACTORS.contains(&file.path.as_str())
-                || product && rust::product(&rust::code(&file.text)).contains("impl Actor for ")
+                || product && rust::product(file.code()).contains("impl Actor for ")
         };
         let without = tree.ending(".rs").filter(is_actor).filter_map(|file| {
             let mut docs = file.text.lines().take_while(|line| line.starts_with("//!"));

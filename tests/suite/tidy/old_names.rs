@@ -24,14 +24,14 @@ fn find_old_names(tree: &Tree) -> Vec<RuleViolation> {
         |file: &File| file.path.ends_with("/src/compat.rs") || file.path.starts_with(RELEASED_TESTS);
     let mut found = Vec::new();
     for file in tree.ending(".rs").filter(|file| !is_exempt(file)) {
-        let code = rust::code(&file.text);
+        let code = file.code();
         let module = module_of(&members, file);
         // A module publishes its old names with `pub use crate::compat::MODULE::*`.
         let publishes = |path: &CodePath| path.name == "*" && path.segments.contains(&"compat");
-        for path in paths(&code).iter().filter(|path| !publishes(path)) {
+        for path in paths(code).iter().filter(|path| !publishes(path)) {
             let segments = absolute(&module, path);
             if (1..=segments.len()).any(|length| old.contains(&segments[..length].join("::"))) {
-                found.push(file.violation(rust::line_of(&code, path.at), segments.join("::")));
+                found.push(file.violation(rust::line_of(code, path.at), segments.join("::")));
             }
         }
     }
@@ -43,7 +43,7 @@ fn old_paths(tree: &Tree, member: &Member) -> Vec<String> {
     let Some(file) = tree.file(&format!("{}/src/compat.rs", member.folder)) else { return Vec::new() };
     let crate_name = member.name.replace('-', "_");
     let mut found = vec![format!("{crate_name}::compat")];
-    for path in paths(&rust::code(&file.text)).iter().filter(|path| path.is_import) {
+    for path in paths(file.code()).iter().filter(|path| path.is_import) {
         let segments = [&path.modules[..], &[path.name]].concat();
         let is_file = |length: &usize| {
             tree.file(&format!("{}/src/{}.rs", member.folder, segments[..*length].join("/"))).is_some()

@@ -151,7 +151,7 @@ pub fn product(code: &str) -> String {
 pub fn test_modules(tree: &Tree) -> Vec<String> {
     let mut found = Vec::new();
     for file in tree.ending(".rs") {
-        let code = code(&file.text);
+        let code = file.code();
         let roots = ["lib.rs", "main.rs"];
         let inside = roots.iter().find_map(|root| file.path.strip_suffix(&format!("/{root}")));
         let folder = inside.or_else(|| file.path.strip_suffix(".rs")).unwrap_or_default();

@@ -38,9 +38,9 @@ const FUNCTIONS: Rule =
 fn functions(tree: &Tree) -> Vec<RuleViolation> {
     let mut found = Vec::new();
     for file in tree.ending(".rs") {
-        let code = rust::code(&file.text);
-        for (name, at) in rust::functions(&code) {
-            let first = rust::line_of(&code, at.start);
+        let code = file.code();
+        for (name, at) in rust::functions(code) {
+            let first = rust::line_of(code, at.start);
             let length = code[at].lines().count();
             // The lines of a long string are code, so this counts in the text, where they are not blanked.
             let lines = lines_of_code(file.text.lines().skip(first - 1).take(length));

@@ -1,6 +1,6 @@
 //! The files that the rules check: all files in the repository that git does not ignore.
 
-use std::{fmt, fs, io, path::Path};
+use std::{cell::OnceCell, fmt, fs, io, path::Path};
 
 /// A text file.
 pub struct File {
@@ -8,9 +8,17 @@ pub struct File {
     pub path: String,
     /// The contents, or an empty string if they are not UTF-8.
     pub text: String,
+    code: OnceCell<String>,
 }
 
 impl File {
+    fn new(path: String, text: String) -> Self {
+        Self { path, text, code: OnceCell::new() }
+    }
+    /// Returns the text of a Rust file without its comments and literals. Many rules need it, so it is computed once.
+    pub fn code(&self) -> &str {
+        self.code.get_or_init(|| super::rust::code(&self.text))
+    }
     /// Returns the lines with their 1-based numbers.
     pub fn lines(&self) -> impl Iterator<Item = (usize, &str)> {
         (1..).zip(self.text.lines())
@@ -79,7 +87,7 @@ impl Tree {
                 self.walk(&entry.path(), &format!("{path}/"), ignored)?;
             } else {
                 let text = String::from_utf8(fs::read(entry.path())?).unwrap_or_default();
-                self.files.push(File { path, text });
+                self.files.push(File::new(path, text));
             }
         }
         Ok(())
@@ -87,7 +95,7 @@ impl Tree {
 
     /// Builds a tree from sample files.
     pub fn of(files: &[(&str, &str)]) -> Self {
-        let file = |(path, text): &(&str, &str)| File { path: (*path).into(), text: (*text).into() };
+        let file = |(path, text): &(&str, &str)| File::new((*path).into(), (*text).into());
         Self { files: files.iter().map(file).collect() }
     }
     /// Returns the file at a path.

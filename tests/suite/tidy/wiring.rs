@@ -22,7 +22,7 @@ fn product(tree: &Tree) -> impl Iterator<Item = (&File, String)> {
         let is_test = tests.iter().any(|module| path == module || path.starts_with(&format!("{module}/")));
         !is_test && ["actors/", "cells/"].iter().any(|folder| path.starts_with(folder))
     };
-    tree.ending(".rs").filter(is_product).map(|file| (file, rust::product(&rust::code(&file.text))))
+    tree.ending(".rs").filter(is_product).map(|file| (file, rust::product(file.code())))
 }
 
 const SERVICES: Rule = Rule {

@@ -46,8 +46,7 @@ pub const RULES: &[Rule] = &[UNFINISHED_WORK, QUEUES, UNSAFE, BANNED_APIS, INJEC
 const UNFINISHED_WORK: Rule = Rule {
     description: "Do not commit unfinished work: no todo!, unimplemented!, ignored tests or reminder notes",
     check: |tree| {
-        let code =
-            tree.ending(".rs").flat_map(|file| occurrences(file, &rust::code(&file.text), &UNFINISHED));
+        let code = tree.ending(".rs").flat_map(|file| occurrences(file, file.code(), &UNFINISHED));
         let texts = own_texts(tree);
         code.chain(texts.flat_map(|file| occurrences(file, &file.text, &NOTES))).collect()
     },
@@ -56,8 +55,7 @@ const UNFINISHED_WORK: Rule = Rule {
 const QUEUES: Rule = Rule {
     description: "Use a bounded queue with a named limit",
     check: |tree| {
-        let unbounded =
-            |file| occurrences(file, &rust::code(&file.text), &["unbounded(", "unbounded_channel("]);
+        let unbounded = |file| occurrences(file, file.code(), &["unbounded(", "unbounded_channel("]);
         tree.ending(".rs").flat_map(unbounded).collect()
     },
 };
@@ -66,7 +64,7 @@ const UNSAFE: Rule = Rule {
     description: "Unsafe code is allowed only in the simulator's overrides module",
     check: |tree| {
         let others = tree.ending(".rs").filter(|file| file.path != UNSAFE_ALLOWED);
-        others.flat_map(|file| occurrences(file, &rust::code(&file.text), &["unsafe"])).collect()
+        others.flat_map(|file| occurrences(file, file.code(), &["unsafe"])).collect()
     },
 };
 
@@ -94,7 +92,7 @@ fn find_banned_apis(tree: &Tree) -> Vec<RuleViolation> {
         PURE_CRATES.contains(&file.top_dir()) && !test
     };
     let files = tree.ending(".rs").filter(pure);
-    files.flat_map(|file| occurrences(file, &rust::product(&rust::code(&file.text)), &names)).collect()
+    files.flat_map(|file| occurrences(file, &rust::product(file.code()), &names)).collect()
 }
 
 const INJECTED_BUGS: Rule = Rule {
