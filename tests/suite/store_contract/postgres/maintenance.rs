@@ -30,6 +30,11 @@ async fn few_connections_are_shared_and_the_loss_of_one_spares_the_others() -> R
     server.sql("ALTER ROLE waggle CONNECTION LIMIT -1").await?;
     let store = open(&url_of(&[&server])).await;
     use_concurrently(&store, 1).await;
+    // Those calls may all have shared one connection. A read beside a waiting heartbeat needs a second.
+    let lock = server.lock("waggle.writer IN SHARE MODE").await?;
+    server.until(&format!("SELECT true {CONNECTIONS} AND wait_event_type = 'Lock'")).await?;
+    store.log(&LogBuilder::new("C1N0").id, 0, 9).await?;
+    lock.release().await?;
     server.sql("ALTER ROLE waggle CONNECTION LIMIT 0").await?;
     // The writer's connection ends during a statement, which makes the writer search for the primary.
     let lock = server.lock("waggle.writer IN SHARE MODE").await?;
@@ -37,6 +42,7 @@ async fn few_connections_are_shared_and_the_loss_of_one_spares_the_others() -> R
         .until(&format!("SELECT pg_terminate_backend(pid, 60000) {CONNECTIONS} AND wait_event_type = 'Lock'"))
         .await?;
     let others = server.sql(&format!("SELECT pid {CONNECTIONS} ORDER BY pid")).await?;
+    assert!(!others.trim().is_empty(), "the pool had only the writer's connection");
     lock.release().await?;
     use_concurrently(&store, 2).await;
     assert_eq!(server.sql(&format!("SELECT pid {CONNECTIONS} ORDER BY pid")).await?, others);
