@@ -83,9 +83,15 @@ async fn fourth_release_is_upgraded_cell_by_cell() -> Result<()> {
     Box::pin(upgrade_cells(FOURTH_RELEASE)).await
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn fifth_release_is_upgraded_cell_by_cell() -> Result<()> {
+    Box::pin(upgrade_cells(FIFTH_RELEASE)).await
+}
+
 async fn upgrade_cells(commit: &str) -> Result<()> {
     let mut cells = Node::balanced(released_cells(commit)?).await?;
-    let traffic = Box::pin(Traffic::start(&cells, true)).await?;
+    let holds_edits = commit != FIFTH_RELEASE;
+    let traffic = Box::pin(Traffic::start(&cells, holds_edits)).await?;
     Box::pin(upgrade_store(&mut cells, &traffic)).await?;
     for cell in CELLS {
         traffic.during(&format!("upgrade of {cell}"), Box::pin(upgrade_cell(&mut cells, cell))).await?;
