@@ -180,7 +180,7 @@ fn span(text: &str, now_us: Micros) -> Option<Range<Micros>> {
         _ => {
             let parts: Result<Vec<u64>, _> = text.split(['-', '/']).map(str::parse).collect();
             match parts.ok()?[..] {
-                [month, day, year] if text.contains('/') => calendar::day(year, month, day),
+                [month @ 0..=12, day, year] if text.contains('/') => calendar::day(year, month, day),
                 [year, month, day] => calendar::day(year, month, day),
                 [year, month] => calendar::month(year, month),
                 [year] => calendar::year(year),

@@ -18,7 +18,7 @@ fn phrase(text: &str) -> Term {
 fn a_time_is_a_day_a_month_or_a_year() {
     let of = |text| span(text, NOW).map(|span| (span.start / 1_000_000, span.end / 1_000_000));
     let day = (1_797_811_200, 1_797_897_600);
-    for text in ["today", "2026-12-21", "12/21/2026"] {
+    for text in ["today", "2026-12-21", "2026/12/21", "12/21/2026"] {
         assert_eq!(of(text), Some(day), "{text}");
     }
     assert_eq!(of("yesterday"), Some((day.0 - 86_400, day.0)));
