@@ -101,6 +101,8 @@ test("channels: members, announcements, archiving and deletion", async ({ visit 
   await button(a, "Create channel").click();
   await finish(a, "Create", { Name: "Draft", Description: "What everyone should know" });
   await choose(a, "draft", "Rename");
+  await submit(a, "Save", { Name: "hidden" });
+  await expect(a.getByRole("alert")).toHaveText("That name is already taken. Choose another.");
   await finish(a, "Save", { Name: "news" });
   await expect(row(a, "hidden")).toHaveCount(0);
   await choose(a, "news", "Members");

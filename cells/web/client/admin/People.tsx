@@ -140,7 +140,10 @@ function signInActions(person: Person): Actions {
   const name = nameOf(person);
   const confirmed = (label: string, verb: string, body: string, done: string) => ({
     label,
-    act: () => ask({ title: `${label}?`, body, submit: label, done }, () => admin(verb, { user: person.id })),
+    act: () => {
+      const title = t("{action}?", { action: label });
+      return ask({ title, body, submit: label, done }, () => admin(verb, { user: person.id }));
+    },
   });
   const link = t("{name} gets a one-time link by email, with which they can sign in and set a new password.", { name });
   const sessions = t("{name} is signed out of every browser, and can sign in again.", { name });

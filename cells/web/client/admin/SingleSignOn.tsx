@@ -257,7 +257,7 @@ function Provisioning({ scim_url, scim_token_created_us: createdUs, reload }: Pr
   return (
     <Section title={t("Provisioning")} hint={t("With SCIM, your directory keeps people and user groups up to date.")}>
       <div class="form">
-        <CopyField label="SCIM URL" value={scim_url} />
+        <CopyField label={t("SCIM URL")} value={scim_url} />
         <small class="muted">
           {createdUs
             ? t("The token was created on {time}.", { time: dateAndTime(createdUs) })

@@ -1,6 +1,7 @@
 // Runs administrative commands in the signed-in user's workspace.
 
 import { useEffect } from "preact/hooks";
+import { withOwnSentence } from "../state/errors";
 import { retrying, web } from "../state/http";
 import { useLoaded } from "../ui/states";
 
@@ -10,7 +11,8 @@ const LIST_PAGES_MAX = 1000;
 const POLL_MS = 1000;
 
 /** Runs a command once. A change is not repeated, because it may have taken effect. */
-export const admin = <Output = unknown>(verb: string, args: object = {}) => web<Output>(`admin/${verb}`, args);
+export const admin = <Output = unknown>(verb: string, args: object = {}) =>
+  web<Output>(`admin/${verb}`, args).catch((error: unknown) => Promise.reject(withOwnSentence(error)));
 
 /** Runs a command that changes nothing, and repeats it during a failover. */
 export const read = <Output>(verb: string, args: object = {}) => retrying(() => admin<Output>(verb, args));

@@ -81,9 +81,18 @@ interface DeletionProps {
   onChange?(): void;
 }
 
+/** The labels of the kinds of object that the server counts. */
+const COUNTED: Record<string, string> = {
+  conversations: t("Conversations"),
+  files: t("Files"),
+  members: t("Members"),
+  messages: t("Messages"),
+  users: t("Users"),
+};
+
 function Counts({ plan }: { plan: Plan }) {
   const entries = plan.counts.map(({ what, count, at_least }) => [
-    what.charAt(0).toUpperCase() + what.slice(1),
+    COUNTED[what] ?? what,
     at_least ? t("{count} or more", { count }) : count.toLocaleString(),
   ]);
   return entries.length > 0 ? <Facts of={Object.fromEntries(entries)} /> : null;

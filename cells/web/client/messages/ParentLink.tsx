@@ -8,7 +8,7 @@ import type { Timeline } from "../state/timeline";
 import { withoutBidiControls } from "../state/users";
 import { WithEmoji } from "../text/Mrkdwn";
 import { plainText } from "../text/markup";
-import { t } from "../ui/i18n";
+import { COLON, t } from "../ui/i18n";
 
 const QUOTED_CHARS_MAX = 200;
 
@@ -17,7 +17,7 @@ function Quote({ of: { text, files } }: { of: Message }): JSX.Element | null {
   if (!words) return null;
   return (
     <>
-      {": "}
+      {COLON}
       <bdi>
         <WithEmoji text={words.slice(0, QUOTED_CHARS_MAX)} />
       </bdi>

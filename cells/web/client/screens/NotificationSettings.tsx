@@ -188,7 +188,11 @@ export function NotificationSettings() {
         label={t("Keywords")}
         hint={t("Separate them with commas. They match whole words, in any case.")}
         value={keywords.value.join(", ")}
-        onSave={(text) => saving(saveGlobal({ global_keywords: text }, { highlight_words: text }))}
+        onSave={(typed) => {
+          // Chinese and Japanese keyboards have their own commas.
+          const text = typed.replace(/[，、]/g, ",");
+          return saving(saveGlobal({ global_keywords: text }, { highlight_words: text }));
+        }}
       />
       <Toggle
         label={t("Play a sound for notifications and calls")}

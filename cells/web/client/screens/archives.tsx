@@ -8,7 +8,7 @@ import { inRegion } from "../state/regions";
 import { Button, Form } from "../ui/controls";
 import { dateAndTime, fileSize } from "../ui/format";
 import { Icon } from "../ui/Icon";
-import { t } from "../ui/i18n";
+import { COMMA, t, tn } from "../ui/i18n";
 import { reporting } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 
@@ -60,14 +60,23 @@ export function useJobs() {
   return loaded;
 }
 
+/** The common kinds of object. The others stay in English. */
+const KINDS: Record<string, (count: number) => string> = {
+  conversations: (count) => tn("{count} conversation", "{count} conversations", count),
+  files: (count) => tn("{count} file", "{count} files", count),
+  messages: (count) => tn("{count} message", "{count} messages", count),
+  reactions: (count) => tn("{count} reaction", "{count} reactions", count),
+  users: (count) => tn("{count} user", "{count} users", count),
+};
+
 /** The server names the kinds of objects in the plural. */
 const counted = (count: number, what: string) =>
-  `${count.toLocaleString()} ${count === 1 ? what.replace(/(?<=ss)es$|s$/, "") : what}`;
+  KINDS[what]?.(count) ?? `${count.toLocaleString()} ${count === 1 ? what.replace(/(?<=ss)es$|s$/, "") : what}`;
 
 function Result({ job, summary }: { job: Job; summary: Summary }) {
   const counts = summary.counts.filter(({ what }) => job.kind !== "personal" || !IMPLIED.includes(what));
   const listed = (field: "new" | "known") =>
-    counts.flatMap((count) => (count[field] ? counted(count[field], count.what) : [])).join(", ");
+    counts.flatMap((count) => (count[field] ? counted(count[field], count.what) : [])).join(COMMA);
   const values = { listed: listed("new") || t("nothing") };
   const added = job.dry_run ? t("Would add {listed}.", values) : t("Added {listed}.", values);
   return (

@@ -84,6 +84,15 @@ export function explain(error: unknown): string {
   return SENTENCES[code] ?? t("The server refused this: {code}.", { code: code.replaceAll("_", " ") });
 }
 
+/**
+ * Drops the server's sentence if this file has one for the code. Without a more exact one, the server explains a code
+ * as it would for a sign-in, where `name_taken` is about a user name. It does name what was not found.
+ */
+export function withOwnSentence(error: unknown): unknown {
+  const isKnown = error instanceof RequestError && error.code in SENTENCES && !error.code.endsWith("_not_found");
+  return isKnown ? new RequestError(error.code) : error;
+}
+
 /** Explains why a post or an edit failed. The only permission that applies to its text is for mentions. */
 export function explainPost(error: unknown): string {
   const isMention = (error as { code?: unknown } | undefined)?.code === "restricted_action";

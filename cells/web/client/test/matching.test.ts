@@ -33,6 +33,8 @@ test("an address keeps the brackets that it has opened, and a final underscore",
     ["_this_ https://a.example/b_", "https://a.example/b_"],
     ["|https://a.example/b|c|", "https://a.example/b"],
     ["資料はhttps://a.example/東京。確認してください", "https://a.example/東京"],
+    ["資料（https://a.example/b）を確認", "https://a.example/b"],
+    ["«https://a.example/b»", "https://a.example/b"],
     ["https://...", ""],
   ]) {
     const match = text.match(BARE_URL);

@@ -8,8 +8,8 @@ const OPENING: Record<string, string> = { ")": "(", "]": "[" };
 const OPEN_ITALICS = /(?<![\p{L}\p{N}_])_(?!\s)(?:[^_\n]|(?<=[\p{L}\p{N}])_(?=[\p{L}\p{N}]))*$/u;
 const ITALICS_CHARS_MAX = 1000;
 
-/** Japanese and Chinese have no space after a sentence, so their punctuation ends an address. */
-const END = String.raw`\s<>\x60。、，！？「」`;
+/** Japanese and Chinese have no space after a sentence, so their punctuation ends an address. Quotes do too. */
+const END = String.raw`\s<>\x60。、，！？；：「」『』（）【】《》«»“”`;
 
 /** A bar belongs to an address, unless one or a `<` comes before it: in a table's row, or in `<address|label>`. */
 const upToSpace = (start: string): string => `(?:(?<=[<|])${start}[^${END}|]+|${start}[^${END}]+)`;

@@ -42,6 +42,9 @@ export const locale: string | undefined = loaded
 /** Separates the items of a list within a sentence. */
 export const COMMA: string = ["ja", "zh-CN"].includes(language) ? "、" : ", ";
 
+/** Stands between a label and what it introduces. */
+export const COLON: string = { fr: "\u00a0: ", ja: "：", "zh-CN": "：" }[language] ?? ": ";
+
 /** Returns a label as a part of a sentence. German capitalises its nouns, and other scripts have no case. */
 export function midSentence(label: string): string {
   if (language === "en") return label.toLowerCase();
