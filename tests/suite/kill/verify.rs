@@ -61,8 +61,13 @@ async fn read_through(node: &Node, load: &Load, recorder: &Recorder) -> Result<(
         let mut after = 0;
         let mut tail = u64::MAX;
         while after < tail {
-            let requested_at = recorder.now().saturating_sub(STALE_MAX);
-            let page = step("a page", auditor.range(channel, after, RANGE_MAX)).await??;
+            let began = recorder.now();
+            let requested_at = began.saturating_sub(STALE_MAX);
+            let page = step("a page", auditor.range(channel, after, RANGE_MAX)).await?;
+            let page = page.with_context(|| {
+                let waited = recorder.now() - began;
+                format!("cannot read {name} after {after} ({waited:?}, {:?})", auditor.stats())
+            })?;
             recorder.oracle.page(load.readers.len(), &name, requested_at, &page)?;
             after = page.events.last().context("a page before the end is empty")?.seq;
             tail = page.tail;
