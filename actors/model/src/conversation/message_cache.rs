@@ -146,3 +146,18 @@ impl MessageCache {
         self.reactions.durable(seq);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn messages_and_reactions_both_count_as_memory() {
+        let mut cache = MessageCache::new(9);
+        cache.put(MessageRow { us: 1, ..MessageRow::default() }, 1);
+        let with_message = cache.memory_bytes();
+        assert!(with_message >= size_of::<MessageRow>());
+        cache.react(1, "tada", &UserId::parse("UANN").unwrap(), true, 2);
+        assert!(cache.memory_bytes() > with_message);
+    }
+}

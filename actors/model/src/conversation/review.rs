@@ -90,3 +90,33 @@ impl Conversation {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::conversation::ConversationLimits;
+    use proto::v1::{Content, Edited, MessageRow, PostingRule};
+
+    #[test]
+    fn where_only_replies_are_open_only_a_reply_may_be_edited() {
+        let limits =
+            ConversationLimits { text_chars_max: 20, json_bytes_max: 20, message_edits_max: 2, rows_max: 9 };
+        let channel = proto::id::ConversationId::parse("C1").unwrap();
+        let mut conversation = Conversation::new(channel, false, None, [].into(), limits);
+        let posting = Some(PostingRule { threads: true, ..PostingRule::default() });
+        let row = ConversationRow { posting, ..ConversationRow::default() };
+        let content = Content::default();
+        for (us, thread_us, reply_broadcast, is_in_thread) in
+            [(1, 0, false, false), (2, 1, false, true), (3, 1, true, false)]
+        {
+            let before = Some(content.clone());
+            let message =
+                MessageRow { us, thread_us, reply_broadcast, content: before, ..MessageRow::default() };
+            conversation.rows.put(message, us);
+            let edit = Edited { target_us: us, content: Some(content.clone()), ..Edited::default() };
+            let needs = conversation.requirements(&row, "UANN", &Body::Edited(edit), us);
+            let expected = Requirements::of_change(&row, "UANN", is_in_thread).replacing(&content, 0);
+            assert_eq!(needs, Some(expected), "message {us}");
+        }
+    }
+}

@@ -202,3 +202,21 @@ fn a_busy_log_reads_no_bucket_and_keeps_a_few_bytes_per_key() {
     window.shrink(2000 * SECOND);
     assert!(window.bytes() < 6 * 2 * BUCKET_ROWS as usize, "{}", window.bytes());
 }
+
+#[test]
+fn the_size_includes_the_newest_records() {
+    let mut window = DedupWindow::default();
+    (1..=100).for_each(|seq| window.insert("U1", &format!("k{seq}"), seq, seq, 7));
+    assert!(window.bytes() >= 100 * size_of::<KeyRecord>(), "{}", window.bytes());
+}
+
+#[test]
+fn shrinking_keeps_the_hashes_that_a_key_from_a_slow_clock_can_reach() {
+    let mut window = window();
+    window.insert_bucket_keys(2, bucket(2000 * SECOND));
+    let reached_until = row(2).1.last_us + SKEW_US;
+    window.shrink(reached_until);
+    assert_eq!(window.buckets[&2].hashes.len(), 10);
+    window.shrink(reached_until + 1);
+    assert!(window.buckets[&2].hashes.is_empty());
+}

@@ -100,3 +100,13 @@ fn untimed_events_follow_the_last_without_system_messages() {
     // Normal use continues after the import.
     assert!(fixture.run_as("UEVE", reply(200, "hello")).unwrap() > 1_000_000);
 }
+
+#[test]
+fn a_later_archive_reopens_an_archived_channel_once() {
+    let mut fixture = imported_conversation(100);
+    let reopened = || Body::Unarchived(proto::v1::Unarchived::default());
+    assert_eq!(fixture.import("", (0, 0), Body::Archived(proto::v1::Archived::default())), Ok(101));
+    assert_eq!(fixture.import("", (0, 0), reopened()), Ok(102));
+    assert!(!fixture.row.as_ref().unwrap().archived);
+    assert_eq!(fixture.import("", (0, 0), reopened()), Ok(0), "already imported");
+}
