@@ -109,24 +109,11 @@ class Production(Guide):
             finally:
                 stop.set()
 
-    def fail_over(self, standbys: list[Server]) -> Server:
+    def fail_over(self, standbys: list[Server]) -> None:
         """Does what a provider does: promotes the most advanced standby, and makes the other follow it."""
         behind, ahead = sorted(standbys, key=lambda it: int(it.sql("SELECT pg_last_wal_receive_lsn() - '0/0'")))
         ahead.ctl("promote")
         behind.set("primary_conninfo", f"host=127.0.0.1 port={ahead.port} user=postgres")
-        return ahead
-
-    def wait_until_attached(self, primary: Server, names: list[str]) -> None:
-        """Each node finds the new primary by itself. An idle one does so with its next heartbeat."""
-        attached = "SELECT count(*) FROM waggle.writer WHERE server_start = pg_postmaster_start_time()"
-        wait_for(lambda: primary.sql(attached) == str(len(names)), "the nodes to attach")
-
-        def is_reachable(name: str) -> bool:
-            url = self.localized(name, f"http://{NODES[name]}:9165/metrics")
-            with urllib.request.urlopen(url, timeout=STEP_MAX_S) as response:
-                return bool(re.search(rb"(?m)^waggle_postgres_primary_reachable\S* 1$", response.read()))
-
-        wait_for(lambda: all(map(is_reachable, names)), "the nodes to use the new primary")
 
     def lose_each_zone(self, servers: dict[str, Server]) -> None:
         # An upload's URL names the public host, which the test does not have.
@@ -142,8 +129,7 @@ class Production(Guide):
                 self.run_on(lost, 'kill -KILL "$(<pid)"')
                 server.crash()
                 if server is self.primary:
-                    promoted = self.fail_over([servers[name] for name in others])
-                    self.wait_until_attached(promoted, others)
+                    self.fail_over([servers[name] for name in others])
             for name in others:
                 pages = self.client(name).conversations_history(channel=self.channel)
                 texts = [it["text"] for page in pages for it in page["messages"] if "subtype" not in it]

@@ -44,6 +44,7 @@ use parking_lot::Mutex;
 use read_call::{Found, ReadCall, Source};
 use reader::QueuedRead;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 use write_call::WriteCall;
@@ -183,6 +184,11 @@ impl Session {
     /// Applies a change atomically. Returns false if its swap found another value, and nothing was written.
     pub async fn write(&self, change: Change) -> Result<bool, StoreError> {
         self.shared.check_available()?;
+        self.queue_write(change).await
+    }
+
+    /// Hands a change to the writer. During an outage, it waits for the next search for the primary.
+    async fn queue_write(&self, change: Change) -> Result<bool, StoreError> {
         let (reply, outcome) = oneshot::channel();
         self.writes.try_send(Queued { change, reply }).map_err(|_| StoreError::Busy)?;
         match self.shared.pool.in_time(async { Ok(outcome.await) }).await {
@@ -229,6 +235,43 @@ impl Session {
         if ranges.is_empty() {
             return Ok(Vec::new());
         }
+
+        let began = self.shared.pool.host.monotonic();
+        let result = self.read_once(snapshot, ranges, filter).await;
+
+        // An idle writer notices a failover only with its next heartbeat, so a new primary may be there already.
+        // A snapshot ends with its connection.
+        let may_repeat = snapshot.is_none() && matches!(result, Err(StoreError::Unavailable(_)));
+        if may_repeat && self.finds_primary_before(began + self.shared.pool.timeout()).await {
+            return self.read_once(None, ranges, filter).await;
+        }
+        result
+    }
+
+    /// Makes the writer look for the primary now. Returns whether it has committed there before the deadline.
+    #[cluster::boxed]
+    async fn finds_primary_before(&self, deadline: Duration) -> bool {
+        let host = &self.shared.pool.host;
+        let left = deadline.saturating_sub(host.monotonic());
+        if left.is_zero() {
+            return false;
+        }
+
+        // The first change may go to the old primary, or fail with a search that began before the promotion.
+        // The second waits for a search that begins after that.
+        let commits = async {
+            self.queue_write(Change::default()).await.is_ok()
+                || self.queue_write(Change::default()).await.is_ok()
+        };
+        host.timeout(left, Box::pin(commits)).await.unwrap_or(false)
+    }
+
+    async fn read_once(
+        &self,
+        snapshot: Option<&Connection>,
+        ranges: &[Range],
+        filter: Filter,
+    ) -> Result<Vec<Vec<Entry>>, StoreError> {
         let attachments = self.shared.status.lock().attachments;
         let found = match snapshot {
             Some(connection) => self.read_alone(Source::Snapshot(connection), ranges, filter).await?,

@@ -118,6 +118,25 @@ async fn a_commit_that_is_visible_without_the_standby_is_never_reported_as_durab
 }
 
 #[tokio::test]
+async fn the_first_read_after_a_promotion_succeeds_in_every_process() -> Result<()> {
+    let (primary, standby, url) = pair().await?;
+    let writer = open(&url).await;
+    let idle = open(&url).await;
+    let refused = open(&url).await;
+    let mut log = LogBuilder::new("C1");
+    log.post(&writer, &["one"]).await;
+    let head = writer.head(&log.id).await?;
+
+    primary.signal("KILL").await?;
+    assert!(refused.head(&log.id).await.is_err(), "there is no primary");
+    standby.control(&["promote"]).await?;
+
+    let heads = join_all([&writer, &idle, &refused].map(|store| store.head(&log.id))).await;
+    assert_eq!(heads, vec![Ok(head); 3]);
+    Ok(())
+}
+
+#[tokio::test]
 async fn the_promotion_of_a_lagging_standby_stops_every_process() -> Result<()> {
     let (primary, lagging, url) = pair().await?;
     let store = open(&url).await;
