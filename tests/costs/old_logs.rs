@@ -3,7 +3,7 @@
 use super::client::{self, Client};
 use super::node::CountedNode;
 use super::replies::Api;
-use super::{check, heap_bytes};
+use super::{check, heap_bytes, median};
 use actors_store::BUCKET_ROWS;
 use anyhow::{Context, Result};
 use dhat::HeapStats;
@@ -23,6 +23,31 @@ const KEY_READS: &str = "waggle_key_reads_total";
 fn post(sender: &mut Client, frame: &[u8]) -> Result<()> {
     sender.send(frame)?;
     sender.receive_ack()
+}
+
+/// Returns the heap's growth per reply over a long run, which includes the growth of the tables.
+fn bytes_kept_per_reply(node: &CountedNode, sender: &mut Client, channel: &str, parent_us: u64) -> Result<f64> {
+    let reply = client::post_with(channel, String::new(), parent_us);
+    let mut heaps = Vec::with_capacity(REPLY_SAMPLES);
+    for _ in 0..REPLY_SAMPLES {
+        (0..REPLIES_PER_SAMPLE).try_for_each(|_| post(sender, &reply))?;
+        // Consumers and follow-ups hold a reply until they have processed it.
+        node.until_quiet();
+        heaps.push(heap_bytes(node));
+    }
+
+    Ok(slope(&heaps) / REPLIES_PER_SAMPLE as f64)
+}
+
+/// Returns the median slope between all pairs of samples, which a few outliers do not move.
+fn slope(samples: &[f64]) -> f64 {
+    let mut slopes = Vec::new();
+    for (first, earlier) in samples.iter().enumerate() {
+        for (distance, later) in samples[first..].iter().enumerate().skip(1) {
+            slopes.push((later - earlier) / distance as f64);
+        }
+    }
+    median(slopes)
 }
 
 /// Fills the first channel, restarts the node, and returns the bounds that it then exceeds.
@@ -56,17 +81,8 @@ pub fn failures(node: CountedNode, token: &str, [old, young]: [&str; 2]) -> Resu
     let untimed_reads = node.total_or_zero(KEY_READS) - reads_before;
     assert_eq!(untimed_reads - load_reads, 2.0, "a key without a time is searched in two buckets");
 
-    let mut reply_bytes = Vec::new();
-    for _ in 0..REPLY_SAMPLES {
-        let before = heap_bytes(&node);
-        let reply = client::post_with(young, String::new(), parent_us);
-        (0..REPLIES_PER_SAMPLE).try_for_each(|_| post(&mut sender, &reply))?;
-        // Consumers and follow-ups hold a reply until they have processed it, which takes long on a busy machine.
-        node.until_quiet();
-        reply_bytes.push((heap_bytes(&node) - before) / REPLIES_PER_SAMPLE as f64);
-    }
-    // What each reply keeps is in every sample. Growing tables and periodic work add to most of them.
-    let kept_per_reply = reply_bytes.into_iter().fold(f64::INFINITY, f64::min);
+    let kept_per_reply = bytes_kept_per_reply(&node, &mut sender, young, parent_us)?;
+    assert!(kept_per_reply > 0.0, "the heap shrank by {kept_per_reply} bytes per reply, so the run shows nothing");
     let failures = [
         check("buckets of keys read to load an old log", load_reads, 0.0),
         check("bytes allocated to load an old log", load_bytes, LOAD_BYTES_MAX),
