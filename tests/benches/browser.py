@@ -21,10 +21,12 @@ def browser(repeats: int, scale: float) -> Samples:
         "WAGGLE_BENCH_REPEATS": str(repeats),
     }
     command = ["npm", "run", "test:browser"]
+    meter = machine.Meter()
     result = subprocess.run(command, cwd=directory, env=environment, capture_output=True, text=True, check=False)
     if result.returncode != 0:
         raise SystemExit(f"the browser benchmark failed:\n{result.stdout}{result.stderr}")
     samples = Samples("browser")
+    samples.add(foreign_core=meter.stop()["foreign_core"])
     for line in result.stdout.splitlines():
         if line.startswith("SAMPLE "):
             samples.add(**json.loads(line.removeprefix("SAMPLE ")))

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
+import latency
 import machine
 from node import PLAIN, Cluster, hello, write_lines
 from rows import Samples
@@ -161,39 +162,66 @@ def order(cluster: Cluster, listeners: Listeners, *words: str) -> float:
     return round(time.monotonic() - began, 3)
 
 
-def repetition(
-    cluster: Cluster, listeners: Listeners, others: list[Workspace], affected: list[Workspace]
-) -> dict[str, float]:
-    """Measures a calm period, a 1 % step, a drain, and the death of a cell."""
-    at_home, at_heir = cluster.gateways["node-1"], cluster.gateways["node-5"]
-    with posting(at_home, others, 3) as calm:
+def at_rest(cluster: Cluster, others: list[Workspace], seconds: int) -> dict[str, float]:
+    meter = machine.Meter(cluster)
+    with posting(cluster.gateways["node-1"], others, seconds) as beside:
         pass
+    return beside | meter.stop()
+
+
+def in_drains(
+    cluster: Cluster, listeners: Listeners, others: list[Workspace], affected: list[Workspace], seconds: int
+) -> tuple[dict[str, float], dict[str, float]]:
+    """Drains and undrains a cell for the whole sample. Returns what the other cell saw, and the first drain's times."""
     errors = listeners.errors
-    step_s = order(cluster, listeners, "drain", DRAINED, "--percent", "1")
-    with posting(at_home, others, 3) as beside_drain, posting(at_heir, affected, 3) as moved:
-        drain_s = order(cluster, listeners, "drain", DRAINED)
-    undrain_s = order(cluster, listeners, "undrain", DRAINED)
-    errors = listeners.errors - errors
-    with posting(at_home, others, 5) as beside_death, posting(at_heir, affected, 5) as orphaned:
+    figures = {"step_s": order(cluster, listeners, "drain", DRAINED, "--percent", "1")}
+
+    meter = machine.Meter(cluster)
+    with (
+        posting(cluster.gateways["node-1"], others, seconds) as beside,
+        posting(cluster.gateways["node-5"], affected, seconds) as moved,
+    ):
+        end = time.monotonic() + seconds
+        while time.monotonic() < end:
+            figures.setdefault("drain_s", order(cluster, listeners, "drain", DRAINED))
+            figures.setdefault("undrain_s", order(cluster, listeners, "undrain", DRAINED))
+
+    figures |= {"longest_wait_in_drain_ms": moved["max_ms"], "socket_errors_in_drains": listeners.errors - errors}
+    return beside | meter.stop() | {"failed": beside["failed"] + moved["failed"]}, figures
+
+
+def after_death(
+    cluster: Cluster, listeners: Listeners, others: list[Workspace], affected: list[Workspace], seconds: int
+) -> tuple[dict[str, float], dict[str, float]]:
+    """Kills a cell early in the sample. Returns what the other cell saw, and the wait in the killed one."""
+    with (
+        posting(cluster.gateways["node-1"], others, seconds) as beside,
+        posting(cluster.gateways["node-5"], affected, seconds) as orphaned,
+    ):
         time.sleep(0.5)
         for name in DRAINED_NODES:
             cluster.crash(name)
+        # The meter cannot read the CPU time of a process that has ended.
+        meter = machine.Meter(cluster)
+    beside |= meter.stop() | {"failed": beside["failed"] + orphaned["failed"]}
+
     for name in DRAINED_NODES:
         cluster.start(name)
     time.sleep(1)
     order(cluster, listeners, "rebalance")
-    return {
-        "drain_s": drain_s,
-        "step_s": step_s,
-        "undrain_s": undrain_s,
-        "socket_errors_in_drains": errors,
-        "longest_wait_in_drain_ms": moved["max_ms"],
-        "longest_wait_after_death_ms": orphaned["max_ms"],
-        "others_p99_ms": calm["p99_ms"],
-        "others_p99_x_in_drain": round(beside_drain["p99_ms"] / calm["p99_ms"], 2),
-        "others_p99_x_after_death": round(beside_death["p99_ms"] / calm["p99_ms"], 2),
-        "failed_posts": sum(sent["failed"] for sent in (calm, beside_drain, moved, beside_death, orphaned)),
-    }
+    return beside, {"longest_wait_after_death_ms": orphaned["max_ms"]}
+
+
+def repetition(
+    cluster: Cluster, listeners: Listeners, others: list[Workspace], affected: list[Workspace], seconds: int
+) -> dict[str, float]:
+    """Measures a calm period, a 1 % step, drains, and the death of a cell."""
+    seen = {"calm": at_rest(cluster, others, seconds)}
+    seen["drain"], drain = in_drains(cluster, listeners, others, affected, seconds)
+    seen["death"], death = after_death(cluster, listeners, others, affected, seconds)
+
+    figures = {f"{name}.{key}": seen[name][key] for name in seen for key in ("p99_ms", "max_ms", "foreign_core")}
+    return figures | drain | death | {"failed_posts": sum(sample["failed"] for sample in seen.values())}
 
 
 def drains(repeats: int, scale: float) -> Samples:
@@ -213,7 +241,7 @@ def drains(repeats: int, scale: float) -> Samples:
             # These post at a gateway of the cell that inherits them, so their connections never have to move.
             affected = [workspace for workspace, old, new in moves if (old, new) == (DRAINED, "cell-3")][:POSTERS]
             for _ in range(repeats):
-                samples.add(**repetition(cluster, listeners, others, affected))
+                samples.add(**repetition(cluster, listeners, others, affected, latency.seconds(scale)))
     return samples
 
 

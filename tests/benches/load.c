@@ -11,8 +11,7 @@
 //
 // Frames are protobuf (`waggle.v1.proto`); of a ServerFrame only what has to be counted is read. Each post carries its
 // time as `^t<16 hex digits>z`. Prints `open` and the seconds it took, then: `post` prints one line of JSON and ends;
-// `watch` reads letters from stdin: r resets the counts, s prints them, l prints for each post, named by its time, how many
-// nanoseconds after that it came last, q (or the end) ends it. Pings are answered.
+// `watch` reads letters from stdin: r resets the counts, s prints them, q (or the end) ends it. Pings are answered.
 //
 // With LOAD_PROTOCOL=nats or jetstream, it speaks the NATS protocol instead. A first frame must then end with PING, and a
 // channel is a subject. With JetStream, connection i must subscribe to `ack.i`. With LOAD_PROTOCOL=centrifugo, it speaks
@@ -60,12 +59,6 @@ static struct {
   uint64_t histogram[BUCKETS], measured, worst;
   char refusal[64];
 } seen;
-
-// Posts by their times, and when each was pushed last: a table with open addresses.
-enum { POSTS_MAX = 1 << 18 };
-static struct {
-  uint64_t due, last;
-} posts[POSTS_MAX];
 
 static Conn *conns;
 static int count, port, epoll, opened, ready, publishing, plain;
@@ -194,15 +187,6 @@ static void connect_one(int i) {
 
 // ---- reading ----
 
-static void pushed(uint64_t due, uint64_t t) {
-  uint32_t at = due * 0x9e3779b97f4a7c15ull >> 46;
-  for (int tries = 0; tries < POSTS_MAX; tries++, at = (at + 1) % POSTS_MAX)
-    if (!posts[at].due || posts[at].due == due) {
-      posts[at].due = due, posts[at].last = t;
-      return;
-    }
-}
-
 // Counts the posts of a Deliver by the times in them.
 static void delivered(const uint8_t *at, const uint8_t *end, uint64_t t) {
   while ((at = memchr(at, '^', end - at)) && end - at >= 19) {
@@ -213,7 +197,6 @@ static void delivered(const uint8_t *at, const uint8_t *end, uint64_t t) {
     uint64_t due = 0;
     for (int i = 2; i < 18; i++) due = due << 4 | (at[i] <= '9' ? at[i] - '0' : at[i] - 'a' + 10);
     measure(t > due ? t - due : 0);
-    pushed(due, t);
     seen.deliveries++;
     if (!seen.first) seen.first = t;
     seen.last = t;
@@ -376,12 +359,7 @@ static int asked(void) {
   char letters[64];
   ssize_t got = read(0, letters, sizeof letters);
   for (ssize_t i = 0; i < got; i++) {
-    if (letters[i] == 'r') memset(&seen, 0, sizeof seen), memset(posts, 0, sizeof posts), puts("reset"), fflush(stdout);
-    if (letters[i] == 'l') {
-      for (int at = 0; at < POSTS_MAX; at++)
-        if (posts[at].due) printf("%lu %lu ", posts[at].due, posts[at].last - posts[at].due);
-      puts(""), fflush(stdout);
-    }
+    if (letters[i] == 'r') memset(&seen, 0, sizeof seen), puts("reset"), fflush(stdout);
     if (letters[i] == 's') report((seen.last - seen.first) / 1e9);
     if (letters[i] == 'q') return 0;
   }

@@ -47,10 +47,10 @@ def children_cpu_s():
 
 
 def busy_s():
-    """Seconds of CPU that all processes of the machine have used."""
+    """Seconds of CPU that all processes of the machine have used, or that the hypervisor has taken from them."""
     with open("/proc/stat") as stat:
         f = [int(x) for x in stat.readline().split()[1:]]
-    return (f[0] + f[1] + f[2] + f[5] + f[6]) / TICKS
+    return (f[0] + f[1] + f[2] + f[5] + f[6] + f[7]) / TICKS
 
 
 class Process:
@@ -133,16 +133,6 @@ class Watch(Process):
         return settle([self], wanted, limit_s)[0]
 
 
-def last_pushes(watches):
-    """How long each post took to its last listener, wherever that is; in ms, sorted."""
-    last = {}
-    for watch in watches:
-        words = [int(word) for word in watch.ask("l").split()]
-        for due, late_ns in zip(words[::2], words[1::2]):
-            last[due] = max(last.get(due, 0), late_ns / 1e6)
-    return sorted(last.values())
-
-
 def deliveries(seen):
     return sum(of["deliveries"] for of in seen)
 
@@ -173,13 +163,13 @@ def post(port, connections, hellos, channels, window, rate, count, core=1, envir
 class Meter:
     """Wall, the server's CPU, and the cores that processes outside of the run have used since."""
 
-    def __init__(self, server, *others):
+    def __init__(self, server=None, *others):
         self.server, self.others = server, others
         self.before = self.now()
 
     def now(self):
         others = sum(other.cpu_s() for other in self.others) + children_cpu_s() + time.process_time()
-        return time.time(), self.server.cpu_s(), others, busy_s()
+        return time.time(), self.server.cpu_s() if self.server else 0, others, busy_s()
 
     def stop(self):
         wall, server, others, busy = (b - a for a, b in zip(self.before, self.now()))

@@ -2,18 +2,21 @@
 
 import contextlib
 import json
+import math
 import sys
 import time
 from pathlib import Path
 from typing import Any
 
+import latency
 import machine
-from machine import Process, Watch, post
+from machine import Meter, Process, Watch, post
 from node import PLAIN, Node, Town, counted, hello, write_lines
 from rows import Samples, rounded
 
 QUIET_PER_S = 50
-QUIET_S = 3
+# The noisy workspace uses up its burst in this time.
+BURST_S = 1.5
 # The sizes of the noisy workspace's posts, each with the factor by which it posts more often than the quiet one.
 NOISE = {"small": (128, 100), "large": (30_000, 20)}
 # The peak and the overload last this long each, so that both include checkpoints and indexing.
@@ -43,23 +46,29 @@ def crowd(*words: object) -> Process:
     return process
 
 
+def quiet_sample(quiet: Posters, name: str, seconds: int, *others: Process) -> dict[str, float]:
+    meter = Meter(quiet.node, *others)
+    sent = quiet.post(32, QUIET_PER_S, QUIET_PER_S * seconds)
+    figures = {"p95_ms": sent["p95_ms"], "refused": sent["refused"], "foreign_core": meter.stop()["foreign_core"]}
+    return {f"{name}.{figure}": value for figure, value in figures.items()}
+
+
 def noisy_neighbour(scale: float) -> dict[str, float]:
     """Acknowledgement latency of a quiet workspace: alone, and beside 48 sockets of another workspace."""
+    seconds = latency.seconds(scale)
     with Node(0, PLAIN) as node:
         quiet, noisy = Posters(node, "quiet", 1, 1), Posters(node, "noisy", 1, 1).town
         quiet.post(1, 0, 20)
-        alone = quiet.post(32, QUIET_PER_S, QUIET_PER_S * QUIET_S)["p95_ms"]
-        figures = {"quiet_p95_ms": alone}
+        figures = quiet_sample(quiet, "alone", seconds)
+
         for name, (size, factor) in NOISE.items():
-            load = (48, max(1, int(factor * QUIET_PER_S * scale)), size, QUIET_S + 2)
+            load = (48, max(1, int(factor * QUIET_PER_S * scale)), size, math.ceil(BURST_S + seconds))
             with crowd("noisy", node.port, noisy.tokens[0], noisy.channels[0], *load) as clients:
                 print(file=clients.child.stdin, flush=True)
-                quiet.post(32, QUIET_PER_S, QUIET_PER_S * 1.5)  # The noisy workspace uses up its burst.
-                beside = quiet.post(32, QUIET_PER_S, QUIET_PER_S * QUIET_S)
+                quiet.post(32, QUIET_PER_S, QUIET_PER_S * BURST_S)
+                figures |= quiet_sample(quiet, name, seconds, clients)
                 sent = json.loads(clients.line())
-            figures |= {f"{name}_p95_ms": beside["p95_ms"], f"{name}_p95_times": beside["p95_ms"] / alone}
-            figures |= {f"{name}_quiet_refused": beside["refused"]}
-            figures |= {f"{name}_noisy_{key}": value for key, value in sent.items()}
+            figures |= {f"{name}.noisy_{key}": value for key, value in sent.items()}
         return figures
 
 
@@ -79,8 +88,8 @@ def threefold(scale: float) -> dict[str, float]:
             time.sleep(0.1)
         return {
             "peak_per_s": peak,
-            "offered_times": (sent["acked"] + sent["refused"]) / sent["span_s"] / peak,
-            "goodput_percent": 100 * sent["acked"] / sent["span_s"] / peak,
+            "offered_per_s": (sent["acked"] + sent["refused"]) / sent["span_s"],
+            "goodput_per_s": sent["acked"] / sent["span_s"],
             "overload_refused": sent["refused"],
             "overload_level": level,
             "recovery_s": time.monotonic() - ended,
@@ -89,7 +98,7 @@ def threefold(scale: float) -> dict[str, float]:
 
 def reconnect_storm(scale: float) -> dict[str, float]:
     """Delivery latency of 20 connected users: alone, and while 10,000 clients of 1,000 other users reconnect."""
-    users = max(10, int(1000 * scale))
+    users, seconds = max(10, int(1000 * scale)), latency.seconds(scale)
     with Node(0, PLAIN) as node:
         stormy = Town(node, users, [list(range(first, users, 10)) for first in range(10)], name="stormy")
         calm = Posters(node, "calm", 1, 1)
@@ -97,24 +106,30 @@ def reconnect_storm(scale: float) -> dict[str, float]:
         tokens = write_lines("tokens.txt", stormy.tokens)
         listeners = calm.town.hellos()
         with contextlib.ExitStack() as stack:
-            clients = stack.enter_context(crowd("storm", node.port, tokens, 10 * users))
+            clients = stack.enter_context(crowd("storm", node.port, tokens, 10 * users, seconds))
             watch = stack.enter_context(Watch(node.port, 20, listeners))
             publisher = stack.enter_context(Process(list(map(str, command)), 1, "post"))
             publisher.line()
             time.sleep(0.5)
+
             watch.reset()
-            time.sleep(QUIET_S)
-            alone = watch.seen()["p99_ms"]
+            meter = Meter(node, watch, publisher, clients)
+            time.sleep(seconds)
+            calm_seen, calm_used = watch.seen(), meter.stop()
+
             watch.reset()
-            storm, seen = json.loads(clients.ask("\n")), watch.seen()
+            meter = Meter(node, watch, publisher, clients)
+            storm = json.loads(clients.ask("\n"))
+            storm_seen, storm_used = watch.seen(), meter.stop()
         return {
             "reconnected": storm["clients"],
             "reconnect_s": storm["ms"] / 1000,
             "reconnect_retries": storm.get("retries", 0),
-            "connected_p99_ms": alone,
-            "storm_p99_ms": seen["p99_ms"],
-            "storm_p99_times": seen["p99_ms"] / alone,
-            "connected_closed": seen["closed"],
+            "calm.p99_ms": calm_seen["p99_ms"],
+            "calm.foreign_core": calm_used["foreign_core"],
+            "storm.p99_ms": storm_seen["p99_ms"],
+            "storm.foreign_core": storm_used["foreign_core"],
+            "storm.closed": storm_seen["closed"],
         }
 
 

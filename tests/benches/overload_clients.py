@@ -1,7 +1,7 @@
 """Crowds of native clients for the overload row. They speak JSON, and honour the server's retry times.
 
   overload_clients.py noisy PORT TOKEN CHANNEL SOCKETS RATE BYTES SECONDS
-  overload_clients.py storm PORT TOKENS_FILE CLIENTS
+  overload_clients.py storm PORT TOKENS_FILE CLIENTS SECONDS
 
 Each prints `ready`, waits for a line on stdin, runs, and prints one line of JSON.
 """
@@ -115,8 +115,11 @@ async def noisy(port: int, token: str, channel: str, load: list[int]) -> None:
         reader.cancel()
 
 
-async def storm(port: int, tokens: list[str], clients: int) -> None:
-    """Connects all clients, cuts their connections, and reconnects them at once from their cursors."""
+async def storm(port: int, tokens: list[str], clients: int, seconds: int) -> None:
+    """Connects all clients, cuts their connections, and reconnects them at once from their cursors.
+
+    The first storm is timed and counted. Others follow it until the seconds have passed.
+    """
     turns = asyncio.Semaphore(WARM_UP_CLIENTS)
 
     async def first(token: str) -> tuple[Socket, dict[str, Any]]:
@@ -137,12 +140,18 @@ async def storm(port: int, tokens: list[str], clients: int) -> None:
     began = time.monotonic()
     reconnected = await asyncio.gather(*(again(hello) for _, hello in connected))
     counts.update(clients=len(reconnected), ms=round(1000 * (time.monotonic() - began)))
-    report()
+    first_counts = dict(counts)
+
+    while time.monotonic() < began + seconds:
+        for _, writer in reconnected:
+            writer.transport.abort()
+        reconnected = await asyncio.gather(*(again(hello) for _, hello in connected))
+    report(first_counts)
     sys.stdin.readline()  # The clients stay until the measurement has ended.
 
 
-def report() -> None:
-    print(json.dumps(counts), flush=True)
+def report(figures: dict[str, int]) -> None:
+    print(json.dumps(figures), flush=True)
 
 
 def main() -> None:
@@ -151,9 +160,9 @@ def main() -> None:
     mode, port, *rest = sys.argv[1:]
     if mode == "noisy":
         asyncio.run(noisy(int(port), rest[0], rest[1], [int(word) for word in rest[2:]]))
-        report()
+        report(counts)
     else:
-        asyncio.run(storm(int(port), Path(rest[0]).read_text().split(), int(rest[1])))
+        asyncio.run(storm(int(port), Path(rest[0]).read_text().split(), int(rest[1]), int(rest[2])))
 
 
 if __name__ == "__main__":

@@ -111,8 +111,6 @@ def compared(plan: dict[str, Any], run: dict[str, float]) -> dict[str, float]:
     return rounded(run) | {
         "predicted_cores": plan["used_cores"],
         "predicted_mib": round(predicted_mib),
-        "cores_ratio": round(plan["used_cores"] / run["measured_cores"], 2),
-        "memory_ratio": round(predicted_mib / run["measured_mib"], 2),
     }
 
 

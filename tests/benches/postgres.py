@@ -1,13 +1,10 @@
-"""PostgreSQL: the working day, and ten minutes of posts into a growing history.
+"""PostgreSQL: the working day, also beside an open snapshot, and saturated posts.
 
 `WORKDAY_SNAPSHOT_SECONDS` is the time for which the day runs with an open snapshot. The default is 600.
 """
 
 import contextlib
-import http.client
-import json
 import os
-import statistics
 import subprocess
 import time
 from collections.abc import Iterator
@@ -16,18 +13,13 @@ from pathlib import Path
 import machine
 import programs
 import workday
-from deployment import BUILDS, CURRENT, Deployment, on_database, restored, store_counts
+from deployment import BUILDS, CURRENT, Deployment, on_database, restored
 from node import Node, Town
-from office import DAY, SETTINGS, Seed, admin
-from rows import Samples, rounded, wait_until_quiet
+from office import DAY, Seed, admin
+from rows import Samples, wait_until_quiet
 from scale import post_all
 from servers import SCRIPTS
-from subjects import UNINDEXED
 
-GROWTH_SECONDS, LONG_HISTORY = 600, 1_000_000
-# Each round of the growth posts this many messages to the long channel, and one to each of the other channels.
-ROUND_POSTS, OTHER_CHANNELS = 5000, 500
-PAGE_MESSAGES, PAGE_READS = 100, 200
 SPEEDS = {"busy": workday.BUSY_SPEED, "peak": 3 * workday.BUSY_SPEED}
 SNAPSHOT_SECONDS = float(os.environ.get("WORKDAY_SNAPSHOT_SECONDS", "600"))
 SATURATING_SENDERS, SATURATING_POSTS = 32, 16_000
@@ -129,40 +121,4 @@ def day(repeats: int, scale: float) -> Samples:
     return samples
 
 
-def page_ms(connection: http.client.HTTPConnection, town: Town) -> float:
-    began, path = time.monotonic(), f"/api/conversations.history?channel={town.channels[0]}&limit={PAGE_MESSAGES}"
-    # With an upper bound, the page comes from the store.
-    connection.request("GET", f"{path}&latest=9999999999", headers={"Authorization": f"Bearer {town.tokens[0]}"})
-    if len(json.load(connection.getresponse())["messages"]) != PAGE_MESSAGES:
-        raise RuntimeError("the page is not full")
-    return 1000 * (time.monotonic() - began)
-
-
-def growth(repeats: int, scale: float) -> Samples:
-    """The size of the heads' table under updates, and the newest page of a long history without the node's cache."""
-    samples, rounds, sizes = Samples("postgres-growth"), max(2, int(LONG_HISTORY * scale) // ROUND_POSTS), []
-    settings = SETTINGS | UNINDEXED
-    with Postgres() as server, Node(None, settings | {"postgres.url": server.url}) as node:
-        long, new = (Town(node, 1, [[0]], name=name) for name in ("long", "new"))
-        others, began = Town(node, OTHER_CHANNELS, [[user] for user in range(OTHER_CHANNELS)]), time.monotonic()
-        for done in range(1, rounds + 1):
-            post_all(node, long, ROUND_POSTS, window=32)
-            post_all(node, others, OTHER_CHANNELS)
-            sizes.append(server.table_bytes("head") / 1024)
-            time.sleep(max(0, began + GROWTH_SECONDS * scale * done / rounds - time.monotonic()))
-        updates = int(server.sql("SELECT n_tup_upd FROM pg_stat_user_tables WHERE relname = 'head'"))
-        samples.add(seconds=round(time.monotonic() - began), head_updates=updates, head_first_kib=sizes[0])
-        samples.add(head_half_kib=sizes[rounds // 2], head_last_kib=sizes[-1])
-        post_all(node, new, 2 * PAGE_MESSAGES)
-        connection = http.client.HTTPConnection("127.0.0.1", node.port)
-        for _ in range(repeats):
-            before = store_counts([node.port])["statements_read"]
-            times = [(page_ms(connection, long), page_ms(connection, new)) for _ in range(PAGE_READS)]
-            if store_counts([node.port])["statements_read"] - before < 2 * PAGE_READS:
-                raise RuntimeError("the pages came from a cache")
-            long_ms, new_ms = map(statistics.median, zip(*times, strict=True))
-            samples.add(**rounded({"long_page_ms": long_ms, "new_page_ms": new_ms}))
-    return samples
-
-
-ROWS = {"workday-postgres": day, "postgres-growth": growth}
+ROWS = {"workday-postgres": day}

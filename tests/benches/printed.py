@@ -1,6 +1,5 @@
-"""Benchmarks that collect the figures that a Rust program or test prints."""
+"""Benchmarks that collect the figures that a kill test prints."""
 
-import json
 import re
 import shutil
 import tempfile
@@ -12,13 +11,6 @@ from rows import Samples
 
 KILLS, LISTENERS = 20, 5000
 SECONDS = {"s": 1, "ms": 1e-3, "µs": 1e-6, "ns": 1e-9}
-
-
-def links(repeats: int, _scale: float) -> Samples:
-    samples = Samples("links")
-    for line in programs.output("LINKS_BENCH", repeats).splitlines():
-        samples.add(**json.loads(line))
-    return samples
 
 
 def run_kill_test(name: str, **size: str) -> str:
@@ -50,12 +42,4 @@ def kills(_repeats: int, scale: float) -> Samples:
     return samples
 
 
-def allocations(_repeats: int, _scale: float) -> Samples:
-    """The counts of tests/costs, which are medians already. Each Web API call is a sample of `peak_bytes_per_byte`."""
-    samples, output = Samples("allocations"), programs.output("COSTS_TEST", "--nocapture", "--quiet")
-    for name, count in re.findall(r"^(.+?)(?: of .*)?: (-?[\d.]+)$", output, re.MULTILINE):
-        samples.add(**{re.sub(r"\W", "_", name): float(count)})
-    return samples
-
-
-ROWS = {"links": links, "kills": kills, "postgres-failover": postgres_failover, "allocations": allocations}
+ROWS = {"kills": kills, "postgres-failover": postgres_failover}

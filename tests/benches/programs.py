@@ -12,21 +12,15 @@ import machine
 BUILDS = {
     "--release -p cells": {
         "WAGGLE": "--bin=waggle",
-        "COMMIT_BENCH": "--bench=commit",
-        "LINKS_BENCH": "--bench=links",
         "WAGGLE_OLD_LOGS": "--example=old_logs",
-        "CASSANDRA_BENCH": "--example=cassandra",
     },
     "--release -p tests-workday": {"WAGGLE_WORKDAY": "--bin=workday"},
-    # These plan, simulate, count or drive a test. They share the build of `tests/run`. In the build above, the
-    # simulator would enable Tokio's test clock in the measured binary.
+    # These plan, fill a store or drive a test. In the build above, the simulator that they depend on would enable
+    # Tokio's test clock in the measured binary.
     "--workspace --examples": {
         "WAGGLE_PLANNER": "--bin=waggle",
-        "WAGGLE_SIM": "--bin=waggle-sim",
         "WAGGLE_SEED": "--example=seed",
         "WAGGLE_SUITE": "--test=suite",
-        "COSTS_TEST": "--test=costs",
-        "IDLE_CHANNELS_BENCH": "--example=idle_channels",
     },
 }
 

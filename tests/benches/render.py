@@ -4,7 +4,8 @@
 |---|---|
 | `durable_posts.one_p50_ms` | The median and range of a figure of the benchmark `durable-posts` |
 | `FIGURE.median`, `FIGURE.max` | One number |
-| `FIGURE / FIGURE`, `FIGURE / 1024` | The ratio of the medians, with the range of the samples' ratios |
+| `FIGURE / 1024` | The same in another unit |
+| `FIGURE / FIGURE` | The ratio of the medians, and the range of the samples' ratios. Its row must show both figures. |
 | `A, B` | Both, with a slash between them |
 | `origins` | A table of each benchmark's build and machine |
 | `FIGURE <= 4`, `FIGURE >= 4` | In targets.txt: a `Comparison` of the median |
@@ -14,8 +15,10 @@ A template's expression uses one benchmark. pages/figures.json keeps its text, u
 
 import dataclasses
 import json
+import operator
 import re
 import statistics
+from collections.abc import Callable
 from pathlib import Path
 from typing import TypedDict
 
@@ -92,10 +95,10 @@ class Figure:
         return Figure(dividend / self.value, [dividend / sample for sample in self.samples])
 
     def __le__(self, target: float) -> "Comparison":
-        return Comparison(self, self.value <= target)
+        return Comparison(self, operator.le, target)
 
     def __ge__(self, target: float) -> "Comparison":
-        return Comparison(self, self.value >= target)
+        return Comparison(self, operator.ge, target)
 
     def __str__(self) -> str:
         low, high = number(min(self.samples)), number(max(self.samples))
@@ -105,7 +108,9 @@ class Figure:
 @dataclasses.dataclass
 class Comparison:
     figure: Figure
-    is_met: bool
+    # Takes a value and a limit.
+    holds: Callable[[float, float], bool]
+    limit: float
 
 
 @dataclasses.dataclass

@@ -1,7 +1,5 @@
 """The rows that compare a store of many workspaces with one of a tenth of that size, on one node with its defaults."""
 
-import http.client
-import json
 import tempfile
 import time
 from collections.abc import Callable
@@ -13,10 +11,8 @@ from rows import Samples, rounded, wait_until_quiet
 from search import wait_until_indexed
 from servers import Cassandra
 
-SENDERS, POSTS, FORMS, SIGN_INS = 16, 2000, 300, 5
 # The work of a start or takeover is counted for at least this long, and until the search index is current.
-SETTLE_SECONDS, IDLE_SECONDS = 4, 5
-FORM = {"workspace": "bench", "name": "user0", "password": "a long enough password"}
+SETTLE_SECONDS = 4
 
 
 def cpu_ms(pid: int) -> float:
@@ -29,17 +25,6 @@ def cost_ms(node: Node, work: Callable[[], object], times: int = 1) -> float:
     for _ in range(times):
         work()
     return (cpu_ms(node.pid) - before) / times
-
-
-def web(node: Node, action: str, body: dict[str, str], cookie: str = "") -> str:
-    """Sends a browser's request, and returns the cookies of the response."""
-    connection = http.client.HTTPConnection("127.0.0.1", node.port)
-    headers = {"Origin": f"http://127.0.0.1:{node.port}", "Content-Type": "application/json", "Cookie": cookie}
-    connection.request("POST", f"/web/{action}", json.dumps(body), headers)
-    reply = connection.getresponse()
-    if reply.status != 200:
-        raise RuntimeError(f"{action}: {reply.read()!r}")
-    return "; ".join(value.split(";")[0] for value in reply.headers.get_all("Set-Cookie", []))
 
 
 def post_all(node: Node, town: Town, count: int, window: int = 1) -> None:
@@ -64,9 +49,6 @@ class Installation:
         self.data, self.url, self.takeovers = data, url, 0
         programs.output("WAGGLE_SEED", url or f"{data}/store.redb", workspaces)
         with self.start() as node:
-            self.town = Town(node, SENDERS, [[user] for user in range(SENDERS)])
-            link = Operator(node.operator).ask("user.link", workspace="bench", user="user0")["url"]
-            web(node, "password", FORM, web(node, "link/confirm", {"code": link.rsplit("/", 1)[1]}))
             settle(node)
             wait_until_quiet(node)
 
@@ -82,10 +64,6 @@ class Installation:
             node.child.wait(machine.STEP_S)
         with self.start() as node:
             figures |= {"start_ready_ms": node.ready_ms, "start_cpu_ms": settle(node)}
-            figures["form_cpu_ms"] = cost_ms(node, lambda: web(node, "info", {}), FORMS)
-            figures["sign_in_cpu_ms"] = cost_ms(node, lambda: web(node, "signin", FORM), SIGN_INS)
-            figures["idle_cpu_ms_per_s"] = cost_ms(node, lambda: time.sleep(1), IDLE_SECONDS)
-            figures["post_cpu_ms"] = cost_ms(node, lambda: post_all(node, self.town, POSTS)) / POSTS
         return figures
 
 

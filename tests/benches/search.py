@@ -5,6 +5,7 @@ import itertools
 import json
 import random
 import re
+import statistics
 import subprocess
 import tempfile
 import threading
@@ -13,6 +14,7 @@ import urllib.parse
 import zipfile
 from pathlib import Path
 
+import latency
 import machine
 from node import PLAIN, Node, Operator, Town, write_lines
 from rows import Samples, restarts, rounded, under_load
@@ -24,9 +26,9 @@ VOCABULARY = [f"w{number}q" for number in range(50_000)]
 # Zipf's law. The most frequent word is in about two thirds of the messages.
 WEIGHTS = list(itertools.accumulate(1 / rank for rank in range(1, len(VOCABULARY) + 1)))
 WORDS_PER_MESSAGE = 12
-QUERIES = 500
+# After this many queries, one asks for the commonest word.
+QUERIES = 50
 POSTS_PER_SECOND = 1000
-LOAD_SECONDS = 5
 
 
 def words(rng: random.Random, count: int) -> list[str]:
@@ -89,7 +91,23 @@ def latencies_ms(port: int, token: str, queries: list[dict[str, str]]) -> list[f
         reply = json.loads(body)
         if not reply["ok"] or "warning" in reply:
             raise RuntimeError(f"{arguments}: {reply}")
-    return sorted(took)
+    return took
+
+
+def query_sample(node: Node, token: str, rng: random.Random, seconds: int) -> dict[str, float]:
+    meter, end = machine.Meter(node), time.monotonic() + seconds
+    took, commonest = [], []
+    while time.monotonic() < end:
+        took += latencies_ms(node.port, token, [query(rng) for _ in range(QUERIES)])
+        commonest += latencies_ms(node.port, token, [{"query": VOCABULARY[0]}])
+
+    took.sort()
+    return {
+        "p50_ms": took[len(took) // 2],
+        "p99_ms": took[len(took) * 99 // 100],
+        "commonest_ms": statistics.median(commonest),
+        "foreign_core": meter.stop()["foreign_core"],
+    }
 
 
 def heap_mib(pid: int) -> float:
@@ -117,10 +135,7 @@ def measure_queries(samples: Samples, repeats: int, scale: float) -> None:
             samples.add(**{f"{name}_{key}": value for key, value in rounded(figures).items()})
             token = operator.ask("token.create", workspace="bench", user="u0user0001")["token"]
             for seed in range(repeats):
-                rng = random.Random(seed)
-                took = latencies_ms(node.port, token, [query(rng) for _ in range(QUERIES)])
-                common = latencies_ms(node.port, token, [{"query": VOCABULARY[0]}] * 9)
-                figures = {"p50_ms": took[QUERIES // 2], "p99_ms": took[QUERIES * 99 // 100], "commonest_ms": common[4]}
+                figures = query_sample(node, token, random.Random(seed), latency.seconds(scale))
                 samples.add(**{f"{name}_{key}": value for key, value in rounded(figures).items()})
         town = Town(node, 100, [[user] for user in range(100)], name="load")
         load = town.hellos(manual=True), write_lines("channels.txt", town.channels)
@@ -137,10 +152,10 @@ def measure_posts(samples: Samples, repeats: int, scale: float, is_indexed: bool
     with Node(None, {**PLAIN, "search.enabled": str(is_indexed).lower()}) as node:
         town = Town(node, 32, [range(32)] * CHANNELS)
         channels, hellos = write_lines("channels.txt", town.channels * 2), town.hellos(manual=True)
-        count, name = int(POSTS_PER_SECOND * LOAD_SECONDS * scale), "indexed" if is_indexed else "plain"
+        count, name = POSTS_PER_SECOND * latency.seconds(scale), "indexed" if is_indexed else "plain"
         for _ in range(repeats):
             lags: list[int] = []
-            is_done, cpu_s = threading.Event(), node.cpu_s()
+            is_done, meter = threading.Event(), machine.Meter(node)
             sampler = threading.Thread(target=sample_lag, args=(Operator(node.operator), lags, is_done))
             if is_indexed:
                 sampler.start()
@@ -149,7 +164,8 @@ def measure_posts(samples: Samples, repeats: int, scale: float, is_indexed: bool
             finally:
                 is_done.set()
             figures = {"ack_p50_ms": sent["p50_ms"], "ack_p99_ms": sent["p99_ms"], "refused": sent["refused"]}
-            figures["cpu_us_a_post"] = 1e6 * (node.cpu_s() - cpu_s) / count
+            used = meter.stop()
+            figures |= {"cpu_us_a_post": 1e6 * used["server_cpu_s"] / count, "foreign_core": used["foreign_core"]}
             if is_indexed:
                 sampler.join()
                 figures["lag_max_ms"] = max(lags, default=0)

@@ -10,11 +10,11 @@ import socket
 import subprocess
 import tempfile
 import time
+import urllib.request
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import edge
 import machine
 from machine import Process
 from node import OPERATORS, PLAIN, Node, Town, field, metrics, varint, write_lines
@@ -109,8 +109,12 @@ class Template:
     def invite(self, channel: str, members: list[int]) -> None:
         """The first member invites the others. An operator's command for each would also write to the audit log."""
         if users := ",".join(self.town.users[user] for user in members[1:]):
-            arguments, token = {"channel": channel, "users": users}, self.town.tokens[members[0]]
-            edge.post(self.town.node.port, "/api/conversations.invite", arguments, authorization=f"Bearer {token}")
+            url = f"http://127.0.0.1:{self.town.node.port}/api/conversations.invite"
+            body = json.dumps({"channel": channel, "users": users}).encode()
+            headers = {"Authorization": f"Bearer {self.town.tokens[members[0]]}", "Content-Type": "application/json"}
+            with urllib.request.urlopen(urllib.request.Request(url, body, headers), timeout=machine.STEP_S) as response:
+                if not (reply := json.load(response))["ok"]:
+                    raise RuntimeError(f"an invitation failed: {reply}")
 
     def close(self) -> None:
         shutil.rmtree(self.data, ignore_errors=True)

@@ -9,8 +9,8 @@ import render
 
 # The exit status of `run` after it has measured everything, if a verdict is a failure.
 FAILURE_STATUS = 3
-KNOWN_MISS = "# known miss"
-BASELINE = "baseline."
+KNOWN_MISS = "known miss"
+BOUND = re.compile(rf"{KNOWN_MISS}, bound (\d[\d_]*(?:\.\d+)?)")
 
 
 class Outcome(enum.Enum):
@@ -20,13 +20,15 @@ class Outcome(enum.Enum):
     TRIAL = "not judged in a trial run"
     NOT_CHECKED = "not checked"
     MISSED = "MISSED"
+    BEYOND_BOUND = "MISSED, AND BEYOND THE BOUND OF ITS KNOWN MISS"
     INVALID = "INVALID"
 
 
 @dataclasses.dataclass(frozen=True)
 class Target:
     expression: str
-    is_known_miss: bool = False
+    # The text after `#`. A known miss has its bound there.
+    mark: str = ""
 
     @property
     def benchmarks(self) -> set[str]:
@@ -42,7 +44,7 @@ class Verdict:
 
     @property
     def is_failure(self) -> bool:
-        return self.outcome in (Outcome.MISSED, Outcome.INVALID)
+        return self.outcome in (Outcome.MISSED, Outcome.BEYOND_BOUND, Outcome.INVALID)
 
     def __str__(self) -> str:
         return f"target {self.target.expression}: {self.outcome.value}: {self.detail}"
@@ -50,7 +52,7 @@ class Verdict:
 
 def parse(text: str) -> list[Target]:
     lines = (line.strip() for line in text.splitlines())
-    return [Target(line.split("#")[0].strip(), KNOWN_MISS in line) for line in lines if re.match("[^#]", line)]
+    return [Target(*(part.strip() for part in line.split("#", 1))) for line in lines if re.match("[^#]", line)]
 
 
 ALL = parse((render.HERE / "targets.txt").read_text())
@@ -68,28 +70,43 @@ def compare(expression: str, results: dict[str, render.Measured]) -> render.Comp
     return value
 
 
+def bound_of(target: Target, comparison: render.Comparison) -> float | None:
+    """Returns the worst value that a known miss may have, or None for another target."""
+    if not target.mark:
+        return None
+    found = BOUND.fullmatch(target.mark)
+    if not found:
+        raise ValueError(f"its mark must be `# {KNOWN_MISS}, bound NUMBER`")
+    bound = float(found[1])
+    if comparison.holds(bound, comparison.limit):
+        raise ValueError("its bound meets the target, so remove the mark")
+    return bound
+
+
 def verdict(target: Target, results: dict[str, render.Measured], is_trial: bool) -> Verdict:
     if absent := sorted(target.benchmarks - results.keys()):
         return Verdict(target, Outcome.NOT_CHECKED, f"it also needs {', '.join(absent)}")
-    has_baseline = any(figure.startswith(BASELINE) for name in target.benchmarks for figure in results[name])
-    # A baseline has the same figures as the build, so the target's names can be checked without it.
-    expression = target.expression if has_baseline else target.expression.replace(f".{BASELINE}", ".")
+
     try:
-        comparison = compare(expression, results)
-        is_met, detail = comparison.is_met, str(comparison.figure)
+        comparison = compare(target.expression, results)
+        bound = bound_of(target, comparison)
     except ZeroDivisionError:
-        is_met, detail = False, "its divisor is 0"
+        return Verdict(target, Outcome.TRIAL if is_trial else Outcome.MISSED, "its divisor is 0")
     except KeyError as error:
         return Verdict(target, Outcome.INVALID, f"the benchmark produced no figure {error}")
     except (AttributeError, NameError, SyntaxError, TypeError, ValueError) as error:
         return Verdict(target, Outcome.INVALID, str(error))
-    if expression != target.expression:
-        return Verdict(target, Outcome.NOT_CHECKED, "it needs WAGGLE_BASELINE")
+
+    value, detail = comparison.figure.value, str(comparison.figure)
+    is_met = comparison.holds(value, comparison.limit)
     if is_trial:
         return Verdict(target, Outcome.TRIAL, detail)
-    if target.is_known_miss:
-        return Verdict(target, Outcome.NOW_MET if is_met else Outcome.KNOWN_MISS, detail)
-    return Verdict(target, Outcome.MET if is_met else Outcome.MISSED, detail)
+    if bound is None:
+        return Verdict(target, Outcome.MET if is_met else Outcome.MISSED, detail)
+    if is_met:
+        return Verdict(target, Outcome.NOW_MET, detail)
+    outcome = Outcome.KNOWN_MISS if comparison.holds(value, bound) else Outcome.BEYOND_BOUND
+    return Verdict(target, outcome, f"{detail}, bound {render.number(bound)}")
 
 
 def report(targets: Iterable[Target], results: dict[str, render.Measured], is_trial: bool) -> int:

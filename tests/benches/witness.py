@@ -10,17 +10,38 @@ import signal
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
-from machine import OUT, WAGGLE
+from machine import OUT, STEP_S, WAGGLE
 from node import PLAIN, Operated, Operator, Town, port_of, settings_of
 from rows import Samples, rounded
-from storing_regions import CLIENTS, FIRST, ROUND_TRIP_MS, SECOND, WORKSPACES, Writer, wait_for
 
 # The number of posts in flight, and a client's pause before it repeats a refused one.
 WRITERS, RETRY_S = 64, 0.25
-WITNESS = "witness"
+FIRST, SECOND, WITNESS = "region-1", "region-2", "witness"
+ROUND_TRIP_MS = 100
+# The number of workspaces, and of those that are created at a time.
+WORKSPACES, CLIENTS = 1000, 16
+
+
+def wait_for(holds: Callable[[], object], interval_s: float = 0.1) -> None:
+    deadline = time.monotonic() + STEP_S
+    while not holds():
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"a step took more than {STEP_S} s")
+        time.sleep(interval_s)
+
+
+def is_post_accepted(port: int, town: Town) -> bool:
+    body = json.dumps({"channel": town.channels[0], "text": "a short message"}).encode()
+    headers = {"Authorization": f"Bearer {town.tokens[0]}", "Content-Type": "application/json; charset=utf-8"}
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=STEP_S)) as connection:
+        try:
+            connection.request("POST", "/api/chat.postMessage", body, headers)
+            return json.load(connection.getresponse())["ok"]
+        except (OSError, http.client.HTTPException):
+            return False
 
 
 class Arrangement(Operated):
@@ -57,14 +78,10 @@ class Arrangement(Operated):
 
         def post(town: Town) -> float:
             def is_accepted() -> bool:
-                writer = Writer(self.ports[region], town)
-                with contextlib.closing(writer.connection):
-                    try:
-                        writer.post()
-                    except (RuntimeError, OSError, http.client.HTTPException) as error:
-                        refusals.append(error)
-                        return False
-                return True
+                if is_post_accepted(self.ports[region], town):
+                    return True
+                refusals.append(town)
+                return False
 
             wait_for(is_accepted, RETRY_S)
             return time.monotonic() - began

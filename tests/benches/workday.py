@@ -5,7 +5,7 @@
 | `WAGGLE_BASELINE` | None | A build of the last release. It is measured as well as `WAGGLE`. |
 | `WORKDAY_CLIENT` | `current` | With `baseline`, people use the web client of 9d918a5b. |
 | `WORKDAY_PEOPLE` | 2000 | The rate and the time of the set-up grow with it. A database serves half of them. |
-| `WORKDAY_SECONDS` | 10 | The length of a sample of the day, and of the warm-up. The others are in proportion. |
+| `WORKDAY_SECONDS` | 10 | The length of the warm-up. The samples are in proportion, and a latency's lasts 30 s. |
 | `WAGGLE_SEEDS` | target/benches/seeds | Keeps the stores with the people's past. |
 """
 
@@ -19,6 +19,7 @@ import zipfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import latency
 import machine
 from deployment import (
     BUILDS,
@@ -39,6 +40,7 @@ from servers import Cassandra
 from subjects import UNINDEXED
 
 SECONDS = float(os.environ.get("WORKDAY_SECONDS", "10"))
+LATENCY_SECONDS = latency.SAMPLE_SECONDS * SECONDS / 10
 # In the busy day, people act this many times as often.
 BUSY_SPEED = 3
 # A database serves this share of the people, because it shares the cores with the node and the clients.
@@ -46,7 +48,8 @@ DATABASE_SCALE = 0.5
 # The index's commit and the store's checkpoint follow the last post within the first time. People who have just
 # become idle send their heartbeats together, so only a multiple of the second gives the mean.
 SETTLE_SECONDS, HEARTBEAT_SECONDS = 3.2 * SECONDS, 2 * SECONDS
-SEQUENTIAL_POSTS = 200
+# One sender posts this many messages in a row, and pauses so that the store does not grow by much.
+SEQUENTIAL_POSTS, SEQUENCE_PAUSE_SECONDS = 100, 1
 FILE_POSTS, FILE_CHANNELS = 32_000, 32
 DELIVERY_P99_MS_MAX = 100
 # The search for the limit changes the speed by these factors: first in short trials, and then in long ones.
@@ -90,9 +93,16 @@ def measure_days(samples: Samples, deployments: dict[str, Deployment], repeats: 
         # A deployment that is measured alone keeps its pace between the samples.
         if not deployment.is_working:
             deployment.pace(DAY)
-        add(samples, f"{prefix}day.", deployment.sample(SECONDS))
+        add(samples, f"{prefix}day.", deployment.sample(LATENCY_SECONDS))
         if len(deployments) > 1:
             deployment.finish()
+
+
+def post_in_sequence(deployment: Deployment, seconds: float) -> None:
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        deployment.office.command("sequence", posts=SEQUENTIAL_POSTS)
+        time.sleep(SEQUENCE_PAUSE_SECONDS)
 
 
 def measure_parts(samples: Samples, deployments: dict[str, Deployment]) -> None:
@@ -101,8 +111,9 @@ def measure_parts(samples: Samples, deployments: dict[str, Deployment]) -> None:
         deployment.finish()
         add(samples, f"{prefix}idle.", at_rest(deployment))
         add(samples, f"{prefix}alone.", phase(deployment, POSTS_ALONE, SECONDS / 2))
-        deployment.office.command("sequence", posts=SEQUENTIAL_POSTS)
-        add(samples, prefix, {"one_sender_p50_ms": deployment.report()["ack_p50_ms"], "people": deployment.people})
+        used = deployment.sample(LATENCY_SECONDS, functools.partial(post_in_sequence, deployment))
+        add(samples, f"{prefix}one_sender.", {name: used[name] for name in ("ack_p50_ms", "foreign_core")})
+        add(samples, prefix, {"people": deployment.people})
 
 
 def measure_growth(
@@ -171,7 +182,7 @@ def measure_rates(
     for name, speed in speeds.items():
         deployment.pace(DAY, speed)
         for _ in range(repeats):
-            add(samples, f"{prefix}{name}.", deployment.sample(SECONDS / 2))
+            add(samples, f"{prefix}{name}.", deployment.sample(LATENCY_SECONDS))
 
 
 def measure_database(

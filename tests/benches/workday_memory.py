@@ -20,7 +20,7 @@ from node import metrics
 from office import DAY, PEOPLE, POSTS_PER_PERSON_S, Seed, scratch
 from rows import Samples
 from subjects import UNINDEXED
-from workday import SECONDS, add
+from workday import LATENCY_SECONDS, add
 from workday_costs import CACHE
 
 POSTS_PER_PERSON = int(os.environ.get("WORKDAY_POSTS", "430"))
@@ -128,7 +128,8 @@ def within_budget(name: str, seed: Seed, budget_mib: int, samples: Samples, repe
         add(samples, f"{name}.", {"unloads": counts.get("waggle_logs_unloaded_total", 0)})
         deployment.pace(DAY)
         for _ in range(repeats):
-            add(samples, f"{name}.", {"delivery_p99_ms": deployment.sample(SECONDS)["delivery_p99_ms"]})
+            used = deployment.sample(LATENCY_SECONDS)
+            add(samples, f"{name}.", {figure: used[figure] for figure in ("delivery_p99_ms", "foreign_core")})
 
 
 def budget(repeats: int, scale: float) -> Samples:

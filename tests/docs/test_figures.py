@@ -24,6 +24,12 @@ RISES = {"day.waggle_us": [9], "alone.waggle_us": [2], "day.database_us": [4], "
 RISES |= {f"{load}.{name}": [5000] for load in ("day", "alone") for name in ("low_per_s", "high_per_s", "total_us")}
 RISES |= {"day.fixed_cores": [14], "idle_cores": [1], "processes": [7]}
 IDENTITY = {"binary": "1", "profile": "dist", "machine": "A machine", "host": "a", "scale": 1, "repeats": 3}
+TARGETS_MAX = 50
+
+
+def figures_in(expression: str) -> set[str]:
+    names = re.findall(r"(?<![\w.])[a-z_]+\.[\w.]+", expression)
+    return {name.removesuffix(".median").removesuffix(".max") for name in names}
 
 
 class Templates(unittest.TestCase):
@@ -44,6 +50,14 @@ class Templates(unittest.TestCase):
     def test_targets_are_judged_outside_the_pages(self) -> None:
         self.assertNotRegex(" ".join(render.EXPRESSIONS), "[<>]=", "move the target to tests/benches/targets.txt")
 
+    def test_a_ratio_has_both_its_figures_beside_it(self) -> None:
+        for line in "".join(render.TEMPLATES.values()).splitlines():
+            expressions = render.EXPRESSION.findall(line)
+            ratios = [expression for expression in expressions if re.search("/ [a-z]", expression)]
+            absolute = figures_in(" ".join(set(expressions) - set(ratios)))
+            self.assertLessEqual(figures_in(" ".join(ratios)), absolute, line)
+        self.assertNotRegex(" ".join(render.EXPRESSIONS), r"_(ratio|times|x)\b", "divide the figures in the template")
+
     def test_the_pages_show_the_published_figures(self) -> None:
         for page, text in render.pages(render.load()).items():
             self.assertEqual((ROOT / page).read_text(), text, "edit the template; run tests/benches/publish --render")
@@ -61,19 +75,21 @@ class Templates(unittest.TestCase):
 
 class Targets(unittest.TestCase):
     def test_verdicts(self) -> None:
-        results = {"a-b": SAMPLES | {"zero": [0]}, "c": {"ms": [4], "baseline.ms": [2]}}
+        results = {"a-b": SAMPLES | {"zero": [0]}, "c": {"ms": [4]}}
         for line, full, trial in [
             ("a_b.ms <= 2", "MET", "TRIAL"),
             ("a_b.ms >= 2.5", "MISSED", "TRIAL"),
-            ("a_b.ms <= 1  # known miss: 2", "KNOWN_MISS", "TRIAL"),
-            ("a_b.ms <= 3  # known miss: 4", "NOW_MET", "TRIAL"),
+            ("a_b.ms <= 1  # known miss, bound 2", "KNOWN_MISS", "TRIAL"),
+            ("a_b.ms <= 1  # known miss, bound 1.9", "BEYOND_BOUND", "TRIAL"),
+            ("a_b.rate.ours >= 8000  # known miss, bound 6_000", "KNOWN_MISS", "TRIAL"),
+            ("a_b.rate.ours >= 8000  # known miss, bound 6_001", "BEYOND_BOUND", "TRIAL"),
+            ("a_b.ms <= 3  # known miss, bound 4", "NOW_MET", "TRIAL"),
+            ("a_b.ms <= 1  # known miss", "INVALID", "INVALID"),
+            ("a_b.ms <= 3  # known miss, bound 2", "INVALID", "INVALID"),
             ("1 / a_b.zero <= 1", "MISSED", "TRIAL"),
-            ("c.ms / c.baseline.ms <= 1", "MISSED", "TRIAL"),
             ("a_b.ms.median / c.ms <= 0.5", "MET", "TRIAL"),
             ("a_b.ms / d.ms <= 1", "NOT_CHECKED", "NOT_CHECKED"),
-            ("a_b.ms / a_b.baseline.ms <= 0.5", "NOT_CHECKED", "NOT_CHECKED"),
-            ("a_b.ms / a_b.baseline.typo <= 1", "INVALID", "INVALID"),
-            ("a_b.typo <= 1  # known miss: 2", "INVALID", "INVALID"),
+            ("a_b.typo <= 1  # known miss, bound 2", "INVALID", "INVALID"),
             ("a_b.rate <= 1", "INVALID", "INVALID"),
             ("a_b.ms == 2", "INVALID", "INVALID"),
         ]:
@@ -87,6 +103,21 @@ class Targets(unittest.TestCase):
         typos = targets.parse("raedy.ready_ms <= 1\nready_ms <= 1")
         self.assertEqual(targets.without_benchmark(targets.ALL + typos, benchmarks), typos)
 
+    def test_publish_runs_every_benchmark_and_shows_the_figures_of_every_target(self) -> None:
+        self.assertCountEqual(runpy.run_path(str(BENCHES / "run"))["ROWS"], render.BENCHMARKS)
+        self.assertLessEqual(len(targets.ALL), TARGETS_MAX)
+        published = figures_in(" ".join(render.EXPRESSIONS))
+        for target in targets.ALL:
+            self.assertLessEqual(figures_in(target.expression), published)
+
+    def test_every_line_is_valid(self) -> None:
+        results = {name: {} for name in render.BENCHMARKS}
+        for name in figures_in(" ".join(render.EXPRESSIONS)):
+            benchmark, figure = name.split(".", 1)
+            results[benchmark.replace("_", "-")][figure] = [1]
+        verdicts = [targets.verdict(target, results, is_trial=True) for target in targets.ALL]
+        self.assertEqual([str(verdict) for verdict in verdicts if verdict.is_failure], [])
+
     def test_run_saves_the_samples_and_fails_on_a_miss(self) -> None:
         script = runpy.run_path(str(BENCHES / "run"))
         saved = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "samples.json")
@@ -94,18 +125,21 @@ class Targets(unittest.TestCase):
         self.enterContext(mock.patch("signal.signal"))
         self.enterContext(mock.patch("resource.setrlimit"))
         self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+        marked = targets.parse("search.ready_ms <= 2  # known miss, bound 5")
+        self.enterContext(mock.patch.object(targets, "ALL", marked))
         for figures, scale, status in [
+            ({"ready_ms": [4]}, "1", 0),
             ({"ready_ms": [1]}, "1", 0),
             ({"ready_ms": [9999]}, "1", 3),
             ({"ready_ms": [9999]}, "0.1", 0),
             ({"renamed_ms": [1]}, "0.1", 3),
         ]:
-            samples = script["rows"].Samples("ready")
+            samples = importlib.import_module("rows").Samples("search")
             samples.update(figures)
-            script["ROWS"]["ready"] = mock.Mock(return_value=samples)
-            with mock.patch("sys.argv", ["run", "ready", "--scale", scale, "--save", str(saved)]):
+            script["ROWS"]["search"] = mock.Mock(return_value=samples)
+            with mock.patch("sys.argv", ["run", "search", "--scale", scale, "--save", str(saved)]):
                 self.assertEqual(script["main"](), status, figures)
-            self.assertEqual(json.loads(saved.read_text()), {"ready": figures})
+            self.assertEqual(json.loads(saved.read_text()), {"search": figures})
 
     def test_publish_tells_a_miss_from_a_failed_benchmark(self) -> None:
         run = runpy.run_path(str(BENCHES / "publish"))["run"]
@@ -142,7 +176,7 @@ class SavedSamples(unittest.TestCase):
 
     def test_they_replace_only_their_own_figures_origins_and_costs(self) -> None:
         result, page = self.publish()
-        self.assertEqual(result.returncode, 0, result.stderr)
+        self.assertEqual(result.returncode, targets.FAILURE_STATUS, result.stderr)
         measured = ["kills", "workday-rates"]
         self.assertIn(f"| `abc` | `dist` | A machine | `{'`, `'.join(measured)}` |", page.read_text())
         self.assertIn("any sender, s | 400 |", page.read_text())

@@ -24,7 +24,9 @@ const HISTORY = scaled(50_000);
 const STAGES = 5;
 const MESSAGES_PER_S = 1000;
 const SENDERS = 4;
-const KEYS = Math.max(20, Math.ceil(100 * SCALE));
+const KEY_DELAY_MS = 80;
+/** At full scale, typing lasts 30 s. */
+const KEYS = Math.max(20, Math.ceil((30_000 / KEY_DELAY_MS) * SCALE));
 
 const quantile = (values: number[], share: number) =>
   Math.round(values.toSorted((a, b) => a - b)[Math.floor((values.length - 1) * share)] ?? Number.NaN);
@@ -116,16 +118,17 @@ async function scrolling(page: Page, devtools: CDPSession, channel: string) {
   await page.goto(`/client/${channel}`);
   await expect(message(page, `message ${HISTORY}`)).toBeVisible();
   const start = performance.now();
-  const heaps: Record<string, number> = {};
+  const heaps: number[] = [];
   let [rows_max, nodes_max] = [0, 0];
   for (let stage = 0; stage <= STAGES; stage++) {
     const passed = Math.round((HISTORY * stage) / STAGES);
     if (passed) rows_max = Math.max(rows_max, await list(page).evaluate(scrollBackTo, HISTORY - passed + 1));
     await devtools.send("HeapProfiler.collectGarbage");
-    heaps[`heap_kib_at_${passed}`] = Math.round((await devtools.send("Runtime.getHeapUsage")).usedSize / 1024);
+    heaps.push((await devtools.send("Runtime.getHeapUsage")).usedSize / 1024);
     nodes_max = Math.max(nodes_max, (await devtools.send("Memory.getDOMCounters")).nodes);
   }
-  return { rows_max, nodes_max, ...heaps, scroll_s: Math.round((performance.now() - start) / 1000) };
+  const scroll_s = Math.round((performance.now() - start) / 1000);
+  return { rows_max, nodes_max, heap_max_kib: quantile(heaps, 1), scroll_s };
 }
 
 async function typing(page: Page, server: Server, sender: Person, channel: string) {
@@ -155,7 +158,7 @@ async function typing(page: Page, server: Server, sender: Person, channel: strin
     }
   }, 10);
   await sleep(500);
-  await page.keyboard.type("x".repeat(KEYS), { delay: 80 });
+  await page.keyboard.type("x".repeat(KEYS), { delay: KEY_DELAY_MS });
   const messages_per_s = Math.round((stored * 1000) / (performance.now() - start));
   clearInterval(timer);
   for (const client of clients) client.close();
