@@ -16,8 +16,9 @@ const BYTES_KEPT_PER_OLD_KEY_MAX: f64 = 32.0;
 const BYTES_KEPT_PER_REPLY_MAX: f64 = 900.0;
 const OLD_POSTS: usize = 2 * BUCKET_ROWS as usize - 1024;
 const POSTS_IN_FLIGHT: usize = 32;
-const REPLIES_PER_SAMPLE: usize = 32;
-const REPLY_SAMPLES: usize = 16;
+/// Together, the replies fill a bucket, and several times the channel's cache of events.
+const REPLIES_PER_SAMPLE: usize = 512;
+const REPLY_SAMPLES: usize = 8;
 const KEY_READS: &str = "waggle_key_reads_total";
 
 fn post(sender: &mut Client, frame: &[u8]) -> Result<()> {
@@ -26,7 +27,12 @@ fn post(sender: &mut Client, frame: &[u8]) -> Result<()> {
 }
 
 /// Returns the heap's growth per reply over a long run, which includes the growth of the tables.
-fn bytes_kept_per_reply(node: &CountedNode, sender: &mut Client, channel: &str, parent_us: u64) -> Result<f64> {
+fn bytes_kept_per_reply(
+    node: &CountedNode,
+    sender: &mut Client,
+    channel: &str,
+    parent_us: u64,
+) -> Result<f64> {
     let reply = client::post_with(channel, String::new(), parent_us);
     let mut heaps = Vec::with_capacity(REPLY_SAMPLES);
     for _ in 0..REPLY_SAMPLES {
@@ -36,6 +42,7 @@ fn bytes_kept_per_reply(node: &CountedNode, sender: &mut Client, channel: &str, 
         heaps.push(heap_bytes(node));
     }
 
+    println!("heap after each {REPLIES_PER_SAMPLE} replies: {heaps:?}");
     Ok(slope(&heaps) / REPLIES_PER_SAMPLE as f64)
 }
 
@@ -82,7 +89,10 @@ pub fn failures(node: CountedNode, token: &str, [old, young]: [&str; 2]) -> Resu
     assert_eq!(untimed_reads - load_reads, 2.0, "a key without a time is searched in two buckets");
 
     let kept_per_reply = bytes_kept_per_reply(&node, &mut sender, young, parent_us)?;
-    assert!(kept_per_reply > 0.0, "the heap shrank by {kept_per_reply} bytes per reply, so the run shows nothing");
+    assert!(
+        kept_per_reply > 0.0,
+        "the heap shrank by {kept_per_reply} bytes per reply, so the run shows nothing"
+    );
     let failures = [
         check("buckets of keys read to load an old log", load_reads, 0.0),
         check("bytes allocated to load an old log", load_bytes, LOAD_BYTES_MAX),
