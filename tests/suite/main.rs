@@ -32,5 +32,6 @@ mod store_contract;
 mod stored_data;
 mod tidy;
 mod traces;
+mod units;
 mod up;
 mod world;
