@@ -401,7 +401,7 @@ tests:
   - name: A backup is restored in the second hour.
     interval: 1m
     input_series:
-      - { series: 'waggle_store_rollback_timestamp_seconds{instance="a:1"}', values: _x60 3600x1500 }
+      - { series: 'waggle_store_rollback_timestamp_seconds{instance="a:1"}', values: _x60 3600x70 }
     alert_rule_test:
       - { eval_time: 30m, alertname: WaggleStoreWentBack, exp_alerts: [] }
       - eval_time: 2h
@@ -411,7 +411,6 @@ tests:
             exp_annotations:
               summary: The store went back in time, so revoked tokens may work again.
               runbook_url: docs/operating/alerts.md#wagglestorewentback
-      - { eval_time: 25h10m, alertname: WaggleStoreWentBack, exp_alerts: [] }
 
   - name: A disk becomes full, and then has space again.
     interval: 15s

@@ -9,7 +9,12 @@ use tokio::process::{Child, Command};
 
 #[tokio::test]
 async fn promtool_accepts_the_configuration_and_passes_the_rule_tests() -> Result<()> {
-    for args in [["check", "config", "prometheus.yml"], ["test", "rules", "rules.test.yml"]] {
+    let commands = [
+        ["check", "config", "prometheus.yml"],
+        ["test", "rules", "rules.test.yml"],
+        ["test", "rules", "rules.daily.test.yml"],
+    ];
+    for args in commands {
         let output = Command::new("promtool").args(args).current_dir(repository_path(FOLDER)).output().await;
         let output = output.context("starting promtool: tests/run installs it")?;
         ensure!(output.status.success(), "{}{}", utf8(&output.stdout), utf8(&output.stderr));
