@@ -194,11 +194,6 @@ mod tests {
     }
 
     #[test]
-    fn log_invariants_hold_in_more_than_a_million_states() {
-        assert!(holds(LOG) >= 1_000_000);
-    }
-
-    #[test]
     fn delayed_first_attempt_is_not_duplicated() {
         holds(GUESS);
     }
@@ -224,11 +219,6 @@ mod tests {
     }
 
     #[test]
-    fn a_cursor_older_than_the_log_skips() {
-        holds(SKIP);
-    }
-
-    #[test]
     fn a_key_older_than_the_window_is_found_in_its_bucket() {
         holds(WINDOW);
     }
@@ -249,48 +239,10 @@ mod tests {
     }
 
     #[test]
-    fn each_broken_rule_violates_its_invariant() {
-        use Variant::*;
-        let cases = [
-            (TailOnly, EPOCHS, "tail check alone lets the epoch decrease"),
-            (NoTsGuard, TS, "speculation without time condition lets ts decrease"),
-            (BlindRetry, ONE_SEQ, "retry without key lookup is duplicated"),
-            (GuessedRetry, ONE_SEQ, "speculative retry is duplicated"),
-            (GuessAtArrival, ONE_SEQ, "tail report newer than the message duplicates it"),
-            (FirstNeedsNoWindow, ONE_SEQ, "one speculative append does not make every first attempt new"),
-            (OpenOnReport, EPOCHS, "opening a bucket on a report lets the epoch decrease"),
-            (OpenOnUnknown, DENSE, "opening a bucket on an unanswered append breaks dense seq"),
-            (HeadTtl, CONTENT, "a head that expires starts the log again"),
-            (SettleByTail, ACKED, "settling by the tail acks a message that is not there"),
-            (FanOutEarly, DELIVERED, "fan out before the append delivers what is not there"),
-            (FanOutOwnOnly, NO_GAP, "rows of others must be fanned out too"),
-            (ApplyEarly, CONTIGUOUS, "an event applied early leaves a gap behind"),
-            (TwoTurns, NO_GAP, "snapshot separate from registration leaves a gap"),
-            (ForgetOld, ONE_SEQ, "forgotten key is duplicated"),
-            (LookUpOneBucket, ONE_SEQ, "message may be in a later bucket than its key suggests"),
-            (TrustKeyTime, ONE_SEQ, "key from a fast clock points past its message"),
-            (ViewByArrival, FOLD, "view write without timestamp reverts the view"),
-            (AppliedFirst, FOLD, "applied must wait for the view write"),
-            (RetainEarly, FOLD, "retention ahead of applied loses events for the view"),
-            (DropHeads, CONTENT, "a head deleted with its bucket lets an old request in"),
-            (RaiseUnhomed, HOME, "raising a slot that the channel left sets two slots against each other"),
-        ];
-        for (variant, property, claim) in cases {
-            println!("{claim}");
-            breaks(variant, property);
-        }
-    }
-
-    #[test]
     fn stepping_down_at_every_higher_epoch_leaves_an_overridden_channel_unserved() {
         let case = of(Variant::StepDownOnHigher);
         assert_eq!(case.expected, Expected::Misses(RAISED));
         run(case.config, case.expected);
-    }
-
-    #[test]
-    fn building_another_batch_early_costs_a_refusal_and_no_message() {
-        holds(of(Variant::RebuildAfterRead).config);
     }
 
     #[test]
@@ -303,5 +255,62 @@ mod tests {
         let verdicts = [(); 2].map(|()| check(&of(Variant::BlindRetry), &|| Duration::ZERO).verdict);
         assert!(matches!(verdicts[0], Verdict::Breaks { .. }));
         assert_eq!(verdicts[0], verdicts[1]);
+    }
+
+    /// Only the nightly run has these.
+    mod full_size {
+        use super::*;
+
+        #[test]
+        fn log_invariants_hold_in_more_than_a_million_states() {
+            assert!(holds(LOG) >= 1_000_000);
+        }
+
+        #[test]
+        fn a_cursor_older_than_the_log_skips() {
+            holds(SKIP);
+        }
+
+        #[test]
+        fn building_another_batch_early_costs_a_refusal_and_no_message() {
+            holds(of(Variant::RebuildAfterRead).config);
+        }
+
+        #[test]
+        fn each_broken_rule_violates_its_invariant() {
+            use Variant::*;
+            let cases = [
+                (TailOnly, EPOCHS, "tail check alone lets the epoch decrease"),
+                (NoTsGuard, TS, "speculation without time condition lets ts decrease"),
+                (BlindRetry, ONE_SEQ, "retry without key lookup is duplicated"),
+                (GuessedRetry, ONE_SEQ, "speculative retry is duplicated"),
+                (GuessAtArrival, ONE_SEQ, "tail report newer than the message duplicates it"),
+                (FirstNeedsNoWindow, ONE_SEQ, "one speculative append does not make every first attempt new"),
+                (OpenOnReport, EPOCHS, "opening a bucket on a report lets the epoch decrease"),
+                (OpenOnUnknown, DENSE, "opening a bucket on an unanswered append breaks dense seq"),
+                (HeadTtl, CONTENT, "a head that expires starts the log again"),
+                (SettleByTail, ACKED, "settling by the tail acks a message that is not there"),
+                (FanOutEarly, DELIVERED, "fan out before the append delivers what is not there"),
+                (FanOutOwnOnly, NO_GAP, "rows of others must be fanned out too"),
+                (ApplyEarly, CONTIGUOUS, "an event applied early leaves a gap behind"),
+                (TwoTurns, NO_GAP, "snapshot separate from registration leaves a gap"),
+                (ForgetOld, ONE_SEQ, "forgotten key is duplicated"),
+                (LookUpOneBucket, ONE_SEQ, "message may be in a later bucket than its key suggests"),
+                (TrustKeyTime, ONE_SEQ, "key from a fast clock points past its message"),
+                (ViewByArrival, FOLD, "view write without timestamp reverts the view"),
+                (AppliedFirst, FOLD, "applied must wait for the view write"),
+                (RetainEarly, FOLD, "retention ahead of applied loses events for the view"),
+                (DropHeads, CONTENT, "a head deleted with its bucket lets an old request in"),
+                (
+                    RaiseUnhomed,
+                    HOME,
+                    "raising a slot that the channel left sets two slots against each other",
+                ),
+            ];
+            for (variant, property, claim) in cases {
+                println!("{claim}");
+                breaks(variant, property);
+            }
+        }
     }
 }

@@ -409,8 +409,9 @@ pub fn check_all() -> impl Iterator<Item = Report> {
     cases.map(|(rules, expected)| search::check("lost-disks", format!("{rules:?}"), rules, expected))
 }
 
+/// Only the nightly run has this test.
 #[cfg(test)]
-mod tests {
+mod full_size {
     #[test]
     fn no_surviving_event_is_destroyed_and_every_injected_bug_is_found() {
         super::check_all().for_each(|report| assert!(report.is_as_expected, "{report}: {:#?}", report.steps));

@@ -356,8 +356,9 @@ pub fn check_all() -> impl Iterator<Item = Report> {
     cases.into_iter().map(|(rules, expected)| search::check("witness", format!("{rules:?}"), rules, expected))
 }
 
+/// Only the nightly run has this test.
 #[cfg(test)]
-mod tests {
+mod full_size {
     #[test]
     fn one_region_continues_and_every_injected_bug_is_found() {
         for report in super::check_all() {

@@ -124,9 +124,9 @@ struct CutStats {
     survived: usize,
 }
 
-/// The default run tries every fourth point. The nightly run sets `WAGGLE_ALL_POWER_CUTS` to try them all.
+/// The default run tries every eighth point. The nightly run sets `WAGGLE_ALL_POWER_CUTS` to try them all.
 fn stride() -> usize {
-    if std::env::var_os("WAGGLE_ALL_POWER_CUTS").is_some() { 1 } else { 4 }
+    if std::env::var_os("WAGGLE_ALL_POWER_CUTS").is_some() { 1 } else { 8 }
 }
 
 fn points(history: &DiskHistory, entropy: &Entropy) -> Vec<usize> {

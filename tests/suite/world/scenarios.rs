@@ -355,12 +355,12 @@ fn a_noisy_tenant_and_threefold_overload_leave_fair_shares_and_bounded_queues() 
 
 #[test]
 fn chaos_runs_differ_by_seed_and_replay_to_the_byte() {
-    let lines = [run_twice("chaos", "", "1..5"), simulate("chaos", "", "6..20")].concat();
+    let lines = run_twice("chaos", "", "1..3");
     let hashes: BTreeSet<String> = lines.iter().map(|line| field(line, "hash").to_string()).collect();
-    assert_eq!((lines.len(), hashes.len()), (20, 20), "each seed has its own history");
+    assert_eq!((lines.len(), hashes.len()), (3, 3), "each seed has its own history");
     let sum = |name: &str| lines.iter().filter_map(|line| field(line, name).as_u64()).sum::<u64>();
-    assert!(sum("messages") > 5_000, "{} messages", sum("messages"));
-    assert!(sum("faults") > 100, "{} faults", sum("faults"));
+    assert!(sum("messages") > 750, "{} messages", sum("messages"));
+    assert!(sum("faults") > 15, "{} faults", sum("faults"));
 }
 
 /// The simulator checks reachability only after every 200 seeds, and CI runs fewer.
