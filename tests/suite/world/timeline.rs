@@ -9,7 +9,7 @@ const RUN: [&str; 9] = ["replay", "3", "--json", "--nodes", "3", "--fault", "pow
 
 #[test]
 fn the_readme_shows_the_run_that_is_tested_here() -> Result<()> {
-    let command = format!("-p simulations -- {} --html ", RUN.join(" ").replace(" --json", ""));
+    let command = format!("--bin waggle-sim -- {} --html ", RUN.join(" ").replace(" --json", ""));
     let readme = std::fs::read_to_string(crate::released::repository_path("README.md"))?;
     assert!(readme.contains(&command), "the README lacks `{command}`");
     Ok(())
