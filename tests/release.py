@@ -239,10 +239,21 @@ class Publication(ScriptTest):
 
 
 class Workflows(ScriptTest):
-    def test_the_matrix_has_every_nightly_part(self) -> None:
-        parts = json.loads(self.script(".github/nightly-parts", "").stdout)
-        functions = re.findall(r"^nightly_(\w+)\(\)", (ROOT / "tests/nightly/parts.sh").read_text(), re.MULTILINE)
-        self.assertCountEqual([part.replace("-", "_") for part in parts], functions)
+    def test_the_matrix_runs_every_nightly_check_once(self) -> None:
+        table = [line.split() for line in (ROOT / "tests/nightly/parts.txt").read_text().splitlines() if line[0] != "#"]
+        self.assertEqual(json.loads(self.script(".github/nightly-parts", "").stdout), [row[0] for row in table])
+        functions = re.findall(r"^nightly_check_(\w+)\(\)", (ROOT / "tests/nightly/checks.sh").read_text(), re.M)
+        checks = [check.replace("-", "_") for row in table for check in row[1:]]
+        # This one needs a release build, and runs before a release.
+        self.assertCountEqual([*checks, "copies"], functions)
+
+    def test_released_part_names_can_be_selected(self) -> None:
+        released = (
+            "kills upgrades replicas regions restores clients keycloak scenarios sizes soak scale bugs-1 bugs-2 "
+            "coverage mutants postgres parsers fuzz systemd install copies replays visits rustdoc semver slack-go "
+            "quick samba"
+        )
+        self.assertCountEqual(json.loads(self.script(".github/nightly-parts", released).stdout), released.split())
 
     def test_nightly_parts_can_be_selected(self) -> None:
         self.assertEqual(json.loads(self.script(".github/nightly-parts", "soak kills soak").stdout), ["kills", "soak"])

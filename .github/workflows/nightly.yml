@@ -1,4 +1,4 @@
-# The long runs, with one job for each part that tests/run lists.
+# The long runs, with one job for each part of tests/nightly/parts.txt.
 name: Nightly
 
 on:
@@ -7,7 +7,7 @@ on:
   workflow_dispatch:
     inputs:
       parts:
-        description: The parts to run, separated by spaces. Leave it empty for all.
+        description: The parts or checks to run, separated by spaces. Leave it empty for all.
         type: string
 
 permissions:

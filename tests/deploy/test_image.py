@@ -32,7 +32,7 @@ class Release(unittest.TestCase):
         shutil.copy(ROOT / "cells/package/compose.yaml", project)
         (project / "tls").mkdir()
         write_certificate(address, project / "tls/fullchain.pem", project / "tls/key.pem")
-        # The nightly part `postgres` names a database.
+        # The nightly check `postgres` names a database.
         database = os.environ.get("POSTGRES_URL")
         if database:
             (project / ".env").write_text(f"CHAT_DATABASE_URL='{database}?sslmode=disable&schema=compose'\n")

@@ -1,9 +1,10 @@
-# The parts of `tests/run nightly`. That script sources this file. The function `nightly_PART` runs a part, which must
-# not depend on another. A part should take at most 40 minutes on two cores, and repeat nothing that CI runs.
+# The checks of `tests/run nightly`. That script sources this file. The function `nightly_check_NAME` runs a check. It
+# builds only what it needs, depends on no other check, and repeats nothing that CI runs.
 # shellcheck shell=bash disable=SC2154 # tests/run sets the variables.
 
-# The commits of the releases, oldest first.
+# The commits of the releases from which upgrades are tested, oldest first.
 RELEASES=(ceaf4d3 427d8617 5e51ed64 9d918a5b c5b83990)
+LAST_RELEASE=c327551f
 UPGRADES='test(kill::cells::from_release)'
 # How long each scenario runs, and each variant with another cluster size, unless its episodes take longer.
 SCENARIO_SECONDS=30
@@ -13,7 +14,8 @@ SHRUNK_BUGS=(ack-before-commit edit-not-shown)
 
 # ---- Real processes ----
 
-nightly_kills() {
+nightly_check_kills() {
+  build_suite
   find_cluster_tools
   local -x WAGGLE_KILL_SEED=$seed
   WAGGLE_KILLS=100 rust_tests standalone-kills 'test(kill::killed_node)' --no-capture
@@ -21,7 +23,7 @@ nightly_kills() {
   WAGGLE_ALL_POWER_CUTS=1 rust_tests power-cuts 'test(store_contract::power_loss::)'
   WAGGLE_AWAIT_CURSORS=1 rust_tests stored-cursors 'test(notifications::inbox::)'
   have_python witness || return 0
-  required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
+  install_python_clients
   PYTHONPATH=tests/sdk counted witness python_counts "$venv/bin/python" -m unittest -v witness.Nightly
 }
 
@@ -47,7 +49,8 @@ find_releases() {
   done
 }
 
-nightly_upgrades() {
+nightly_check_upgrades() {
+  build_suite
   local filter=$UPGRADES
   have_cassandra cassandra-upgrade || filter+=' - test(on_cassandra)'
   have_postgres postgres-upgrade || filter+=' - test(on_postgres)'
@@ -55,11 +58,12 @@ nightly_upgrades() {
   WAGGLE_KILL_SEED=$seed rust_tests upgrades "$filter" --no-capture
 }
 
-nightly_replicas() {
+nightly_check_replicas() {
+  build_suite
   have_cassandra replicas && have_python replicas || return 0
   rust_tests replicas 'test(cassandra::three_replicas::)' --no-capture
   find_releases "${RELEASES[0]}"
-  required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
+  install_python_clients
   WAGGLE_RELEASED=$WAGGLE_RELEASES/waggle-${RELEASES[0]} PYTHONPATH=tests/sdk counted storing-regions python_counts \
     "$venv/bin/python" -m unittest -v storing_regions.Nightly
   if have_kubernetes chart-zones; then
@@ -68,19 +72,20 @@ nightly_replicas() {
   fi
 }
 
-nightly_regions() {
+nightly_check_regions() {
+  build_binaries --bin waggle
   have_python regions || return 0
   local classes=(Restores)
   if have balancers nginx haproxy; then classes+=(Balancer); else skip region-balancer 'needs HAProxy'; fi
   find_s3_server
   find_search_servers
   [[ $unavailable =~ stored_data::s3|search::servers ]] || classes+=(OutsideServers)
-  required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
+  install_python_clients
   PYTHONPATH=tests/sdk counted region-servers python_counts \
     "$venv/bin/python" -m unittest -v "${classes[@]/#/region_servers.}"
   have_node region-browsers || return 0
   if have browsers chromium chromium-headless-shell fonts-inter fonts-noto-color-emoji; then
-    required web-packages npm ci --no-audit --no-fund --prefix cells/web
+    install_node_packages web-packages cells/web
     WAGGLE_ALL_FAILOVERS=1 FORCE_COLOR=0 counted region-browsers browser_counts \
       npm run test:browser --prefix cells/web -- regions.spec --grep-invert 'falls silent'
   else
@@ -88,7 +93,8 @@ nightly_regions() {
   fi
 }
 
-nightly_restores() {
+nightly_check_restores() {
+  build_suite
   have_cassandra restore-matrix || return 0
   counted restore-matrix nextest_counts on_cassandra \
     "${nextest[@]}" --filterset 'test(restores::cassandra::whole_matrix)' --no-capture
@@ -96,7 +102,8 @@ nightly_restores() {
 
 # Runs each file of SDK tests on a new server. The documentation's commands are left out, because they describe the
 # embedded store. The storing regions choose their own stores.
-nightly_clients() {
+nightly_check_clients() {
+  build_binaries --bin waggle
   have_cassandra clients && have_python clients && have_node clients || return 0
   prepare_sdk_clients
   local file
@@ -106,13 +113,23 @@ nightly_clients() {
       counted "cassandra-${file%.py}" python_counts on_cassandra \
         "$venv/bin/python" -m unittest discover -v -s tests/sdk -p "$file"
   done
-  required sdk-packages npm ci --no-audit --no-fund --prefix tests/sdk/javascript
+  install_node_packages sdk-packages tests/sdk/javascript
   counted cassandra-javascript javascript_counts on_cassandra npm test --prefix tests/sdk/javascript
+}
+
+# CI runs each guide on one engine. These are their twins on the other engines.
+nightly_check_guides() {
+  build_binaries --bin waggle
+  have_cassandra guides && have_postgres guides && have_postgres_clients guides || return 0
+  counted cassandra-guides python_counts on_cassandra env PYTHONPATH=tests/sdk "$venv/bin/python" -m unittest -v \
+    server_procedures.OnCassandra storing_regions.TwoDatabases postgres_data.ThroughCassandra
+  on_postgres postgres-twins "${POSTGRES_TWINS[@]}"
 }
 
 works_go() { command -v go && command -v gofmt; } >/dev/null
 
-nightly_slack_go() {
+nightly_check_slack_go() {
+  build_binaries --bin waggle
   have_python slack-go || return 0
   if ! have go golang-go; then
     skip slack-go 'needs Go (Debian: golang-go)'
@@ -127,7 +144,8 @@ nightly_slack_go() {
   SLACK_GO_APP=$app counted slack-go python_counts python3 tests/sdk/slack_go.py -v
 }
 
-nightly_postgres() {
+nightly_check_postgres() {
+  build_suite
   have_postgres postgres && have_postgres_clients postgres || return 0
   on_postgres postgres-nightly "${POSTGRES_NIGHTLY[@]}"
   if have_kubernetes postgres-deploy; then
@@ -142,25 +160,28 @@ nightly_postgres() {
     local -x POSTGRES_BIN=$newest/server/bin
     "$POSTGRES_BIN/postgres" --version
     counted rust-postgres-newest nextest_counts "$postgres" run "${nextest[@]}" --filterset "$ON_POSTGRES"
-    on_postgres postgres-newest "${POSTGRES_GUIDES[@]}" "${POSTGRES_NODES[@]}" "${POSTGRES_NIGHTLY[@]}"
+    on_postgres postgres-newest "${POSTGRES_GUIDES[@]}" "${POSTGRES_TWINS[@]}" "${POSTGRES_NODES[@]}" \
+      "${POSTGRES_NIGHTLY[@]}"
   else
     skip postgres-newest "needs micromamba, which installs conda-forge's postgresql"
   fi
   rm -rf "$newest"
 }
 
-nightly_keycloak() {
+nightly_check_keycloak() {
+  build_binaries --bin waggle
   have_node keycloak || return 0
   if have browsers chromium chromium-headless-shell fonts-inter fonts-noto-color-emoji &&
     have jdk openjdk-17-jdk-headless maven util-linux && step install-keycloak tests/servers/keycloak/run; then
-    required web-packages npm ci --no-audit --no-fund --prefix cells/web
+    install_node_packages web-packages cells/web
     WAGGLE_KEYCLOAK=1 FORCE_COLOR=0 counted keycloak browser_counts npm run test:browser --prefix cells/web -- sso.spec
   else
     skip keycloak 'needs Chromium, JDK 17 and Maven'
   fi
 }
 
-nightly_samba() {
+nightly_check_samba() {
+  build_binaries --bin waggle
   have_python samba || return 0
   if [ "$(id -u)" = 0 ] && have samba samba-ad-dc samba-ad-provision ldap-utils openssl; then
     counted samba python_counts python3 tests/sdk/directory_samba.py -v
@@ -169,10 +190,11 @@ nightly_samba() {
   fi
 }
 
-nightly_visits() {
+nightly_check_visits() {
+  build_binaries --bin waggle
   have_node visits || return 0
   if have browsers chromium chromium-headless-shell fonts-inter fonts-noto-color-emoji; then
-    required web-packages npm ci --no-audit --no-fund --prefix cells/web
+    install_node_packages web-packages cells/web
     WAGGLE_VISIT_SEEDS=1-30,1000-1069 FORCE_COLOR=0 counted visits browser_counts \
       npm run test:browser --prefix cells/web -- generated.spec
   else
@@ -193,7 +215,8 @@ simulate_for() {
     --minutes "$(LC_ALL=C awk "BEGIN { print $left / 60 }")" "${@:4}"
 }
 
-nightly_scenarios() {
+nightly_check_scenarios() {
+  build_suite
   WAGGLE_UNREAD_SEEDS=50 rust_tests unread 'test(slack::inbox::generated::)'
   # Seed 5 crashed a node at the end of its start, and seed 23 lost the account of a member.
   local kept
@@ -210,11 +233,18 @@ nightly_scenarios() {
   done < <(grep -v '^#' tests/nightly/scenarios.txt)
 }
 
-nightly_replays() {
+nightly_check_replays() {
+  build_suite
   WAGGLE_REPLAY_ALL=1 rust_tests replays 'test(world::scenarios::) - test(regression_seeds)'
 }
 
-nightly_sizes() {
+nightly_check_model() {
+  build_tests --lib --package tests --package simulations-model
+  rust_tests model 'package(simulations-model) & test(full_size::)'
+}
+
+nightly_check_sizes() {
+  build_binaries --bin waggle-sim
   simulate_for sparse-failover $VARIANT_SECONDS 3 --scenario failover --nodes 8 --full-mesh-nodes-max 0
   simulate_for failover-of-12 $VARIANT_SECONDS 3 --scenario failover --nodes 12
   simulate_for sparse-chaos $VARIANT_SECONDS 1 --nodes 8 --full-mesh-nodes-max 0
@@ -224,19 +254,21 @@ nightly_sizes() {
 }
 
 # The memory soak mostly waits, so new seeds of the default scenario run beside it.
-nightly_soak() {
+nightly_check_soak() {
+  build_binaries --bin waggle --bin waggle-sim
   # A seed acknowledges 513 messages on average, with a standard deviation of 352, so 1,050 seeds fall short of half a
   # million less than once in a thousand runs. The limit on CPU time is twice what they take on a 2.0 GHz Xeon.
   in_background when_idle simulate fresh-seeds --fresh 1050 --hours-min 10 --messages-min 500000 --core-minutes-max 63
   if have_python sdk-churn; then
-    required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
+    install_python_clients
     check sdk-churn "$venv/bin/python" tests/sdk/churn.py --minutes 30 --rate 25
   fi
   wait_for_background
 }
 
 # The test of long pauses mostly waits, so the two longest simulations run beside it.
-nightly_scale() {
+nightly_check_scale() {
+  build_suite
   in_background when_idle simulate mesh-of-300 --scenario mesh --nodes 300 --seeds "$seed"
   in_background when_idle simulate large-storm --scenario reconnect-storm --clients 100000 --seeds "$seed"
   WAGGLE_PAUSES=20 WAGGLE_KILL_SEED=$seed rust_tests pauses 'test(kill::pause::)' --success-output immediate
@@ -259,19 +291,19 @@ find_bugs() {
   tests/nightly/build-simulator "$build/planted" --cfg=planted && "$planted_simulator" bugs "${bugs[@]/#/--only=}"
 }
 
-nightly_bugs_1() {
+nightly_check_bugs_1() {
   check injected-bugs-1 find_bugs 1
   check released-bug-names released_bug_names
 }
 
-nightly_bugs_2() {
+nightly_check_bugs_2() {
   check injected-bugs-2 find_bugs 2
   check shrinking "$planted_simulator" bugs --shrink "${SHRUNK_BUGS[@]/#/--only=}"
 }
 
 works_llvm() { tests/coverage --tools 2>/dev/null; }
 
-nightly_coverage() {
+nightly_check_coverage() {
   local package
   package=$(rustc -vV | sed -n 's/^LLVM version: \([0-9]*\).*/llvm-\1/p')
   if have llvm "$package"; then
@@ -281,7 +313,7 @@ nightly_coverage() {
   fi
 }
 
-nightly_mutants() {
+nightly_check_mutants() {
   tests/cache restore workspace target/mutants/build
   CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false WAGGLE_MUTANT_SEED=$seed check mutants \
     cargo run --manifest-path tests/mutants/Cargo.toml
@@ -289,28 +321,37 @@ nightly_mutants() {
 
 # ---- Documentation, parsers and installation ----
 
-nightly_rustdoc() {
+nightly_check_rustdoc() {
   check_rustdoc
+}
+
+nightly_check_site() {
+  site_tests
+}
+
+nightly_check_release_scripts() {
+  release_script_tests
 }
 
 works_jq() { command -v jq >/dev/null; }
 
-nightly_semver() {
+nightly_check_semver() {
   if ! have jq jq; then
     skip semver 'needs jq (Debian: jq)'
     return 0
   fi
   check semver-self-test tests/nightly/semver --self-test
-  check semver tests/nightly/semver "${RELEASES[-1]}"
+  check semver tests/nightly/semver $LAST_RELEASE
 }
 
-nightly_parsers() {
+nightly_check_parsers() {
+  build_suite
   find_conformance_runner
   WAGGLE_ALL_CONFORMANCE_CASES=1 WAGGLE_PARSER_SEED=$seed WAGGLE_PARSER_CASES=100000 \
     rust_tests parsers 'test(conformance::) | test(parsers::)'
 }
 
-nightly_fuzz() {
+nightly_check_fuzz() {
   if have cxx g++; then
     check fuzz tests/fuzz/run 60
   else
@@ -320,7 +361,8 @@ nightly_fuzz() {
 
 works_containers() { [ "$(id -u)" = 0 ] && command -v debootstrap && command -v systemd-nspawn; } >/dev/null
 
-nightly_systemd() {
+nightly_check_systemd() {
+  build_binaries --bin waggle
   have_python systemd || return 0
   if have containers debootstrap systemd-container; then
     build_packages "$logs/packages"
@@ -330,31 +372,19 @@ nightly_systemd() {
   fi
 }
 
-nightly_install() {
+nightly_check_install() {
   have_python install || return 0
   CARGO_INCREMENTAL=0 CARGO_TARGET_DIR=$build/install WAGGLE_INSTALL_PROFILE=quick counted install python_counts \
     python3 tests/package.py -v CargoInstall
 }
 
 # CI runs the same tests, but not with this profile.
-nightly_quick() {
+nightly_check_quick() {
   run_quick
 }
 
-nightly_copies() {
-  compile release build --release -p cells --bin waggle
+# This needs a release build, so no part has room for it. Run it before a release.
+nightly_check_copies() {
+  compile release cargo_build --release -p cells --bin waggle
   check release-copies tests/copies "$build/release/waggle"
-}
-
-# run_nightly PART...
-run_nightly() {
-  local part started
-  local -x NEXTEST_PROFILE=nightly
-  build_binaries --bins --test suite
-  build_tests --workspace --test suite
-  for part in "$@"; do
-    started=$SECONDS
-    "nightly_${part//-/_}"
-    printf '\n-- nightly %s: finished after %d s\n' "$part" $((SECONDS - started))
-  done
 }

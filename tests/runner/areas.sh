@@ -37,8 +37,11 @@ linters() {
     PATH=$build/lint-venv/bin:$PATH check lint-python tests/lint/run python
   fi
   javascript_linter
+}
+
+clippy() {
   # `--all-targets` would also check a test build of each library and binary that has no unit tests.
-  compile clippy clippy --workspace --lib --bins --tests --examples --bench '*' -- -D warnings
+  check clippy cargo clippy --locked --workspace --lib --bins --tests --examples -- -D warnings
 }
 
 check_rustdoc() {
@@ -70,10 +73,10 @@ cell_seeds() {
 
 # Installs Slack's Python clients, and builds the Rust client.
 prepare_sdk_clients() {
-  required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
+  install_python_clients
   # The Rust client is a separate workspace, because the server uses none of its dependencies.
   tests/cache restore morphism "$build/morphism"
-  compile morphism build --manifest-path tests/sdk/rust/Cargo.toml --target-dir "$build/morphism"
+  compile morphism cargo_build --manifest-path tests/sdk/rust/Cargo.toml --target-dir "$build/morphism"
   tests/cache save morphism "$build/morphism" "$logs/morphism.jsonl"
 }
 
@@ -81,15 +84,15 @@ sdk_tests() {
   if have_python sdk-python; then
     { have curl curl && have openssl openssl; } || echo "The manual's commands will fail without curl and openssl."
     prepare_sdk_clients
-    # These tests mostly wait for nodes, so three processes share them.
+    # These tests mostly wait for nodes, so two processes share them.
     local discover=("$venv/bin/python" -m unittest discover -v -s tests/sdk)
-    in_background counted sdk-procedures python_counts "$venv/bin/python" tests/sdk/procedures.py -v
     in_background counted sdk-python-a-c python_counts "${discover[@]}" -p 'test_[a-c]*.py'
     counted sdk-python python_counts "${discover[@]}" -p 'test_[!a-c]*.py'
-    wait_for_background 2
+    wait_for_background 1
+    counted sdk-procedures python_counts "$venv/bin/python" tests/sdk/procedures.py -v
   fi
   if have_node sdk-javascript; then
-    required sdk-packages npm ci --no-audit --no-fund --prefix tests/sdk/javascript
+    install_node_packages sdk-packages tests/sdk/javascript
     counted sdk-javascript javascript_counts npm test --prefix tests/sdk/javascript
   fi
 }
@@ -97,7 +100,7 @@ sdk_tests() {
 proxy_tests() {
   have_python proxies || return 0
   if have proxies nginx caddy fail2ban openssl; then
-    required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
+    install_python_clients
     counted proxies python_counts "$venv/bin/python" tests/sdk/proxies.py -v
   else
     skip proxies 'needs nginx, Caddy, fail2ban and openssl (Debian: nginx caddy fail2ban openssl)'
@@ -115,7 +118,7 @@ ldap_tests() {
 
 web_tests() {
   have_node web || return 0
-  required web-packages npm ci --no-audit --no-fund --prefix cells/web
+  install_node_packages web-packages cells/web
   check web-types-and-bundle npm run check --prefix cells/web
   counted web-client javascript_counts npm run test:client --prefix cells/web
   counted web-sdk javascript_counts npm test --prefix cells/web
@@ -123,9 +126,8 @@ web_tests() {
     required install-sso tests/servers/sso/run
     # The agents of the browser tests use Bolt for Python and for JavaScript.
     have_python web-browser || return 0
-    required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
-    [ -d tests/sdk/javascript/node_modules ] ||
-      required sdk-packages npm ci --no-audit --no-fund --prefix tests/sdk/javascript
+    install_python_clients
+    install_node_packages sdk-packages tests/sdk/javascript
     FORCE_COLOR=0 counted web-browser browser_counts npm run test:browser --prefix cells/web
   else
     skip web-browser 'needs Chromium (Debian: chromium chromium-headless-shell), or its path in CHROMIUM'
@@ -135,7 +137,7 @@ web_tests() {
 engine_tests() {
   have_node web-engines || return 0
   if have_engines; then
-    [ -d cells/web/node_modules ] || required web-packages npm ci --no-audit --no-fund --prefix cells/web
+    install_node_packages web-packages cells/web
     FORCE_COLOR=0 counted web-engines browser_counts npm run test:engines --prefix cells/web
   else
     skip web-engines 'needs WebKit and Firefox (Debian: webkit2gtk-driver firefox-esr xvfb xauth), and micromamba'
@@ -167,9 +169,13 @@ build_packages() {
   WAGGLE_BINARY=$WAGGLE WAGGLE_GZIP_LEVEL=1 required package-build cells/package/build "$1"
 }
 
+release_script_tests() {
+  have_python release-scripts || return 0
+  counted release-scripts python_counts python3 tests/release.py -v
+}
+
 package_tests() {
   have_python package || return 0
-  counted release-scripts python_counts python3 tests/release.py -v
   local -x WAGGLE_PACKAGES=$logs/packages
   build_packages "$WAGGLE_PACKAGES"
   counted package python_counts python3 tests/package.py -v Packages
@@ -181,7 +187,7 @@ package_tests() {
 # run_area AREA
 run_area() {
   case $1 in
-    lint) external_linters && linters && check_rustdoc ;;
+    lint) external_linters && linters && clippy && check_rustdoc ;;
     sim | released | node) build_binaries --bins --test suite ;;
     sdk | proxies | ldap | web | docs | package) build_binaries --bin waggle ;;
     *) build_binaries --bin waggle --test suite ;;
@@ -194,7 +200,7 @@ run_area() {
     postgres) area_tests postgres && postgres_tests ;;
     cassandra) area_tests cassandra && cassandra_tests ;;
     docs) docs_tests && site_tests ;;
-    package) package_tests ;;
+    package) release_script_tests && package_tests ;;
     session) find_conformance_runner && area_tests session ;;
     cluster) find_cluster_tools && area_tests cluster ;;
     node) find_notification_servers && find_otlp_receiver && find_monitoring_tools && area_tests node && check_copies ;;

@@ -5,24 +5,36 @@
 # command here therefore resolves the features of the whole workspace with its dev-dependencies: it selects either
 # `--workspace` or the `tests` package, which enables the same features.
 
-# compile NAME SUBCOMMAND ARGUMENTS...: runs a required Cargo build, and saves the list of its artifacts for the cache.
+# In CI, Clippy runs as part of the workspace's build. Elsewhere it is a step of its own, so that the build is shared
+# with plain Cargo commands, and a warning stops no test.
+linting=(env)
+[ -z "${CI:-}" ] || linting+=("RUSTC_WORKSPACE_WRAPPER=$PWD/tests/lint/rustc")
+
+# These arguments make Cargo print the list of its artifacts, which tests/cache needs.
+LISTING=(--locked --message-format=json-render-diagnostics)
+
+cargo_build() {
+  cargo build "${LISTING[@]}" "$@"
+}
+
+build_workspace() {
+  "${linting[@]}" cargo build "${LISTING[@]}" --workspace "$@"
+}
+
+# compile NAME COMMAND...: runs a required build, and saves the list of its artifacts.
 compile() {
-  required "$1" save_output "$1" cargo "$2" --locked --message-format=json-render-diagnostics "${@:3}"
+  required "$1" save_output "$1" "${@:2}"
 }
 
-# build_binaries ARGUMENTS...: builds the selected targets. `--examples` makes Cargo resolve dev-dependencies too.
+# build_binaries ARGUMENTS...: builds the selected targets. An example makes Cargo resolve dev-dependencies too.
 build_binaries() {
-  compile binaries build --workspace --examples "$@"
+  compile binaries build_workspace --example ping_bot "$@"
 }
 
-# Succeeds in CI's run of the tiers, which is the only build in its checkout.
-shares_core() {
-  [ -n "${CI:-}" ] && [ ${#targets[@]} = 0 ]
-}
-
-cache_dependencies() {
-  ! shares_core || tests/cache save core "$build" "$logs/clippy.jsonl" "$logs/build.jsonl"
-  tests/cache save workspace "$build" "$logs/clippy.jsonl" "$logs/build.jsonl"
+# Builds what `rust_tests` needs for the tests in tests/suite.
+build_suite() {
+  build_binaries --bins --test suite
+  build_tests --workspace --test suite
 }
 
 check_copies() {

@@ -19,7 +19,7 @@ quick_browser_tests() {
     printf '\n== quick-browser: left out; it needs Node.js 20, and Chromium on the PATH or in CHROMIUM\n'
     return
   fi
-  required web-packages npm ci --no-audit --no-fund --prefix cells/web
+  install_node_packages web-packages cells/web
   FORCE_COLOR=0 counted quick-browser browser_counts npm run test:browser --prefix cells/web -- \
     "${QUICK_BROWSER_TESTS[@]}"
 }
@@ -27,11 +27,11 @@ quick_browser_tests() {
 run_quick() {
   local -x WAGGLE=$build/quick/waggle
   # Any other selection of packages or features would compile the dependencies again.
-  compile quick-build build --profile quick -p cells --no-default-features
+  compile quick-build cargo_build --profile quick --no-default-features --bin waggle
   counted quick-units cargo_test_counts cargo test --locked --profile quick --lib --no-fail-fast \
     "${QUICK_PACKAGES[@]/#/--package=}" -- --quiet
   if have_python quick-sdk; then
-    required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
+    install_python_clients
     PYTHONPATH=tests/sdk counted quick-sdk python_counts "$venv/bin/python" -m unittest -v "${QUICK_SDK_TESTS[@]}"
   fi
   quick_browser_tests

@@ -30,6 +30,7 @@ ON_CASSANDRA='binary(suite) & test(cassandra::)'
 LOADED_CLUSTERS='binary(suite) & test(/^kill::(nodes|cables|cells)/)'
 # These only compute, and depend on no real time.
 COMPUTING='(binary(suite) & test(/^world::scenarios::/) | package(simulations-model))'
+COSTS='binary(costs)'
 CLAMAV='test(/^stored_data::(scans|retention::a_released_backup)/)'
 # The servers tier: tests that need user namespaces, or a program other than Python, Node.js and Chromium.
 SERVERS="binary(suite) & ($ON_POSTGRES | $ON_CASSANDRA | $CLAMAV \
@@ -46,8 +47,8 @@ nextest=(tests/nextest run --binaries-metadata "$logs/test-binaries.jsonl" --car
 # build_tests CARGO_ARGUMENTS...
 build_tests() {
   required metadata save_output metadata cargo metadata --locked --format-version 1 --filter-platform host-tuple
-  required test-binaries save_output test-binaries tests/nextest list --locked --list-type binaries-only \
-    --message-format json "$@"
+  required test-binaries save_output test-binaries "${linting[@]}" tests/nextest list --locked \
+    --list-type binaries-only --message-format json "$@"
 }
 
 # rust_tests NAME FILTER ARGUMENTS...: runs the tests that match, except for those whose tools are missing.
@@ -70,7 +71,7 @@ area_tests() {
   fi
   filter="kind(lib) | (binary(suite) & $filter) - ($ON_POSTGRES) - ($ON_CASSANDRA) - ($LOADED_CLUSTERS)"
   case $1 in
-    session) filter+=' | binary(costs)' ;;
+    session) filter+=" | $COSTS" ;;
     cluster) filter+=" | $LOADED_CLUSTERS" ;;
   esac
   rust_tests "$1" "$filter"

@@ -4,13 +4,20 @@
 # How many lines of each failed test are repeated at the end of a run.
 FAILURE_LINES_MAX=40
 # How many steps the summary of CPU time lists.
-LARGEST_STEPS=12
+LARGEST_STEPS=16
 
 # Results are kept in files, because background steps run in other processes. `steps` has a line for each step, with its
 # CPU seconds, elapsed seconds, exit status and name. `counts` has lines of passed, failed and skipped tests.
 : >"$logs/steps" && : >"$logs/counts"
 # The processes that `in_background` has started.
 background=()
+
+# Prints the seconds of CPU time that the whole machine has used.
+machine_cpu() {
+  awk -v ticks="$(getconf CLK_TCK)" '$1 == "cpu" { printf "%.0f", ($2 + $3 + $4 + $7 + $8) / ticks }' /proc/stat
+}
+
+machine_cpu_before=$(machine_cpu)
 
 # count PASSED FAILED SKIPPED
 count() {
@@ -115,6 +122,8 @@ print_largest_steps() {
   printf '\n== largest steps\n%7s %10s\n' 'CPU, s' 'elapsed, s'
   sort -rn "$logs/steps" | awk -v max=$LARGEST_STEPS -v elapsed=$SECONDS '{ cpu += $1 }
     NR <= max { printf "%7d %10d  %s\n", $1, $2, $4 } END { printf "%7d %10d  all steps\n", cpu, elapsed }'
+  # A step's time lacks the processes that nothing waits for, such as Chromium's renderers and detached servers.
+  printf '%7d %10d  the whole machine\n' $(($(machine_cpu) - machine_cpu_before)) $SECONDS
 }
 
 # Runs when tests/run exits. An early exit counts as a failure.

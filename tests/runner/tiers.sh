@@ -9,43 +9,68 @@ in_tier() {
 }
 
 lint_and_simulate() {
-  in_tier basic linters cache_dependencies check_copies chaos_seeds
+  in_tier basic linters check_copies chaos_seeds
+  [ -n "${CI:-}" ] || in_tier basic clippy
   # These seeds need no server. They are in this tier because it leaves more CPU time idle.
-  in_tier servers external_linters cell_seeds site_tests
-}
-
-# If this fails, `engine_tests` reports what is missing.
-install_engines() {
-  have_engines || true
+  in_tier servers external_linters cell_seeds
 }
 
 computing_tests() {
   rust_tests rust-computing "$COMPUTING" --test-threads num-cpus
 }
 
-# run_tiers TIER...: tests of real processes often wait. Work that only computes takes the CPU time that they leave, so
-# that it cannot make them time out.
-run_tiers() {
-  local tiers=("$@") filter='none()'
-  if contains basic "$@"; then
-    filter="not ($SERVERS | $COMPUTING)"
-    compile build build --workspace --bins --examples --tests
+cost_tests() {
+  rust_tests costs "$COSTS"
+}
+
+build_tiers() {
+  if contains basic "${tiers[@]}"; then
+    compile build build_workspace --bins --examples --tests
+    tests/cache save workspace "$build" "$logs/build.jsonl"
     build_tests --workspace --tests
   else
-    build_binaries --bins --test suite
-    build_tests --workspace --test suite
+    build_suite
   fi
-  ! contains servers "$@" || filter+=" | ($SERVERS) - ($ON_POSTGRES) - ($ON_CASSANDRA)"
+}
 
-  in_background when_idle lint_and_simulate
-  in_background when_idle in_tier basic computing_tests
+process_tests() {
+  local filter='none()'
+  ! contains basic "${tiers[@]}" || filter="not ($SERVERS | $COMPUTING | $COSTS)"
+  ! contains servers "${tiers[@]}" || filter+=" | ($SERVERS) - ($ON_POSTGRES) - ($ON_CASSANDRA)"
+
   in_tier basic find_otlp_receiver find_timeline_browser find_notification_servers find_conformance_runner
   in_tier servers find_cluster_tools find_s3_server find_virus_scanner find_image_converters find_monitoring_tools \
     find_search_servers
-  in_background in_tier servers install_engines
   rust_tests rust "$filter"
-  wait_for_background 1
-  in_tier basic sdk_tests docs_tests web_tests
-  in_tier servers proxy_tests ldap_tests engine_tests postgres_tests cassandra_tests package_tests
+}
+
+# Browsers keep a core busy.
+browser_lane() {
+  in_tier basic web_tests
+  in_tier servers engine_tests
+}
+
+# These tests mostly wait for their servers.
+server_lane() {
+  in_tier basic sdk_tests docs_tests
+  in_tier servers proxy_tests ldap_tests postgres_tests cassandra_tests package_tests
+}
+
+# run_tiers TIER...
+run_tiers() {
+  local tiers=("$@")
+  build_tiers
+  # Its counts depend on timing, so nothing runs beside it.
+  in_tier basic cost_tests
+
+  # Work that only computes takes the CPU time that the other tests leave, so that it cannot make them time out.
+  in_background when_idle lint_and_simulate
+  in_background when_idle in_tier basic computing_tests
+
+  # These include the loaded clusters, which need both cores.
+  process_tests
+
+  in_background browser_lane
+  server_lane
   wait_for_background
 }

@@ -171,6 +171,29 @@ find_notification_servers() {
   fi
 }
 
+# install_once NAME LIST COPY COMMAND...: runs a required installation, unless COPY shows that it has this list of
+# packages already. Both lanes of tests use the same installations, so this holds a lock.
+install_once() {
+  {
+    flock 9
+    if ! cmp -s "$2" "$3"; then
+      required "$1" "${@:4}" 9>&-
+      cp "$2" "$3"
+    fi
+  } 9>"$logs/$1.lock"
+}
+
+install_python_clients() {
+  install_once sdk-environment tests/sdk/requirements.txt "$venv/requirements.txt" \
+    python_environment "$venv" tests/sdk/requirements.txt
+}
+
+# install_node_packages NAME DIRECTORY
+install_node_packages() {
+  install_once "$1" "$2/package-lock.json" "$2/node_modules/.installed-lock.json" \
+    npm ci --no-audit --no-fund --prefix "$2"
+}
+
 # python_environment DIRECTORY REQUIREMENTS: creates a virtual environment, unless it has these requirements already.
 python_environment() {
   cmp -s "$2" "$1/requirements.txt" && return

@@ -30,7 +30,7 @@ class WithBucket(machines.Machines):
         return url
 
 
-class ServerProcedures(WithBucket):
+class FilesInBucket(WithBucket):
     @runs("data", "S3")
     def test_files_go_into_the_bucket(self, up: list[str]) -> None:
         self.install_standalone("one")
@@ -41,6 +41,8 @@ class ServerProcedures(WithBucket):
         objects = (self.folder / "s3/buckets/waggle-files").rglob("xl.meta")
         self.assertTrue(any(b"kept" in file.read_bytes() for file in objects))
 
+
+class OnCassandra(WithBucket):
     @runs("data", "Moving between stores")
     def test_data_moves_to_cassandra(self, move: list[str]) -> None:
         self.install_standalone("one")

@@ -1,6 +1,6 @@
 """Two storing regions as real processes: a standby, a move under load, the loss of the home, and its return.
 
-`tests/run sdk` runs `Embedded`, `tests/run cassandra` runs `TwoDatabases`, and `tests/run nightly` runs `Nightly`.
+`tests/run sdk` runs `Embedded`, and `tests/run nightly` runs `TwoDatabases` and `Nightly`.
 """
 
 import contextlib

@@ -23,16 +23,8 @@ cassandra_tests() {
   have_cassandra cassandra || return 0
   counted rust-cassandra nextest_counts on_cassandra "${nextest[@]}" --filterset "$ON_CASSANDRA"
   if have_python cassandra-sdk; then
-    local tests=(-k test_the_web_client_does_all -k test_nothing_that_was_acknowledged_is_lost -k TwoDatabases)
-    if step install-s3 tests/servers/s3 fetch; then
-      tests+=(-k ServerProcedures)
-    else
-      skip server-procedures "needs micromamba, which installs conda-forge's minio-server"
-    fi
-    ! have_postgres cassandra-copies || tests+=(-k ThroughCassandra)
-    required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
-    counted cassandra-sdk python_counts on_cassandra \
-      env PYTHONPATH=tests/sdk "$venv/bin/python" -m unittest -v "${tests[@]}" \
-      test_tour test_slack_sdk server_procedures storing_regions postgres_data
+    install_python_clients
+    counted cassandra-sdk python_counts on_cassandra env PYTHONPATH=tests/sdk "$venv/bin/python" -m unittest -v \
+      -k test_the_web_client_does_all -k test_nothing_that_was_acknowledged_is_lost test_tour test_slack_sdk
   fi
 }

@@ -3,7 +3,9 @@
 
 postgres=tests/servers/postgres/postgres.sh
 # The tests in tests/sdk.
-POSTGRES_GUIDES=(postgres_procedures)
+POSTGRES_GUIDES=(postgres_procedures.{Production,Growth} server_procedures.FilesInBucket)
+# CI runs this guide on the embedded store.
+POSTGRES_TWINS=(postgres_procedures.Restore)
 POSTGRES_NODES=(postgres_connections postgres_data.{Erasure,Copies,LaggingReplica})
 POSTGRES_NIGHTLY=(postgres_data.{Restores,Regions})
 
@@ -24,7 +26,7 @@ have_postgres_clients() {
     skip "$1" "needs openssl, curl, HAProxy, unprivileged namespaces, and micromamba for conda-forge's minio-server"
     return 1
   fi
-  required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
+  install_python_clients
 }
 
 # on_postgres STEP TEST...: runs tests of tests/sdk, with one server for those that need none of their own.
@@ -36,8 +38,6 @@ postgres_tests() {
   have_postgres postgres || return 0
   counted rust-postgres nextest_counts $postgres run "${nextest[@]}" --filterset "$ON_POSTGRES"
   have_postgres_clients postgres-nodes || return 0
-  # These tests mostly wait for servers, so two processes share them.
-  in_background on_postgres postgres-guides "${POSTGRES_GUIDES[@]}"
+  on_postgres postgres-guides "${POSTGRES_GUIDES[@]}"
   on_postgres postgres-nodes "${POSTGRES_NODES[@]}"
-  wait_for_background 1
 }
