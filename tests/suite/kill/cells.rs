@@ -160,9 +160,7 @@ async fn draining_freezing_killing_and_upgrading_cells_is_invisible_to_clients()
         cells.cluster_json(&["rebalance"]).await.map(drop)
     };
     traffic.during("return of a cell", Box::pin(returned)).await?;
-    // The binary stays the same here. `from_release` starts from a released one.
-    for cell in CELLS {
-        traffic.during(&format!("upgrade of {cell}"), Box::pin(upgrade_cell(&mut cells, cell))).await?;
-    }
+    // The binary stays the same here. `from_release` starts from a released one, and upgrades every cell.
+    traffic.during("upgrade of a cell", Box::pin(upgrade_cell(&mut cells, &home))).await?;
     Box::pin(traffic.verify(cells)).await
 }

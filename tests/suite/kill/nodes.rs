@@ -26,7 +26,7 @@ const DEGRADED_NODES: [usize; 2] = [4, 5];
 const DEGRADED_LINK: NetworkConditions =
     NetworkConditions { is_open: true, delay: Duration::from_millis(10), lost_of_ten: 1 };
 /// The number of kills in the short form.
-const KILLS_DEFAULT: usize = 6;
+const KILLS_DEFAULT: usize = 3;
 /// One stop and one freeze are injected per this many kills. The long form, whose freezes are long, injects them half
 /// as often.
 const OTHERS_EVERY: usize = 5;

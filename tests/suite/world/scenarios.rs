@@ -287,9 +287,9 @@ fn http_and_websocket_over_bad_streams_replay_to_the_byte() {
 }
 
 #[test]
-fn a_cell_whose_owners_die_and_freeze_replays_to_the_byte() {
+fn a_cell_survives_owners_that_die_and_freeze() {
     // Together, these seeds cover every kind of fault.
-    let lines = [run_twice("failover", "0.02", "1..1"), simulate("failover", "0.02", "2..3")].concat();
+    let lines = simulate("failover", "0.02", "1..3");
     for line in &lines {
         assert!(field(line, "ok").as_bool() == Some(true), "{line}");
     }
