@@ -88,7 +88,8 @@ class ScriptTest(unittest.TestCase):
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="waggle-release-"))).resolve()
         self.root = self.directory / "checkout"
         shutil.copytree(ROOT / ".github", self.root / ".github")
-        for file in ("Cargo.toml", "rust-toolchain.toml", "tests/run", "cells/package/release", *VERSIONED):
+        nightly = ("tests/nightly/parts.txt", "tests/nightly/checks.sh")
+        for file in ("Cargo.toml", "rust-toolchain.toml", "cells/package/release", *nightly, *VERSIONED):
             write(self.root / file, (ROOT / file).read_text())
         write(self.root / "docs/releases.md", NOTES)
         self.mocks = self.directory / "mocks"

@@ -44,16 +44,16 @@ process_tests() {
   rust_tests rust "$filter"
 }
 
-# Browsers keep a core busy.
+# Browsers keep a core busy. The packages make both lanes about as long.
 browser_lane() {
   in_tier basic web_tests
-  in_tier servers engine_tests
+  in_tier servers engine_tests package_tests
 }
 
 # These tests mostly wait for their servers.
 server_lane() {
   in_tier basic sdk_tests docs_tests
-  in_tier servers proxy_tests ldap_tests postgres_tests cassandra_tests package_tests
+  in_tier servers proxy_tests ldap_tests postgres_tests cassandra_tests
 }
 
 # run_tiers TIER...
