@@ -1,4 +1,7 @@
-"""Runs the procedures that need Cassandra and S3. `tests/run cassandra` starts the database for them."""
+"""Runs the procedures that need S3 or Cassandra.
+
+`tests/run postgres` runs `FilesInBucket`. `tests/run nightly guides` starts a database and runs `OnCassandra`.
+"""
 
 import json
 import os
