@@ -195,7 +195,7 @@ nightly_check_visits() {
   have_node visits || return 0
   if have browsers chromium chromium-headless-shell fonts-inter fonts-noto-color-emoji; then
     install_node_packages web-packages cells/web
-    WAGGLE_VISIT_SEEDS=1-30,1000-1069 FORCE_COLOR=0 counted visits browser_counts \
+    WAGGLE_VISIT_SEEDS=kept,1-30,1000-1067 FORCE_COLOR=0 counted visits browser_counts \
       npm run test:browser --prefix cells/web -- generated.spec
   else
     skip visits 'needs Chromium'

@@ -18,7 +18,9 @@ import { route, type Scene, Visitor } from "./generated/visitor";
  * - 1005 looks a channel up while Ada is removed from it, which must not make her a member again;
  * - 1009 chooses a new person offline, whose conversation must not open later.
  */
-const KEPT_SEEDS = "2,7,228,527,1002,1005,1009";
+const KEPT_SEEDS = [2, 7, 228, 527, 1002, 1005, 1009];
+/** A wide visit with fewer kinds of step, and a narrow one with all kinds. */
+const DEFAULT_SEEDS = "527,1005";
 /** Visits with lower seeds take fewer kinds of step, so that the early kept seeds stay on their course. */
 const EXTENDED_FROM = 1000;
 const STEPS = 20;
@@ -27,8 +29,9 @@ const NARROW_EVERY = 5;
 /** At this height a list has all of a visit's messages in the document. */
 const TALL = { width: 700, height: 1800 };
 
-const seeds = (process.env.WAGGLE_VISIT_SEEDS ?? KEPT_SEEDS).split(",").flatMap((range) => {
-  if (!/^\d+(-\d+)?$/.test(range)) throw new Error(`WAGGLE_VISIT_SEEDS has "${range}"; write it like 7,20-30`);
+const seeds = (process.env.WAGGLE_VISIT_SEEDS ?? DEFAULT_SEEDS).split(",").flatMap((range) => {
+  if (range === "kept") return KEPT_SEEDS;
+  if (!/^\d+(-\d+)?$/.test(range)) throw new Error(`WAGGLE_VISIT_SEEDS has "${range}"; write it like kept,7,20-30`);
   const [first = 0, last = first] = range.split("-").map(Number);
   return Array.from({ length: last - first + 1 }, (_, index) => first + index);
 });
@@ -94,7 +97,7 @@ async function compare(used: Page, fresh: Page, paths: string[]): Promise<void> 
   }
 }
 
-for (const seed of seeds) {
+for (const seed of new Set(seeds)) {
   test(`generated visit ${seed}`, async ({ server, visit }) => {
     const scene = await prepare(server, seed);
     const { ada, link, channels } = scene;

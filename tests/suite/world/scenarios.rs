@@ -56,6 +56,16 @@ fn write_behind_loses_no_accepted_post() {
     assert_counted(&runs, "write_behind", &["crashes"], 2);
 }
 
+/// Seed 2 of `surfaces-regions` moves the workspace.
+#[test]
+fn generated_calls_replay_to_the_byte_and_survive_a_move() {
+    let mut runs = run_twice("surfaces", "", "1..1");
+    runs.extend(simulate("surfaces-regions", "", "2"));
+    assert_counted(&runs, "surfaces", &["acknowledged_writes"], 1);
+    assert_counted(&runs, "homes", &["moves"], 1);
+}
+
+/// Only the nightly run has this test.
 #[test]
 fn every_surface_succeeds_and_is_refused_in_a_batch_of_generated_calls() {
     /// These need a dead node or region.
@@ -64,8 +74,7 @@ fn every_surface_succeeds_and_is_refused_in_a_batch_of_generated_calls() {
     /// These need an LDAP server, which the simulator lacks. `tests/sdk/directory.py` runs them with a real one.
     const NEEDS_A_DIRECTORY: [&str; 4] =
         ["command:ldap.set", "command:ldap.sync", "command:ldap.test", "web:sso/ldap/link"];
-    let mut runs = run_twice("surfaces", "", "1..1");
-    runs.extend(simulate("surfaces", "", &format!("2..{}", surfaces::BATCH_SEEDS)));
+    let mut runs = simulate("surfaces", "", &format!("1..{}", surfaces::BATCH_SEEDS));
     // A move, a `sync` and an `async` failover, and a move with crashes on Cassandra.
     runs.extend(["2..4", "13"].into_iter().flat_map(|seeds| simulate("surfaces-regions", "", seeds)));
     let lacks = |name: String| total(&runs, &name) == 0;
