@@ -1,5 +1,5 @@
 //! Pending commands, as a pure state machine. It numbers them, limits those in flight, and resends them under the same
-//! key after a disconnection.
+//! key after a disconnection. Reads need no key for that.
 
 use proto::v1::client_frame::Frame as Command;
 use proto::v1::{ClientFrame, Ping};
@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The request id of a ping that checks whether the gateway is frozen. No command reaches this number.
 pub(super) const PROBE_ID: u64 = 1 << 62;
+/// How often a read is resent. The read itself may be what ends each connection.
+const READ_RESENDS_MAX: u32 = 3;
 
 /// A command and the caller that waits for its response.
 #[derive(Debug)]
@@ -15,6 +17,21 @@ pub(super) struct PendingCommand<W> {
     pub(super) command: Command,
     /// The waiting caller. `None` if the client issued the command itself.
     pub(super) waiter: Option<W>,
+    /// The number of connections that ended after the command was sent on them.
+    lost_connections: u32,
+}
+
+impl<W> PendingCommand<W> {
+    /// Returns whether to send the command again after a lost connection. The client's own reads are not resent,
+    /// because the next connection resumes from the cursors.
+    fn may_be_resent(&self) -> bool {
+        match self.command {
+            Command::Range(_) | Command::Query(_) => {
+                self.waiter.is_some() && self.lost_connections <= READ_RESENDS_MAX
+            }
+            _ => has_key(&self.command),
+        }
+    }
 }
 
 /// The outbox. `W` is the handle of a waiting caller. Each pending command is unsent, in flight or parked.
@@ -67,7 +84,7 @@ impl<W> Outbox<W> {
             return;
         }
         self.last_id += 1;
-        self.waiting.insert(self.last_id, PendingCommand { command, waiter });
+        self.waiting.insert(self.last_id, PendingCommand { command, waiter, lost_connections: 0 });
         self.unsent.insert(self.last_id);
     }
     /// Queues a ping ahead of all commands and outside the in-flight limit. Nobody waits for its response.
@@ -124,14 +141,18 @@ impl<W> Outbox<W> {
             self.unsent.insert(id);
         }
     }
-    /// Handles a lost connection. Commands with a key are queued again in their original order. Returns the waiters of
-    /// the sent commands that have no key.
+    /// Handles a lost connection. Commands with a key and callers' reads are queued again in their original order.
+    /// Returns the waiters of the other sent commands.
     pub(super) fn on_disconnect(&mut self) -> Vec<W> {
-        let lost = |(id, waiting): (&u64, &PendingCommand<W>)| {
-            (!self.unsent.contains(id) && !has_key(&waiting.command)).then_some(*id)
-        };
-        let lost: Vec<u64> = self.waiting.iter().filter_map(lost).collect();
-        let waiters = lost.iter().filter_map(|id| self.waiting.remove(id)?.waiter).collect();
+        let mut failed = Vec::new();
+        for (id, waiting) in self.waiting.iter_mut().filter(|(id, _)| !self.unsent.contains(id)) {
+            waiting.lost_connections = waiting.lost_connections.saturating_add(1);
+            if !waiting.may_be_resent() {
+                failed.push(*id);
+            }
+        }
+        let waiters = failed.iter().filter_map(|id| self.waiting.remove(id)?.waiter).collect();
+
         self.resent += (self.waiting.len() - self.unsent.len()) as u64;
         self.unsent = self.waiting.keys().copied().collect();
         self.parked.clear();

@@ -56,6 +56,7 @@ pub(super) async fn collect_deliveries(
 /// Reads every channel page by page as the auditor, who has not read anything yet.
 async fn read_through(node: &Node, load: &Load, recorder: &Recorder) -> Result<()> {
     let auditor = connected(ClientOptions::new(node.url(), load.auditor.token.clone())).await?;
+    let mut longest_wait = Duration::ZERO;
     for channel in &load.channels {
         let name = recorder.name_of(channel);
         let mut after = 0;
@@ -64,8 +65,9 @@ async fn read_through(node: &Node, load: &Load, recorder: &Recorder) -> Result<(
             let began = recorder.now();
             let requested_at = began.saturating_sub(STALE_MAX);
             let page = step("a page", auditor.range(channel, after, RANGE_MAX)).await?;
+            let waited = recorder.now() - began;
+            longest_wait = longest_wait.max(waited);
             let page = page.with_context(|| {
-                let waited = recorder.now() - began;
                 format!("cannot read {name} after {after} ({waited:?}, {:?})", auditor.stats())
             })?;
             recorder.oracle.page(load.readers.len(), &name, requested_at, &page)?;
@@ -73,6 +75,7 @@ async fn read_through(node: &Node, load: &Load, recorder: &Recorder) -> Result<(
             tail = page.tail;
         }
     }
+    println!("the auditor waited up to {longest_wait:?} for a page: {:?}", auditor.stats());
     Ok(())
 }
 

@@ -29,7 +29,7 @@ fn limits_commands_in_flight() {
 }
 
 #[test]
-fn disconnect_resends_keyed_commands_and_fails_the_rest() {
+fn disconnect_resends_keyed_commands_and_reads_and_fails_the_rest() {
     let mut outbox = Outbox::default();
     outbox.push(post("a"), Some("a"));
     outbox.push(range(), Some("range"));
@@ -37,9 +37,32 @@ fn disconnect_resends_keyed_commands_and_fails_the_rest() {
     outbox.push(post("b"), Some("b"));
     assert_eq!(ids(&mut outbox, 3), [1, 2, 3]);
     outbox.push(range(), Some("unsent range"));
-    assert_eq!(outbox.on_disconnect(), ["range", "keyless"]);
-    assert_eq!(ids(&mut outbox, 9), [1, 4, 5], "numbers and keys are kept, and unsent commands are included");
-    assert_eq!(outbox.resent(), 1);
+    assert_eq!(outbox.on_disconnect(), ["keyless"]);
+    assert_eq!(ids(&mut outbox, 9), [1, 2, 4, 5], "numbers are kept, and unsent commands are included");
+    assert_eq!(outbox.resent(), 2);
+}
+
+#[test]
+fn read_fails_when_its_resends_are_used_up() {
+    let mut outbox = Outbox::default();
+    outbox.push(Command::Query(v1::DirectoryQuery::default()), Some("query"));
+    for _ in 0..READ_RESENDS_MAX {
+        assert_eq!(ids(&mut outbox, 9), [1]);
+        assert!(outbox.on_disconnect().is_empty());
+        assert!(outbox.on_disconnect().is_empty(), "a connection that never sent it does not count");
+    }
+    assert_eq!(ids(&mut outbox, 9), [1]);
+    assert_eq!(outbox.on_disconnect(), ["query"]);
+    assert_eq!(outbox.len(), 0);
+}
+
+#[test]
+fn disconnect_drops_a_read_that_the_client_issued_itself() {
+    let mut outbox = Outbox::default();
+    outbox.push(range(), None);
+    assert_eq!(ids(&mut outbox, 9), [1]);
+    assert!(outbox.on_disconnect().is_empty());
+    assert_eq!(outbox.len(), 0);
 }
 
 #[test]
