@@ -3,8 +3,8 @@
 # shellcheck shell=bash disable=SC2154 # tests/run sets the variables.
 
 # The commits of the releases from which upgrades are tested, oldest first.
-RELEASES=(ceaf4d3 427d8617 5e51ed64 9d918a5b c5b83990)
-LAST_RELEASE=c327551f
+RELEASES=(ceaf4d3 427d8617 5e51ed64 9d918a5b c5b83990 c327551f)
+LAST_RELEASE=${RELEASES[-1]}
 UPGRADES='test(kill::cells::from_release)'
 # How long each scenario runs, and each variant with another cluster size, unless its episodes take longer.
 SCENARIO_SECONDS=30
@@ -341,7 +341,7 @@ nightly_check_semver() {
     return 0
   fi
   check semver-self-test tests/nightly/semver --self-test
-  check semver tests/nightly/semver $LAST_RELEASE
+  check semver tests/nightly/semver "$LAST_RELEASE"
 }
 
 nightly_check_parsers() {

@@ -22,6 +22,8 @@ const THIRD_RELEASE: &str = "5e51ed64";
 const FOURTH_RELEASE: &str = "9d918a5b";
 /// Version 0.3.0, with PostgreSQL schema 1.
 const FIFTH_RELEASE: &str = "c5b83990";
+/// Version 0.4.0.
+const SIXTH_RELEASE: &str = "c327551f";
 const NODES: usize = 2;
 /// A stopping node drains its sessions within 1 s.
 const DRAIN_WINDOW: (&str, &str) = ("WAGGLE_NODE__DRAIN_WINDOW_MS", "1000");
@@ -88,9 +90,14 @@ async fn fifth_release_is_upgraded_cell_by_cell() -> Result<()> {
     Box::pin(upgrade_cells(FIFTH_RELEASE)).await
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sixth_release_is_upgraded_cell_by_cell() -> Result<()> {
+    Box::pin(upgrade_cells(SIXTH_RELEASE)).await
+}
+
 async fn upgrade_cells(commit: &str) -> Result<()> {
     let mut cells = Node::balanced(released_cells(commit)?).await?;
-    let holds_edits = commit != FIFTH_RELEASE;
+    let holds_edits = ![FIFTH_RELEASE, SIXTH_RELEASE].contains(&commit);
     let traffic = Box::pin(Traffic::start(&cells, holds_edits)).await?;
     Box::pin(upgrade_store(&mut cells, &traffic)).await?;
     for cell in CELLS {
