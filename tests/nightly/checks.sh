@@ -227,6 +227,8 @@ nightly_check_scenarios() {
   for kept in 35 47; do
     simulate "surfaces-$kept" --scenario surfaces --seeds "$kept"
   done
+  # A session that joined many channels delivered nothing while it read their member rows one by one.
+  simulate regions-kept --scenario regions --seeds 80594618986802
   local scenario episodes
   while read -r scenario episodes; do
     simulate_for "scenario-$scenario" $SCENARIO_SECONDS "$episodes" --scenario "$scenario"

@@ -344,3 +344,41 @@ fn unsubscribe_before_the_join_event_prevents_the_subscription() {
         assert_eq!(bob.received(&channel), []);
     });
 }
+
+#[test]
+fn many_joins_at_once_are_checked_with_one_read() {
+    const JOINS: usize = 20;
+    let late = ReadFaults::default();
+    let config = Config { channel_recent_max: 1, ..LocalNode::config() };
+    LocalNode::run_with_hook(config, &late, async |node| {
+        node.channel_of("first", &["ann", "bob"]).await;
+        node.channel_of("second", &["ann", "bob"]).await;
+        let mut channels = Vec::new();
+        for number in 0..JOINS {
+            channels.push(node.channel_of(&format!("team-{number}"), &["ann"]).await);
+        }
+        let own_log = async || wait_for_membership(node, |row| row.seq > 0).await;
+        node.until("bob's user log has both joins", async || own_log().await.1 == 2).await;
+        let (own, _) = own_log().await;
+
+        // The joins pile up while the session waits for bob's own log.
+        late.set(&["log"], ReadFault::Wait);
+        let mut bob = node.connect("bob", &[(&own, 0)]).await;
+        node.until("bob's own log is read", async || late.was_hit()).await;
+        let mut joins = Vec::new();
+        for channel in &channels {
+            joins.push(node.apply("bob", channel, Operation::Join).await.seq);
+        }
+        let tail = 2 + JOINS as u64;
+        node.until("bob's user log has all joins", async || own_log().await.1 == tail).await;
+
+        late.counts.take();
+        late.clear();
+        bob.events(&own, tail).await;
+        for (channel, seq) in channels.iter().zip(joins) {
+            assert_eq!(seqs_of(&bob.events(channel, seq).await), [seq]);
+        }
+        let reads = late.counts.take();
+        assert_eq!((reads.get("member"), reads.get("memberships")), (None, Some(&1)), "{reads:?}");
+    });
+}

@@ -21,6 +21,7 @@ use proto::refusal::Refusal;
 use proto::v1::event::Body;
 use proto::v1::server_frame::Frame as Say;
 use proto::v1::{Beacon, Cursor, Event, GoAway, Lagging, MemberRow, SkipTo, Typed};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -427,11 +428,12 @@ impl Session {
 
     /// Returns the joins that the member rows still confirm, each with its start position.
     async fn current_joins(&mut self, joins: Vec<(ChannelId, u64, u64)>) -> Vec<(ChannelId, StartPosition)> {
+        let channels = joins.iter().filter_map(|(channel, ..)| channel.conversation().cloned()).collect();
+        let Some(rows) = self.member_rows(channels).await else { return Vec::new() };
+
         let mut current = Vec::new();
         for (channel, cursor, further) in joins {
-            if let Some(Some(row)) = self.membership(&channel).await
-                && row.seq == cursor + 1
-            {
+            if rows.get(&channel).is_some_and(|row| row.seq == cursor + 1) {
                 current.push((channel, StartPosition::After(further)));
             }
         }
@@ -466,10 +468,15 @@ impl Session {
 
     /// Checks the member rows of subscribed conversations that the user may have left, and unsubscribes if so.
     async fn verify_memberships(&mut self) {
-        for channel in std::mem::take(&mut self.unverified_memberships) {
-            if let Some(None) = self.membership(&channel).await
-                && !self.is_before_leave(&channel).await
-            {
+        let unverified = std::mem::take(&mut self.unverified_memberships);
+        if unverified.is_empty() {
+            return;
+        }
+        let channels = unverified.iter().filter_map(|channel| channel.conversation().cloned()).collect();
+        let Some(rows) = self.member_rows(channels).await else { return };
+
+        for channel in unverified {
+            if !rows.contains_key(&channel) && !self.is_before_leave(&channel).await {
                 self.cursors.unfollow(&channel);
                 self.leaves.push(channel);
             }
@@ -483,15 +490,19 @@ impl Session {
         rows.iter().any(|(id, row)| channel.conversation() == Some(id) && cursor < row.left_seq)
     }
 
-    /// Reads the user's member row in a conversation. If the read fails, ends the session and returns `None`.
-    async fn membership(&mut self, channel: &ChannelId) -> Option<Option<MemberRow>> {
-        let log = LogId::new(self.login.workspace.clone(), channel.clone());
-        match self.context().store.member(&log, &self.login.user).await {
-            Ok(row) => Some(row),
+    /// Returns the member rows that the user has in these conversations. It makes a single read, because the session
+    /// delivers nothing meanwhile. If the read fails, ends the session and returns `None`.
+    async fn member_rows(&mut self, channels: Vec<ConversationId>) -> Option<BTreeMap<ChannelId, MemberRow>> {
+        let login = &self.login;
+        match self.context().store.memberships(&login.workspace, &login.user, channels.clone()).await {
+            Ok(rows) => {
+                let rows = channels.into_iter().zip(rows);
+                Some(rows.filter_map(|(channel, row)| Some((channel.into(), row?))).collect())
+            }
             Err(error) => {
                 tracing::warn!(
-                    %channel, %error,
-                    "failed to read a membership; closing the session so that the client reconnects"
+                    %error,
+                    "failed to read memberships; closing the session so that the client reconnects"
                 );
                 self.end(CloseCode::Restarting);
                 None
