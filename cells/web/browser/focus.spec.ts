@@ -158,3 +158,20 @@ test("Escape during a composition closes nothing", async ({ server, visit }) => 
     await expect(field).toHaveCount(0);
   }
 });
+
+test("in a narrow window, keys reach a message's actions while the pointer rests on another", async ({
+  server,
+  visit,
+}) => {
+  const { ada, bob, channel, path } = await team(server);
+  await server.post(bob, channel, "Earlier");
+  await server.post(ada, channel, "Later");
+  const page = await visit(path, { as: ada, viewport: { width: 390, height: 700 } });
+  await composer(page).focus();
+  await page.locator("article.system").first().hover();
+  await page.keyboard.press("Shift+F6");
+  await page.keyboard.press("End");
+  await expect(message(page, "Later")).toBeFocused();
+  await page.keyboard.press("ArrowLeft");
+  await expect(button(message(page, "Later"), "More actions")).toBeFocused();
+});

@@ -210,7 +210,9 @@ export class Visitor {
   }
 
   private async goBack(): Promise<void> {
-    if (!(await this.page.evaluate("navigation.entries()[navigation.currentEntry.index - 1]?.sameDocument"))) return;
+    // Back passes over a closed dialog's entry, which has the current address. It must not leave the client.
+    const earlier = "navigation.entries().slice(0, navigation.currentEntry.index)";
+    if (!(await this.page.evaluate(`${earlier}.findLast(({ url }) => url !== location.href)?.sameDocument`))) return;
     this.note("go back");
     await this.page.goBack();
   }
