@@ -144,6 +144,9 @@ class MailSession(socketserver.StreamRequestHandler):
 
 
 class Doctor(HostingTest):
+    # The nightly run repeats these tests on Cassandra, whose own backups a node cannot see.
+    has_database = "WAGGLE_REAL" in os.environ
+
     def test_a_new_node_has_no_problem_and_every_check_is_in_the_manual(self) -> None:
         node = self.node()
         findings = node.doctor()
@@ -153,7 +156,9 @@ class Doctor(HostingTest):
             self.assertEqual(findings[check]["status"], "ok", findings[check])
         self.assert_finding(findings["public_url"], "warning", "actors.public_url")
         self.assert_finding(findings["mail"], "warning", "smtp_url")
-        self.assertRegex(node.run("doctor").stdout.decode(), r"\nwarning  backup +no backup.*\n +Remedy: .*timer\n")
+        warning = r"\nwarning  backup +no backup.*\n +Remedy: .*timer\n"
+        skipped = r"\nskipped  backup +this node has served none"
+        self.assertRegex(node.run("doctor").stdout.decode(), skipped if self.has_database else warning)
         probe = fetch(f"{node.api_url}api.test", headers={"Waggle-Probe": "0" * 64})
         self.assertNotIn("peer", probe.text, "a probe needs the key")
 
@@ -161,7 +166,8 @@ class Doctor(HostingTest):
         node = self.node()
         with pathlib.Path("/dev/full").open("wb") as full:
             self.assertEqual(node.run("admin", "backup", "-", stdout=full).returncode, 1)
-        self.assert_finding(node.doctor()["backup"], "warning", "no backup")
+        status, detail = ("skipped", "has served none") if self.has_database else ("warning", "no backup")
+        self.assert_finding(node.doctor()["backup"], status, detail)
         node.admin("backup", str(node.root / "night.zip"))
         self.assert_finding(node.doctor()["backup"], "ok", "the last backup is")
         (node.data / "last-backup.json").write_text(json.dumps({"created_us": int(time.time() - 72 * HOUR_S) * 10**6}))
