@@ -85,7 +85,7 @@ pub enum ClientError {
     /// the command has no key, or one that is too old.
     #[error("refused: {} ({}), {}", .0.code, .0.detail, .0.state)]
     Refused(v1::Refused),
-    /// The connection broke before the response arrived, and the command has no key to retry with.
+    /// The connection broke before the response arrived. The command has no key, or is a read that was resent in vain.
     #[error("the connection broke before the response arrived; the command may have taken effect")]
     Cut,
     /// The server closed the connection and forbade reconnecting. A command that was waiting may have taken effect.
