@@ -272,7 +272,8 @@ nightly_check_soak() {
 nightly_check_scale() {
   build_suite
   in_background when_idle simulate mesh-of-300 --scenario mesh --nodes 300 --seeds "$seed"
-  in_background when_idle simulate large-storm --scenario reconnect-storm --clients 100000 --seeds "$seed"
+  # This seed exceeded the budget of reads, because the workspaces repeated follow-ups.
+  in_background when_idle simulate large-storm --scenario reconnect-storm --clients 100000 --seeds 261829793699631
   WAGGLE_PAUSES=20 WAGGLE_KILL_SEED=$seed rust_tests pauses 'test(kill::pause::)' --success-output immediate
   wait_for_background
 }

@@ -56,29 +56,39 @@ pub async fn run(world: World, settings: Settings) -> Checked {
     world.count("storm.channels", storm_clients.channels.len() as u64);
     connect_all(&cell, &storm_clients, &people);
     wait_until_caught_up(&cell, &storm_clients).await?;
-    // Posting activates the channels, which repeat the follow-ups of their creation. The next append stores that these
-    // are done. If it came too early, the cold round would repeat them again and count their loads.
+
+    // An append activates its log, which then repeats the follow-ups of the channels' creation. A later append stores
+    // that these are done, so that the cold round does not repeat them. For a channel, that is the warm round's post.
+    let users = storm_clients.clients.len();
+    let workspaces = cell::workspaces(users);
     cell.post_everywhere(&storm_clients).await;
+    cell.add_user_to_each(workspaces, users).await;
     world.sleep(FOLLOW_UPS_DONE_WITHIN).await;
+    cell.add_user_to_each(workspaces, users + workspaces).await;
     wait_until_caught_up(&cell, &storm_clients).await?;
 
-    let clients = storm_clients.clients.len() as u64;
+    let clients = users as u64;
     let warm: u64 = storm(&cell, &storm_clients, &people, Survivors::Nodes).await?.values().sum();
     INVARIANT.check(warm * WARM_CLIENTS_PER_READ <= clients, || {
         format!("{warm} store reads for {clients} clients with warm caches")
     })?;
     let mut cold = storm(&cell, &storm_clients, &people, Survivors::Store).await?;
-    let logs = storm_clients.channels.len() as u64 + cell::workspaces(storm_clients.clients.len()) as u64;
+    let logs = (storm_clients.channels.len() + workspaces) as u64;
     let loads = cold.remove("waking").unwrap_or_default();
     INVARIANT.check(loads <= logs * COLD_READS_PER_LOG, || {
         format!("{loads} log loads for {logs} conversations and workspaces")
     })?;
-    let cold: u64 = cold.values().sum();
+    let key_reads = cold.remove("keys").unwrap_or_default();
+    INVARIANT.check(key_reads == 0, || {
+        format!("{key_reads} reads of idempotency keys, although no command was repeated")
+    })?;
+
+    let total: u64 = cold.values().sum();
     let nodes = cell::NODES as u64;
     let people = (nodes * COLD_READS_PER_NODE_SECOND * (RECONNECT_WINDOW.as_secs() + 2)).min(2 * clients);
     let allowed = nodes * COLD_READS_PER_NODE + people + clients / LOGIN_SNAPSHOTS.keys_max as u64;
-    INVARIANT.check(cold <= allowed, || {
-        format!("{cold} other store reads for {clients} clients with cold caches; the limit is {allowed}")
+    INVARIANT.check(total <= allowed, || {
+        format!("{total} other store reads for {clients} clients with cold caches; the limit is {allowed}: {cold:?}")
     })
 }
 

@@ -148,6 +148,15 @@ impl StormCell {
         self.tails.lock().extend(posts);
     }
 
+    /// Adds a user who never connects to each workspace. Their numbers start at `first_user`.
+    pub(super) async fn add_user_to_each(&self, workspace_count: usize, first_user: usize) {
+        for workspace in 0..workspace_count {
+            let number = first_user + workspace;
+            let add = operations::add_user(user(number), format!("p{number}"));
+            self.execute(Context::workspace(&operations::workspace_id(workspace)), add).await;
+        }
+    }
+
     /// Creates this many users, with their workspaces and conversations.
     pub(super) async fn populate(&self, user_count: usize) -> StormClients {
         for number in 0..workspaces(user_count) {
