@@ -284,7 +284,7 @@ planted_simulator=$build/planted/debug/waggle-sim
 
 # A soak of zero minutes looks up each name without running a seed.
 released_bug_names() {
-  grep -e '^--bug ' tests/golden/released/simulator.txt | xargs -L 1 "$planted_simulator" soak --minutes 0
+  grep -e '^--bug ' tests/golden/released/simulator.txt | xargs -L 1 "$planted_simulator" soak --minutes 0 >/dev/null
 }
 
 # find_bugs FIRST: requires the simulator to find every second injected bug, starting with this one.

@@ -1,0 +1,176 @@
+//! Searches for each injected bug: first with its kept seed, and then with the seeds from 1 on.
+
+use super::Bugs;
+use crate::cli::run_args::{RunArgs, find_bug};
+use crate::cli::{pool, shrink};
+use anyhow::Context;
+use cluster::planted::{Bug, InjectedBug};
+use simulations::names;
+use simulations::reachability::ReachabilityTracker;
+use std::{collections::BTreeMap, ops::ControlFlow, process::ExitCode};
+
+/// CPU seconds after which a seed counts as stuck in a loop: four times the cost of a passing failover run.
+const CPU_SECONDS: u64 = 120;
+/// Size of the cluster used for bugs that need several nodes.
+const NODES: usize = 3;
+/// Maximum number of plans tried when shrinking one failure.
+const TRIES: usize = 250;
+/// The label of a bug that keeps a series of seeds from reaching some situation.
+const NOT_REACHED: &str = "not reached";
+/// The seed to try first, for each bug that seed 1 does not expose.
+const KEPT_SEEDS: &str = include_str!("../../../bug-seeds.txt");
+
+/// A seed that exposed a bug, and the check that caught it.
+struct Detection {
+    seed: u64,
+    by: String,
+}
+
+/// How to look for one bug.
+struct Trial {
+    bug: InjectedBug,
+    arguments: RunArgs,
+    kept_seed: u64,
+}
+
+impl Bugs {
+    /// Searches for each bug. The exit code is 1 if any bug was not detected.
+    pub fn run(&self) -> anyhow::Result<ExitCode> {
+        let trials = self.trials()?;
+        println!("{:<28} {:<12} {:>5}  {:<28} description", "bug", "breaks", "seed", "found by");
+
+        // The pool numbers the trials, and returns the results of their kept seeds in that order.
+        let start = |number: u64| {
+            let trial = &trials[number as usize];
+            pool::start(trial.kept_seed, &trial.arguments, Some(CPU_SECONDS))
+        };
+        let mut detections = Vec::new();
+        pool::run(0..trials.len() as u64, &start, &mut |ended| {
+            let trial = &trials[detections.len()];
+            let found = match ended.property() {
+                Some(by) => Some(Detection { seed: trial.kept_seed, by }),
+                None => self.search(&trial.arguments)?,
+            };
+            trial.print(found.as_ref());
+            detections.push(found);
+            Ok(ControlFlow::Continue(()))
+        })?;
+
+        let found: Vec<(&Trial, Detection)> =
+            trials.iter().zip(detections).filter_map(|(trial, found)| Some((trial, found?))).collect();
+        if self.shrink {
+            shrink_plans(&found)?;
+        }
+        for (trial, Detection { seed, by }) in &found {
+            if *seed != trial.kept_seed && by != NOT_REACHED {
+                println!(
+                    "to skip the search, put this line in simulations/bug-seeds.txt: {} {seed}",
+                    trial.bug.name()
+                );
+            }
+        }
+        let missed = trials.len() - found.len();
+        println!("{} found, {missed} not found", found.len());
+        Ok(if missed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    }
+
+    fn trials(&self) -> anyhow::Result<Vec<Trial>> {
+        let only = self.only.iter().map(|name| find_bug(name)).collect::<anyhow::Result<Vec<_>>>()?;
+        let kept = kept_seeds()?;
+        let selected = InjectedBug::ALL.iter().copied().filter(|bug| only.is_empty() || only.contains(bug));
+        let trial =
+            |bug| Trial { bug, arguments: arguments(bug), kept_seed: kept.get(&bug).copied().unwrap_or(1) };
+        Ok(selected.map(trial).collect())
+    }
+
+    /// Returns the first seed that exposes a bug.
+    fn search(&self, arguments: &RunArgs) -> anyhow::Result<Option<Detection>> {
+        let mut found = None;
+        let mut watch = ReachabilityTracker::default();
+        let start = |seed| pool::start(seed, arguments, Some(CPU_SECONDS));
+        pool::run(1..=self.seeds_max, &start, &mut |ended| {
+            let is_watched = arguments.checks_reachability();
+            let never = watch.next(ended.counts()).filter(|missing| is_watched && !missing.is_empty());
+            let Some(by) = ended.property().or(never.map(|_| NOT_REACHED.to_owned())) else {
+                return Ok(ControlFlow::Continue(()));
+            };
+            found = Some(Detection { seed: ended.seed, by });
+            Ok(ControlFlow::Break(()))
+        })?;
+        Ok(found)
+    }
+}
+
+impl Trial {
+    fn print(&self, found: Option<&Detection>) {
+        let (seed, by) = match found {
+            Some(found) => (found.seed.to_string(), names::INVARIANTS.name(&found.by).to_owned()),
+            None => ("-".into(), "NOT FOUND".into()),
+        };
+        let bug = self.bug;
+        println!("{:<28} {:<12} {seed:>5}  {by:<28} {}", bug.name(), bug.breaks(), bug.about());
+    }
+}
+
+fn kept_seeds() -> anyhow::Result<BTreeMap<InjectedBug, u64>> {
+    let mut seeds = BTreeMap::new();
+    for line in KEPT_SEEDS.lines().filter(|line| !line.starts_with('#')) {
+        let malformed =
+            || format!("simulations/bug-seeds.txt: expected a bug and a seed, but found {line:?}");
+        let (name, seed) = line.split_once(' ').with_context(malformed)?;
+        seeds.insert(find_bug(name).with_context(malformed)?, seed.parse().with_context(malformed)?);
+    }
+    Ok(seeds)
+}
+
+/// Enables the bug in the scenario that can expose it.
+fn arguments(bug: InjectedBug) -> RunArgs {
+    let is = |test: fn(Bug) -> bool| Bug::find(bug.name()).is_some_and(test);
+    let scenario = match bug {
+        InjectedBug::BeaconBeforeAppend | InjectedBug::RefusalHidesFirstTry | InjectedBug::NoEagerRestart => {
+            "in-flight"
+        }
+        _ if bug.breaks() == "homes" => "storing-regions",
+        _ if matches!(bug.breaks(), "access" | "erasure" | "responses") => "surfaces",
+        _ if is(Bug::needs_cassandra) => "cassandra",
+        _ if is(Bug::needs_several_cells) => "cells",
+        _ if is(Bug::is_of_cut_links) => "failover",
+        _ => "chaos",
+    };
+    let nodes = is(Bug::is_of_cells).then_some(NODES);
+    RunArgs { scenario: scenario.into(), bug: Some(bug.name().into()), nodes, ..RunArgs::default() }
+}
+
+/// Shrinks the failing plans, and prints their sizes. Only the chaos scenario follows a plan.
+fn shrink_plans(found: &[(&Trial, Detection)]) -> anyhow::Result<()> {
+    let mut fault_counts = Vec::new();
+    let mut operation_counts = Vec::new();
+    for (trial, Detection { seed, by }) in found {
+        if !trial.arguments.is_chaos() || by == NOT_REACHED {
+            continue;
+        }
+        let name = trial.bug.name();
+        let file = std::env::temp_dir().join(format!("waggle-sim-{name}-{seed}.json"));
+        let small = shrink::smallest(*seed, &trial.arguments, file, TRIES)?;
+        let faults = small.plan.faults.len();
+        let operations = small.plan.deeds.len();
+        println!("{name:<28} {faults} faults, {operations} operations after {} tries", small.tries);
+        fault_counts.push(faults);
+        operation_counts.push(operations);
+    }
+
+    let plans = fault_counts.len();
+    if plans > 0 {
+        println!(
+            "median of {plans}: {} faults, {} operations",
+            median(fault_counts),
+            median(operation_counts)
+        );
+    }
+    Ok(())
+}
+
+fn median(mut counts: Vec<usize>) -> usize {
+    counts.sort_unstable();
+    counts[counts.len() / 2]
+}
