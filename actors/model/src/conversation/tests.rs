@@ -1,5 +1,6 @@
 //! Conversation tests: permissions and the resulting rows.
 
+mod deletion;
 mod files;
 mod import;
 mod threads;
@@ -67,7 +68,8 @@ impl ConversationFixture {
     }
     fn run(&mut self, command: Command) -> Result<Micros, &'static str> {
         for _ in 0..10 {
-            match self.conversation.decide(&command) {
+            let deletion = self.conversation.decide_deletion(&command);
+            match deletion.unwrap_or_else(|| self.conversation.decide(&command)) {
                 Decision::Append(draft) => return Ok(self.append(&command, *draft)),
                 Decision::Nothing(_) => return Ok(0),
                 Decision::Refuse(refusal) => return Err(refusal.code()),
@@ -88,7 +90,8 @@ impl ConversationFixture {
         let sender = command.sender_str().to_owned();
         let past = draft.at_us != 0;
         let event = Event { seq, us, sender, past, body: Some(draft.body), ..Event::default() };
-        for view in self.conversation.apply(&event).views {
+        let deletion = self.conversation.apply_deletion(&event);
+        for view in deletion.unwrap_or_else(|| self.conversation.apply(&event).views) {
             self.write_view(view);
         }
         self.mark_durable();

@@ -1,7 +1,7 @@
 //! Tests of messages with attached files.
 
 use super::*;
-use crate::conversation::files::share_id;
+use crate::conversation::files::{FILES_MAX, share_id};
 use actors_store::ViewWrite;
 use proto::v1::File;
 
@@ -66,4 +66,25 @@ fn file_list_tracks_posts_and_deletions() {
     assert_eq!(views(&mut fixture, posted), ["+F1:2000000", "+F2:2000000"]);
     let deleted = Body::Deleted(v1::Deleted { target_us: 2_000_000, ..v1::Deleted::default() });
     assert_eq!(views(&mut fixture, deleted), ["-F1:2000000", "-F2:2000000"]);
+}
+
+#[test]
+fn edit_adds_files_up_to_the_limit_and_deleted_ones_do_not_count() {
+    let mut fixture = ConversationFixture::public();
+    let ids: Vec<String> = (1..FILES_MAX).map(|number| format!("F{number}")).collect();
+    let ids: Vec<&str> = ids.iter().map(String::as_str).collect();
+    let us = fixture.run_as("UANN", with_files("", &ids)).unwrap();
+    let attach = |id: &str| {
+        let files = vec![File { id: id.to_owned(), ..File::default() }];
+        Operation::Edit { target_us: us, content: Content { files, ..content("more") } }
+    };
+
+    fixture.run_as("UANN", attach("FLAST")).unwrap();
+    assert_eq!(fixture.run_as("UANN", attach("FMORE")), Err("too_many_files"));
+    assert_eq!(names(&fixture, us).len(), FILES_MAX);
+
+    fixture.conversation.limits.message_edits_max = 10;
+    fixture.system(drop_file("F1", us)).unwrap();
+    fixture.run_as("UANN", attach("FMORE")).unwrap();
+    assert_eq!(names(&fixture, us).len(), FILES_MAX + 1);
 }
