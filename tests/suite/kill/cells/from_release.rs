@@ -1,7 +1,8 @@
 //! Clusters of each release are upgraded under load, by the procedures in `docs/operating/upgrading.md`.
 //!
 //! Only `tests/run nightly upgrades` runs these tests. It builds the binaries, and names their folder in
-//! `WAGGLE_RELEASES`.
+//! `WAGGLE_RELEASES`. The tests need an otherwise idle machine: those binaries are not optimised, so beside other load
+//! the upgraded nodes rightly mark them as degraded, and the cluster does not become healthy.
 
 use super::{CELLS, Traffic, drain, undrain, upgrade_cell};
 use crate::cassandra::PATIENT;
