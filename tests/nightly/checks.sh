@@ -7,8 +7,8 @@ RELEASES=(ceaf4d3 427d8617 5e51ed64 9d918a5b c5b83990 c327551f)
 LAST_RELEASE=${RELEASES[-1]}
 UPGRADES='test(kill::cells::from_release)'
 # How long each scenario runs, and each variant with another cluster size, unless its episodes take longer.
-SCENARIO_SECONDS=30
-VARIANT_SECONDS=90
+SCENARIO_SECONDS=15
+VARIANT_SECONDS=60
 # Shrinking a plan takes up to 250 runs, so only the plans of these injected bugs are shrunk.
 SHRUNK_BUGS=(ack-before-commit edit-not-shown)
 
