@@ -8,6 +8,7 @@
 | `FIGURE / FIGURE` | The ratio of the medians, and the range of the samples' ratios. Its row must show both figures. |
 | `A, B` | Both, with a slash between them |
 | `origins` | A table of each benchmark's build and machine |
+| `NAME.processor` | The processor on which that benchmark ran |
 | `FIGURE <= 4`, `FIGURE >= 4` | In targets.txt: a `Comparison` of the median |
 
 A template's expression uses one benchmark. pages/figures.json keeps its text, until that benchmark is measured again.
@@ -32,6 +33,7 @@ PAGES = {
 }
 TEMPLATES = {page: (HERE / f"pages/{name}.md.in").read_text() for name, page in PAGES.items()}
 EXPRESSION = re.compile(r"\{\{(.+?)\}\}")
+ORIGIN = re.compile(r"origins|[a-z_]+\.processor")
 FIGURES = "tests/benches/pages/figures.json"
 NOT_MEASURED = "not measured"
 # The samples of each figure of a benchmark.
@@ -56,7 +58,8 @@ def benchmark_of(expression: str) -> str:
     return names.pop()
 
 
-EXPRESSIONS = [found for found in EXPRESSION.findall("".join(TEMPLATES.values())) if found != "origins"]
+# The expressions that use samples.
+EXPRESSIONS = [found for found in EXPRESSION.findall("".join(TEMPLATES.values())) if not ORIGIN.fullmatch(found)]
 # The benchmarks that the templates use, in the order of their first use.
 BENCHMARKS = list(dict.fromkeys(map(benchmark_of, EXPRESSIONS)))
 
@@ -170,9 +173,16 @@ def origins(published: dict[str, Published]) -> str:
     return "\n".join(["| Commit | Profile | Machine | Benchmarks |", "|---|---|---|---|", *rows])
 
 
+def processor(machine: str) -> str:
+    return machine.split(",", maxsplit=1)[0].replace("(R)", "").replace(" Processor", "")
+
+
 def render(template: str, published: dict[str, Published]) -> str:
     known = {used: text for benchmark in published.values() for used, text in benchmark["texts"].items()}
     known["origins"] = origins(published)
+    for name, benchmark in published.items():
+        known[f"{name.replace('-', '_')}.processor"] = processor(benchmark["origin"]["machine"])
+
     return EXPRESSION.sub(lambda found: known.get(found[1], NOT_MEASURED), template)
 
 

@@ -23,7 +23,9 @@ SAMPLES = {"ms": [3, 1, 2], "rate.ours": [4000, 6000, 9000], "rate.peer": [2000,
 RISES = {"day.waggle_us": [9], "alone.waggle_us": [2], "day.database_us": [4], "alone.database_us": [1]}
 RISES |= {f"{load}.{name}": [5000] for load in ("day", "alone") for name in ("low_per_s", "high_per_s", "total_us")}
 RISES |= {"day.fixed_cores": [14], "idle_cores": [1], "processes": [7]}
-IDENTITY = {"binary": "1", "profile": "dist", "machine": "A machine", "host": "a", "scale": 1, "repeats": 3}
+MACHINE = render.load()["costs"]["origin"]["machine"]
+COSTS = "cells/capacity/src/measured.rs"
+IDENTITY = {"binary": "1", "profile": "dist", "machine": MACHINE, "host": "a", "scale": 1, "repeats": 3}
 TARGETS_MAX = 50
 
 
@@ -42,6 +44,11 @@ class Templates(unittest.TestCase):
         }.items():
             with self.subTest(expression):
                 self.assertEqual(render.evaluate(expression, SAMPLES), expected)
+
+    def test_a_benchmark_names_its_processor(self) -> None:
+        origin = {"commit": "abc", "profile": "dist", "machine": "Intel(R) Xeon(R) Processor @ 2.00GHz, 2 cores"}
+        text = render.render("{{a_b.processor}}", {"a-b": {"origin": origin, "texts": {}}})
+        self.assertEqual(text, "Intel Xeon @ 2.00GHz")
 
     def test_an_unknown_figure_is_an_error(self) -> None:
         with self.assertRaisesRegex(ValueError, r"a_b\.rate\.other"):
@@ -162,11 +169,11 @@ class WorkingDay(unittest.TestCase):
 
 
 class SavedSamples(unittest.TestCase):
-    def publish(self, **difference: str) -> tuple[subprocess.CompletedProcess, pathlib.Path]:
+    def publish(self, common: dict = IDENTITY, **difference: str) -> tuple[subprocess.CompletedProcess, pathlib.Path]:
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         for name, identity, figures in [
-            ("kills", IDENTITY | difference, {"any_s": [400], "connected_s": [400], "caught_up_s": [1]}),
-            ("workday-rates", IDENTITY, RISES),
+            ("kills", common | difference, {"any_s": [400], "connected_s": [400], "caught_up_s": [1]}),
+            ("workday-rates", common, RISES),
         ]:
             record = {"identity": identity, "commit": "abc", "figures": figures}
             (folder / f"{name}.json").write_text(json.dumps(record))
@@ -178,16 +185,21 @@ class SavedSamples(unittest.TestCase):
         result, page = self.publish()
         self.assertEqual(result.returncode, targets.FAILURE_STATUS, result.stderr)
         measured = ["kills", "workday-rates"]
-        self.assertIn(f"| `abc` | `dist` | A machine | `{'`, `'.join(measured)}` |", page.read_text())
+        self.assertIn(f"| `abc` | `dist` | {MACHINE} | `{'`, `'.join(measured)}` |", page.read_text())
         self.assertIn("any sender, s | 400 |", page.read_text())
         before, after = render.load(), json.loads((page.parents[2] / render.FIGURES).read_text())
         self.assertEqual([name for name in after if before.get(name) != after[name]], measured)
-        old, new = ((root / "cells/capacity/src/measured.rs").read_text() for root in (ROOT, page.parents[2]))
+        old, new = ((root / COSTS).read_text() for root in (ROOT, page.parents[2]))
         old, new = (dict(re.findall(r"const (\w+): f64 = (.+);", text)) for text in (old, new))
         changed = {name: float(value) for name, value in new.items() - old.items()}
         post_us = round(5000 - 20 * float(old["DELIVERY_US"]), -1)
         self.assertEqual(old.keys(), new.keys())
         self.assertEqual(changed, {"DAY_US": 7, "EMBEDDED_DAY_US": 3, "POST_US": post_us, "PROCESS_CORES": 2})
+
+    def test_those_of_another_machine_leave_the_costs_alone(self) -> None:
+        _, page = self.publish(IDENTITY | {"machine": "A faster machine"})
+        self.assertIn("| A faster machine | `kills`, `workday-rates` |", page.read_text())
+        self.assertEqual((page.parents[2] / COSTS).read_text(), (ROOT / COSTS).read_text())
 
     def test_misses_and_other_builds_are_reported(self) -> None:
         result, page = self.publish()
