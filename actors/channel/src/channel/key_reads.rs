@@ -46,8 +46,9 @@ impl ActiveChannel {
     /// Checks the format and the age of a command's key.
     pub(super) fn check_key(&self, command: &Command) -> Result<(), KeyError> {
         // A clock that has jumped ahead makes every key look too old, also that of a post which was already accepted.
+        // The trusted time would not do: it is 0 until the node has read the store, and would admit a key of any age.
         let check = |now| proto::key::check(&command.key, now);
-        check(self.args.host().now_us()).or_else(|_| check(self.args.router.clock().trusted_us()))
+        check(self.args.host().now_us()).or_else(|_| check(self.args.router.clock().estimate_us()))
     }
 
     /// Returns the bucket whose keys a command must wait for. A command that will be refused anyway waits for none.
