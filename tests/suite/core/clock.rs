@@ -282,3 +282,17 @@ async fn health_names_logs_in_the_future_until_the_clock_is_confirmed() {
     server.api("chat.postMessage", json!({ "text": "today" })).await;
     assert_eq!(server.issues().await, "");
 }
+
+/// Without a trusted time, an expired account in the directory would count as active.
+#[tokio::test(start_paused = true)]
+async fn directory_is_not_read_before_the_clock_is_checked() {
+    let server = Server::start(0).await;
+    let args = json!({ "workspace": "acme", "url": ["ldaps://ldap.example"], "base_dn": "dc=example" });
+    let problem = async || Box::pin(server.node().operate("ldap.set", &args)).await.unwrap_err().to_string();
+
+    server.node().context.router.clock().set_reference(None);
+    assert_contains(&problem().await, &["has not checked its clock yet"]);
+
+    server.wait(SETTLING).await;
+    assert_contains(&problem().await, &["this node has no LDAP client"]);
+}

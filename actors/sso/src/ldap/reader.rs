@@ -63,6 +63,11 @@ impl<'a> Reader<'a> {
         settings: &'a Settings,
         bytes_max: usize,
     ) -> Result<Self, String> {
+        // Without a trusted time, every expired account would count as active.
+        if context.router.clock().reference_us().is_none() {
+            return Err("this node has not checked its clock yet; try again in a few seconds".to_owned());
+        }
+
         let mut problems = Vec::new();
         for url in &settings.source.urls {
             match Box::pin(Self::open_at(context, settings, url, bytes_max)).await {
