@@ -152,7 +152,7 @@ class Publication(ScriptTest):
     def setUpClass(cls) -> None:
         builds = Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="waggle-builds-")))
         cls.amd64 = build_packages(builds / "amd64", "amd64", "x86_64")
-        cls.arm64 = build_packages(builds / "arm64", "arm64", "aarch64", glibc="2.36")
+        cls.arm64 = build_packages(builds / "arm64", "arm64", "aarch64")
 
     def setUp(self) -> None:
         super().setUp()
@@ -195,8 +195,8 @@ class Publication(ScriptTest):
         self.assertFalse(self.files.exists())
 
     def test_a_binary_that_needs_a_newer_glibc_is_refused(self) -> None:
-        newer = build_packages(self.directory / "newer", "arm64", "aarch64", glibc="2.39")
-        self.assert_fails(self.assemble(newer), "needs glibc 2.39")
+        newer = build_packages(self.directory / "newer", "arm64", "aarch64", glibc="2.35")
+        self.assert_fails(self.assemble(newer), "needs glibc 2.35")
 
     def test_the_release_is_a_draft_until_it_has_its_files_and_image(self) -> None:
         self.assert_succeeds(self.publish(RELEASES='[{"tagName": "v0.0.1", "isDraft": false}]'))

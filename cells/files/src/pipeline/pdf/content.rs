@@ -94,14 +94,19 @@ impl State<'_> {
     fn place(&self, text: String, width: f32, height: f32) -> Glyph {
         let scaled = Matrix([self.size * self.horizontal_scale, 0.0, 0.0, self.size, 0.0, 0.0]);
         let [a, b, c, d, x, y] = scaled.then(self.position).then(self.to_page).0;
-        let length = a.hypot(b).max(f32::MIN_POSITIVE);
+        let length = norm(a, b).max(f32::MIN_POSITIVE);
         let cos = a / length;
         let sin = b / length;
         let start = x * cos + y * sin;
         let baseline = y * cos - x * sin;
-        let size = c.hypot(d) * height;
+        let size = norm(c, d) * height;
         Glyph { text, start, end: start + width * length, baseline, size, direction: (cos, sin) }
     }
+}
+
+/// Returns a vector's length. `hypot` would make the binary need glibc 2.35.
+fn norm(x: f32, y: f32) -> f32 {
+    (f64::from(x).powi(2) + f64::from(y).powi(2)).sqrt() as f32
 }
 
 /// Reads the pages of one document. Fonts and forms are identified by their addresses in it.
