@@ -88,6 +88,14 @@ fn table_options() -> String {
     format!("gc_grace_seconds = {GRACE_SECONDS} AND speculative_retry = '25ms'")
 }
 
+/// Adapts a statement of a migration to ScyllaDB, whose new tables would ignore `gc_grace_seconds`.
+pub(crate) fn for_scylla(statement: String) -> String {
+    match statement.ends_with(&table_options()) {
+        true => statement + " AND tombstone_gc = {'mode': 'timeout'}",
+        false => statement,
+    }
+}
+
 /// The statements on a table of plain rows.
 pub struct TableCql {
     pub create: String,

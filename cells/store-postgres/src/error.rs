@@ -138,6 +138,9 @@ fn remedy(code: &str, text: &str) -> Option<&'static str> {
         }
         "53100" => "Enlarge the database's disk; writes then resume by themselves",
         "53300" => "Raise the server's connection limit, or lower postgres.connections_max",
+        "WG001" => {
+            "Behind Pgpool-II, set load_balance_mode = off, because it sends reads to standbys otherwise"
+        }
         "WG002" => "Check that a standby of synchronous_standby_names is running",
         "" if text.contains("certificate") => {
             "Add sslrootcert=FILE with the server's authority to postgres.url. The certificate must have version 3, \

@@ -85,7 +85,9 @@ impl Database {
         let step = |version: usize| {
             let migration = &cql::MIGRATIONS[version - 1];
             let own = (version == 1).then(|| cql::schema_cql(&self.keyspace).create_version);
-            let statements = own.into_iter().chain((migration.statements)(&self.keyspace)).collect();
+            let statements = own.into_iter().chain((migration.statements)(&self.keyspace));
+            let adapted = |statement| if self.is_scylla() { cql::for_scylla(statement) } else { statement };
+            let statements = statements.map(adapted).collect();
             Step { version, summary: migration.summary, statements }
         };
         Ok((found + 1..=VERSION).map(step).collect())

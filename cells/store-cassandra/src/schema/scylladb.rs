@@ -109,6 +109,19 @@ mod tests {
     }
 
     #[test]
+    fn every_table_keeps_its_tombstones_for_the_grace_period() {
+        for (version, migration) in (1..).zip(cql::MIGRATIONS) {
+            for statement in (migration.statements)("waggle").into_iter().map(cql::for_scylla) {
+                assert_eq!(
+                    statement.ends_with("AND tombstone_gc = {'mode': 'timeout'}"),
+                    version == 1,
+                    "{statement}"
+                );
+            }
+        }
+    }
+
+    #[test]
     fn only_batch_in_lower_case_is_durable() {
         for mode in ["batch", "Batch", "BATCH", "group", "periodic", ""] {
             let verdict =
