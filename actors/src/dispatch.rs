@@ -82,6 +82,8 @@ async fn run(
     for name in method.required {
         args::required(&call.args, name)?;
     }
+    ignored::check_filters(method.name, &call.args)?;
+
     let response = call.run_until_known(method.name, || handler(&call)).await?;
     for (code, message) in ignored::warnings(method.name, &call.args, Some(call.workspace())) {
         call.advise(code, message);

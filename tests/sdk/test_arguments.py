@@ -27,7 +27,7 @@ class Arguments(unittest.TestCase):
         for section in REFERENCE.read_text("utf-8").split("<!-- generated -->")[1].split("\n### ")[1:]:
             method = section.split()[0]
             if function := getattr(WebClient, method.replace(".", "_"), None):
-                lists = re.findall(r"^- (?:Required|Optional|Ignored): .*", section, re.MULTILINE)
+                lists = re.findall(r"^- (?:Required|Optional|Ignored|Refused): .*", section, re.MULTILINE)
                 known = COMMON | set(re.findall(r"`(\w+)`", " ".join(lists)))
                 if method.startswith("admin."):
                     known.add("team_ids")

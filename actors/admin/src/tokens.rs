@@ -256,7 +256,7 @@ async fn scan(
 }
 
 pub(crate) fn webhook_channel(row: &TokenRow) -> Option<ConversationId> {
-    row.scopes.iter().find_map(|scope| scope.strip_prefix(webhook::SCOPE)?.strip_prefix(':')?.parse().ok())
+    row.scopes.iter().find_map(|scope| webhook::channel_of(scope))
 }
 
 impl Listed {

@@ -23,7 +23,7 @@ use serde::Serialize;
 /// Maximum number of a user's conversations in a description.
 const CONVERSATIONS_MAX: usize = 50;
 /// The filters of a list. A `person` is any user but a bot.
-const ROLES: [&str; 6] = ["owner", "admin", "member", "guest", "bot", "person"];
+const ROLES: [&str; 7] = ["owner", "admin", "member", "guest", "bot", "person", "admin-or-owner"];
 const STATES: [&str; 2] = ["active", "deactivated"];
 
 define_commands! {
@@ -238,7 +238,7 @@ impl List {
         let query = names::fold(self.query.unwrap_or_default().trim().trim_start_matches('@'));
         let is_wanted = |_: &UserId, row: &UserRow| {
             let texts = [&row.name, &row.real_name, &row.display_name, &row.email];
-            wanted_role.is_none_or(|wanted| wanted == role(row) || (wanted == "person" && !row.bot))
+            wanted_role.is_none_or(|wanted| has_role(row, wanted))
                 && state.is_none_or(|state| (state == "deactivated") == row.deactivated)
                 && texts.iter().any(|text| names::fold(text).contains(&query))
         };
@@ -270,6 +270,15 @@ struct Details {
 
 fn role(row: &UserRow) -> &'static str {
     if row.bot { "bot" } else { Role::of(row).name() }
+}
+
+/// Returns whether a user fits one of [`ROLES`].
+fn has_role(row: &UserRow, wanted: &str) -> bool {
+    match wanted {
+        "person" => !row.bot,
+        "admin-or-owner" => matches!(role(row), "admin" | "owner"),
+        exact => role(row) == exact,
+    }
 }
 
 impl Listed {

@@ -1,5 +1,6 @@
 //! `chat.*`: posting, updating and deleting messages.
 
+pub(crate) mod cut;
 mod draft;
 mod link_names;
 pub mod scheduled;
@@ -82,7 +83,13 @@ impl Post<'_> {
 
 /// `chat.postMessage`. `client_msg_id` is the idempotency key: a retry returns the original message.
 pub async fn post_message(call: &Call) -> ApiResult {
-    let args = Post::parse(&call.args);
+    let chars_max = call.context.config.text_chars_max;
+    let shortened = cut::argument(&call.args, "text", chars_max);
+    if shortened.is_some() {
+        call.advise("message_truncated", format!("the text was cut to {chars_max} characters"));
+    }
+
+    let args = Post::parse(shortened.as_ref().unwrap_or(&call.args));
     let content = Draft::read(call, &args.parts).await?.content(call)?;
     let thread_us = args.reply.thread_ts.get(code::INVALID_THREAD_TS)?.unwrap_or(0);
     let reply_broadcast = args.reply.reply_broadcast.get()?;

@@ -3,6 +3,7 @@
 use crate::args::{Flag, Limit, RequiredText, TextList};
 use crate::{ApiResult, Call, access, app_home, membership, page, unread, users};
 use actors_access::visibility;
+use actors_notifications::prefs::Prefs;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::conversation::VisibleConversation;
@@ -35,6 +36,7 @@ crate::api_args! {
     /// The arguments of `users.conversations`.
     pub struct OfUser<'a> {
         user: Option<String>,
+        exclude_muted: Flag<false>,
         list: List<'a>,
     }
 
@@ -145,13 +147,28 @@ pub async fn of_user(call: &Call) -> ApiResult {
     if user != *call.user() && call.context.store.user(call.workspace(), &user).await?.is_none() {
         return Err(Failure::named(code::USER_NOT_FOUND));
     }
+    let prefs = match args.exclude_muted.get()? {
+        true if user != *call.user() => {
+            return Err(Failure::argument(
+                "exclude_muted",
+                "only users themselves know what they have muted",
+            ));
+        }
+        true => Prefs::read(&call.context, call.workspace(), &user).await?,
+        false => Prefs::default(),
+    };
+
     // The cursor names a conversation, so the page must end at one that the caller can see.
     let mut wanted = Vec::new();
     let mut after = page.after.clone();
     loop {
         let listed = call.context.store.joined(call.workspace(), &user, after, page.rows()).await?;
         after = listed.rows.last().filter(|_| listed.more).map(|(id, _)| id.clone());
-        let ids = listed.rows.into_iter().filter(|(_, row)| !row.left).map(|(id, _)| id);
+        let ids = listed
+            .rows
+            .into_iter()
+            .filter(|(id, row)| !row.left && !prefs.is_muted(id.as_str()))
+            .map(|(id, _)| id);
         wanted.extend(matching(call, &page, ids.collect()).await?);
         if after.is_none() || wanted.len() >= page.limit {
             break;

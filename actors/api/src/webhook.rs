@@ -22,10 +22,6 @@ pub const ANY_CHANNEL_SCOPE: &str = "incoming-webhook.any-channel";
 /// The scope of a webhook whose messages are in Mattermost's dialect.
 #[doc(hidden)]
 pub const MATTERMOST_SCOPE: &str = "incoming-webhook.mattermost";
-/// Ends a text that was cut.
-const CUT_MARK: &str = "…";
-/// Opens and closes a code block.
-const FENCE: &str = "```";
 /// Maximum length of a channel's name in the log, in characters.
 const LOGGED_NAME_CHARS_MAX: usize = 80;
 
@@ -38,6 +34,12 @@ pub fn any_channel_scopes() -> Vec<String> {
 /// Returns the scopes of a webhook token for this conversation.
 pub fn scopes(channel: &ConversationId) -> Vec<String> {
     vec!["chat:write.customize".to_owned(), SCOPE.to_owned(), format!("{SCOPE}:{channel}")]
+}
+
+/// Returns the channel that a scope of a webhook's token names.
+#[doc(hidden)]
+pub fn channel_of(scope: &str) -> Option<ConversationId> {
+    scope.strip_prefix(SCOPE)?.strip_prefix(':')?.parse().ok()
 }
 
 /// Returns a webhook's URL.
@@ -100,17 +102,9 @@ async fn deliver(context: &Context, me: Identity, own: &str, mut args: Args) -> 
     if me.login.scopes.has(MATTERMOST_SCOPE) {
         Box::pin(mattermost::translate(&bot, &mut args)).await?;
     }
-    let text_chars_max = context.config.text_chars_max;
-    for (name, chars_max) in
-        [("text", text_chars_max), ("markdown_text", chat::MARKDOWN_CHARS_MAX.min(text_chars_max))]
-    {
-        if let Some(shorter) = args::text(&args, name).and_then(|text| cut(&text, chars_max)) {
-            args.insert(name.into(), shorter.into());
-            // Names that become links would make the text too long again.
-            args.remove("link_names");
-            args.remove("parse");
-        }
-    }
+    // `chat.postMessage` cuts only `text`.
+    let markdown_chars_max = chat::MARKDOWN_CHARS_MAX.min(context.config.text_chars_max);
+    let args = chat::cut::argument(&args, "markdown_text", markdown_chars_max).unwrap_or(args);
     let call = Call::new(context, me, args);
     let posted = call.run_until_known("chat.postMessage", || Box::pin(chat::post_message(&call))).await;
     posted.map(drop).map_err(|failure| match failure.code.as_ref() {
@@ -132,39 +126,5 @@ async fn report_ignored_channel(context: &Context, me: &Identity, own: &str, nam
             posted_to = own,
             "ignoring the channel in a webhook's message; to allow it, create the webhook with --any-channel"
         );
-    }
-}
-
-/// Returns the start of a text that is too long, with a mark at its end. It ends in no link and no code block.
-fn cut(text: &str, chars_max: usize) -> Option<String> {
-    text.chars().nth(chars_max)?;
-    let room = chars_max.saturating_sub(CUT_MARK.chars().count() + FENCE.len());
-    let mut start: String = text.chars().take(room).collect();
-    if let Some(link) = start.rfind("<http").filter(|at| !start[*at..].contains(['>', '\n'])) {
-        start.truncate(link);
-    }
-    let end = if start.matches(FENCE).count() % 2 == 1 { FENCE } else { "" };
-    Some(format!("{start}{CUT_MARK}{end}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_text_over_the_limit_is_cut() {
-        assert_eq!(cut("ääääääääää", 10), None);
-        assert_eq!(cut("äääääääääää", 10).as_deref(), Some("ääääää…"));
-    }
-
-    #[test]
-    fn a_link_is_not_cut_in_two() {
-        assert_eq!(cut("a <https://a.example|label>", 20).as_deref(), Some("a …"));
-    }
-
-    #[test]
-    fn an_open_code_block_is_closed_within_the_limit() {
-        assert_eq!(cut("```one two three```", 12).as_deref(), Some("```one t…```"));
-        assert_eq!(cut("```a``` two three", 12).as_deref(), Some("```a``` …"));
     }
 }

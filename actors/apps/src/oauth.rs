@@ -4,21 +4,24 @@
 //! An approval needs a token. The user enters one, or the HTTP layer supplies that of the user's browser session after
 //! it has checked the request's origin. A third-party page therefore cannot forge an approval (CSRF).
 
+pub(crate) mod rights;
+
 use crate::install::copies::Definition;
 use crate::install::{Installation, remove_expired};
 use crate::other_workspaces;
 use crate::upkeep::other_installations;
 use actors_access::auth::Identity;
-use actors_access::{auth, session_key, visibility};
+use actors_access::{auth, session_key};
 use actors_api::args::TextList;
 use actors_api::assistant::view;
 use actors_api::{provision, webhook};
 use actors_context::app_registry::{UNINSTALLED, app_settings, is_uninstalled};
 use actors_context::{Context, items};
-use actors_model::access::{Actor, InConversation, InWorkspace};
+use actors_model::access::{Actor, InWorkspace};
 use actors_model::command::Command;
 use actors_model::idempotency::Args;
 use actors_model::item_table::PutCondition;
+use actors_model::login::Login;
 use actors_slack::failure::Failure;
 use form_urlencoded::Serializer;
 use proto::code;
@@ -26,6 +29,8 @@ use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
 use proto::v1::{App, Grant, ItemKind, ItemRow, TokenKind, UserRow};
+use rights::{Approver, Effect, LINKS_SCOPE};
+use serde_json::json;
 use std::time::Duration;
 use url::Url;
 
@@ -89,16 +94,12 @@ impl OauthClient {
         Ok(Self { workspace, bot, row, app })
     }
 
-    /// Installs the app with these bot scopes in the user's workspace. A setting says who may install a new app.
+    /// Records the user's approval, and installs the app with these bot scopes in the user's workspace.
     async fn install_as(&self, context: &Context, me: &Identity, scopes: &[String]) -> Result<(), Failure> {
         let workspace = &me.login.workspace;
-        let log = Context::user(workspace, &self.bot);
-        let is_installed =
-            app_settings(context, &log).await?.is_some() && !is_uninstalled(context, &log).await?;
-        if !is_installed {
-            actors_access::settings::require(context, workspace, me.actor(), InWorkspace::InstallApps)
-                .await?;
-        }
+        let args = json!({ "user": self.bot.as_str(), "scope": scopes });
+        actors_audit::record(context, workspace, &me.login.user, "app.approve", args).await?;
+
         Box::pin(self.install_with_scopes(context, workspace, scopes)).await?;
         Ok(())
     }
@@ -143,7 +144,7 @@ impl OauthClient {
         }
         let was_uninstalled = is_uninstalled(context, &log).await?;
         let definition = Definition::read(context, &self.workspace, &self.bot, self.app.clone()).await?;
-        let is_for_links = |scope: &String| scope == "links:read";
+        let is_for_links = |scope: &String| scope == LINKS_SCOPE;
         let mut warnings = Vec::new();
         match installed {
             Some(mut approved) if is_copy => {
@@ -220,7 +221,8 @@ impl AuthorizationRequest {
     }
 
     /// Approves the request as the user whose token is in `args`. Returns the redirect URL with the code. Errors: token
-    /// errors, `not_allowed_token_type`, `not_admin`, `channel_not_found`, and those of [`Installation::put`].
+    /// errors, `not_allowed_token_type`, `missing_scope`, `not_admin`, `not_authorized`, `channel_not_found`,
+    /// `user_is_restricted`, and those of [`Installation::put`].
     #[cluster::boxed]
     pub async fn allow(&self, context: &Context, args: &Args) -> Result<String, Failure> {
         let args = Approval::parse(args);
@@ -229,6 +231,7 @@ impl AuthorizationRequest {
         if me.kind != TokenKind::User || me.user.bot || me.login.scopes.has(OAUTH_TOKEN_SCOPE) {
             return Err(Failure::named(code::NOT_ALLOWED_TOKEN_TYPE));
         }
+
         // Users cannot grant scopes that their own token lacks. An administrator's browser session can administer.
         let administers =
             token.starts_with(session_key::TOKEN_PREFIX) && me.actor().may(InWorkspace::Administer).is_ok();
@@ -236,12 +239,18 @@ impl AuthorizationRequest {
         if let Some(lacks) = self.user_scopes.iter().find(|scope| !has(scope)) {
             return Err(Failure::scope(lacks, &me.login.scopes));
         }
+        let effect = Box::pin(rights::check_scopes(context, &me, &self.client, &self.scopes)).await?;
         let channel = match args.channel {
-            Some(name) if self.wants_channel() => channel(context, &me, &name).await?,
+            Some(name) if self.wants_channel() => channel(context, &me, &self.client.bot, &name).await?,
             _ if self.wants_channel() => return Err(Failure::channel_not_found()),
             _ => String::new(),
         };
-        self.client.install_as(context, &me, &self.scopes).await?;
+
+        // Every check has passed. The changes begin here.
+        if effect == Effect::Installs {
+            self.client.install_as(context, &me, &self.scopes).await?;
+        }
+
         let secret = auth::secret::<SECRET_BYTES>(context);
         let grant = Grant {
             client: client_id(&self.client.workspace, &self.client.bot),
@@ -302,13 +311,15 @@ fn extends_literally(url: &str, known: &str) -> bool {
     is_subpath && !climbs && url.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
-/// Resolves a name or id to a channel of which the user is a member.
-async fn channel(context: &Context, me: &Identity, name: &str) -> Result<String, Failure> {
-    let found = provision::find_channel(context, &me.login.workspace, name)
-        .await?
-        .ok_or_else(Failure::channel_not_found)?;
-    let conversation = visibility::allowing(context, &me.login, found, InConversation::Attend).await?;
-    Ok(conversation.ok_or_else(Failure::channel_not_found)?.id.to_string())
+/// Resolves a name or id to a channel for which the user may give the bot a webhook.
+async fn channel(context: &Context, me: &Identity, bot: &UserId, name: &str) -> Result<String, Failure> {
+    let Login { workspace, user, scopes, .. } = &me.login;
+    let found = provision::find_channel(context, workspace, name).await?;
+    let found = found.ok_or_else(Failure::channel_not_found)?;
+
+    let approver = Approver { workspace, user, actor: me.actor(), scopes };
+    approver.check_channel(context, bot, &found).await?;
+    Ok(found.to_string())
 }
 
 /// An authorization that a user has granted.

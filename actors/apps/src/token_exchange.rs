@@ -1,11 +1,10 @@
 //! `oauth.v2.access`: an app exchanges an authorization code for its tokens.
 
-use crate::oauth::{Authorization, OAUTH_TOKEN_SCOPE, OauthClient, redeem};
+use crate::oauth::{Authorization, OAUTH_TOKEN_SCOPE, OauthClient, redeem, rights};
 use crate::uninstall::app_scope;
 use actors_api::provision::issue_token;
 use actors_api::{ApiResult, account, provision};
 use actors_context::Context;
-use actors_context::app_registry::is_uninstalled;
 use actors_model::idempotency::Args;
 use actors_model::login;
 use actors_slack::failure::Failure;
@@ -42,8 +41,8 @@ pub async fn v2_access(context: &Context, args: &Args) -> ApiResult {
     }
     let allowed = redeem(context, &args.code, &args.client_id).await?;
     let allowed = allowed.ok_or_else(|| Failure::named(code::INVALID_CODE))?;
-    // An approval reinstalls the app, so this code is from before the app was uninstalled.
-    if is_uninstalled(context, &Context::user(&allowed.workspace, &client.bot)).await? {
+    let approver = (&allowed.workspace, &allowed.user);
+    if !Box::pin(rights::still_stands(context, approver, &client.bot, &allowed.grant)).await? {
         return Err(Failure::named(code::INVALID_CODE));
     }
     if args.redirect_uri.is_some_and(|url| url != allowed.grant.redirect_url) {

@@ -1,12 +1,14 @@
 //! Replaces the credentials of an installed app.
 
 use crate::install::put_item;
+use actors_access::visibility;
 use actors_context::Context;
 use actors_context::app_registry::{APP, app_settings};
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
-use actors_model::login::refusal;
+use actors_model::login::{Login, refusal};
 use actors_model::workspace_log::profile::CREDENTIALS_SINCE;
+use actors_store::StoreError;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
@@ -25,6 +27,27 @@ pub async fn other_installations(
         .filter_map(|(id, _)| WorkspaceId::parse(id).ok())
         .filter(|other| other != workspace)
         .collect())
+}
+
+/// Returns whether a bot is in a conversation that is hidden from a user. A past membership counts, because a socket
+/// can replay its events, and an administrator can end it by removing the app.
+#[doc(hidden)]
+#[cluster::boxed]
+pub async fn is_in_hidden_conversation(
+    context: &Context,
+    viewer: &Login,
+    bot: &UserId,
+) -> Result<bool, StoreError> {
+    let workspace = &viewer.workspace;
+    // A membership's row keeps the kind that the channel had when it was created.
+    for (id, _) in context.all_joined(workspace, bot).await? {
+        if context.store.conversation(workspace, &id).await?.is_some()
+            && visibility::visible(context, viewer, id).await?.is_none()
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Changes an app's settings, and the copies in the workspaces that installed it from this one.

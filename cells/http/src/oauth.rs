@@ -208,7 +208,14 @@ fn failure_message(failure: &Failure) -> &'static str {
         code::NOT_ALLOWED_TOKEN_TYPE => "This token belongs to an app. Use your own user token.",
         code::MISSING_SCOPE => "This token lacks some of the scopes that the app requests.",
         code::NOT_ADMIN => {
-            "This app is not installed in your workspace yet. An administrator must approve it."
+            "This app asks for access that your workspace has not given it. An administrator must approve it."
+        }
+        code::NOT_AUTHORIZED => {
+            "This app's bot is or was in private conversations that you are not in, so you cannot let it read more. \
+             Ask the server's operator to install the app again."
+        }
+        code::USER_IS_RESTRICTED => {
+            "The app's bot is not in this channel, and guests cannot add it. Ask a member to invite the bot."
         }
         code::CHANNEL_NOT_FOUND => "You are not a member of a channel with this name.",
         code::NAME_TAKEN => "A user in your workspace already has this app's name.",

@@ -1,13 +1,17 @@
 //! Tries every surface as every kind of actor, and compares the outcomes with `simulations/tables/access.txt`. A
-//! refused attempt must change nothing, and no response may contain a secret that its actor may not know.
+//! refused attempt must change nothing, and no response may contain a secret that its actor may not know. Only
+//! an administrator's attempt may give a scope to someone else.
 
 mod probes;
 mod scene;
 mod sockets;
 
+use super::approvals::grants;
 use crate::prelude::in_process::*;
 use actors::methods::METHODS;
 use actors_api::method::MethodHandler;
+use actors_model::access::{Actor, InWorkspace};
+use actors_model::scopes::USER_SCOPES;
 use actors_slack::rtm::{self, RtmRequest};
 use probes::Probes;
 use scene::{Scene, Visibility};
@@ -16,6 +20,24 @@ use simulations::surfaces::table::{ACTORS, Row, Table};
 /// Each secret of a scene, and the audience that may know it.
 const SECRETS: [(&str, &str); 4] =
     [("text", "readers"), ("name", "viewers"), ("email", "full_users"), ("group", "full_users")];
+
+/// Returns the scopes that were gained since `before`, and that the actor may not give.
+async fn excess_grants(
+    node: &LocalNode,
+    scene: &Scene<'_>,
+    actor: &str,
+    before: &BTreeSet<(String, String)>,
+) -> Vec<(String, String)> {
+    let workspace = scene.user("owner").ids().0;
+    let (_, giver) = scene.user(actor).ids();
+    let row = node.context.store.user(&workspace, &giver).await.unwrap();
+    let may_install = row.is_some_and(|row| Actor::of(&row).may(InWorkspace::InstallApps).is_ok());
+    let is_own =
+        |(holder, scope): &(String, String)| holder == giver.as_str() && USER_SCOPES.contains(&&**scope);
+
+    let after = grants(node, &workspace).await;
+    after.difference(before).filter(|gain| !may_install && !is_own(gain)).cloned().collect()
+}
 
 /// Tries one row as every actor, and returns the differences from the table.
 async fn check_row(probes: &Probes<'_>, table: &Table, row: &Row, visibility: Visibility) -> Vec<String> {
@@ -30,6 +52,7 @@ async fn check_row(probes: &Probes<'_>, table: &Table, row: &Row, visibility: Vi
         let is_expected = includes(&row.allowed, actor);
         Box::pin(scene.prepare(probes, row, actor)).await;
         let before = scene.tails().await;
+        let granted = grants(probes.node, &scene.user("owner").ids().0).await;
         let (result, response) = Box::pin(probes.attempt(&scene, row, actor, is_expected)).await;
         let mut fault = |what: &str| faults.push(format!("{} as {actor}: {what}: {result:?}", row.surface));
         let is_allowed = result.as_ref().err() == row.allowed_error.as_ref();
@@ -41,6 +64,9 @@ async fn check_row(probes: &Probes<'_>, table: &Table, row: &Row, visibility: Vi
         }
         if !is_allowed && !row.is_about_delivery() && scene.tails().await != before {
             fault("changed a log");
+        }
+        for (holder, scope) in excess_grants(probes.node, &scene, actor, &granted).await {
+            fault(&format!("gave {scope} to {holder}"));
         }
         for (secret, audience) in SECRETS {
             let is_shown = response.contains(scene.variable(secret));

@@ -69,12 +69,12 @@ fn section(method: &Method, entries: &[Entry], tour: &[Value], examples: &Map<St
     };
     let steps = tour.iter().filter(|step| step[1] == method.name);
     let step = steps.min_by_key(|step| step[3]["error"].is_string()).unwrap();
-    let ignored =
-        ignored::of(method.name).map(|(names, reason)| format!("`{}` ({reason})", names.join("`, `")));
+    let reasoned = |(names, reason): (&[&str], &str)| format!("`{}` ({reason})", names.join("`, `"));
     let lines = [
         ("Required", arguments(true)),
         ("Optional", arguments(false)),
-        ("Ignored", ignored.collect::<Vec<_>>().join("; ")),
+        ("Ignored", ignored::of(method.name).map(reasoned).collect::<Vec<_>>().join("; ")),
+        ("Refused", ignored::refused(method.name).map(reasoned).collect::<Vec<_>>().join("; ")),
         ("Example", example(json!({}), &step[2])),
         ("Response", example(json!({ "ok": true }), &step[3])),
     ];

@@ -16,7 +16,7 @@ fn bad_messages(c: &str, ts: &str) -> Vec<Case> {
         post(json!({}), "no_text"),
         post(json!({ "text": "" }), "no_text"),
         post(json!({ "blocks": "[]" }), "no_text"),
-        post(json!({ "text": "x".repeat(1001) }), "msg_too_long"),
+        post(json!({ "markdown_text": "x".repeat(1001) }), "msg_too_long"),
         post(json!({ "blocks": "[{" }), "invalid_blocks_format"),
         post(json!({ "blocks": [1] }), "invalid_blocks"),
         post(json!({ "attachments": vec![json!({}); 101] }), "too_many_attachments"),

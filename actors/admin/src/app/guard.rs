@@ -6,8 +6,8 @@
 use crate::command::Secret;
 use crate::manager::Manager;
 use crate::{AdminError, usage};
-use actors_access::{auth, visibility};
-use actors_apps::upkeep::other_installations;
+use actors_access::auth;
+use actors_apps::upkeep::{is_in_hidden_conversation, other_installations};
 use actors_context::Context;
 use actors_context::app_registry::app_settings;
 use actors_model::scopes::Scopes;
@@ -18,22 +18,12 @@ use proto::v1::TokenKind;
 const NEEDS_TOKEN: &str = "this bot is or was in a private conversation or a workspace that you are not in; \
     enter its current bot token, or ask an operator";
 
-/// Returns whether a bot is in a conversation or a workspace that is hidden from the caller. A past membership
-/// counts, because a socket can replay its events, and an administrator can end it by removing the app.
+/// Returns whether a bot is or was in a conversation or a workspace that is hidden from the caller.
 pub(crate) async fn sees_more(manager: &Manager<'_>, bot: &UserId) -> Result<bool, AdminError> {
     let context = manager.context;
-    let workspace = &manager.workspace;
     let Some(admin) = manager.admin else { return Ok(false) };
-    let joined = context.all_joined(workspace, bot).await?;
-    // A membership's row keeps the kind that the channel had when it was created.
-    for (id, _) in joined {
-        if context.store.conversation(workspace, &id).await?.is_some()
-            && visibility::visible(context, &admin.login, id).await?.is_none()
-        {
-            return Ok(true);
-        }
-    }
-    Ok(!other_installations(context, workspace, bot).await?.is_empty())
+    Ok(is_in_hidden_conversation(context, &admin.login, bot).await?
+        || !other_installations(context, &manager.workspace, bot).await?.is_empty())
 }
 
 /// Checks that the caller may control a bot, with its app's scopes and these further ones.

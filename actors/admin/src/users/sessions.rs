@@ -55,6 +55,9 @@ arguments! {
     struct End {
         /// The session's id, from `user sessions`.
         session: u64,
+        /// The user whose session it must be.
+        #[arg(skip)]
+        user: Option<String>,
         ..workspace,
     }
 }
@@ -111,7 +114,9 @@ impl End {
             .filter(|(hash, row)| hash.starts_with(&digits) && row.workspace == manager.workspace.as_str());
         let (hash, row) = own.ok_or_else(not_found)?;
         let user = manager.user(&row.user).await?;
-        if !is_session(manager, &user, &hash).await? {
+        if self.user.as_ref().is_some_and(|named| named != user.as_str())
+            || !is_session(manager, &user, &hash).await?
+        {
             return Err(not_found());
         }
         let revoke = Command::system("", Operation::RevokeToken { hash });

@@ -124,7 +124,7 @@ impl Draft {
             text,
             blocks: list_argument(args.blocks, &BLOCKS, limits.json_bytes_max)?,
             attachments: list_argument(args.attachments, &ATTACHMENTS, limits.json_bytes_max)?,
-            metadata: metadata(args.metadata, limits.json_bytes_max)?,
+            metadata: metadata(call, args.metadata)?,
             literal: literal(args),
             ..Self::empty(&args.appearance)
         };
@@ -325,7 +325,22 @@ fn text(args: &Parts<'_>) -> Result<Option<String>, Failure> {
     }
 }
 
-pub(super) fn metadata(given: Json<'_>, bytes_max: usize) -> Result<Option<String>, Failure> {
+pub(super) fn metadata(call: &Call, given: Json<'_>) -> Result<Option<String>, Failure> {
+    if let Ok(Some(value)) = given.read()
+        && value["entities"].is_array()
+    {
+        call.advise(
+            "argument_ignored",
+            "Waggle ignores metadata.entities: there are no work objects".to_owned(),
+        );
+        if value.get("event_type").is_none() && value.get("event_payload").is_none() {
+            return Ok(None);
+        }
+    }
+    event_metadata(given, call.context.config.json_bytes_max)
+}
+
+fn event_metadata(given: Json<'_>, bytes_max: usize) -> Result<Option<String>, Failure> {
     let malformed = |_| Failure::named(code::INVALID_METADATA_FORMAT);
     let Some(value) = given.read().map_err(malformed)? else { return Ok(None) };
     if value.as_object().is_some_and(serde_json::Map::is_empty) {
@@ -388,8 +403,9 @@ mod tests {
 
     #[test]
     fn metadata_has_a_type_and_a_payload() {
-        let read =
-            |value: Value| metadata(Json(Some(&value)), 200).map_err(|failure| failure.code.into_owned());
+        let read = |value: Value| {
+            event_metadata(Json(Some(&value)), 200).map_err(|failure| failure.code.into_owned())
+        };
         let good = json!({ "event_type": "made", "event_payload": { "id": 1 } });
         assert_eq!(read(good.clone()).map(|accepted| accepted.is_some()), Ok(true));
         assert_eq!(read(json!({ "event_type": "made" })), Err("invalid_metadata_schema".to_owned()));

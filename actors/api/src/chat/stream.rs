@@ -87,7 +87,7 @@ pub async fn stop(call: &Call) -> ApiResult {
     let status = args.session_status.map_or(Ok(SessionStatus::Active), SessionStatus::parse)?;
     let mut blocks = new_blocks(call, &args.append.piece)?;
     blocks.extend(app_blocks(call, args.blocks)?);
-    let metadata = draft::metadata(args.metadata, call.context.config.json_bytes_max)?.unwrap_or_default();
+    let metadata = draft::metadata(call, args.metadata)?.unwrap_or_default();
     let content = Content { metadata, ..piece(blocks, false) };
     let (channel, target_us) = target_message(&args.append.message)?;
     let edit = Operation::Edit { target_us, content };

@@ -13,6 +13,9 @@ actors_api::api_args! {
     /// The arguments of `admin.users.list`.
     pub(crate) struct List<'a> {
         is_active: Flag<true>,
+        only_guests: Flag<false>,
+        include_admins: Flag<false>,
+        include_owners: Flag<false>,
         page: Page<'a>,
     }
 
@@ -55,6 +58,7 @@ actors_api::api_args! {
     /// The arguments of `admin.users.session.invalidate`.
     pub(crate) struct Session<'a> {
         session_id: Required<Number<u64>>,
+        user_id: Option<String>,
     }
 }
 
@@ -63,7 +67,23 @@ pub(crate) async fn list(call: &Call) -> ApiResult {
     let args = List::parse(&call.args);
     let is_active = args.is_active.get()?;
     let state = if is_active { "active" } else { "deactivated" };
-    let (rows, next) = list_page(call, &args.page, "user.list", "users", json!({ "state": state })).await?;
+    // Despite their names, the last two leave out everyone else.
+    let role = match (args.only_guests.get()?, args.include_admins.get()?, args.include_owners.get()?) {
+        (false, false, false) => None,
+        (false, true, false) => Some("admin"),
+        (false, false, true) => Some("owner"),
+        (false, true, true) => Some("admin-or-owner"),
+        (true, false, false) => Some("guest"),
+        (true, ..) => {
+            return Err(Failure::argument(
+                "only_guests",
+                "cannot be combined with include_admins or include_owners",
+            ));
+        }
+    };
+
+    let given = json!({ "state": state, "role": role });
+    let (rows, next) = list_page(call, &args.page, "user.list", "users", given).await?;
     let users = rows.iter().map(|user| {
         let is = |role: &str| user["role"] == role;
         json!({
@@ -155,7 +175,8 @@ pub(crate) async fn sessions(call: &Call) -> ApiResult {
 /// `admin.users.session.invalidate`.
 pub(crate) async fn end_session(call: &Call) -> ApiResult {
     let args = Session::parse(&call.args);
-    change(call, "session.end", json!({ "session": args.session_id.get("must be a number")? })).await
+    let session = args.session_id.get("must be a number")?;
+    change(call, "session.end", json!({ "session": session, "user": args.user_id })).await
 }
 
 /// `admin.users.session.reset`. A phone's session is a browser's too, so every session ends.

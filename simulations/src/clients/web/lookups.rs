@@ -181,7 +181,7 @@ const INVALID_CALLS: &[MakeLookup] = &[
     |known| invalid("chat.postMessage", json!({ "channel": known.channel }), "no_text"),
     |known| invalid("chat.postMessage", json!({ "channel": known.channel, "text": "" }), "no_text"),
     |known| {
-        let body = json!({ "channel": known.channel, "text": "x".repeat(50_000) });
+        let body = json!({ "channel": known.channel, "markdown_text": "x".repeat(50_000) });
         invalid("chat.postMessage", body, "msg_too_long")
     },
     |known| {
