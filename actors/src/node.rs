@@ -14,9 +14,11 @@ pub mod commands;
 #[doc(hidden)]
 pub mod doctor;
 mod drain;
+mod files;
 mod gateway_drain;
 mod gauges;
 mod gray;
+mod health;
 mod hot_spots;
 mod inspect;
 mod memory;
@@ -174,7 +176,7 @@ impl Node {
         // The clock is checked before the node can append, because the check may go by the store's last append.
         host.fault(FaultPoint::BeforeClaims);
         let (cell, layout) = clustered::initial_cell_view(handles.as_mut(), &*claims, &me, &host).await;
-        let trusted_us = clock::check::at_start(&host, &store, handles.is_none()).await;
+        let checked_clock = clock::check::at_start(&host, &store, handles.is_none()).await;
         let claimed = takeover::claim_at_start(&*claims, &me, cell, handles.is_none(), &host).await?;
         let me = Arc::new(me);
         let table = Arc::new(Table::new());
@@ -194,7 +196,8 @@ impl Node {
         let lost = ChangedSlots::default();
         let peers = handles.as_ref().map(|handles| Peers::new(handles.board.clone(), me.boot));
         let router = Router::new(appender.clone(), config.clone(), root.clone(), lost.clone(), peers.clone());
-        router.clock().set_reference(trusted_us);
+        router.clock().hold_retention_until(checked_clock.retention_held_until_us().unwrap_or(0));
+        router.clock().set_reference(checked_clock.reference_us());
         let endpoint = AdvertisedEndpoint::new(&config.gateway_url);
         let charm = handles.as_ref().map(|handles| handles.charm(&appender, &endpoint, &layout));
         charm.iter().for_each(|charm| ownership.set_cell_view(charm.view_handle()));

@@ -11,6 +11,7 @@ mod last_writes;
 mod memory;
 mod name_check;
 mod peer_tracker;
+mod rehearsal;
 mod remote_region;
 mod scrape;
 mod services;
@@ -25,13 +26,14 @@ use cells_operator::OperatorService;
 pub use cells_telemetry::ready::ReadyInfo;
 use cluster_mode::ClusterMembership;
 pub use cluster_mode::JoinError;
-use database::StoreFacts;
+use database::{Engine, StoreFacts};
 pub use error::BootError;
 
 use actors::node::{Node, StartError};
 use actors_admin::{AdminError, Bootstrap};
 use actors_store::remote::RemoteStore;
 use cells_config::{Config, Settings};
+use cells_data::database::OpenDatabase;
 use cells_http::{Gateway, Phase};
 use cells_store_redb::RedbStore;
 use cells_telemetry::Telemetry;
@@ -92,23 +94,21 @@ impl RunningNode {
         let directory = DataDirectory::lock(&config.node.data)?;
         memory::set_budget(&host, &mut config);
         let network = config.network.load().map_err(BootError::Network)?;
-        let blobs = Box::pin(files::open_for_node(&host, &config, &network, directory.path())).await?;
+        rehearsal::check_store(&config, directory.path())?;
         let (gateway, own_url, scrape) = Box::pin(clients::listen(&host, &mut config, telemetry)).await?;
 
-        let database = database::connect(&host, &config).await?;
         let me = this_node(&host, &config)?;
-        let has = |role| config.node.has_role(role);
-        let store = open_embedded_store(&host, &directory, &config, database.is_some()).await?;
-        let for_backups = database.as_ref().map(|database| database.for_backups(&host));
-        let own = database::engine(database.as_ref(), store.clone(), config.cluster.is_clustered());
-        let facts = database::facts(&host, &config, database.as_ref(), own.as_ref()).await?;
+        let Stores { database, store, own, facts, mut storage } =
+            Box::pin(open_stores(&host, &mut config, &network, &directory)).await?;
+        let data = directory.path();
 
         // The store is open before the node joins, so that peers on another store can refuse it.
         let handles = Box::pin(cluster_mode::join_if_clustered(&host, &me, &config, &own_url, facts)).await?;
         if let (Some(handles), Some(store)) = (&handles, &store) {
             serve_store(handles, store, &config.cluster.members).await?;
         }
-        files::serve_backups(&host, &config, directory.path(), store.as_ref(), for_backups, blobs.as_ref())?;
+        let for_backups = database.as_ref().map(|database| database.for_backups(&host));
+        files::serve_backups(&host, &config, data, store.as_ref(), for_backups, storage.as_ref())?;
         let name_lost = handles.as_ref().map(|handles| handles.name_lost.clone()).unwrap_or_default();
         gateway.set_phase(Phase::Claiming);
         let mut ready =
@@ -116,25 +116,27 @@ impl RunningNode {
 
         let mut node = None;
         let mut sign_in = None;
-        if has("gateway") || has("channels") {
+        if config.node.has_role("gateway") || config.node.has_role("channels") {
+            // A node that has lost its name cannot reach any peer, so it would wait forever.
+            let reaching = Box::pin(reach_store(&host, &config, own, facts, handles.as_ref()));
+            let (engine, reached) =
+                name_lost.run_until_cancelled(reaching).await.unwrap_or(Err(BootError::Replaced))?;
+            if facts.is_none() && rehearsal::isolate(&mut config, reached, data) {
+                storage = Box::pin(files::open_for_node(&host, &config, &network, data)).await?;
+            }
+
             // The store and the links must outlast the node's tasks, which use them.
             let node_host = host.with_own_tasks();
-            let starting = start_node(&node_host, &config, &me, own, facts, handles.as_ref(), &gateway);
-            // A node that has lost its name cannot reach any peer, so it would wait forever.
-            let started = name_lost.run_until_cancelled(Box::pin(starting)).await;
-            let (started, facts) = started.unwrap_or(Err(BootError::Replaced))?;
-            let parts = services::Parts {
-                facts,
-                network,
-                database: database.as_ref(),
-                blobs,
-                data: directory.path(),
-                own_url: &own_url,
-            };
+            let starting = Box::pin(start_node(&node_host, &config, &me, engine, handles.as_ref(), &gateway));
+            let started =
+                name_lost.run_until_cancelled(starting).await.unwrap_or(Err(BootError::Replaced))?;
+            let database = database.as_ref();
+            let parts =
+                services::Parts { facts: reached, network, database, storage, data, own_url: &own_url };
             let settled = Box::pin(settle(&started, &config, handles.is_some(), &name_lost));
             let seeded = Box::pin(services::start(&started, &config, parts, settled)).await?;
-            database::watch(&started, database.as_ref(), &config).await;
-            sign_in = sign_in::prepare(&started, directory.path(), &ready.base_url, seeded.is_some()).await;
+            database::watch(&started, database, &config).await;
+            sign_in = sign_in::prepare(&started, data, &ready.base_url, seeded.is_some()).await;
             let operator = serve_operator_socket(&host, &directory, &started, &gateway, handles.as_ref())?;
             ready.set_operator_socket(&operator);
             host.spawn_critical("name", step_down_on_name_loss(name_lost.clone(), started.clone()));
@@ -146,7 +148,7 @@ impl RunningNode {
         // Clients come last, when every service is there.
         Box::pin(storing_regions::start_witness(&host, &config, &me)).await?;
         scrape.attach(node.as_ref());
-        open_gateway(&gateway, &me, node.clone().filter(|_| has("gateway")));
+        open_gateway(&gateway, &me, node.clone().filter(|_| config.node.has_role("gateway")));
         Ok(Self {
             ready,
             sign_in,
@@ -229,17 +231,41 @@ impl RunningNode {
     }
 }
 
-/// Opens the embedded store, if the node has the store role and no database.
-async fn open_embedded_store(
+/// What a node keeps its data in.
+struct Stores {
+    database: Option<OpenDatabase>,
+    /// The embedded store, if the node has the store role and no database.
+    store: Option<RedbStore>,
+    /// The engine of either.
+    own: Option<Engine>,
+    facts: Option<StoreFacts>,
+    storage: Option<files::Storage>,
+}
+
+/// Opens the store, and then the file storage, because only the store says whether that may be touched.
+async fn open_stores(
     host: &Host,
+    config: &mut Settings,
+    network: &cells_network::Network,
     directory: &DataDirectory,
-    config: &Config,
-    has_database: bool,
-) -> Result<Option<RedbStore>, BootError> {
-    if has_database || !config.node.has_role("store") {
-        return Ok(None);
+) -> Result<Stores, BootError> {
+    let data = directory.path();
+    let database = database::connect(host, config).await?;
+
+    let mut store = None;
+    if database.is_none() && config.node.has_role("store") {
+        // A new store is no rehearsal, and is not created for a node that cannot start.
+        if !data.join(STORE_FILE).exists() {
+            Box::pin(files::open_for_node(host, config, network, data)).await?;
+        }
+        store = Some(open_store(host, directory, config.storage.clone()).await?);
     }
-    open_store(host, directory, config.storage.clone()).await.map(Some)
+
+    let own = database::engine(database.as_ref(), store.clone(), config.cluster.is_clustered());
+    let facts = database::facts(host, config, database.as_ref(), own.as_ref()).await?;
+    rehearsal::isolate(config, facts, data);
+    let storage = Box::pin(files::open_for_node(host, config, network, data)).await?;
+    Ok(Stores { database, store, own, facts, storage })
 }
 
 fn this_node(host: &Host, config: &Config) -> Result<Me, BootError> {
@@ -258,31 +284,37 @@ fn open_gateway(gateway: &Gateway, me: &Me, node: Option<Node>) {
     }
 }
 
-/// Claims the slots and starts the actors. In cluster mode, retries while the store is unreachable. Also returns the
-/// store's facts, which a node without a store of its own reads from the store node.
+/// Returns the node's engine and the store's facts. A node without a store of its own reads them from the store node.
+async fn reach_store(
+    host: &Host,
+    config: &Settings,
+    own: Option<database::Engine>,
+    facts: Option<StoreFacts>,
+    handles: Option<&ClusterMembership>,
+) -> Result<(database::Engine, Option<StoreFacts>), BootError> {
+    let handles = match (own, handles) {
+        (Some(own), _) => return Ok((own, facts)),
+        (None, Some(handles)) => handles,
+        (None, None) => unreachable!("the configuration was validated"),
+    };
+    let link = StoreLink::new(handles.rpc.clone(), NodeId::parse(&config.cluster.store)?);
+    let remote = RemoteStore::new(Arc::new(link));
+
+    wait_for_store_link(host, handles, &config.cluster.store).await?;
+    let facts = Box::pin(database::remote_facts(host, &remote)).await;
+    facts.iter().for_each(|facts| handles.links.set_store(facts.identity.id));
+    Ok(((Arc::new(remote.clone()), Arc::new(remote)), facts))
+}
+
+/// Claims the slots and starts the actors. In cluster mode, retries while the store is unreachable.
 async fn start_node(
     host: &Host,
     config: &Settings,
     me: &Me,
-    own: Option<database::Engine>,
-    mut facts: Option<StoreFacts>,
+    (data_store, claims): database::Engine,
     handles: Option<&ClusterMembership>,
     gateway: &Gateway,
-) -> Result<(Node, Option<StoreFacts>), BootError> {
-    let (data_store, claims): database::Engine = match (&own, handles) {
-        (None, Some(handles)) => {
-            let link = StoreLink::new(handles.rpc.clone(), NodeId::parse(&config.cluster.store)?);
-            let remote = RemoteStore::new(Arc::new(link));
-            (Arc::new(remote.clone()), Arc::new(remote))
-        }
-        (Some(own), _) => own.clone(),
-        (None, None) => unreachable!("the configuration was validated"),
-    };
-    if let (None, Some(handles)) = (own, handles) {
-        wait_for_store_link(host, handles, &config.cluster.store).await?;
-        facts = Box::pin(database::remote_facts(host, &*data_store)).await;
-        facts.iter().for_each(|facts| handles.links.set_store(facts.identity.id));
-    }
+) -> Result<Node, BootError> {
     let members = config.cluster.members.iter().map(|name| NodeId::parse(name));
     let mut members: BTreeSet<NodeId> = members.collect::<Result<_, _>>()?;
     members.extend(config.node.has_role("channels").then(|| me.id.clone()));
@@ -306,7 +338,7 @@ async fn start_node(
                 let why = || tracing::warn!(store, %error, "cannot claim slots yet; retrying");
                 attempts.wait(why).await;
             }
-            started => return Ok((started?, facts)),
+            started => return Ok(started?),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The checks of `waggle doctor` that need the node's machine or its network. They run in the node, which has the
 //! limits, the certificates and the logins that matter.
 
+mod backup;
 mod client;
 mod machine;
 mod proxy;
@@ -48,6 +49,9 @@ impl Examiner for Surroundings {
 impl Surroundings {
     async fn check_mail(&self, node: &Node) -> Finding {
         const CHECK: &str = "mail";
+        if node.is_rehearsal() {
+            return Finding::skipped(CHECK, "a rehearsal sends none");
+        }
         let config = &self.config.notifications;
         if config.smtp_url.is_empty() {
             return Finding::warning(
@@ -60,10 +64,7 @@ impl Surroundings {
             cells_outbound::notifications::check_mail_login(node, config, &self.config.added.notifications);
         let result = node.context.host.timeout(MAIL_TIMEOUT, login).await;
         match result.unwrap_or_else(|_| Err(format!("no response within {MAIL_TIMEOUT:?}"))) {
-            Ok(()) if config.smtp_username.is_empty() => {
-                Finding::ok(CHECK, "the mail server responds; no login is set")
-            }
-            Ok(()) => Finding::ok(CHECK, "the mail server accepts the login"),
+            Ok(()) => judge_last_mail(node, !config.smtp_username.is_empty()),
             Err(why) => Finding::problem(
                 CHECK,
                 format!("cannot use the mail server: {why}"),
@@ -71,6 +72,26 @@ impl Surroundings {
                  port. Port 465 needs smtps://, and port 587 smtp:// with ?tls=required. Then restart the node",
             ),
         }
+    }
+}
+
+/// Judges a mail server that has accepted a connection. Only a message shows whether it accepts those.
+fn judge_last_mail(node: &Node, has_login: bool) -> Finding {
+    const CHECK: &str = "mail";
+    let login = if has_login {
+        "the mail server accepts the login"
+    } else {
+        "the mail server responds; no login is set"
+    };
+    match actors_notifications::last_mail::result(&node.context) {
+        Some(Ok(())) => Finding::ok(CHECK, format!("{login}, and the node's last email was accepted")),
+        None => Finding::skipped(CHECK, format!("{login}, but the node has sent no email since its start")),
+        Some(Err(_)) => Finding::problem(
+            CHECK,
+            format!("{login}, but the node's last email was not sent"),
+            "Check notifications.from, the recipient's address, and what the mail server allows this sender. Then send \
+             an email, such as an invitation",
+        ),
     }
 }
 

@@ -11,30 +11,37 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// Scripts read the version as the second word of `--version`, so the commit follows it.
 const LONG_VERSION: &str = cells_version::version_with_commit!();
 
-/// mimalloc takes back what other threads have freed after this many slow allocations. With its default of 10,000, a
-/// node's memory keeps growing long after its caches are full.
-const COLLECT_OPTION: (&str, &str) = ("MIMALLOC_GENERIC_COLLECT", "1000");
+/// mimalloc's options for a node.
+const ALLOCATOR_OPTIONS: [(&str, &str); 2] = [
+    // It takes back what other threads have freed after this many slow allocations. With its default of 10,000, a
+    // node's memory keeps growing long after its caches are full.
+    ("MIMALLOC_GENERIC_COLLECT", "1000"),
+    // Some kernels give every process huge pages, which triple the memory of a small node.
+    ("MIMALLOC_ALLOW_THP", "0"),
+];
 
 fn main() -> ExitCode {
-    restart_with_allocator_option();
+    restart_with_allocator_options();
     parse_arguments().run().unwrap_or_else(|error| {
         eprintln!("waggle: {error:#}");
         ExitCode::FAILURE
     })
 }
 
-/// Replaces a node's process with one that has the option, unless it is set. mimalloc reads its environment before
+/// Replaces a node's process with one that has the options, unless they are set. mimalloc reads its environment before
 /// `main`, and its function for options is unsafe.
-fn restart_with_allocator_option() {
-    let (name, value) = COLLECT_OPTION;
+fn restart_with_allocator_options() {
+    let mut missing = ALLOCATOR_OPTIONS.to_vec();
+    missing.retain(|(name, _)| std::env::var_os(name).is_none());
+
     let arguments: Vec<_> = std::env::args_os().collect();
     let [program, verb, rest @ ..] = &arguments[..] else { return };
     if verb == "serve"
-        && std::env::var_os(name).is_none()
+        && !missing.is_empty()
         && let Ok(path) = std::env::current_exe()
     {
-        // If this fails, the node runs with the default.
-        let _ = Command::new(path).arg0(program).arg(verb).args(rest).env(name, value).exec();
+        // If this fails, the node runs with the defaults.
+        let _ = Command::new(path).arg0(program).arg(verb).args(rest).envs(missing).exec();
     }
 }
 

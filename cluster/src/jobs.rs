@@ -5,8 +5,12 @@
 //! node is stopping.
 //! May lose: the status, at a restart. A job keeps its progress in the store.
 //! Never does: cancel a run, or wake up for a job that waits for work.
+//!
+//! A job that is a stored record runs its dangerous steps through [`stored`].
 
 mod status;
+#[doc(hidden)]
+pub mod stored;
 
 pub(crate) use status::Registry;
 

@@ -1,8 +1,16 @@
 //! A node's memory budget: the share of each cache, and how close the process is to the limit.
 //!
 //! The shares leave room for connections, queues and the allocator's free space. If those need more, the share of the
-//! loaded logs shrinks. If that is not enough, the node counts as full and sheds load.
+//! loaded logs shrinks. If that is not enough, the node counts as full and sheds load. Large pieces of
+//! work take a [`Lease`] before they start.
 
+mod lease;
+
+#[doc(hidden)]
+pub use lease::{LARGE_REQUEST_BYTES, Lease, Need, NoRoom, REQUEST_FACTOR};
+
+use lease::Leased;
+use parking_lot::Mutex;
 use proto::v1::{MemoryShare, MemoryUse};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
@@ -15,6 +23,9 @@ const FULL_PERCENT: u64 = 92;
 const RECOVERED_PERCENT: u64 = 88;
 /// The part of their share that the logs keep on a full node.
 const LOGS_KEPT_PERCENT: u64 = 12;
+
+/// From this budget on, buffers have their whole size.
+const AMPLE_BYTES: u64 = 1 << 30;
 
 /// A cache that has a share of the budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,6 +72,8 @@ impl Share {
 #[derive(Debug)]
 struct Budget {
     bytes: u64,
+    /// The memory beyond the budget that only leases may use.
+    headroom: u64,
     shares: Vec<(Share, usize)>,
 }
 
@@ -72,12 +85,19 @@ pub struct Memory {
     /// The percentage by which the share of the logs is cut.
     cut_percent: AtomicU64,
     is_full: AtomicBool,
+    leased: Mutex<Leased>,
 }
 
 impl Memory {
     /// Sets the budget, and the shares of the caches that the node has, before it starts. Later calls are ignored.
     pub fn set_budget(&self, bytes: u64, shares: Vec<(Share, usize)>) {
-        self.budget.get_or_init(|| Budget { bytes, shares });
+        self.set_budget_with_headroom(bytes, 0, shares);
+    }
+
+    /// Like [`Self::set_budget`], with further memory that only leases may use.
+    #[doc(hidden)]
+    pub fn set_budget_with_headroom(&self, bytes: u64, headroom: u64, shares: Vec<(Share, usize)>) {
+        self.budget.get_or_init(|| Budget { bytes, headroom, shares });
     }
 
     /// Returns the budget in bytes.
@@ -92,6 +112,13 @@ impl Memory {
         Some(bytes - bytes / 100 * cut_percent as usize)
     }
 
+    /// Returns the size of a buffer that has no share. It is smaller than `bytes` on a node with little memory.
+    #[doc(hidden)]
+    pub fn scaled(&self, bytes: usize) -> usize {
+        let budget = self.budget().map_or(AMPLE_BYTES, |budget| budget.min(AMPLE_BYTES));
+        (bytes as u64 * budget / AMPLE_BYTES) as usize
+    }
+
     /// Returns the counter of the bytes that a cache uses.
     pub fn used(&self, share: Share) -> &AtomicUsize {
         &self.used[share as usize]
@@ -104,12 +131,22 @@ impl Memory {
 
     /// Adjusts the share of the logs to the memory that the process holds, and decides whether the node is full.
     pub fn observe(&self, resident_bytes: u64) {
-        let Some(budget) = self.budget() else { return };
-        let percent = resident_bytes / (budget / 100).max(1);
+        let Some(budget) = self.budget.get() else { return };
+        let in_headroom = self.leased.lock().of_work().min(budget.headroom);
+        let used = resident_bytes.saturating_add(self.child_bytes()).saturating_sub(in_headroom);
+        let percent = used / (budget.bytes / 100).max(1);
+
         let excess = percent.clamp(TIGHT_PERCENT, FULL_PERCENT) - TIGHT_PERCENT;
         self.cut_percent.store(excess * (100 - LOGS_KEPT_PERCENT) / (FULL_PERCENT - TIGHT_PERCENT), Relaxed);
         let threshold = if self.is_full() { RECOVERED_PERCENT } else { FULL_PERCENT };
         self.is_full.store(percent >= threshold, Relaxed);
+    }
+
+    /// Returns the resident memory of the child processes.
+    fn child_bytes(&self) -> u64 {
+        // A probe reads a file, so it runs without the lock.
+        let children = self.leased.lock().children();
+        children.iter().filter_map(|probe| probe()).sum()
     }
 
     /// Describes the budget and its use, if there is one.
@@ -123,7 +160,7 @@ impl Memory {
         };
         Some(MemoryUse {
             budget_bytes: budget.bytes,
-            resident_bytes: resident_bytes.unwrap_or(0),
+            resident_bytes: resident_bytes.map_or(0, |own| own + self.child_bytes()),
             is_full: self.is_full(),
             shares: budget.shares.iter().map(describe).collect(),
         })

@@ -136,7 +136,7 @@ pub static SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "files",
-        about: "uploads, scans and deletions of identical files while nodes crash and the scanner fails",
+        about: "uploads, scans and deletions while nodes crash or lack their volume, and a scan fails or kills",
         run: |world, settings| Box::pin(failover::files::run(world, settings)),
     },
     Scenario {

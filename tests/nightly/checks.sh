@@ -100,8 +100,8 @@ nightly_check_restores() {
     "${nextest[@]}" --filterset 'test(restores::cassandra::whole_matrix)' --no-capture
 }
 
-# Runs each file of SDK tests on a new server. The documentation's commands are left out, because they describe the
-# embedded store. The storing regions choose their own stores.
+# Runs each file of SDK tests on a new server. The backups and the documentation's commands are left out, because they
+# are about the embedded store. The storing regions choose their own stores.
 nightly_check_clients() {
   build_binaries --bin waggle
   have_cassandra clients && have_python clients && have_node clients || return 0
@@ -109,7 +109,7 @@ nightly_check_clients() {
   local file
   for file in tests/sdk/test_*.py; do
     file=${file##*/}
-    [[ $file =~ ^test_(readme|storing_regions|witness|wrong_region).py$ ]] ||
+    [[ $file =~ ^test_(backups|readme|storing_regions|witness|wrong_region).py$ ]] ||
       counted "cassandra-${file%.py}" python_counts on_cassandra \
         "$venv/bin/python" -m unittest discover -v -s tests/sdk -p "$file"
   done

@@ -4,6 +4,7 @@ import base64
 import hmac
 import json
 import os
+import pathlib
 import socket
 import threading
 import time
@@ -29,6 +30,7 @@ from directory_servers import (
 )
 from node import STEP_MAX_S, Node, binary
 
+CLOCK_AHEAD = pathlib.Path(__file__).parents[1] / "servers/clock_ahead.c"
 OWN_PASSWORD = "a password of my own"
 WRONG = "invalid_credentials"
 
@@ -394,6 +396,23 @@ class Sync(WithDirectory):
         self.slapd.delete("ann")
         self.node.start("--set", "outbound.private=true", "--set", "actors.api_rate_factor=0")
         eventually("the deactivation", lambda: self.company.deactivated() == ["ann"])
+
+    def test_leavers_are_deactivated_while_the_clock_is_paused(self) -> None:
+        self.node = Node("--set", "outbound.private=true")
+        self.addCleanup(self.node.close)
+        self.company = Workspace(self.node)
+        self.link("ann", "bob", "cy")
+        self.company.admin("ldap", "set", "--sync-seconds", "1")
+        self.node.stop()
+
+        library = self.node.root / "shift.so"
+        run("cc", "-shared", "-fPIC", "-o", str(library), str(CLOCK_AHEAD))
+        with mock.patch.dict(os.environ, LD_PRELOAD=str(library)):
+            self.node.start("--set", "outbound.private=true")
+        self.assertRaisesRegex(AssertionError, "ended with 1", self.node.cluster, "health")
+        for leavers in (["ann"], ["ann", "bob"]):
+            self.slapd.delete(leavers[-1])
+            eventually("the deactivation", lambda leavers=leavers: self.company.deactivated() == leavers)
 
     def test_an_erasure_removes_the_link(self) -> None:
         self.link("ann", "bob")

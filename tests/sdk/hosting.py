@@ -6,10 +6,13 @@ import pathlib
 import socket
 import ssl
 import subprocess
+import tempfile
+import unittest
 import urllib.parse
 from collections.abc import Sequence
 
 from node import STEP_MAX_S, Node, binary
+from slack_sdk import WebClient
 from test_apps import until
 
 PASSWORD = "a long password"
@@ -36,6 +39,10 @@ class Hosted(Node):
         command = [binary(), *map(str, words), "--node", self.operator]
         options = {"stdout": subprocess.PIPE, **options}
         return subprocess.run(command, stderr=subprocess.PIPE, cwd=self.root, timeout=STEP_MAX_S, **options)
+
+    def client(self, user: str) -> WebClient:
+        """Returns a client with a new token of this user."""
+        return WebClient(self.admin("token", "create", "--workspace", "demo", "--user", user), base_url=self.api_url)
 
     def doctor(self) -> dict[str, dict]:
         """Returns the most serious finding of each check, and checks the exit code and the remedies."""
@@ -64,6 +71,23 @@ class Hosted(Node):
         """Signs the administrator in by a link, and returns the cookie."""
         code = self.admin("user", "link", "admin", "--workspace", "demo").rsplit("/", 1)[1]
         return {"Cookie": self.web("link/confirm", headers, code=code).headers["Set-Cookie"].split(";")[0]}
+
+
+class HostingTest(unittest.TestCase):
+    def node(self, *settings: str, **options: object) -> Hosted:
+        node = Hosted(*settings, **options)
+        self.addCleanup(node.close)
+        return node
+
+    def folder(self) -> pathlib.Path:
+        """Returns an empty folder. Its parent is removed after the test."""
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="waggle-")), "folder")
+        folder.mkdir()
+        return folder
+
+    def assert_finding(self, finding: dict[str, str], status: str, text: str) -> None:
+        self.assertEqual(finding["status"], status, finding)
+        self.assertIn(text, f"{finding['detail']} {finding.get('remedy')}")
 
 
 def fetch(

@@ -76,6 +76,21 @@ class Standalone(machines.Machines):
         self.post("two")
         self.assert_downloads("two", file)
 
+    @runs("data", "Backup", "Rehearsing a restore")
+    def test_a_restore_is_rehearsed_beside_the_server(self, backup: list[str], drill: list[str]) -> None:
+        self.start_and_post()
+        file = self.upload("one")
+        self.run_on("one", backup[0])
+        self.install("two", '[gateway]\nlisten = "10.0.0.2:8066"')
+        shutil.copy(self.folder / "one/waggle-monday.zip", self.folder / "two")
+        self.serve("two", drill[0], {" --listen 127.0.0.1:8066": "", "0.1:8065": "0.2:8066"})
+
+        checked = self.run_on("two", drill[1])
+        self.assertRegex(checked, r"(?s)has all of 1 sampled files.*is a rehearsal.*0\.2:8066/signin/")
+        self.assertEqual(self.history("two"), self.posted)
+        self.assert_downloads("two", file)
+        self.post("one")
+
     @runs("data", "When the store goes back in time")
     def test_a_store_is_marked_as_restored(self, mark: list[str]) -> None:
         self.start_and_post()

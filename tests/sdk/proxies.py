@@ -24,6 +24,8 @@ PAGE = sections("docs/operating/one-server.md")
 PROXY_CHECKS = ("tls", "public_url", "websocket", "body_limit", "client_address", "file_caching", "metrics")
 # A cache that goes by file endings, and overrides every instruction.
 CACHE = "proxy_cache files; proxy_ignore_headers Cache-Control Vary; proxy_cache_valid any 30m;"
+# The proxy names a CDN as the client, and the CDN has seen another address.
+BEHIND_CDN = "X-Forwarded-For 203.0.113.9; proxy_set_header CF-Connecting-IP 198.51.100.7;"
 # Each mistake replaces a part of the manual's configuration of nginx. One check must then fail, with these words.
 NGINX_MISTAKES = [
     ("proxy_set_header Upgrade $http_upgrade;", "", "websocket", "/connect gets 426"),
@@ -34,6 +36,7 @@ NGINX_MISTAKES = [
     ("proxy_set_header X-Forwarded-For $remote_addr;", "", "client_address", "anyone can choose"),
     ("X-Forwarded-For $remote_addr;", 'X-Forwarded-For "";', "client_address", "does not name its clients"),
     ("proxy_read_timeout", "proxy_bind 127.0.0.2; proxy_read_timeout", "client_address", "Add 127.0.0.2"),
+    ("X-Forwarded-For $remote_addr;", BEHIND_CDN, "client_address", "set_real_ip_from"),
     ("proxy_read_timeout", f"{CACHE} proxy_read_timeout", "file_caching", "without credentials"),
     ("location / {", r"location ~ \.png$ { return 404; } location / {", "file_caching", "static files"),
     ("location / {", "location /api/ { return 302 /login; } location / {", "public_url", "302"),

@@ -8,10 +8,8 @@ import pathlib
 import pty
 import re
 import resource
-import shlex
 import socketserver
 import ssl
-import subprocess
 import threading
 import time
 import unittest
@@ -19,25 +17,14 @@ import zipfile
 from collections.abc import Callable
 from unittest import mock
 
-from hosting import PASSWORD, Hosted, certificate, fetch
-from node import STEP_MAX_S, binary
+from hosting import PASSWORD, Hosted, HostingTest, certificate, fetch
 from slack_sdk import WebClient
 from slack_sdk.errors import SlackApiError
 from slack_sdk.webhook import WebhookClient
+from test_apps import until
 from test_readme import TOP
 
 HOUR_S = 3600
-
-
-class HostingTest(unittest.TestCase):
-    def node(self, *settings: str, **options: object) -> Hosted:
-        node = Hosted(*settings, **options)
-        self.addCleanup(node.close)
-        return node
-
-    def assert_finding(self, finding: dict[str, str], status: str, text: str) -> None:
-        self.assertEqual(finding["status"], status, finding)
-        self.assertIn(text, f"{finding['detail']} {finding.get('remedy')}")
 
 
 def forwarded(addresses: str) -> dict[str, str]:
@@ -115,7 +102,7 @@ class Faults(HostingTest):
 
 
 class MailServer(socketserver.ThreadingTCPServer):
-    """Speaks SMTP over TLS as far as the login."""
+    """Speaks SMTP over TLS as far as the login, and refuses every message."""
 
     daemon_threads = True
 
@@ -137,6 +124,8 @@ class MailSession(socketserver.StreamRequestHandler):
             if command == "AUTH":
                 is_right = base64.b64decode(rest[1]).decode().endswith(f"\0{self.server.password}")
                 self.wfile.write(b"235 welcome\r\n" if is_right else b"535 5.7.8 wrong password\r\n")
+            elif command == "MAIL":
+                self.wfile.write(b"553 5.7.1 the sender is not allowed\r\n")
             else:
                 self.wfile.write(b"250-hello\r\n250 AUTH PLAIN\r\n" if command == "EHLO" else b"250 done\r\n")
             if command == "QUIT":
@@ -151,8 +140,8 @@ class Doctor(HostingTest):
         node = self.node()
         findings = node.doctor()
         listed = re.findall(r"^\| `(\w+)` \|", (TOP / "docs/operating/doctor.md").read_text(), re.MULTILINE)
-        self.assertEqual(sorted(findings), sorted(listed))
-        for check in ("websocket", "body_limit", "client_address", "file_caching", "memory", "store"):
+        self.assertEqual(sorted([*findings, "restore"]), sorted(listed))
+        for check in ("websocket", "body_limit", "client_address", "file_caching", "memory", "store", "files"):
             self.assertEqual(findings[check]["status"], "ok", findings[check])
         self.assert_finding(findings["public_url"], "warning", "actors.public_url")
         self.assert_finding(findings["mail"], "warning", "smtp_url")
@@ -185,21 +174,26 @@ class Doctor(HostingTest):
         self.assert_finding(findings["memory"], "problem", "node.memory_bytes")
         self.assert_finding(findings["file_limit"], "warning", "1024 files")
 
-    def test_the_mail_login_is_tried_without_a_message(self) -> None:
+    def test_the_mail_login_is_tried_without_a_message_and_a_refused_one_is_named(self) -> None:
         folder = self.node().root
         files = certificate(folder)
         server = self.enterContext(MailServer(files))
         self.addCleanup(server.shutdown)
         (folder / "password").write_text("sesame\n")
         mail = {"smtp_url": f"smtps://localhost:{server.server_address[1]}", "from": "chat@example.org"}
-        mail |= {"smtp_username": "chat", "smtp_password_file": folder / "password"}
+        mail |= {"smtp_username": "chat", "smtp_password_file": folder / "password", "mail_delay_ms": 1}
         with mock.patch.dict(os.environ, SSL_CERT_FILE=str(files[0])):
             node = self.node(*(f"notifications.{key}={value}" for key, value in mail.items()))
         server.password = "another"
         self.assert_finding(node.doctor()["mail"], "problem", "wrong password")
         server.password = "sesame"
-        self.assert_finding(node.doctor()["mail"], "ok", "accepts the login")
+        self.assert_finding(node.doctor()["mail"], "skipped", "accepts the login")
         self.assertNotIn("MAIL", server.commands)
+
+        ann, _ = node.user("ann", "--email", "ann@example.org")
+        node.client("admin").chat_postMessage(channel=ann, text="hello")
+        until(lambda: "the sender is not allowed" in node.cluster("health"), "the report of the refusal")
+        self.assert_finding(node.doctor()["mail"], "problem", "was not sent")
 
     def test_another_installation_is_not_taken_for_this_one(self) -> None:
         other = self.node()
@@ -213,7 +207,7 @@ class Doctor(HostingTest):
 
 class Archives(HostingTest):
     def with_content(self, node: Hosted) -> tuple[WebClient, str]:
-        web = WebClient(node.admin("token", "create", "--workspace", "demo", "--user", "admin"), base_url=node.api_url)
+        web = node.client("admin")
         channel = web.chat_postMessage(channel="general", text="kept")["channel"]
         web.files_upload_v2(channel=channel, filename="notes.txt", content="the notes")
         return web, channel
@@ -255,32 +249,6 @@ class Archives(HostingTest):
         for words in (["restore", "-"], ["import", "-", "--workspace", "demo"]):
             done = node.run("admin", *words)
             self.assertEqual((done.returncode, b"standard input" in done.stderr), (2, True))
-
-    def test_the_timers_command_keeps_seven_backups_unless_the_new_one_lacks_something(self) -> None:
-        node = self.node()
-        self.with_content(node)
-        folder = node.root / "data-backups"
-        unit = (TOP / "cells/package/waggle-backup.service").read_text()
-        command = re.search(r"ExecStart=/usr/bin/waggle (.*)", unit)[1].replace("/var/lib/waggle", str(node.data))
-
-        def night() -> subprocess.CompletedProcess:
-            return subprocess.run([binary(), *shlex.split(command)], capture_output=True, timeout=STEP_MAX_S)
-
-        self.assertEqual(night().returncode, 2, "the folder is missing")
-        folder.mkdir()
-        earlier = [folder / f"waggle-2020010{day}T030000Z.zip" for day in range(1, 10)]
-        for file in [*earlier, folder / "before-upgrade.zip"]:
-            file.touch()
-        self.assertEqual(night().returncode, 0)
-        *kept, new = sorted(folder.iterdir())
-        self.assertEqual(kept, [folder / "before-upgrade.zip", *earlier[3:]])
-        new.rename(folder / "waggle-20200110T030000Z.zip")
-
-        for file in (node.data / "files").rglob("*"):
-            if file.is_file() and file.read_bytes() == b"the notes":
-                file.unlink()
-        self.assertIn(b"no older backup was removed", night().stderr)
-        self.assertEqual(len(list(folder.iterdir())), 9)
 
     def test_a_long_data_path_works_alone_and_in_a_cluster(self) -> None:
         for words in (["serve"], ["up", "--nodes", "2"]):

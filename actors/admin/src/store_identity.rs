@@ -3,6 +3,7 @@
 
 use crate::audit::{self, Action, AuditLog, Caller, Outcome, PAGE_ENTRIES_MAX};
 use actors_channel::router::{Router, back_off};
+use actors_files::mark::Claim;
 use actors_store::event_ids::{self, EventIds};
 use actors_store::identity::{StoreIdentity, log_id};
 use actors_store::rollback::{Cause, Rollback};
@@ -202,18 +203,38 @@ pub struct Renewal {
     previous: Option<Rollback>,
     /// Who has made the store go back, and how.
     loss: Option<(Caller, Cause)>,
+    backup: Option<RestoredBackup>,
+}
+
+/// The backup from which a store was restored.
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct RestoredBackup {
+    /// The time of its snapshot.
+    pub created_us: Micros,
+    /// Whether the restore is a rehearsal.
+    pub is_rehearsal: bool,
+    /// The file storage to which its files were restored, if that has a mark.
+    pub claim: Option<Claim>,
 }
 
 impl Renewal {
     /// The store has all events of its source, whose last rollback is `previous`.
     pub fn complete(previous: Option<Rollback>) -> Self {
-        Self { previous, loss: None }
+        Self { previous, loss: None, backup: None }
     }
 
     /// Adds that the store lacks the latest events.
     #[must_use]
     pub fn after_loss(self, caller: Caller, cause: Cause) -> Self {
         Self { loss: Some((caller, cause)), ..self }
+    }
+
+    /// Adds that the store comes from this backup.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn after_restore(self, caller: Caller, backup: RestoredBackup) -> Self {
+        Self { backup: Some(backup), ..self.after_loss(caller, Cause::Restore) }
     }
 }
 
@@ -245,6 +266,14 @@ pub async fn renew(
         audit_rollback(host, store.clone(), caller, cause).await;
         rollback = Some(Rollback::new(rollback, cause, host.now_us(), host.entropy().next_u64()));
     }
+    if let Some((rollback, backup)) = rollback.as_mut().zip(renewal.backup) {
+        rollback.lost_since_us = Some(backup.created_us);
+        rollback.is_rehearsal = backup.is_rehearsal;
+        if let Some(claim) = backup.claim {
+            claim.write(host, &store).await?;
+        }
+    }
+
     let head = head_of(&*store, &log_id()).await?;
     append_identity(host, &*store, &head, rollback).await?.then_some(()).ok_or_else(raced)
 }

@@ -33,6 +33,7 @@ use serde_json::{Value, json};
 const ITEM_ERRORS: ItemNames = ItemNames { exists: code::FILE_NOT_FOUND, missing: code::FILE_NOT_FOUND };
 /// Number of random bytes in a public URL.
 const SECRET_BYTES: usize = 16;
+const CONTENT_UNAVAILABLE: &str = "the file storage has failed, so the content is left out; try again later";
 
 crate::api_args! {
     /// What the caller says about a new upload.
@@ -84,14 +85,17 @@ pub async fn info(call: &Call) -> ApiResult {
     let mut answer = json::object(json!({ "comments": [] }));
     if found.file.snippet && scan::check(&found.file).is_ok() {
         let names = BlobNames::new(call.workspace(), &id);
-        if let Some(content) = text::preview(&call.context, store(call)?, &names, &found.file).await? {
+        // The metadata is in the store, so it is returned also while the file storage fails.
+        let preview = text::preview(&call.context, store(call)?, &names, &found.file).await;
+        let warn = |_: &Failure| call.warn("content_unavailable", CONTENT_UNAVAILABLE.to_owned());
+        if let Ok(Some(content)) = preview.inspect_err(warn) {
             shape.extend(file::preview(&found.file, &content));
             answer.insert("content".into(), content.into());
             answer.insert("is_truncated".into(), (found.file.size > text::PREVIEW_BYTES_MAX).into());
         }
     }
     answer.insert("file".into(), shape.into());
-    Ok(answer)
+    Ok(call.with_warnings(answer))
 }
 
 /// `files.delete`: for the file's owner, and for administrators who may read it.

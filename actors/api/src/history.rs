@@ -14,6 +14,8 @@ use actors_slack::json::conversation::VisibleConversation;
 use actors_slack::json::stored::StoredJson;
 use actors_slack::json::{Object, message};
 use actors_store::{MessageRange, ReactionCount, message_pages};
+use cluster::memory::Lease;
+use prost::Message;
 use proto::code;
 use proto::id::UserId;
 use proto::ts::Micros;
@@ -27,6 +29,10 @@ pub use crate::compat::history::*;
 const HISTORY_DEFAULT: usize = 100;
 /// Default number of replies in a page, and the maximum size of any page (Slack's limit).
 const PAGE_MAX: usize = 999;
+/// Rows up to this size are returned without a lease on memory, in bytes.
+const SMALL_PAGE_BYTES: usize = 128 * 1024;
+/// A response takes about this many times the size of its rows, as JSON values and as text.
+const RESPONSE_FACTOR: u64 = 4;
 
 crate::api_args! {
     /// The time range of a page.
@@ -128,10 +134,11 @@ pub async fn history(call: &Call) -> ApiResult {
         _ => access::channel_with_scope(call, args.page.channel.get()?, "history").await?,
     };
     access::require_readable(call, &conversation)?;
-    let (mut rows, next_us) = match bounds.is_empty() {
+    let (mut rows, mut next_us) = match bounds.is_empty() {
         true => (Vec::new(), None),
         false => context.router.read_history_at(&*context.store, &log, range, tail).await?,
     };
+    let _lease = lease_or_shorten(call, &mut rows, &mut next_us);
     let next = next_us.map(if bounds.from_oldest { MessageCursor::Newer } else { MessageCursor::Older });
     if bounds.from_oldest {
         rows.reverse();
@@ -174,10 +181,11 @@ pub async fn replies(call: &Call) -> ApiResult {
         return Box::pin(only_reply(call, &args.page.rendering, &conversation, parent)).await;
     }
     let bounds = bounds.after(cursor);
-    let (mut rows, next_us) = match bounds.is_empty() || parent.reply_count == 0 {
+    let (mut rows, mut next_us) = match bounds.is_empty() || parent.reply_count == 0 {
         true => (Vec::new(), None),
         false => message_pages::read(&**store, &log, parent.us, bounds.range(false, limit)).await?,
     };
+    let _lease = lease_or_shorten(call, &mut rows, &mut next_us);
     let next = next_us.map(MessageCursor::Newer);
     // Assistant threads are in direct messages. Other threads do not pay for the extra read.
     let mut state = match conversation.row.kind() {
@@ -205,6 +213,24 @@ pub async fn replies(call: &Call) -> ApiResult {
         answer.insert("response_metadata".into(), page::next(Some(next_cursor.token())));
     }
     Ok(answer)
+}
+
+/// Takes a lease on the memory for the response to a large page. Without room, the page ends early.
+fn lease_or_shorten(call: &Call, rows: &mut Vec<MessageRow>, next_us: &mut Option<Micros>) -> Option<Lease> {
+    let mut bytes = 0;
+    let mut is_within = |row: &MessageRow| {
+        bytes += row.encoded_len();
+        bytes <= SMALL_PAGE_BYTES
+    };
+    let small = rows.iter().filter(|row| is_within(row)).count().max(1);
+    let first_cut_us = rows.get(small)?.us;
+
+    let lease = Lease::try_take(&call.context.host, RESPONSE_FACTOR * bytes as u64).ok();
+    if lease.is_none() {
+        *next_us = Some(first_cut_us);
+        rows.truncate(small);
+    }
+    lease
 }
 
 /// Bolt keeps an assistant's context in its first reply, and needs that reply's `blocks` to update it.

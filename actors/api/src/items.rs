@@ -3,8 +3,10 @@
 mod capacity;
 
 use crate::{Call, args, chat, history, page};
+use actors_channel::clock_guard::ClockState;
 use actors_context::Pages;
 use actors_context::items::keep;
+use actors_model::calendar::DAY_US;
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
@@ -31,6 +33,18 @@ const LARGE_ITEMS_PER_READ: usize = 32;
 /// Number of a log's newest buckets in which a call's first attempt is looked for. An owner keeps as many keys.
 const RETRY_BUCKETS: usize = 2;
 
+/// Warns the caller that a timer will be late, if the node does not trust its clock.
+pub(crate) fn warn_if_timers_wait(call: &Call) {
+    if let ClockState::Ahead(by_us) = call.context.router.clock().state() {
+        let days = by_us as f64 / DAY_US as f64;
+        let message = format!(
+            "the server's clock has jumped, so this will be {days:.1} days late unless the server's operator confirms \
+             or corrects the clock"
+        );
+        call.warn("clock_paused", message);
+    }
+}
+
 /// Stores an item whose content depends on the clock, at most once for each id in a call. Returns the content that
 /// the call's first attempt stored.
 ///
@@ -38,6 +52,8 @@ const RETRY_BUCKETS: usize = 2;
 /// is derived from the item's id alone.
 #[cluster::boxed]
 pub(crate) async fn put_timed(call: &Call, log: LogId, id: String, what: What) -> Result<What, Failure> {
+    warn_if_timers_wait(call);
+
     let place = Operation::Keep { id: id.clone(), item: ItemRow::default(), when: PutCondition::Either };
     let key = call.context.once.as_ref().map(|once| once.key(&log, &place)).unwrap_or_default();
     let hash = key_hash(call.user().as_str(), &key);

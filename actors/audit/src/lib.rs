@@ -5,6 +5,8 @@
 
 pub mod appender;
 pub mod names;
+#[doc(hidden)]
+pub mod notes;
 pub mod shards;
 
 pub use names::{forget_names, forget_workspace};

@@ -9,6 +9,7 @@ use cluster::host::Host;
 use parking_lot::Mutex;
 use proto::ts::Micros;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::Notify;
 
@@ -42,6 +43,8 @@ pub struct ClockGuard(Arc<Shared>);
 struct Shared {
     host: Host,
     reference: Mutex<Option<Reference>>,
+    /// The trusted time until which retention waits.
+    held_until_us: AtomicU64,
     jumped: Notify,
 }
 
@@ -49,7 +52,8 @@ impl ClockGuard {
     /// Creates a guard that trusts the clock's present reading.
     pub fn new(host: Host) -> Self {
         let reference = Reference { wall_us: host.now_us(), monotonic: host.monotonic() };
-        Self(Arc::new(Shared { host, reference: Mutex::new(Some(reference)), jumped: Notify::new() }))
+        let reference = Mutex::new(Some(reference));
+        Self(Arc::new(Shared { host, reference, held_until_us: AtomicU64::new(0), jumped: Notify::new() }))
     }
 
     /// Declares what time it is now, or that this is not known.
@@ -78,6 +82,18 @@ impl ClockGuard {
     /// Returns whether jobs that delete data by its age must wait.
     pub fn is_paused(&self) -> bool {
         matches!(self.state(), ClockState::Unchecked | ClockState::Ahead(_))
+    }
+
+    /// Makes retention wait until this trusted time. 0 ends the wait.
+    #[doc(hidden)]
+    pub fn hold_retention_until(&self, until_us: Micros) {
+        self.0.held_until_us.store(until_us, Relaxed);
+    }
+
+    /// Returns the time until which retention waits after a long downtime, unless that has been reached.
+    #[doc(hidden)]
+    pub fn retention_held_until_us(&self) -> Option<Micros> {
+        Some(self.0.held_until_us.load(Relaxed)).filter(|until_us| *until_us > self.trusted_us())
     }
 
     /// Returns a time that has certainly been reached, or 0 if none is known. Use it to decide that data has expired.

@@ -388,7 +388,7 @@ impl Consumer {
                 }
                 Err(error) => return Err(error.into()),
             }
-            if bytes >= ROUND_BYTES_MAX {
+            if bytes >= self.0.router.host().memory().scaled(ROUND_BYTES_MAX) {
                 has_more = true;
                 break;
             }

@@ -101,6 +101,12 @@ impl Router {
         &self.0.appender.routes.me().id
     }
 
+    /// Returns this node's id together with its incarnation.
+    #[doc(hidden)]
+    pub fn incarnation(&self) -> &cluster::node::Node {
+        self.0.appender.routes.me()
+    }
+
     /// Creates a router over the node's slot table. Slot actors are started under `root` on demand, and `lost` is
     /// notified when one ends.
     pub fn new(

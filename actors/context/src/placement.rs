@@ -4,7 +4,7 @@ use actors_channel::config::Config;
 use actors_channel::router::Router;
 use actors_store::LogId;
 use cluster::charm::CellViewHandle;
-use cluster::node::{CellId, NodeId};
+use cluster::node::{BootId, CellId, NodeId};
 use cluster::ownership::router::Router as Routes;
 use cluster::ownership::slots::Slot;
 use cluster::placement::{available_gateways, gateway_cell, preferred_gateway, serving_region};
@@ -51,6 +51,12 @@ impl Placement {
     /// Returns whether this node is part of a cluster.
     pub fn is_clustered(&self) -> bool {
         self.cell.is_some()
+    }
+
+    /// Returns whether this node is connected to that incarnation of another.
+    #[doc(hidden)]
+    pub fn is_alive(&self, node: &NodeId, boot: BootId) -> bool {
+        self.cell.as_ref().is_some_and(|view| view.now().lives.get(node) == Some(&boot))
     }
 
     /// Returns the home of the workspaces in a slot, or `None` if it has no gateway that clients can be sent to.

@@ -3,7 +3,7 @@
 use crate::{StepResult, Subject, Task, logs};
 use actors_channel::channel::load::all_pages;
 use actors_context::{Context, Pages, items};
-use actors_files::{BlobNames, access, deletion};
+use actors_files::{BlobNames, FileStore, access, deletion};
 use actors_files_contract::names::{FILES_FOLDER, UPLOADS_FOLDER};
 use actors_model::conversation::files::parse_share_id;
 use actors_model::item_table::PutCondition;
@@ -12,6 +12,7 @@ use futures::FutureExt;
 use proto::id::{ConversationId, FileId, UserId, WorkspaceId};
 use proto::v1::item_row::What;
 use proto::v1::{FileRecord, ItemKind, KeptFile};
+use std::collections::BTreeSet;
 
 fn channels(file: &KeptFile) -> Vec<ConversationId> {
     file.channels.iter().filter_map(|channel| ConversationId::parse(channel).ok()).collect()
@@ -162,6 +163,10 @@ impl Task<'_> {
                 store.blobs.remove(&format!("{UPLOADS_FOLDER}/{name}")).await?;
             }
         }
+        if let Subject::User { user, files: true, .. } = subject {
+            Box::pin(self.remove_forgotten_files(store, user)).await?;
+        }
+
         let prefix = match subject {
             Subject::Channel(_) => return Ok(()),
             Subject::User { user, .. } => format!("{workspace}-{user}-"),
@@ -169,6 +174,23 @@ impl Task<'_> {
         };
         for name in store.blobs.list_prefixed(FILES_FOLDER, &prefix).await? {
             store.blobs.remove(&format!("{FILES_FOLDER}/{name}")).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes the content of a user's files that the store does not list, because it has gone back to before them.
+    async fn remove_forgotten_files(&self, store: &FileStore, owner: &UserId) -> StepResult {
+        let Self { context, workspace, .. } = *self;
+        let names = store.blobs.list_prefixed(FILES_FOLDER, &format!("{workspace}-F")).await?;
+        let files = names.iter().filter_map(|name| BlobNames::parse(name.split('/').next()?));
+        let own: BTreeSet<FileId> =
+            files.map(|(_, id)| id).filter(|id| id.owner().as_ref() == Some(owner)).collect();
+
+        for id in own {
+            // This keeps content that the files of other people share.
+            if access::stored_metadata(context, workspace, &id).await?.is_none() {
+                deletion::remove_remains(context, store, workspace, &id).await?;
+            }
         }
         Ok(())
     }

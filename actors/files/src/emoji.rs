@@ -1,6 +1,7 @@
 //! The uploaded images of custom emoji. Clients show them without a token, so their URLs contain a random id that only
 //! the workspace's members learn.
 
+use super::decoding::{self, PATIENCE, Use};
 use super::pipeline::Pipeline;
 use super::upload::FileUploadError;
 use super::{FILES_FOLDER, FileStore, photos, scan};
@@ -43,7 +44,7 @@ pub async fn add(context: &Context, workspace: &WorkspaceId, encoded: &str) -> R
     }
     let rendered = {
         let _worker = Pipeline::of(store).thumbnails.worker().await;
-        context.host.blocking(move || render(bytes)).await
+        decoding::run(&context.host, (bytes, Use::Copy), PATIENCE, render).await.map_err(decoding::refusal)?
     };
     let (bytes, format) = rendered.ok_or_else(|| Failure::named(code::BAD_IMAGE))??;
     let id = auth::secret::<ID_BYTES>(context);

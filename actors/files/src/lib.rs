@@ -10,6 +10,7 @@ pub mod access;
 pub mod archives;
 mod compat;
 pub mod content;
+mod decoding;
 pub mod deletion;
 pub mod download;
 pub mod emoji;
@@ -17,6 +18,8 @@ mod former_home;
 pub mod heif;
 pub mod import;
 pub mod inventory;
+#[doc(hidden)]
+pub mod mark;
 pub mod memory;
 mod new_home;
 pub mod photos;

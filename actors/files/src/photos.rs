@@ -3,7 +3,8 @@
 
 use super::blobs::BlobError;
 use super::upload::{FileUpload, FileUploadError, UploadMetadata};
-use super::{BlobNames, FILES_FOLDER, FileStore, heif, thumbs};
+use super::{BlobNames, FILES_FOLDER, FileStore, heif};
+use crate::decoding::{self, PATIENCE, Use};
 use crate::pipeline::Pipeline;
 use actors_context::Context;
 use actors_model::login::Login;
@@ -79,12 +80,13 @@ async fn from_upload(
     Box::pin(super::scan::check_photo(context, store, &blob)).await?;
     let images = {
         let _worker = Pipeline::of(store).thumbnails.worker().await;
-        let bytes = reading.read_to_end().await?;
+        let bytes = decoding::read(&context.host, reading, PATIENCE).await?.map_err(decoding::refusal)?;
         let (bytes, orientation) = heif::decodable(context, bytes).await.map_err(|why| {
             tracing::info!(%why, "cannot convert a profile photo; refusing it");
             bad_image()
         })?;
-        context.host.blocking(move || render(&bytes, orientation, crop)).await
+        let work = move |bytes: Vec<u8>| render(&bytes, orientation, crop);
+        decoding::run(&context.host, (bytes, Use::Copy), PATIENCE, work).await.map_err(decoding::refusal)?
     };
     let images = images.ok_or_else(bad_image)??;
     let digest = Sha256::new().chain_update(format!("{workspace}/{user}"));
@@ -170,7 +172,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<DynamicImage, Failure> {
 
 /// Like [`decode`]. An orientation replaces the one in the image's metadata.
 fn decode_turned(bytes: &[u8], orientation: Option<Orientation>) -> Result<DynamicImage, Failure> {
-    let (mut image, stated) = thumbs::decode(bytes).map_err(image_failure)?;
+    let (mut image, stated) = decoding::decode(bytes).map_err(image_failure)?;
     image.apply_orientation(orientation.unwrap_or(stated));
     Ok(image)
 }

@@ -2,11 +2,14 @@
 //!
 //! A job is recorded in the store before its file exists, and removed after its last step. The gateway that completes
 //! the upload runs the job. Every gateway also looks for jobs that another has left behind. All steps can be repeated,
-//! so a job that runs twice does no harm.
+//! so a job that runs twice does no harm. One that kills its node is set aside.
 
 mod job;
+pub(crate) mod record;
 
 pub use actors_files_contract::PipelineOptions;
+#[doc(hidden)]
+pub use record::{retry_set_aside, set_aside};
 
 use super::pool::Pool;
 use super::records::{Rows, key};
@@ -18,6 +21,7 @@ use actors_slack::failure::Failure;
 use actors_store::{READ_ROWS_MAX, StoreError};
 use cluster::backoff::Backoff;
 use cluster::cache::FastCache;
+use cluster::jobs::stored::Steps;
 use cluster::jobs::{self, JobError, Next, Work};
 use job::Job;
 use parking_lot::Mutex;
@@ -29,6 +33,8 @@ use std::time::Duration;
 
 /// Maximum number of jobs in a node's memory. Further ones wait in the store.
 const JOBS_MAX: usize = 1000;
+/// In a cluster, a recovered job starts after a random time of up to this many milliseconds.
+const STAGGER_MS_MAX: u64 = 2000;
 /// The first and the longest delay before a failed job is retried.
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
 const BACKOFF_MAX: Duration = Duration::from_secs(15);
@@ -45,6 +51,7 @@ pub(super) struct Pipeline {
     pub(super) transfers: import::Transfers,
     pub(super) usage: Mutex<FastCache<WorkspaceId, usage::SharedCounts>>,
     jobs: Mutex<Jobs>,
+    steps: Steps,
 }
 
 #[derive(Default)]
@@ -71,6 +78,7 @@ impl Pipeline {
             transfers: import::Transfers::default(),
             usage: Mutex::new(FastCache::new(usage::WORKSPACES_MAX)),
             jobs: Mutex::default(),
+            steps: Steps::default(),
         }
     }
 }
@@ -218,12 +226,29 @@ fn submit(context: &Context, store: &FileStore, file: (WorkspaceId, FileId), ori
     let host = &context.host;
     let context = Context { once: None, ..context.clone() };
     let (workspace, id) = file;
-    let job = Job { context, store: store.clone(), workspace, id, is_shared, is_unsharded, is_slow: false };
-    host.spawn("file job", run(job));
+    let store = store.clone();
+    let job = Job {
+        context,
+        store,
+        workspace,
+        id,
+        is_shared,
+        is_unsharded,
+        is_slow: false,
+        has_scan_failed: false,
+    };
+    // All gateways find a job at the same tick. The first to begin keeps the others from it.
+    let is_contested = origin != Origin::Upload && job.context.placement.is_clustered();
+    let delay_ms = if is_contested { host.entropy().below(STAGGER_MS_MAX) } else { 0 };
+    host.spawn("file job", run(job, Duration::from_millis(delay_ms)));
 }
 
 /// Repeats a job until it succeeds.
-async fn run(mut job: Job) {
+async fn run(mut job: Job, delay: Duration) {
+    if !delay.is_zero() {
+        job.context.host.sleep(delay).await;
+    }
+
     let file = (job.workspace.clone(), job.id.clone());
     let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
     let is_refill_due = loop {
@@ -279,6 +304,7 @@ impl Work for Recovery {
     async fn run(&mut self) -> Result<Next, JobError> {
         recover(&self.context, &self.store, self.age_min).await?;
         self.age_min = self.interval;
+        Box::pin(record::report(&self.context)).await?;
         Ok(Next::AsScheduled)
     }
 }

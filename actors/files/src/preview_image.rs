@@ -1,6 +1,9 @@
 //! Re-encodes the image of a link preview, so that no bytes from another site reach a browser.
 
+use crate::decoding::{self, PATIENCE, Use};
 use actors_slack::json::file::fit;
+use cluster::host::Host;
+use cluster::memory::NoRoom;
 use image::codecs::jpeg::JpegEncoder;
 use image::{Rgb, RgbImage};
 
@@ -9,6 +12,16 @@ const BYTES_MAX: usize = 40 * 1024;
 /// The longest sides to try until the result is small enough, in pixels.
 const SIDES: [u32; 3] = [480, 360, 200];
 const QUALITY: u8 = 75;
+
+/// Runs [`render`] where blocking is allowed, once the node has memory for the image.
+#[doc(hidden)]
+#[cluster::boxed]
+pub async fn render_within_budget(
+    host: &Host,
+    bytes: Vec<u8>,
+) -> Result<Option<(Vec<u8>, u32, u32)>, NoRoom> {
+    Ok(decoding::run(host, (bytes, Use::Copy), PATIENCE, |bytes| render(&bytes)).await?.flatten())
+}
 
 /// Returns a small JPEG with its width and height, or `None` if the image is damaged or exceeds the decoder's limits.
 /// Transparent parts become white. This blocks.

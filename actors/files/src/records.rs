@@ -88,6 +88,11 @@ impl Rows {
         Self { log: shared_log("JOBS"), prefix: "job:".to_owned() }
     }
 
+    /// Returns the jobs that no node runs until an operator retries them.
+    pub(super) fn jobs_set_aside() -> Self {
+        Self { log: shared_log("JOBS"), prefix: "aside:".to_owned() }
+    }
+
     /// Returns the claims of the gateways that have swept lately.
     pub(super) fn sweeps() -> Self {
         Self { log: shared_log("SWEEPS"), prefix: "sweep:".to_owned() }

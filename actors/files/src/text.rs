@@ -6,12 +6,15 @@ pub use actors_files_contract::text::{DOCUMENT_BYTES_MAX, ExtractError, TextExtr
 pub use plain::decode;
 
 use super::pipeline::Pipeline;
+use super::pipeline::record::JobRecord;
 use super::records::Table;
 use super::{BlobNames, FileStore, shares};
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_store::{LogId, Store, StoreError};
+use cluster::jobs::stored::Stopped;
+use futures::FutureExt;
 use proto::id::{FileId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::{File, FileRecord, MessageRow};
@@ -42,40 +45,40 @@ pub async fn preview(
 }
 
 /// Extracts and stores a file's text, unless it is stored already. Returns whether the file has text.
-pub(super) async fn add(
-    context: &Context,
-    store: &FileStore,
-    workspace: &WorkspaceId,
-    id: &FileId,
-    file: &File,
-) -> Result<bool, Failure> {
+pub(super) async fn add(job: &JobRecord<'_>, file: &File) -> Result<bool, Stopped<Failure>> {
+    let JobRecord { context, store, workspace, id, .. } = *job;
     let (Some(extractor), Some(format)) = (&store.options().extractor, TextFormat::of(file)) else {
         return Ok(false);
     };
     let rows = Table::Texts.rows(workspace, id.as_str());
     let _worker = Pipeline::of(store).texts.worker().await;
-    if rows.get(&*context.store, "0").await?.is_some() {
+    if rows.get(&*context.store, "0").await.map_err(Failure::from)?.is_some() {
         return Ok(true);
     }
+
     let range = (format == TextFormat::Plain).then_some(0..file.size.min(PLAIN_BYTES_MAX));
     let blob = BlobNames::new(workspace, id).content(file);
-    let Some(content) = store.blobs.read(&blob, range).await? else { return Ok(false) };
+    let Some(content) = store.blobs.read(&blob, range).await.map_err(Failure::from)? else {
+        return Ok(false);
+    };
     let count =
         |result: &'static str| metrics::counter!("waggle_file_texts_total", "result" => result).increment(1);
-    let parts = match extractor.extract(format, content).await {
+    let extracting = async { extractor.extract(format, content).await };
+    let parts = match job.run(extracting.boxed()).await? {
         Ok(text) if format == TextFormat::Plain => split(&plain::without_json_escapes(text)),
         Ok(text) => split(&text),
-        Err(ExtractError::Unavailable(why)) => return Err(Failure::named(why)),
+        Err(ExtractError::Unavailable(why)) => return Err(Failure::named(why).into()),
         Err(ExtractError::Unreadable(why)) => {
             tracing::info!(file = file.id, why, "cannot read a file's text; it is found by its name only");
             count("unreadable");
             return Ok(false);
         }
     };
+
     // The first part is written last, so its presence shows that the text is complete.
     for (number, text) in parts.iter().enumerate().rev() {
         let record = FileRecord { text: text.clone(), ..FileRecord::default() };
-        rows.put(context, &number.to_string(), record, PutCondition::Absent).await?;
+        rows.put(context, &number.to_string(), record, PutCondition::Absent).await.map_err(Failure::from)?;
     }
     count(if parts.is_empty() { "empty" } else { "indexed" });
     Ok(!parts.is_empty())

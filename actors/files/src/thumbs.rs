@@ -1,30 +1,34 @@
-//! Generates thumbnails. An uploaded image can be a decompression bomb, so only a few are decoded at a time, and one
-//! whose header exceeds the limits is not decoded. Such a file is stored normally, without thumbnails.
+//! Generates thumbnails. An uploaded image can be a decompression bomb, so only a few are decoded at a time. One that
+//! exceeds the limits, or for which the node has no memory, is stored normally, without thumbnails.
 
 use super::blobs::BlobError;
+use super::decoding::{self, Use, decode};
 use super::pool::Worker;
 use super::text::ExtractError;
 use super::{BlobNames, FileStore, heif};
 use crate::pipeline::Pipeline;
+use crate::pipeline::record::JobRecord;
 use actors_context::Context;
+use actors_slack::failure::Failure;
 use actors_slack::file_type;
 use actors_slack::json::file::{LARGE_SIDE, UNCROPPED_SIDES, fit};
+use cluster::jobs::stored::Stopped;
+use cluster::memory::NoRoom;
+use futures::FutureExt;
 use image::metadata::Orientation;
-use image::{DynamicImage, ImageDecoder, ImageFormat, ImageReader, Limits};
+use image::{DynamicImage, ImageFormat};
 use proto::v1::File;
 use std::io::Cursor;
 use std::time::Duration;
 
 /// Maximum size of an image that gets thumbnails, in bytes.
 const IMAGE_BYTES_MAX: u64 = 50 * 1024 * 1024;
-/// Maximum side length in pixels, and maximum memory for the decoded image in bytes. The memory holds a photo of
-/// 50 megapixels.
-const SIDE_MAX: u32 = 20_000;
-const MEMORY_MAX: u64 = 160 * 1024 * 1024;
 /// A larger image is first reduced until its shorter side has this length, so that it is neither copied nor read again.
 const WORKING_SIDE: u32 = LARGE_SIDE;
 /// How long an upload waits for a worker. After that, the thumbnails are generated in the background.
 const WAIT_MAX: Duration = Duration::from_secs(5);
+/// How long an image waits for memory in the background. An upload does not wait for that.
+const JOB_PATIENCE: Duration = Duration::from_secs(20);
 /// Side lengths of square thumbnails, in pixels. These are Slack's sizes.
 const SQUARE_SIDES: [u32; 3] = [64, 80, 160];
 
@@ -47,7 +51,7 @@ pub(super) fn sides() -> impl Iterator<Item = u32> {
 }
 
 /// Generates and stores the thumbnails of a stored image, and records them in its metadata. Does nothing if no worker
-/// becomes free soon, or if the image needs the converter, which can take seconds.
+/// becomes free soon, if memory is short, or if the image needs the converter, which can take seconds.
 pub async fn add(
     context: &Context,
     store: &FileStore,
@@ -57,32 +61,46 @@ pub async fn add(
     if !is_image(file) || heif::is_heif(&file.filetype) {
         return Ok(());
     }
-    match context.host.timeout(WAIT_MAX, Pipeline::of(store).thumbnails.worker()).await {
-        Ok(worker) => Box::pin(add_on(worker, context, store, names, file)).await,
-        Err(_) => Ok(()),
-    }
+    let Ok(worker) = context.host.timeout(WAIT_MAX, Pipeline::of(store).thumbnails.worker()).await else {
+        return Ok(());
+    };
+    Box::pin(add_on((worker, Duration::ZERO), context, store, names, file)).await
 }
 
-/// Like [`add`], on a worker that the caller has waited for.
-pub(super) async fn add_on(
-    worker: Worker,
+/// Like [`add`], for the file's job, which waits for a worker and for memory.
+pub(super) async fn add_for_job(
+    job: &JobRecord<'_>,
+    names: &BlobNames,
+    file: &mut File,
+) -> Result<(), Stopped<Failure>> {
+    let worker = Pipeline::of(job.store).thumbnails.worker().await;
+    let adding = add_on((worker, JOB_PATIENCE), job.context, job.store, names, file);
+    Ok(job.run(adding.boxed()).await?.map_err(Failure::from)?)
+}
+
+/// Generates and stores the thumbnails on this worker. It waits at most `patience` for each lease on memory.
+async fn add_on(
+    (worker, patience): (Worker, Duration),
     context: &Context,
     store: &FileStore,
     names: &BlobNames,
     file: &mut File,
 ) -> Result<(), BlobError> {
     let Some(reading) = store.blobs.read(&names.content(file), None).await? else { return Ok(()) };
-    let bytes = reading.read_to_end().await?;
+    let bytes = decoding::read(&context.host, reading, patience).await?;
+
     let filetype = file.filetype.clone();
     let generated = async {
-        let (bytes, orientation) = heif::decodable(context, bytes).await?;
+        let no_room = |no_room: NoRoom| ExtractError::Unavailable(no_room.to_string());
+        let (bytes, orientation) = heif::decodable(context, bytes.map_err(no_room)?).await?;
         // The worker stays taken until the decoder returns, even if the caller is cancelled.
-        let work = move || {
+        let work = move |bytes: Vec<u8>| {
             let _worker = worker;
             generate(&bytes, &filetype, orientation).map_err(|error| error.to_string())
         };
-        let result = context.host.blocking(work).await;
-        result.unwrap_or_else(|| Err("the decoder panicked".into())).map_err(ExtractError::Unreadable)
+        let result = decoding::run(&context.host, (bytes, Use::ReduceFirst), patience, work).await;
+        let result = result.map_err(no_room)?.unwrap_or_else(|| Err("the decoder panicked".into()));
+        result.map_err(ExtractError::Unreadable)
     };
     let thumbnails = match generated.await {
         Ok(thumbnails) => thumbnails,
@@ -94,11 +112,14 @@ pub(super) async fn add_on(
             );
             return Ok(());
         }
+        // The file's job tries again.
+        Err(ExtractError::Unavailable(_)) if patience.is_zero() => return Ok(()),
         Err(ExtractError::Unavailable(why)) => {
             tracing::warn!(file = file.id, why, "cannot convert an image; storing it without thumbnails");
             return Ok(());
         }
     };
+
     for (side, copy) in thumbnails.copies {
         store.blobs.keep(&names.thumb(side), copy.into()).await?;
         file.thumbs.push(side);
@@ -106,26 +127,6 @@ pub(super) async fn add_on(
     file.width = thumbnails.width;
     file.height = thumbnails.height;
     Ok(())
-}
-
-/// Decodes an image within the limits. Also returns the EXIF orientation in which it is meant to be shown.
-pub(super) fn decode(bytes: &[u8]) -> image::ImageResult<(DynamicImage, Orientation)> {
-    // The library reads BigTIFF, but does not recognise it.
-    let format = image::guess_format(bytes).unwrap_or(ImageFormat::Tiff);
-    let mut reader = ImageReader::with_format(Cursor::new(bytes), format);
-    let mut limits = Limits::default();
-    limits.max_image_width = Some(SIDE_MAX);
-    limits.max_image_height = Some(SIDE_MAX);
-    limits.max_alloc = Some(MEMORY_MAX);
-    reader.limits(limits.clone());
-    let mut decoder = reader.into_decoder()?;
-    limits.reserve(decoder.total_bytes())?;
-    // The TIFF decoder keeps the limits that it has, because it needs a second copy of the pixels.
-    if format != ImageFormat::Tiff {
-        decoder.set_limits(limits)?;
-    }
-    let orientation = decoder.orientation().unwrap_or(Orientation::NoTransforms);
-    Ok((DynamicImage::from_decoder(decoder)?, orientation))
 }
 
 /// Makes the thumbnails for a file of this type. An orientation replaces the one in the image's metadata.

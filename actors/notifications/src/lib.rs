@@ -12,6 +12,8 @@ pub mod devices;
 mod directory;
 mod facts;
 pub mod inbox;
+#[doc(hidden)]
+pub mod last_mail;
 mod logs;
 pub mod prefs;
 mod quiet_hours;
@@ -94,7 +96,8 @@ pub struct Notifier(Arc<Shared>);
 
 impl Notifier {
     /// Starts the service. Only a node that may own logs needs to follow them. Call it at most once.
-    pub fn start(context: &Context, settings: Settings, follows_logs: bool) {
+    pub fn start(context: &Context, mut settings: Settings, follows_logs: bool) {
+        settings.mailer = settings.mailer.map(|mailer| last_mail::observed(context, mailer));
         let connections = settings.mailer.as_ref().map_or(1, |mailer| mailer.connections_max());
         let this = Self(Arc::new(Shared {
             context: context.clone(),

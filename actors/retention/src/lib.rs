@@ -83,11 +83,13 @@ impl Retention {
     }
 
     /// Deletes what has expired in this node's workspaces. Logs failures, and continues with the next conversation or
-    /// user. Does nothing after an unexplained jump of the clock.
+    /// user. Does nothing after an unexplained jump of the clock, or during the first day after a long downtime.
     pub async fn pass(&mut self) {
-        if self.context.router.clock().is_paused() {
+        let clock = self.context.router.clock();
+        if clock.is_paused() || clock.retention_held_until_us().is_some() {
             return;
         }
+
         let scanned = scan::run_if_needed(&self.context).boxed().await;
         self.failure.check(&"the scan", scanned);
         let visited = self.visit_due().boxed().await;

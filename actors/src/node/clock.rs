@@ -9,16 +9,13 @@ mod record;
 pub(super) use offset::{ClockOffset, ClockProbe};
 
 use super::Node;
+use super::health::READ_TIMEOUT;
 use actors_admin::{AdminError, arguments, define_commands, define_results, usage};
 use actors_channel::clock_guard::{ClockState, JUMP_MAX_US};
 use actors_channel::router::Router;
 use actors_model::calendar::{DAY_US, format_day};
 use cluster::ownership::slots::Slot;
 use record::{ClockRecord, MINUTE_US};
-use std::time::Duration;
-
-/// Maximum time for which `health` searches the store for logs in the future.
-const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 
 define_commands! {
     pub(crate) const COMMANDS for Node;
@@ -63,9 +60,11 @@ impl ConfirmClock {
         let confirmations = ClockRecord::read(&*context.store).await?.map_or(0, |it| it.confirmations) + 1;
         let trusted_us = context.host.now_us();
         // The record comes first, so that nothing is deleted by a clock that a restart would reject.
-        let record = ClockRecord { trusted_us, rejected_us: None, acknowledged_us, confirmations };
+        let record =
+            ClockRecord { trusted_us, rejected_us: None, acknowledged_us, confirmations, held_until_us: 0 };
         record.write(&context.host, &context.store).await?;
         context.router.clock().set_reference(Some(trusted_us));
+        context.router.clock().hold_retention_until(0);
         context.router.timers().request_reload();
         Ok(ConfirmedClock { node: node.me.id.to_string(), confirmed_us: trusted_us })
     }
@@ -110,8 +109,20 @@ impl Node {
         behind > 0 && 2 * behind >= peers.len()
     }
 
+    /// Returns the warning that retention waits after a long downtime.
+    pub(super) fn held_retention_warning(&self) -> Option<String> {
+        let clock = self.context.router.clock();
+        let left_us = clock.retention_held_until_us()?.saturating_sub(clock.trusted_us());
+        Some(format!(
+            "the clock shows {}, after more than a day without a running node. In case that is wrong, retention waits \
+             {:.1} more hours. If the clock is right, you can end that with: waggle cluster confirm-clock",
+            format_day(self.context.host.now_us()),
+            left_us as f64 / (60 * MINUTE_US) as f64,
+        ))
+    }
+
     /// Names the logs that lie in the future. A store that does not respond is reported elsewhere.
     pub(super) async fn future_logs_warning(&self) -> Option<String> {
-        self.context.host.timeout(SEARCH_TIMEOUT, future_logs::warning(&self.context)).await.ok()?.ok()?
+        self.context.host.timeout(READ_TIMEOUT, future_logs::warning(&self.context)).await.ok()?.ok()?
     }
 }

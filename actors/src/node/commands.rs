@@ -3,15 +3,16 @@
 use super::Node;
 use super::activity::{NodeLatencies, SlotOwners};
 pub use super::clock::{ConfirmClock, ConfirmedClock};
+pub use super::files::{AdoptFiles, AdoptedFiles, RetriedJobs, RetryJobs};
 pub use super::overrides::commands::{AutoMove, Move, Overrides, Release, Spread};
 use super::results::{Answer, Envelope, Members, Nodes, Ordered, Placed, Progress, Shares, Traced, Troubles};
+pub use super::rollback::{ConfirmRestore, ConfirmedRestore};
 use actors_admin::audit::console;
 use actors_admin::command::{Definition, Description};
 use actors_admin::{AdminError, arguments, define_commands};
 use actors_channel::router::Router;
 use actors_store::identity::StoreIdentity;
 use cluster::ownership::layout::{DrainOrigin, Order};
-use futures::future::{OptionFuture, join4};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -109,6 +110,8 @@ fn own_commands() -> impl Iterator<Item = &'static Definition<Node>> {
         COMMANDS,
         super::clock::COMMANDS,
         super::doctor::COMMANDS,
+        super::files::COMMANDS,
+        super::rollback::COMMANDS,
         super::search::COMMANDS,
         super::overrides::commands::COMMANDS,
     ];
@@ -256,26 +259,7 @@ impl Ring {
 
 impl Health {
     async fn apply(self, node: &Node) -> Result<Value, AdminError> {
-        Ok(node.answer(node.troubles().await))
-    }
-}
-
-impl Node {
-    /// Returns the cluster's issues and warnings.
-    pub(super) async fn troubles(&self) -> Troubles {
-        let gray = super::gray::gray_cells(&self.context, self.cluster.as_ref());
-        let regions = OptionFuture::from(actors_regions::health(&self.context));
-        let ((mut troubles, mut warnings), gray, regions, future_logs) =
-            join4(self.health_issues(), gray, regions, self.future_logs_warning()).await;
-        let (peers, peer_issues) = regions.unzip();
-        self.add_obstacles(&mut troubles);
-        troubles.extend(gray.iter().map(ToString::to_string));
-        troubles.extend(peer_issues.into_iter().flatten());
-        warnings.extend(self.rollback_warning());
-        warnings.extend(self.store_warnings());
-        warnings.extend(self.overview().health_warning());
-        warnings.extend(future_logs);
-        Troubles { troubles, warnings, gray_cells: gray, storing_regions: peers }
+        Ok(node.answer(Troubles::from(node.health().await)))
     }
 }
 

@@ -2,16 +2,22 @@
 //! [`Examiner`]'s.
 
 use super::Node;
+use super::health::{Sentence, Topic};
 use actors_admin::{AdminError, arguments, define_commands, define_results};
 use actors_channel::extensions::Service;
+use actors_files::mark::CheckedStorage;
 use actors_store::identity::StoreIdentity;
-use futures::future::{BoxFuture, OptionFuture, join3};
+use futures::future::{BoxFuture, OptionFuture, join4};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// Maximum time for the read that shows that the store responds.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum time for the check of the file storage.
+const FILES_TIMEOUT: Duration = Duration::from_secs(20);
+/// The title of the manual's page on files, backups and restores.
+const DATA_PAGE: &str = "Files, backups and moving data";
 
 define_commands! {
     pub(crate) const COMMANDS for Node;
@@ -26,8 +32,8 @@ define_commands! {
 }
 
 arguments! {
-    /// Check the proxy, the machine, the mail server, the store and the backups of a running node. Exit with code 1 if
-    /// there is a problem.
+    /// Check the proxy, the machine, the mail server, the store, the files and the backups of a running node. Exit with
+    /// code 1 if there is a problem.
     pub struct Doctor {}
 }
 
@@ -118,19 +124,18 @@ impl Doctor {
     async fn apply(self, node: &Node) -> Result<Report, AdminError> {
         let examiner = node.context.router.extensions().get::<Arc<dyn Examiner>>();
         let examined = OptionFuture::from(examiner.as_ref().map(|examiner| examiner.examine(node)));
-        let (examined, store, health) =
-            join3(examined, Box::pin(check_store(node)), Box::pin(check_health(node))).await;
+        let store = Box::pin(check_store(node));
+        let files = Box::pin(check_files(node));
+        let (examined, store, files, health) =
+            join4(examined, store, files, Box::pin(check_health(node))).await;
+
         let mut findings = examined.unwrap_or_default();
-        findings.push(store);
-        for finding in health {
-            // An issue replaces the good result of the same check.
-            let place =
-                findings.iter().position(|other| other.check == finding.check && other.status == Status::Ok);
-            match place {
-                Some(place) => findings[place] = finding,
-                None => findings.push(finding),
-            }
-        }
+        findings.extend([store, files, Finding::ok("cluster", "no node, cell or region has an issue")]);
+        // An issue replaces the results of the same check that have found nothing.
+        let is_harmless = |own: &Finding| matches!(own.status, Status::Ok | Status::Skipped);
+        findings.retain(|own| !is_harmless(own) || health.iter().all(|issue| issue.check != own.check));
+        findings.extend(health);
+
         let public_url = node.context.config.public_url.clone();
         Ok(Report { node: node.me.id.to_string(), public_url, findings })
     }
@@ -139,7 +144,7 @@ impl Doctor {
 async fn check_store(node: &Node) -> Finding {
     let remedy = "Read the node's log, and run `waggle admin store check`";
     match node.context.host.timeout(READ_TIMEOUT, StoreIdentity::read(&*node.context.store)).await {
-        Ok(Ok(_)) => Finding::ok("store", "the store responds, and `cluster health` finds no issue"),
+        Ok(Ok(_)) => Finding::ok("store", "the store responds, and no write is known to fail"),
         Ok(Err(error)) => Finding::problem("store", format!("cannot read the store: {error}"), remedy),
         Err(_) => {
             Finding::problem("store", format!("the store did not respond within {READ_TIMEOUT:?}"), remedy)
@@ -147,16 +152,67 @@ async fn check_store(node: &Node) -> Finding {
     }
 }
 
+async fn check_files(node: &Node) -> Finding {
+    const CHECK: &str = "files";
+    let Some(storage) = CheckedStorage::of(&node.context) else {
+        return Finding::skipped(CHECK, "this node has no file storage");
+    };
+    let location = storage.location();
+
+    let tried = async {
+        storage.try_upload().await?;
+        storage.look_for_files().await
+    };
+    match node.context.host.timeout(FILES_TIMEOUT, tried).await {
+        Err(_) => Finding::warning(
+            CHECK,
+            format!("{location} could not be checked within {FILES_TIMEOUT:?}"),
+            "Check the volume or the S3 service, and try an upload",
+        ),
+        Ok(Err(error)) => Finding::problem(
+            CHECK,
+            format!("uploads do not work: {error}"),
+            format!(
+                "Check that {location} is mounted, has room, and may be changed by the node's user throughout"
+            ),
+        ),
+        Ok(Ok((sampled, missing))) => match missing.first() {
+            None => Finding::ok(
+                CHECK,
+                format!("{location} takes uploads, and has all of {sampled} sampled files"),
+            ),
+            Some(first) => Finding::problem(
+                CHECK,
+                format!(
+                    "{} of {sampled} sampled files are missing from {location}, such as {first}",
+                    missing.len()
+                ),
+                "Copy them back from a backup, whose folder `files` has the same layout, or delete the files in Waggle",
+            ),
+        },
+    }
+}
+
 /// Returns the issues and warnings of `cluster health`. Most of them contain their own remedy.
 async fn check_health(node: &Node) -> Vec<Finding> {
-    let health = node.troubles().await;
-    let finding = |status, detail: String| {
-        let (check, page) =
-            if detail.contains("clock") { ("clock", "\"A wrong clock\"") } else { ("store", "Runbook") };
-        let remedy =
-            format!("Follow the manual's page {page}, until `waggle cluster health` no longer reports this");
-        Finding::new(check, status, detail, remedy)
+    let finding = |status: Status, Sentence { topic, text }: Sentence| {
+        let (check, page) = match topic {
+            Topic::Cluster => ("cluster", "Runbook"),
+            Topic::Store => ("store", "Runbook"),
+            Topic::Clock => ("clock", "A wrong clock"),
+            Topic::Memory => ("memory", "Memory"),
+            Topic::Mail => ("mail", "Email and Web Push"),
+            Topic::Disk => ("disk", DATA_PAGE),
+            Topic::Files => ("files", DATA_PAGE),
+            Topic::Restore => ("restore", DATA_PAGE),
+        };
+        let remedy = format!(
+            "Follow the manual's page \"{page}\", until `waggle cluster health` no longer reports this"
+        );
+        Finding::new(check, status, text, remedy)
     };
-    let problems = health.troubles.into_iter().map(|detail| finding(Status::Problem, detail));
-    problems.chain(health.warnings.into_iter().map(|detail| finding(Status::Warning, detail))).collect()
+
+    let health = node.health().await;
+    let problems = health.issues.0.into_iter().map(|issue| finding(Status::Problem, issue));
+    problems.chain(health.warnings.0.into_iter().map(|warning| finding(Status::Warning, warning))).collect()
 }

@@ -4,8 +4,10 @@ use super::Node;
 use super::clock::{self, ClockOffset, ClockProbe};
 use super::results::{JobRow, MemoryRow, NodeStatus, ShareRow, Statistics};
 use actors_admin::{AdminError, usage};
+use actors_notifications::last_mail;
 use actors_session::gateway::Gateway;
-use actors_session::write_behind::{self, WriteBehind};
+use actors_session::lost_events;
+use actors_session::write_behind::WriteBehind;
 use actors_store::Store;
 use bytes::Bytes;
 use cluster::charm::CellViewHandle;
@@ -118,6 +120,7 @@ impl NodeStats {
             (relocations.layout_version(), relocations.pending(&gateway.context().placement) as u64)
         };
         let (layout_version, connections_moving) = self.gateway.as_ref().map(moving).unwrap_or_default();
+        let last_mail = self.gateway.as_ref().and_then(|gateway| last_mail::result(gateway.context()));
         FactsAnswer {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             uptime_ms: u64::try_from(uptime.as_millis()).unwrap_or(u64::MAX),
@@ -141,6 +144,11 @@ impl NodeStats {
                 .and_then(|gateway| clock::state_issue(&gateway.context().router))
                 .unwrap_or_default(),
             memory: self.host.memory().report(self.host.resident_bytes()),
+            mail_failure: last_mail.and_then(Result::err).unwrap_or_default(),
+            users_with_lost_events: self
+                .gateway
+                .as_ref()
+                .map_or(0, |gateway| lost_events::users(gateway.context()) as u32),
             disk_full: self.store.is_disk_full(),
             journal_percent: queues.map_or(0, WriteBehind::percent_full),
             evidence: self
@@ -232,24 +240,6 @@ impl Node {
         };
         let asked = join_all(access.rpc.peers().into_keys().map(query)).await;
         asked.into_iter().flatten().chain([own]).collect()
-    }
-
-    /// Returns the cluster's health issues, one sentence each, and the warnings about the nodes.
-    pub(super) async fn health_issues(&self) -> (Vec<String>, Vec<String>) {
-        let stats = self.collect_stats().await;
-        let me = self.me.id.as_str();
-        let clocks = stats.iter().filter_map(|(node, (_, clock))| clock.health_issue(node.as_str(), me));
-        let jumps = stats.values().map(|(stats, _)| stats.clock_issue.clone()).filter(|it| !it.is_empty());
-        let clocks = clocks.chain(jumps);
-        let disks =
-            stats.iter().filter(|(_, (stats, _))| stats.disk_full).map(|(node, _)| disk_full_issue(node));
-        let disks = disks.chain(self.unknown_next_regions(&stats));
-        let journals = stats
-            .iter()
-            .filter_map(|(node, (stats, _))| write_behind::health_issue(node, stats.journal_percent));
-        let issues = self.overview().health_issues().into_iter().chain(disks).chain(journals).chain(clocks);
-        let full = stats.iter().filter(|(_, (stats, _))| stats.memory.as_ref().is_some_and(|it| it.is_full));
-        (issues.collect(), full.map(|(node, _)| super::memory::full_warning(node)).collect())
     }
 
     /// Returns the nodes, each with its statistics.

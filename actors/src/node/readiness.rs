@@ -4,6 +4,7 @@
 //! gateways see it at the same time, and a load balancer would drop them all.
 
 use super::Node;
+use super::health::{Sentences, Topic};
 use super::inspect::{ClusterAccess, NODE_STATS_SERVICE, disk_full_issue};
 use actors_channel::extensions::Service;
 use actors_session::write_behind::WriteBehind;
@@ -38,6 +39,16 @@ enum Kind {
     NoOwner,
     WritesFail,
     StandbyLost,
+}
+
+impl Kind {
+    fn topic(self) -> Topic {
+        match self {
+            Self::DiskFull => Topic::Disk,
+            Self::OtherStore | Self::StoreUnreachable | Self::WritesFail => Topic::Store,
+            Self::HomeRegionDown | Self::NoOwner | Self::StandbyLost => Topic::Cluster,
+        }
+    }
 }
 
 /// A cause for which posts fail.
@@ -151,19 +162,19 @@ impl Node {
     }
 
     /// Adds the sentences about obstacles that a list of health issues lacks.
-    pub(super) fn add_obstacles(&self, issues: &mut Vec<String>) {
+    pub(super) fn add_obstacles(&self, issues: &mut Sentences) {
         // The other issues name the nodes that a failover waits for.
-        let is_news = |obstacle: &Obstacle| obstacle.kind != Kind::NoOwner || issues.is_empty();
+        let is_news = |obstacle: &Obstacle| obstacle.kind != Kind::NoOwner || issues.0.is_empty();
         let obstacle = self.obstacle().filter(is_news);
-        for Obstacle { cause, .. } in self.other_stores().into_iter().chain(obstacle) {
-            if !issues.contains(&cause) {
-                issues.push(cause);
+        for Obstacle { kind, cause } in self.other_stores().into_iter().chain(obstacle) {
+            if issues.0.iter().all(|issue| issue.text != cause) {
+                issues.add(kind.topic(), [cause]);
             }
         }
-        issues.extend(self.checks().lock().store_issues.clone());
-        issues.extend(
-            self.gateway.write_behind().and_then(|queues| queues.missing_workspace_issue(&self.me.id)),
-        );
+
+        issues.add(Topic::Store, self.checks().lock().store_issues.clone());
+        let journal = self.gateway.write_behind();
+        issues.add(Topic::Store, journal.and_then(|queues| queues.missing_workspace_issue(&self.me.id)));
     }
 
     /// Returns the cause, if more nodes of this cluster use another store than use this node's.

@@ -55,6 +55,18 @@ pub fn clock() -> LogId {
     named("CCLOCK")
 }
 
+/// Returns the id of the log that records which file storage belongs to the store.
+#[doc(hidden)]
+pub fn file_storage() -> LogId {
+    named("CFILESTORAGE")
+}
+
+/// Returns the id of the log that records which rollback an operator has dealt with.
+#[doc(hidden)]
+pub fn confirmed_rollback() -> LogId {
+    named("CCONFIRMED")
+}
+
 pub(crate) fn named(conversation: &str) -> LogId {
     let workspace = WorkspaceId::parse(WORKSPACE).expect("the constant is a valid id");
     LogId::new(workspace, ConversationId::parse(conversation).expect("the name is a valid id"))

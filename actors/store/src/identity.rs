@@ -54,8 +54,13 @@ impl StoreIdentity {
     /// Reads a store's identity. A store that only earlier builds have opened has none.
     #[cluster::boxed]
     pub async fn read(store: &dyn Store) -> Result<Option<Self>, StoreError> {
-        let Some((_, head)) = store.head(&log_id()).await? else { return Ok(None) };
-        Ok(Some(Self { since_us: head.last_us, ..Self::new(xxh3_64(&head.batch), head.tail > 1) }))
+        Ok(store.head(&log_id()).await?.map(|(_, head)| Self::of_head(&head)))
+    }
+
+    /// Returns the identity that the head of its log stands for.
+    #[doc(hidden)]
+    pub fn of_head(head: &proto::v1::Head) -> Self {
+        Self { since_us: head.last_us, ..Self::new(xxh3_64(&head.batch), head.tail > 1) }
     }
 
     /// Returns the identity of these rows in this keyspace. A clone that the database's own tools have made has the

@@ -45,15 +45,22 @@ pub struct Rollback {
     pub at_us: Micros,
     /// How it was noticed.
     pub cause: Cause,
+    /// The time of the backup that was restored. Other causes do not tell when the lost period began.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_since_us: Option<Micros>,
+    /// Whether the store is a copy for a rehearsal, which must not act on anything that the installation uses.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_rehearsal: bool,
 }
 
 impl Rollback {
-    /// Describes a rollback that is later than the previous one, and has another tag.
+    /// Describes a rollback that is later than the previous one, and has another tag. A rehearsal stays one.
     pub fn new(previous: Option<Self>, cause: Cause, now_us: Micros, random: u64) -> Self {
         let step = 1 + (random % u64::from(TAG_MAX - 1)) as u16;
         let tag = (tag_of(previous) + step - 1) % TAG_MAX + 1;
         let at_us = previous.map_or(now_us, |previous| now_us.max(previous.at_us + 1));
-        Self { tag, at_us, cause }
+        let is_rehearsal = previous.is_some_and(|previous| previous.is_rehearsal);
+        Self { tag, at_us, cause, lost_since_us: None, is_rehearsal }
     }
 
     /// Reads a store's last rollback.
@@ -138,7 +145,9 @@ mod tests {
     #[test]
     fn the_stored_form_stays_readable() {
         let read = |cause| serde_json::from_str(&format!(r#"{{"tag":7,"at_us":9,"cause":"{cause}"}}"#)).ok();
-        assert_eq!(read("missing_writes"), Some(Rollback { tag: 7, at_us: 9, cause: Cause::MissingWrites }));
-        assert_eq!(read("later"), Some(Rollback { tag: 7, at_us: 9, cause: Cause::Unknown }));
+        let stored =
+            |cause| Some(Rollback { tag: 7, at_us: 9, cause, lost_since_us: None, is_rehearsal: false });
+        assert_eq!(read("missing_writes"), stored(Cause::MissingWrites));
+        assert_eq!(read("later"), stored(Cause::Unknown));
     }
 }

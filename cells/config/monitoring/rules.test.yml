@@ -428,6 +428,33 @@ tests:
               runbook_url: docs/operating/alerts.md#wagglediskfull
       - { eval_time: 3m, alertname: WaggleDiskFull, exp_alerts: [] }
 
+  - name: A volume is missing for ten minutes, and a job is set aside until it is retried.
+    interval: 1m
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x30 }
+      - { series: 'waggle_job_failing{instance="a:1", name="file storage"}', values: 1x10 0x10 }
+      - { series: 'waggle_job_failing{instance="a:1", name="retention"}', values: 1x20 }
+      - { series: 'waggle_jobs_set_aside{instance="a:1"}', values: 0x4 1x4 0x10 }
+    alert_rule_test:
+      - { eval_time: 3m, alertname: WaggleFileStorageFailing, exp_alerts: [] }
+      - eval_time: 7m
+        alertname: WaggleFileStorageFailing
+        exp_alerts:
+          - exp_labels: { severity: page, instance: "a:1", name: file storage, node: a, cell: c1, region: eu }
+            exp_annotations:
+              summary: a cannot use its file storage, so uploads fail.
+              runbook_url: docs/operating/alerts.md#wagglefilestoragefailing
+      - { eval_time: 13m, alertname: WaggleFileStorageFailing, exp_alerts: [] }
+      - { eval_time: 3m, alertname: WaggleJobsSetAside, exp_alerts: [] }
+      - eval_time: 7m
+        alertname: WaggleJobsSetAside
+        exp_alerts:
+          - exp_labels: { severity: ticket }
+            exp_annotations:
+              summary: Jobs on files are set aside, because their node died twice while they ran.
+              runbook_url: docs/operating/alerts.md#wagglejobssetaside
+      - { eval_time: 13m, alertname: WaggleJobsSetAside, exp_alerts: [] }
+
   - name: A standby falls behind, and catches up.
     interval: 1m
     input_series:

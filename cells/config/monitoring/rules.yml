@@ -276,6 +276,23 @@ groups:
           summary: "The disk of {{ $labels.node }} is full, so posts are refused."
           runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglediskfull"
 
+      - alert: WaggleFileStorageFailing
+        expr: |
+          (waggle_job_failing{name="file storage"} == 1)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.node }} cannot use its file storage, so uploads fail."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglefilestoragefailing"
+
+      - alert: WaggleJobsSetAside
+        expr: max(waggle_jobs_set_aside) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: Jobs on files are set aside, because their node died twice while they ran.
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglejobssetaside"
+
       - alert: WaggleAppendsUnwritable
         expr: sum(increase(waggle_cassandra_unwritable_appends_total[10m])) > 0
         labels: { severity: page }

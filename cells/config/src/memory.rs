@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 const MIB: usize = 1024 * 1024;
 /// The smallest budget. A process under load needs about half of it without any cache.
 const BUDGET_MIN: u64 = 128 * MIB as u64;
+/// The default budget leaves an eighth of the system's limit to images and child processes, and at most this.
+const HEADROOM_MAX: u64 = 1024 * MIB as u64;
 /// The index's writer needs at least the first, and gains nothing from more than the second.
 const INDEX_BYTES_MIN: usize = 15 * MIB;
 const INDEX_BYTES_MAX: usize = 32 * MIB;
@@ -20,8 +22,9 @@ const SPAN_BYTES: usize = 48;
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct NodeAdded {
-    /// The memory that the process stays within, in bytes, at least 128 MiB. The caches take shares of it.
-    /// 0: the limit of its control group, or else the machine's memory. The processes of `waggle up` divide it.
+    /// The memory that the process and its children stay within, in bytes, at least 128 MiB. The caches take shares
+    /// of it. 0: the limit of its control group, or else the machine's memory, less an eighth (at most 1 GiB) that
+    /// only images and child processes use. The processes of `waggle up` divide it.
     pub memory_bytes: u64,
 }
 
@@ -56,9 +59,15 @@ impl Settings {
     /// `available` is the system's limit. Without any limit, nothing changes.
     #[doc(hidden)]
     pub fn apply_memory_budget(&mut self, memory: &Memory, available: Option<u64>) {
-        let Ok(Some(budget)) = self.added.node.divided(1, available) else { return };
+        let Ok(Some(limit)) = self.added.node.divided(1, available) else { return };
+        let headroom = match self.added.node.memory_bytes {
+            0 => (limit / 8).min(HEADROOM_MAX).min(limit - BUDGET_MIN),
+            _ => 0,
+        };
+
+        let budget = limit - headroom;
         let shares = self.take_shares(usize::try_from(budget).unwrap_or(usize::MAX));
-        memory.set_budget(budget, shares);
+        memory.set_budget_with_headroom(budget, headroom, shares);
     }
 
     /// Returns the shares of the caches that the node has.
@@ -129,7 +138,9 @@ mod tests {
         assert_eq!(shares.iter().map(|share| share.limit_bytes).sum::<u64>() / MIB as u64, 182);
         let (large, memory) = applied(&[], Some(64 * GIB));
         assert_eq!(large.storage, Config::default().storage);
-        assert_eq!(memory.budget(), Some(64 * GIB));
+        assert_eq!(memory.budget(), Some(63 * GIB));
+        assert_eq!(applied(&[], Some(GIB)).1.budget(), Some(896 * MIB as u64));
+        assert_eq!(applied(&[], Some(BUDGET_MIN)).1.budget(), Some(BUDGET_MIN));
         assert_eq!(applied(&[], None).1.budget(), None);
     }
 

@@ -4,6 +4,7 @@
 //! `waggle admin` process writes it to a ZIP file, so the node needs no access to the destination.
 
 mod catch_up;
+mod free_space;
 #[doc(hidden)]
 pub mod last;
 mod restore;
@@ -12,6 +13,10 @@ mod source;
 mod staging;
 mod work_folder;
 
+#[doc(hidden)]
+pub use free_space::SparingFile;
+#[doc(hidden)]
+pub use restore::describe;
 pub use restore::{Destination, Verified, restore, restore_to_database, verify};
 pub use save::save;
 #[doc(hidden)]
@@ -72,6 +77,15 @@ pub struct Summary {
     pub files: u64,
     /// The data that was already damaged or missing on the node.
     pub warnings: Vec<String>,
+    /// The number of missing files and damaged rows.
+    #[serde(default)]
+    pub gaps: u64,
+    /// The identity of the store.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub store: Option<String>,
+    /// The mark of the store's file storage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file_storage: Option<String>,
 }
 
 /// The archive's table of contents. Unlike the ZIP directory, it has a checksum.

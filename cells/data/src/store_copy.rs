@@ -9,7 +9,7 @@ mod ends;
 
 pub use ends::Location;
 
-use actors_admin::store_identity::Renewal;
+use actors_admin::store_identity::{Renewal, RestoredBackup};
 use actors_store::bulk::{BulkStore, Digest, Part, Row, fingerprint};
 use actors_store::rollback::{Cause, Rollback};
 use actors_store::{LogId, audit_log, identity};
@@ -76,11 +76,11 @@ pub async fn copy(host: &Host, request: &CopyRequest, progress: &ProgressBar) ->
     copy_after(host, request, None, progress).await
 }
 
-/// Like [`copy`]. With a `loss`, the source is an earlier state of the installation, so the target records a rollback.
+/// Like [`copy`]. With a `backup`, the source is an earlier state of the installation, and the target records that.
 pub(crate) async fn copy_after(
     host: &Host,
     request: &CopyRequest,
-    loss: Option<Cause>,
+    backup: Option<RestoredBackup>,
     progress: &ProgressBar,
 ) -> Result<Copied> {
     if let (Location::Directory(from), Location::Directory(to)) = (&request.from, &request.to) {
@@ -133,8 +133,8 @@ pub(crate) async fn copy_after(
         request.to
     );
     let mut renewal = Renewal::complete(last_rollback(source.store()).await?);
-    if let Some(cause) = loss {
-        renewal = renewal.after_loss(this_process(), cause);
+    if let Some(backup) = backup {
+        renewal = renewal.after_restore(this_process(), backup);
     }
     Box::pin(target.finish(host, renewal)).await?;
     Ok(Copied { logs, rows, resumed_rows })

@@ -68,7 +68,7 @@ pub struct Config {
     pub scan_timeout_ms: u64,
     /// A scan in the slow queue that takes longer is cancelled and repeated later, in ms.
     pub slow_scan_timeout_ms: u64,
-    /// Number of images that a gateway decodes concurrently. Each can take 160 MiB.
+    /// Number of images that a gateway decodes concurrently. Each waits for room in the memory budget.
     pub thumbnail_workers: usize,
     /// Whether search covers the text of PDF, office and plain-text files.
     pub index_text: bool,
@@ -131,6 +131,12 @@ impl FolderBlobs {
         let root = root.canonicalize()?;
         let store = LocalFileSystem::new_with_prefix(&root).map_err(io::Error::other)?;
         Ok(Self { host, root, store: Arc::new(store.with_fsync(true)) })
+    }
+
+    /// Returns the folder's absolute path, as text.
+    #[doc(hidden)]
+    pub fn location(&self) -> String {
+        self.root.display().to_string()
     }
 }
 

@@ -12,6 +12,8 @@ use actors_context::Context;
 use actors_model::idempotency::Args;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
+use cluster::host::Host;
+use cluster::memory::{LARGE_REQUEST_BYTES, Lease, REQUEST_FACTOR};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::{
     Request, Response, StatusCode,
@@ -132,6 +134,7 @@ pub(super) async fn handle_post(
     });
     Box::pin(answer).await.unwrap_or_else(|why| {
         let (status, error) = match why.error() {
+            code::RATELIMITED => return refusal(&why),
             code::INTERNAL_ERROR => (StatusCode::INTERNAL_SERVER_ERROR, code::INTERNAL_ERROR),
             _ => (StatusCode::BAD_REQUEST, code::INVALID_PAYLOAD),
         };
@@ -155,7 +158,8 @@ pub(super) async fn run_call(
     };
     let parent =
         request.headers().get("traceparent").and_then(|value| TraceParent::parse(value.to_str().ok()?));
-    let args = arguments(gateway, request, &node.context, expected).await?;
+    let mut lease = Lease::for_request(&gateway.0.host);
+    let args = arguments(gateway, request, &node.context, expected, &mut lease).await?;
     let limit = Duration::from_millis(gateway.0.config.call_timeout_ms);
     let late = "the call timed out; its outcome is unknown";
     let answer =
@@ -170,6 +174,7 @@ async fn arguments(
     request: Request<RequestBody>,
     context: &Context,
     expected: BodyKind,
+    lease: &mut Lease,
 ) -> Result<Args, RequestRefusal> {
     let bearer = bearer(&request).map(str::to_owned);
     let (head, body) = request.into_parts();
@@ -189,7 +194,7 @@ async fn arguments(
         let fields = fields.into_iter().map(|(name, value)| (name, value.into()));
         return Ok(query.into_iter().chain(fields).collect());
     }
-    let body = read(gateway, body).await?;
+    let body = read(gateway, body, lease).await?;
     let many = |count: usize| {
         let message = format!("more than {max} arguments");
         if count > max {
@@ -221,8 +226,12 @@ fn separators_in(form: &[u8]) -> usize {
     form.iter().filter(|byte| **byte == b'&').count()
 }
 
-/// Reads the whole body, within the size and time limits.
-pub(super) async fn read(gateway: &Gateway, body: RequestBody) -> Result<Bytes, RequestRefusal> {
+/// Reads the whole body, within the limits on size, time and memory. The caller keeps the lease until it has responded.
+pub(super) async fn read(
+    gateway: &Gateway,
+    body: RequestBody,
+    lease: &mut Lease,
+) -> Result<Bytes, RequestRefusal> {
     let config = &gateway.0.config;
     let max = config.body_bytes_max;
     let too_large = || {
@@ -236,8 +245,8 @@ pub(super) async fn read(gateway: &Gateway, body: RequestBody) -> Result<Bytes, 
         return Err(too_large());
     }
     let limit = Duration::from_millis(config.body_timeout_ms);
-    match gateway.0.host.timeout(limit, Limited::new(body, max).collect()).await {
-        Ok(Ok(full_body)) => Ok(full_body.to_bytes()),
+    match gateway.0.host.timeout(limit, collect(&gateway.0.host, Limited::new(body, max), lease)).await {
+        Ok(Ok(full_body)) => full_body.ok_or_else(|| RequestRefusal::named(code::RATELIMITED)),
         Ok(Err(error)) if error.is::<LengthLimitError>() => Err(too_large()),
         Ok(Err(_)) => Err(RequestRefusal::named(code::REQUEST_TIMEOUT)), // the body was truncated
         Err(_) => {
@@ -245,6 +254,30 @@ pub(super) async fn read(gateway: &Gateway, body: RequestBody) -> Result<Bytes, 
             Err(RequestRefusal::limit(code::REQUEST_TIMEOUT, "body_timeout_ms", message))
         }
     }
+}
+
+/// Collects a body. Returns `None` if the memory budget has no room for it. The rest is then read and dropped, so that
+/// the client receives the refusal.
+async fn collect(
+    host: &Host,
+    mut body: Limited<RequestBody>,
+    lease: &mut Lease,
+) -> Result<Option<Bytes>, Box<dyn std::error::Error + Send + Sync>> {
+    let mut fits = |bytes: usize, factor: u64| {
+        bytes < LARGE_REQUEST_BYTES || lease.grow_to(host, factor * bytes as u64).is_ok()
+    };
+
+    // The lease follows the bytes that have arrived, because announcing a size costs a client nothing.
+    let mut whole = RequestBody::default();
+    while let Some(frame) = body.frame().await.transpose()? {
+        whole.push(frame.into_data().unwrap_or_default());
+        if !fits(whole.start.len(), 2) {
+            drop(whole);
+            while body.frame().await.transpose()?.is_some() {}
+            return Ok(None);
+        }
+    }
+    Ok(fits(whole.start.len(), REQUEST_FACTOR).then_some(whole.start))
 }
 
 /// Builds a refusal in Slack's format.

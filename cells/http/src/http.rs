@@ -195,7 +195,7 @@ fn count_error(error: &hyper::Error) {
 }
 
 /// Handles one request, under a new request id.
-async fn handle_request(http_conn: &Arc<HttpConnection>, request: Request<RequestBody>) -> HttpResponse {
+async fn handle_request(http_conn: &Arc<HttpConnection>, mut request: Request<RequestBody>) -> HttpResponse {
     let gateway = &http_conn.gateway;
     let id = format!("{:016x}", gateway.0.ids.next_u64());
     let uri = request.uri().clone();
@@ -207,6 +207,8 @@ async fn handle_request(http_conn: &Arc<HttpConnection>, request: Request<Reques
     let span = tracing::info_span!("request", %id, method = %request.method(), route = label, client);
     let since = gateway.0.host.monotonic();
     let origin = cors::allowed_origin(gateway, route, request.headers());
+    let is_rehearsal = gateway.node().is_some_and(|node| node.is_rehearsal());
+    let notice = is_rehearsal.then(|| crate::rehearsal::Notice::prepare(route, request.headers_mut()));
     let mut answer = match http_conn.promote_to_http() {
         Ok(()) if origin.is_some() && request.method() == Method::OPTIONS => cors::preflight(),
         Ok(()) => serve_admitted(http_conn, route, request, &id).instrument(span).await,
@@ -215,6 +217,9 @@ async fn handle_request(http_conn: &Arc<HttpConnection>, request: Request<Reques
             page::refusal(StatusCode::SERVICE_UNAVAILABLE, code::TOO_MANY_CONNECTIONS, Some(1)).closing()
         }
     };
+    if let Some(notice) = notice {
+        notice.add_to(&mut answer);
+    }
     if let Some(origin) = origin {
         cors::share(&mut answer, origin);
     }

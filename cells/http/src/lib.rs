@@ -28,6 +28,7 @@ mod page;
 #[doc(hidden)]
 pub mod probe;
 pub mod proxy;
+mod rehearsal;
 mod request_body;
 pub mod route;
 mod scim;

@@ -51,7 +51,8 @@ pub(super) fn html(language: Language, title: &str, text: &str) -> HttpResponse 
     let body = format!(
         "<!doctype html><html lang=\"{tag}\"><meta charset=\"utf-8\">\
          <meta name=\"viewport\" content=\"width=device-width\"><title>{title}</title>\
-         <style>body{{font:16px/1.5 sans-serif;margin:10vh auto;max-width:40em;padding:0 1em}}</style>\
+         <style>body{{font:16px/1.5 sans-serif;margin:10vh auto;max-width:40em;padding:0 1em}}\
+         .rehearsal{{position:fixed;top:0;margin:0;padding:0 .5em;background:#fc0}}</style>\
          <h1>{title}</h1>{text}</html>\n"
     );
     answer(StatusCode::OK, "text/html; charset=utf-8", body)

@@ -19,6 +19,8 @@ use std::time::Duration;
 
 /// The header with the key.
 pub const HEADER: HeaderName = HeaderName::from_static("waggle-probe");
+/// The address that a probe claims in `X-Forwarded-For`. It is reserved for documentation (RFC 5737).
+pub const CLAIMED: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1));
 /// Maximum number of bytes that a probe sends. It may announce more.
 pub const BODY_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// Maximum time for which a probe's body is read.
@@ -36,6 +38,12 @@ pub struct Arrival {
     pub last_forwarded: Option<IpAddr>,
     /// Whether it has both `Authorization` and `Cookie`.
     pub has_credentials: bool,
+    /// The address that the gateway takes for the client's.
+    #[serde(default)]
+    pub client: Option<IpAddr>,
+    /// The address that the first of several proxies has seen, if its report has come through.
+    #[serde(default)]
+    pub first_seen: Option<IpAddr>,
 }
 
 /// Returns the key that all nodes of one store share.
@@ -49,6 +57,13 @@ pub(crate) fn is_probe(gateway: &Gateway, headers: &HeaderMap) -> bool {
     gateway.node().and_then(key).is_some_and(|key| Sha256::digest(key) == Sha256::digest(given.as_bytes()))
 }
 
+/// Returns the client's address from Cloudflare's header, or else the entry that follows the probe's own.
+fn first_seen(headers: &HeaderMap) -> Option<IpAddr> {
+    let of_cloudflare = headers.get("cf-connecting-ip").and_then(|value| value.to_str().ok()?.parse().ok());
+    let appended = forwarded_from_right(headers).take_while(|entry| *entry != Some(CLAIMED));
+    of_cloudflare.or_else(|| appended.last()?)
+}
+
 pub(crate) async fn answer(
     gateway: &Gateway,
     peer: IpAddr,
@@ -59,6 +74,8 @@ pub(crate) async fn answer(
         peer,
         is_trusted: gateway.0.admission.trusted().contains(peer),
         last_forwarded: forwarded_from_right(request.headers()).next().flatten(),
+        client: gateway.0.admission.trusted().client(peer, request.headers()),
+        first_seen: first_seen(request.headers()),
         has_credentials: [AUTHORIZATION, COOKIE].iter().all(|name| request.headers().contains_key(name)),
     };
     let mut body = Limited::new(request.into_body(), BODY_BYTES_MAX);

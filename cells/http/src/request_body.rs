@@ -29,16 +29,22 @@ impl RequestBody {
     pub async fn read_ahead(&mut self, bytes_max: usize) -> hyper::Result<()> {
         while let Some(rest) = self.rest.as_mut().filter(|_| self.start.len() <= bytes_max) {
             match rest.frame().await.transpose()?.map(|frame| frame.into_data().unwrap_or_default()) {
-                Some(data) if self.start.is_empty() => self.start = data,
-                Some(data) => {
-                    let mut start = BytesMut::from(std::mem::take(&mut self.start));
-                    start.extend_from_slice(&data);
-                    self.start = start.freeze();
-                }
+                Some(data) => self.push(data),
                 None => self.rest = None,
             }
         }
         Ok(())
+    }
+
+    /// Appends to the bytes that were read. A first piece is not copied.
+    pub(crate) fn push(&mut self, data: Bytes) {
+        if self.start.is_empty() {
+            self.start = data;
+        } else {
+            let mut start = BytesMut::from(std::mem::take(&mut self.start));
+            start.extend_from_slice(&data);
+            self.start = start.freeze();
+        }
     }
 }
 

@@ -4,10 +4,13 @@ use crate::request_body::RequestBody;
 use crate::upgrade::bearer;
 use crate::{Gateway, HttpResponse, api, count_refusal, page};
 use actors_sso::scim::{self, Response};
+use cluster::memory::Lease;
 use hyper::header::{self, HeaderValue};
 use hyper::{Request, StatusCode};
 use proto::code;
 use std::time::Duration;
+
+const BUSY: &str = "The server is busy. Repeat the request in a moment.";
 
 /// Returns the rest of a path that belongs to SCIM.
 pub(super) fn path(path: &str) -> Option<&str> {
@@ -22,12 +25,14 @@ pub(super) async fn serve(gateway: &Gateway, request: Request<RequestBody>) -> H
     };
     let Ok(_permit) = gateway.0.calls.try_acquire() else {
         count_refusal("calls_max");
-        return to_http(&Response::error(429, "The server is busy. Repeat the request in a moment."));
+        return to_http(&Response::error(429, BUSY));
     };
     let token = bearer(&request).unwrap_or_default().to_owned();
     let (head, body) = request.into_parts();
-    let body = match api::read(gateway, body).await {
+    let mut lease = Lease::for_request(&gateway.0.host);
+    let body = match api::read(gateway, body, &mut lease).await {
         Ok(body) => body,
+        Err(why) if why.error() == code::RATELIMITED => return to_http(&Response::error(429, BUSY)),
         Err(why) if why.error() == code::REQUEST_TIMEOUT => {
             return why
                 .finish(to_http(&Response::error(408, "The body is incomplete. Nothing was changed.")));

@@ -10,7 +10,8 @@ use std::{
 /// Name of the store's file in the data directory.
 pub const STORE_FILE: &str = "store.redb";
 /// Name of the lock file, which contains the lock holder's process id.
-const LOCK_FILE: &str = "lock";
+#[doc(hidden)]
+pub const LOCK_FILE: &str = "lock";
 
 /// The reason a data directory cannot be used. Its contents are unchanged.
 #[derive(Debug, thiserror::Error)]

@@ -5,10 +5,14 @@
 //! [`cluster::host::Host`].
 #![allow(clippy::disallowed_methods)] // this crate implements the `Host` that all other code must use
 
+#[doc(hidden)]
+pub mod child;
 pub mod data_directory;
 pub mod database_marker;
 #[doc(hidden)]
 pub mod memory;
+#[doc(hidden)]
+pub mod rehearsal_marker;
 pub mod text_file;
 
 use cluster::host::{Blocking, BusyTime, Entropy, Host, Machine as Seam};

@@ -8,8 +8,9 @@ use std::path::Path;
 const LIMIT_FILES: [(&str, &str); 3] = [
     ("sys/fs/cgroup", "memory.max"),
     ("sys/fs/cgroup", "memory.high"),
-    ("sys/fs/cgroup/memory", "memory.limit_in_bytes"),
+    (VERSION_1_MOUNT, "memory.limit_in_bytes"),
 ];
+const VERSION_1_MOUNT: &str = "sys/fs/cgroup/memory";
 
 /// Returns the lowest limit of the process's control group and its ancestors, or the machine's memory if that is less.
 pub fn available_bytes() -> Option<u64> {
@@ -19,6 +20,11 @@ pub fn available_bytes() -> Option<u64> {
 /// Returns the resident memory that the kernel cannot take back.
 pub(crate) fn resident_bytes() -> Option<u64> {
     field_bytes(Path::new("/proc/self/status"), "RssAnon:")
+}
+
+/// The same for another process.
+pub(crate) fn resident_bytes_of(process: u32) -> Option<u64> {
+    field_bytes(Path::new(&format!("/proc/{process}/status")), "RssAnon:")
 }
 
 fn available_below(root: &Path) -> Option<u64> {
@@ -31,6 +37,10 @@ fn available_below(root: &Path) -> Option<u64> {
             // A group without a limit has `max`.
             limits.extend(text.trim().parse::<u64>().ok());
         }
+
+        // Version 1 also reports the limit of ancestors that a container cannot see, such as that of an ECS task.
+        let statistics = root.join(VERSION_1_MOUNT).join(group).join("memory.stat");
+        limits.extend(field(&statistics, "hierarchical_memory_limit"));
     }
     limits.into_iter().min()
 }
@@ -44,9 +54,14 @@ fn memory_group(line: &str) -> Option<&Path> {
 
 /// Reads a line such as `MemTotal:  1024 kB`.
 fn field_bytes(file: &Path, name: &str) -> Option<u64> {
+    field(file, name)?.checked_mul(1024)
+}
+
+/// Reads the number that follows a name at the start of a line.
+fn field(file: &Path, name: &str) -> Option<u64> {
     let text = fs::read_to_string(file).ok()?;
     let value = text.lines().find_map(|line| line.strip_prefix(name))?;
-    value.split_whitespace().next()?.parse::<u64>().ok()?.checked_mul(1024)
+    value.split_whitespace().next()?.parse().ok()
 }
 
 #[cfg(test)]
@@ -84,6 +99,9 @@ mod tests {
         let file = "sys/fs/cgroup/memory/memory.limit_in_bytes";
         assert_eq!(available(groups, &[(file, "4096\n")]), Some(4096));
         assert_eq!(available(groups, &[(file, "9223372036854771712\n")]), Some(MACHINE));
+
+        let of_task = ("sys/fs/cgroup/memory/memory.stat", "rss 1\nhierarchical_memory_limit 8192\n");
+        assert_eq!(available(groups, &[(file, "9223372036854771712\n"), of_task]), Some(8192));
     }
 
     #[test]

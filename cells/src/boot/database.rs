@@ -39,10 +39,7 @@ pub(super) async fn connect(host: &Host, config: &Settings) -> Result<Option<Ope
     }
     let opened = OpenDatabase::for_node(host, &database, !config.replication.peers.is_empty()).await?;
     // This follows the connection, so that a mistyped URL leaves no marker.
-    let url = match &database {
-        DatabaseConfig::Postgres(postgres) => cells_store_postgres::without_password(&postgres.url),
-        other => other.url().to_owned(),
-    };
+    let url = shown_url(&database);
     if let Some(last) = DatabaseMarker::read(&config.node.data).filter(|last| last.url() != url) {
         tracing::warn!(
             last = last.url(),
@@ -54,6 +51,14 @@ pub(super) async fn connect(host: &Host, config: &Settings) -> Result<Option<Ope
         tracing::warn!(%error, "cannot note the database in the data directory; never start this node without its URL");
     }
     Ok(Some(opened))
+}
+
+/// Returns a database's URL without a password.
+pub(super) fn shown_url(database: &DatabaseConfig) -> String {
+    match database {
+        DatabaseConfig::Postgres(postgres) => cells_store_postgres::without_password(&postgres.url),
+        other => other.url().to_owned(),
+    }
 }
 
 /// Fails if the node would open an embedded store in a directory that has used a database. A store that is there is the

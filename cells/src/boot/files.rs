@@ -10,6 +10,14 @@ use cells_store_redb::RedbStore;
 use cluster::host::Host;
 use std::{path::Path, sync::Arc};
 
+/// A file storage, before it has been compared with the store.
+#[derive(Clone)]
+pub(super) struct Storage {
+    pub(super) blobs: Arc<dyn BlobStore>,
+    /// Its folder or bucket.
+    pub(super) location: String,
+}
+
 /// Opens the file storage of a node that serves files, backups or other storing regions. Returns `None` if it has none.
 ///
 /// A wrong bucket or key stops the start. An outage of the service does not, because messages need no files.
@@ -18,7 +26,7 @@ pub(super) async fn open_for_node(
     config: &Config,
     network: &cells_network::Network,
     data: &Path,
-) -> Result<Option<Arc<dyn BlobStore>>, BootError> {
+) -> Result<Option<Storage>, BootError> {
     if !config.node.has_role("gateway")
         && !config.node.has_role("store")
         && config.replication.peers.is_empty()
@@ -33,11 +41,11 @@ pub(super) async fn open_for_node(
             }
             checked => checked?,
         }
-        return Ok(Some(Arc::new(blobs)));
+        return Ok(Some(Storage { blobs: Arc::new(blobs), location: config.files.store.clone() }));
     }
     let Some(folder) = config.files_folder(data) else { return Ok(None) };
     match FolderBlobs::open(host.clone(), &folder) {
-        Ok(blobs) => Ok(Some(Arc::new(blobs))),
+        Ok(blobs) => Ok(Some(Storage { location: blobs.location(), blobs: Arc::new(blobs) })),
         Err(error) if config.node.has_role("gateway") || !config.replication.peers.is_empty() => {
             Err(BootError::Files(folder, error))
         }
@@ -55,12 +63,14 @@ pub(super) fn serve_backups(
     data: &Path,
     store: Option<&RedbStore>,
     database: Option<backup::Database>,
-    blobs: Option<&Arc<dyn BlobStore>>,
+    storage: Option<&Storage>,
 ) -> Result<(), BootError> {
+    // The store is saved even without its storage. The backup then warns of the missing files.
+    let blobs = storage.map(|storage| storage.blobs.clone());
     let source = match (store, database) {
-        (Some(store), _) => backup::Source::new(host.clone(), store.clone(), blobs.cloned()),
+        (Some(store), _) => backup::Source::new(host.clone(), store.clone(), blobs),
         (None, Some(database)) if config.node.has_role("gateway") || config.node.has_role("store") => {
-            backup::Source::of_database(host.clone(), database, data, blobs.cloned())
+            backup::Source::of_database(host.clone(), database, data, blobs)
         }
         _ => return Ok(()),
     };

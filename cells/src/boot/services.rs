@@ -2,11 +2,13 @@
 //! service that it needs. The node has already started the others, in `actors/src/node/services.rs`.
 
 use super::database::StoreFacts;
+use super::files::Storage;
+use super::rehearsal::Offline;
 use super::{BootError, JoinError, journal};
 use actors::node::Node;
 use actors_admin::Bootstrap;
 use actors_channel::extensions::Service;
-use actors_files::blobs::BlobStore;
+use actors_files::mark::CheckedStorage;
 use actors_store::identity::WentBack;
 use cells_config::Settings;
 use cells_data::database::OpenDatabase;
@@ -20,7 +22,7 @@ pub(super) struct Parts<'a> {
     pub(super) facts: Option<StoreFacts>,
     pub(super) network: Network,
     pub(super) database: Option<&'a OpenDatabase>,
-    pub(super) blobs: Option<Arc<dyn BlobStore>>,
+    pub(super) storage: Option<Storage>,
     /// The data directory, as an absolute path.
     pub(super) data: &'a Path,
     /// The URL of this node's own listener.
@@ -73,7 +75,9 @@ pub(super) async fn start(
     crate::search::start(node, config).map_err(BootError::Search)?;
 
     // Uploads must use the storage that passes its changes on to the standbys. Imports and deletions need it open.
-    let blobs = parts.blobs.clone().map(|blobs| actors_regions::files::attach(context, blobs));
+    let blobs = parts.storage.clone().map(|Storage { blobs, location }| {
+        actors_regions::files::attach(context, Arc::new(CheckedStorage::attach(context, blobs, location)))
+    });
     if let Some(blobs) = blobs.filter(|_| is_gateway) {
         actors_files::heif::attach(context, cells_files::pipeline::images::converter(&context.host));
         context.files.open_with(context, blobs, config.files.limits(), config.files.pipeline(&context.host));
@@ -85,8 +89,13 @@ pub(super) async fn start(
     context.host.spawn("retention", actors_retention::run_periodically(context.clone()));
 
     cells_outbound::previews::attach(context, &config.previews);
-    cells_outbound::ldap::attach(context, &config.courier);
-    context.courier.set(Arc::new(HyperHttpClient::for_node(context, config.courier.clone())));
+    if node.is_rehearsal() {
+        actors_sso::ldap::attach(context, Arc::new(Offline));
+        context.courier.set(Arc::new(Offline));
+    } else {
+        cells_outbound::ldap::attach(context, &config.courier);
+        context.courier.set(Arc::new(HyperHttpClient::for_node(context, config.courier.clone())));
+    }
     crate::doctor::attach(node, config, parts.data, parts.own_url);
 
     let all = Service::ALL.iter().copied();
@@ -119,8 +128,9 @@ fn is_required(service: Service, node: &Node, config: &Settings, parts: &Parts<'
         | Service::DirectorySignIn
         | Service::Examiner => true,
         Service::Replication | Service::RegionDirectory => has_peer_regions,
-        Service::RegionFiles => has_peer_regions && parts.blobs.is_some(),
-        Service::ImageConverter | Service::ArchiveRunner => is_gateway && parts.blobs.is_some(),
+        Service::FileStorage => parts.storage.is_some(),
+        Service::RegionFiles => has_peer_regions && parts.storage.is_some(),
+        Service::ImageConverter | Service::ArchiveRunner => is_gateway && parts.storage.is_some(),
         Service::StoreIdentity => parts.facts.is_some(),
         Service::Rollback => parts.facts.is_some_and(|facts| facts.rollback.is_some()),
         Service::WentBack => parts.database.and_then(OpenDatabase::went_back_at).is_some(),

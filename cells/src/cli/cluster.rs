@@ -60,6 +60,9 @@ enum ClusterQuery {
     Forget(commands::Forget),
     Health(commands::Health),
     ConfirmClock(commands::ConfirmClock),
+    ConfirmRestore(commands::ConfirmRestore),
+    AdoptFiles(commands::AdoptFiles),
+    RetryJobs(commands::RetryJobs),
     Overrides(commands::Overrides),
     AutoMove(commands::AutoMove),
 }
@@ -89,6 +92,9 @@ impl ClusterQuery {
             Self::Forget(command) => Request::of(command),
             Self::Health(command) => Request::of(command),
             Self::ConfirmClock(command) => Request::of(command),
+            Self::ConfirmRestore(command) => Request::of(command),
+            Self::AdoptFiles(command) => Request::of(command),
+            Self::RetryJobs(command) => Request::of(command),
             Self::Overrides(command) => Request::of(command),
             Self::AutoMove(command) => Request::of(command),
         };
@@ -122,6 +128,14 @@ impl ClusterQuery {
                 let commands::ConfirmedClock { node, confirmed_us, .. } = parse(result)?;
                 let time = jiff::Timestamp::from_microsecond(confirmed_us.cast_signed())?;
                 format!("confirmed the clock of {node}, which shows {time:.0}")
+            }
+            Self::ConfirmRestore(_) => "ended the warning that the store went back in time".to_owned(),
+            Self::AdoptFiles(_) => {
+                let commands::AdoptedFiles { location, sampled, missing, .. } = parse(result)?;
+                format!("adopted {location}, which lacks {missing} of {sampled} sampled files")
+            }
+            Self::RetryJobs(_) => {
+                format!("jobs started again: {}", parse::<commands::RetriedJobs>(result)?.retried)
             }
             Self::Overrides(_) | Self::AutoMove(_) => overrides(&parse(result)?),
         };

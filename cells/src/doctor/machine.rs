@@ -1,10 +1,11 @@
-//! Checks the node's machine: its clock, disk, memory and file limit, and the age of the last backup.
+//! Checks the node's machine: its clock, disk, memory and file limit, and the last backup.
 
-use super::size;
+use super::{backup, size};
 use actors::node::doctor::Finding;
 use cells_config::Settings;
-use cells_data::backup::{SOCKET_FILE, last};
 use cluster::host::Host;
+use futures::FutureExt;
+use futures::future::{BoxFuture, join_all};
 use std::path::Path;
 use std::time::Duration;
 use tokio::process::Command;
@@ -16,28 +17,47 @@ const FREE_BYTES_MIN: u64 = 256 * MIB;
 const FREE_BYTES_AMPLE: u64 = 20 * 1024 * MIB;
 /// The limit on open files that serves a few thousand people. Each connection takes one.
 const OPEN_FILES_MIN: u64 = 16_384;
-/// A nightly backup is overdue after this time.
-const BACKUP_AGE_MAX: Duration = Duration::from_secs(36 * 3600);
+/// With fewer free inodes, uploads and the search index are about to fail.
+const FREE_INODES_MIN: u64 = 1000;
+/// Maximum time for a check that reads a disk. A network volume can hang.
+const DISK_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum time for which systemd is asked about the clock.
 const SYSTEMD_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) async fn check(host: &Host, config: &Settings, data: &Path) -> Vec<Finding> {
-    let mut findings = vec![Box::pin(check_clock(host)).await];
     let mut folders = vec![data.to_owned()];
     folders.extend(
         config.files_folder(data).filter(|files| config.files.store.is_empty() && !files.starts_with(data)),
     );
     let has_database = config.database().is_some();
+    let now_us = host.now_us();
+    let data = data.to_owned();
     let inside = host.clone();
-    let read_files = move || {
-        let mut findings: Vec<Finding> = folders.iter().map(|folder| check_disk(folder)).collect();
-        findings.push(check_memory(&inside));
-        findings.push(check_file_limit());
-        findings.push(check_backup(&folders[0], has_database, inside.now_us()));
-        findings
-    };
-    findings.extend(host.blocking(read_files).await.unwrap_or_default());
-    findings
+
+    let mut checks = vec![check_clock(host).boxed()];
+    checks.extend(folders.into_iter().map(|folder| blocking(host, "disk", move || check_disk(&folder))));
+    checks.push(blocking(host, "memory", move || check_memory(&inside)));
+    checks.push(blocking(host, "file_limit", check_file_limit));
+    checks.push(blocking(host, "backup", move || backup::check(&data, has_database, now_us)));
+    join_all(checks).await
+}
+
+/// Runs a check that may block. One that fails or hangs is reported as such.
+fn blocking<'a>(
+    host: &'a Host,
+    check: &'static str,
+    work: impl FnOnce() -> Finding + Send + 'static,
+) -> BoxFuture<'a, Finding> {
+    let unchecked =
+        move |why: String| Finding::warning(check, why, "Read the node's log, and check its volumes");
+    async move {
+        match host.timeout(DISK_TIMEOUT, host.blocking(work)).await {
+            Ok(Some(finding)) => finding,
+            Ok(None) => unchecked("it could not be checked, because the check has failed".to_owned()),
+            Err(_) => unchecked(format!("it could not be checked within {DISK_TIMEOUT:?}")),
+        }
+    }
+    .boxed()
 }
 
 async fn check_clock(host: &Host) -> Finding {
@@ -52,12 +72,22 @@ async fn check_clock(host: &Host) -> Finding {
             "it is not synchronized, so it will drift; the codes of two-factor sign-in fail at about a minute",
             "Turn on NTP: timedatectl set-ntp true",
         ),
-        _ => Finding::ok(CHECK, "it has not jumped; without timedatectl, its synchronization is unknown"),
+        _ => {
+            Finding::skipped(CHECK, "it has not jumped; without timedatectl, its synchronization is unknown")
+        }
     }
 }
 
 fn check_disk(folder: &Path) -> Finding {
     match rustix::fs::statvfs(folder) {
+        // Some file systems have no fixed number of inodes, and report 0.
+        Ok(disk) if disk.f_files > 0 && disk.f_favail < FREE_INODES_MIN.min(disk.f_files.div_ceil(10)) => {
+            Finding::problem(
+                "disk",
+                format!("only {} of {} inodes are free at {}", disk.f_favail, disk.f_files, folder.display()),
+                "Delete other files from the disk, or move to one with more inodes. No file can be created without one",
+            )
+        }
         Ok(disk) => judge_disk(
             folder,
             disk.f_bavail.saturating_mul(disk.f_frsize),
@@ -119,34 +149,17 @@ fn check_file_limit() -> Finding {
     if limit < OPEN_FILES_MIN { Finding::warning(CHECK, detail, remedy) } else { Finding::ok(CHECK, detail) }
 }
 
-fn check_backup(data: &Path, has_database: bool, now_us: u64) -> Finding {
-    const CHECK: &str = "backup";
-    // The backup of `waggle up` is recorded in the directory that holds those of its nodes.
-    let of_up = || data.parent().filter(|parent| parent.join(cells_operator::SOCKET_FILE).exists());
-    let saved_us = last::read(data).or_else(|| last::read(of_up()?));
-    let remedy =
-        "Run `waggle admin backup` every night. With the package: systemctl enable --now waggle-backup.timer";
-    match saved_us.map(|saved_us| Duration::from_micros(now_us.saturating_sub(saved_us))) {
-        Some(age) if age > BACKUP_AGE_MAX => Finding::problem(
-            CHECK,
-            format!("the last backup is {} old", indicatif::HumanDuration(age)),
-            format!("{remedy}. If it is enabled, read: journalctl -u waggle-backup"),
-        ),
-        Some(age) => Finding::ok(CHECK, format!("the last backup is {} old", indicatif::HumanDuration(age))),
-        None if has_database => {
-            Finding::skipped(CHECK, "this node has served none, and cannot see the database's own")
-        }
-        None if !data.join(SOCKET_FILE).exists() && of_up().is_none() => {
-            Finding::skipped(CHECK, "backups are taken on the node that has the store")
-        }
-        None => Finding::warning(CHECK, "no backup of this data directory is known", remedy),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use actors::node::doctor::Status;
+
+    #[test]
+    fn a_check_that_panics_is_reported() {
+        let machine = cells_machine::Machine::start(cells_machine::Threads::default()).unwrap();
+        let finding = machine.block_on(blocking(&machine.host(), "disk", || panic!("a fault in the check")));
+        assert_eq!((finding.check.as_str(), finding.status), ("disk", Status::Warning));
+    }
 
     #[test]
     fn a_disk_is_judged_by_its_free_share_and_its_free_bytes() {

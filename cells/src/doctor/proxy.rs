@@ -7,13 +7,12 @@ use actors::node::doctor::Finding;
 use bytes::Bytes;
 use cells_config::Settings;
 use cells_http::FORWARDED_FOR;
-use cells_http::probe::{self, Arrival};
+use cells_http::probe::{self, Arrival, CLAIMED};
 use futures::future::join_all;
 use futures::{FutureExt, StreamExt, stream};
 use hyper::body::Frame;
 use hyper::header::HeaderName;
 use hyper::{Method, StatusCode, header};
-use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 use tokio::sync::oneshot;
 use url::Url;
@@ -25,8 +24,6 @@ const ADDRESS: &str = "client_address";
 const CACHE: &str = "file_caching";
 const METRICS: &str = "metrics";
 
-/// The address that a probe claims in `X-Forwarded-For`. It is reserved for documentation (RFC 5737).
-const CLAIMED: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 /// Maximum time for sending a body. A slow link is no fault.
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a proxy gets to refuse a body after the last byte that is sent.
@@ -339,9 +336,17 @@ fn judge_address(arrival: &Arrival, is_direct: bool) -> Finding {
             format!("the proxy {peer} is not trusted, so {effect}"),
             format!("Add {peer} to gateway.trusted, or its range if the address can change"),
         ),
-        (Some(client), true) => {
-            Finding::ok(ADDRESS, format!("the trusted proxy {peer} names this machine as {client}"))
-        }
+        (Some(named), true) => match arrival.client.zip(arrival.first_seen) {
+            Some((client, first_seen)) if client != first_seen && client != CLAIMED => Finding::problem(
+                ADDRESS,
+                format!(
+                    "requests from {first_seen} count as those of {client}, a proxy or CDN that many clients share"
+                ),
+                "Trust the addresses of every proxy on the way: in gateway.trusted, and in the nearest proxy's own \
+                 list (Caddy: trusted_proxies; nginx: set_real_ip_from)",
+            ),
+            _ => Finding::ok(ADDRESS, format!("the trusted proxy {peer} names this machine as {named}")),
+        },
     }
 }
 

@@ -6,7 +6,8 @@ use crate::replica::OutboxRow;
 use crate::tables::{Definition, defs, open, open_header};
 use crate::{OpenError, RedbStore, format, wal};
 use actors_store::StoreError;
-use actors_store::keys::KeyReader;
+use actors_store::identity::{self, StoreIdentity};
+use actors_store::keys::{Key, KeyReader};
 use proto::id::{UserId, WorkspaceId};
 use proto::record::Record;
 use proto::v1::{self, item_row::What};
@@ -59,6 +60,20 @@ impl RawRow {
         };
         let table = String::from_utf8(field()?).ok().filter(|name| !name.is_empty()).ok_or_else(invalid)?;
         Ok(Self { table, key: field()?, value: field()? })
+    }
+
+    /// Returns the store's identity, if this row is a head of the log that holds it. The last such row counts.
+    #[doc(hidden)]
+    pub fn identity(&self) -> Option<StoreIdentity> {
+        let is_head = self.table == "head" && self.key.starts_with(Key::log(&identity::log_id()).bytes());
+        let head = is_head.then(|| open::<v1::Head>("head", &self.key, &self.value).ok())??;
+        Some(StoreIdentity::of_head(&head))
+    }
+
+    /// Returns whether no row with the identity can follow this one in a dump.
+    #[doc(hidden)]
+    pub fn is_past_identity(&self) -> bool {
+        self.table.as_str() > "head"
     }
 
     /// Verifies the row's checksum. The error names the row.

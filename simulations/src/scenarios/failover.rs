@@ -39,6 +39,7 @@ mod inbox;
 pub(super) mod jobs;
 mod layout;
 pub(super) mod mesh;
+mod mount_point;
 mod nemesis;
 pub mod notifications;
 mod owners;

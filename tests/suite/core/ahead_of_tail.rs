@@ -14,6 +14,11 @@ fn cursor_beyond_the_tail_is_reset_to_the_tail() {
     LocalNode::run(async |node| {
         let channel = node.channel_of("team", &["ann", "bob"]).await;
         let own = format!("user:{}", user_id("bob"));
+        let health =
+            async || Box::pin(node.inner.operate("cluster.health", &Value::Null)).await.unwrap().to_string();
+        node.connect("bob", &[(&channel, 1)]).await;
+        assert!(!health().await.contains("mark-restored"));
+
         for beyond in [u64::MAX, 1000] {
             let last = node.post_as("ann", &channel, "before").await.seq;
             let mut bob = node.connect("bob", &[(&channel, beyond), (&own, beyond)]).await;
@@ -31,6 +36,7 @@ fn cursor_beyond_the_tail_is_reset_to_the_tail() {
             node.post_as("ann", &channel, "at last").await;
             assert_eq!(seqs_of(&bob.events(&channel, last + 2).await), [last + 1, last + 2]);
         }
+        assert_contains(&health().await, &["(users: 1)", "waggle admin store mark-restored"]);
     });
 }
 

@@ -18,6 +18,7 @@ const MAIL_DELAY: Duration = Duration::from_secs(40);
 /// A time in which every job has run, but less than [`MAIL_DELAY`].
 const SETTLING: Duration = Duration::from_secs(25);
 const PAUSED: &str = "retention and other expiry are paused";
+const HELD: &str = "retention waits";
 
 /// The disks and the clock of a machine.
 struct Server {
@@ -151,6 +152,18 @@ impl Server {
         assert_eq!(self.contents().await, (vec!["Reminder: tea".to_owned(), "tomorrow".to_owned()], 0));
     }
 
+    /// Checks the state after a long downtime: timers have fired, and retention has erased nothing.
+    async fn assert_retention_waits(&self) {
+        let texts = ["Reminder: tea", "today", "tomorrow"].map(str::to_owned);
+        assert_eq!(self.contents().await, (texts.to_vec(), 1));
+        assert_contains(&self.issues().await, &[HELD, "waggle cluster confirm-clock"]);
+    }
+
+    async fn confirm(&self) {
+        self.operate("cluster.confirm_clock", json!({})).await;
+        self.wait(SETTLING).await;
+    }
+
     async fn mention(&self, word: &str) -> Value {
         let text = format!("<@{}> {word}", self.bob);
         let mut posted = self.api("chat.postMessage", json!({ "text": text })).await;
@@ -193,7 +206,33 @@ async fn starts_with_a_clock_years_ahead_expire_nothing() {
     server.step(0).await;
     assert!(!server.issues().await.contains(PAUSED));
     server.restart(10 * DAY_US).await;
+    server.confirm().await;
     server.assert_all_expired().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_start_in_the_wrong_month_erases_nothing() {
+    let mut server = Server::start(0).await;
+    server.write().await;
+    server.restart(30 * DAY_US).await;
+    server.assert_retention_waits().await;
+
+    // Time in which no node runs does not count.
+    server.restart(30 * DAY_US + 23 * HOUR_US).await;
+    server.restart(30 * DAY_US + 46 * HOUR_US).await;
+    server.assert_retention_waits().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_timer_that_is_set_during_a_pause_is_warned_of() {
+    let server = Server::start(0).await;
+    for (error_us, expected) in [(0, Value::Null), (3 * DAY_US, json!("clock_paused"))] {
+        server.step(error_us).await;
+        let soon = server.node().context.host.now_us() / 1_000_000 + 600;
+        let message = server.api("chat.scheduleMessage", json!({ "text": "soon", "post_at": soon })).await;
+        let reminder = server.api("reminders.add", json!({ "text": "tea", "time": soon })).await;
+        assert_eq!([&message["warning"], &reminder["warning"]], [&expected; 2]);
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -203,15 +242,20 @@ async fn a_holiday_needs_no_command_and_months_need_one() {
     // The time in which the node runs without any appends is no part of the downtime.
     server.wait(Duration::from_secs(3660)).await;
     server.restart(31 * DAY_US - 10 * MINUTE_US).await;
+    server.assert_retention_waits().await;
+    // Steps of less than a day count as running time, and are faster to simulate.
+    server.step(31 * DAY_US + 12 * HOUR_US).await;
+    server.assert_retention_waits().await;
+    server.step(32 * DAY_US).await;
     server.assert_all_expired().await;
     assert_eq!(server.issues().await, "");
 
     server.restart(60 * DAY_US).await;
+    server.confirm().await;
     server.write().await;
     server.restart(150 * DAY_US).await;
     server.assert_nothing_expired().await;
-    server.operate("cluster.confirm_clock", json!({})).await;
-    server.wait(SETTLING).await;
+    server.confirm().await;
     server.assert_all_expired().await;
     server.restart(150 * DAY_US).await;
     assert_eq!(server.issues().await, "");
@@ -236,6 +280,8 @@ async fn a_clock_that_is_behind_is_reported_and_its_correction_is_no_jump() {
     server.restart(-400 * DAY_US).await;
     assert_contains(&server.issues().await, &["400.0 days behind"]);
     server.step(10 * DAY_US).await;
+    server.assert_retention_waits().await;
+    server.confirm().await;
     server.assert_all_expired().await;
     assert_eq!(server.issues().await, "");
 }
@@ -281,18 +327,4 @@ async fn health_names_logs_in_the_future_until_the_clock_is_confirmed() {
     server.operate("cluster.confirm_clock", json!({})).await;
     server.api("chat.postMessage", json!({ "text": "today" })).await;
     assert_eq!(server.issues().await, "");
-}
-
-/// Without a trusted time, an expired account in the directory would count as active.
-#[tokio::test(start_paused = true)]
-async fn directory_is_not_read_before_the_clock_is_checked() {
-    let server = Server::start(0).await;
-    let args = json!({ "workspace": "acme", "url": ["ldaps://ldap.example"], "base_dn": "dc=example" });
-    let problem = async || Box::pin(server.node().operate("ldap.set", &args)).await.unwrap_err().to_string();
-
-    server.node().context.router.clock().set_reference(None);
-    assert_contains(&problem().await, &["has not checked its clock yet"]);
-
-    server.wait(SETTLING).await;
-    assert_contains(&problem().await, &["this node has no LDAP client"]);
 }

@@ -9,7 +9,7 @@ use tokio::io::AsyncReadExt;
 use tokio::process::{Child, Command};
 
 /// Mounts the file system, reports that, and waits until the test ends.
-const MOUNT: &str = r#"mount -t tmpfs -o size=48m,mode=700 tmpfs "$0" && echo && exec cat"#;
+const MOUNT: &str = r#"mount -t tmpfs -o size=48m,nr_inodes=2000,mode=700 tmpfs "$0" && echo && exec cat"#;
 /// A number of posts, of [`TEXT_BYTES`] each, that is certain to fill the disk.
 const POSTS_MAX: usize = 1000;
 const TEXT_BYTES: usize = 30_000;
@@ -172,4 +172,34 @@ async fn deleting_messages_makes_room_on_a_disk_that_posts_have_filled() -> Resu
     assert!(poster.post(&node, &text).await?);
     node.kill().await?;
     poster.assert_history(&disk.serve().await?).await
+}
+
+#[tokio::test]
+async fn a_backup_leaves_room_on_the_stores_disk() -> Result<()> {
+    let disk = SmallDisk::new().await?;
+    let node = disk.serve().await?;
+    let mut poster = Poster::new(&node).await?;
+    let backup = format!("admin backup {}", disk.path("night.zip").display());
+
+    disk.fill(4 << 20)?;
+    node.run(&backup).await?.assert_error(1, &["the store may share that disk"]);
+    let names: Vec<_> = fs::read_dir(disk.path(""))?.flatten().map(|entry| entry.file_name()).collect();
+    assert!(names.iter().all(|name| !name.to_string_lossy().starts_with("night")), "{names:?}");
+    assert!(poster.post(&node, "there is still room").await?);
+
+    fs::remove_file(disk.path("filler"))?;
+    node.run(&backup).await?.assert_exit(0, &[]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn doctor_names_exhausted_inodes() -> Result<()> {
+    let disk = SmallDisk::new().await?;
+    let node = disk.serve().await?;
+    assert!(!node.run("doctor").await?.stdout.contains("inodes"));
+
+    let error = (0..).find_map(|number| fs::write(disk.path(format!("empty-{number}")), "").err());
+    ensure!(error.is_some_and(|error| error.kind() == ErrorKind::StorageFull));
+    node.run("doctor").await?.assert_exit(1, &["of 2000 inodes are free", "uploads do not work"]);
+    Ok(())
 }

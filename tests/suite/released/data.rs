@@ -125,6 +125,10 @@ async fn uploaded_files_are_served_unchanged() -> Result<()> {
         let reply = http::get_as(upgraded.token("bob")?, &url, &[]).await?;
         assert_eq!((reply.status, reply.body.to_vec()), (200, expected), "{url}");
     }
+
+    // The released storage has no mark, and is adopted.
+    let findings = upgraded.node.run("doctor").await?.stdout;
+    assert_contains(&findings, &["takes uploads, and has all of"]);
     Ok(())
 }
 

@@ -75,19 +75,19 @@ async fn a_cluster_shares_its_files_through_the_bucket() -> Result<()> {
     let part =
         installation.get(&cluster, &file["url_private"], &[("range", "bytes=5242000-5243000")]).await?;
     assert!(part.status == 206 && part.body == content[5_242_000..=5_243_000]);
-    assert_eq!(server.count("files", "xl.meta"), 1, "only the content is left in the bucket");
+    assert_eq!(server.count("files", "xl.meta"), 2, "only the content and the mark are left in the bucket");
     assert!(!data.path().join("files").exists());
     let written = std::fs::read_to_string(data.path().join("node-1/waggle.toml"))?;
     assert!(written.contains("s3://files/waggle") && !written.contains("secret"), "{written}");
 
     cluster.ok("files.delete", &installation.token, json!({ "file": file["id"] })).await?;
-    assert_eq!(server.count("files", "xl.meta"), 0);
+    assert_eq!(server.count("files", "xl.meta"), 1);
 
     // Only a listing finds an unfinished upload.
     installation.reserve(&cluster, "unfinished.bin", 1).await?;
-    assert_eq!(server.count("files", "xl.meta"), 1);
+    assert_eq!(server.count("files", "xl.meta"), 2);
     cluster.operate("workspace delete --confirm demo").await?;
-    eventually("the workspace's blobs are removed", async || Ok(server.count("files", "xl.meta") == 0))
+    eventually("the workspace's blobs are removed", async || Ok(server.count("files", "xl.meta") == 1))
         .await?;
     assert_eq!(cluster.stop().await?, 0);
     Ok(())

@@ -167,7 +167,9 @@ fn edge_caches_stay_current_across_failovers_and_dormant_workspaces_leave_memory
 fn crashes_during_scans_serve_no_malware_and_lose_no_content() {
     let names =
         ["crashes_during_scans", "downloads", "refused_pending", "quarantined", "deleted", "shared_content"];
-    assert_counted(&simulate("files", "0.008", "1..2"), "files", &names, 1);
+    let runs = simulate("files", "0.008", "1..2");
+    assert_counted(&runs, "files", &names, 1);
+    assert_counted(&runs, "files", &["starts_without_volume", "nodes_killed", "retried"], 1);
 }
 
 #[test]

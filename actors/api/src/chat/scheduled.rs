@@ -110,7 +110,8 @@ pub async fn update(call: &Call) -> ApiResult {
         .await?;
     match args.post_at.get(code::INVALID_TIME)? {
         None => {}
-        Some(Micros::MAX) => message.post_at_us = call.context.host.now_us(),
+        // Timers follow the trusted time.
+        Some(Micros::MAX) => message.post_at_us = call.context.router.clock().estimate_us(),
         Some(_) => {
             message.post_at_us = post_time(call, args.post_at)?;
             check_capacity(call, &conversation.id, message.post_at_us, Some(&id)).await?;
@@ -122,7 +123,7 @@ pub async fn update(call: &Call) -> ApiResult {
     content.files.extend(added);
     message.content = Some(without_file_names(content));
     store(call, id, message, PutCondition::Present).await?;
-    Ok(Object::new())
+    Ok(call.with_warnings(Object::new()))
 }
 
 /// Removes the names from the links to a message's files. A deletion does not reach a message that is not yet posted.
@@ -143,6 +144,8 @@ fn post_time(call: &Call, post_at: Time) -> Result<Micros, Failure> {
     if post_at_us > now + AHEAD_MAX_US {
         return Err(Failure::named(code::TIME_TOO_FAR));
     }
+
+    crate::items::warn_if_timers_wait(call);
     Ok(post_at_us)
 }
 

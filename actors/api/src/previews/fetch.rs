@@ -83,7 +83,9 @@ impl Fetcher {
     }
 
     async fn image(&self, bytes: Vec<u8>) -> Result<Image, String> {
-        let rendered = self.decode(move || preview_image::render(&bytes)).await?;
+        let _permit = self.decoder().await?;
+        let rendered = preview_image::render_within_budget(&self.host, bytes).await;
+        let rendered = rendered.map_err(|no_room| format!("cannot decode the image: {no_room}"))?;
         let (jpeg, width, height) = rendered.ok_or("the image is damaged or has too many pixels")?;
         Ok(Image { url: format!("data:image/jpeg;base64,{}", BASE64_STANDARD.encode(jpeg)), width, height })
     }
@@ -92,12 +94,13 @@ impl Fetcher {
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, &'static str> {
-        let _permit = self
-            .host
-            .timeout(STEP_TIMEOUT, self.decoders.acquire())
-            .await
-            .map_err(|_| "no decoder is free")?;
+        let _permit = self.decoder().await?;
         self.host.blocking(work).await.ok_or("the decoder panicked")
+    }
+
+    async fn decoder(&self) -> Result<tokio::sync::SemaphorePermit<'_>, &'static str> {
+        let permit = self.host.timeout(STEP_TIMEOUT, self.decoders.acquire()).await;
+        permit.ok().and_then(Result::ok).ok_or("no decoder is free")
     }
 
     async fn download(&self, url: &Url, wanted: Wanted) -> Result<Download, String> {

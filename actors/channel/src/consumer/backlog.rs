@@ -147,7 +147,7 @@ impl Backlog {
     /// Adds a log that its owner has appended to, with the new event if that is a post.
     pub(super) fn add_appended(&self, log: &LogId, last_us: Micros, post: Option<&Arc<Event>>) {
         let state = &mut *self.lock();
-        let post = post.filter(|_| state.posts_bytes < POSTS_BYTES_MAX);
+        let post = post.filter(|_| state.posts_bytes < self.host.memory().scaled(POSTS_BYTES_MAX));
         let Some(entry) = self.enter(state, log, last_us, LOGS_MAX) else { return };
         match post.filter(|post| entry.posts.last().is_none_or(|last| last.seq + 1 == post.seq)) {
             Some(post) => {

@@ -46,6 +46,8 @@ pub enum Service {
     SearchControl,
     /// The search index and its consumer.
     SearchIndex,
+    /// The file storage, and the check that it is the store's.
+    FileStorage,
     /// The exchange of files with other storing regions.
     RegionFiles,
     /// The converter of HEIF images.
@@ -86,6 +88,7 @@ impl Service {
         Self::EventPublisher,
         Self::SearchControl,
         Self::SearchIndex,
+        Self::FileStorage,
         Self::RegionFiles,
         Self::ImageConverter,
         Self::ArchiveRunner,

@@ -1,8 +1,8 @@
 //! The steps of one file's job.
 
+use super::record::JobRecord;
 use crate::pipeline::Pipeline;
 use crate::records;
-use crate::records::Rows;
 use crate::scan;
 use crate::scan::{ScanError, Verdict};
 use crate::shares::Share;
@@ -13,6 +13,8 @@ use actors_conversations::create_conversation::NewConversation;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
+use cluster::jobs::stored::Stopped;
+use futures::FutureExt;
 use proto::id::{self, ConversationId, FileId, UserId, WorkspaceId};
 use proto::v1::item_row::What;
 use proto::v1::{Content, ConversationKind, File, FileScan, KeptFile};
@@ -28,6 +30,8 @@ pub(super) struct Job {
     pub(super) is_unsharded: bool,
     /// Whether a scan has timed out.
     pub(super) is_slow: bool,
+    /// Whether the scanner has failed. While it is down, the retries are not written to the job's record.
+    pub(super) has_scan_failed: bool,
 }
 
 impl Job {
@@ -35,8 +39,17 @@ impl Job {
     /// may yet create the file or a message.
     #[cluster::boxed]
     pub(super) async fn run(&mut self) -> Result<bool, Failure> {
+        match Box::pin(self.run_steps()).await {
+            Ok(is_done) => Ok(is_done),
+            Err(Stopped::SetAside) => Ok(true),
+            Err(Stopped::Elsewhere) => Ok(false),
+            Err(Stopped::Store(failure)) => Err(failure),
+        }
+    }
+
+    async fn run_steps(&mut self) -> Result<bool, Stopped<Failure>> {
         // A new home starts the job again.
-        if self.context.router.home_standing(&self.workspace).await?.is_elsewhere() {
+        if self.context.router.home_standing(&self.workspace).await.map_err(Failure::from)?.is_elsewhere() {
             return self.remove_record().await;
         }
         let upload_us = self.store.limits.upload_ms.saturating_mul(1000 * sweep::AGE_FACTOR);
@@ -58,15 +71,20 @@ impl Job {
         }
         // A deletion may have overtaken the thumbnails or the text.
         if self.read().await?.is_none() {
-            content::release(&self.context, &self.store, &self.workspace, &self.id).await?;
+            content::release(&self.context, &self.store, &self.workspace, &self.id)
+                .await
+                .map_err(Failure::from)?;
         }
         self.remove_record().await
     }
 
-    async fn remove_record(&self) -> Result<bool, Failure> {
-        let key = super::job_key(&self.workspace, self.id.as_str());
-        let rows = if self.is_unsharded { Rows::unsharded_jobs() } else { Rows::jobs(&key) };
-        rows.remove(&self.context, &key).await?;
+    fn record(&self) -> JobRecord<'_> {
+        let Self { context, store, workspace, id, is_unsharded, .. } = self;
+        JobRecord { context, store, workspace, id, is_unsharded: *is_unsharded }
+    }
+
+    async fn remove_record(&self) -> Result<bool, Stopped<Failure>> {
+        self.record().remove().await?;
         Ok(true)
     }
 
@@ -76,7 +94,7 @@ impl Job {
     }
 
     /// Scans the file and generates its thumbnails, and stores both results at once.
-    async fn examine(&mut self, stored: File) -> Result<(), Failure> {
+    async fn examine(&mut self, stored: File) -> Result<(), Stopped<Failure>> {
         let mut file = stored.clone();
         let names = BlobNames::new(&self.workspace, &self.id);
         if file.scan() == FileScan::Pending {
@@ -84,20 +102,20 @@ impl Job {
             file.set_scan(result);
         }
         if scan::check(&file).is_ok() && thumbs::is_image(&file) && file.thumbs.is_empty() {
-            let worker = Pipeline::of(&self.store).thumbnails.worker().await;
-            Box::pin(thumbs::add_on(worker, &self.context, &self.store, &names, &mut file)).await?;
+            Box::pin(thumbs::add_for_job(&self.record(), &names, &mut file)).await?;
         }
         if let Some(owner) = self.id.owner().filter(|_| file != stored) {
             // The log takes only the metadata from the system, and keeps the file's conversations and public URL.
             let what = What::KeptFile(KeptFile { file: Some(file), ..KeptFile::default() });
             let verb = items::keep(self.id.as_str(), what, PutCondition::Present);
-            records::execute(&self.context, &Context::user(&self.workspace, &owner), verb).await?;
+            let log = Context::user(&self.workspace, &owner);
+            records::execute(&self.context, &log, verb).await.map_err(Failure::from)?;
         }
         Ok(())
     }
 
     /// Returns the scan's result, or `None` if the file was scanned elsewhere or deleted while it waited.
-    async fn scan(&mut self, blob: &str) -> Result<Option<FileScan>, Failure> {
+    async fn scan(&mut self, blob: &str) -> Result<Option<FileScan>, Stopped<Failure>> {
         let store = self.store.clone();
         let pipeline = Pipeline::of(&store);
         let options = store.options();
@@ -110,7 +128,11 @@ impl Job {
             if self.read().await?.is_none_or(|(file, _)| file.scan() != FileScan::Pending) {
                 return Ok(None);
             }
-            let (result, why) = match scan::scan_blob(&self.context, &self.store, blob, limit).await {
+
+            let scanning = scan::scan_blob(&self.context, &self.store, blob, limit).boxed();
+            let verdict =
+                if self.has_scan_failed { scanning.await } else { self.record().run(scanning).await? };
+            let (result, why) = match verdict {
                 Ok(Verdict::Clean) => return Ok(Some(FileScan::Clean)),
                 Ok(Verdict::Infected(signature)) => (FileScan::Infected, signature),
                 Ok(Verdict::Unscannable(why)) => (FileScan::Unscannable, why),
@@ -118,7 +140,10 @@ impl Job {
                     self.is_slow = true;
                     continue;
                 }
-                Err(error) => return Err(Failure::named(error.to_string())),
+                Err(error) => {
+                    self.has_scan_failed = true;
+                    return Err(Failure::named(error.to_string()).into());
+                }
             };
             tracing::warn!(workspace = %self.workspace, file = %self.id, blob, why, "quarantined a file");
             return Ok(Some(result));
@@ -150,7 +175,7 @@ impl Job {
     }
 
     /// Brings the result to the file's messages, its uploader and the search index. Returns whether all messages exist.
-    async fn publish(&self, file: &File, channels: &[String]) -> Result<bool, Failure> {
+    async fn publish(&self, file: &File, channels: &[String]) -> Result<bool, Stopped<Failure>> {
         let (shares, is_complete) = self.shares(file, channels).await?;
         if file.scan() != FileScan::Unknown || !file.thumbs.is_empty() {
             for share in &shares {
@@ -159,9 +184,7 @@ impl Job {
         }
         if scan::check(file).is_err() {
             Box::pin(self.notify_uploader(file)).await?;
-        } else if (is_complete || self.is_shared)
-            && Box::pin(text::add(&self.context, &self.store, &self.workspace, &self.id, file)).await?
-        {
+        } else if (is_complete || self.is_shared) && Box::pin(text::add(&self.record(), file)).await? {
             // Further messages may have shared the file while its text was extracted.
             let (_, channels) = self.read().await?.unwrap_or_default();
             let (shares, _) = self.shares(file, &channels).await?;

@@ -383,6 +383,7 @@ impl Session {
         };
         if cursor > end {
             metrics::counter!("waggle_cursors_beyond_end_total").increment(1);
+            crate::lost_events::note(self.context(), &self.login);
             tracing::warn!(%channel, cursor, end, "client cursor is beyond the end of the log; clamping it");
         }
         cursor.min(end.max(tail))

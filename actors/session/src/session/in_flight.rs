@@ -23,6 +23,8 @@ pub(super) struct PendingCommand {
     pub(super) text: String,
     /// The time at which the command was received.
     pub(super) at_us: Micros,
+    /// The memory of a long message.
+    pub(super) _lease: Option<Box<cluster::memory::Lease>>,
 }
 
 struct Entry {
@@ -119,7 +121,14 @@ mod tests {
     }
     fn push_command(all: &mut InFlightCommands, channel: &str) -> Option<u32> {
         let command = Command::system(format!("k{}", all.last_number.wrapping_add(1)), Operation::Join);
-        all.push(PendingCommand { re: 0, log: log(channel), command, text: String::new(), at_us: 0 })
+        all.push(PendingCommand {
+            re: 0,
+            log: log(channel),
+            command,
+            text: String::new(),
+            at_us: 0,
+            _lease: None,
+        })
     }
 
     #[test]

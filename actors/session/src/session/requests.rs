@@ -16,6 +16,7 @@ use actors_slack::rtm::{RtmError, RtmRequest};
 use actors_slack::{native, rtm};
 use actors_store::LogId;
 use bytes::Bytes;
+use cluster::memory::{LARGE_REQUEST_BYTES, Lease, NoRoom, REQUEST_FACTOR};
 use prost::Message;
 use proto::close::CloseCode;
 use proto::code;
@@ -60,6 +61,21 @@ impl Drop for SessionReply {
             permit.send(ToSession::Lost(self.number));
         }
     }
+}
+
+/// Takes a lease on the memory of a command, if that holds a long message.
+fn lease_for(context: &Context, command: &Command) -> Result<Option<Box<Lease>>, NoRoom> {
+    let (Operation::Post { content, .. } | Operation::Edit { content, .. }) = &*command.verb else {
+        return Ok(None);
+    };
+    let bytes = content.encoded_len();
+    if bytes < LARGE_REQUEST_BYTES {
+        return Ok(None);
+    }
+
+    let mut lease = Lease::for_request(&context.host);
+    lease.grow_to(&context.host, REQUEST_FACTOR * bytes as u64)?;
+    Ok(Some(Box::new(lease)))
 }
 
 impl Session {
@@ -134,6 +150,9 @@ impl Session {
             metrics::counter!("waggle_session_window_full_total").increment(1);
             return self.refuse_pending(re, &log, text, Refusal::Busy { retry_after_ms: 100 });
         }
+        let Ok(_lease) = lease_for(self.context(), &command) else {
+            return self.refuse_pending(re, &log, text, Refusal::Busy { retry_after_ms: 1000 });
+        };
         let Some(permit) = self.mailbox.reserve() else {
             // The mailbox is full because the client reads slowly. Apply backpressure to its commands too.
             return self.refuse_pending(re, &log, text, Refusal::Busy { retry_after_ms: 500 });
@@ -146,7 +165,7 @@ impl Session {
             self.echoes.push(command.key.clone());
         }
         let at_us = self.context().host.now_us();
-        if let Some(number) = self.pending.push(PendingCommand { re, log, command, text, at_us }) {
+        if let Some(number) = self.pending.push(PendingCommand { re, log, command, text, at_us, _lease }) {
             self.submit(permit, number);
         }
         self.context().router.high_water().session.record(self.pending.len());
@@ -156,8 +175,8 @@ impl Session {
         if self.form == WireForm::Rtm {
             let verb = Operation::Join;
             let command = Command::by(&self.login.user, verb);
-            return self
-                .answer_rtm(PendingCommand { re, log: log.clone(), command, text, at_us: 0 }, &Err(refusal));
+            let pending = PendingCommand { re, log: log.clone(), command, text, at_us: 0, _lease: None };
+            return self.answer_rtm(pending, &Err(refusal));
         }
         self.refuse(re, &refusal);
     }

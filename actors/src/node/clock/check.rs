@@ -2,6 +2,7 @@
 //!
 //! Owns: the reference of the node's [`ClockGuard`], and its share of the record's updates.
 //! Promises: a jump ahead is accepted only as a downtime of at most [`DOWNTIME_MAX_US`], or once it is confirmed.
+//! After a downtime of more than a day, retention waits for a day of running.
 //! May lose: the last hour of trusted time, which then counts as downtime.
 //! Never does: record a rejected reading as trusted, or change the timestamps of events.
 
@@ -22,6 +23,10 @@ use std::time::Duration;
 
 /// The longest time without a running node that needs no confirmation.
 const DOWNTIME_MAX_US: Micros = 31 * DAY_US;
+/// The running time for which retention waits after such a downtime, in which someone can notice a wrong date.
+const HOLD_US: Micros = DAY_US;
+/// Interval at which a node looks for a confirmation meanwhile.
+const HELD_INTERVAL: Duration = Duration::from_secs(30);
 /// Interval at which a node renews the record.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(3600);
 /// A record that is closer than this to the trusted time is left alone, because another node has just renewed it.
@@ -73,6 +78,8 @@ impl Check<'_> {
             && self.downtime != Downtime::Impossible
             && !record.rejects(now_us);
         if fits_downtime && self.downtime == Downtime::Possible {
+            // The hold comes first, because retention runs as soon as the clock is trusted.
+            self.guard.hold_retention_until(now_us + HOLD_US);
             self.guard.set_reference(Some(now_us));
         }
         let state = self.guard.state();
@@ -82,11 +89,17 @@ impl Check<'_> {
             ClockState::Ahead(_) => Some(now_us),
             _ => return Ok(()),
         };
-        let next = ClockRecord { trusted_us: self.guard.trusted_us(), rejected_us, ..record };
+        let held_until_us = match state {
+            ClockState::Steady => self.guard.retention_held_until_us().unwrap_or(0),
+            _ => record.held_until_us,
+        };
+        let next = ClockRecord { trusted_us: self.guard.trusted_us(), rejected_us, held_until_us, ..record };
+
         // Without a record, the appends that follow a jump would pass for trusted activity at the next start.
         let is_missing = stored.is_none() && state != ClockState::Steady;
         let is_stale = next.trusted_us.abs_diff(record.trusted_us) >= FRESH_US;
-        if is_missing || is_stale || rejected_us != record.rejected_us {
+        if is_missing || is_stale || rejected_us != record.rejected_us || held_until_us > record.held_until_us
+        {
             next.write(self.host, self.store).await?;
         }
         Ok(())
@@ -95,21 +108,31 @@ impl Check<'_> {
     /// Takes the reference from the record, which another node or an operator may have renewed.
     fn follow(&self, record: ClockRecord, now_us: Micros) {
         if now_us.abs_diff(record.trusted_us) <= JUMP_MAX_US {
+            self.guard.hold_retention_until(self.hold_of(record, now_us));
             self.guard.set_reference(Some(now_us));
         } else if self.guard.state() != ClockState::Steady {
             self.guard.set_reference(self.guard.reference_us().max(Some(record.trusted_us)));
         }
     }
+
+    /// Returns the end of the record's hold. At a start, it is later by the time for which no node can have run.
+    fn hold_of(&self, record: ClockRecord, now_us: Micros) -> Micros {
+        if self.guard.state() != ClockState::Unchecked || record.held_until_us <= record.trusted_us {
+            return record.held_until_us;
+        }
+        record.held_until_us
+            + now_us.saturating_sub(record.trusted_us + RENEWAL_INTERVAL.as_micros() as Micros)
+    }
 }
 
-/// Returns the reference for a starting node, or `None` if the store does not respond. Call it before the node appends
-/// anything, because a store without a record is judged by its last append.
+/// Returns the guard for a starting node. It has no reference if the store does not respond. Call it before the node
+/// appends anything, because a store without a record is judged by its last append.
 #[cluster::boxed]
 pub(in crate::node) async fn at_start(
     host: &Host,
     store: &Arc<dyn Store>,
     is_standalone: bool,
-) -> Option<Micros> {
+) -> ClockGuard {
     let guard = ClockGuard::new(host.clone());
     guard.set_reference(None);
     let downtime = if is_standalone { Downtime::Possible } else { Downtime::Unconfirmed };
@@ -117,7 +140,7 @@ pub(in crate::node) async fn at_start(
     if !matches!(host.timeout(START_TIMEOUT, check.run()).await, Ok(Ok(()))) {
         tracing::debug!("the check of the clock did not complete at the start; it is repeated");
     }
-    guard.reference_us()
+    guard
 }
 
 /// Starts the job.
@@ -127,12 +150,18 @@ pub(in crate::node) fn spawn(node: &Node) {
         node: node.clone(),
         state: ClockState::Steady,
         is_starting: false,
-        renew_at: host.monotonic() + RENEWAL_INTERVAL,
+        renew_at: next_renewal(&node.context.router),
         latest_us: 0,
     };
     work.note_state();
+    work.log_hold();
     work.is_starting = work.state != ClockState::Steady;
     Job::on_demand("clock").backoff(BACKOFF.0, BACKOFF.1).spawn(host, work);
+}
+
+fn next_renewal(router: &Router) -> Duration {
+    let is_held = router.clock().retention_held_until_us().is_some();
+    router.host().monotonic() + if is_held { HELD_INTERVAL } else { RENEWAL_INTERVAL }
 }
 
 struct Checks {
@@ -169,8 +198,15 @@ impl Checks {
             tracing::warn!("{issue}");
         } else if state == ClockState::Steady {
             tracing::info!("the clock is trusted; retention and timers follow it");
+            self.log_hold();
         }
         true
+    }
+
+    fn log_hold(&self) {
+        if let Some(warning) = self.node.held_retention_warning() {
+            tracing::warn!("{warning}");
+        }
     }
 
     async fn downtime(&self) -> Downtime {
@@ -222,7 +258,7 @@ impl Work for Checks {
             future_logs::reschedule(&context, &slots).await?;
             self.latest_us = 0;
         }
-        self.renew_at = context.host.monotonic() + RENEWAL_INTERVAL;
+        self.renew_at = next_renewal(&context.router);
         Ok(Next::AsScheduled)
     }
 }

@@ -27,6 +27,8 @@ pub(super) struct ClockRecord {
     pub(super) acknowledged_us: Micros,
     /// The number of times that an operator has confirmed a clock. The record is the newest entry with the most.
     pub(super) confirmations: u64,
+    /// After a long downtime, the time until which retention waits. It moves with every further downtime.
+    pub(super) held_until_us: Micros,
 }
 
 impl ClockRecord {

@@ -130,9 +130,6 @@ impl Work for Syncs {
     async fn run(&mut self) -> Result<Next, JobError> {
         let context = &self.context;
         self.pause = POLL_INTERVAL;
-        if context.router.clock().is_paused() {
-            return Ok(Next::AsScheduled);
-        }
         let mut visits = Vec::new();
         if Slot::all().any(|slot| context.router.is_local(slot)) {
             let listed = list(context).all().await?.into_keys().filter_map(|id| WorkspaceId::parse(&id).ok());

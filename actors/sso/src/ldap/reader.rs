@@ -63,11 +63,6 @@ impl<'a> Reader<'a> {
         settings: &'a Settings,
         bytes_max: usize,
     ) -> Result<Self, String> {
-        // Without a trusted time, every expired account would count as active.
-        if context.router.clock().reference_us().is_none() {
-            return Err("this node has not checked its clock yet; try again in a few seconds".to_owned());
-        }
-
         let mut problems = Vec::new();
         for url in &settings.source.urls {
             match Box::pin(Self::open_at(context, settings, url, bytes_max)).await {
@@ -106,7 +101,8 @@ impl<'a> Reader<'a> {
             connection,
             settings,
             schema: source.schema(),
-            now_us: context.router.clock().trusted_us(),
+            // An expiry erases nothing, so the later of the two times decides it, also while the node is paused.
+            now_us: context.host.now_us().max(context.router.clock().reference_us().unwrap_or(0)),
         })
     }
 

@@ -3,7 +3,7 @@
 
 use super::export::ExportOptions;
 use super::import::ImportOptions;
-use super::worker::{Report, Task};
+use super::worker::{MEMORY_BYTES_MAX, MEMORY_BYTES_MIN, Report, Task};
 use actors_admin::archive_confined as confined;
 use actors_channel::extensions::Service;
 use actors_context::Context;
@@ -11,6 +11,8 @@ use actors_files::FileStore;
 use actors_files::archives::{HEARTBEAT, Job, Kind, Runner, SharedRunner, State, Status};
 use actors_files::quota::format_size;
 use anyhow::{Context as _, anyhow, bail, ensure};
+use cells_machine::child;
+use cluster::memory::{Lease, Need};
 use futures::StreamExt;
 use parking_lot::Mutex;
 use proto::ts::Micros;
@@ -23,7 +25,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::process::{ChildStdout, Command};
+use tokio::process::ChildStdout;
 use tokio::sync::Semaphore;
 
 /// The folder in the data directory that holds the files of running jobs.
@@ -40,6 +42,8 @@ const PIECE_BYTES: u64 = 1024 * 1024;
 const NOTES_MAX: usize = 40;
 /// Maximum number of attempts to store a job's result.
 const REPORT_ATTEMPTS_MAX: usize = 10;
+/// How long a job waits for the memory of its worker.
+const MEMORY_PATIENCE: Duration = Duration::from_secs(600);
 /// The wait before each of a worker's requests while the node's memory is full. Nothing else sheds an import.
 const FULL_MEMORY_PAUSE: Duration = Duration::from_millis(250);
 
@@ -248,15 +252,15 @@ impl Run {
 
     /// Runs the worker, and returns its summary.
     async fn serve(&self, task: Task) -> anyhow::Result<Value> {
-        // On Linux, this path stays valid when an upgrade replaces the binary.
-        let program =
-            if cfg!(target_os = "linux") { "/proc/self/exe".into() } else { std::env::current_exe()? };
-        let mut command = Command::new(program);
-        // The allocator's default reservation would exceed the memory limit.
-        command.arg("archive-worker").env_clear().env("MIMALLOC_ARENA_RESERVE", "32MiB");
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true);
-        let mut child =
-            command.spawn().map_err(|error| anyhow!("the server cannot start a process: {error}"))?;
+        let need = Need::between(MEMORY_BYTES_MIN, MEMORY_BYTES_MAX).lasting();
+        let mut lease = Lease::take(&self.context.host, need, MEMORY_PATIENCE).await.map_err(|no_room| {
+            anyhow!("the server has too little free memory: {no_room}. Try again later, or tell its operator")
+        })?;
+
+        let mut command = child::command("archive-worker")?;
+        command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut child = child::spawn(&mut command, &mut lease)
+            .map_err(|error| anyhow!("the server cannot start a process: {error}"))?;
         let (mut input, output) =
             child.stdin.take().zip(child.stdout.take()).context("the worker has no pipes")?;
         let mut output = BufReader::new(output);

@@ -5,15 +5,16 @@
 use super::export::{self, ExportOptions};
 use super::{ArchiveError, ArchiveSummary, ImportOptions, Node, import};
 use actors_model::archive::reason;
-use rlimit::Resource;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::io::{self, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// The child's limits on memory in bytes, and on CPU time in seconds.
-const MEMORY_BYTES_MAX: u64 = 1 << 30;
+/// The child's limit on memory, in bytes, is what the node has free between these.
+pub(super) const MEMORY_BYTES_MIN: u64 = 64 << 20;
+pub(super) const MEMORY_BYTES_MAX: u64 = 1 << 30;
+/// Its limit on CPU time, in seconds.
 const CPU_SECONDS_MAX: u64 = 3600;
 /// Maximum size of a line for people, and maximum number of reasons in a summary. A job's row must fit in an item.
 const TEXT_BYTES_MAX: usize = 300;
@@ -71,12 +72,8 @@ impl Node for Parent {
 
 /// Runs the task on standard input.
 pub fn run() -> anyhow::Result<ExitCode> {
-    for (resource, limit) in
-        [(Resource::DATA, MEMORY_BYTES_MAX), (Resource::CPU, CPU_SECONDS_MAX), (Resource::CORE, 0)]
-    {
-        let limit = limit.min(resource.get()?.1);
-        resource.set(limit, limit)?;
-    }
+    cells_machine::child::limit_self(MEMORY_BYTES_MAX, CPU_SECONDS_MAX)?;
+
     let progress = &mut |line: String| _ = send(&Report::Line(short(&line)));
     let result = match receive()? {
         Task::Export { file, options } => export::run(&file, &Parent, options, progress),

@@ -1,30 +1,60 @@
-//! The time of a data directory's last backup, for `waggle doctor`. The command that saves a backup writes it, because
-//! only that command knows that the archive is complete.
+//! The record of a data directory's last backup, for `waggle doctor`. The command that saves a backup writes it,
+//! because only that command knows that the archive is complete.
 
+use super::Summary;
 use proto::ts::Micros;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write};
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Name of the file in the data directory.
 const FILE: &str = "last-backup.json";
 
-#[derive(Serialize, Deserialize)]
-struct LastBackup {
+/// The record. Version 0.4.0 writes only the time.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct LastBackup {
     /// The time of its snapshot.
-    created_us: Micros,
+    pub created_us: Micros,
+    /// What it lacks.
+    #[serde(default)]
+    pub warnings: Vec<String>,
+    /// Its archive, unless that went to standard output.
+    #[serde(default)]
+    pub archive: Option<Archive>,
+}
+
+/// A saved archive.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Archive {
+    /// Its absolute path.
+    pub path: PathBuf,
+    /// Its size.
+    pub bytes: u64,
+    /// Whether it is in a folder that `--keep` rotates. Any other archive may be meant to be moved away.
+    pub is_rotated: bool,
+}
+
+impl Archive {
+    /// Describes a file.
+    pub fn at(path: &Path, is_rotated: bool) -> io::Result<Self> {
+        Ok(Self { path: path.canonicalize()?, bytes: path.metadata()?.len(), is_rotated })
+    }
 }
 
 /// Records a backup. Root may do so for a node that runs as another user.
-pub fn record(data: &Path, created_us: Micros) -> io::Result<()> {
+pub fn record(data: &Path, summary: &Summary, archive: Option<Archive>) -> io::Result<()> {
+    let last = LastBackup { created_us: summary.created_us, warnings: summary.warnings.clone(), archive };
+
     // A new file and a rename follow no link that the directory's owner has put there.
     let partial = data.join(format!("{FILE}.{}.partial", std::process::id()));
     let mut file = File::create_new(&partial)?;
     let written = file
         .set_permissions(Permissions::from_mode(0o644))
-        .and_then(|()| file.write_all(&serde_json::to_vec(&LastBackup { created_us })?))
+        .and_then(|()| file.write_all(&serde_json::to_vec(&last)?))
         .and_then(|()| fs::rename(&partial, data.join(FILE)));
     if written.is_err() {
         let _ = fs::remove_file(&partial); // the error that is returned matters more
@@ -32,8 +62,10 @@ pub fn record(data: &Path, created_us: Micros) -> io::Result<()> {
     written
 }
 
-/// Returns the time of the last backup, if one is recorded.
-pub fn read(data: &Path) -> Option<Micros> {
-    let last: LastBackup = serde_json::from_slice(&fs::read(data.join(FILE)).ok()?).ok()?;
-    Some(last.created_us)
+/// Returns the record, if there is one.
+pub fn read(data: &Path) -> io::Result<Option<LastBackup>> {
+    match fs::read(data.join(FILE)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        bytes => Ok(Some(serde_json::from_slice(&bytes?)?)),
+    }
 }

@@ -3,24 +3,23 @@
 //! Nothing is written until the whole archive has been verified. The store file gets its name last, so an interrupted
 //! restore leaves no store and can be run again.
 
+mod files;
+
 use super::work_folder::WorkFolder;
 use super::{FILES_PREFIX, LAYOUT, MANIFEST_ENTRY, Manifest, ROWS_ENTRY, Summary, up_store_folder};
 use crate::store_copy::{self, CopyRequest, Location};
 use crate::store_identity;
-use actors_admin::store_identity::Renewal;
-use actors_files::blobs::BlobStore;
+use actors_admin::store_identity::{Renewal, RestoredBackup};
 use actors_files::inventory::is_blob_name;
-use actors_store::rollback::Cause;
+use actors_files::mark::Claim;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use cells_config::Config;
-use cells_files::blobs::FolderBlobs;
-use cells_files::blobs::s3::S3Blobs;
-use cells_machine::data_directory::{DataDirectory, STORE_FILE};
+use cells_machine::data_directory::{DataDirectory, LOCK_FILE, STORE_FILE};
 use cells_machine::database_marker::DatabaseMarker;
+use cells_machine::rehearsal_marker::RehearsalMarker;
 use cells_operator::caller::this_process;
 use cells_store_redb::dump::{FORMAT, OfflineStore, RawRow};
 use cluster::host::Host;
-use futures::TryStreamExt;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read};
@@ -31,8 +30,6 @@ use zip::ZipArchive;
 const PARTIAL_FILE: &str = "store.redb.restoring";
 /// Number of bytes of rows in one transaction.
 const TRANSACTION_BYTES: usize = 16 * 1024 * 1024;
-/// Number of bytes of a file that are read at a time.
-const PIECE_BYTES: u64 = 256 * 1024;
 /// Maximum size of the manifest, in bytes. It names about ten million files.
 const MANIFEST_BYTES_MAX: u64 = 1 << 30;
 
@@ -40,6 +37,7 @@ const MANIFEST_BYTES_MAX: u64 = 1 << 30;
 pub struct Verified {
     zip: ZipArchive<BufReader<File>>,
     manifest: Manifest,
+    is_rehearsal: bool,
 }
 
 impl Verified {
@@ -47,16 +45,65 @@ impl Verified {
     pub fn summary(&self) -> &Summary {
         &self.manifest.summary
     }
+
+    /// Makes its restore a rehearsal. The store then acts on nothing that the installation uses.
+    #[must_use]
+    pub fn for_rehearsal(self) -> Self {
+        Self { is_rehearsal: true, ..self }
+    }
+
+    fn restored_with(&self, claim: Option<Claim>) -> RestoredBackup {
+        RestoredBackup { created_us: self.summary().created_us, is_rehearsal: self.is_rehearsal, claim }
+    }
+
+    /// Records in the directory whether it holds a rehearsal, and that rehearsal's database. A rehearsal needs a
+    /// directory of its own, because it writes and deletes files there.
+    fn mark_directory(&self, directory: &Path, database: &str) -> Result<()> {
+        if !self.is_rehearsal {
+            return Ok(RehearsalMarker::remove(directory)?);
+        }
+
+        let is_own =
+            |entry: fs::DirEntry| entry.file_name() == LOCK_FILE || entry.file_name() == "lost+found";
+        ensure!(
+            RehearsalMarker::read(directory).is_some() || fs::read_dir(directory)?.flatten().all(is_own),
+            "a rehearsal needs an empty data directory, but {} is not; nothing was written. Name another with --data",
+            directory.display()
+        );
+        Ok(RehearsalMarker::write(directory, database)?)
+    }
 }
 
-/// Reads a whole backup and verifies its checksums.
-pub fn verify(path: &Path, progress: &ProgressBar) -> Result<Verified> {
+fn damaged(path: &Path, why: &dyn std::fmt::Display) -> anyhow::Error {
+    let shown = path.display();
+    anyhow!("{shown} is damaged, truncated or not a backup ({why}). Copy it again, or use another backup")
+}
+
+/// Returns an archive's summary, without verifying the rest. If the summary does not name the store, as up to version
+/// 0.4.0, the store's identity is read from the rows.
+pub fn describe(path: &Path) -> Result<Summary> {
+    let (mut zip, Manifest { mut summary, .. }) = open(path)?;
+    if summary.store.is_some() {
+        return Ok(summary);
+    }
+
+    let mut rows = BufReader::new(zip.by_name(ROWS_ENTRY)?);
+    for _ in 0..summary.rows {
+        let row = RawRow::decode(&mut rows)?;
+        if row.is_past_identity() {
+            break;
+        }
+        summary.store = row.identity().map(|identity| identity.to_string()).or(summary.store);
+    }
+    Ok(summary)
+}
+
+/// Opens an archive, and reads its manifest.
+fn open(path: &Path) -> Result<(ZipArchive<BufReader<File>>, Manifest)> {
     let shown = path.display();
     ensure!(!path.is_dir(), "{shown} is a folder; name the file that `waggle admin backup` wrote");
     let file = File::open(path).with_context(|| format!("cannot open {shown}"))?;
-    let damaged = |why: &dyn std::fmt::Display| {
-        anyhow!("{shown} is damaged, truncated or not a backup ({why}). Copy it again, or use another backup")
-    };
+    let damaged = |why: &dyn std::fmt::Display| damaged(path, why);
     let mut zip = ZipArchive::new(BufReader::new(file)).map_err(|error| damaged(&error))?;
     if zip.index_for_name(MANIFEST_ENTRY).is_none() && zip.index_for_name("users.json").is_some() {
         bail!("{shown} is a Slack export, not a backup; use `waggle admin import`");
@@ -68,6 +115,14 @@ pub fn verify(path: &Path, progress: &ProgressBar) -> Result<Verified> {
     if manifest.layout > LAYOUT || manifest.summary.store_format > FORMAT {
         bail!("{shown} was written by a newer version of Waggle; restore it with that version");
     }
+    Ok((zip, manifest))
+}
+
+/// Reads a whole backup and verifies its checksums.
+pub fn verify(path: &Path, progress: &ProgressBar) -> Result<Verified> {
+    let (mut zip, manifest) = open(path)?;
+    let damaged = |why: &dyn std::fmt::Display| damaged(path, why);
+
     if let Some(name) = manifest.blobs.iter().find(|name| !is_blob_name(name)) {
         return Err(damaged(&format!("{name:?} is not the name of a stored file")));
     }
@@ -76,7 +131,7 @@ pub fn verify(path: &Path, progress: &ProgressBar) -> Result<Verified> {
         read.and_then(|entry| io::copy(&mut progress.wrap_read(entry), &mut io::sink()))
             .map_err(|error| damaged(&format!("{name}: {error}")))?;
     }
-    let mut backup = Verified { zip, manifest };
+    let mut backup = Verified { zip, manifest, is_rehearsal: false };
     backup.read_rows(progress, |_| Ok(())).map_err(|error| damaged(&format!("{ROWS_ENTRY}: {error}")))?;
     Ok(backup)
 }
@@ -131,10 +186,13 @@ pub async fn restore(
     (destination, config): (&Destination, &Config),
     progress: &ProgressBar,
 ) -> Result<()> {
-    restore_files(host, backup, (destination.directory.path(), config), progress).await?;
+    let data = destination.directory.path();
+    backup.mark_directory(data, "")?;
+    let claim = Box::pin(files::restore(host, backup, (data, config), progress)).await?;
+
     let partial = destination.file(PARTIAL_FILE);
     // The file has the log of its identity, and so its last rollback.
-    let renewal = Renewal::complete(None).after_loss(this_process(), Cause::Restore);
+    let renewal = Renewal::complete(None).after_restore(this_process(), backup.restored_with(claim));
     let written = match backup.write_store(&partial, progress) {
         Ok(()) => destination.install(host, &partial, renewal).await,
         Err(error) => Err(error),
@@ -155,7 +213,9 @@ pub async fn restore_to_database(
     progress: &ProgressBar,
 ) -> Result<()> {
     let directory = lock(&config.node.data)?;
-    restore_files(host, backup, (directory.path(), &config.base), progress).await?;
+    backup.mark_directory(directory.path(), &to.to_string())?;
+    let claim = Box::pin(files::restore(host, backup, (directory.path(), &config.base), progress)).await?;
+
     let folder = WorkFolder::create(directory.path())?;
     backup.write_store(&folder.path().join(STORE_FILE), progress).with_context(|| {
         format!(
@@ -166,7 +226,7 @@ pub async fn restore_to_database(
     let request =
         CopyRequest::with_settings(Location::Directory(folder.path().to_owned()), to, config, false);
     progress.set_style(ProgressStyle::with_template("{msg} {wide_bar} {human_pos}/{human_len}")?);
-    Box::pin(store_copy::copy_after(host, &request, Some(Cause::Restore), progress)).await?;
+    Box::pin(store_copy::copy_after(host, &request, Some(backup.restored_with(claim)), progress)).await?;
     // A directory with a store of its own has only lent its space.
     let stores = [directory.path().join(STORE_FILE), up_store_folder(directory.path()).join(STORE_FILE)];
     if !stores.iter().any(|file| file.exists())
@@ -182,38 +242,6 @@ pub async fn restore_to_database(
 fn lock(data: &Path) -> Result<DataDirectory> {
     DataDirectory::lock(data)
         .map_err(|error| anyhow!("{error}; stop that process, or choose another directory"))
-}
-
-/// Writes the files that the configured file storage lacks.
-async fn restore_files(
-    host: &Host,
-    backup: &mut Verified,
-    (data, config): (&Path, &Config),
-    progress: &ProgressBar,
-) -> Result<()> {
-    let blobs: Box<dyn BlobStore> = if config.files.store.is_empty() {
-        let folder = config.files_folder(data).unwrap_or_else(|| data.join("files"));
-        let opened = FolderBlobs::open(host.clone(), &folder);
-        Box::new(opened.with_context(|| format!("cannot use the folder {}", folder.display()))?)
-    } else {
-        let network = config.network.load().map_err(anyhow::Error::msg)?;
-        let bucket = S3Blobs::with_network(host.clone(), &config.files, &network)?;
-        bucket.check().await?;
-        Box::new(bucket)
-    };
-    let mut absent = Vec::new();
-    for name in backup.manifest.blobs.clone() {
-        if !backup.is_stored(&*blobs, &name).await? {
-            absent.push(name);
-        }
-    }
-    for name in absent {
-        let written = backup.write_blob(&*blobs, &name, progress).await;
-        written.with_context(|| {
-            format!("cannot write the file {name}; fix the cause and run the command again")
-        })?;
-    }
-    Ok(())
 }
 
 impl Verified {
@@ -247,35 +275,5 @@ impl Verified {
         let store = OfflineStore::open(path)?;
         self.read_rows(progress, |rows| Ok(store.insert(rows)?))?;
         Ok(store.close()?)
-    }
-
-    /// Returns whether the file storage has this blob already. One with other content is an error.
-    async fn is_stored(&mut self, blobs: &dyn BlobStore, name: &str) -> Result<bool> {
-        let Some(mut there) = blobs.read(name, None).await? else { return Ok(false) };
-        let mut entry = self.zip.by_name(&format!("{FILES_PREFIX}{name}"))?;
-        let mut is_equal = there.size == entry.size();
-        while is_equal && let Some(piece) = there.pieces.try_next().await? {
-            let mut saved = vec![0; piece.len()];
-            entry.read_exact(&mut saved)?;
-            is_equal = saved == piece;
-        }
-        ensure!(
-            is_equal,
-            "the file storage already has {name} with other content. Nothing was written. Remove that file, or \
-             restore to an empty folder or bucket"
-        );
-        Ok(true)
-    }
-
-    async fn write_blob(&mut self, blobs: &dyn BlobStore, name: &str, progress: &ProgressBar) -> Result<()> {
-        let mut entry = progress.wrap_read(self.zip.by_name(&format!("{FILES_PREFIX}{name}"))?);
-        let mut writer = blobs.write(name).await?;
-        loop {
-            let mut piece = Vec::new();
-            if (&mut entry).take(PIECE_BYTES).read_to_end(&mut piece)? == 0 {
-                return Ok(writer.finish().await?);
-            }
-            writer.write(piece.into()).await?;
-        }
     }
 }

@@ -1,5 +1,6 @@
 //! Receives a backup from a node and writes it as a ZIP archive, to a file or a stream.
 
+use super::free_space::SparingFile;
 use super::{FILES_PREFIX, FRAME_BYTES_MAX, LAYOUT, MANIFEST_ENTRY, Manifest, STALL_TIMEOUT, Summary, frame};
 use anyhow::{Context, Result, bail, ensure};
 use indicatif::ProgressBar;
@@ -32,17 +33,22 @@ pub fn save(
     let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&partial);
     let file =
         file.with_context(|| format!("cannot create {shown}; choose a folder that you can write to"))?;
-    let saved = connect().and_then(|node| write_file(node, file, progress)).and_then(|mut summary| {
-        is_free()?;
-        fs::rename(&partial, path)?;
-        let sync = || File::open(std::path::absolute(path)?.parent().unwrap_or(Path::new("/")))?.sync_all();
-        if let Err(error) = sync() {
-            summary
-                .warnings
-                .push(format!("{shown} is complete, but a power failure could still lose it: {error}"));
-        }
-        Ok(summary)
-    });
+    // The lock tells a rotation in the same folder that the file is in use. Some file systems have no locks.
+    let _ = file.try_lock();
+
+    let saved =
+        connect().and_then(|node| write_file(node, file.try_clone()?, progress)).and_then(|mut summary| {
+            is_free()?;
+            fs::rename(&partial, path)?;
+            let sync =
+                || File::open(std::path::absolute(path)?.parent().unwrap_or(Path::new("/")))?.sync_all();
+            if let Err(error) = sync() {
+                summary
+                    .warnings
+                    .push(format!("{shown} is complete, but a power failure could still lose it: {error}"));
+            }
+            Ok(summary)
+        });
     if saved.is_err() {
         let _ = fs::remove_file(&partial); // the error that is returned matters more
     }
@@ -50,10 +56,10 @@ pub fn save(
 }
 
 fn write_file(node: UnixStream, file: File, progress: &ProgressBar) -> Result<Summary> {
-    let mut zip = ZipWriter::new(BufWriter::new(file));
+    let mut zip = ZipWriter::new(BufWriter::new(SparingFile::new(file)));
     let summary = receive(node, &mut zip, ZipWriter::abort_file, progress)?;
     let finished = (|| {
-        let mut file = zip.finish()?.into_inner().map_err(io::IntoInnerError::into_error)?;
+        let mut file = zip.finish()?.into_inner().map_err(io::IntoInnerError::into_error)?.file;
         // An abandoned entry may have reached beyond the end of the archive.
         let end = file.stream_position()?;
         file.set_len(end)?;

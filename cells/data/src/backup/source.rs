@@ -9,6 +9,8 @@ use super::{Database, FILES_PREFIX, FRAME_BYTES_MAX, ROWS_ENTRY, STALL_TIMEOUT, 
 use actors_admin::audit::{Action, AuditLog, Outcome};
 use actors_files::blobs::BlobStore;
 use actors_files::inventory;
+use actors_files::mark::Claim;
+use actors_store::identity::StoreIdentity;
 use actors_store::{Store, StoreError};
 use anyhow::{Context, Result, bail};
 use cells_operator::caller;
@@ -186,7 +188,7 @@ impl Sender {
         let mut absent_before = BTreeSet::new();
         for _ in 0..SNAPSHOTS_MAX {
             let (store, created_us) = self.current_store(staging).await?;
-            let (snapshot, names) = self.source.snapshot(store).await?;
+            let (snapshot, names) = self.source.snapshot(store.clone()).await?;
             let mut absent = BTreeSet::new();
             for name in &names {
                 if !self.sent.contains(name) && !self.send_blob(name).await? {
@@ -205,6 +207,10 @@ impl Sender {
             }
             let files = (names.len() - absent.len()) as u64;
             let mut summary = Summary { created_us, store_format: FORMAT, files, ..Summary::default() };
+            summary.gaps = absent.len() as u64;
+            // A store in which these records are damaged needs its backup too.
+            summary.store = StoreIdentity::read(&store).await.ok().flatten().map(|store| store.to_string());
+            summary.file_storage = Claim::read(&store).await.ok().flatten().map(|claim| claim.mark);
             summary.warnings.extend(absent.first().map(|first| {
                 format!(
                     "{} stored files are missing on the node and therefore in the backup, such as {first}. Check \
@@ -267,6 +273,7 @@ impl Sender {
         if expected != summary.rows {
             bail!("the store is damaged: it lists {expected} rows, but {} could be read", summary.rows);
         }
+        summary.gaps += damaged as u64;
         summary.warnings.extend(first_damage.map(|first| {
             format!(
                 "{damaged} damaged rows were saved as they are. Keep your older backups. The first: {first}"

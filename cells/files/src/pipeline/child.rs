@@ -2,8 +2,8 @@
 
 use actors_files::text::ExtractError;
 use cluster::host::Host;
+use cluster::memory::{Lease, Need};
 use futures::{FutureExt, future::BoxFuture};
-use rlimit::Resource;
 use std::io;
 use std::process::Stdio;
 use std::time::Duration;
@@ -13,31 +13,29 @@ use tokio::process::{Child, Command};
 /// A child's limits on CPU time in seconds, and on elapsed time.
 const CPU_SECONDS_MAX: u64 = 20;
 const TIME_MAX: Duration = Duration::from_secs(120);
+/// How long a child waits for memory. That is a part of [`TIME_MAX`].
+const PATIENCE: Duration = Duration::from_secs(60);
 /// Maximum size of a child's error message, in bytes.
 const ERROR_BYTES_MAX: u64 = 500;
 
-/// Returns a subcommand of this binary, without the node's environment. Dropping the child ends it.
-pub(super) fn command(name: &str) -> Result<Command, ExtractError> {
-    // On Linux, this path stays valid when an upgrade replaces the binary.
-    let program =
-        if cfg!(target_os = "linux") { Ok("/proc/self/exe".into()) } else { std::env::current_exe() };
-    let mut command = Command::new(program.map_err(unavailable)?);
-    // The allocator's default reservation would exceed the memory limit.
-    command.arg(name).env_clear().env("MIMALLOC_ARENA_RESERVE", "32MiB");
-    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true);
-    Ok(command)
+/// Starts a child that is held to the lease. The caller keeps that until the child has ended.
+pub(super) fn spawn(
+    name: &str,
+    lease: &mut Lease,
+    prepare: impl FnOnce(&mut Command) -> &mut Command,
+) -> Result<Child, ExtractError> {
+    let mut command = cells_machine::child::command(name).map_err(unavailable)?;
+    cells_machine::child::spawn(prepare(&mut command).stderr(Stdio::piped()), lease).map_err(unavailable)
+}
+
+/// Waits for the memory of a child. Without room, the file goes without what the child would make.
+pub(super) async fn reserve(host: &Host, need: Need) -> Result<Lease, ExtractError> {
+    Lease::take(host, need, PATIENCE).await.map_err(|no_room| ExtractError::Unreadable(no_room.to_string()))
 }
 
 /// Limits the calling process. A child calls this before it reads its file.
-pub(super) fn limit_self(memory_bytes: u64) -> io::Result<()> {
-    lower_limit(Resource::DATA, memory_bytes)?;
-    lower_limit(Resource::CPU, CPU_SECONDS_MAX)?;
-    lower_limit(Resource::CORE, 0)
-}
-
-pub(super) fn lower_limit(resource: Resource, limit: u64) -> io::Result<()> {
-    let limit = limit.min(resource.get()?.1);
-    resource.set(limit, limit)
+pub(super) fn limit_self(memory_bytes_max: u64) -> io::Result<()> {
+    cells_machine::child::limit_self(memory_bytes_max, CPU_SECONDS_MAX)
 }
 
 /// Drops the work, and with it the child, after [`TIME_MAX`].

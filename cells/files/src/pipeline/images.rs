@@ -6,6 +6,7 @@ use actors_files::text::ExtractError;
 use anyhow::Context;
 use clap::Args;
 use cluster::host::Host;
+use cluster::memory::Need;
 use futures::{FutureExt, future::BoxFuture};
 use rlimit::Resource;
 use std::io;
@@ -14,8 +15,10 @@ use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 use std::sync::Arc;
 
-/// The converter's limits on memory and on the size of a file that it writes, in bytes.
+/// The converter's limit on memory, in bytes, is what the node has free between these.
+const MEMORY_BYTES_MIN: u64 = 96 * 1024 * 1024;
 const MEMORY_BYTES_MAX: u64 = 1024 * 1024 * 1024;
+/// Maximum size of a file that it writes, in bytes.
 const OUTPUT_BYTES_MAX: u64 = 128 * 1024 * 1024;
 /// The present and the former name of libheif's program, which reads both formats.
 const HEIF_PROGRAMS: [&str; 2] = ["heif-dec", "heif-convert"];
@@ -59,6 +62,8 @@ async fn convert(host: Host, image: HeifImage) -> Result<Vec<u8>, ExtractError> 
 
 /// Runs a program in a private temporary folder, because the programs cannot use pipes.
 async fn run_child(host: &Host, program: PathBuf, image: HeifImage) -> Result<Vec<u8>, ExtractError> {
+    let mut lease = child::reserve(host, Need::between(MEMORY_BYTES_MIN, MEMORY_BYTES_MAX)).await?;
+
     let input = if image.is_avif { "in.avif" } else { "in.heic" };
     // Compressing a photo as PNG would take most of the CPU time.
     let format = if image.has_alpha { "png" } else { "jpg" };
@@ -70,9 +75,12 @@ async fn run_child(host: &Host, program: PathBuf, image: HeifImage) -> Result<Ve
     };
     let interrupted = || unavailable("the conversion was interrupted");
     let folder = host.blocking(write).await.ok_or_else(interrupted)?.map_err(unavailable)?;
-    let mut command = child::command("convert-image")?;
-    command.current_dir(folder.path()).arg(program).arg(input).arg(format!("out.{format}"));
-    child::finish(command.spawn().map_err(unavailable)?).await?;
+
+    let converter = child::spawn("convert-image", &mut lease, |command| {
+        command.current_dir(folder.path()).arg(program).arg(input).arg(format!("out.{format}"))
+    });
+    child::finish(converter?).await?;
+
     // libheif numbers its outputs if the file has several images.
     let read = move |name| std::fs::read(folder.path().join(format!("{name}.{format}")));
     let output =
@@ -95,7 +103,7 @@ impl ConvertImage {
     /// Sets the limits, and replaces this process with the converter.
     pub fn run(self) -> anyhow::Result<ExitCode> {
         child::limit_self(MEMORY_BYTES_MAX)?;
-        child::lower_limit(Resource::FSIZE, OUTPUT_BYTES_MAX)?;
+        cells_machine::child::lower_limit(Resource::FSIZE, OUTPUT_BYTES_MAX)?;
         let error = Command::new(&self.program).args([self.input, self.output]).exec();
         Err(error).with_context(|| format!("cannot run {}", self.program.display()))
     }

@@ -11,13 +11,15 @@ use actors_files::text::{
 };
 use clap::{Args, ValueEnum};
 use cluster::host::Host;
+use cluster::memory::Need;
 use futures::{FutureExt, StreamExt, future::BoxFuture};
 use std::io::{self, Read, Write};
 use std::process::{ExitCode, Stdio};
 use tokio::io::AsyncWriteExt;
 use tokio::process::ChildStdin;
 
-/// The child's limit on memory, in bytes.
+/// The child's limit on memory, in bytes, is what the node has free between these. The first is beside the document.
+const MEMORY_BYTES_MIN: u64 = 48 * 1024 * 1024;
 const MEMORY_BYTES_MAX: u64 = 512 * 1024 * 1024;
 /// Maximum size of a decompressed part of a document, in bytes.
 pub(super) const PART_BYTES_MAX: usize = 32 * 1024 * 1024;
@@ -36,8 +38,10 @@ impl TextExtractor for Extractor {
         let host = self.host.clone();
         match format {
             TextFormat::Plain => read_plain(host, content).boxed(),
-            TextFormat::Pdf => child::in_time(host, run_child("--format=pdf", content).boxed()),
-            TextFormat::Office => child::in_time(host, run_child("--format=office", content).boxed()),
+            TextFormat::Pdf => child::in_time(host.clone(), run_child(host, "--format=pdf", content).boxed()),
+            TextFormat::Office => {
+                child::in_time(host.clone(), run_child(host, "--format=office", content).boxed())
+            }
         }
     }
 }
@@ -49,10 +53,13 @@ async fn read_plain(host: Host, content: BlobReader) -> Result<String, ExtractEr
     text.ok_or_else(|| ExtractError::Unreadable("decoding it failed".into()))
 }
 
-async fn run_child(format: &'static str, content: BlobReader) -> Result<String, ExtractError> {
-    let mut command = child::command("extract-text")?;
-    let mut child =
-        command.arg(format).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(unavailable)?;
+async fn run_child(host: Host, format: &'static str, content: BlobReader) -> Result<String, ExtractError> {
+    let mut lease =
+        child::reserve(&host, Need::between(MEMORY_BYTES_MIN + content.size, MEMORY_BYTES_MAX)).await?;
+    let mut child = child::spawn("extract-text", &mut lease, |command| {
+        command.arg(format).stdin(Stdio::piped()).stdout(Stdio::piped())
+    })?;
+
     let (Some(stdin), Some(stdout)) = (child.stdin.take(), child.stdout.take()) else {
         return Err(unavailable("the child process has no pipes"));
     };

@@ -48,7 +48,8 @@ impl Forwarder<'_> {
     }
 
     pub(super) async fn answer(self, body: RequestBody) -> HttpResponse {
-        let body = api::read(self.gateway, body).await.unwrap_or_default();
+        let mut lease = cluster::memory::Lease::for_request(&self.gateway.0.host);
+        let body = api::read(self.gateway, body, &mut lease).await.unwrap_or_default();
         let Ok(question) = serde_json::from_slice::<Question>(&body) else {
             return page::refusal(StatusCode::BAD_REQUEST, code::INVALID_JSON, None);
         };

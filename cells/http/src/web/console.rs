@@ -79,7 +79,8 @@ pub(super) async fn call(
     let key = cookie.map(|cookie| cookie.value().to_owned()).unwrap_or_default();
     let invalid =
         || refusal(StatusCode::BAD_REQUEST, code::INVALID_BODY, "the body must be a small JSON object");
-    let body = match api::read(gateway, request.into_body()).await {
+    let mut lease = cluster::memory::Lease::for_request(&gateway.0.host);
+    let body = match api::read(gateway, request.into_body(), &mut lease).await {
         Ok(body) => body,
         Err(why) => return why.finish(invalid()),
     };

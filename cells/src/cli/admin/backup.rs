@@ -3,15 +3,18 @@
 use super::super::terminal::escape_lines;
 use super::super::{exit, output, request};
 use super::backup_rotation;
+use actors::node::rollback::describe_lost_period;
 use anyhow::{Context, Result, anyhow, ensure};
 use cells_config::Sources;
 use cells_data::backup;
-use cells_data::backup::{Destination, SOCKET_FILE, Summary, up_store_folder};
+use cells_data::backup::last::Archive;
+use cells_data::backup::{Destination, SOCKET_FILE, SparingFile, Summary, up_store_folder};
 use cells_data::store_copy::Location;
 use cells_machine::{Machine, Threads};
 use cells_operator::socket_path;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -20,7 +23,8 @@ use std::process::ExitCode;
 pub(super) struct Backup {
     /// The ZIP file to write, which must not exist, or - for standard output. With --keep, a folder.
     file: PathBuf,
-    /// Write a file named by its time into the folder, verify it, and then remove all but the N newest such files.
+    /// Write a file named by its time into the folder, verify it, and then remove all but the N newest backups of this
+    /// store. The newest complete one always stays.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     keep: Option<u16>,
 }
@@ -32,7 +36,8 @@ pub(super) struct Restore {
     /// The data directory to restore into [default: $WAGGLE_DATA or ./waggle-data].
     #[arg(long, value_name = "DIR")]
     data: Option<String>,
-    /// Restore into the database with this URL [default: the configured database, unless --data is given].
+    /// Restore into the database with this URL [default: the configured database, unless --data or --rehearsal is
+    /// given].
     #[arg(long, value_name = "URL")]
     store: Option<String>,
     /// The node's configuration file, for its data directory, database and file storage.
@@ -44,6 +49,10 @@ pub(super) struct Restore {
     /// Prepare the directory for `waggle up` instead of `waggle serve`.
     #[arg(long)]
     up: bool,
+    /// Make a copy for a drill, in an empty data directory. It contacts no mail server, app, directory or other region,
+    /// and keeps its files and search index in that directory, whatever its settings say.
+    #[arg(long)]
+    rehearsal: bool,
     /// Only verify the backup, and write nothing.
     #[arg(long)]
     dry_run: bool,
@@ -78,45 +87,53 @@ impl Backup {
                 )
             })
         };
-        let saved = self.save(connect, is_stdout).map(|mut summary| {
-            if is_stdout && is_discarded() {
-                summary
-                    .warnings
-                    .push("standard output is closed or /dev/null, so no backup was kept".to_owned());
-            } else if let Err(error) = backup::last::record(&data, summary.created_us) {
-                summary.warnings.push(format!(
-                    "the backup is complete, but `waggle doctor` will not know of it: {error}"
-                ));
-            }
-            summary
-        });
+        let saved = match is_stdout {
+            true => stream(connect, &data),
+            false => self.save(connect, &data),
+        };
         let code = report(saved, "saved", json, is_stdout);
         Ok(if is_absent { ExitCode::from(exit::NO_NODE) } else { code })
     }
 
-    fn save(&self, connect: impl FnOnce() -> Result<UnixStream>, is_stdout: bool) -> Result<Summary> {
-        let saving = progress("saving");
-        if is_stdout {
-            let streamed = connect().and_then(|node| backup::stream(node, std::io::stdout().lock(), &saving));
-            return streamed.context("no complete backup was written");
-        }
+    fn save(&self, connect: impl FnOnce() -> Result<UnixStream>, data: &Path) -> Result<Summary> {
         let file =
             if self.keep.is_some() { backup_rotation::new_path(&self.file)? } else { self.file.clone() };
-        let mut summary = backup::save(connect, &file, &saving).context("no backup was saved")?;
-        drop(saving);
-        let Some(keep) = self.keep else { return Ok(summary) };
-        // An older backup is removed only when the new one is known to have everything.
+        let mut summary = backup::save(connect, &file, &progress("saving")).context("no backup was saved")?;
+        let Some(keep) = self.keep else {
+            record(data, &mut summary, Archive::at(&file, false).ok());
+            return Ok(summary);
+        };
+
+        // An older backup is removed only when the new one is known to be usable.
         backup::verify(&file, &progress("verifying"))
             .context("the new backup is unusable; no other was removed")?;
-        if summary.warnings.is_empty() {
-            backup_rotation::remove_surplus(&file, keep.into())
-                .context("the backup was saved, but older ones remain")?;
-        } else {
-            summary
-                .warnings
-                .push("no older backup was removed, because it may have what this one lacks".to_owned());
-        }
+        record(data, &mut summary, Archive::at(&file, true).ok());
+        let notes = backup_rotation::remove_surplus(&file, keep.into());
+        summary.warnings.extend(notes.context("the backup was saved, but older ones remain")?);
         Ok(summary)
+    }
+}
+
+/// Writes a backup to standard output.
+fn stream(connect: impl FnOnce() -> Result<UnixStream>, data: &Path) -> Result<Summary> {
+    let output = SparingFile::new(std::io::stdout().as_fd().try_clone_to_owned()?.into());
+    let streamed = connect().and_then(|node| backup::stream(node, output, &progress("saving")));
+    let mut summary = streamed.context("no complete backup was written")?;
+
+    if is_discarded() {
+        summary.warnings.push("standard output is closed or /dev/null, so no backup was kept".to_owned());
+    } else {
+        record(data, &mut summary, None);
+    }
+    Ok(summary)
+}
+
+/// Tells `waggle doctor` of a backup.
+fn record(data: &Path, summary: &mut Summary, archive: Option<Archive>) {
+    if let Err(error) = backup::last::record(data, summary, archive) {
+        summary
+            .warnings
+            .push(format!("the backup is complete, but `waggle doctor` will not know of it: {error}"));
     }
 }
 
@@ -134,15 +151,20 @@ impl Restore {
     }
 
     fn restore(self) -> Result<Summary> {
-        let has_directory = self.data.is_some();
+        let uses_configured_database = self.data.is_none() && !self.rehearsal;
         let flags = self.data.map(|data| ("--data", "node", "data", data)).into_iter().collect();
         let environment = std::env::vars().collect();
         let config =
             cells_config::Settings::load(Sources { file: self.config, environment, flags, sets: self.set })?;
         let configured =
-            config.database().filter(|_| !has_directory).map(|database| database.url().to_owned());
+            config.database().filter(|_| uses_configured_database).map(|database| database.url().to_owned());
         let database = self.store.or(configured).as_deref().map(parse_database).transpose()?;
+
         let mut verified = backup::verify(&self.file, &progress("verifying"))?;
+        if self.rehearsal {
+            verified = verified.for_rehearsal();
+        }
+
         let machine = Machine::start(Threads { shards: 1, ..Threads::default() })?;
         let host = machine.host();
         let progress = progress("restoring");
@@ -162,7 +184,13 @@ impl Restore {
                 &progress,
             ))?;
         }
-        Ok(verified.summary().clone())
+
+        drop(progress);
+        let summary = verified.summary().clone();
+        if !self.rehearsal {
+            eprintln!("waggle: {}", describe_lost_period(Some(summary.created_us)));
+        }
+        Ok(summary)
     }
 }
 

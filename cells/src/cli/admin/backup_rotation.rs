@@ -1,9 +1,10 @@
-//! Names the backups in a folder by their time, and removes the oldest.
+//! Names the backups in a folder by their time, and removes the oldest of one store.
 
 use anyhow::{Context, Result};
+use cells_data::backup::{self, Summary};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
-use std::fs;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 /// A backup's name, with its time in UTC. Such names sort by age.
@@ -19,57 +20,97 @@ fn is_backup(name: &str) -> bool {
     DateTime::strptime(NAME_FORMAT, name).is_ok()
 }
 
-/// Returns whether a file is what an interrupted backup has left.
-fn is_partial(name: &str) -> bool {
+/// Returns whether a file is what an interrupted backup has left. A running backup holds a lock on its file.
+fn is_abandoned(folder: &Path, name: &str) -> bool {
     let without_pid = name.strip_suffix(".partial").and_then(|name| name.rsplit_once('.'));
     without_pid.is_some_and(|(name, _)| is_backup(name))
+        && File::open(folder.join(name)).is_ok_and(|file| file.try_lock().is_ok())
 }
 
-/// Returns the files to remove so that `keep` backups remain. `new` always remains, even if a wrong clock has dated it
-/// before the others.
-fn surplus<'a>(names: &'a [String], new: &str, keep: usize) -> Vec<&'a str> {
-    let names = names.iter().map(String::as_str);
-    let mut earlier: Vec<&str> = names.clone().filter(|name| is_backup(name) && *name != new).collect();
-    earlier.sort_unstable();
-    earlier.truncate(earlier.len().saturating_sub(keep.saturating_sub(1)));
-    // A later partial file may belong to a backup that has just begun.
-    earlier.extend(names.filter(|name| is_partial(name) && *name < new));
-    earlier
+/// Returns the number of files and rows that a backup lacks. Version 0.4.0 only warns, and does not count them.
+fn gaps(summary: &Summary) -> u64 {
+    if summary.warnings.is_empty() { 0 } else { summary.gaps.max(1) }
 }
 
-/// Removes the surplus beside a new backup, which the caller has verified.
-pub(super) fn remove_surplus(new: &Path, keep: usize) -> Result<()> {
+/// Returns the backups to remove. `earlier` has those of the same store before the new one, oldest first, each with its
+/// [`gaps`].
+fn surplus<'a>(earlier: &[(&'a str, u64)], new_gaps: u64, keep: usize) -> Vec<&'a str> {
+    let newest_with = |gaps_max: u64| earlier.iter().rposition(|(_, gaps)| *gaps <= gaps_max);
+    // Beside the newest complete one, the last from before a large loss stays, because the former may be years old.
+    let spared = if new_gaps == 0 { [None; 2] } else { [newest_with(0), newest_with(new_gaps / 2)] };
+
+    let old = earlier.iter().enumerate().take(earlier.len().saturating_sub(keep.saturating_sub(1)));
+    old.filter(|(at, _)| !spared.contains(&Some(*at))).map(|(_, (name, _))| *name).collect()
+}
+
+/// Removes the surplus beside a new backup, which the caller has verified. Returns a note on each kind of backup that
+/// it has left alone.
+pub(super) fn remove_surplus(new: &Path, keep: usize) -> Result<Vec<String>> {
     let folder = new.parent().context("the backup has no folder")?;
+    let new_name = &*new.file_name().unwrap_or_default().to_string_lossy();
+    let own = backup::describe(new)?;
     let entries = fs::read_dir(folder).with_context(|| format!("cannot list {}", folder.display()))?;
-    let names: Vec<String> =
+    let mut names: Vec<String> =
         entries.flatten().filter_map(|entry| entry.file_name().into_string().ok()).collect();
-    for name in surplus(&names, &new.file_name().unwrap_or_default().to_string_lossy(), keep) {
+    names.sort_unstable();
+
+    let mut earlier = Vec::new();
+    let mut others = Vec::new();
+    let mut later = Vec::new();
+    for name in names.iter().map(String::as_str).filter(|name| is_backup(name) && *name != new_name) {
+        let summary = backup::describe(&folder.join(name)).ok();
+        match summary.filter(|summary| summary.store.is_some() && summary.store == own.store) {
+            None => others.push(name),
+            Some(_) if name > new_name => later.push(name),
+            Some(summary) => earlier.push((name, gaps(&summary))),
+        }
+    }
+
+    // A later partial file may belong to a backup that has not taken its lock yet.
+    let partial =
+        names.iter().map(String::as_str).filter(|name| *name < new_name && is_abandoned(folder, name));
+    for name in surplus(&earlier, gaps(&own), keep).into_iter().chain(partial) {
         let path = folder.join(name);
         fs::remove_file(&path).with_context(|| format!("cannot remove {}", path.display()))?;
     }
-    Ok(())
+
+    let note = |names: &[&str], what: &str| {
+        let first = names.first()?;
+        Some(format!("backups that {what} are never removed: {first} ({} in all)", names.len()))
+    };
+    let others = note(&others, "are unreadable, of another store, or from before a restore of this one");
+    Ok(others.into_iter().chain(note(&later, "are dated later than this one")).collect())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn day(day: u8) -> String {
-        format!("waggle-202701{day:02}T030000Z.zip")
+    #[test]
+    fn the_newest_complete_backup_and_the_last_before_a_large_loss_stay() {
+        let earlier = [("a", 0), ("b", 0), ("c", 1), ("d", 2), ("e", 900), ("f", 901)];
+        assert_eq!(surplus(&earlier, 0, 2), ["a", "b", "c", "d", "e"]);
+        assert_eq!(surplus(&earlier, 902, 2), ["a", "c", "e"]);
+        assert_eq!(surplus(&earlier[..4], 2, 1), ["a", "d"]);
+        assert_eq!(surplus(&earlier, 0, 7), [""; 0]);
     }
 
     #[test]
-    fn only_the_oldest_backups_and_earlier_partial_files_are_removed() {
-        let others =
-            ["notes.txt", "waggle-before-upgrade.zip", "waggle-20270101T030000Z.zip.gpg"].map(String::from);
-        let partial = [day(3) + ".71.partial", day(5) + ".72.partial"];
-        let names = [&[day(2), day(4), day(1), day(3)][..], &others, &partial].concat();
-        assert_eq!(surplus(&names, &day(4), 2), [&day(1), &day(2), &partial[0]]);
-        assert_eq!(surplus(&names, &day(4), 4), [&partial[0]]);
+    fn only_the_names_of_the_rotation_count() {
+        assert!(is_backup("waggle-20270101T030000Z.zip"));
+        for other in ["notes.txt", "waggle-before-upgrade.zip", "waggle-20270101T030000Z.zip.gpg"] {
+            assert!(!is_backup(other), "{other}");
+        }
     }
 
     #[test]
-    fn the_new_backup_remains_although_its_date_is_the_oldest() {
-        assert_eq!(surplus(&[day(1), day(8), day(9)], &day(1), 2), [&day(8)]);
+    fn the_file_of_a_running_backup_is_not_abandoned() {
+        let folder = tempfile::tempdir().unwrap();
+        let name = "waggle-20270101T030000Z.zip.71.partial";
+        let file = File::create(folder.path().join(name)).unwrap();
+        assert!(is_abandoned(folder.path(), name));
+
+        file.lock().unwrap();
+        assert!(!is_abandoned(folder.path(), name));
     }
 }

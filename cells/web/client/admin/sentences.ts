@@ -18,6 +18,7 @@ export interface Entry {
 
 /** What each verb does, in the infinitive. `{name}` stands for an argument. */
 const ACTIONS: Record<string, string> = {
+  "app.approve": t("approve the app {user}"),
   "app.change": t("change the app {user}"),
   "app.create": t("create an app"),
   "app.install": t("install an app"),

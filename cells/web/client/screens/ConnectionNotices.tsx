@@ -1,10 +1,10 @@
-// Says why messages cannot be sent: the connection, a proxy, or this device's clock.
+// Says why messages cannot be sent: the connection, a proxy, or this device's clock. Also warns of late timers.
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { client, notice } from "../state/connection";
 import { diagnoseOutages, obstacle } from "../state/diagnosis";
-import { serverTimeIfOff } from "../state/http";
+import { isTimerLate, serverTimeIfOff } from "../state/http";
 import { dateAndTime } from "../ui/format";
 import { t } from "../ui/i18n";
 
@@ -16,6 +16,10 @@ const CAUSES = {
     "The server refuses this browser’s headers as too large, so your messages wait. Delete this site’s cookies, or ask the server’s operator to raise gateway.header_bytes_max.",
   ),
 };
+
+function dismissLateTimer(): void {
+  isTimerLate.value = false;
+}
 
 /** Only the last notice is shown, so they are in the order of their importance. `children` are the page's others. */
 export function ConnectionNotices({ children }: { children: ComponentChildren }) {
@@ -31,6 +35,16 @@ export function ConnectionNotices({ children }: { children: ComponentChildren })
             { time: dateAndTime(serverMs * 1000) },
           )}{" "}
           <button type="button" class="text-button" onClick={() => setClockDismissed(true)}>
+            {t("Dismiss")}
+          </button>
+        </p>
+      )}
+      {isTimerLate.value && (
+        <p class="notice">
+          {t(
+            "The server’s clock has jumped, so scheduled messages, reminders and the end of a pause will be late. Tell the server’s operator.",
+          )}{" "}
+          <button type="button" class="text-button" onClick={dismissLateTimer}>
             {t("Dismiss")}
           </button>
         </p>

@@ -2,7 +2,7 @@
 
 import { signal, untracked } from "@preact/signals";
 import { Backoff, newKey } from "@waggle/client";
-import { language } from "../ui/i18n";
+import { language, t } from "../ui/i18n";
 import { forgetCopy } from "./copies";
 import { checkRegion, inRegion, learnRegions, requestSignal } from "./regions";
 import { chooseWorkspace, tabWorkspace } from "./tab";
@@ -32,6 +32,8 @@ export const session = signal<Session | undefined>(undefined);
 export const isSigningOut = signal(false);
 /** The server's time at the last request, in ms, if this device's clock differed from it. */
 export const serverTimeIfOff = signal<number | undefined>(undefined);
+/** Whether the server has warned that a timer which the user has just set will be late. */
+export const isTimerLate = signal(false);
 let tokenUntilMs = 0;
 /** False while the page shows only its offline copy. */
 export const hasBooted = signal(false);
@@ -56,14 +58,25 @@ export class RequestError extends Error {
   }
 }
 
+/** The server adds this notice to its pages. One from the browser's cache lacks it. */
+function showRehearsal(): void {
+  if (document.querySelector(".rehearsal")) return;
+  const textContent = t("Rehearsal: this is a copy, not the real server.");
+  document.body.append(Object.assign(document.createElement("p"), { className: "rehearsal", textContent }));
+}
+
 async function post<Result>(path: string, init: RequestInit): Promise<Result> {
   const body = await fetch(
     untracked(() => inRegion(path)),
     { method: "POST", signal: requestSignal(REQUEST_TIMEOUT_MS), ...init },
   )
-    .then((response) => response.json())
+    .then((response) => {
+      if (response.headers.has("waggle-rehearsal")) showRehearsal();
+      return response.json();
+    })
     .catch(() => ({ error: "unreachable" }));
   if (["unreachable", "service_unavailable"].includes(body.error)) checkRegion();
+  if (body.warning?.includes("clock_paused")) isTimerLate.value = true;
   if (!body.ok)
     throw new RequestError(body.error, body.message ?? (body.error === "invalid_query" ? body.errors?.[0] : undefined));
   return body;

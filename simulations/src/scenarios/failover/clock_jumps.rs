@@ -5,7 +5,7 @@
 //! - nothing expires or is posted early after a jump that no downtime explains, however often the nodes restart;
 //! - `health` reports such a jump, until the clocks are corrected;
 //! - the clock of a single node that disagrees with the others cannot be confirmed;
-//! - everything expires after a holiday without a command, and after months once an operator has confirmed the clock.
+//! - after a holiday, timers fire at once and retention waits; after months, both wait until the clock is confirmed.
 
 use super::jobs::{DAY_US, Scenario};
 use super::layout::Backend;
@@ -21,6 +21,8 @@ use std::time::Duration;
 const INVARIANT: Invariant = Invariant::of_scenario("clock");
 /// The time in which the nodes accept a downtime, and then run retention and their timers.
 const ACCEPTED_WITHIN: Duration = Duration::from_secs(15);
+/// The time in which the other nodes notice that retention no longer has to wait.
+const CONFIRMED_WITHIN: Duration = Duration::from_secs(30);
 
 /// Runs each episode once. The seed chooses the sizes of the jumps, the nodes and how clocks are corrected.
 pub async fn run(world: World) -> Checked {
@@ -58,8 +60,13 @@ pub async fn run(world: World) -> Checked {
     expect(&scenario, written, all.len()).await?;
     correct(&scenario, &all, written).await?;
 
-    // After a holiday, the distant message takes the place of the near one.
+    // After a holiday, the distant message is posted. It takes the place of the near one once retention has run.
     restart(&scenario, &all, days).await;
+    expect(&scenario, [1, 2, 1], 0).await?;
+    restart(&scenario, &[one], days).await;
+    expect(&scenario, [1, 2, 1], 0).await?;
+    INVARIANT.check(confirm(&scenario, one).await, || format!("n{one} refuses to end the wait"))?;
+    world.sleep(CONFIRMED_WITHIN).await;
     expect(&scenario, [0, 1, 0], 0).await?;
 
     Box::pin(scenario.write(1)).await;

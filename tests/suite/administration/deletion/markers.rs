@@ -78,7 +78,8 @@ async fn nothing_deleted_remains_anywhere_and_its_names_are_free() -> Result<()>
     delete_all(&node, &site, &sockets).await?;
     site::until_deleted(&node).await?;
     assert_eq!(markers_in_backup(&node).await?, [KEPT]);
-    let blobs = files_below(&node.data.path().join("files"));
+    let mut blobs = files_below(&node.data.path().join("files"));
+    blobs.retain(|path| !path.ends_with(actors_files::mark::MARK_BLOB));
     assert_eq!(blobs.iter().flat_map(fs::read).collect::<Vec<_>>(), [KEPT.as_bytes()], "{blobs:?}");
 
     let node = Node::serve(site::options(&["storage.erase_interval_ms=300"]).on(node.kill().await?)).await?;
