@@ -112,7 +112,7 @@ arguments! {
 
 impl Create {
     async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Changed, AdminError> {
-        let Planned { mut plan, agent, options, mut warnings } = plan(self.manifest.unwrap_or_default())?;
+        let Planned { mut plan, agent, options, mut warnings, .. } = plan(self.manifest.unwrap_or_default())?;
         plan.name = free_handle(context, &workspace, &plan.name).await?;
         let bot = UserId::parse(&context.mint('U')).map_err(|error| AdminError::Usage(error.to_string()))?;
         let [signing_secret, client_secret] = [(); 2].map(|()| auth::secret::<SECRET_BYTES>(context));
@@ -158,8 +158,22 @@ impl Change {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
         let context = manager.context;
         let workspace = manager.workspace.clone();
-        let Planned { plan, agent, options, mut warnings } = plan(self.manifest)?;
+        let Planned { plan, named_scopes, agent, options, mut warnings } = plan(self.manifest)?;
         let (bot, existing) = find_app(manager, &self.user).await?;
+        if plan.scopes.iter().any(|scope| !existing.scopes.contains(scope)) {
+            match named_scopes {
+                Some(0) => {
+                    return usage(
+                        "an empty list of bot scopes stands for the default ones, which are more than the app has. \
+                         Nothing was changed. Keep a scope, or run: waggle admin app remove",
+                    );
+                }
+                None => warnings
+                    .push("the manifest names no bot scopes, so the app has got the default ones".to_owned()),
+                Some(_) => {}
+            }
+        }
+
         guard::check(manager, &bot, &plan.scopes, self.current_token.as_ref()).await?;
         let scopes = plan.scopes.clone();
         let (app, commands) =
@@ -282,6 +296,8 @@ async fn free_handle(context: &Context, workspace: &WorkspaceId, wanted: &str) -
 /// What a manifest asks for.
 struct Planned {
     plan: AppPlan,
+    /// The length of the list of bot scopes, if there is one.
+    named_scopes: Option<usize>,
     agent: Option<AgentView>,
     options: AppOptions,
     /// The keys that have no effect.
@@ -294,12 +310,16 @@ fn plan(manifest: Value) -> Result<Planned, AdminError> {
         Value::String(text) => manifest::text::parse(&text).map_err(AdminError::Usage)?,
         parsed => parsed,
     };
+    // `app show` prints the manifest within an object.
+    let manifest = if manifest["manifest"].is_object() { manifest["manifest"].clone() } else { manifest };
+    let named_scopes = manifest["oauth_config"]["scopes"]["bot"].as_array().map(Vec::len);
     let Value::Object(manifest) = manifest else {
         return usage("the manifest is empty, or is not an object in Slack's app manifest format");
     };
     let parsed = Manifest::parse(manifest.clone()).map_err(AdminError::Usage)?;
     Ok(Planned {
         agent: parsed.agent_view().map_err(AdminError::Usage)?,
+        named_scopes,
         plan: parsed.plan().map_err(AdminError::Usage)?,
         warnings: manifest::support::warnings(&manifest),
         options: manifest::options::parse(manifest).map_err(AdminError::Usage)?,

@@ -88,7 +88,7 @@ arguments! {
         /// Token kind. Defaults to `bot` for bots and `user` for people.
         #[arg(long, value_parser = ["user", "bot", "app"], ignore_case = true)]
         kind: Option<String>,
-        /// Comma-separated scopes. Defaults to all scopes allowed for the token kind.
+        /// Comma-separated scopes. Defaults to all scopes of the token kind, except those of the admin.* methods.
         #[arg(long, value_delimiter = ',', value_name = "S,...")]
         scope: Vec<String>,
         /// One of the bot's valid tokens. An administrator needs it if the bot sees more than they do.

@@ -227,3 +227,21 @@ fn an_operator_sees_who_approved_which_scopes_and_withdraws_one() {
         assert_eq!(scene.approve(&guest, "groups:history", "").await, Err(NO.to_owned()));
     });
 }
+
+#[test]
+fn scopes_are_withdrawn_by_editing_what_is_shown_and_never_widen_by_it() {
+    LocalNode::acme(async |node| {
+        let bot =
+            node.operate("app.create", json!({ "manifest": manifest("wren", &[]) })).await["user"].take();
+        let mut shown = node.operate("app.show", json!({ "user": bot })).await;
+        shown["manifest"]["oauth_config"]["scopes"]["bot"] = json!(["chat:write"]);
+        node.operate("app.change", json!({ "user": bot, "manifest": shown })).await;
+
+        shown["manifest"]["oauth_config"]["scopes"]["bot"] = json!([]);
+        let args = json!({ "workspace": "acme", "user": bot, "manifest": shown });
+        let refused = actors_admin::run(&node.context, "app.change", &args).await.unwrap_err();
+        assert_contains(&refused.to_string(), &["app remove"]);
+        let shown = node.operate("app.show", json!({ "user": bot })).await;
+        assert_eq!(shown["manifest"]["oauth_config"]["scopes"]["bot"], json!(["chat:write"]));
+    });
+}

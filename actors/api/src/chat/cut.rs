@@ -27,6 +27,12 @@ fn cut(text: &str, chars_max: usize) -> Option<String> {
     if let Some(link) = start.rfind("<http").filter(|at| !start[*at..].contains(['>', '\n'])) {
         start.truncate(link);
     }
+    // An address without its end would become a link to another page.
+    let last_word = start.rfind(char::is_whitespace).map_or(0, |at| start.ceil_char_boundary(at + 1));
+    if last_word > 0 && start[last_word..].contains("://") && !start[last_word..].contains('>') {
+        start.truncate(last_word);
+    }
+
     let end = if start.matches(FENCE).count() % 2 == 1 { FENCE } else { "" };
     Some(format!("{start}{MARK}{end}"))
 }
@@ -44,6 +50,7 @@ mod tests {
     #[test]
     fn a_link_is_not_cut_in_two() {
         assert_eq!(cut("a <https://a.example|label>", 20).as_deref(), Some("a …"));
+        assert_eq!(cut("a https://a.example/long/path", 20).as_deref(), Some("a …"));
     }
 
     #[test]
