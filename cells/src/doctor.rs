@@ -40,6 +40,9 @@ impl Examiner for Surroundings {
             let (mut findings, of_machine, mail) =
                 join3(of_url, of_machine, Box::pin(self.check_mail(node))).await;
             findings.extend(of_machine);
+            if node.is_rehearsal() {
+                findings.retain(|finding| finding.check != "backup");
+            }
             findings.push(mail);
             findings
         })

@@ -7,7 +7,7 @@
 mod lease;
 
 #[doc(hidden)]
-pub use lease::{LARGE_REQUEST_BYTES, Lease, Need, NoRoom, REQUEST_FACTOR};
+pub use lease::{LARGE_REQUEST_BYTES, Lease, Need, NoRoom, Patience, REQUEST_FACTOR};
 
 use lease::Leased;
 use parking_lot::Mutex;

@@ -140,6 +140,17 @@ class Rotation(Installation):
         self.assert_finding(findings["backup"], "problem", "missing")
         self.assert_finding(findings["files"], "problem", "1 of 1 sampled files are missing")
 
+    def test_a_cut_or_changed_upload_counts_as_missing(self) -> None:
+        file = self.upload("quince")
+        complete, _ = self.night()
+        (stored,) = self.copies_of("quince")
+        for content in ("quincy", "qui"):
+            stored.write_text(content)
+            self.assertIn("missing or changed", self.night()[1])
+        self.assertIn(complete, self.kept())
+        self.assert_finding(self.server.doctor()["files"], "problem", "missing or cut")
+        self.assertEqual(self.download(file)[0], 404)
+
     def test_backups_from_the_future_displace_none(self) -> None:
         future = [self.night(year=2999)[0] for _ in range(2)]
         nights = [self.night() for _ in range(3)]
@@ -220,6 +231,27 @@ class Restores(Installation):
         self.restore(self.backup())
         self.assertIn("went back", self.health(), "a confirmation covers no later restore")
 
+    def test_a_second_restore_keeps_a_lost_period_that_is_not_confirmed(self) -> None:
+        def summary(backup: pathlib.Path) -> dict:
+            with zipfile.ZipFile(backup) as archive:
+                return json.loads(archive.read(MANIFEST))["summary"]
+
+        first = self.backup()
+        self.restore(first)
+        self.restore(self.backup())
+        self.assertEqual(summary(self.backup())["lost_since_us"], summary(first)["created_us"])
+        self.server.cluster("confirm-restore")
+        self.assertNotIn("lost_since_us", summary(self.backup()))
+
+    def test_another_stores_file_storage_is_refused(self) -> None:
+        self.upload("quince")
+        foreign = self.folder()
+        self.node(f"files.folder={foreign}")
+        until((foreign / "waggle-store").exists, "the other store's mark")
+        done = self.server.run("admin", "restore", self.backup(), "--data", self.folder(), "--set", f"files.folder={foreign}")
+        self.assertIn(b"belongs to another store", done.stderr)
+        self.assertEqual([file.name for file in foreign.rglob("*") if file.is_file()], ["waggle-store"])
+
     def test_an_erasure_reaches_the_uploads_of_the_lost_period(self) -> None:
         self.server.user("bo")
         bo = self.server.client("bo")
@@ -299,6 +331,7 @@ class Rehearsal(Installation):
             self.assertIn("Rehearsal: this is a copy", fetch(copy.base_url + path).text)
             self.assertNotIn("Rehearsal: this is a copy", fetch(self.server.base_url + path).text)
         self.assertIn("rehearsal", self.health(copy))
+        self.assertIn(b"is a rehearsal", copy.run("admin", "backup", self.folder() / "copy.zip").stderr)
         self.assertIn("stays one", copy.run("cluster", "confirm-restore").stderr.decode())
 
         self.assertIn("rehearsal", reach_outside(copy))

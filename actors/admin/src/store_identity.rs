@@ -2,16 +2,18 @@
 //! [rollback](actors_store::rollback), and the form of its [event ids](actors_store::event_ids).
 
 use crate::audit::{self, Action, AuditLog, Caller, Outcome, PAGE_ENTRIES_MAX};
+use actors_audit::notes;
 use actors_channel::router::{Router, back_off};
 use actors_files::mark::Claim;
 use actors_store::event_ids::{self, EventIds};
 use actors_store::identity::{StoreIdentity, log_id};
 use actors_store::rollback::{Cause, Rollback};
-use actors_store::{Append, Appended, BUCKET_ROWS, BatchId, LogId, Store, StoreError};
+use actors_store::{Append, Appended, BUCKET_ROWS, BatchId, LogId, Store, StoreError, audit_log};
 use cluster::host::Host;
 use cluster::ownership::claims::{Claims, ClaimsError, MembershipChange};
 use proto::ts::Micros;
 use proto::v1::{Content, Event, Head, LayoutRow, Posted, event::Body};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::sync::Arc;
 
@@ -195,6 +197,47 @@ async fn audit_rollback(host: &Host, store: Arc<dyn Store>, caller: Caller, caus
     }
 }
 
+/// The time for which a rollback is reported, unless an operator confirms it.
+#[doc(hidden)]
+pub const REPORTED_FOR_US: Micros = 7 * 24 * 3600 * 1_000_000;
+
+/// The stored record of the rollback that an operator has dealt with.
+#[derive(PartialEq, Serialize, Deserialize)]
+struct Confirmation {
+    tag: u16,
+    at_us: Micros,
+}
+
+impl Confirmation {
+    fn of(rollback: Rollback) -> Self {
+        Self { tag: rollback.tag, at_us: rollback.at_us }
+    }
+}
+
+/// Records that an operator has repeated what a rollback has lost.
+#[doc(hidden)]
+#[cluster::boxed]
+pub async fn confirm(host: &Host, store: &Arc<dyn Store>, rollback: Rollback) -> Result<(), StoreError> {
+    notes::write(host, store, audit_log::confirmed_rollback(), &Confirmation::of(rollback)).await
+}
+
+/// Returns whether [`confirm`] was called for a rollback.
+#[doc(hidden)]
+#[cluster::boxed]
+pub async fn is_confirmed(store: &dyn Store, rollback: Rollback) -> Result<bool, StoreError> {
+    Ok(notes::read(store, &audit_log::confirmed_rollback()).await? == Some(Confirmation::of(rollback)))
+}
+
+/// Returns the start of the lost period that the store still reports at this time, if it is known.
+#[doc(hidden)]
+#[cluster::boxed]
+pub async fn unconfirmed_loss(store: &dyn Store, now_us: Micros) -> Result<Option<Micros>, StoreError> {
+    let Some(rollback) = Rollback::read(store).await? else { return Ok(None) };
+    let is_reported =
+        now_us.saturating_sub(rollback.at_us) < REPORTED_FOR_US && !is_confirmed(store, rollback).await?;
+    Ok(rollback.lost_since_us.filter(|_| is_reported))
+}
+
 /// How a store that no node uses relates to the one that nodes have last used.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
@@ -210,8 +253,8 @@ pub struct Renewal {
 #[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct RestoredBackup {
-    /// The time of its snapshot.
-    pub created_us: Micros,
+    /// The start of the period that its restore loses.
+    pub lost_since_us: Micros,
     /// Whether the restore is a rehearsal.
     pub is_rehearsal: bool,
     /// The file storage to which its files were restored, if that has a mark.
@@ -267,7 +310,7 @@ pub async fn renew(
         rollback = Some(Rollback::new(rollback, cause, host.now_us(), host.entropy().next_u64()));
     }
     if let Some((rollback, backup)) = rollback.as_mut().zip(renewal.backup) {
-        rollback.lost_since_us = Some(backup.created_us);
+        rollback.lost_since_us = Some(backup.lost_since_us);
         rollback.is_rehearsal = backup.is_rehearsal;
         if let Some(claim) = backup.claim {
             claim.write(host, &store).await?;

@@ -4,7 +4,7 @@ use crate::blobs::{BlobError, BlobReader};
 use actors_slack::failure::Failure;
 use actors_slack::json::file::LARGE_SIDE;
 use cluster::host::Host;
-use cluster::memory::{Lease, Need, NoRoom};
+use cluster::memory::{Lease, Need, NoRoom, Patience};
 use image::metadata::Orientation;
 use image::{DynamicImage, ImageDecoder, ImageFormat, ImageReader, ImageResult, Limits};
 use proto::code;
@@ -18,7 +18,7 @@ const MEMORY_MAX: u64 = 160 * 1024 * 1024;
 /// The memory of the tables, rows and encoded results of any image.
 const FIXED_BYTES: u64 = 8 * 1024 * 1024;
 /// How long an image that a person waits for may wait for memory.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(5);
+pub(crate) const PATIENCE: Patience = Patience::up_to(Duration::from_secs(5));
 
 /// What is done with the decoded pixels.
 #[derive(Debug, Clone, Copy)]
@@ -33,7 +33,7 @@ pub(crate) enum Use {
 pub(crate) async fn read(
     host: &Host,
     content: BlobReader,
-    patience: Duration,
+    patience: Patience,
 ) -> Result<Result<Vec<u8>, NoRoom>, BlobError> {
     // A growing vector holds its old and its new buffer.
     match Lease::take(host, Need::exactly(3 * content.size), patience).await {
@@ -46,7 +46,7 @@ pub(crate) async fn read(
 pub(crate) async fn run<T: Send + 'static>(
     host: &Host,
     (bytes, usage): (Vec<u8>, Use),
-    patience: Duration,
+    patience: Patience,
     work: impl FnOnce(Vec<u8>) -> T + Send + 'static,
 ) -> Result<Option<T>, NoRoom> {
     // The JPEG decoder copies the file even to read its header.

@@ -187,10 +187,11 @@ impl Download {
             }
         };
         let reading = store.blobs.read(blob, Some(range)).await?;
-        reading.ok_or_else(|| {
+        reading.filter(|reading| reading.size == self.size).ok_or_else(|| {
             tracing::error!(
                 blob,
-                "a file's content is missing from storage; check that all nodes share the same storage"
+                "a file's content is missing from storage, or has another size; check that all nodes share the same \
+                 storage"
             );
             Failure::named(code::FILE_NOT_FOUND)
         })

@@ -7,6 +7,7 @@ use actors_store::{LogId, READ_ROWS_MAX, Store, StoreError};
 use proto::id::{FileId, UserId, WorkspaceId};
 use proto::v1::item_row::What;
 use proto::v1::{File, FileScan, ItemKind, UserRow};
+use sha2::{Digest, Sha256};
 use std::collections::BTreeSet;
 
 /// What one workspace has stored.
@@ -61,6 +62,40 @@ pub fn of_file(workspace: &WorkspaceId, file: &File) -> Vec<String> {
     }
     let names = BlobNames::new(workspace, &id);
     file.thumbs.iter().map(|side| names.thumb(*side)).chain([names.content(file)]).collect()
+}
+
+/// What a file's row says about its content.
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct Recorded {
+    /// The size in bytes.
+    pub size: u64,
+    /// Empty for a file from before deduplication.
+    sha256: String,
+}
+
+impl Recorded {
+    /// Returns the name of a file's content, and what it must be.
+    pub fn of(workspace: &WorkspaceId, file: &File) -> Option<(String, Self)> {
+        Some((of_file(workspace, file).pop()?, Self { size: file.size, sha256: file.sha256.clone() }))
+    }
+
+    /// Returns whether content with this hash can be the file's.
+    pub fn matches(&self, hash: ContentHash) -> bool {
+        self.sha256.is_empty() || self.sha256 == hex::encode(hash.0.finalize())
+    }
+}
+
+/// The hash of content that is being read.
+#[doc(hidden)]
+#[derive(Default)]
+pub struct ContentHash(Sha256);
+
+impl ContentHash {
+    /// Adds the next piece.
+    pub fn add(&mut self, piece: &[u8]) {
+        self.0.update(piece);
+    }
 }
 
 /// Returns the names of the images of a user's photo. A photo that is hosted elsewhere has none.

@@ -13,7 +13,7 @@ use actors_slack::failure::Failure;
 use actors_slack::file_type;
 use actors_slack::json::file::{LARGE_SIDE, UNCROPPED_SIDES, fit};
 use cluster::jobs::stored::Stopped;
-use cluster::memory::NoRoom;
+use cluster::memory::{NoRoom, Patience};
 use futures::FutureExt;
 use image::metadata::Orientation;
 use image::{DynamicImage, ImageFormat};
@@ -28,7 +28,8 @@ const WORKING_SIDE: u32 = LARGE_SIDE;
 /// How long an upload waits for a worker. After that, the thumbnails are generated in the background.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 /// How long an image waits for memory in the background. An upload does not wait for that.
-const JOB_PATIENCE: Duration = Duration::from_secs(20);
+const JOB_PATIENCE: Patience = Patience::in_background(Duration::from_secs(20));
+const NO_PATIENCE: Patience = Patience::up_to(Duration::ZERO);
 /// Side lengths of square thumbnails, in pixels. These are Slack's sizes.
 const SQUARE_SIDES: [u32; 3] = [64, 80, 160];
 
@@ -64,7 +65,7 @@ pub async fn add(
     let Ok(worker) = context.host.timeout(WAIT_MAX, Pipeline::of(store).thumbnails.worker()).await else {
         return Ok(());
     };
-    Box::pin(add_on((worker, Duration::ZERO), context, store, names, file)).await
+    Box::pin(add_on((worker, NO_PATIENCE), context, store, names, file)).await
 }
 
 /// Like [`add`], for the file's job, which waits for a worker and for memory.
@@ -80,7 +81,7 @@ pub(super) async fn add_for_job(
 
 /// Generates and stores the thumbnails on this worker. It waits at most `patience` for each lease on memory.
 async fn add_on(
-    (worker, patience): (Worker, Duration),
+    (worker, patience): (Worker, Patience),
     context: &Context,
     store: &FileStore,
     names: &BlobNames,
@@ -113,7 +114,7 @@ async fn add_on(
             return Ok(());
         }
         // The file's job tries again.
-        Err(ExtractError::Unavailable(_)) if patience.is_zero() => return Ok(()),
+        Err(ExtractError::Unavailable(_)) if patience == NO_PATIENCE => return Ok(()),
         Err(ExtractError::Unavailable(why)) => {
             tracing::warn!(file = file.id, why, "cannot convert an image; storing it without thumbnails");
             return Ok(());

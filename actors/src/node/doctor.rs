@@ -130,7 +130,14 @@ impl Doctor {
             join4(examined, store, files, Box::pin(check_health(node))).await;
 
         let mut findings = examined.unwrap_or_default();
-        findings.extend([store, files, Finding::ok("cluster", "no node, cell or region has an issue")]);
+        findings.extend([
+            store,
+            files,
+            Finding::ok(
+                "cluster",
+                "the nodes, cells and regions reach each other, and every slot has an owner",
+            ),
+        ]);
         // An issue replaces the results of the same check that have found nothing.
         let is_harmless = |own: &Finding| matches!(own.status, Status::Ok | Status::Skipped);
         findings.retain(|own| !is_harmless(own) || health.iter().all(|issue| issue.check != own.check));
@@ -173,7 +180,8 @@ async fn check_files(node: &Node) -> Finding {
             CHECK,
             format!("uploads do not work: {error}"),
             format!(
-                "Check that {location} is mounted, has room, and may be changed by the node's user throughout"
+                "Check that {location} is this store's volume, is mounted, has room, and may be changed by the node's \
+                 user throughout"
             ),
         ),
         Ok(Ok((sampled, missing))) => match missing.first() {
@@ -184,7 +192,7 @@ async fn check_files(node: &Node) -> Finding {
             Some(first) => Finding::problem(
                 CHECK,
                 format!(
-                    "{} of {sampled} sampled files are missing from {location}, such as {first}",
+                    "{} of {sampled} sampled files are missing or cut in {location}, such as {first}",
                     missing.len()
                 ),
                 "Copy them back from a backup, whose folder `files` has the same layout, or delete the files in Waggle",
@@ -204,6 +212,10 @@ async fn check_health(node: &Node) -> Vec<Finding> {
             Topic::Mail => ("mail", "Email and Web Push"),
             Topic::Disk => ("disk", DATA_PAGE),
             Topic::Files => ("files", DATA_PAGE),
+            Topic::Jobs => ("files", "File pipeline"),
+            Topic::Restore if node.is_rehearsal() => {
+                return Finding::new("restore", status, text, "Delete this copy after the drill".to_owned());
+            }
             Topic::Restore => ("restore", DATA_PAGE),
         };
         let remedy = format!(

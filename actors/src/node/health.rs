@@ -26,6 +26,8 @@ pub(super) enum Topic {
     Disk,
     Memory,
     Files,
+    /// Jobs on files that are set aside.
+    Jobs,
     Mail,
     Restore,
 }
@@ -92,7 +94,7 @@ impl Node {
         warnings.add(Topic::Store, self.store_warnings());
         warnings.add(Topic::Cluster, self.overview().health_warning());
         warnings.add(Topic::Clock, future_logs.into_iter().chain(self.held_retention_warning()));
-        warnings.add(Topic::Files, set_aside);
+        warnings.add(Topic::Jobs, set_aside);
         Health { issues, warnings, gray_cells, storing_regions }
     }
 

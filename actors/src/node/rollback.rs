@@ -2,21 +2,18 @@
 
 use super::Node;
 use super::health::READ_TIMEOUT;
+use actors_admin::store_identity::{self, REPORTED_FOR_US};
 use actors_admin::{AdminError, arguments, define_commands, define_results, usage};
-use actors_audit::notes;
 use actors_channel::extensions::Service;
 use actors_model::calendar::format_day;
 use actors_store::rollback::{Cause, Rollback};
-use actors_store::{LogId, StoreError, audit_log};
+use actors_store::{LogId, StoreError};
 use cluster::jobs::{Job, JobError, Next, Work};
 use cluster::node::NodeId;
 use proto::ts::Micros;
-use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 const MINUTE_US: Micros = 60_000_000;
-/// The time for which `health` and the log of each start report a rollback, unless an operator confirms it.
-const REPORTED_FOR_US: Micros = 7 * 24 * 60 * MINUTE_US;
 /// Interval at which a node looks for the confirmation, to end the alert.
 const CONFIRMATION_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -46,19 +43,6 @@ define_results! {
     }
 }
 
-/// The stored record of the rollback that an operator has dealt with.
-#[derive(PartialEq, Serialize, Deserialize)]
-struct Confirmation {
-    tag: u16,
-    at_us: Micros,
-}
-
-impl Confirmation {
-    fn of(rollback: Rollback) -> Self {
-        Self { tag: rollback.tag, at_us: rollback.at_us }
-    }
-}
-
 impl ConfirmRestore {
     async fn apply(self, node: &Node) -> Result<ConfirmedRestore, AdminError> {
         let context = &node.context;
@@ -71,8 +55,7 @@ impl ConfirmRestore {
             );
         }
 
-        let confirmation = Confirmation::of(rollback);
-        notes::write(&context.host, &context.store, audit_log::confirmed_rollback(), &confirmation).await?;
+        store_identity::confirm(&context.host, &context.store, rollback).await?;
         set_gauge(0);
         Ok(ConfirmedRestore { went_back_us: rollback.at_us })
     }
@@ -124,8 +107,7 @@ impl Node {
     }
 
     async fn is_confirmed(&self, rollback: Rollback) -> Result<bool, StoreError> {
-        let confirmed = notes::read(&*self.context.store, &audit_log::confirmed_rollback()).await?;
-        Ok(confirmed == Some(Confirmation::of(rollback)))
+        store_identity::is_confirmed(&*self.context.store, rollback).await
     }
 
     /// Returns the warning about a rehearsal, or about a recent rollback that is not known to be confirmed.
@@ -177,7 +159,7 @@ fn format_minute(us: Micros) -> String {
 #[doc(hidden)]
 pub fn describe_lost_period(since_us: Option<Micros>) -> String {
     let began = match since_us {
-        Some(since_us) => format!("on {}, when the backup was taken", format_minute(since_us)),
+        Some(since_us) => format!("on {}", format_minute(since_us)),
         None => "with the state to which the store has returned".to_owned(),
     };
     format!(

@@ -51,7 +51,7 @@ mod frame {
     pub(super) const ENTRY: u8 = b'E';
     /// Continues the current entry.
     pub(super) const DATA: u8 = b'D';
-    /// Abandons the current entry, because its file was deleted while it was read.
+    /// Abandons the current entry, because its file was deleted while it was read, or is damaged.
     pub(super) const ABANDON: u8 = b'A';
     /// Names an earlier entry whose file was deleted before the snapshot.
     pub(super) const OBSOLETE: u8 = b'O';
@@ -86,6 +86,16 @@ pub struct Summary {
     /// The mark of the store's file storage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file_storage: Option<String>,
+    /// The start of the lost period of a recent restore that no operator had confirmed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_since_us: Option<u64>,
+}
+
+impl Summary {
+    /// Returns the start of the period that a restore of this backup loses.
+    pub fn lost_period_start(&self) -> u64 {
+        self.lost_since_us.map_or(self.created_us, |earlier| earlier.min(self.created_us))
+    }
 }
 
 /// The archive's table of contents. Unlike the ZIP directory, it has a checksum.

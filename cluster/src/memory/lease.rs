@@ -92,6 +92,31 @@ impl Need {
     }
 }
 
+/// How long work waits for a lease.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Patience {
+    time: Duration,
+    is_background: bool,
+}
+
+impl Patience {
+    /// Describes work for which nobody waits. Its time starts only when no lasting work holds memory.
+    pub const fn in_background(time: Duration) -> Self {
+        Self { time, is_background: true }
+    }
+
+    /// Describes work that waits at most this long.
+    pub const fn up_to(time: Duration) -> Self {
+        Self { time, is_background: false }
+    }
+}
+
+impl From<Duration> for Patience {
+    fn from(time: Duration) -> Self {
+        Self::up_to(time)
+    }
+}
+
 /// The memory budget has no room for a piece of work, which has not started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("it needs {} MiB of memory, and the node's budget has room for {} MiB", needed.div_ceil(1 << 20), room >> 20)]
@@ -115,17 +140,21 @@ impl Lease {
         Self { memory: host.memory().clone(), bytes: 0, kind: Kind::Request, child: None }
     }
 
-    /// Waits at most `patience` for a lease.
-    pub async fn take(host: &Host, need: Need, patience: Duration) -> Result<Self, NoRoom> {
+    /// Waits for a lease.
+    pub async fn take(host: &Host, need: Need, patience: impl Into<Patience>) -> Result<Self, NoRoom> {
+        let patience = patience.into();
         let mut lease = Self { memory: host.memory().clone(), bytes: 0, kind: need.kind, child: None };
         let Some(budget) = host.memory().budget.get() else {
             lease.add(&mut host.memory().leased.lock(), need.max);
             return Ok(lease);
         };
 
-        let until = host.monotonic() + patience;
+        let mut until = host.monotonic() + patience.time;
         let can_ever_fit = need.min <= Leased::default().room(budget, 0, need.kind);
         loop {
+            if patience.is_background && host.memory().leased.lock().bytes[Kind::Lasting as usize] > 0 {
+                until = host.monotonic() + patience.time;
+            }
             match lease.try_fill(budget, host.resident_bytes().unwrap_or(0), need) {
                 Ok(()) => return Ok(lease),
                 Err(_) if can_ever_fit && host.monotonic() < until => host.sleep(POLL_INTERVAL).await,
@@ -259,6 +288,18 @@ mod tests {
         );
         drop(brief);
         assert_eq!(take(Need::between(100, 50_000)).await.unwrap().bytes(), 5100);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn background_work_outwaits_lasting_work() {
+        let host = host();
+        let lasting = Lease::take(&host, Need::exactly(5000).lasting(), PATIENCE).await.unwrap();
+        let finish = async {
+            host.sleep(10 * PATIENCE).await;
+            drop(lasting);
+        };
+        let waiting = Lease::take(&host, Need::exactly(5000), Patience::in_background(PATIENCE));
+        assert!(join(finish, waiting).await.1.is_ok());
     }
 
     #[tokio::test(start_paused = true)]

@@ -123,6 +123,10 @@ impl ReadFile {
         else {
             return missing("its content is missing from the file storage");
         };
+        if reader.size != file.size {
+            return missing("its content in the file storage has another size");
+        }
+
         let content = BASE64_STANDARD.encode(reader.read_to_end().await.map_err(unavailable)?);
         let next = (end < file.size).then_some(end);
         let piece = Some(FilePiece { name: file.name, size: file.size, content, next });

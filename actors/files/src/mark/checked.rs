@@ -16,7 +16,6 @@ use actors_store::identity::StoreIdentity;
 use bytes::Bytes;
 use cluster::jobs::{Job, JobError, Next, Work};
 use futures::FutureExt;
-use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,7 +37,7 @@ struct State {
     /// The time and the result of the last check.
     last: Option<(Duration, Result<(), BlobError>)>,
     /// Blobs that the storage lacked, and when they were picked. Picking them takes many reads.
-    sample: Option<(Duration, BTreeSet<String>)>,
+    sample: Option<(Duration, sample::Sample)>,
 }
 
 struct Shared {
@@ -200,7 +199,7 @@ impl CheckedStorage {
         // A deletion removes the row before the content, so a file that is still listed afterwards was lost.
         if !missing.is_empty() {
             let later = sample::blobs(context).await.map_err(store_failed)?;
-            missing.retain(|name| later.contains(name));
+            missing.retain(|name| later.contains_key(name));
         }
         Ok((names.len(), missing))
     }

@@ -1,12 +1,12 @@
 //! Picks some of a store's files, to see whether a file storage has them.
 
 use crate::blobs::{BlobError, BlobStore};
-use crate::inventory;
+use crate::inventory::{self, Recorded};
 use actors_context::{Context, Pages};
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
 use proto::v1::ItemKind;
 use proto::v1::item_row::What;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 /// The size of a sample, and the number of one user's newest files in it.
 const BLOBS_MAX: usize = 32;
@@ -14,12 +14,15 @@ const FILES_PER_USER: usize = 8;
 /// Maximum number of workspaces and users that are searched. A store without a file among them counts as having none.
 const READS_MAX: usize = 2000;
 
-/// Returns the names of some blobs that the file storage must have.
-pub(super) async fn blobs(context: &Context) -> Result<BTreeSet<String>, StoreError> {
+/// The names of blobs, each with its size if that is known.
+pub(super) type Sample = BTreeMap<String, Option<u64>>;
+
+/// Returns some blobs that the file storage must have.
+pub(super) async fn blobs(context: &Context) -> Result<Sample, StoreError> {
     let store = &context.store;
-    let mut names = BTreeSet::new();
+    let mut names = Sample::new();
     let mut reads = 0;
-    let mut is_enough = |names: &BTreeSet<String>| {
+    let mut is_enough = |names: &Sample| {
         reads += 1;
         names.len() >= BLOBS_MAX || reads > READS_MAX
     };
@@ -39,12 +42,13 @@ pub(super) async fn blobs(context: &Context) -> Result<BTreeSet<String>, StoreEr
                 if is_enough(&names) {
                     return Ok(names);
                 }
-                names.extend(inventory::of_photo(&workspace, &user, &row).pop());
+                names.extend(inventory::of_photo(&workspace, &user, &row).pop().map(|name| (name, None)));
 
                 let log = LogId::of_user(&workspace, &user);
                 for (_, item) in store.items(&log, ItemKind::File, None, FILES_PER_USER).await?.rows {
                     let Some(What::KeptFile(kept)) = item.what else { continue };
-                    names.extend(kept.file.and_then(|file| inventory::of_file(&workspace, &file).pop()));
+                    let recorded = kept.file.and_then(|file| Recorded::of(&workspace, &file));
+                    names.extend(recorded.map(|(name, recorded)| (name, Some(recorded.size))));
                 }
             }
         }
@@ -52,14 +56,12 @@ pub(super) async fn blobs(context: &Context) -> Result<BTreeSet<String>, StoreEr
     Ok(names)
 }
 
-/// Returns those of the blobs that a storage lacks.
-pub(super) async fn missing(
-    blobs: &dyn BlobStore,
-    names: &BTreeSet<String>,
-) -> Result<Vec<String>, BlobError> {
+/// Returns those of the blobs that a storage lacks, or has with another size.
+pub(super) async fn missing(blobs: &dyn BlobStore, names: &Sample) -> Result<Vec<String>, BlobError> {
     let mut missing = Vec::new();
-    for name in names {
-        if blobs.read(name, Some(0..0)).await?.is_none() {
+    for (name, size) in names {
+        let found = blobs.read(name, Some(0..0)).await?;
+        if found.is_none_or(|found| size.is_some_and(|size| size != found.size)) {
             missing.push(name.clone());
         }
     }

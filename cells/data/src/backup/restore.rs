@@ -53,7 +53,11 @@ impl Verified {
     }
 
     fn restored_with(&self, claim: Option<Claim>) -> RestoredBackup {
-        RestoredBackup { created_us: self.summary().created_us, is_rehearsal: self.is_rehearsal, claim }
+        RestoredBackup {
+            lost_since_us: self.summary().lost_period_start(),
+            is_rehearsal: self.is_rehearsal,
+            claim,
+        }
     }
 
     /// Records in the directory whether it holds a rehearsal, and that rehearsal's database. A rehearsal needs a

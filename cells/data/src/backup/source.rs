@@ -7,10 +7,12 @@
 use super::work_folder::WorkFolder;
 use super::{Database, FILES_PREFIX, FRAME_BYTES_MAX, ROWS_ENTRY, STALL_TIMEOUT, Staging, Summary, frame};
 use actors_admin::audit::{Action, AuditLog, Outcome};
+use actors_admin::store_identity::unconfirmed_loss;
 use actors_files::blobs::BlobStore;
-use actors_files::inventory;
+use actors_files::inventory::{self, ContentHash, Recorded};
 use actors_files::mark::Claim;
 use actors_store::identity::StoreIdentity;
+use actors_store::rollback::Rollback;
 use actors_store::{Store, StoreError};
 use anyhow::{Context, Result, bail};
 use cells_operator::caller;
@@ -19,8 +21,9 @@ use cells_store_redb::dump::{FORMAT, FileReference, RawRow, Snapshot};
 use cluster::host::Host;
 use futures::StreamExt;
 use proto::ts::Micros;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::Semaphore;
@@ -108,24 +111,32 @@ impl Source {
     }
 
     /// Takes a snapshot, and lists the blobs that it refers to.
-    async fn snapshot(&self, store: RedbStore) -> Result<(Snapshot, BTreeSet<String>)> {
+    async fn snapshot(&self, store: RedbStore) -> Result<(Snapshot, Blobs)> {
         self.blocking(move || {
             let snapshot = store.snapshot()?;
-            let mut names = BTreeSet::new();
-            snapshot.visit_files(|reference| {
-                names.extend(match reference {
-                    FileReference::File(workspace, file) => inventory::of_file(workspace, file),
-                    FileReference::User(workspace, user, row) => inventory::of_photo(workspace, user, row),
-                });
+            let mut names = Blobs::new();
+            let plain = |name: String| (name, None);
+            snapshot.visit_files(|reference| match reference {
+                FileReference::File(workspace, file) => {
+                    names.extend(inventory::of_file(workspace, file).into_iter().map(plain));
+                    names
+                        .extend(Recorded::of(workspace, file).map(|(name, recorded)| (name, Some(recorded))));
+                }
+                FileReference::User(workspace, user, row) => {
+                    names.extend(inventory::of_photo(workspace, user, row).into_iter().map(plain));
+                }
             })?;
             snapshot.visit_emoji(|workspace, emoji| {
-                names.extend(actors_files::emoji::blob(workspace, &emoji.url))
+                names.extend(actors_files::emoji::blob(workspace, &emoji.url).map(plain))
             })?;
             Ok((snapshot, names))
         })
         .await
     }
 }
+
+/// The names of blobs, each with what is known of its content.
+type Blobs = BTreeMap<String, Option<Recorded>>;
 
 /// One backup in progress.
 struct Sender {
@@ -188,10 +199,15 @@ impl Sender {
         let mut absent_before = BTreeSet::new();
         for _ in 0..SNAPSHOTS_MAX {
             let (store, created_us) = self.current_store(staging).await?;
+            // A store in which these records are damaged needs its backup too.
+            if Rollback::read(&store).await.ok().flatten().is_some_and(|rollback| rollback.is_rehearsal) {
+                bail!("this store is a rehearsal, and its backup could be taken for one of the real server");
+            }
+
             let (snapshot, names) = self.source.snapshot(store.clone()).await?;
             let mut absent = BTreeSet::new();
-            for name in &names {
-                if !self.sent.contains(name) && !self.send_blob(name).await? {
+            for (name, recorded) in &names {
+                if !self.sent.contains(name) && !self.send_blob(name, recorded.as_ref()).await? {
                     absent.insert(name.clone());
                 }
             }
@@ -201,20 +217,21 @@ impl Sender {
                 absent_before = absent;
                 continue;
             }
-            let obsolete: Vec<String> = self.sent.difference(&names).cloned().collect();
+            let obsolete: Vec<String> =
+                self.sent.iter().filter(|name| !names.contains_key(*name)).cloned().collect();
             for name in obsolete {
                 self.send(frame::OBSOLETE, format!("{FILES_PREFIX}{name}").as_bytes()).await?;
             }
             let files = (names.len() - absent.len()) as u64;
             let mut summary = Summary { created_us, store_format: FORMAT, files, ..Summary::default() };
             summary.gaps = absent.len() as u64;
-            // A store in which these records are damaged needs its backup too.
+            summary.lost_since_us = unconfirmed_loss(&store, created_us).await.ok().flatten();
             summary.store = StoreIdentity::read(&store).await.ok().flatten().map(|store| store.to_string());
             summary.file_storage = Claim::read(&store).await.ok().flatten().map(|claim| claim.mark);
             summary.warnings.extend(absent.first().map(|first| {
                 format!(
-                    "{} stored files are missing on the node and therefore in the backup, such as {first}. Check \
-                     files.store or files.folder on that node",
+                    "{} stored files are missing or changed on the node, and therefore missing in the backup, such \
+                     as {first}. Check files.store or files.folder on that node",
                     absent.len()
                 )
             }));
@@ -226,21 +243,33 @@ impl Sender {
         )
     }
 
-    /// Sends a blob. Returns false if it does not exist, or ceases to exist while it is read.
-    async fn send_blob(&mut self, name: &str) -> Result<bool> {
+    /// Sends a blob. Returns false if it does not exist, ceases to exist while it is read, or is not as recorded.
+    async fn send_blob(&mut self, name: &str, recorded: Option<&Recorded>) -> Result<bool> {
         let Some(blobs) = self.source.blobs.clone() else { return Ok(false) };
         let failed = || format!("cannot read the stored file {name}");
         let Some(mut reader) = blobs.read(name, None).await.with_context(failed)? else { return Ok(false) };
+        if recorded.is_some_and(|recorded| recorded.size != reader.size) {
+            return Ok(false);
+        }
+
         self.send(frame::ENTRY, format!("{FILES_PREFIX}{name}").as_bytes()).await?;
+        let mut hash = ContentHash::default();
         while let Some(piece) = reader.pieces.next().await {
             match piece {
-                Ok(piece) => self.send_data(&piece).await?,
+                Ok(piece) => {
+                    hash.add(&piece);
+                    self.send_data(&piece).await?;
+                }
                 Err(error) if blobs.read(name, Some(0..0)).await.with_context(failed)?.is_some() => {
                     return Err(error).with_context(failed);
                 }
                 Err(_) => return self.send(frame::ABANDON, &[]).await.map(|()| false),
             }
         }
+        if recorded.is_some_and(|recorded| !recorded.matches(hash)) {
+            return self.send(frame::ABANDON, &[]).await.map(|()| false);
+        }
+
         self.sent.insert(name.to_owned());
         Ok(true)
     }

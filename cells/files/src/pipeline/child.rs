@@ -2,7 +2,7 @@
 
 use actors_files::text::ExtractError;
 use cluster::host::Host;
-use cluster::memory::{Lease, Need};
+use cluster::memory::{Lease, Need, Patience};
 use futures::{FutureExt, future::BoxFuture};
 use std::io;
 use std::process::Stdio;
@@ -14,7 +14,7 @@ use tokio::process::{Child, Command};
 const CPU_SECONDS_MAX: u64 = 20;
 const TIME_MAX: Duration = Duration::from_secs(120);
 /// How long a child waits for memory. That is a part of [`TIME_MAX`].
-const PATIENCE: Duration = Duration::from_secs(60);
+const PATIENCE: Patience = Patience::in_background(Duration::from_secs(60));
 /// Maximum size of a child's error message, in bytes.
 const ERROR_BYTES_MAX: u64 = 500;
 

@@ -188,7 +188,7 @@ impl Restore {
         drop(progress);
         let summary = verified.summary().clone();
         if !self.rehearsal {
-            eprintln!("waggle: {}", describe_lost_period(Some(summary.created_us)));
+            eprintln!("waggle: {}", describe_lost_period(Some(summary.lost_period_start())));
         }
         Ok(summary)
     }

@@ -5,7 +5,7 @@ use crate::backup::FILES_PREFIX;
 use actors_files::blobs::BlobStore;
 use actors_files::mark::{self, Claim, MARK_BLOB};
 use actors_store::identity::StoreIdentity;
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use cells_config::Config;
 use cells_files::blobs::FolderBlobs;
 use cells_files::blobs::s3::S3Blobs;
@@ -54,6 +54,18 @@ async fn fill(
     (blobs, location): (&dyn BlobStore, String),
     progress: &ProgressBar,
 ) -> Result<Option<Claim>> {
+    let found = mark::read(blobs).await?.filter(|_| !backup.is_rehearsal);
+    match (&found, &backup.manifest.summary.file_storage) {
+        (Some(found), Some(own)) if found != own => bail!(
+            "the file storage {location} belongs to another store. Nothing was written. Restore to an empty folder or \
+             bucket, or remove its file {MARK_BLOB} if no other server uses it"
+        ),
+        (Some(_), None) => eprintln!(
+            "waggle: warning: this backup does not name its file storage. Check that no other server uses {location}"
+        ),
+        _ => {}
+    }
+
     let mut absent = Vec::new();
     for name in backup.manifest.blobs.clone() {
         if !backup.is_stored(blobs, &name).await? {
