@@ -248,7 +248,9 @@ class Restores(Installation):
         foreign = self.folder()
         self.node(f"files.folder={foreign}")
         until((foreign / "waggle-store").exists, "the other store's mark")
-        done = self.server.run("admin", "restore", self.backup(), "--data", self.folder(), "--set", f"files.folder={foreign}")
+        done = self.server.run(
+            "admin", "restore", self.backup(), "--data", self.folder(), "--set", f"files.folder={foreign}"
+        )
         self.assertIn(b"belongs to another store", done.stderr)
         self.assertEqual([file.name for file in foreign.rglob("*") if file.is_file()], ["waggle-store"])
 

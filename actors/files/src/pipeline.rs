@@ -33,8 +33,6 @@ use std::time::Duration;
 
 /// Maximum number of jobs in a node's memory. Further ones wait in the store.
 const JOBS_MAX: usize = 1000;
-/// In a cluster, a recovered job starts after a random time of up to this many milliseconds.
-const STAGGER_MS_MAX: u64 = 2000;
 /// The first and the longest delay before a failed job is retried.
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
 const BACKOFF_MAX: Duration = Duration::from_secs(15);
@@ -237,18 +235,11 @@ fn submit(context: &Context, store: &FileStore, file: (WorkspaceId, FileId), ori
         is_slow: false,
         has_scan_failed: false,
     };
-    // All gateways find a job at the same tick. The first to begin keeps the others from it.
-    let is_contested = origin != Origin::Upload && job.context.placement.is_clustered();
-    let delay_ms = if is_contested { host.entropy().below(STAGGER_MS_MAX) } else { 0 };
-    host.spawn("file job", run(job, Duration::from_millis(delay_ms)));
+    host.spawn("file job", run(job));
 }
 
 /// Repeats a job until it succeeds.
-async fn run(mut job: Job, delay: Duration) {
-    if !delay.is_zero() {
-        job.context.host.sleep(delay).await;
-    }
-
+async fn run(mut job: Job) {
     let file = (job.workspace.clone(), job.id.clone());
     let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
     let is_refill_due = loop {

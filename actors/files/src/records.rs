@@ -83,6 +83,11 @@ impl Rows {
         Self { log: log(&shard.expect("a key is hexadecimal"), "JOBS"), prefix: "job:".to_owned() }
     }
 
+    /// Returns the unfinished runs of the job with this key, by their numbers.
+    pub(super) fn runs(key: &str) -> Self {
+        Self { prefix: format!("run:{key}:"), ..Self::jobs(key) }
+    }
+
     /// Returns the unfinished jobs that nodes of earlier releases have recorded.
     pub(super) fn unsharded_jobs() -> Self {
         Self { log: shared_log("JOBS"), prefix: "job:".to_owned() }

@@ -22,11 +22,13 @@ pub trait Record: Sync {
     /// The reason that the store failed.
     type Error;
 
-    /// Returns the unfinished runs, or `None` if the job has no record.
-    fn runs(&self) -> BoxFuture<'_, Result<Option<Vec<JobRun>>, Self::Error>>;
-    /// Replaces the unfinished runs, unless the record is gone.
-    fn set_runs(&self, runs: Vec<JobRun>) -> BoxFuture<'_, Result<(), Self::Error>>;
-    /// Moves the record to where no node runs it, and where operators see it.
+    /// Returns the unfinished runs, in the order of their numbers, which start at 0.
+    fn runs(&self) -> BoxFuture<'_, Result<Vec<JobRun>, Self::Error>>;
+    /// Adds a run, unless one has this number. Of concurrent calls, exactly one returns true.
+    fn add_run(&self, number: usize, run: JobRun) -> BoxFuture<'_, Result<bool, Self::Error>>;
+    /// Removes the last run, which has this number.
+    fn remove_run(&self, number: usize) -> BoxFuture<'_, Result<(), Self::Error>>;
+    /// Moves the record to where no node runs it, and where operators see it. Its runs stay.
     fn set_aside(&self) -> BoxFuture<'_, Result<(), Self::Error>>;
 }
 
@@ -88,34 +90,39 @@ impl Steps {
         record: &R,
         step: impl Future<Output = T>,
     ) -> Result<T, Stopped<R::Error>> {
-        let Some(first_runs) = record.runs().await? else { return Ok(step.await) };
-        let is_suspect = first_runs.iter().any(|run| nodes.has_died(run));
-        // The semaphore is never closed. The record may change during the wait.
-        let _alone = if is_suspect { self.suspects.acquire().await.ok() } else { None };
-        let runs = if is_suspect { record.runs().await? } else { Some(first_runs) };
-        let mut runs = runs.ok_or(Stopped::Elsewhere)?;
+        let mut runs = record.runs().await?;
+        let mut _alone = None;
+        if runs.iter().any(|run| nodes.has_died(run)) {
+            // The semaphore is never closed. The record may change during the wait.
+            _alone = self.suspects.acquire().await.ok();
+            runs = record.runs().await?;
+        }
 
+        // The node's own run is left over from a write whose outcome was unknown.
         let own = nodes.own_run();
-        runs.retain(|run| *run != own);
+        let is_recorded = runs.pop_if(|run| *run == own).is_some();
         if !runs.iter().all(|run| nodes.has_died(run)) {
             return Err(Stopped::Elsewhere);
         }
-        if runs.len() >= DEATHS_MAX {
+        let deaths = runs.len();
+        if deaths >= DEATHS_MAX {
             record.set_aside().await?;
             return Err(Stopped::SetAside);
         }
-        record.set_runs([runs.clone(), vec![own]].concat()).await?;
+        if !is_recorded && !record.add_run(deaths, own).await? {
+            return Err(Stopped::Elsewhere);
+        }
 
         // Deaths stay in the record, because the step that has caused them may be a later one of this job.
         match select(pin!(step), pin!(until_draining(host))).await {
             Either::Left((result, _)) => {
                 // If this fails, the result is still good. The job's next step or its end clears the run.
-                let _ = record.set_runs(runs).await;
+                let _ = record.remove_run(deaths).await;
                 Ok(result)
             }
             // A clean stop cancels the step, and is no death.
             Either::Right(((), step)) => {
-                let _ = record.set_runs(runs).await;
+                let _ = record.remove_run(deaths).await;
                 Ok(step.await)
             }
         }
@@ -137,21 +144,30 @@ mod tests {
     use futures::future::{pending, ready};
     use parking_lot::Mutex;
 
-    /// The record is `None` once it is set aside.
-    struct InMemory(Mutex<Option<Vec<JobRun>>>);
+    #[derive(Default)]
+    struct InMemory {
+        runs: Mutex<Vec<JobRun>>,
+        is_set_aside: Mutex<bool>,
+    }
 
     impl Record for InMemory {
         type Error = ();
 
-        fn runs(&self) -> BoxFuture<'_, Result<Option<Vec<JobRun>>, ()>> {
-            ready(Ok(self.0.lock().clone())).boxed()
+        fn runs(&self) -> BoxFuture<'_, Result<Vec<JobRun>, ()>> {
+            ready(Ok(self.runs.lock().clone())).boxed()
         }
-        fn set_runs(&self, runs: Vec<JobRun>) -> BoxFuture<'_, Result<(), ()>> {
-            *self.0.lock() = Some(runs);
+        fn add_run(&self, number: usize, run: JobRun) -> BoxFuture<'_, Result<bool, ()>> {
+            let mut runs = self.runs.lock();
+            assert_eq!(runs.len(), number);
+            runs.push(run);
+            ready(Ok(true)).boxed()
+        }
+        fn remove_run(&self, number: usize) -> BoxFuture<'_, Result<(), ()>> {
+            self.runs.lock().truncate(number);
             ready(Ok(())).boxed()
         }
         fn set_aside(&self) -> BoxFuture<'_, Result<(), ()>> {
-            *self.0.lock() = None;
+            *self.is_set_aside.lock() = true;
             ready(Ok(())).boxed()
         }
     }
@@ -159,7 +175,7 @@ mod tests {
     /// Runs steps, each on a new incarnation of a node. Only the node `slow` outlives its step. Returns whether the job
     /// is set aside.
     async fn is_set_aside_after(history: &[(&str, &str)]) -> bool {
-        let record = InMemory(Mutex::new(Some(Vec::new())));
+        let record = InMemory::default();
         for (boot, (name, outcome)) in (1..).zip(history.iter().chain([&("last", "finishes")])) {
             let host = paused::host();
             let me = Node {
@@ -180,7 +196,7 @@ mod tests {
                 .timeout(Duration::from_secs(9), Steps::default().run(&host, &nodes, &record, step))
                 .await;
             if ended == Ok(Err(Stopped::SetAside)) {
-                return record.0.lock().is_none();
+                return *record.is_set_aside.lock();
             }
         }
         false

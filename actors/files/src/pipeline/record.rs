@@ -7,7 +7,7 @@ use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_store::{READ_ROWS_MAX, StoreError};
-use cluster::jobs::stored::{Nodes, Record, Stopped};
+use cluster::jobs::stored::{DEATHS_MAX, Nodes, Record, Stopped};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use proto::id::{FileId, WorkspaceId};
@@ -32,12 +32,10 @@ impl JobRecord<'_> {
         if self.is_unsharded { Rows::unsharded_jobs() } else { Rows::jobs(&self.key()) }
     }
 
-    fn with_runs(&self, runs: Vec<JobRun>) -> FileRecord {
-        let workspace = self.workspace.to_string();
-        FileRecord { file: self.id.to_string(), workspace, runs, ..FileRecord::default() }
-    }
-
+    /// Removes the record of a job that has ended.
     pub(super) async fn remove(&self) -> Result<(), Failure> {
+        // The runs go first, because nothing would find them afterwards.
+        forget_runs(self.context, &self.key()).await?;
         Ok(self.rows().remove(self.context, &self.key()).await?)
     }
 
@@ -53,24 +51,35 @@ impl JobRecord<'_> {
 impl Record for JobRecord<'_> {
     type Error = Failure;
 
-    fn runs(&self) -> BoxFuture<'_, Result<Option<Vec<JobRun>>, Failure>> {
-        async { Ok(self.rows().get(&*self.context.store, &self.key()).await?.map(|job| job.runs)) }.boxed()
-    }
-
-    fn set_runs(&self, runs: Vec<JobRun>) -> BoxFuture<'_, Result<(), Failure>> {
+    fn runs(&self) -> BoxFuture<'_, Result<Vec<JobRun>, Failure>> {
         async {
-            self.rows().put(self.context, &self.key(), self.with_runs(runs), PutCondition::Present).await?;
-            Ok(())
+            let rows = Rows::runs(&self.key()).list(&*self.context.store, "", DEATHS_MAX).await?;
+            Ok(rows.into_iter().filter_map(|(_, _, row)| row.run).collect())
         }
         .boxed()
+    }
+
+    fn add_run(&self, number: usize, run: JobRun) -> BoxFuture<'_, Result<bool, Failure>> {
+        async move {
+            let row = FileRecord { run: Some(run), ..FileRecord::default() };
+            Ok(Rows::runs(&self.key())
+                .put(self.context, &number.to_string(), row, PutCondition::Absent)
+                .await?)
+        }
+        .boxed()
+    }
+
+    fn remove_run(&self, number: usize) -> BoxFuture<'_, Result<(), Failure>> {
+        async move { Ok(Rows::runs(&self.key()).remove(self.context, &number.to_string()).await?) }.boxed()
     }
 
     fn set_aside(&self) -> BoxFuture<'_, Result<(), Failure>> {
         async {
             // The new row comes first, so that a failure between the two writes loses no job.
-            let row = self.with_runs(Vec::new());
+            let workspace = self.workspace.to_string();
+            let row = FileRecord { file: self.id.to_string(), workspace, ..FileRecord::default() };
             Rows::jobs_set_aside().put(self.context, &self.key(), row, PutCondition::Either).await?;
-            self.remove().await?;
+            self.rows().remove(self.context, &self.key()).await?;
 
             tracing::error!(
                 workspace = %self.workspace, file = %self.id,
@@ -81,6 +90,15 @@ impl Record for JobRecord<'_> {
         }
         .boxed()
     }
+}
+
+/// Removes a job's runs, the last one first.
+async fn forget_runs(context: &Context, key: &str) -> Result<(), Failure> {
+    let rows = Rows::runs(key);
+    for (number, ..) in rows.list(&*context.store, "", DEATHS_MAX).await?.into_iter().rev() {
+        rows.remove(context, &number).await?;
+    }
+    Ok(())
 }
 
 /// Reads a page of the jobs that are set aside. Each has its key, and its file unless that has been deleted since.
@@ -112,6 +130,7 @@ pub async fn set_aside(context: &Context) -> Result<Vec<(WorkspaceId, FileId)>, 
 pub async fn retry_set_aside(context: &Context) -> Result<usize, Failure> {
     let mut retried = 0;
     for (key, file) in page(context).await? {
+        forget_runs(context, &key).await?;
         if let Some((workspace, id)) = file {
             restart(context, &workspace, &id).await?;
             retried += 1;
@@ -129,7 +148,10 @@ pub(super) async fn report(context: &Context) -> Result<(), Failure> {
     for (key, file) in page(context).await? {
         match file {
             Some(_) => left += 1,
-            None => Rows::jobs_set_aside().remove(context, &key).await?,
+            None => {
+                forget_runs(context, &key).await?;
+                Rows::jobs_set_aside().remove(context, &key).await?;
+            }
         }
     }
     metrics::gauge!("waggle_jobs_set_aside").set(left);

@@ -47,8 +47,6 @@ const UPLOADERS: usize = 3;
 const CONTENTS: [&str; 3] = ["malware", "minutes", "menu"];
 /// The content whose scan kills the node, as one does that needs more memory than the node has.
 const FATAL: &str = "huge photo";
-/// The number of nodes that it may kill. Two nodes that begin its job at the same moment miss each other's record.
-const KILLS_MAX: usize = DEATHS_MAX + 2;
 /// The time within which its job is set aside, once no other fault is active.
 const SET_ASIDE_WITHIN: Duration = Duration::from_secs(300);
 const LIMITS: FileLimits = FileLimits { size_max: 100, upload_ms: 15_000 };
@@ -236,7 +234,7 @@ async fn check_and_retry(owner: &Uploader, id: &FileId) -> Checked {
     world.sleep(SETTLED_WITHIN).await;
 
     let kills = scenario.state.lock().kills;
-    INVARIANT.check(kills <= KILLS_MAX, || format!("the job of {id} has killed {kills} nodes"))?;
+    INVARIANT.check(kills <= DEATHS_MAX, || format!("the job of {id} has killed {kills} nodes"))?;
     if exists(owner, id).await {
         INVARIANT.check(!owner.download(id, FATAL).await?, || format!("{id} is served without a scan"))?;
     }

@@ -130,7 +130,7 @@ fn of_reminder(reminder: &v1::Reminder) -> BelongsTo<'_> {
 /// Selects the unrecovered texts of an earlier failover, and the rows that keep a file's content from being removed.
 /// Drafts, calls and the other rows of the file pipeline are skipped.
 fn of_record<'a>(log: &LogId, record: &'a v1::FileRecord) -> Option<BelongsTo<'a>> {
-    let v1::FileRecord { file, workspace: _, sha256: _, text, text_seq: _, is_pending: _, runs: _ } = record;
+    let v1::FileRecord { file, workspace: _, sha256: _, text, text_seq: _, is_pending: _, run: _ } = record;
     if is_file_table(log, "REFERENCES") {
         return Some(BelongsTo::File(file));
     }
