@@ -13,12 +13,26 @@ import { englishTexts, translations } from "./catalogue.mjs";
 
 process.chdir(import.meta.dirname);
 
-/** Returns the emoji by category, each as its character, its names and its search words. */
+/**
+ * Returns the emoji by category, each as its character, its names and its search words. The names are Slack's, and then
+ * GitHub's, unless Slack gives those to another emoji.
+ */
 function emoji() {
+  const slack = JSON.parse(readFileSync("node_modules/emoji-datasource/emoji.json", "utf8"));
+  const taken = new Set(slack.flatMap((one) => one.short_names));
+  const plain = (char) => char.replaceAll("\ufe0f", "");
+  const github = new Map(gemoji.map((one) => [plain(one.emoji), one]));
+
   const categories = {};
-  for (const { category, emoji, names, tags } of gemoji) {
+  for (const { category, unified, short_names: names } of slack.toSorted((a, b) => a.sort_order - b.sort_order)) {
+    // These are the skin tones.
+    if (category === "Component") continue;
+
+    const char = String.fromCodePoint(...unified.split("-").map((digits) => Number.parseInt(digits, 16)));
+    const { names: aliases = [], tags = [] } = github.get(plain(char)) ?? {};
+    const all = [...names, ...aliases.filter((name) => !taken.has(name))];
     categories[category] ??= [];
-    categories[category].push([emoji, names.join(" "), tags.join(" ")]);
+    categories[category].push([char, all.join(" "), tags.join(" ")]);
   }
   return JSON.stringify(categories);
 }
@@ -33,7 +47,7 @@ function licenses(inputs) {
     const innermost = name.split("node_modules/").at(-1);
     return `==== ${innermost} ====\n\n${readFileSync(`node_modules/${name}/${file}`, "utf8").trim()}\n`;
   };
-  return [...new Set([...names, "gemoji", "pdfjs-dist"].map(notice))].sort().join("\n");
+  return [...new Set([...names, "emoji-datasource", "gemoji", "pdfjs-dist"].map(notice))].sort().join("\n");
 }
 
 const readPdfjs = (path) => readFileSync(`node_modules/pdfjs-dist/${path}`, "utf8");

@@ -287,6 +287,29 @@ class Imports(unittest.TestCase):
         self.assertEqual((summary["attached files"]["new"], sum(summary["skipped"].values())), (1, 3))
         self.assert_nothing_new(self.run_import(folder))
 
+    def test_what_the_markup_cannot_show_becomes_a_block(self) -> None:
+        rich = ["| a |\n|---|\n| 1 |", "```python\nprint(1)\n```", "これは**重要**です"]
+        plain = ["see https://a.example/__init__.py", "[ERROR]: timeout"]
+        posts = [post("ann", text, at) for at, text in enumerate(rich + plain)]
+        self.run_import([*BASE, *posts, post("ann", "Bob Ray", 9, type="system_add_to_channel")])
+
+        *messages, notice = self.history()
+        blocks = [[block["text"] for block in message.get("blocks", [])] for message in messages]
+        self.assertEqual(blocks, [[text] for text in rich] + [[], []])
+        self.assertEqual(self.texts()[3:5], ["see <https://a.example/__init__.py>", "[ERROR]: timeout"])
+        self.assertEqual((notice["subtype"], notice["text"]), ("me_message", "added Bob Ray to the channel"))
+
+    def test_a_channel_has_the_name_that_people_know_and_whole_links_in_its_topic(self) -> None:
+        shown = {"it": "IT部門", "q3-launch": "Customer Support", "off-topic": "Off Topic", "fun": "🎉"}
+        header = " | ".join(f"[Page](https://wiki.example/{'a' * 60}/{number})" for number in range(5))
+        channels = [channel(name, display_name=known, header=header) for name, known in shown.items()]
+        self.run_import([*BASE, *channels, post("ann", "ask in ~it", 0)])
+
+        found = self.conversations()
+        self.assertEqual(sorted(found), ["customer-support", "fun", "it部門", "off-topic", "plaza"])
+        self.assertEqual(self.texts(), [f"ask in <#{found['it部門']['id']}>"])
+        self.assertRegex(found["fun"]["topic"]["value"], r"^(<[^<>]+\|Page> \| )+$")
+
     def test_a_crowded_millisecond_loses_nothing(self) -> None:
         posts = [post("ann", f"m{number}", 0) for number in range(1100)]
         posts += [post("bob", "next", 1, replies=[said("ann", "too early", 0)]), posts[0]]

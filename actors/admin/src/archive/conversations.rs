@@ -388,13 +388,16 @@ fn description<'a>(
     counts: &mut ImportCounts,
 ) -> Option<(&'a str, String, Micros)> {
     let value = if source.is_string() { source } else { &source["value"] };
-    let text = multiline_text(value, TOPIC_CHARS_MAX);
+    let mut text = multiline_text(value, TOPIC_CHARS_MAX);
     let set_us = seconds(&source["last_set"]);
     if set_us <= local_us && (local_us != 0 || text.is_empty()) {
         return None;
     }
     if text != multiline_text(value, TOPIC_CHARS_MAX + 1) {
         counts.skip("topics and purposes: truncated");
+        // Half of a link would be shown as its markup, or lead to another page.
+        let open_link = text.rfind('<').filter(|at| !text[*at..].contains('>'));
+        text.truncate(open_link.unwrap_or(text.len()));
     }
     Some((source["creator"].as_str().unwrap_or_default(), text, set_us))
 }

@@ -18,7 +18,7 @@ const ATTACHMENTS_MAX: usize = 100;
 /// Maximum size of each of a bot's custom name, emoji and icon URL, in bytes.
 const IDENTITY_BYTES_MAX: usize = 8 * 1024;
 /// Maximum length of `markdown_text`, in characters (Slack's limit).
-pub(crate) const MARKDOWN_CHARS_MAX: usize = 12_000;
+pub(crate) const MARKDOWN_CHARS_MAX: usize = actors_model::markup::mattermost::BLOCK_CHARS_MAX;
 
 crate::api_args! {
     /// The content of a message.

@@ -1,9 +1,8 @@
 //! Translates a webhook's message from Mattermost's dialect, in which the text and the attachments are Markdown.
 
-use crate::chat::MARKDOWN_CHARS_MAX;
 use crate::{Call, access, args};
 use actors_model::idempotency::Args;
-use actors_model::markup::{from_markdown, mattermost};
+use actors_model::markup::mattermost;
 use actors_slack::failure::Failure;
 use serde_json::{Value, json};
 use std::cell::RefCell;
@@ -19,15 +18,14 @@ type Names = BTreeMap<(char, String), Option<String>>;
 pub(super) async fn translate(call: &Call, args: &mut Args) -> Result<(), Failure> {
     let names = look_up(call, names_in(args)).await?;
     let resolve = |sigil, name: &str| names.get(&(sigil, name.to_owned())).cloned().flatten();
-    let table = args::text(args, "text").filter(|text| mattermost::has_table(text));
-    let table = table.map(|text| mattermost::with_references(&text, &resolve));
+    let block = args::text(args, "text").and_then(|text| mattermost::translate(&text, &resolve).block);
     for text in markdown_in(args) {
-        *text = from_markdown(&mattermost::with_references(text, &resolve));
+        *text = mattermost::from_mattermost(text, &resolve);
     }
-    // Only a block can show a table. The text remains for notifications, search and other clients.
-    if let Some(table) = table.filter(|table| table.chars().count() <= MARKDOWN_CHARS_MAX) {
-        args.insert("blocks".into(), json!([{ "type": "markdown", "text": table }]));
+    if let Some(block) = block {
+        args.insert("blocks".into(), json!([{ "type": "markdown", "text": block }]));
     }
+
     for attachment in attachments(args).filter_map(Value::as_object_mut) {
         // Mattermost keeps a button's callback and its secrets from readers.
         attachment.remove("actions");
@@ -73,7 +71,7 @@ fn names_in(args: &mut Args) -> Names {
         None
     };
     for text in markdown_in(args) {
-        mattermost::with_references(text, &note);
+        mattermost::translate(text, &note);
     }
     names.into_inner()
 }

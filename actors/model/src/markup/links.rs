@@ -48,8 +48,7 @@ fn with_brackets(text: &str, prefixes: &[&str]) -> String {
     let mut before = ' ';
     let mut open_marks = Vec::new();
     while let Some(next) = rest.chars().next() {
-        let url = if before.is_ascii_alphanumeric() { None } else { url_at(rest, prefixes, &open_marks) };
-        let url = url.filter(|url| !(starts_with(url, WWW) && "@./-".contains(before)));
+        let url = url_after(rest, before, prefixes, &open_marks);
         let length = match next {
             '<' => reference(rest).map(|inside| inside.len() + 2),
             '`' => code_length(rest),
@@ -61,16 +60,31 @@ fn with_brackets(text: &str, prefixes: &[&str]) -> String {
             Some(url) => out.extend(["<", url, ">"]),
             None => out.push_str(taken),
         }
-        match open_marks.iter().position(|mark| *mark == next) {
-            Some(open) => _ = open_marks.swap_remove(open),
-            None if EMPHASIS.contains(&next) && !before.is_alphanumeric() => open_marks.push(next),
-            None if next == '\n' => open_marks.clear(),
-            None => {}
-        }
+        note_mark(&mut open_marks, before, next);
         before = taken.chars().next_back().unwrap_or(next);
         rest = remaining;
     }
     out
+}
+
+/// Keeps track of the emphasis marks that are open in a line.
+pub(super) fn note_mark(open_marks: &mut Vec<char>, before: char, next: char) {
+    match open_marks.iter().position(|mark| *mark == next) {
+        Some(open) => _ = open_marks.swap_remove(open),
+        None if EMPHASIS.contains(&next) && !before.is_alphanumeric() => open_marks.push(next),
+        None if next == '\n' => open_marks.clear(),
+        None => {}
+    }
+}
+
+/// Returns the web address, with or without a scheme, at the start of a text that follows this character.
+pub(super) fn bare_url_at<'a>(text: &'a str, before: char, open_marks: &[char]) -> Option<&'a str> {
+    url_after(text, before, &[SCHEMES[0], SCHEMES[1], WWW], open_marks)
+}
+
+fn url_after<'a>(text: &'a str, before: char, prefixes: &[&str], open_marks: &[char]) -> Option<&'a str> {
+    let url = if before.is_ascii_alphanumeric() { None } else { url_at(text, prefixes, open_marks) };
+    url.filter(|url| !(starts_with(url, WWW) && "@./-".contains(before)))
 }
 
 /// Returns the length of the code block or code span at the start of a text, if it is closed.

@@ -2,7 +2,8 @@
 //! inside code.
 
 use super::{escaped, is_url, linked, literal};
-use pulldown_cmark::{Event, LinkType, Options, Parser, Tag, TagEnd};
+use pulldown_cmark::{CodeBlockKind, Event, LinkType, Options, Parser, Tag, TagEnd};
+use std::ops::Range;
 
 /// Maximum indentation of a nested list, in levels.
 const LIST_INDENT_MAX: usize = 6;
@@ -11,19 +12,67 @@ const NOT_HTML: char = '\u{fdd0}';
 
 /// Returns the escaped markup for a Markdown text, with its URLs linked.
 pub fn from_markdown(markdown: &str) -> String {
+    convert(markdown).markup
+}
+
+/// A Markdown text in Slack's markup.
+pub(super) struct Conversion {
+    pub(super) markup: String,
+    /// Whether it has what that markup cannot show: a table, a language of code, or emphasis within a word.
+    pub(super) is_lossy: bool,
+}
+
+pub(super) fn convert(markdown: &str) -> Conversion {
     let source = markdown.replace(NOT_HTML, "").replace("<!", &format!("<{NOT_HTML}!"));
     let options = Options::ENABLE_STRIKETHROUGH | Options::ENABLE_TABLES | Options::ENABLE_TASKLISTS;
     let mut writer = MarkupWriter::default();
     for (event, range) in Parser::new_ext(&source, options).into_offset_iter() {
-        let (before, rest) = source.as_bytes().split_at(range.start);
-        let is_escaped = before.ends_with(b"\\") || rest.starts_with(b"&");
-        writer.write(event, is_escaped);
+        writer.write(event, Place { source: &source, range });
     }
-    match writer.out.replace(NOT_HTML, "").trim_end() {
+
+    let markup = match writer.out.replace(NOT_HTML, "").trim_end() {
         // Some Markdown, such as a link definition, renders as nothing.
         "" => literal(markdown.trim()),
         text => escaped(&linked(text, usize::MAX)),
+    };
+    Conversion { markup, is_lossy: writer.is_lossy }
+}
+
+/// The part of the source that an event stands for.
+struct Place<'a> {
+    source: &'a str,
+    range: Range<usize>,
+}
+
+impl Place<'_> {
+    fn text(&self) -> &str {
+        &self.source[self.range.clone()]
     }
+
+    /// Returns whether the author escaped the first character.
+    fn is_escaped(&self) -> bool {
+        self.source[..self.range.start].ends_with('\\') || self.text().starts_with('&')
+    }
+
+    /// Returns the author's marks around an emphasis that touches a word. Slack's would be shown as other characters.
+    fn marks_in_word(&self, length: usize) -> Option<&str> {
+        let touches_word = self.source[..self.range.start].ends_with(char::is_alphanumeric)
+            || self.source[self.range.end..].starts_with(char::is_alphanumeric);
+        self.text().get(..length).filter(|_| touches_word)
+    }
+
+    /// Returns the number that the author has given to a list item.
+    fn number(&self) -> Option<u64> {
+        self.text().trim_start().split(['.', ')']).next()?.parse().ok()
+    }
+}
+
+/// An open list with numbers.
+#[derive(Clone, Copy)]
+struct Numbers {
+    next: u64,
+    /// The author's number for the previous item.
+    written: Option<u64>,
 }
 
 #[derive(Default)]
@@ -35,21 +84,33 @@ struct MarkupWriter {
     quotes: Vec<usize>,
     /// The start of each open link's label, and its destination.
     links: Vec<(usize, String)>,
-    /// The next number of each open list, or `None` for bullets.
-    lists: Vec<Option<u64>>,
+    /// Each open list. `None` is one with bullets.
+    lists: Vec<Option<Numbers>>,
     /// The number of open headings and strong spans. Slack's bold does not nest.
     bold: usize,
     is_code: bool,
+    is_lossy: bool,
 }
 
 impl MarkupWriter {
-    /// Writes one event. `is_escaped` is true if the author escaped its first character.
-    fn write(&mut self, event: Event<'_>, is_escaped: bool) {
+    fn write(&mut self, event: Event<'_>, place: Place<'_>) {
+        let marks_in_word = match event {
+            Event::Start(Tag::Emphasis) | Event::End(TagEnd::Emphasis) => place.marks_in_word(1),
+            Event::Start(Tag::Strong | Tag::Strikethrough)
+            | Event::End(TagEnd::Strong | TagEnd::Strikethrough) => place.marks_in_word(2),
+            _ => None,
+        };
+        if let Some(marks) = marks_in_word {
+            self.is_lossy = true;
+            return self.out.push_str(marks);
+        }
+
         match event {
+            Event::Start(Tag::Item) => self.start_item(place.number()),
             Event::Start(tag) => self.start(tag),
             Event::End(tag) => self.end(tag),
             Event::Text(text) if self.is_code || !self.links.is_empty() => self.out.push_str(&literal(&text)),
-            Event::Text(text) if is_escaped => {
+            Event::Text(text) if place.is_escaped() => {
                 let (first, rest) = text.split_at(text.chars().next().map_or(0, char::len_utf8));
                 self.out.extend([literal(first).as_str(), rest]);
             }
@@ -71,7 +132,11 @@ impl MarkupWriter {
 
     fn start(&mut self, tag: Tag<'_>) {
         match tag {
-            Tag::Paragraph | Tag::HtmlBlock | Tag::Table(_) => self.separate(),
+            Tag::Paragraph | Tag::HtmlBlock => self.separate(),
+            Tag::Table(_) => {
+                self.separate();
+                self.is_lossy = true;
+            }
             Tag::Heading { .. } => {
                 self.separate();
                 self.start_bold();
@@ -81,16 +146,16 @@ impl MarkupWriter {
                 self.block_start = self.out.len();
                 self.quotes.push(self.out.len());
             }
-            Tag::CodeBlock(_) => {
+            Tag::CodeBlock(kind) => {
+                self.is_lossy |= matches!(kind, CodeBlockKind::Fenced(language) if !language.is_empty());
                 self.separate();
                 self.out.push_str("```\n");
                 self.is_code = true;
             }
             Tag::List(first) => {
                 self.separate();
-                self.lists.push(first);
+                self.lists.push(first.map(|next| Numbers { next, written: None }));
             }
-            Tag::Item => self.start_item(),
             Tag::TableRow => self.out.push('\n'),
             Tag::Strong => self.start_bold(),
             Tag::Emphasis => self.out.push('_'),
@@ -139,13 +204,15 @@ impl MarkupWriter {
         self.bold += 1;
     }
 
-    fn start_item(&mut self) {
+    /// People refer to steps by their numbers, so the author's stay, unless they repeat one for all items.
+    fn start_item(&mut self, written: Option<u64>) {
         self.separate();
         self.out.push_str(&"    ".repeat(self.lists.len().saturating_sub(1).min(LIST_INDENT_MAX)));
         match self.lists.last_mut() {
-            Some(Some(number)) => {
+            Some(Some(numbers)) => {
+                let number = written.filter(|_| written != numbers.written).unwrap_or(numbers.next);
                 self.out.push_str(&format!("{number}. "));
-                *number += 1;
+                *numbers = Numbers { next: number + 1, written };
             }
             _ => self.out.push_str("• "),
         }
@@ -193,6 +260,8 @@ mod tests {
             ("```sh\n**a** https://a.example\n```", "```\n**a** https://a.example\n```"),
             ("| a | b |\n|---|---|\n| 1 | 2 |", "a | b\n1 | 2"),
             ("[a]: b", "[a]: b"),
+            ("2*3*4 and un**believ**able", "2*3*4 and un**believ**able"),
+            ("1. a\n1. b\n7. c", "1. a\n2. b\n7. c"),
         ] {
             assert_eq!(from_markdown(markdown), markup, "{markdown}");
         }

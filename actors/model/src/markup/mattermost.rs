@@ -1,6 +1,10 @@
 //! Reads Mattermost's dialect of Markdown, in which `@name` is a mention and `~name` a link to a channel.
 
-use super::from_markdown;
+mod standard;
+
+pub use standard::emoji_name;
+
+use super::{escaped, linked, literal, markdown};
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use std::ops::Range;
 
@@ -12,9 +16,59 @@ const BROADCASTS: [(&str, &str); 3] = [("all", "<!channel>"), ("channel", "<!cha
 /// Takes `@` or `~` and a name in lower case, and returns the id of that user or conversation.
 type Resolve<'a> = &'a dyn Fn(char, &str) -> Option<String>;
 
+/// Maximum length of the text of a `markdown` block, in characters. It is Slack's limit.
+pub const BLOCK_CHARS_MAX: usize = 12_000;
+
+/// A message from Mattermost, in Slack's terms.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Translated {
+    /// The escaped markup.
+    pub text: String,
+    /// The text of a `markdown` block, if only that can show the message. Search and other clients use the markup.
+    pub block: Option<String>,
+}
+
+/// Translates a message. It loses no word, but in rare cases the formatting.
+pub fn translate(text: &str, resolve: Resolve<'_>) -> Translated {
+    let source = with_references(&standard::rewrite(&with_markdown_links(text)), resolve);
+    let converted = markdown::convert(&source);
+
+    if !has_all_words(&source, &converted.markup) {
+        return Translated { text: escaped(&linked(&literal(text), usize::MAX)), block: None };
+    }
+    let needs_block = converted.is_lossy && source.chars().count() <= BLOCK_CHARS_MAX;
+    Translated { text: converted.markup, block: needs_block.then_some(source) }
+}
+
 /// Returns the escaped markup for a message from Mattermost.
 pub fn from_mattermost(text: &str, resolve: Resolve<'_>) -> String {
-    from_markdown(&with_references(text, resolve))
+    translate(text, resolve).text
+}
+
+/// Returns whether markup has each word of its Markdown. A link's title or a table's surplus cell would be dropped.
+fn has_all_words(source: &str, markup: &str) -> bool {
+    let has_language = |line: &&str| {
+        let rest = line.trim_start_matches([' ', '>']);
+        (rest.starts_with("```") || rest.starts_with("~~~")) && !rest.trim_end().contains(' ')
+    };
+    let shown = source.lines().filter(|line| !has_language(line));
+    // The name of an entity stands for a character, and the x of a task for its mark.
+    let pieces = shown.flat_map(|line| line.split("[x]")).flat_map(|piece| piece.split("[X]"));
+    let pieces = pieces.flat_map(|piece| piece.split('&').enumerate()).map(|(at, piece)| {
+        match piece.split_once(';') {
+            Some((name, rest)) if at > 0 && !name.contains(' ') => rest,
+            _ => piece,
+        }
+    });
+
+    // The words are mostly in the same order, so the search continues at the last one.
+    let mut from = 0;
+    pieces.flat_map(|piece| piece.split(|c: char| !c.is_alphanumeric())).all(|word| {
+        let found = markup[from..].find(word).map(|at| from + at).or_else(|| markup.find(word));
+        from = found.unwrap_or(0);
+        found.is_some()
+    })
 }
 
 /// Returns whether Markdown has a table, which Slack's markup cannot show.
@@ -129,7 +183,7 @@ fn reference(sigil: char, text: &str, resolve: Resolve<'_>) -> Option<(String, u
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::markup::escaped;
+    use crate::markup::{from_markdown, unescaped, urls};
     use proptest::prelude::*;
 
     fn convert(text: &str) -> String {
@@ -175,7 +229,114 @@ mod tests {
         }
     }
 
+    #[test]
+    fn what_mattermost_shows_is_kept() {
+        for (text, markup) in [
+            ("see https://a.example/__init__.py now", "see <https://a.example/__init__.py> now"),
+            (
+                "**https://a.example/a*b*c** www.a.example/_x_/y",
+                "*<https://a.example/a*b*c>* <https://www.a.example/_x_/y>",
+            ),
+            ("```SELECT name\nFROM staff```", "```\nSELECT name\nFROM staff\n```"),
+            ("```one\ntwo``` three", "```\none\ntwo\n```\n\nthree"),
+            ("```never closed\nat all", "```never closed\nat all"),
+            ("[ERROR]: timeout\nretrying", "[ERROR]: timeout\nretrying"),
+            ("1. Stop\n  1. Drain\n  2. Wait\n2. Upgrade", "1. Stop\n    1. Drain\n    2. Wait\n2. Upgrade"),
+            ("2*3*4", "2*3*4"),
+            ("[https://a.example/__b__](https://a.example/__b__)", "<https://a.example/__b__>"),
+            (
+                ":+1_medium_skin_tone: :man_running_dark_skin_tone:",
+                ":+1::skin-tone-4: :man_running::skin-tone-6:",
+            ),
+            ("[a](https://a.example \"the title\")", "[a](<https://a.example> \"the title\")"),
+        ] {
+            assert_eq!(convert(text), markup, "{text}");
+        }
+    }
+
+    #[test]
+    fn only_what_the_markup_cannot_show_gets_a_block() {
+        for (text, needs_block) in [
+            ("| a |\n|---|\n| 1 |", true),
+            ("```python\nprint(1)\n```", true),
+            ("これは**重要**です", true),
+            ("```\nprint(1)\n```", false),
+            ("**a** _b_ 2*3*4", false),
+        ] {
+            assert_eq!(translate(text, &|_, _| None).block.as_deref(), needs_block.then_some(text));
+        }
+    }
+
+    /// What stands between the words and addresses of a generated post.
+    const JOINTS: [&str; 30] = [
+        " ",
+        " ",
+        " ",
+        "\n",
+        "\n\n",
+        " **",
+        "** ",
+        " _",
+        "_ ",
+        " ~~",
+        "~~ ",
+        " `",
+        "` ",
+        "\n```",
+        "\n```\n",
+        "```\n",
+        "\n~~~",
+        "\n- ",
+        "\n1. ",
+        "\n  1. ",
+        "\n> ",
+        "\n# ",
+        "\n    ",
+        "\n[",
+        "]: ",
+        " | ",
+        "\n|---|---|\n",
+        " [",
+        "](",
+        ") ",
+    ];
+    const PATHS: [&str; 5] = ["__init__.py", "a*b*c", "~ann/_x_/y", "?a=1&copy=2", "plain"];
+
+    /// Generates a post, and returns it with its words and addresses.
+    fn posts() -> impl Strategy<Value = (String, Vec<String>)> {
+        let path = prop::option::weighted(0.2, prop::sample::select(&PATHS[..]));
+        prop::collection::vec((prop::sample::select(&JOINTS[..]), path), 1..12).prop_map(|parts| {
+            let mut text = String::new();
+            let mut words = Vec::new();
+            for (at, (joint, path)) in parts.into_iter().enumerate() {
+                let word = path.map_or(format!("word{at}x"), |path| format!("https://a{at}.example/{path}"));
+                let space = if path.is_some() { " " } else { "" };
+                text.extend([joint, space, &word, space]);
+                words.push(word);
+            }
+            (text, words)
+        })
+    }
+
+    fn is_language_in(block: &str, word: &str) -> bool {
+        block.lines().any(|line| line.strip_suffix(word).is_some_and(|start| start.ends_with(['`', '~'])))
+    }
+
     proptest! {
+        #[test]
+        fn every_word_and_address_of_a_post_survives((text, words) in posts()) {
+            let Translated { text: markup, block } = translate(&text, &|_, _| None);
+            let shown = unescaped(&markup);
+            for word in &words {
+                // The name of a language is only in the block.
+                let is_language = block.as_ref().is_some_and(|block| is_language_in(block, word));
+                prop_assert!(shown.contains(word) || is_language, "{word} of {text:?} is not in {shown:?}");
+            }
+            for url in urls(&markup) {
+                prop_assert!(words.contains(&url), "{text:?} has no {url}");
+            }
+        }
+
         #[test]
         fn any_input_gives_escaped_markup(text in "[-aé@.*_~`#>!<|&:/\\[\\]()\\\\ \t\n]{0,40}") {
             let markup = convert(&text);

@@ -30,7 +30,7 @@ interface Directory {
   sync_seconds: number;
 }
 
-type Status = { succeeded_us: number; problem: string | null };
+type Status = { succeeded_us: number; problem: string | null; gaps?: string[] };
 type Settings = { directory: Directory | null; sync: Status | null; warnings: string[] };
 type Match = { dn: string; decision: string; account: string | null; cause: string | null };
 type TestReport = { people: number | null; person: Match | null; warnings: string[] };
@@ -219,7 +219,9 @@ function Sync({ status, reload }: { status: Status; reload(): void }) {
       <Form submit={t("Sync now")} look="" onSubmit={run}>
         <Warnings of={status.problem ? [status.problem] : []} />
         <Toggle label={t("Only list the changes")} name="dry_run" defaultChecked />
-        {status.problem && <Toggle label={t("Accept that the directory has become much smaller")} name="accept_drop" />}
+        {(status.problem || status.gaps) && (
+          <Toggle label={t("Accept that the directory has become much smaller")} name="accept_drop" />
+        )}
         <Warnings of={report?.warnings ?? []} />
       </Form>
       {report && (

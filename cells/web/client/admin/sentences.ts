@@ -61,6 +61,7 @@ const ACTIONS: Record<string, string> = {
   "ldap.account.created": t("join through the directory"),
   "ldap.group.create": t("create {usergroup}"),
   "ldap.group.update": t("update {usergroup}"),
+  "ldap.link": t("link {user} to the directory"),
   "ldap.linked": t("link their account to the directory"),
   "ldap.remove": t("turn off the directory"),
   "ldap.set": t("configure the directory"),

@@ -13,19 +13,8 @@ export interface Emoji {
   url?: string;
 }
 
-/** Slack's names for emoji that the data set names differently. */
-const ALIASES: Record<string, string> = {
-  simple_smile: "slightly_smiling_face",
-  thinking_face: "thinking",
-  hugging_face: "hugs",
-  robot_face: "robot",
-  face_with_rolling_eyes: "roll_eyes",
-  rolling_on_the_floor_laughing: "rofl",
-  face_palm: "facepalm",
-  large_green_circle: "green_circle",
-  large_yellow_circle: "yellow_circle",
-  white_frowning_face: "frowning_face",
-};
+/** Slack's names that the data set lacks. */
+const ALIASES: Record<string, string> = { simple_smile: "slightly_smiling_face" };
 const SKIN_TONE_BASE = 0x1f3f9;
 
 const standard = signal<{ list: Emoji[]; byName: Map<string, Emoji> } | undefined>(undefined);

@@ -143,6 +143,7 @@ testCases("hostile mrkdwn stays text", rendered, [
 
 testCases("emoji", rendered, [
   ["a :tada: :thinking_face: :yes:", "a 🎉 🤔 👍"],
+  ["a :star-struck: :star_struck: :first_place_medal: :flag-de: :large_green_square:", "a 🤩 🤩 🥇 🇩🇪 🟩"],
   ["a :wave::skin-tone-3: :tada::skin-tone-3:", "a 👋🏼 🎉"],
   ["a :logo: :brand:", "a img[/files-pub/1]() img[/files-pub/1]()"],
   ["a :bad: :no_such_emoji: :constructor: :__proto__: 12:100:30"],

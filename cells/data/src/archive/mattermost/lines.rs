@@ -77,6 +77,11 @@ pub(in crate::archive) struct User {
     pub(super) display_name: String,
     #[serde(deserialize_with = "text")]
     pub(super) position: String,
+    /// How the user signs in, and their id there.
+    #[serde(deserialize_with = "name")]
+    pub(super) auth_service: String,
+    #[serde(deserialize_with = "text")]
+    pub(super) auth_data: String,
     /// Names of roles, separated by spaces.
     #[serde(deserialize_with = "name")]
     pub(super) roles: String,

@@ -5,8 +5,9 @@ use super::lines::Post;
 use super::posts::Record;
 use actors_admin::archive_placement::Fingerprint;
 use actors_model::markup;
+use actors_model::markup::mattermost::{self, emoji_name};
 use proto::ts;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum length of a message's text in a node with the default settings, in characters.
@@ -17,14 +18,6 @@ const MARKDOWN_FIELDS: [&str; 2] = ["pretext", "text"];
 const PLAIN_FIELDS: [&str; 5] = ["author_name", "color", "fallback", "footer", "title"];
 const LINK_FIELDS: [&str; 6] =
     ["author_icon", "author_link", "footer_icon", "image_url", "thumb_url", "title_link"];
-/// The ends of Mattermost's emoji names for Slack's skin tones. Longer ends precede those that they contain.
-const SKIN_TONES: [(&str, u8); 5] = [
-    ("_medium_light_skin_tone", 3),
-    ("_medium_dark_skin_tone", 5),
-    ("_light_skin_tone", 2),
-    ("_medium_skin_tone", 4),
-    ("_dark_skin_tone", 6),
-];
 
 /// The local ids for the names in an export.
 #[derive(Default)]
@@ -63,15 +56,21 @@ impl Names {
 
     /// Converts Markdown that was written in a team.
     pub(in crate::archive) fn markup(&self, team: &str, text: &str) -> String {
+        self.translate(team, text).0
+    }
+
+    /// Also returns the text of a `markdown` block, if the markup cannot show everything.
+    fn translate(&self, team: &str, text: &str) -> (String, Option<String>) {
         let resolve = |sign: char, name: &str| match sign {
             '@' => self.users.get(name).cloned(),
             _ => self.channel(team, name).cloned(),
         };
-        let converted = markup::from_mattermost(text, &resolve);
+        let converted = mattermost::translate(text, &resolve);
+
         // A mention's id is longer than its name. The message matters more than its formatting.
-        let is_long = converted.len() > TEXT_CHARS_MAX
-            && markup::unescaped(&converted).chars().count() > TEXT_CHARS_MAX;
-        if is_long { markup::literal(text) } else { converted }
+        let is_long = converted.text.len() > TEXT_CHARS_MAX
+            && markup::unescaped(&converted.text).chars().count() > TEXT_CHARS_MAX;
+        if is_long { (markup::literal(text), None) } else { (converted.text, converted.block) }
     }
 
     pub(in crate::archive) fn convert(&self, team: &str, record: &Record) -> Converted {
@@ -110,9 +109,15 @@ impl Names {
             "join_channel" | "guest_join_channel" | "join_team" => ("channel_join", post.user.as_str()),
             "leave_channel" | "leave_team" => ("channel_leave", post.user.as_str()),
             "add_to_channel" | "add_guest_to_chan" | "add_to_team" => {
-                ("channel_join", prop("addedUsername")?)
+                let Some(user) = prop("addedUsername") else { return self.by_name(post, "added", "to") };
+                ("channel_join", user)
             }
-            "remove_from_channel" => ("channel_leave", prop("removedUsername")?),
+            "remove_from_channel" => {
+                let Some(user) = prop("removedUsername") else {
+                    return self.by_name(post, "removed", "from");
+                };
+                ("channel_leave", user)
+            }
             "header_change" => ("channel_topic", post.user.as_str()),
             "purpose_change" => ("channel_purpose", post.user.as_str()),
             "channel_deleted" => ("channel_archive", post.user.as_str()),
@@ -128,12 +133,20 @@ impl Names {
         Some(notice)
     }
 
+    /// Describes an addition or a removal from Rocket.Chat, whose text is only the person's name.
+    fn by_name(&self, post: &Post, verb: &str, direction: &str) -> Option<Value> {
+        let text = format!("{verb} {} {direction} the channel", markup::literal(post.message.trim()));
+        Some(json!({ "subtype": "me_message", "user": self.users.get(&post.user)?, "text": text }))
+    }
+
     fn ordinary(&self, team: &str, post: &Post) -> Value {
         let action = post.props["message"].as_str().filter(|_| post.kind == "me");
-        let mut message = Map::new();
-        message.insert("user".into(), self.user(&post.user).into());
-        message.insert("text".into(), self.markup(team, action.unwrap_or(&post.message)).into());
-        let mut message = Value::Object(message);
+        let (text, block) = self.translate(team, action.unwrap_or(&post.message));
+        let mut message = json!({ "user": self.user(&post.user), "text": text });
+        if let Some(block) = block {
+            message["blocks"] = json!([{ "type": "markdown", "text": block }]);
+        }
+
         if action.is_some() {
             message["subtype"] = "me_message".into();
         }
@@ -193,11 +206,4 @@ impl Names {
             .collect();
         (!all.is_empty()).then(|| all.into())
     }
-}
-
-fn emoji_name(name: &str) -> String {
-    let toned = SKIN_TONES
-        .iter()
-        .find_map(|(end, tone)| Some(format!("{}::skin-tone-{tone}", name.strip_suffix(end)?)));
-    toned.unwrap_or_else(|| name.to_owned())
 }

@@ -9,13 +9,12 @@ use super::lines::User;
 use crate::archive::import::Caller;
 use crate::archive::{ArchiveError, ArchiveSummary, ImportOptions};
 use actors_model::archive::ConversationList;
+use actors_model::names;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of teams that an error names.
 const NAMED_TEAMS_MAX: usize = 20;
-/// Minimum length of the random name that Mattermost gives a channel whose display name has no Latin letters.
-const RANDOM_NAME_CHARS_MIN: usize = 26;
 const OTHER_TEAM: &str = "not in the chosen team";
 
 /// A user to import.
@@ -288,6 +287,7 @@ impl Choice<'_> {
             "is_bot": user.is_bot,
             "is_admin": is_admin && !user.is_guest() && !user.is_bot,
             "is_restricted": user.is_guest(),
+            "directory_id": if user.auth_service == "ldap" { user.auth_data.as_str() } else { "" },
             "profile": {
                 "email": user.email,
                 "display_name": user.nickname,
@@ -309,15 +309,9 @@ fn describe(number: usize, conversation: &Conversation, members: BTreeSet<String
         Place::Direct(_) if members.len() <= 2 => ConversationList::Dms,
         Place::Direct(_) => ConversationList::Mpims,
     };
-    let is_random = line.name.len() >= RANDOM_NAME_CHARS_MIN
-        && line.name.bytes().all(|byte| byte.is_ascii_alphanumeric())
-        && line.name.bytes().any(|byte| byte.is_ascii_digit());
     let label = match conversation.place {
         Place::Direct(_) => members.iter().map(String::as_str).collect::<Vec<_>>().join(", "),
-        Place::Channel { .. } if is_random && !line.display_name.trim().is_empty() => {
-            actors_model::names::fold(line.display_name.trim())
-        }
-        Place::Channel { .. } => line.name.clone(),
+        Place::Channel { .. } => known_name(&line.name, &line.display_name),
     };
     SelectedConversation {
         number,
@@ -332,6 +326,17 @@ fn describe(number: usize, conversation: &Conversation, members: BTreeSet<String
         first: conversation.first,
         second_ms: conversation.second_ms,
         messages: conversation.messages,
+    }
+}
+
+/// Returns the name by which people know a channel. The one in its URL lacks other scripts, and stays after a rename.
+fn known_name(name: &str, display_name: &str) -> String {
+    let letters = |text: &str| names::fold(text).replace(|c: char| !c.is_alphanumeric(), "");
+    let shown = letters(display_name);
+    if shown.is_empty() || shown == letters(name) {
+        name.to_owned()
+    } else {
+        names::fold(display_name.trim())
     }
 }
 
