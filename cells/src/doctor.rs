@@ -3,6 +3,7 @@
 
 mod backup;
 mod client;
+mod directory;
 mod machine;
 mod proxy;
 mod tls;
@@ -10,7 +11,7 @@ mod tls;
 use actors::node::Node;
 use actors::node::doctor::{Examiner, Finding};
 use cells_config::Settings;
-use futures::future::{BoxFuture, join3};
+use futures::future::{BoxFuture, join4};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,13 +38,16 @@ impl Examiner for Surroundings {
         Box::pin(async move {
             let of_url = Box::pin(proxy::check(node, &self.config, &self.own_url));
             let of_machine = Box::pin(machine::check(&node.context.host, &self.config, &self.data));
-            let (mut findings, of_machine, mail) =
-                join3(of_url, of_machine, Box::pin(self.check_mail(node))).await;
+            let of_directories = Box::pin(directory::check(node));
+            let (mut findings, of_machine, mail, of_directories) =
+                join4(of_url, of_machine, Box::pin(self.check_mail(node)), of_directories).await;
+
             findings.extend(of_machine);
             if node.is_rehearsal() {
                 findings.retain(|finding| finding.check != "backup");
             }
             findings.push(mail);
+            findings.extend(of_directories);
             findings
         })
     }

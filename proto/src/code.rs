@@ -226,6 +226,7 @@ codes! {
     NOTE_TOO_LONG = "note_too_long",
     OPERATION_TIMEOUT = "operation_timeout",
     OUT_OF_TURN = "out_of_turn",
+    PASSWORD_EXPIRED = "password_expired",
     PASSWORD_IN_DIRECTORY = "password_in_directory",
     PASSWORD_TOO_LONG = "password_too_long",
     PASSWORD_TOO_SHORT = "password_too_short",

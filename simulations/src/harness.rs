@@ -12,6 +12,7 @@ pub(crate) mod operations;
 pub mod operator;
 pub mod scheduled;
 pub mod sim_database;
+pub(crate) mod sim_directory;
 pub mod sim_store;
 pub mod slot_stability;
 pub mod store_faults;

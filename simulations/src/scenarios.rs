@@ -140,6 +140,11 @@ pub static SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::files::run(world, settings)),
     },
     Scenario {
+        name: "directory",
+        about: "leavers and administrators in an LDAP directory with outages, hidden attributes, renames and restores",
+        run: |world, settings| Box::pin(failover::directory::run(world, settings)),
+    },
+    Scenario {
         name: "jobs",
         about: "retention, near and distant timers, and the sharded audit log while their owners crash",
         run: |world, settings| Box::pin(failover::jobs::run(world, settings)),

@@ -110,7 +110,7 @@ proxy_tests() {
 ldap_tests() {
   have_python ldap || return 0
   if have slapd slapd ldap-utils openssl; then
-    counted ldap python_counts python3 tests/sdk/directory.py -v
+    counted ldap python_counts env PYTHONPATH=tests/sdk python3 -m unittest -v directory directory_proof
   else
     skip ldap 'needs OpenLDAP and openssl (Debian: slapd ldap-utils openssl)'
   fi

@@ -58,6 +58,8 @@ class WithDirectory(unittest.TestCase):
     def setUp(self) -> None:
         self.slapd = self.start_slapd()
         self.company = Workspace(self.node)
+        # Otherwise its state would count in the alert's metric during later tests.
+        self.addCleanup(self.company.request, "ldap.remove")
 
     def start_slapd(self, *, has_tls: bool = False) -> Slapd:
         slapd = Slapd(has_tls=has_tls)
@@ -214,7 +216,7 @@ class Connections(WithDirectory):
     def test_only_owners_manage_the_directory(self) -> None:
         self.company.create("adam", "admin")
         adam = self.company.browser("adam")
-        for verb in ["show", "set", "test", "sync", "people", "unlink", "remove"]:
+        for verb in ["show", "set", "test", "sync", "people", "link", "unlink", "remove"]:
             self.assertEqual(adam.call(f"admin/ldap.{verb}")["error"], "not_owner")
 
     def test_a_malformed_answer_fails_only_its_request(self) -> None:

@@ -49,7 +49,7 @@ class RangeServer(socketserver.ThreadingTCPServer):
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def search(self, request: bytes) -> list[bytes]:
-        if b"supportedCapabilities" in request:
+        if b"supportedCapabilities" in request or b"subschemaSubentry" in request:
             return []
         if GROUP.encode() not in request:
             return [entry(dn(name), {"entryUUID": [name], "mail": [f"{name}@example.org"]}) for name in self.names]

@@ -1,6 +1,7 @@
 """Sign-in and sync with Samba's Active Directory. Samba needs root, and the LDAP ports of 127.0.0.1."""
 
 import base64
+import re
 import socket
 import unittest
 
@@ -19,6 +20,10 @@ from node import Node
 URL = "ldaps://127.0.0.1"
 ADMINISTRATOR = "Administrator@example.org"
 LDAPS_PORT = 636
+COMPATIBLE_ACCESS = f"CN=Pre-Windows 2000 Compatible Access,CN=Builtin,{BASE}"
+AUTHENTICATED_USERS = f"CN=S-1-5-11,CN=ForeignSecurityPrincipals,{BASE}"
+# The set of properties that Windows shows as "account restrictions".
+ACCOUNT_RESTRICTIONS = "4c164200-20c0-11d0-a768-00aa006e0529"
 PORTS = [389, LDAPS_PORT, 3268, 3269]
 
 
@@ -66,6 +71,9 @@ class Samba(Server):
         configuration = self.root / "etc" / "smb.conf"
         self.start(LDAPS_PORT, "samba", "--foreground", "--debug-stdout", "-M", "single", "-s", configuration)
 
+    def tool(self, *words: str) -> str:
+        return run("samba-tool", *words, "-s", self.root / "etc" / "smb.conf")
+
     def change(self, *records: str) -> None:
         login = ["-x", "-H", URL, "-D", ADMINISTRATOR, "-w", READER_PASSWORD]
         run("ldapmodify", "-a", *login, text="\n\n".join(records) + "\n", env={"LDAPTLS_CACERT": self.ca})
@@ -112,6 +120,38 @@ class ActiveDirectory(unittest.TestCase):
             replacement(dn("fay"), "accountExpires", "132000000000000000"),
         )
         self.assertEqual(company.sync(), ["deactivate fay", "reactivate dee", "update_group Domain Users"])
+
+    def test_a_hardened_domain_reactivates_nobody_and_the_right_to_grant_is_named(self) -> None:
+        names = ["gil", "hal", "ida"]
+        self.samba.change(*map(person, [*names, "reader"]))
+        company = Workspace(self.node)
+        login = ["--bind-dn", dn("reader"), "--bind-password", PASSWORD, "--ca-file", self.samba.ca]
+        company.admin("ldap", "set", "--url", URL, "--base-dn", BASE, *login, "--create-accounts", "true")
+        self.assertEqual([company.sign_in(name) for name in names], names)
+        self.samba.change(replacement(dn("gil"), "userAccountControl", "514"))
+        self.assertEqual(company.sync(), ["deactivate gil"])
+
+        self.samba.change(replacement(COMPATIBLE_ACCESS, "member"))
+        self.addCleanup(self.samba.change, replacement(COMPATIBLE_ACCESS, "member", AUTHENTICATED_USERS))
+        self.samba.change(replacement(dn("hal"), "userAccountControl", "514"))
+        self.assertEqual((company.sync(), company.deactivated()), ([], ["gil"]))
+        for verb in ("sync", "test", "show"):
+            self.assertIn("Read account restrictions", " ".join(company.admin("ldap", verb)["warnings"]), verb)
+        self.assertEqual([company.sign_in(name) for name in names[1:]], ["invalid_credentials", "ida"])
+
+        reader = re.search(r"objectSid: (\S+)", self.samba.tool("user", "show", "reader"))[1]
+        right = f"(OA;CI;RP;{ACCOUNT_RESTRICTIONS};;{reader})"
+        self.samba.tool("dsacl", "set", f"--objectdn=CN=Users,{BASE}", f"--sddl={right}")
+        self.assertEqual((company.sync(), company.admin("ldap", "sync")["warnings"]), (["deactivate hal"], []))
+
+    def test_a_principal_name_links_and_an_expired_password_is_named(self) -> None:
+        self.samba.change(person("jo"), person("kim"))
+        self.samba.change(replacement(dn("jo"), "mail"), replacement(dn("kim"), "pwdLastSet", "0"))
+        company = self.connect(URL)
+        company.request("user.create", name="joanna", email="jo.lee@example.org")
+        self.assertEqual(company.sign_in("jo"), "joanna")
+        answers = [company.sign_in("kim", password) for password in (PASSWORD, "a guess")]
+        self.assertEqual(answers, ["password_expired", "invalid_credentials"])
 
 
 if __name__ == "__main__":

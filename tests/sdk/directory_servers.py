@@ -41,6 +41,7 @@ overlay ppolicy
 # Only paging gets the reader more than 200 entries. Other accounts never get more than 2.
 limits dn.exact="{reader}" size.soft=200 size.hard=200 size.prtotal=unlimited
 limits users size=2
+{rules}
 access to attrs=userPassword by anonymous auth
 access to * by users read
 """
@@ -114,7 +115,7 @@ class Server:
 
 
 class Slapd(Server):
-    def __init__(self, *, has_tls: bool = False) -> None:
+    def __init__(self, *, has_tls: bool = False, rules: str = "") -> None:
         super().__init__()
         (self.root / "data").mkdir()
         port = free_port()
@@ -125,7 +126,9 @@ class Slapd(Server):
             make_certificates(self.root)
             tls = f"TLSCertificateFile {self.root}/server.pem\nTLSCertificateKeyFile {self.root}/server.key"
         configuration = self.root / "slapd.conf"
-        configuration.write_text(SLAPD_CONFIGURATION.format(root=self.root, base=BASE, reader=READER, tls=tls))
+        configuration.write_text(
+            SLAPD_CONFIGURATION.format(root=self.root, base=BASE, reader=READER, tls=tls, rules=rules)
+        )
         urls = f"{self.url} {self.tls_url}" if has_tls else self.url
         self.start(port, "slapd", "-d", "stats", "-f", configuration, "-h", urls)
         self.change(
@@ -200,7 +203,7 @@ class Workspace:
 
     def request(self, verb: str, **args: object) -> dict:
         """Sets up or inspects the workspace through the operator's socket, which is faster than a process."""
-        scope = {} if verb == "workspace.create" else {"workspace": self.name}
+        scope = {} if verb in ("workspace.create", "node.doctor") else {"workspace": self.name}
         with socket.socket(socket.AF_UNIX) as operator:
             operator.settimeout(STEP_MAX_S)
             operator.connect(self.node.operator)

@@ -63,6 +63,15 @@ define_commands! {
         apply_takes: (Workspace),
         output: Page<Person>,
     }
+    Link {
+        verb: "ldap.link",
+        words: "ldap link",
+        right: ManageWorkspace,
+        effect: Change,
+        administrators: Own,
+        apply_takes: (Manager),
+        output: Changed,
+    }
     Unlink {
         verb: "ldap.unlink",
         words: "ldap unlink",
@@ -129,7 +138,7 @@ arguments! {
         /// The attribute with the name for signing in. The default is uid, or sAMAccountName in Active Directory.
         #[arg(long)]
         login_attribute: Option<Setting>,
-        /// The attribute with the full name. The default is displayName, or else cn.
+        /// The attribute with the full name. The default is displayName, or else cn, or else givenName and sn.
         #[arg(long)]
         name_attribute: Option<Setting>,
         /// The attribute with the address. The default is mail.
@@ -154,7 +163,7 @@ arguments! {
         /// Only list the changes.
         #[arg(long)]
         dry_run: bool,
-        /// Make the changes although the directory has become much smaller.
+        /// Make the changes although the directory has become much smaller, or a group has become empty.
         #[arg(long)]
         accept_drop: bool,
         ..workspace,
@@ -163,7 +172,18 @@ arguments! {
     /// List the active people, and whether their accounts are linked to the directory.
     struct People { ..after, ..workspace }
 
-    /// Remove the link between a person's account and the directory. Their sessions stay.
+    /// Link an account to an entry of the directory. Only an operator may link one that has been used, or an
+    /// administrator's.
+    struct Link {
+        /// The entry's name for signing in, or its address.
+        #[arg(long)]
+        name: Setting,
+        ..user,
+        ..workspace,
+    }
+
+    /// Remove the link between a person's account and the directory, or the warning that its entry has left. Their
+    /// sessions stay.
     struct Unlink { ..user, ..workspace }
 
     /// Turn the directory off. People then need a sign-in link or a password of their own.
@@ -174,7 +194,7 @@ arguments! {
 const SETTING_CHARS_MAX: usize = 2000;
 
 /// A URL, DN, filter or name, which may be empty. It may name a person, so the audit log does not store it.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 struct Setting(String);
 
 impl From<String> for Setting {
@@ -223,7 +243,7 @@ fn explained(error: ldap::Error) -> AdminError {
 struct Shown {
     directory: Option<Directory>,
     sync: Option<sync::Status>,
-    warnings: Vec<&'static str>,
+    warnings: Vec<String>,
 }
 
 #[derive(Serialize)]
@@ -247,16 +267,19 @@ async fn has_owner_with_password(context: &Context, workspace: &WorkspaceId) -> 
 
 async fn describe(context: &Context, workspace: &WorkspaceId) -> Result<Shown, AdminError> {
     let Some(stored) = settings::read(context, workspace).await? else { return Ok(Shown::default()) };
-    let mut warnings = Vec::new();
+    let status = sync::status(context, workspace).await?;
+    let mut warnings = status.gaps().to_vec();
     if !Box::pin(has_owner_with_password(context, workspace)).await? {
-        warnings.push("no owner has a password; while the directory is down, owners need a sign-in link");
+        warnings.push(
+            "no owner has a password; while the directory is down, owners need a sign-in link".to_owned(),
+        );
     }
     let directory = Directory {
         source: stored.source,
         create_accounts: stored.create_accounts,
         sync_seconds: stored.sync_seconds,
     };
-    Ok(Shown { directory: Some(directory), sync: Some(sync::status(context, workspace).await?), warnings })
+    Ok(Shown { directory: Some(directory), sync: Some(status), warnings })
 }
 
 impl Show {
@@ -338,6 +361,18 @@ impl People {
     async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Page<Person>, AdminError> {
         let issuer = settings::read(context, &workspace).await?.unwrap_or_default().issuer;
         list_people(context, &workspace, &issuer, self.after.as_deref()).await
+    }
+}
+
+impl Link {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
+        let context = manager.context;
+        let workspace = &manager.workspace;
+        let user = find::user(context, workspace, &self.user).await?;
+        ldap::link(context, (workspace, &user), &self.name.0, manager.admin.is_none())
+            .await
+            .map_err(explained)?;
+        Ok(Changed { id: user.to_string() })
     }
 }
 

@@ -29,6 +29,8 @@ pub(crate) enum Denial {
     NeedsTicket(UserId),
     #[error("an account has the identity's address, but the provider has not verified that address")]
     UnverifiedMatch(UserId),
+    #[error("an account has the entry's name or one of its addresses, but that does not prove whose it is")]
+    Doubtful(UserId),
     #[error("no account matches the identity, and account creation is off")]
     CreationOff,
     #[error("a new account needs a verified address in an allowed domain, but the provider sent no address")]
@@ -47,6 +49,7 @@ impl Denial {
             Self::Inactive(user)
             | Self::InactiveMatch(user)
             | Self::NeedsTicket(user)
+            | Self::Doubtful(user)
             | Self::UnverifiedMatch(user) => Some(user),
             _ => None,
         }

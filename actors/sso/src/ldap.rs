@@ -5,9 +5,13 @@
 
 pub mod client;
 mod groups;
+mod holders;
+pub mod imported;
 mod job;
 mod linking;
+mod links;
 mod names;
+mod owners;
 mod person;
 mod reader;
 pub mod settings;
@@ -15,7 +19,8 @@ pub(crate) mod sign_in;
 pub mod sync;
 pub mod trial;
 
-pub use linking::unlink;
+pub use job::statuses;
+pub use links::{link, unlink};
 pub use sync::keep_deactivated;
 
 use crate::scim::Tenant;

@@ -74,6 +74,16 @@ pub(crate) async fn by_address(
     Ok(snapshot.read(|directory| directory.users_by_email(address).first().map(|user| user.0.clone())))
 }
 
+/// Returns the user who has this handle.
+pub(crate) async fn by_handle(
+    context: &Context,
+    workspace: &WorkspaceId,
+    handle: &str,
+) -> Result<Option<UserId>, StoreError> {
+    let snapshot = edge_cache::current(context, workspace).await?;
+    Ok(snapshot.read(|directory| directory.users_by_handle(handle).first().map(|user| user.0.clone())))
+}
+
 pub(crate) fn new_id(context: &Context) -> UserId {
     UserId::parse(&context.mint('U')).expect("a generated id is valid")
 }

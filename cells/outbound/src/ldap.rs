@@ -5,16 +5,16 @@
 
 mod connection;
 mod messages;
+mod pinned;
 
-use crate::http_client::connector::{AppStream, connect_any, tcp_attempts, tls_connector, tls_connector_for};
+use crate::http_client::connector::{AppStream, connect_any, tcp_attempts, tls_connector};
 use crate::http_client::{Config, network_of, resolve_any_port};
 use actors_context::Context;
 use actors_sso::ldap::client::{Client, ClientError, Connection, Server};
 use cells_network::Network;
 use cluster::host::Host;
 use futures::future::BoxFuture;
-use rustls::RootCertStore;
-use rustls::pki_types::{CertificateDer, ServerName, pem::PemObject};
+use rustls::pki_types::ServerName;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio_rustls::TlsConnector;
@@ -48,12 +48,7 @@ impl GuardedClient {
         if ca_certificates.is_empty() {
             return Ok(self.default_tls.get_or_init(|| tls_connector(&self.network)).clone());
         }
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(ca_certificates.as_bytes()).flatten());
-        if roots.is_empty() {
-            return Err("the certificate authorities include no certificate in PEM format".to_owned());
-        }
-        Ok(tls_connector_for(roots))
+        pinned::connector(ca_certificates)
     }
 
     async fn open(&self, server: &Server<'_>) -> Result<Box<dyn AppStream>, String> {

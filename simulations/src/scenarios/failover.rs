@@ -28,6 +28,7 @@ pub mod consumers;
 mod crashes;
 mod degraded_links;
 mod device;
+pub(super) mod directory;
 pub mod edge_cache;
 mod fan_out;
 pub mod files;

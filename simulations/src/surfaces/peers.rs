@@ -1,11 +1,12 @@
-//! The simulated systems around the nodes: apps, mail and push services, an identity provider and a web site. All that
-//! they receive for a user goes to the oracle.
+//! The simulated systems around the nodes: apps, mail and push services, an identity provider, a directory and a web
+//! site. All that they receive for a user goes to the oracle.
 
 mod archives;
 mod provider;
 
 use super::transport::fields;
 use super::{Installation, RETRY_DELAY, text};
+use crate::harness::sim_directory::{BASE, SimDirectory};
 use crate::world::World;
 use crate::world::machine::MachineId;
 use actors::node::Node;
@@ -76,13 +77,15 @@ pub(super) struct State {
 pub(super) struct Peers {
     world: World,
     host: Host,
+    directory: SimDirectory,
     pub(super) state: Arc<Mutex<State>>,
 }
 
 impl Peers {
     /// Keeps connecting the nodes that have started.
     pub(super) fn start(world: &World, host: &Host, installation: Arc<dyn Installation>) -> Self {
-        let peers = Self { world: world.clone(), host: host.clone(), state: Arc::default() };
+        let directory = SimDirectory::new(world, world.entropy("directory").chance(1, 2));
+        let peers = Self { world: world.clone(), host: host.clone(), directory, state: Arc::default() };
         let connected = peers.clone();
         host.spawn("peers", async move {
             loop {
@@ -105,6 +108,7 @@ impl Peers {
         let context = &node.context;
         let this = Arc::new(self.clone());
         context.courier.set(this.clone());
+        actors_sso::ldap::attach(context, Arc::new(self.directory.clone()));
         actors_api::previews::attach(context, this.clone());
         if context.files.store().is_none() {
             let deduplicate = self.world.entropy("files").chance(1, 2);
@@ -229,6 +233,11 @@ impl Peers {
                     .cloned()
             }
             "provider" => Some(provider::authorize(arguments, now_s)),
+            "directory" => {
+                let name = text(&arguments["name"]);
+                self.directory.state().add_person(&format!("cn={name},{BASE}"), &name);
+                Some(json!({ "name": name }))
+            }
             "mail" => {
                 let mail = state.mails.iter().rfind(|mail| arguments["to"] == mail.address)?;
                 let url = mail.text.split_whitespace().find(|word| word.starts_with("http"));

@@ -71,9 +71,6 @@ fn every_surface_succeeds_and_is_refused_in_a_batch_of_generated_calls() {
     /// These need a dead node or region.
     const NEEDS_A_LOSS: [&str; 3] =
         ["command:cluster.forget", "command:region.failover", "command:region.override"];
-    /// These need an LDAP server, which the simulator lacks. `tests/sdk/directory.py` runs them with a real one.
-    const NEEDS_A_DIRECTORY: [&str; 4] =
-        ["command:ldap.set", "command:ldap.sync", "command:ldap.test", "web:sso/ldap/link"];
     let mut runs = simulate("surfaces", "", &format!("1..{}", surfaces::BATCH_SEEDS));
     // A move, a `sync` and an `async` failover, and a move with crashes on Cassandra.
     runs.extend(["2..4", "13"].into_iter().flat_map(|seeds| simulate("surfaces-regions", "", seeds)));
@@ -82,9 +79,7 @@ fn every_surface_succeeds_and_is_refused_in_a_batch_of_generated_calls() {
         surfaces::all().into_iter().filter(|surface| lacks(format!("{outcome}.{surface}"))).collect()
     };
     let never_done = without("done");
-    let cannot_succeed =
-        |surface: &str| NEEDS_A_LOSS.contains(&surface) || NEEDS_A_DIRECTORY.contains(&surface);
-    assert!(never_done.iter().all(|surface| cannot_succeed(surface)), "{never_done:?}");
+    assert!(never_done.iter().all(|surface| NEEDS_A_LOSS.contains(&surface.as_str())), "{never_done:?}");
     assert_eq!(without("refused"), [""; 0]);
     assert_counted(&runs, "surfaces", &["app_requests", "mails", "markers_erased", "unknown_outcomes"], 1);
     assert_counted(&runs, "surfaces", &["acknowledged_writes"], 1000);
@@ -170,6 +165,13 @@ fn crashes_during_scans_serve_no_malware_and_lose_no_content() {
     let runs = simulate("files", "0.008", "1..2");
     assert_counted(&runs, "files", &names, 1);
     assert_counted(&runs, "files", &["starts_without_volume", "nodes_killed", "retried"], 1);
+}
+
+#[test]
+fn leavers_lose_access_or_raise_the_alert_whatever_the_directory_does() {
+    let runs = simulate("directory", "0.02", "1..2");
+    let names = ["leavers", "role_changes", "hidden_marks", "hidden_members", "alerts", "complete_syncs"];
+    assert_counted(&runs, "directory", &names, 1);
 }
 
 #[test]

@@ -236,6 +236,12 @@ async fn create(
         (true, bot_id) => bot_id,
         (false, _) => String::new(),
     };
+    // This comes first, because a repeated import does nothing for a user who exists.
+    let directory_id = text(&user["directory_id"], FIELD_CHARS_MAX);
+    if !directory_id.is_empty() {
+        actors_sso::ldap::imported::remember(context, (workspace, id), &directory_id).await?;
+    }
+
     let handle = name(user);
     let mut email = field("email");
     let mut attempt = 1;

@@ -96,6 +96,9 @@ pub enum ClientError {
     /// The server has answered with a result code of RFC 4511, and a message.
     #[error("the server answered with result code {0} {1:?}")]
     Code(u32, String),
+    /// A bind had the right password, but that must be changed first.
+    #[error("the password has expired")]
+    PasswordExpired,
     /// There is no valid answer. The connection cannot be used again.
     #[error("{0}")]
     Failed(String),

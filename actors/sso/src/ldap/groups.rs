@@ -1,10 +1,14 @@
 //! Reads the members of groups, including those of nested groups. It needs no `memberOf`, which OpenLDAP lacks by
 //! default.
+//!
+//! A server answers alike for a group without members and for one whose members are hidden. A group that had members at
+//! the last sync, and shows none now, is therefore incomplete.
 
 use super::client::Entry;
 use super::names::dn_key;
 use super::person::Person;
 use super::reader::Reader;
+use actors_access::auth;
 use actors_model::names::fold;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,9 +18,17 @@ const SEARCHES_MAX: usize = 50_000;
 const NAME_CHARS_MAX: usize = 80;
 const GROUP_FILTER: &str = "(|(objectClass=groupOfNames)(objectClass=groupOfUniqueNames)\
                             (objectClass=posixGroup)(objectClass=group))";
-const ATTRIBUTES: [&str; 5] = ["cn", "member", "uniqueMember", "memberUid", "primaryGroupToken"];
+const ATTRIBUTES: [&str; 6] = ["cn", "member", "uniqueMember", "memberUid", "primaryGroupToken", "gidNumber"];
 /// Active Directory returns the members of a large group in parts, under names such as `member;range=0-1499`.
 const RANGE_PREFIX: &str = "member;range=";
+
+/// Maximum number of keys in [`Filled`]. They fit the size of an item.
+const FILLED_MAX: usize = 3000;
+/// Length of such a key, in characters.
+const KEY_CHARS: usize = 12;
+
+/// The keys of the groups that have had members, for each way in which they had them.
+pub(super) type Filled = BTreeSet<String>;
 
 /// A group without its nested groups' members. People are given by their positions in the listing.
 #[derive(Default)]
@@ -25,13 +37,20 @@ struct Direct {
     people: BTreeSet<usize>,
     /// The DNs of the other members, which may be groups.
     others: Vec<String>,
+    /// Whether it lists members.
+    has_list: bool,
+    /// Whether it is someone's primary group.
+    is_primary: bool,
 }
 
 /// A group with all its members.
 pub(super) struct Group {
+    /// Empty if it is missing.
     pub(super) name: String,
     /// The positions of its people in the listing.
     pub(super) people: BTreeSet<usize>,
+    /// The reason why it may have further people.
+    pub(super) gap: Option<String>,
 }
 
 pub(super) struct Groups<'a> {
@@ -41,6 +60,8 @@ pub(super) struct Groups<'a> {
     /// The entries that have been read. `None` is one that is no group.
     known: BTreeMap<Vec<String>, Option<Direct>>,
     searches: usize,
+    filled_before: Filled,
+    filled: Filled,
 }
 
 /// Checks that a group exists.
@@ -49,7 +70,20 @@ pub(super) async fn probe(reader: &mut Reader<'_>, dn: &str) -> Result<(), Strin
 }
 
 fn missing(dn: &str) -> String {
-    format!("there is no group {dn:?}; correct it in the settings")
+    format!("there is no group {dn:?}; correct it in the settings, or let the bind account read it")
+}
+
+/// Returns the name of a group's user group. If an earlier group has the same, the name of its parent entry is added.
+pub(super) fn distinct_name(name: &str, dn: &str, earlier: &[String]) -> String {
+    // The settings decide this, so that a name does not pass to another group while the first is missing.
+    let key = dn_key(dn);
+    let has_namesake = earlier.iter().any(|other| dn_key(other).get(1) == key.get(1));
+    match key.get(3).filter(|_| has_namesake) {
+        Some(parent) => {
+            format!("{name} ({parent})").chars().filter(|c| !c.is_control()).take(NAME_CHARS_MAX).collect()
+        }
+        None => name.to_owned(),
+    }
 }
 
 /// Returns the attribute that has a part of the members, and the position at which the next part starts.
@@ -67,19 +101,45 @@ fn range(entry: &Entry) -> Result<Option<(&str, Option<u32>)>, String> {
 }
 
 impl<'a> Groups<'a> {
-    pub(super) fn new(people: &'a [Person]) -> Self {
+    pub(super) fn new(people: &'a [Person], filled_before: Filled) -> Self {
         Self {
             people,
             by_dn: people.iter().enumerate().map(|(at, person)| (dn_key(&person.dn), at)).collect(),
             by_login: people.iter().enumerate().map(|(at, person)| (fold(&person.login), at)).collect(),
             known: BTreeMap::new(),
             searches: 0,
+            filled_before,
+            filled: Filled::new(),
         }
+    }
+
+    /// Returns what the next sync compares the groups with.
+    pub(super) fn into_filled(self) -> Filled {
+        self.filled
+    }
+
+    /// Notes how a group that has been read has members. Returns whether it has lost all of one kind.
+    fn note_filled(&mut self, key: &[String]) -> bool {
+        let direct = self.known[key].as_ref();
+        let has_list = direct.is_some_and(|direct| direct.has_list);
+        let is_primary = direct.is_some_and(|direct| direct.is_primary);
+
+        let mut is_emptied = false;
+        for (kind, has_members) in [("list", has_list), ("primary", is_primary)] {
+            let hash: String = auth::hash(&format!("{kind} {key:?}")).chars().take(KEY_CHARS).collect();
+            let had_members = self.filled_before.contains(&hash);
+            is_emptied |= had_members && !has_members;
+            if (had_members || has_members) && self.filled.len() < FILLED_MAX {
+                self.filled.insert(hash);
+            }
+        }
+        is_emptied
     }
 
     /// Reads a group. Groups may contain each other.
     pub(super) async fn read(&mut self, reader: &mut Reader<'_>, dn: &str) -> Result<Group, String> {
         let mut people = BTreeSet::new();
+        let mut gap = None;
         let mut seen = BTreeSet::new();
         let mut waiting = vec![dn.to_owned()];
         while let Some(next) = waiting.pop() {
@@ -91,13 +151,26 @@ impl<'a> Groups<'a> {
                 let direct = Box::pin(self.read_direct(reader, &next)).await?;
                 self.known.insert(key.clone(), direct);
             }
+
+            if self.note_filled(&key) {
+                gap.get_or_insert_with(|| {
+                    format!(
+                        "the group {next:?} no longer shows its members, so nobody loses a role or a user group by it. \
+                         Let the bind account read them. If it is really empty or gone, sync once and accept the drop"
+                    )
+                });
+            }
             if let Some(direct) = &self.known[&key] {
                 people.extend(&direct.people);
                 waiting.extend(direct.others.iter().cloned());
             }
         }
-        let top = self.known[&dn_key(dn)].as_ref().ok_or_else(|| missing(dn))?;
-        Ok(Group { name: top.name.clone(), people })
+
+        let name = self.known[&dn_key(dn)].as_ref().map(|top| top.name.clone()).unwrap_or_default();
+        if name.is_empty() {
+            gap = Some(missing(dn));
+        }
+        Ok(Group { name, people, gap })
     }
 
     async fn search(
@@ -120,10 +193,19 @@ impl<'a> Groups<'a> {
         self.add_members(&mut direct, &entry, "member");
         self.add_members(&mut direct, &entry, "uniqueMember");
         direct.people.extend(entry.texts("memberUid").filter_map(|login| self.by_login.get(&fold(login))));
+        direct.has_list |= !entry.values("memberUid").is_empty();
+
         let token = entry.text("primaryGroupToken");
-        if !token.is_empty() {
-            direct.people.extend((0..self.people.len()).filter(|at| self.people[*at].primary_group == token));
+        let number = entry.text("gidNumber");
+        for (at, person) in self.people.iter().enumerate() {
+            if (!token.is_empty() && person.primary_group == token)
+                || (!number.is_empty() && person.posix_group == number)
+            {
+                direct.people.insert(at);
+                direct.is_primary = true;
+            }
         }
+
         while let Some((attribute, next)) = range(&entry)? {
             self.add_members(&mut direct, &entry, attribute);
             let Some(next) = next else { break };
@@ -135,6 +217,7 @@ impl<'a> Groups<'a> {
     }
 
     fn add_members(&self, direct: &mut Direct, entry: &Entry, attribute: &str) {
+        direct.has_list |= !entry.values(attribute).is_empty();
         for dn in entry.texts(attribute).filter(|dn| !dn.is_empty()) {
             match self.by_dn.get(&dn_key(dn)) {
                 Some(at) => direct.people.extend([*at]),

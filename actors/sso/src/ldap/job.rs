@@ -56,6 +56,19 @@ async fn register_if_configured(tenant: Tenant<'_>) -> Result<(), Refusal> {
     }
 }
 
+/// Returns the status of each directory of this region's workspaces.
+#[cluster::boxed]
+pub async fn statuses(context: &Context) -> Result<Vec<(WorkspaceId, sync::Status)>, Error> {
+    let mut statuses = Vec::new();
+    for workspace in list(context).all().await?.into_keys().filter_map(|id| WorkspaceId::parse(&id).ok()) {
+        if context.router.serves(&workspace).await? && settings::read(context, &workspace).await?.is_some() {
+            let status = sync::status(context, &workspace).await?;
+            statuses.push((workspace, status));
+        }
+    }
+    Ok(statuses)
+}
+
 fn is_local(context: &Context, workspace: &WorkspaceId) -> bool {
     context.router.is_local(Router::slot(&Context::workspace(workspace)))
 }
@@ -118,7 +131,7 @@ async fn visit(context: Context, workspace: WorkspaceId) -> Result<Option<Visite
     // It is still due if another sync holds the lock.
     let due_in =
         if due_in.is_zero() { LOCKED_PAUSE.min(Duration::from_secs(settings.sync_seconds)) } else { due_in };
-    Ok(Some(Visited { due_in, is_failing: status.problem.is_some() }))
+    Ok(Some(Visited { due_in, is_failing: status.problem.is_some() || !status.gaps().is_empty() }))
 }
 
 impl Work for Syncs {

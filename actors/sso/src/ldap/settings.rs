@@ -104,6 +104,7 @@ pub struct Saving<'a> {
 }
 
 /// The filter and the attributes, with the defaults filled in.
+#[derive(Clone)]
 pub(super) struct Schema {
     pub(super) filter: String,
     pub(super) id: String,
@@ -230,10 +231,12 @@ pub async fn save<'a>(
     settings.bind_password = bind_password(&settings.source, &before, saving.bind_password)?;
     settings.issuer = Box::pin(issuer(tenant, &settings.source, &saving)).await?;
     // An owner must be able to stop the sync or account creation while the directory is down.
+    let mut gaps = None;
     if settings.source != before.source || settings.bind_password != before.bind_password {
         let verified = Box::pin(trial::verify(context, &mut settings)).await;
-        verified.map_err(|why| unchanged(format!("Cannot use the directory: {why}")))?;
+        gaps = Some(verified.map_err(|why| unchanged(format!("Cannot use the directory: {why}")))?);
     }
+
     settings.saved_us = context.host.now_us();
     stored(tenant).put("", &settings).await?;
     let rest = async {
@@ -241,6 +244,9 @@ pub async fn save<'a>(
         stored_trust(tenant).put("", &trust).await?;
         if settings.issuer != before.issuer {
             sync::stored_status(tenant).remove("").await?;
+        }
+        if let Some(gaps) = gaps {
+            sync::set_gaps(tenant, gaps).await?;
         }
         job::register(tenant).await
     };

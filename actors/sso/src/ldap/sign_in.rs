@@ -1,9 +1,10 @@
 //! Checks a name and a password with the directory: for the sign-in form, and for a person who links their account.
 
+use super::holders::{Hold, Holders};
 use super::person::Person;
-use super::reader::{Reader, SIGN_IN_BYTES_MAX};
+use super::reader::{Password, Reader, SIGN_IN_BYTES_MAX};
 use super::settings::{self, Settings};
-use super::{linking, sync};
+use super::{Error, linking, links, sync};
 use crate::decision::{Decision, Denial};
 use crate::scim::Tenant;
 use crate::sign_in::{create_account, inactive};
@@ -11,7 +12,7 @@ use crate::{failure, identities, people, tickets};
 use actors_accounts::directory::{self, Directories};
 use actors_accounts::{Accounts, Request, signed_in};
 use actors_context::Context;
-use actors_notifications::account;
+use actors_model::names::fold;
 use actors_slack::failure::Failure;
 use futures::future::BoxFuture;
 use proto::code;
@@ -30,6 +31,7 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(25);
 /// Maximum size of a name or a password, in bytes.
 const TEXT_BYTES_MAX: usize = 1024;
 const LINKED: &str = "ldap.linked";
+const LATE: &str = "it did not answer in time";
 
 #[derive(Clone)]
 struct Waiting(Arc<Semaphore>);
@@ -40,24 +42,27 @@ impl Default for Waiting {
     }
 }
 
-/// A person whose password the directory has accepted.
-struct Confirmed {
-    person: Person,
-    is_address_unique: bool,
-}
-
+/// Returns the person, unless the password is wrong.
 async fn ask(
     context: &Context,
     settings: &Settings,
     name: &str,
     password: &str,
-) -> Result<Option<Confirmed>, String> {
+) -> Result<Option<(Person, Password)>, String> {
     let mut reader = Reader::open(context, settings, SIGN_IN_BYTES_MAX).await?;
-    let found = reader.find(name).await?.filter(|person| !person.is_disabled);
+    let found = reader.find(name).await?.filter(|person| !person.is_disabled());
     let Some(person) = found else { return Ok(None) };
-    let is_address_unique = reader.is_address_unique(&person).await?;
-    let is_right = reader.check_password(&person, password).await?;
-    Ok(is_right.then_some(Confirmed { person, is_address_unique }))
+
+    let checked = reader.check_password(&person, password).await?;
+    Ok((checked != Password::Wrong).then_some((person, checked)))
+}
+
+fn unavailable(workspace: &WorkspaceId, cause: &str) -> Failure {
+    tracing::warn!(%workspace, cause, "cannot check a password with the LDAP directory");
+    failure(
+        code::DIRECTORY_UNAVAILABLE,
+        "The directory cannot check your password now. Try again, or tell an owner.",
+    )
 }
 
 /// Checks the request's `name` and `password`, within the limits on guesses.
@@ -66,7 +71,7 @@ async fn confirm(
     tenant: Tenant<'_>,
     settings: &Settings,
     request: &Request<'_>,
-) -> Result<Option<Confirmed>, Failure> {
+) -> Result<Option<Person>, Failure> {
     let Tenant { context, workspace } = tenant;
     let name = request.text("name");
     let name = name.trim().trim_start_matches('@');
@@ -80,31 +85,52 @@ async fn confirm(
     let waiting: Waiting = context.router.extensions().get_or_default();
     let _place = waiting.0.try_acquire().map_err(|_| Refusal::Busy { retry_after_ms: 1000 })?;
     let answer = context.host.timeout(CHECK_TIMEOUT, Box::pin(ask(context, settings, name, &password))).await;
-    let confirmed =
-        answer.unwrap_or_else(|_| Err("it did not answer in time".to_owned())).map_err(|cause| {
-            tracing::warn!(%workspace, cause, "cannot check a password with the LDAP directory");
-            failure(
-                code::DIRECTORY_UNAVAILABLE,
-                "The directory cannot check your password now. Try again, or tell an owner.",
-            )
-        })?;
-    if confirmed.is_some() {
-        directory::count_success(accounts, context, workspace, name);
+    let answer = answer.unwrap_or_else(|_| Err(LATE.to_owned()));
+    let Some((person, checked)) = answer.map_err(|cause| unavailable(workspace, &cause))? else {
+        return Ok(None);
+    };
+
+    directory::count_success(accounts, context, workspace, name);
+    if checked == Password::Expired {
+        let advice =
+            "Your password in the directory has expired. Change it there, and then sign in with the new one.";
+        return Err(failure(code::PASSWORD_EXPIRED, advice));
     }
-    Ok(confirmed)
+    Ok(Some(person))
+}
+
+/// Decides about an entry that has no account yet. Also returns whether no other entry has its address.
+async fn decide(tenant: Tenant<'_>, settings: &Settings, person: &Person) -> Result<(Decision, bool), Error> {
+    let mut reader =
+        Reader::open(tenant.context, settings, SIGN_IN_BYTES_MAX).await.map_err(Error::Directory)?;
+    let decision = linking::decide(tenant, settings, person, &mut reader).await?;
+
+    let is_address_unique = matches!(decision, Decision::Create(_))
+        && !person.email.is_empty()
+        && reader.hold(person, &fold(&person.email)).await.map_err(Error::Directory)? == Hold::Sole;
+    Ok((decision, is_address_unique))
 }
 
 /// Returns the linked account, or links an unused one, or creates one.
-async fn account_for(
-    tenant: Tenant<'_>,
-    settings: &Settings,
-    confirmed: &Confirmed,
-) -> Result<UserId, Failure> {
+async fn account_for(tenant: Tenant<'_>, settings: &Settings, person: &Person) -> Result<UserId, Failure> {
     let Tenant { context, workspace } = tenant;
-    let Confirmed { person, is_address_unique } = confirmed;
     let identity = person.identity(&settings.issuer);
+    if let Some(user) = identities::user(context, workspace, &identity).await?
+        && context.store.user(workspace, &user).await?.is_some_and(|row| people::may_sign_in(&row))
+    {
+        return Ok(user);
+    }
+
+    let explained = |error| match error {
+        Error::Directory(cause) => unavailable(workspace, &cause),
+        Error::Refused(refusal) => refusal.into(),
+    };
+    let decided = context.host.timeout(CHECK_TIMEOUT, Box::pin(decide(tenant, settings, person))).await;
+    let (decision, is_address_unique) =
+        decided.map_err(|_| unavailable(workspace, LATE))?.map_err(explained)?;
     let needs_sso = crate::settings::read(context, workspace).await?.is_some_and(|sso| sso.required);
-    match Box::pin(linking::decide(tenant, settings, person, *is_address_unique)).await? {
+
+    match decision {
         Decision::SignIn(user) => Ok(user),
         _ if needs_sso => Err(Failure::named(code::SSO_REQUIRED)),
         Decision::Link(user) => {
@@ -113,7 +139,7 @@ async fn account_for(
         }
         Decision::Create(user) => {
             let user = user.unwrap_or_else(|| people::new_id(context));
-            let claims = person.claims(*is_address_unique);
+            let claims = person.claims(is_address_unique);
             Box::pin(create_account(context, (workspace, &user), &identity, &claims, "ldap.account.created"))
                 .await?;
             sync::remember_profile(tenant, &user, &claims.name, claims.verified_email()).await?;
@@ -122,6 +148,10 @@ async fn account_for(
         Decision::Refuse(denial) => {
             let user = denial.user().map(UserId::as_str);
             tracing::warn!(%workspace, user, cause = %denial, "refused a sign-in by LDAP");
+            if let Denial::Doubtful(user) | Denial::NeedsTicket(user) = &denial {
+                sync::unlinked::report_refusal(tenant, user, person).await.map_err(explained)?;
+            }
+
             // The sentence is the same whether or not an account has the entry's address.
             let advice = "No account is linked to your entry in the directory. If you have one, sign in with its \
                           password or a sign-in link, and link it in Settings. Otherwise, ask an owner.";
@@ -149,8 +179,8 @@ impl Directories for SignIn {
             let tenant = Tenant { context, workspace };
             let Some(settings) = settings::read(context, workspace).await? else { return Ok(None) };
             let confirmed = Box::pin(confirm(accounts, tenant, &settings, request)).await?;
-            let Some(confirmed) = confirmed else { return Ok(None) };
-            Box::pin(account_for(tenant, &settings, &confirmed)).await.map(Some)
+            let Some(person) = confirmed else { return Ok(None) };
+            Box::pin(account_for(tenant, &settings, &person)).await.map(Some)
         })
     }
 
@@ -207,14 +237,9 @@ pub(crate) async fn link(
     Box::pin(accounts.confirm_password(&call)).await?;
     accounts.count_attempt(context, &format!("ldap-link/{workspace}/{}", me.1), request.address)?;
     let confirmed = Box::pin(confirm(accounts, Tenant { context, workspace }, &settings, request)).await?;
-    let person = confirmed.ok_or_else(|| Failure::named(code::INVALID_CREDENTIALS))?.person;
+    let person = confirmed.ok_or_else(|| Failure::named(code::INVALID_CREDENTIALS))?;
     let to = tickets::address(context, me).await?;
     Box::pin(identities::link(context, me, &person.identity(&settings.issuer), LINKED)).await?;
-    let text = "Your account is now linked to your organisation's directory. If you did not do this, ask an owner of \
-                the workspace to unlink it and to end your sessions.\n";
-    let language = context.language(me).await;
-    let subject = language.text("Your account is linked to the directory");
-    account::notify(context, workspace, &to, subject, language.text(text));
-    directory::remove_own_password(context, me).await.map_err(|_| Refusal::Unknown)?;
+    Box::pin(links::finish(context, me, &to)).await?;
     Ok(json!({}))
 }

@@ -3,17 +3,18 @@
 //! Every change can be repeated, so the next sync finishes one that was interrupted.
 
 mod apply;
+mod directory;
 mod plan;
 mod snapshot;
+pub(super) mod unlinked;
 
+use super::groups::Filled;
 use super::settings::{self, Settings};
-use super::{Error, audit, job};
+use super::{Error, audit, job, owners};
 use crate::lock::Lock;
 use crate::records::Records;
 use crate::scim::Tenant;
-use crate::{people, tickets};
 use actors_context::Context;
-use actors_notifications::account;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -21,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::time::Duration;
 use tokio::sync::oneshot;
+use unlinked::Sighting;
 
 /// Maximum duration of a sync.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(10 * 60);
@@ -34,6 +36,8 @@ const COMMAND_WAIT: Duration = Duration::from_secs(45);
 const RETRY_DELAY: Duration = Duration::from_secs(5 * 60);
 /// Maximum number of changes, and of warnings, that a report lists.
 const LISTED_MAX: usize = 1000;
+/// Maximum number of gaps in a status.
+const GAPS_MAX: usize = 10;
 
 /// How a sync runs.
 #[derive(Clone, Copy, Default)]
@@ -41,7 +45,7 @@ const LISTED_MAX: usize = 1000;
 pub struct Options {
     /// Whether it only reports the changes.
     pub is_dry_run: bool,
-    /// Whether it goes on although the directory has become much smaller.
+    /// Whether it goes on although the directory has become much smaller, or a group empty.
     pub accepts_drop: bool,
 }
 
@@ -65,9 +69,33 @@ pub struct Status {
     size: Option<Size>,
     /// The reason why the last sync has failed.
     pub(super) problem: Option<String>,
+    /// What the last sync that succeeded could not read or do. The sentences name no person.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    gaps: Vec<String>,
+}
+
+/// What a sync that has succeeded leaves for the status.
+struct Outcome {
+    size: Size,
+    gaps: Vec<String>,
 }
 
 impl Status {
+    /// Returns the reason why the last sync has failed.
+    pub fn problem(&self) -> Option<&str> {
+        self.problem.as_deref()
+    }
+
+    /// Returns what the last sync could not read or do, although it has made its other changes.
+    pub fn gaps(&self) -> &[String] {
+        &self.gaps
+    }
+
+    /// Returns whether a sync has ever succeeded.
+    pub fn has_succeeded(&self) -> bool {
+        self.succeeded_us != 0
+    }
+
     /// Returns the time until the next sync. New settings get a whole interval, which leaves time for a dry run.
     pub(super) fn due_in(&self, settings: &Settings, now_us: Micros) -> Duration {
         let interval = Duration::from_secs(settings.sync_seconds);
@@ -78,7 +106,7 @@ impl Status {
     }
 }
 
-/// What the sync remembers about a linked account.
+/// What the sync remembers about an account.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Synced {
@@ -92,6 +120,12 @@ pub(super) struct Synced {
     deactivated_since_us: Option<Micros>,
     /// The profile's address before the sync first changed it. Email may still go there.
     first_email: String,
+    /// The attribute that has disabled the entry, if any.
+    disabled_by: String,
+    /// This and the next are about an account that is not linked.
+    sighting: Sighting,
+    /// Whether the owners were told that the account keeps a person from signing in.
+    has_refused: bool,
 }
 
 /// Keeps later syncs from reactivating an account that an administrator has deactivated too.
@@ -137,6 +171,9 @@ pub struct Report {
     changed: usize,
     changes: Vec<Change>,
     warnings: Vec<String>,
+    /// The number of accounts that stay active although their person has left.
+    #[serde(skip)]
+    leavers_active: usize,
 }
 
 impl Report {
@@ -156,6 +193,19 @@ impl Report {
 
 pub(super) fn stored_status(tenant: Tenant<'_>) -> Records<'_, Status> {
     Records::of_workspace(tenant.context, tenant.workspace, "ldap-status")
+}
+
+fn filled_groups(tenant: Tenant<'_>) -> Records<'_, Filled> {
+    Records::of_workspace(tenant.context, tenant.workspace, "ldap-groups")
+}
+
+/// Puts what new settings cannot read into the status, where it stays until the next sync.
+pub(super) async fn set_gaps(tenant: Tenant<'_>, gaps: Vec<String>) -> Result<(), Refusal> {
+    let before = status(tenant.context, tenant.workspace).await?;
+    if before.gaps == gaps {
+        return Ok(());
+    }
+    stored_status(tenant).put("", &Status { gaps, ..before }).await
 }
 
 pub(super) fn synced(tenant: Tenant<'_>) -> Records<'_, Synced> {
@@ -212,7 +262,7 @@ pub(super) async fn run_locked(tenant: Tenant<'_>, options: Options) -> Result<R
         let settings = settings::require(tenant).await?;
         let before = status(tenant.context, tenant.workspace).await?;
         let result = Box::pin(attempt(tenant, &settings, before.size, options, SYNC_TIMEOUT)).await;
-        Box::pin(record(tenant, before, result.as_ref().map(|(_, size)| *size))).await?;
+        Box::pin(record(tenant, before, result.as_ref().map(|(_, outcome)| outcome))).await?;
         result.map(|(report, _)| report)
     };
     match (Lock { tenant, id: "ldap-lock", ttl: LOCK_TTL, wait: LOCK_WAIT }).hold(Box::pin(work)).await {
@@ -229,9 +279,9 @@ async fn attempt(
     before: Option<Size>,
     options: Options,
     timeout: Duration,
-) -> Result<(Report, Size), Error> {
+) -> Result<(Report, Outcome), Error> {
     let work = async {
-        let snapshot = Box::pin(snapshot::read(tenant, settings)).await?;
+        let snapshot = Box::pin(snapshot::read(tenant, settings, options)).await?;
         let mut report =
             Report { dry_run: options.is_dry_run, people: snapshot.size.people, ..Report::default() };
         // Active Directory refers to its other partitions in every answer, so the first answer sets the norm.
@@ -246,36 +296,63 @@ async fn attempt(
             }
             report.warn(format!("a sync makes these changes only if it accepts the drop, because {why}"));
         }
+
+        let mut gaps = snapshot.gaps.clone();
+        gaps.truncate(GAPS_MAX);
+        report.warnings.extend(gaps.iter().cloned());
         Box::pin(apply::all(tenant, settings, &snapshot, &mut report)).await?;
-        Ok((report, snapshot.size))
+        if report.leavers_active > 0 {
+            let count = report.leavers_active;
+            gaps.push(format!("accounts of people who have left stay active: {count}. A dry run names them"));
+        }
+
+        if !options.is_dry_run
+            && filled_groups(tenant).get("").await?.unwrap_or_default() != snapshot.filled_groups
+        {
+            filled_groups(tenant).put("", &snapshot.filled_groups).await?;
+        }
+        Ok((report, Outcome { size: snapshot.size, gaps }))
     };
     let late = |_| Error::Directory(format!("The sync did not finish within {} s.", timeout.as_secs()));
     tenant.context.host.timeout(timeout, Box::pin(work)).await.map_err(late)?
 }
 
-/// Stores the outcome. The first failure in a row is audited, and mailed to the owners.
-async fn record(tenant: Tenant<'_>, before: Status, outcome: Result<Size, &Error>) -> Result<(), Error> {
+/// Stores the outcome. The first failure in a row, and each new gap, is audited and mailed to the owners.
+async fn record(tenant: Tenant<'_>, before: Status, outcome: Result<&Outcome, &Error>) -> Result<(), Error> {
+    const FAILED: (&str, &str) = (
+        "The sync with the directory has failed",
+        "People who leave are not deactivated until the sync with the directory works again.\n\n{problem}\n\n\
+         Administration, Directory shows its status.\n",
+    );
+    const INCOMPLETE: (&str, &str) = (
+        "The sync with the directory is incomplete",
+        "The sync has made its other changes, but needs your attention.\n\n{problem}\n\nAdministration, Directory \
+         shows its status.\n",
+    );
     let Tenant { context, workspace } = tenant;
     let finished_us = context.host.now_us();
-    let problem = match outcome {
-        Ok(size) => {
-            let status = Status { finished_us, succeeded_us: finished_us, size: Some(size), problem: None };
-            return Ok(stored_status(tenant).put("", &status).await?);
+
+    let (status, news) = match outcome {
+        Ok(Outcome { size, gaps }) => {
+            let is_new = gaps.iter().any(|gap| !before.gaps.contains(gap));
+            let news = is_new.then(|| (INCOMPLETE, gaps.join("\n\n")));
+            let gaps = gaps.clone();
+            (Status { finished_us, succeeded_us: finished_us, size: Some(*size), problem: None, gaps }, news)
         }
-        Err(error) => error.to_string(),
+        Err(error) => {
+            let problem = error.to_string();
+            tracing::warn!(%workspace, problem, "cannot sync the LDAP directory");
+            let news = before.problem.is_none().then(|| (FAILED, problem.clone()));
+            (Status { finished_us, problem: Some(problem), ..before }, news)
+        }
     };
-    tracing::warn!(%workspace, problem, "cannot sync the LDAP directory");
-    if before.problem.is_none() {
-        audit(tenant, "ldap.sync.failed", json!({})).await?;
-        let text = "People who leave are not deactivated until the sync with the directory works again.\n\n\
-                    {problem}\n\nAdministration, Directory shows its status.\n";
-        for owner in people::owners(context, workspace).await? {
-            // An owner whose address cannot be read must not keep the status from being stored.
-            let to = tickets::address(context, (workspace, &owner)).await.unwrap_or_default();
-            let language = context.language((workspace, &owner)).await;
-            let subject = language.text("The sync with the directory has failed");
-            account::notify(context, workspace, &to, subject, &language.fill(text, &[("problem", &problem)]));
-        }
+    if status.problem.is_none() && !status.gaps.is_empty() {
+        tracing::warn!(%workspace, gaps = ?status.gaps, "the sync with the LDAP directory is incomplete");
     }
-    Ok(stored_status(tenant).put("", &Status { finished_us, problem: Some(problem), ..before }).await?)
+
+    if let Some((mail, problem)) = news {
+        audit(tenant, "ldap.sync.failed", json!({})).await?;
+        owners::mail(tenant, mail, &[("problem", &problem)]).await?;
+    }
+    Ok(stored_status(tenant).put("", &status).await?)
 }

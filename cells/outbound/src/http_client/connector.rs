@@ -158,11 +158,7 @@ pub fn tls_connector(network: &Network) -> TlsConnector {
     }
     roots.add_parsable_certificates(found.certs);
     roots.add_parsable_certificates(network.certificates().iter().cloned());
-    tls_connector_for(roots)
-}
 
-/// Returns a TLS client that trusts only these certificates.
-pub(crate) fn tls_connector_for(roots: RootCertStore) -> TlsConnector {
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let client = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let client = client.expect("the provider supports the default TLS versions");

@@ -6,7 +6,7 @@ use actors_sso::ldap::client::{ClientError, Connection, Entry, Found, Search};
 use cluster::host::Host;
 use futures::{FutureExt, future::BoxFuture};
 use ldap3::asn1::{StructureTag, parse_tag};
-use ldap3::controls::{Control, ControlType, PagedResults};
+use ldap3::controls::{Control, ControlType, PagedResults, RawControl};
 use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, LdapError, LdapResult, Scope, StdStream};
 use std::fmt::Display;
 use std::os::unix::net::UnixStream;
@@ -25,6 +25,13 @@ const PAGES_MAX: usize = 5000;
 const MESSAGE_CHARS_MAX: usize = 200;
 /// The tag number of an entry in a search's result.
 const SEARCH_ENTRY: u64 = 4;
+const INVALID_CREDENTIALS: u32 = 49;
+/// The control with which a bind asks for the state of the password (draft-behera-ldap-password-policy).
+const PASSWORD_POLICY: &str = "1.3.6.1.4.1.42.2.27.8.5.1";
+/// The end of that control's response if its error is `passwordExpired`.
+const POLICY_EXPIRED: [u8; 3] = [0x81, 0x01, 0x00];
+/// Active Directory's reasons for a password that has expired, and for one that must be changed.
+const WINDOWS_EXPIRED: [&str; 2] = ["data 532,", "data 773,"];
 
 fn failed(why: impl Display) -> ClientError {
     ClientError::Failed(why.to_string())
@@ -78,6 +85,17 @@ pub(super) async fn start(
 fn check(result: &LdapResult) -> Result<(), ClientError> {
     let text = result.text.chars().filter(|c| !c.is_control()).take(MESSAGE_CHARS_MAX);
     if result.rc == 0 { Ok(()) } else { Err(ClientError::Code(result.rc, text.collect())) }
+}
+
+/// Servers say this only if the password was right.
+fn is_password_expired(result: &LdapResult) -> bool {
+    let says_expired = |Control(_, control): &Control| {
+        control.ctype == PASSWORD_POLICY
+            && control.val.as_ref().is_some_and(|value| value.ends_with(&POLICY_EXPIRED))
+    };
+    result.rc == INVALID_CREDENTIALS
+        && (result.ctrls.iter().any(says_expired)
+            || WINDOWS_EXPIRED.iter().any(|reason| result.text.contains(reason)))
 }
 
 /// Unlike `SearchEntry::construct`, it does not panic, and it keeps all values as bytes.
@@ -155,7 +173,9 @@ impl Connection for Ldap3Connection {
                 return Err(failed("a bind needs a DN and a password"));
             }
             let mut ldap = self.ldap.clone();
-            check(&self.run(Box::pin(ldap.simple_bind(dn, password))).await?)
+            ldap.with_controls(RawControl { ctype: PASSWORD_POLICY.to_owned(), crit: false, val: None });
+            let result = self.run(Box::pin(ldap.simple_bind(dn, password))).await?;
+            if is_password_expired(&result) { Err(ClientError::PasswordExpired) } else { check(&result) }
         })
     }
 

@@ -2,6 +2,7 @@
 
 use super::plan::{Account, Plan};
 use super::snapshot::Snapshot;
+use super::unlinked::Unlinked;
 use super::{Action, Report, Synced, synced};
 use crate::ldap::settings::Settings;
 use crate::ldap::{AUDITED_AS, Error, audit};
@@ -34,10 +35,8 @@ pub(super) async fn all(
 ) -> Result<(), Error> {
     let mut owners = people::owners(tenant.context, tenant.workspace).await?.len();
     let mut members = vec![BTreeSet::new(); snapshot.groups.len()];
-    for name in &snapshot.unlinked_leavers {
-        report
-            .warn(format!("{name} is disabled in the directory, but is not linked; deactivate the account"));
-    }
+    Box::pin(watch_unlinked(tenant, &snapshot.unlinked, report)).await?;
+
     for account in &snapshot.accounts {
         let name = &account.row.name;
         let plan = account.plan();
@@ -45,6 +44,7 @@ pub(super) async fn all(
             // The workspace's log has the last word. This check keeps a refused change out of the audit log.
             if owners <= 1 {
                 report.warn(format!("{name} has left the directory, but stays active as the last owner"));
+                report.leavers_active += 1;
                 continue;
             }
             owners -= 1;
@@ -58,6 +58,8 @@ pub(super) async fn all(
         };
         if skip_refusal(changed, name, report)?.is_some() {
             plan.actions.iter().for_each(|action| report.add(*action, name));
+        } else if plan.actions.contains(&Action::Deactivate) {
+            report.leavers_active += 1;
         }
         if !account.lost_addresses.is_empty() && !report.dry_run {
             let redirected = Box::pin(redirect_mail(tenant, account)).await;
@@ -68,12 +70,34 @@ pub(super) async fn all(
             }
         }
     }
-    let managed: BTreeSet<&str> = snapshot.accounts.iter().map(|account| account.id.as_str()).collect();
-    for (name, members) in snapshot.groups.iter().zip(&members) {
-        let work = Box::pin(change_group(tenant, name, members, &managed, report.dry_run));
+
+    let all: BTreeSet<&str> = snapshot.accounts.iter().map(|account| account.id.as_str()).collect();
+    let absent = snapshot.accounts.iter().filter(|account| !account.plan().joins_groups);
+    let absent: BTreeSet<&str> = absent.map(|account| account.id.as_str()).collect();
+    for (group, members) in snapshot.groups.iter().zip(&members) {
+        // Only leavers and guests are removed from a user group whose group is incomplete.
+        let managed = if group.gap.is_some() { &absent } else { &all };
+        let name = &group.name;
+        let work = Box::pin(change_group(tenant, name, members, managed, report.dry_run));
         let changed = if report.dry_run { work.await } else { groups::lock(tenant).hold(work).await? };
         if let Some(Some(action)) = skip_refusal(changed, name, report)? {
             report.add(action, name);
+        }
+    }
+    Ok(())
+}
+
+async fn watch_unlinked(tenant: Tenant<'_>, accounts: &[Unlinked], report: &mut Report) -> Result<(), Error> {
+    for account in accounts {
+        if let Some(warning) = account.leaver_warning() {
+            report.warn(warning);
+            report.leavers_active += 1;
+        }
+        if let Some(warning) = account.doubt_warning() {
+            report.warn(warning);
+        }
+        if !report.dry_run {
+            account.remember(tenant).await?;
         }
     }
     Ok(())
@@ -103,11 +127,14 @@ async fn change_account(
     let user = &account.id;
     let records = synced(tenant).about(user);
     // The marks of a deactivation and a promotion are stored first, so that a later sync can undo an interrupted one.
-    let marked = Synced {
+    let mut marked = Synced {
         is_admin: account.synced.is_admin || plan.synced.is_admin,
         deactivated_since_us: plan.synced.deactivated_since_us.or(account.synced.deactivated_since_us),
         ..account.synced.clone()
     };
+    if !plan.synced.disabled_by.is_empty() {
+        marked.disabled_by.clone_from(&plan.synced.disabled_by);
+    }
     if plan.actions.is_empty() && plan.synced == account.synced {
         return Ok(());
     }

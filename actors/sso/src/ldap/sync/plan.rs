@@ -11,6 +11,17 @@ use std::collections::BTreeSet;
 const DROP_PERCENT: usize = 25;
 const DROP_PEOPLE_MIN: usize = 3;
 
+/// Whether a person is in the group of administrators.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Membership {
+    /// No such group is set.
+    NoGroup,
+    Inside,
+    Outside,
+    /// The group is missing or incomplete, and does not list them.
+    Unknown,
+}
+
 /// An account, and what the directory says about it.
 pub(super) struct Account {
     pub(super) id: UserId,
@@ -24,8 +35,7 @@ pub(super) struct Account {
     pub(super) may_have_address: bool,
     /// The addresses that the account has or had, and that now belong to another entry alone. They are folded.
     pub(super) lost_addresses: Vec<String>,
-    /// `None` if there is no such group.
-    pub(super) is_in_admin_group: Option<bool>,
+    pub(super) admin_group: Membership,
     pub(super) groups: BTreeSet<usize>,
 }
 
@@ -66,30 +76,48 @@ pub(super) fn doubt(accounts: &[Account], before: Size, now: Size) -> Option<Str
 
 impl Account {
     fn present(&self) -> Option<&Person> {
-        self.person.as_ref().filter(|person| !person.is_disabled)
+        self.person.as_ref().filter(|person| !person.is_disabled())
     }
 
     pub(super) fn plan(&self) -> Plan {
         let row = &self.row;
         let role = Role::of(row);
         let mut plan = Plan { synced: self.synced.clone(), ..Plan::default() };
-        plan.actions.extend((!self.is_linked).then_some(Action::Link));
+        if !self.is_linked {
+            plan.actions.push(Action::Link);
+        }
+
         let Some(person) = self.present() else {
             if !row.deactivated {
                 plan.actions.push(Action::Deactivate);
                 plan.synced.deactivated_since_us = Some(row.credentials_since_us);
             }
+            if let Some(mark) = self.person.as_ref().and_then(|person| person.disabled_by) {
+                mark.clone_into(&mut plan.synced.disabled_by);
+            }
             return plan;
         };
+
+        let is_enabled = person.unread.is_none();
         if row.deactivated {
             // A deactivation removes the second factor, so the directory alone must not bring an owner back.
-            if self.synced.deactivated_since_us != Some(row.credentials_since_us) || role == Role::Owner {
+            let is_by_sync = self.synced.deactivated_since_us == Some(row.credentials_since_us);
+            if !is_enabled || !is_by_sync || role == Role::Owner {
                 return plan;
             }
             plan.actions.push(Action::Reactivate);
         }
         plan.synced.deactivated_since_us = None;
+        plan.synced.disabled_by.clear();
         plan.joins_groups = role != Role::Guest;
+
+        self.plan_profile(person, &mut plan);
+        self.plan_role(is_enabled, &mut plan);
+        plan
+    }
+
+    fn plan_profile(&self, person: &Person, plan: &mut Plan) {
+        let row = &self.row;
         if !person.name.is_empty() && person.name != self.synced.name {
             plan.synced.name.clone_from(&person.name);
             plan.name = Some(person.name.clone()).filter(|name| *name != row.real_name);
@@ -101,15 +129,22 @@ impl Account {
         if plan.email.is_some() && plan.synced.first_email.is_empty() {
             plan.synced.first_email.clone_from(&row.email);
         }
-        plan.actions.extend((plan.name.is_some() || plan.email.is_some()).then_some(Action::Update));
-        plan.synced.is_admin =
-            self.is_in_admin_group == Some(true) && matches!(role, Role::Member | Role::Admin);
-        match (role, self.is_in_admin_group) {
-            (Role::Member, Some(true)) => plan.actions.push(Action::Promote),
-            (Role::Admin, Some(false)) if self.synced.is_admin => plan.actions.push(Action::Demote),
-            _ => {}
+        if plan.name.is_some() || plan.email.is_some() {
+            plan.actions.push(Action::Update);
         }
-        plan
+    }
+
+    fn plan_role(&self, is_enabled: bool, plan: &mut Plan) {
+        let (is_admin, action) = match (Role::of(&self.row), self.admin_group) {
+            (Role::Member, Membership::Inside) if is_enabled => (true, Some(Action::Promote)),
+            (Role::Admin, Membership::Inside) => (true, None),
+            (Role::Admin, Membership::Outside) if self.synced.is_admin => (false, Some(Action::Demote)),
+            // A later sync must still know where the role came from.
+            (Role::Admin, Membership::Unknown) => (self.synced.is_admin, None),
+            _ => (false, None),
+        };
+        plan.synced.is_admin = is_admin;
+        plan.actions.extend(action);
     }
 }
 
