@@ -171,7 +171,7 @@ class Details(WithChecks):
         self.assertEqual(self.company.users()["ann"]["real_name"], "Annika Lee")
 
     def test_primary_groups_count_and_groups_of_one_name_stay_apart(self) -> None:
-        posix = "objectClass: posixAccount\nuidNumber: 1\ngidNumber: 7\nhomeDirectory: /home/cy"
+        posix = "objectClass: posixAccount\nuidNumber: 1\ngidNumber: 7\nhomeDirectory: /srv/cy"
         self.slapd.change(f"{person('cy')}\n{posix}", f"dn: ou=north,{BASE}\nobjectClass: organizationalUnit")
         self.slapd.change(f"dn: cn=staff,{BASE}\nobjectClass: posixGroup\ngidNumber: 7\nmemberUid: ann")
         self.slapd.change(group("staff,ou=north", dn("bob")))
